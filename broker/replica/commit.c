@@ -110,7 +110,7 @@ static void flush(struct msg *msg)
         struct flush_wait *w = container_of(it, struct flush_wait, link);
 
         list_remove(it);
-        w->done(w); /* last touch */
+        w->done(w); /* may free w */
     }
 }
 
@@ -131,7 +131,7 @@ bool commit_is_pending(const struct partitions *ps)
 
 /* ---- the high watermark ---- */
 
-/* The first two sentences of "Always" in partitions.h. */
+/* Checks invariants 1 and 2 of partitions.h. */
 static bool invariants_hold(const struct partition *p)
 {
     return p->rep.hw <= log_end(p->log) && (p->rep.role != ROLE_LEADER || log_start(p->log) <= p->rep.hw) &&

@@ -8,14 +8,14 @@
 #include "proto_gen.h"
 
 enum {
-    FRESH_WAIT_MS = 10, /* how long a partition that begins may wait behind others that began before it */
+    FRESH_WAIT_MS = 10, /* max_wait_ms for newly followed partitions, so later ones hardly wait */
     VERSION_MIN = 17,   /* topics by id, the follower's epoch and directory */
     NO_SESSION = -1,
-    THROTTLE_LOOK_MS = 100, /* how often a stream that waits checks whether the rate has changed */
+    THROTTLE_POLL_MS = 100, /* how often a stream that waits checks whether the rate has changed */
     THROTTLE_PARTS = 4,     /* a throttled request asks for 1/4 of the rate's bytes per second */
     LARGE_BATCH_SHARE = 4,  /* a batch above its topic's limit may take 1/4 of the memory */
-    LARGE_LOOK_MS = 20,     /* how often a stream checks whether it is its turn to fetch one */
-    /* What a partition takes of a response, without its records. */
+    LARGE_POLL_MS = 20,     /* how often a stream checks whether it is its turn to fetch one */
+    /* The memory that one partition takes in a response, without its records. */
     PARTITION_BYTES =
         2 * (sizeof(struct FetchResponse_FetchableTopicResponse) + sizeof(struct FetchResponse_PartitionData))
 };
@@ -49,29 +49,29 @@ struct fetchers {
     bool stopping;
 };
 
-static void stream_go(struct fetch_stream *s);
+static void stream_fetch(struct fetch_stream *s);
 static void on_response(struct node_call *call);
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
-/* Does the leader know all that this request would say of it? */
+/* True if the partition's state is unchanged since the last request of the session. */
 static bool leader_knows(const struct fetch_stream *s, const struct partition *p)
 {
     const struct following *f = &p->following;
 
-    return s->session_epoch > 0 && f->asked_end == log_end(p->log) && f->asked_epoch == p->rep.leader_epoch &&
-           f->asked_hw == p->rep.hw && f->asked_start == log_start(p->log);
+    return s->session_epoch > 0 && f->sent_end == log_end(p->log) && f->sent_epoch == p->rep.leader_epoch &&
+           f->sent_hw == p->rep.hw && f->sent_start == log_start(p->log);
 }
 
-static void part_ask(const struct partitions *ps, struct partition *p, struct FetchRequest_FetchTopic *t,
-                     struct arena *a)
+static void request_add_partition(const struct partitions *ps, struct partition *p,
+                                  struct FetchRequest_FetchTopic *t, struct arena *a)
 {
     struct FetchRequest_FetchPartition *out;
 
-    p->following.asked_end = log_end(p->log);
-    p->following.asked_epoch = p->rep.leader_epoch;
-    p->following.asked_hw = p->rep.hw;
-    p->following.asked_start = log_start(p->log);
+    p->following.sent_end = log_end(p->log);
+    p->following.sent_epoch = p->rep.leader_epoch;
+    p->following.sent_hw = p->rep.hw;
+    p->following.sent_start = log_start(p->log);
     t->topic_id = p->id.topic_id;
     PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, t->partitions, 1);
     out = &t->partitions.v[0];
@@ -107,7 +107,7 @@ static void request_make(struct fetch_stream *s)
     bool steady = s->kind == STREAM_STEADY;
     int n = 0;
 
-    commit_sync_now(ps); /* the leader takes what this request says for stored */
+    commit_sync_now(ps); /* the leader treats records below the fetch offset as stored */
     s->in = proto_new(&FetchRequest_type, &s->arena, 1);
     s->in->replica_state.replica_id = ps->disk->node->id;
     s->in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
@@ -130,7 +130,7 @@ static void request_make(struct fetch_stream *s)
         struct partition *p = container_of(it, struct partition, following.link);
 
         if (!leader_knows(s, p))
-            part_ask(ps, p, &s->in->topics.v[n++], &s->arena);
+            request_add_partition(ps, p, &s->in->topics.v[n++], &s->arena);
         if (log_settings(p->log)->max_message_bytes > s->batch_max)
             s->batch_max = log_settings(p->log)->max_message_bytes;
     }
@@ -139,7 +139,7 @@ static void request_make(struct fetch_stream *s)
 }
 
 /* Runs on the NET loop, so that a busy disk doesn't delay the report of a lost leader. */
-static void leader_note(struct node_call *call)
+static void track_leader_connection(struct node_call *call)
 {
     const struct fetch_stream *s = container_of(call, struct fetch_stream, call);
     const struct net_loop *net = net_of_disk(s->fetchers->ps->disk);
@@ -177,7 +177,7 @@ static void call_make(struct fetch_stream *s)
                                  .version_min = VERSION_MIN,
                                  .in = s->in,
                                  .arena = &s->arena,
-                                 .inspect = leader_note,
+                                 .inspect = track_leader_connection,
                                  .done = on_response};
     s->call.response_more = (size_t)ps->loaded.count * PARTITION_BYTES;
     s->call.records_max = (size_t)s->in->max_bytes + (size_t)s->batch_max;
@@ -204,15 +204,16 @@ static struct fetch_stream *stream_of(struct fetchers *f, int32_t leader, enum s
     return NULL;
 }
 
-static void follow_by(struct fetch_stream *s, struct partition *p)
+static void stream_add_partition(struct fetch_stream *s, struct partition *p)
 {
     fetchers_forget(p);
     list_add(&s->followed, &p->following.link);
     p->following.stream = s;
 }
 
-/* The steady stream takes over the partitions whose last fetch succeeded; a response that the fresh one still gets for it doesn't count any more. */
-static void ready_take(struct fetch_stream *steady)
+/* Moves the partitions whose last fetch succeeded to the steady stream. A pending response of the fresh stream is then ignored for
+ * them. */
+static void take_ready_partitions(struct fetch_stream *steady)
 {
     struct fetch_stream *fresh = stream_of(steady->fetchers, steady->leader, STREAM_FRESH);
 
@@ -222,7 +223,7 @@ static void ready_take(struct fetch_stream *steady)
         struct partition *p = container_of(it, struct partition, following.link);
 
         if (p->following.ready)
-            follow_by(steady, p);
+            stream_add_partition(steady, p);
     }
 }
 
@@ -232,7 +233,7 @@ static bool is_throttled(const struct partition *p)
 }
 
 /* Partitions that are no longer throttled, because settings have changed, leave the throttled stream. */
-static void unthrottled_leave(struct fetch_stream *throttled)
+static void release_unthrottled(struct fetch_stream *throttled)
 {
     struct fetch_stream *fresh = stream_of(throttled->fetchers, throttled->leader, STREAM_FRESH);
 
@@ -240,9 +241,9 @@ static void unthrottled_leave(struct fetch_stream *throttled)
         struct partition *p = container_of(it, struct partition, following.link);
 
         if (!is_throttled(p))
-            follow_by(fresh, p);
+            stream_add_partition(fresh, p);
     }
-    stream_go(fresh);
+    stream_fetch(fresh);
 }
 
 static void stream_wait(struct fetch_stream *s, int64_t ns)
@@ -261,27 +262,27 @@ static bool throttle_waits(struct fetch_stream *s)
 
     if (ns > 0)
         stream_wait(s,
-                    ns < (int64_t)THROTTLE_LOOK_MS * NS_PER_MS ? ns : (int64_t)THROTTLE_LOOK_MS * NS_PER_MS);
+                    ns < (int64_t)THROTTLE_POLL_MS * NS_PER_MS ? ns : (int64_t)THROTTLE_POLL_MS * NS_PER_MS);
     return ns > 0;
 }
 
-static void stream_go(struct fetch_stream *s)
+static void stream_fetch(struct fetch_stream *s)
 {
     struct fetchers *f = s->fetchers;
 
     if (s->busy || backoff_is_waiting(&s->backoff) || f->stopping)
         return;
     if (s->kind == STREAM_STEADY)
-        ready_take(s);
+        take_ready_partitions(s);
     if (s->kind == STREAM_THROTTLED) {
-        unthrottled_leave(s);
+        release_unthrottled(s);
         if (!list_empty(&s->followed) && throttle_waits(s))
             return;
     }
     if (list_empty(&s->followed) && list_empty(&s->unchanged))
         return;
     if (s->large && atomic_exchange(&f->ps->disk->node->throttles->large_batch_taken, true)) {
-        stream_wait(s, (int64_t)LARGE_LOOK_MS * NS_PER_MS);
+        stream_wait(s, (int64_t)LARGE_POLL_MS * NS_PER_MS);
         return;
     }
     request_make(s);
@@ -290,10 +291,10 @@ static void stream_go(struct fetch_stream *s)
     channel_send(channel_of(s), &s->call);
 }
 
-/* ---- what the leader says ---- */
+/* ---- responses ---- */
 
 /* Truncates this log at the offset where it diverges from the leader's. */
-static enum err cut_to(struct partitions *ps, struct partition *p, int32_t epoch, int64_t end)
+static enum err truncate_to_leader(struct partitions *ps, struct partition *p, int32_t epoch, int64_t end)
 {
     struct epoch_end own = log_epoch_end(p->log, epoch);
     int64_t to = own.end < end ? own.end : end;
@@ -309,9 +310,9 @@ static enum err cut_to(struct partitions *ps, struct partition *p, int32_t epoch
     return err;
 }
 
-/* The leader's log begins behind the end of ours. Or ours has begun anew and has no epochs yet, and the leader's ends before it after an
- * unclean election. */
-static enum err begin_at(struct partitions *ps, struct partition *p, int64_t start)
+/* Empties the log and restarts it at the leader's start offset. That is needed if the leader's log starts after our end. It is also
+ * needed if our log was restarted and has no epochs yet, and the leader's log ends before ours after an unclean election. */
+static enum err restart_log_at(struct partitions *ps, struct partition *p, int64_t start)
 {
     enum err err;
 
@@ -322,12 +323,13 @@ static enum err begin_at(struct partitions *ps, struct partition *p, int64_t sta
     err = log_restart_at(p->log, start, io_wall_ms(ps->io));
     store_truncated(ps->store, p->open);
     partition_advance(ps, p);
-    if (!err && replication_followed(&p->rep, start)) /* a leader's is never below its log's start */
+    if (!err &&
+        replication_followed(&p->rep, start)) /* the leader's high watermark is at least its log start */
         partition_hw_rose(ps, p);
     return err;
 }
 
-static enum err records_take(struct partitions *ps, struct partition *p, struct slice records)
+static enum err append_records(struct partitions *ps, struct partition *p, struct slice records)
 {
     struct log_append a = {.bytes = batches_whole(records),
                            .origin = LOG_FROM_LEADER,
@@ -343,29 +345,29 @@ static enum err records_take(struct partitions *ps, struct partition *p, struct 
     if (!err)
         err = log_append(p->log, &a);
     if (err && a.base_offset < 0) {
-        partition_advance(ps, p); /* the log may have begun anew */
+        partition_advance(ps, p); /* the log may have been restarted */
         return err;
     }
     ps->fetchers->replicated_bytes += a.bytes.len;
-    if (a.flush_due) /* after an error too: what came before it stays appended */
+    if (a.flush_due) /* even after an error: earlier batches stay appended */
         commit_sync_later(ps, p);
     partition_advance(ps, p);
     store_appended(ps->store, p->open);
     return err;
 }
 
-static enum err part_take(struct partitions *ps, struct partition *p,
-                          const struct FetchResponse_PartitionData *in)
+static enum err apply_partition_response(struct partitions *ps, struct partition *p,
+                                         const struct FetchResponse_PartitionData *in)
 {
     enum err err = in->error_code ? err_of_wire(in->error_code) : E_OK;
 
     if (err == E_OFFSET_OUT_OF_RANGE && in->log_start_offset >= 0)
-        return begin_at(ps, p, in->log_start_offset);
+        return restart_log_at(ps, p, in->log_start_offset);
     if (err)
         return err;
     if (in->diverging_epoch.epoch >= 0)
-        return cut_to(ps, p, in->diverging_epoch.epoch, in->diverging_epoch.end_offset);
-    err = records_take(ps, p, in->records);
+        return truncate_to_leader(ps, p, in->diverging_epoch.epoch, in->diverging_epoch.end_offset);
+    err = append_records(ps, p, in->records);
     if (err)
         return err;
     p->following.lags = in->high_watermark > log_end(p->log);
@@ -376,8 +378,8 @@ static enum err part_take(struct partitions *ps, struct partition *p,
     return err;
 }
 
-/* Elections and new topics reach brokers one after the other: what isn't known there yet is asked for again in a moment. */
-static bool is_not_yet(enum err err)
+/* True for errors that mean that a new leader or topic hasn't reached both brokers yet. The fetch is retried shortly. */
+static bool is_stale_metadata_error(enum err err)
 {
     return err == E_NOT_LEADER_OR_FOLLOWER || err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH ||
            err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_REPLICA_NOT_AVAILABLE;
@@ -392,9 +394,9 @@ static void throttle_count(const struct fetch_stream *s, struct slice records)
         throttle_add(&disk->node->throttles->follower, &rate, (int64_t)records.len, loop_now(disk->loop));
 }
 
-/* true: there was an error, after which the stream backs off. */
-static bool part_received(struct fetch_stream *s, const struct uuid *topic,
-                          const struct FetchResponse_PartitionData *in)
+/* Returns true after an error that makes the stream back off. */
+static bool on_partition_response(struct fetch_stream *s, const struct uuid *topic,
+                                  const struct FetchResponse_PartitionData *in)
 {
     struct partitions *ps = s->fetchers->ps;
     struct partition *p = partition_loaded(ps, &(struct partition_id){*topic, in->partition_index});
@@ -407,37 +409,37 @@ static bool part_received(struct fetch_stream *s, const struct uuid *topic,
         list_remove(&p->following.link); /* to the end, so that a throttled stream serves all in turn */
         list_add(&s->followed, &p->following.link);
     }
-    if (p->following.asked_end != log_end(p->log) || p->following.asked_epoch != p->rep.leader_epoch ||
+    if (p->following.sent_end != log_end(p->log) || p->following.sent_epoch != p->rep.leader_epoch ||
         log_directory(p->log)->offline)
         return false;
-    err = part_take(ps, p, in);
+    err = apply_partition_response(ps, p, in);
     p->following.ready = err == E_OK;
     if (!err && s->kind != STREAM_THROTTLED && is_throttled(p)) {
         struct fetch_stream *throttled = stream_of(s->fetchers, s->leader, STREAM_THROTTLED);
 
-        follow_by(throttled, p);
-        stream_go(throttled);
+        stream_add_partition(throttled, p);
+        stream_fetch(throttled);
     }
     if (!err)
         return false;
-    if (!is_not_yet(err))
+    if (!is_stale_metadata_error(err))
         TRACE(ps->io, follower_failed, log_name(p->log), s->leader, err_text(err));
     if (s->kind == STREAM_STEADY) {
         struct fetch_stream *fresh = stream_of(s->fetchers, s->leader, STREAM_FRESH);
 
-        follow_by(fresh, p);
-        stream_go(fresh);
+        stream_add_partition(fresh, p);
+        stream_fetch(fresh);
         return false;
     }
     return true;
 }
 
-static void wait_over(struct timer *t)
+static void on_wait_ended(struct timer *t)
 {
-    stream_go(container_of(t, struct fetch_stream, backoff.timer));
+    stream_fetch(container_of(t, struct fetch_stream, backoff.timer));
 }
 
-/* true: the leader has forgotten the session, so the same is asked again with all partitions. */
+/* Returns true if the leader has lost the session, so that the request must be repeated with all partitions. */
 static bool session_update(struct fetch_stream *s, const struct FetchResponse *out)
 {
     if (!out || out->error_code) {
@@ -451,7 +453,7 @@ static bool session_update(struct fetch_stream *s, const struct FetchResponse *o
 }
 
 /* The response isn't needed any more. */
-static void call_over(struct fetch_stream *s)
+static void release_response(struct fetch_stream *s)
 {
     const struct partitions *ps = s->fetchers->ps;
     bool too_large = s->call.err == E_MESSAGE_TOO_LARGE;
@@ -475,22 +477,23 @@ static void on_response(struct node_call *call)
     if (f->stopping)
         return;
     if (session_update(s, out)) {
-        call_over(s);
-        stream_go(s);
+        release_response(s);
+        stream_fetch(s);
         return;
     }
     for (int i = 0; !failed && i < out->responses.n; i++)
         for (int j = 0; j < out->responses.v[i].partitions.n; j++)
-            failed |= part_received(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
-    call_over(s);
-    commit_sync_now(f->ps); /* the next request says that it is on disk */
+            failed |=
+                on_partition_response(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
+    release_response(s);
+    commit_sync_now(f->ps); /* the next request acknowledges these records */
     if (failed)
         backoff_wait(&s->backoff, f->ps->disk->loop);
     else
         backoff_reset(&s->backoff);
     if (s->kind != STREAM_STEADY)
-        stream_go(stream_of(f, s->leader, STREAM_STEADY));
-    stream_go(s);
+        stream_fetch(stream_of(f, s->leader, STREAM_STEADY));
+    stream_fetch(s);
 }
 
 uint64_t partitions_replicated_bytes(const struct partitions *ps)
@@ -498,14 +501,14 @@ uint64_t partitions_replicated_bytes(const struct partitions *ps)
     return ps->fetchers->replicated_bytes;
 }
 
-/* ---- who is followed ---- */
+/* ---- adding and removing partitions ---- */
 
 void fetchers_forget(struct partition *p)
 {
     if (p->following.stream)
         session_end(p->following.stream);
     list_remove(&p->following.link);
-    p->following.asked_end = -1;
+    p->following.sent_end = -1;
     p->following.stream = NULL;
 }
 
@@ -518,7 +521,7 @@ static void stream_new(struct fetchers *f, int32_t leader, enum stream_kind kind
     s->kind = kind;
     list_init(&s->followed);
     list_init(&s->unchanged);
-    backoff_init(&s->backoff, wait_over);
+    backoff_init(&s->backoff, on_wait_ended);
     s->backoff.max_ms = config_int(f->ps->disk->config, C_replica_fetch_backoff_ms);
     arena_init(&s->arena, f->ps->heap, SIZE_MAX);
     list_add(&f->streams, &s->link);
@@ -537,9 +540,9 @@ void fetchers_update(struct fetchers *f, struct partition *p)
     p->following.ready = false;
     p->following.lags = true;
     s = stream_of(f, p->rep.leader, is_throttled(p) ? STREAM_THROTTLED : STREAM_FRESH);
-    follow_by(s, p);
-    backoff_reset(&s->backoff); /* that was for other partitions */
-    stream_go(s);
+    stream_add_partition(s, p);
+    backoff_reset(&s->backoff); /* the back-off was for other partitions */
+    stream_fetch(s);
 }
 
 /* ---- beginning and end ---- */

@@ -13,7 +13,7 @@
  *              follower.replication.throttled.rate allows
  * So a new partition never waits behind a long poll, and no partition waits behind a throttled one. The steady stream
  * has a fetch session (KIP-227): its requests name only partitions whose state here has changed, and the leader responds
- * only with partitions that have news.
+ * only with partitions that have changed.
  *
  * Loop:   the partitions' DISK loop; the connections are on one NET loop.
  * Memory: one response for each stream: replica.fetch.response.max.bytes, and one batch of the topics' max.message.bytes. The leader
@@ -34,21 +34,21 @@ struct fetch_stream;
 /* A partition's place in a stream. */
 struct following {
     struct list link;
-    struct fetch_stream *stream; /* NULL: it isn't followed */
-    /* What the last request said of this partition. */
-    int64_t asked_end;   /* where our log ends; -1: nothing was said */
-    int64_t asked_start; /* where it starts */
-    int64_t asked_hw;
-    int32_t asked_epoch; /* the leader epoch */
-    bool ready;          /* its last response was good: the steady stream may take it */
-    bool lags;           /* false: the last response showed that no committed records are missing */
+    struct fetch_stream *stream; /* NULL: the partition isn't being fetched */
+    /* The values that the last request sent for this partition. */
+    int64_t sent_end;   /* our log end offset; -1: not sent yet */
+    int64_t sent_start; /* our log start offset */
+    int64_t sent_hw;
+    int32_t sent_epoch; /* the leader epoch */
+    bool ready;         /* its last response was good: the steady stream may take it */
+    bool lags;          /* false: the last response showed that no committed records are missing */
 };
 
 struct fetchers *fetchers_new(struct partitions *ps);
-/* The partition's leader or leader epoch has changed: it is followed from now on, or not any more. */
+/* Starts or stops fetching a partition after its leader or leader epoch has changed. */
 void fetchers_update(struct fetchers *f, struct partition *p);
-/* It isn't followed any more: before it is freed. */
+/* Stops fetching a partition. Must be called before the partition is freed. */
 void fetchers_forget(struct partition *p);
-/* Nothing more is asked; `stopped` runs on the DISK loop when nothing is left on the NET loop, which runs until then. */
+/* Stops sending requests. `call` returns once nothing is left on the NET loop, which must run until then. */
 void fetchers_stop(struct fetchers *f, struct msg *call);
 void fetchers_drop(struct fetchers *f);

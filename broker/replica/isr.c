@@ -58,7 +58,7 @@ static void propose_if_due(struct partitions *ps, struct partition *p)
     report_isr_change(c, proposal_returned);
 }
 
-/* ---- followers that have stopped fetching cause no event, so a timer finds them ---- */
+/* ---- the timer that finds followers that have stopped fetching ---- */
 
 static void tick(struct timer *t)
 {

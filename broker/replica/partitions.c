@@ -107,7 +107,7 @@ enum err partition_find_replica(struct partitions *ps, const struct partition_id
     return E_OK;
 }
 
-/* ---- what a partition knows ---- */
+/* ---- a partition's state ---- */
 
 const struct partition_id *partition_id(const struct partition *p)
 {
@@ -164,7 +164,7 @@ struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch)
     return log_epoch_end(p->log, epoch);
 }
 
-/* ---- what the store needs ---- */
+/* ---- callbacks of the store ---- */
 
 static enum err on_load(struct disk_loop *disk, const struct image_topic *topic, int32_t index)
 {

@@ -2,7 +2,7 @@
  *
  * Loop:   the DISK loop that owns the partitions (node/partition_id.h).
  * Memory: a partition is loaded when it is first used, or when it begins to follow. A pointer to it is valid until the callback
- *         returns; whoever waits keeps its id. Timers belong to the loop, not to partitions.
+ *         returns; a caller that waits keeps its id. Timers belong to the loop, not to partitions.
  * Order:  the loop writes all appends of one turn, then syncs those that must be on disk, then responds. The high watermark rises
  *         before the response is sent. Waiting consumers are woken at that moment, followers a little later.
  * Always: 1. high watermark <= log end; on the leader also log start <= high watermark
@@ -34,11 +34,11 @@ void partitions_drop(struct partitions *ps);                    /* after its loo
 /* Finds a partition that this node leads, and loads it if necessary.
  * E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER, E_KAFKA_STORAGE_ERROR */
 enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out);
-/* The same, or one that this node follows. */
+/* The same, but also finds a partition that this node follows. */
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out);
 struct partition *partition_loaded(struct partitions *ps, const struct partition_id *id); /* or NULL */
 
-/* ---- what a partition knows (partitions.c) ---- */
+/* ---- a partition's state (partitions.c) ---- */
 
 const struct partition_id *partition_id(const struct partition *p);
 struct log *partition_log(const struct partition *p);                       /* to read it */
@@ -72,7 +72,7 @@ void partitions_flush(struct partitions *ps, struct flush_wait *w);
 /* Deletes the records before `offset`. E_OFFSET_OUT_OF_RANGE: it is above the high watermark. */
 enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset);
 
-/* What producers and coordinators have appended while this process led the partition. */
+/* The totals that producers and coordinators have appended while this process led the partition. */
 struct received {
     uint64_t bytes, records;
 };
@@ -101,6 +101,6 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
 enum err partition_fetched(struct partitions *ps, struct partition *p, int32_t replica, int64_t broker_epoch,
                            int64_t log_start, int64_t offset);
 bool partition_in_sync(const struct partition *p, int32_t replica);
-/* The live replica in that rack from which a consumer should read on at `offset` (KIP-392); this broker: none, or itself. */
+/* Returns the preferred read replica (KIP-392): a live in-sync replica in `rack` that has `offset`, or else this broker. */
 int32_t partition_nearest(const struct partitions *ps, const struct partition *p, struct slice rack,
                           int64_t offset);

@@ -1,5 +1,5 @@
-/* What the files of replica/ share. A partition, and the partitions of a loop, consist of one struct for each file. Only that file uses
- * the fields marked as its own, which `make tidy` checks. Loop, memory and order: partitions.h. */
+/* Declarations shared by the files of replica/. Each file has its own struct inside a partition and inside a loop's partitions. `make
+ * tidy` checks that no other file uses its fields. partitions.h has the rules for loops, memory and order. */
 #pragma once
 #include "base/call.h"
 #include "base/check.h"
@@ -36,17 +36,17 @@ struct loop_waits {
 struct partition_watchers {
     /* ---- watchers.c's own ---- */
     struct list watches;   /* of consumers: struct watch.of_partition */
-    struct list news;      /* in the loop's list */
-    uint64_t news_count;   /* the loop's, when it was added there */
-    struct list held_back; /* in the loop's list */
+    struct list news;      /* link in loop_watchers.news */
+    uint64_t news_count;   /* the loop's news_count at this partition's last change */
+    struct list held_back; /* link in loop_watchers.held_back */
     int64_t unseen_bytes;  /* appended since the high watermark rose last */
-    int64_t stable;        /* the last stable offset at that time … */
-    bool stable_behind;    /* … and whether it was below the high watermark */
+    int64_t stable;        /* the last stable offset when the high watermark last rose */
+    bool stable_behind;    /* `stable` was below the high watermark then */
 };
 struct loop_watchers {
     /* ---- watchers.c's own ---- */
     struct list followers; /* struct watcher.link */
-    struct list news;      /* partitions that have had news for followers, the latest at the end */
+    struct list news;      /* partitions with changes for followers, the latest last */
     uint64_t news_count;
     struct list held_back; /* partitions whose followers don't know the new high watermark yet */
     struct timer held_back_timer;
@@ -54,7 +54,7 @@ struct loop_watchers {
 
 struct partition_isr {
     /* ---- isr.c's own ---- */
-    int64_t backoff_until; /* after a refused ISR: loop time before which no other is proposed */
+    int64_t backoff_until; /* loop time until which no ISR is proposed, after a refusal */
 };
 struct loop_isr {
     /* ---- isr.c's own ---- */
@@ -65,13 +65,13 @@ struct loop_isr {
 
 struct partition_verification {
     /* ---- verification.c's own ---- */
-    struct list producers; /* that begin a transaction here, oldest first */
+    struct list producers; /* producers that begin a transaction here, oldest first */
 };
 struct loop_verification {
     /* ---- verification.c's own ---- */
     uint64_t questions;  /* requests to transaction coordinators so far */
     struct list settled; /* verifications that wait for no coordinator, oldest first */
-    int count;           /* of all partitions */
+    int count;           /* verifications in all partitions of the loop */
 };
 
 struct loop_follow_metadata {
@@ -87,7 +87,7 @@ struct partition {
     struct log *log; /* open_log_current() */
     int64_t loaded_end;
     bool throttled_leader;   /* leader.replication.throttled.replicas names it on this broker */
-    bool throttled_follower; /* follower.replication.throttled.replicas does */
+    bool throttled_follower; /* the same for follower.replication.throttled.replicas */
 
     struct replication rep; /* changed only by the functions of replication.h */
     struct partition_commit commit;
@@ -139,17 +139,18 @@ void commit_add(struct partition *p);
 void commit_forget(struct partition *p);
 void commit_sync_later(struct partitions *ps, struct partition *p); /* by the next commit_sync_now() */
 void commit_sync_now(struct partitions *ps);
-bool commit_is_pending(const struct partitions *ps); /* the message of partitions_flush() is on its way */
+bool commit_is_pending(const struct partitions *ps); /* a flush is queued but hasn't run yet */
 /* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
 void partition_advance(struct partitions *ps, struct partition *p);
-void partition_hw_rose(struct partitions *ps, struct partition *p); /* notifies all who wait for that */
+void partition_hw_rose(struct partitions *ps,
+                       struct partition *p); /* notifies waiting requests and fetches */
 
 /* waits.c */
 void waits_init(struct partitions *ps);
 void waits_add(struct partition *p);
 void waits_hw_rose(struct partition *p);
 void waits_follower_fetched(struct partition *p);
-void waits_end(struct partition *p, enum err err); /* also those for a verification */
+void waits_end(struct partition *p, enum err err); /* also ends waits for a verification */
 void waits_stop(struct partitions *ps);
 
 /* watchers.c */
@@ -165,7 +166,7 @@ void watchers_stop(struct partitions *ps);
 
 /* isr.c */
 void isr_init(struct partitions *ps);
-void isr_watch(struct partitions *ps); /* from now on, looks regularly for followers that lag */
+void isr_watch(struct partitions *ps); /* starts the periodic check for lagging followers */
 void isr_stop(struct partitions *ps);
 
 /* verification.c */
@@ -173,5 +174,5 @@ void verifications_init(struct partitions *ps);
 void verifications_add(struct partition *p);
 void verifications_appended(struct partitions *ps, struct partition *p, struct slice batch);
 void verifications_end(struct partition *p,
-                       enum err err); /* another leader epoch, or no partition any more */
+                       enum err err); /* on a new leader epoch, or when the partition is unloaded */
 int verifications_count(const struct partitions *ps);

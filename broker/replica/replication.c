@@ -20,7 +20,7 @@ void replication_drop(struct replication *r, struct heap *h)
     r->n = 0;
 }
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 struct replica *replication_follower(const struct replication *r, int32_t id)
 {
@@ -86,8 +86,8 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
 
 /* ---- events ---- */
 
-/* Keeps what is known of the followers from this leader epoch. New ones that are in the ISR count as caught up, which gives
- * them replica.lag.time.max.ms to begin fetching. */
+/* Keeps the followers' state within a leader epoch. New followers that are in the ISR count as caught up, which gives them
+ * replica.lag.time.max.ms to begin fetching. */
 static void followers_adopt(struct replication *r, struct heap *h, const struct replication_state *s,
                             bool new_epoch, int64_t now_ms)
 {

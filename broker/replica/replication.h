@@ -1,5 +1,5 @@
-/* What a broker knows of the replicas of one partition, and what follows from it: role, high watermark, ISR.
- * Pure: no clock, no log, no socket. The caller brings the events and does what the results ask for.
+/* The replication state of one partition: this broker's role, the high watermark and the ISR.
+ * Pure: no clock, no log, no socket. The caller passes in events and acts on the results.
  *
  *   leader                                                    follower
  *     the log grew ───► its end ──────┐                         the leader sent its high watermark
@@ -16,7 +16,7 @@
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
  *  5. Below min.insync.replicas the high watermark stands still.
  *
- * Not every fetch is an event: most leave out partitions without news (api/fetch_session.h). So fetched_ms and caught_up_ms may be
+ * Not every fetch is an event: most leave out partitions that haven't changed (api/fetch_session.h). So fetched_ms and caught_up_ms may be
  * some seconds old, a small part of replica.lag.time.max.ms. */
 #pragma once
 #include "base/mem.h"
@@ -29,11 +29,11 @@ struct replica {
     bool proposed;        /* in the proposed ISR; the same as in_isr if none is proposed */
     bool active;          /* neither fenced nor about to shut down, by the image */
     int64_t image_epoch;  /* its broker epoch in the image */
-    int64_t broker_epoch; /* the one it fetched with; -1: it hasn't fetched in this leader epoch */
+    int64_t broker_epoch; /* broker epoch of its last fetch; -1: no fetch in this leader epoch */
     int64_t end;          /* the first offset that it lacks; -1: not known */
     int64_t start;        /* the first offset that it has; -1: not known */
-    int64_t leader_end;   /* the end of our log when it fetched last … */
-    int64_t fetched_ms;   /* … and when that was */
+    int64_t leader_end;   /* our log end offset at its last fetch */
+    int64_t fetched_ms;   /* the time of its last fetch */
     int64_t caught_up_ms; /* when it last had all records */
 };
 
@@ -43,8 +43,8 @@ struct replication {
     int32_t leader;
     int32_t leader_epoch;
     int32_t partition_epoch;
-    int64_t epoch_start; /* a leader's: where the log ended when it took over */
-    int64_t end;         /* of the log; with log.durable, of what is on disk */
+    int64_t epoch_start; /* the log end offset when this broker became leader */
+    int64_t end;         /* log end offset; with log.durable, the end of the synced part */
     int64_t hw;
     int32_t min_isr; /* min.insync.replicas, at most the number of replicas */
     int32_t lag_max_ms;
@@ -62,12 +62,12 @@ void replication_drop(struct replication *r, struct heap *h);
 struct replication_state {
     int32_t leader, leader_epoch, partition_epoch;
     int32_t min_isr;                /* as configured */
-    int64_t log_end;                /* all of the log, on disk or not */
-    bool is_replica;                /* this broker */
-    int n;                          /* replicas besides it */
+    int64_t log_end;                /* includes records that aren't synced yet */
+    bool is_replica;                /* this broker has a replica */
+    int n;                          /* the number of other replicas */
     const struct replica *replicas; /* of each: id, in_isr, active, image_epoch */
 };
-/* true: another role or another leader epoch than before. An older state than the known one changes nothing. */
+/* Applies new metadata, unless it is older than the known state. Returns true if the role or the leader epoch has changed. */
 bool replication_adopt(struct replication *r, struct heap *h, const struct replication_state *s,
                        int64_t now_ms);
 /* The log grew, was flushed, or (a follower's) was truncated, and ends at `end`. true: the high watermark rose. */
@@ -86,14 +86,14 @@ bool replication_propose(struct replication *r, int64_t now_ms);
 /* The controller has refused the proposed ISR. Not for a failed request: it may have been accepted. */
 void replication_refused(struct replication *r);
 
-/* ---- questions ---- */
+/* ---- queries ---- */
 
 struct replica *replication_follower(const struct replication *r,
                                      int32_t id);      /* NULL: not a replica, or this broker */
 int replication_isr_size(const struct replication *r); /* with the leader */
 /* Records below it are deleted on all live replicas. log_start: the leader's. */
 int64_t replication_low_watermark(const struct replication *r, int64_t log_start);
-/* Are enough replicas in sync for acks=all? Asked before an append, and again when the high watermark has passed it. */
+/* True if enough replicas are in sync for acks=all. Checked before an append, and again when the high watermark has passed it. */
 static inline bool replication_enough(const struct replication *r)
 {
     return replication_isr_size(r) >= r->min_isr;

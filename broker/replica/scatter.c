@@ -11,7 +11,8 @@ struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, stru
     struct scatter *s = arena_alloc(&r->arena, sizeof(*s));
 
     s->request = r;
-    s->sender = r->conn ? (const void *)r->conn : r; /* without a connection it waits behind no other */
+    s->sender =
+        r->conn ? (const void *)r->conn : r; /* a request without a connection isn't ordered with others */
     s->each = each;
     s->pass = pass;
     s->done = done;

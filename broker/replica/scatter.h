@@ -19,7 +19,7 @@ struct scatter_item {
     struct scatter_item *next; /* of its shard */
     struct partition_id id;
     enum err err;           /* the result for this partition */
-    struct disk_loop *disk; /* that owns it */
+    struct disk_loop *disk; /* the loop that owns the partition */
 };
 
 struct shard {
@@ -30,7 +30,7 @@ struct shard {
     struct scatter_item *last;
     bool wanted;                  /* it takes part in a pass, even without items */
     void *state;                  /* the handler's own */
-    struct arena arena;           /* its pieces last as long as the request */
+    struct arena arena;           /* allocations last as long as the request */
     int holds;                    /* shard_hold() */
     struct scatter_item *current; /* the next one for each() */
     struct list link;             /* in disk_loop.long_shards */

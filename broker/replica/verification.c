@@ -14,7 +14,7 @@ struct verification {
     int16_t producer_epoch;
     enum { ASKED, CONFIRMED, FAILED } state;
     bool add;
-    int32_t first_sequence; /* the lowest that came: its batch has to be appended first */
+    int32_t first_sequence; /* the lowest sequence seen; that batch must be appended first */
     int64_t settled_ns;
     uint64_t question;
     struct list waits; /* struct verification_wait.link, in order; only while it is ASKED */
@@ -49,7 +49,7 @@ static void verification_end(struct verification *v, enum err err)
         struct verification_wait *w = list_first(&waits, struct verification_wait, link);
 
         list_remove(&w->link);
-        w->done(w, err); /* last touch */
+        w->done(w, err); /* may free w */
     }
 }
 
@@ -103,7 +103,8 @@ static struct verification *verification_new(struct partitions *ps, struct parti
 }
 
 /* Checks the order of the producer's batches, after the coordinator has confirmed the partition. */
-static enum err turn_check(struct partitions *ps, struct partition *p, const struct verification_wait *w)
+static enum err check_batch_order(struct partitions *ps, struct partition *p,
+                                  const struct verification_wait *w)
 {
     const struct verification *v;
 
@@ -112,7 +113,7 @@ static enum err turn_check(struct partitions *ps, struct partition *p, const str
     v = verification_of(ps, p, w->producer_id);
     if (!v || w->sequence > v->first_sequence)
         return E_NOT_ENOUGH_REPLICAS;
-    /* in version 2 each transaction begins at 0 */
+    /* With transaction version 2, a producer's first batch must have sequence 0. */
     return w->add && w->sequence > 0 && !producers_get(log_producers(p->log), w->producer_id)
                ? E_OUT_OF_ORDER_SEQUENCE_NUMBER
                : E_OK;
@@ -142,7 +143,7 @@ bool partition_verify(struct partitions *ps, struct partition *p, struct verific
     if (v->state == ASKED) {
         list_add(&v->waits, &w->link);
     } else if (v->state == CONFIRMED || w->sequence > v->first_sequence) {
-        w->done(w, turn_check(ps, p, w));
+        w->done(w, check_batch_order(ps, p, w));
     } else {
         v->state = ASKED;
         list_remove(&v->settled);
@@ -176,7 +177,7 @@ void partition_verified(struct partitions *ps, const struct partition_id *id, ui
         struct verification_wait *w = list_first(&waits, struct verification_wait, link);
 
         list_remove(&w->link);
-        w->done(w, err ? err : turn_check(ps, p, w));
+        w->done(w, err ? err : check_batch_order(ps, p, w));
     }
 }
 

@@ -3,9 +3,9 @@
  * here, and consumers with read_committed could not read past these batches.
  *
  *     partition_verify() ─┬► the transaction is open here, or confirmed: `done` at once
- *                         ├► nobody has asked yet: returns true, and the caller asks the coordinator
+ *                         ├► no request is pending: returns true, and the caller sends one to the coordinator
  *                         │      ─► partition_verified() ─► `done` of all batches that wait for this response
- *                         └► somebody else has asked: `done` with the same response
+ *                         └► a request is pending: `done` with the same response
  *
  * Loop:   the partition's DISK loop.
  * Memory: a struct verification_wait is lent until `done`. A producer whose first batch failed is remembered
@@ -28,7 +28,7 @@ struct verification_wait {
     bool add;         /* the coordinator is asked to add the partition, not only whether it was added */
     uint64_t question;
     /* E_OK: append it now. Or the coordinator's error; E_INVALID_TXN_STATE (the transaction has ended), E_INVALID_PRODUCER_EPOCH,
-     * E_NOT_ENOUGH_REPLICAS (an earlier batch must come first), or what partition_wait() says. */
+     * E_NOT_ENOUGH_REPLICAS (an earlier batch must come first), or an error of partition_wait(). */
     void (*done)(struct verification_wait *w, enum err err);
 };
 

@@ -6,7 +6,7 @@ static void wait_end(struct hw_wait *w, enum err err)
 {
     list_remove(&w->link);
     list_remove(&w->all);
-    w->done(w, err); /* last touch */
+    w->done(w, err); /* may free w */
 }
 
 /* ---- timeouts ---- */

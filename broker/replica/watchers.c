@@ -2,7 +2,7 @@
 #include "broker/replica/partitions_internal.h"
 
 enum { HELD_BACK_MS = 5 };
-#define ENOUGH INT64_MAX /* bytes that wake any watcher */
+#define ENOUGH INT64_MAX /* a byte count that wakes any watcher */
 
 /* ---- a watcher ---- */
 
@@ -22,7 +22,8 @@ void watcher_start(struct partitions *ps, struct watcher *w, int64_t need)
         list_add(&ps->watchers.followers, &w->link);
 }
 
-/* A fetch may name a partition many times. It adds all its watches at once, so an earlier one is the partition's last. */
+/* A fetch may name a partition many times. It adds all its watches at once, so a duplicate can only be the last in the partition's
+ * list. */
 void watcher_add(struct watcher *w, struct watch *watch, struct partition *p)
 {
     struct list *watches = &p->watchers.watches;
@@ -92,8 +93,8 @@ static void notify_consumers(struct partition *p, enum reader reader, int64_t by
     }
 }
 
-/* Notifies fetches with read_committed if the last stable offset has changed. After the end of a transaction nobody has
- * counted the bytes that they may read, so all of them are woken. */
+/* Notifies read_committed fetches if the last stable offset has changed. When a transaction ends, the number of newly readable bytes
+ * is unknown, so all of them are woken. */
 static void notify_committed_readers(struct partition *p, int64_t bytes)
 {
     int64_t stable = partition_last_stable(p);
@@ -177,7 +178,7 @@ void watchers_appended(struct partitions *ps, struct partition *p, int64_t bytes
 
 void watchers_hw_rose(struct partitions *ps, struct partition *p)
 {
-    /* Nothing is counted if an earlier rise has taken the count, or if this is a follower. */
+    /* unseen_bytes is 0 if an earlier rise has reset it, or on a follower. Then all consumers are woken. */
     int64_t bytes = p->watchers.unseen_bytes > 0 ? p->watchers.unseen_bytes : ENOUGH;
 
     p->watchers.unseen_bytes = 0;

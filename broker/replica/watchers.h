@@ -4,14 +4,14 @@
 #pragma once
 #include "broker/replica/partitions.h"
 
-/* What a fetch may see: all records, those below the high watermark, or those below the last stable offset. */
+/* Which records a fetch may read: all, those below the high watermark, or those below the last stable offset. */
 enum reader { READS_ALL, READS_REPLICATED, READS_COMMITTED };
 
 /* A waiting fetch on one DISK loop. Only watchers.c uses the fields. */
 struct watcher {
-    struct list link;    /* a follower's: among those of the loop */
-    struct list watches; /* a consumer's: struct watch.of_watcher */
-    struct list ready;   /* while those to wake are picked */
+    struct list link;    /* for a follower: link in the loop's list */
+    struct list watches; /* for a consumer: struct watch.of_watcher */
+    struct list ready;   /* link in a temporary list of watchers to wake */
     int64_t need;
     enum reader reader;
     int32_t replica;
@@ -36,11 +36,13 @@ void watcher_add(struct watcher *w, struct watch *watch, struct partition *p);
 void watcher_clear(struct watcher *w);           /* it watches nothing any more */
 bool watcher_is_waking(const struct watcher *w); /* `woken` is about to run, and can't be cancelled */
 
-/* ---- news for followers, so that their fetches needn't look at idle partitions ---- */
+/* ---- changed partitions ("news"), so that followers' fetches can skip idle ones ---- */
 
 uint64_t partitions_news_count(const struct partitions *ps);
-/* Walks over the partitions that have had news since the count was `since`, from after = NULL on. Returns NULL at the end. */
+/* Iterates over the partitions that have changed since partitions_news_count() was `since`. Begin with after = NULL. Returns NULL at
+ * the end. */
 const struct partition *partitions_next_news(const struct partitions *ps, uint64_t since,
                                              const struct partition *after);
-/* True for a few milliseconds after the high watermark has risen. That alone doesn't end a follower's fetch until then. */
+/* True for a few milliseconds after the high watermark has risen. During that time, the rise alone doesn't complete a follower's
+ * fetch. */
 bool partition_hw_is_held_back(const struct partition *p);

@@ -1,8 +1,8 @@
 #include "broker/storage/store_internal.h"
 
 enum {
-    WRITE_BACK_FILES = 16, /* that the flusher gets at a time */
-    SEARCH_STEP = 256,     /* logs in which one step looks for such files */
+    WRITE_BACK_FILES = 16, /* files that the flusher gets at a time */
+    SEARCH_STEP = 256,     /* logs that one step searches for large unsynced files */
     SYNC_STEP = 64         /* logs that one step syncs */
 };
 
@@ -18,7 +18,7 @@ struct checkpointer {
     /* The checkpoint that is running: */
     struct msg call;
     struct checkpoint *rows; /* ROWS_KINDS for each directory; NULL: none is running */
-    struct disk_loop *disk;  /* whose turn it is */
+    struct disk_loop *disk;  /* the loop that is being checkpointed */
     uint32_t at;             /* position in that loop's partitions */
     struct file *files[WRITE_BACK_FILES];
     int n_files;

@@ -2,9 +2,9 @@
 #include "log/clean_task.h"
 #include <float.h>
 
-enum { MAPS_SHARE = 8 }; /* the maps of all loops may take this part of the node's memory */
+enum { MAPS_SHARE = 8 }; /* the offset maps of all loops may take 1/8 of the node's memory */
 
-/* How far a compacted partition is clean. */
+/* The offset up to which a partition has been compacted. */
 struct cleaned {
     struct slice name;
     int64_t offset; /* -1: never */
@@ -87,7 +87,7 @@ void cleaner_check(struct cleaner *c, const struct open_log *o)
     if (!log_settings(o->log)->cleanup_compact)
         return;
     row = row_of(c, o->stored->name);
-    if (row->offset > log_end(o->log)) /* other records have followed a truncation, perhaps before a crash */
+    if (row->offset > log_end(o->log)) /* the log was truncated, perhaps before a crash */
         row->offset = -1;
     cleaner_tick_soon(c);
 }
@@ -103,7 +103,7 @@ static bool is_due(struct cleaner *c, const struct open_log *o, struct clean_ran
     return !clean_find_range(o->log, row->offset, stable, io_wall_ms(c->store->io), range) && range->due;
 }
 
-/* The dirtiest of those that are due; NULL: none is. */
+/* Returns the dirtiest log that is due for compaction, or NULL. */
 static struct open_log *choose(struct cleaner *c, struct clean_range *range)
 {
     struct open_log *best = NULL, *o;

@@ -12,9 +12,9 @@ struct stored_partition;
 struct cleaner *cleaner_new(struct store *st);
 void cleaner_set_cleaned(struct cleaner *c, struct slice name, int64_t offset); /* from the checkpoint */
 void cleaner_run(struct cleaner *c);
-/* The log was opened, got other settings, or was truncated. It may be a compacted one. */
+/* Checks whether the log needs compaction, after it was opened, reconfigured or truncated. */
 void cleaner_check(struct cleaner *c, const struct open_log *o);
-/* The partition's log is about to be deleted: a cleaning of it ends now. */
+/* Aborts a running compaction of the partition, before its log is deleted. */
 void cleaner_forget(struct cleaner *c, const struct stored_partition *s);
 /* Adds the rows for one directory's cleaner-offset-checkpoint. */
 void cleaner_add_rows(const struct cleaner *c, int dir, struct checkpoint *cleaned);

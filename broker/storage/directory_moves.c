@@ -15,9 +15,9 @@ struct directory_move {
     struct open_log *source;
     struct log *log;
     int dir;
-    uint32_t cuts;     /* log_truncations() of the replica when the copy was last compared with it */
-    int64_t unsynced;  /* bytes */
-    char *placeholder; /* its path; NULL: there is none yet */
+    uint32_t truncations; /* log_truncations() of the replica when the copy was last compared with it */
+    int64_t unsynced;     /* bytes */
+    char *placeholder;    /* its path; NULL: there is none yet */
 };
 
 struct directory_moves {
@@ -74,7 +74,7 @@ static void move_free(struct store *st, struct directory_move *m)
 }
 
 /* Makes the -future directories in log.dirs[dir] durable. */
-static enum err names_sync(struct store *st, int dir)
+static enum err sync_future_dirs(struct store *st, int dir)
 {
     enum err err = dir_sync(st->io, dir_path(st, dir));
 
@@ -99,11 +99,11 @@ static enum err restart(struct store *st, struct directory_move *m)
 
 /* Truncates the copy to the part that the replica still has. Both logs are equal up
  * to the first offset at which the records of a common epoch end in one of them. */
-static enum err copy_compare(struct store *st, struct directory_move *m)
+static enum err truncate_copy(struct store *st, struct directory_move *m)
 {
     const struct log *log = m->source->log;
 
-    m->cuts = log_truncations(log);
+    m->truncations = log_truncations(log);
     while (log_end(m->log) > log_start(m->log)) {
         int32_t epoch = epochs_latest(log_epochs(m->log));
         struct epoch_end there = log_epoch_end(log, epoch), here = log_epoch_end(m->log, there.epoch);
@@ -181,7 +181,7 @@ static enum err placeholder_make(struct store *st, struct directory_move *m)
         heap_free(st->heap, name);
     }
     err = dir_make(st->io, m->placeholder);
-    return err && err != E_EXISTS ? err : names_sync(st, m->dir);
+    return err && err != E_EXISTS ? err : sync_future_dirs(st, m->dir);
 }
 
 /* The copy is complete and replaces the replica's log. */
@@ -236,8 +236,8 @@ static enum err move_step(struct store *st, struct directory_move *m)
 
     if (log_directory(log)->offline || log_directory(m->log)->offline)
         return E_KAFKA_STORAGE_ERROR;
-    if (m->cuts != log_truncations(log))
-        err = copy_compare(st, m);
+    if (m->truncations != log_truncations(log))
+        err = truncate_copy(st, m);
     if (!err && log_end(m->log) < log_start(log))
         err = restart(st, m);
     if (!err && log_end(m->log) < log_end(log))
@@ -288,7 +288,8 @@ static enum err move_open(struct store *st, struct open_log *o, int dir, const c
     if (err)
         return err;
     m = heap_alloc(st->heap, sizeof(*m));
-    *m = (struct directory_move){.source = o, .log = log, .dir = dir, .cuts = log_truncations(o->log) - 1};
+    *m = (struct directory_move){
+        .source = o, .log = log, .dir = dir, .truncations = log_truncations(o->log) - 1};
     o->move = m;
     list_add(&st->moves->all, &m->link);
     step_soon(st->moves);
@@ -314,7 +315,7 @@ static enum err move_begin(struct store *st, struct open_log *o, int dir)
         err = log_skip_to(o->move->log, log_end(o->move->log),
                           io_wall_ms(st->io)); /* creates the copy's directory */
     if (!err)
-        err = names_sync(st, dir);
+        err = sync_future_dirs(st, dir);
     if (err)
         directory_move_cancel(st->moves, o);
     return err;

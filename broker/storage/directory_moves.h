@@ -28,8 +28,8 @@ struct directory_moves;
 struct directory_moves *directory_moves_new(struct store *st);
 /* Called at the start of the broker for each unfinished copy in a log directory. `name` is copied. */
 void directory_move_found(struct directory_moves *all, int dir, const char *name);
-/* Called at the start for a second log of a replica. Returns true if a crash kept it from replacing the first one. It is an
- * unfinished copy again then. */
+/* Called at startup for a second log of a replica. If a crash interrupted it while it replaced the first log, turns it back into an
+ * unfinished copy and returns true. */
 bool directory_move_take_back(struct directory_moves *all, int dir, const char *name);
 void directory_moves_run(struct directory_moves *all); /* continues the moves that were found */
 void directory_moves_stop(struct directory_moves *all, struct msg *call);

@@ -30,7 +30,7 @@ static enum err dir_read(struct log_dirs *all, struct locked_dir *d)
     return err ? err : log_dir_last_run_read(all->io, d->path, &d->past);
 }
 
-static enum err dir_agrees(struct log_dirs *all, const struct locked_dir *d, int32_t node_id)
+static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir *d, int32_t node_id)
 {
     if (d->meta.node_id != node_id) {
         snprintf(all->why, sizeof(all->why), "%s: meta.properties says node.id=%d, the settings say %d",
@@ -45,7 +45,7 @@ static enum err dir_agrees(struct log_dirs *all, const struct locked_dir *d, int
     return E_OK;
 }
 
-/* If a disk fails, the node starts without it. If there is something to correct for the operator (all->why), it doesn't start. */
+/* A disk failure only takes the directory offline. An error that the operator must correct (all->why) prevents the start. */
 static enum err dir_open(struct log_dirs *all, struct locked_dir *d)
 {
     enum err err = dir_read(all, d);
@@ -90,19 +90,19 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
     if (!err)
         err = metadata_open(all, config);
     if (!err)
-        err = dir_agrees(all, &all->metadata, (int32_t)config_int(config, C_node_id));
+        err = check_dir_identity(all, &all->metadata, (int32_t)config_int(config, C_node_id));
     for (int i = 0; i < all->n && !err; i++)
         if (!all->dirs[i].offline)
-            err = dir_agrees(all, &all->dirs[i], (int32_t)config_int(config, C_node_id));
+            err = check_dir_identity(all, &all->dirs[i], (int32_t)config_int(config, C_node_id));
     if (err)
         log_dirs_drop(all);
     return err;
 }
 
-static void reserve_look(struct log_dirs *all, const char *path)
+static void update_reserve(struct log_dirs *all, const char *path)
 {
-    bool tight;
-    enum err err = log_reserve_update(all->io, path, &tight);
+    bool disk_full;
+    enum err err = log_reserve_update(all->io, path, &disk_full);
 
     if (err)
         TRACE(all->io, log_reserve_failed, path, err_text(err));
@@ -112,9 +112,9 @@ void log_dirs_reserve(struct log_dirs *all)
 {
     for (int i = 0; i < all->n; i++)
         if (!all->dirs[i].offline)
-            reserve_look(all, all->dirs[i].path);
+            update_reserve(all, all->dirs[i].path);
     if (all->metadata.lock) /* a directory of its own */
-        reserve_look(all, all->metadata.path);
+        update_reserve(all, all->metadata.path);
 }
 
 static bool after_power_cut(const struct locked_dir *d)
@@ -122,7 +122,7 @@ static bool after_power_cut(const struct locked_dir *d)
     return !d->past.clean && !d->past.same_boot;
 }
 
-static enum err running(struct log_dirs *all, bool power_cut)
+static enum err mark_dirs_running(struct log_dirs *all, bool power_cut)
 {
     for (int i = 0; i < all->n; i++) {
         enum err err;
@@ -137,7 +137,7 @@ static enum err running(struct log_dirs *all, bool power_cut)
 
 enum err log_dirs_mark_running(struct log_dirs *all)
 {
-    return running(all, false);
+    return mark_dirs_running(all, false);
 }
 
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered)
@@ -162,13 +162,13 @@ bool log_dirs_must_recover(const struct log_dirs *all)
 
 enum err log_dirs_mark_recovered(struct log_dirs *all)
 {
-    return running(all, true);
+    return mark_dirs_running(all, true);
 }
 
-/* ---- what lies in the directories ---- */
+/* ---- finding the partitions in the directories ---- */
 
 /* A partition that was found in another directory than the metadata says. */
-struct elsewhere {
+struct misplaced {
     const char *name;
     const struct image_topic *topic;
     int32_t index;
@@ -181,7 +181,7 @@ struct search {
     struct node *node;
     const struct image *image;
     struct arena arena;
-    VECTOR(struct elsewhere) elsewhere;
+    VECTOR(struct misplaced) misplaced;
     struct checkpoint *rows; /* ROWS_KINDS of each directory */
     /* of one directory */
     int dir;
@@ -195,12 +195,12 @@ static struct store *store_of(const struct search *s, struct slice topic, int32_
     return partition_loop(s->node, topic, index)->store;
 }
 
-static void elsewhere_add(struct search *s, const char *name, const struct image_topic *topic, int32_t index,
+static void add_misplaced(struct search *s, const char *name, const struct image_topic *topic, int32_t index,
                           const int64_t rows[ROWS_KINDS])
 {
-    struct elsewhere *e = vector_add(&s->arena, &s->elsewhere);
+    struct misplaced *e = vector_add(&s->arena, &s->misplaced);
 
-    *e = (struct elsewhere){
+    *e = (struct misplaced){
         .name = arena_str(&s->arena, SLICE(name)), .topic = topic, .index = index, .dir = s->dir};
     memcpy(e->rows, rows, sizeof(e->rows));
 }
@@ -221,7 +221,8 @@ static int64_t start_elsewhere(const struct search *s, struct slice topic, int32
     return start;
 }
 
-static void found_one(void *arg, const char *name, enum log_dir_kind kind, struct slice topic, int32_t index)
+static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                         int32_t index)
 {
     struct search *s = arg;
     const struct image_topic *t;
@@ -246,19 +247,19 @@ static void found_one(void *arg, const char *name, enum log_dir_kind kind, struc
         rows[i] = checkpoint_get(&s->rows[s->dir * ROWS_KINDS + i], topic, index);
     if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id))
         rows[ROWS_RECOVERY] = rows[ROWS_START] = rows[ROWS_HW] = rows[ROWS_CLEANED] =
-            -1; /* of a topic that is gone */
+            -1; /* the rows belong to a deleted topic */
     if (rows[ROWS_START] < 0 && s->log_dirs->n > 1)
         rows[ROWS_START] = start_elsewhere(s, topic, index, checkpoint_topic(&t->id));
     s->n_found++;
     st = store_of(s, topic, index);
     if (store_named_dir(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
-        elsewhere_add(s, name, t, index, rows);
+        add_misplaced(s, name, t, index, rows);
 }
 
-/* Somebody moved the partition's directory, or the last process couldn't report it: it is reported now. If the
- * partition was also found where it belongs, this is the copy of an interrupted move, or an older copy. That is renamed, so that it
- * is never used. */
-static void elsewhere_take(const struct search *s, const struct elsewhere *e)
+/* Handles a partition in another directory than the metadata says: an operator moved it, or the last process couldn't report it. Its
+ * directory is reported now. If the partition also exists in the expected directory, this one is an interrupted move or an old copy,
+ * and is renamed so that it is never served. */
+static void adopt_misplaced(const struct search *s, const struct misplaced *e)
 {
     const struct locked_dir *dir = &s->log_dirs->dirs[e->dir];
     struct store *st = store_of(s, e->topic->name, e->index);
@@ -303,7 +304,7 @@ static void checkpoints_drop(struct search *s)
 }
 
 /* The directory couldn't be listed completely, so partitions may be missing. It counts as one that can't be read. */
-static void unlisted(struct search *s, enum err err)
+static void mark_unreadable(struct search *s, enum err err)
 {
     s->log_dirs->dirs[s->dir].offline = true;
     TRACE(s->log_dirs->io, log_dir_failed, s->log_dirs->dirs[s->dir].path, err_text(err), "listing");
@@ -311,7 +312,7 @@ static void unlisted(struct search *s, enum err err)
         store_dir_unlisted(s->node->disks->v[i]->store, s->dir);
 }
 
-static void deleted_remove(struct search *s)
+static void remove_deleted_dirs(struct search *s)
 {
     const char *dir = s->log_dirs->dirs[s->dir].path;
 
@@ -332,10 +333,10 @@ static void find_in(struct search *s)
 
     s->n_found = s->n_unknown = 0;
     bytes_init(&s->deleted, all->heap);
-    err = log_dir_list(all->io, path, found_one, s);
+    err = log_dir_list(all->io, path, on_dir_found, s);
     if (err)
-        unlisted(s, err);
-    deleted_remove(s);
+        mark_unreadable(s, err);
+    remove_deleted_dirs(s);
     bytes_drop(&s->deleted);
     if (s->n_unknown > 0)
         TRACE(all->io, partitions_unknown, path, s->n_unknown, s->unknown);
@@ -380,7 +381,7 @@ static void missing_count(struct missing_dir v[MISSING_MAX], int *n, struct uuid
     v[i].n++;
 }
 
-static void missing_log(struct search *s)
+static void log_missing_dirs(struct search *s)
 {
     struct image_topics topics = image_topics_from(s->image, SLICE_NULL);
     struct missing_dir missing[MISSING_MAX];
@@ -415,16 +416,17 @@ void log_dirs_find(struct log_dirs *all, struct node *node, const struct image *
         all_read &= !all->dirs[s.dir].offline;
     }
     checkpoints_drop(&s);
-    for (int i = 0; i < s.elsewhere.n; i++)
-        elsewhere_take(&s, &s.elsewhere.v[i]);
+    for (int i = 0; i < s.misplaced.n; i++)
+        adopt_misplaced(&s, &s.misplaced.v[i]);
     if (all_read) /* else it may be the directory that can't be read, which was logged */
-        missing_log(&s);
+        log_missing_dirs(&s);
     arena_drop(&s.arena);
 }
 
 enum { NAME_SIZE = 256 };
 
-static void first_note(void *arg, const char *name, enum log_dir_kind kind, struct slice topic, int32_t index)
+static void record_first_partition(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                                   int32_t index)
 {
     char *first = arg;
 
@@ -439,7 +441,8 @@ enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image
     if (image->brokers.count > 0 || image->topics.count > 0)
         return E_OK;
     for (int i = 0; i < all->n; i++) {
-        if (all->dirs[i].offline || log_dir_list(all->io, all->dirs[i].path, first_note, first) || !first[0])
+        if (all->dirs[i].offline || log_dir_list(all->io, all->dirs[i].path, record_first_partition, first) ||
+            !first[0])
             continue;
         snprintf(all->why, sizeof(all->why),
                  "%s holds partitions (%s), but the metadata log in %s is new: put its __cluster_metadata-0 "

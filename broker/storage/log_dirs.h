@@ -17,9 +17,9 @@ struct locked_dir {
 struct log_dirs {
     struct io *io;
     struct heap *heap;
-    struct locked_dir *dirs; /* as log.dirs */
+    struct locked_dir *dirs; /* in the order of log.dirs */
     int n;
-    struct locked_dir metadata; /* where the metadata log lies; its lock is NULL if that is one of dirs */
+    struct locked_dir metadata; /* the metadata log's directory; its lock is NULL if it is one of `dirs` */
     bool scanning; /* log_dirs_find() found partitions that have to be scanned after a power cut */
     char why[512]; /* why a function failed, as a message for the operator */
 };
@@ -40,13 +40,13 @@ enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image
 /* Call it before anything changes in a partition. Removes the clean marker of each directory and writes the kernel's boot id, by
  * which the next start can tell a crashed process from a power cut. Skips directories that have to be scanned after a power cut. */
 enum err log_dirs_mark_running(struct log_dirs *all);
-/* True if there are such directories. On any loop. */
+/* True if any directory has to be scanned after a power cut. On any loop. */
 bool log_dirs_must_recover(const struct log_dirs *all);
 /* log_dirs_mark_running() for these directories, after the scan. On the first DISK loop. */
 enum err log_dirs_mark_recovered(struct log_dirs *all);
 /* registered: this broker's newest registration, or NULL. Returns its epoch if no record can be missing since: the process that
  * registered closed each directory cleanly, or the machine hasn't restarted. Else -1. */
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered);
-/* Finds all partitions on disk, and adds each to the store of its loop. Those that the image doesn't have are left alone,
- * because the image may be incomplete. Logs which directories are missing, and what they have. */
+/* Finds all partitions on disk, and adds each to the store of its loop. Partitions that the image doesn't have are left alone, because
+ * the image may be incomplete. Logs each missing directory with its partitions. */
 void log_dirs_find(struct log_dirs *all, struct node *node, const struct image *image);

@@ -12,7 +12,7 @@ struct maintenance {
     struct loop *loop;
     struct timer timer;
     int64_t timer_due;
-    struct list to_flush; /* logs whose flush.ms runs */
+    struct list to_flush; /* logs that wait for flush.ms */
     int64_t flush_due;
     struct list to_retain; /* logs with more segments to delete */
     int64_t retention_due;
@@ -21,8 +21,8 @@ struct maintenance {
     const struct walk *walk; /* NULL: none is under way */
     struct msg step;
     uint32_t at;
-    _Atomic int *unscanned; /* of all loops … */
-    int unscanned_here;     /* … and of this one. Partitions may come and go, so it is an estimate */
+    _Atomic int *unscanned; /* partitions left to scan on all loops */
+    int unscanned_here;     /* on this loop; an estimate, as partitions may be added or deleted */
     void (*scanned)(struct store *st);
     bool stopping;
     struct msg *stopped;
@@ -88,7 +88,7 @@ void maintenance_appended(struct maintenance *m, struct open_log *o)
     flush_later(m, o);
 }
 
-/* Syncs logs whose flush.ms is over, with one flush. Those that it doesn't take are due in the next turn. */
+/* Syncs up to SYNC_MAX logs whose flush.ms has expired, with one flush. The rest follow in the next turn. */
 static void flush_due_logs(struct maintenance *m)
 {
     struct store *st = m->store;
@@ -285,7 +285,7 @@ struct maintenance *maintenance_new(struct store *st)
 void maintenance_run(struct maintenance *m)
 {
     m->retention_due = ms_from_now(m, FIRST_RETENTION_MS);
-    maintenance_files_renamed(m); /* perhaps by the last process */
+    maintenance_files_renamed(m); /* the last process may have left renamed files */
 }
 
 void maintenance_stop(struct maintenance *m, struct msg *call)

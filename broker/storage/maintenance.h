@@ -1,8 +1,8 @@
-/* What a DISK loop does for its logs without a request: flush.ms, retention, expiry of producers, closing of unused files, and
+/* The background work of a DISK loop: flush.ms, retention, expiry of producers, closing of unused files, and
  * deletion of renamed files after their delay. After a power cut it also scans all partitions.
  * Loop:   the store's.
  * Memory: lists of the logs that wait for flush.ms, and for the next step of retention. A walk over all partitions keeps only its
- *         position, so partitions may come and go meanwhile.
+ *         position, so partitions may be added or removed meanwhile.
  * Always: the timer is set to what is due first. All work is cut into short steps, and the loop's other messages run between them. */
 #pragma once
 #include "base/list.h"
@@ -11,9 +11,9 @@
 /* Part of each open log. */
 struct log_maintenance {
     /* ---- maintenance.c's own ---- */
-    struct list to_flush;  /* while its flush.ms runs */
+    struct list to_flush;  /* linked while it waits for flush.ms */
     struct list to_retain; /* while it has more segments to delete */
-    bool appended;         /* to, since the last walk of retention */
+    bool appended;         /* records were appended since the last retention check */
 };
 
 struct maintenance;
@@ -29,4 +29,4 @@ void maintenance_forget(struct open_log *o);
 void maintenance_appended(struct maintenance *m, struct open_log *o);
 /* Deletes the segments that have expired or lie before the log start offset: the first ones now, the others in later steps. */
 enum err maintenance_retain(struct maintenance *m, struct open_log *o);
-void maintenance_files_renamed(struct maintenance *m); /* they are to be deleted later */
+void maintenance_files_renamed(struct maintenance *m); /* schedules the deletion of renamed files */

@@ -103,7 +103,7 @@ static int dir_choose(const struct store *st)
     return best;
 }
 
-/* ---- in which directory a partition lies ---- */
+/* ---- the directory of each partition ---- */
 
 struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index)
 {
@@ -260,7 +260,7 @@ static enum err files_open(struct store *st, struct open_log *o, bool new_copy,
     enum err err =
         log_open(st->env, st->dirs[s->dir].log_dir, name_of(s), &o->topic_id, config, &from, &o->log);
 
-    if (!err && new_copy) /* it isn't known what the checkpoint file has */
+    if (!err && new_copy) /* the checkpoint file's value is unknown */
         s->recovery_point = INT64_MAX;
     return err;
 }
@@ -417,14 +417,14 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
     st->dirs[s->dir].n_partitions--;
     st->dirs[dir].n_partitions++;
     s->dir = dir;
-    s->recovery_point = INT64_MAX; /* that directory's checkpoint may have one of an earlier copy */
+    s->recovery_point = INT64_MAX; /* that directory's checkpoint may have a row of an earlier copy */
     st->dirty = true;
     cleaner_check(st->cleaner, o);
     st->ops->log_replaced(o->user);
 }
 
-/* Records behind the high watermark may be truncated, and others written in their place, while the checkpoint file still has this
- * row. A start after a power cut has to scan them, so the row never covers them. */
+/* Returns the recovery point to checkpoint, which is at most the high watermark. Records above it may be truncated and replaced while
+ * the file still has this row, so they must be scanned after a power cut. */
 static int64_t recovery_row(const struct store *st, const struct open_log *o)
 {
     int64_t recovered = log_recovery_point(o->log), hw = st->ops->high_watermark(o->user);
@@ -458,7 +458,7 @@ void store_close(struct store *st, struct open_log *o)
     open_log_free(st, o);
 }
 
-/* ---- a partition goes ---- */
+/* ---- deleting a partition ---- */
 
 /* True if the directory belongs to another topic of the same name. */
 static bool is_of_other_topic(const struct store *st, const struct stored_partition *s, struct uuid topic_id)

@@ -1,4 +1,4 @@
-/* The logs of one DISK loop: in which directory each partition lies, and the logs that are open.
+/* The logs of one DISK loop: the directory of each partition, and the logs that are open.
  * The replicas (broker/replica) open logs, append to them and read them. The store does the rest in the background: flush.ms,
  * retention, compaction, moves between directories, and checkpoints.
  *
@@ -16,7 +16,7 @@ struct store;
 struct open_log;
 struct partition; /* the user of an open log; the store only passes it back */
 
-/* What the store needs of the replicas. */
+/* Callbacks from the store to the replicas. */
 struct store_ops {
     /* Loads the partition unless it is loaded, which leads to store_open(). */
     enum err (*load)(struct disk_loop *disk, const struct image_topic *topic, int32_t index);
@@ -41,12 +41,13 @@ void store_configure_defaults(struct store *st);
 void store_configure(struct store *st, struct open_log *o); /* the topic's settings may have changed */
 void store_appended(struct store *st, struct open_log *o);
 void store_truncated(struct store *st, struct open_log *o);
-void store_offsets_changed(struct store *st); /* a high watermark has: the next checkpoint is written */
+void store_offsets_changed(
+    struct store *st); /* a high watermark has changed, so the next checkpoint must be written */
 /* Moves the log's start up to `offset`, and deletes the segments before it. */
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
 void store_close(struct store *st, struct open_log *o); /* syncs it first; after log_storage_stop() */
 
-/* ---- partitions come and go ---- */
+/* ---- creating and deleting partitions ---- */
 
 /* Chooses the directory of a partition that has just been created, and reports it to the controller. */
 void store_place_new(struct store *st, const struct image_topic *topic, int32_t index);
@@ -58,7 +59,7 @@ bool store_is_offline(struct store *st, const struct image_topic *topic, int32_t
 /* Deletes a partition, open or not, if it is here. Its directory is renamed now and removed later. */
 void store_delete(struct store *st, const struct image_topic *topic, int32_t index);
 void store_sync_deletions(struct store *st); /* makes all these renames durable */
-/* The same, but the renamed directory is left to the operator. */
+/* Like store_delete(), but the renamed directory is left to the operator. */
 void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index);
 
 /* ---- for DescribeLogDirs and the monitor; `dir` is an index in log.dirs ---- */
@@ -82,6 +83,6 @@ struct stored_summary {
     const struct partition *user; /* NULL: it isn't loaded, and has the offsets below */
     int64_t start, hw;
 };
-/* Walks over all partitions, from *at = 0 on. Partitions may come and go between two calls. Returns false at the end. */
+/* Iterates over all partitions. Begin with *at = 0. Partitions may be added or removed between calls. Returns false at the end. */
 bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out);
 const struct log_env *store_env(const struct store *st); /* for its counters */

@@ -1,4 +1,4 @@
-/* What the files of storage/ share. All of them read these structs. Only store.c changes them, unless a field says otherwise. */
+/* Structs shared by the files of storage/. Only store.c changes them, unless a field says otherwise. */
 #pragma once
 #include "base/call.h"
 #include "base/check.h"
@@ -60,7 +60,7 @@ struct store {
     struct log_config defaults; /* of topics without settings of their own */
     struct map partitions;      /* name → struct stored_partition */
     bool dirty;                 /* an offset in the checkpoint files may be out of date */
-    int stale_rows;             /* checkpoints to go until the files have no row of a replica that is gone */
+    int stale_rows;             /* checkpoints left until the rows of deleted replicas are out of the files */
     struct maintenance *maintenance;
     struct cleaner *cleaner;
     struct directory_moves *moves;
@@ -74,8 +74,8 @@ void store_drop(struct store *st); /* after its loop has ended */
 /* The directory that the metadata names for this node's replica, as an index in log.dirs. */
 enum { DIR_NOT_NAMED = -1, DIR_MISSING = -2 /* none of log.dirs has that id */ };
 int store_named_dir(const struct store *st, const struct image_partition *ip);
-/* The directory couldn't be read at the start, so it is offline. A partition that was found nowhere may lie there, and is
- * created elsewhere only if it is newer than this start. Called before the loop's first image. */
+/* Marks a directory offline that couldn't be read at startup. A partition that wasn't found may be in it, so only partitions created
+ * since then are placed elsewhere. Called before the loop's first image. */
 void store_dir_unlisted(struct store *st, int dir);
 /* After all logs were closed. False: the next start has to scan the directory. */
 bool store_dir_is_clean(const struct store *st, int dir);
@@ -85,12 +85,12 @@ bool store_dir_is_clean(const struct store *st, int dir);
 /* Adds a partition that the start has found. rows: from the checkpoint files; -1: none. Returns false if it is known already. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
 struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index); /* or NULL */
-/* Finds a partition. One that isn't here gets the directory that the metadata names, or else one that this broker chooses and reports.
- * NULL: no directory works; or its directory is missing, and no other broker leads it, from which it could be copied. */
+/* Finds a partition, or gives it a directory: the one in the metadata, or else one that this broker chooses and reports. Returns NULL
+ * if no directory works, or if its directory is missing and no other broker leads the partition. */
 struct stored_partition *store_place(struct store *st, const struct image_topic *topic, int32_t index);
 /* Chooses the directory for a replica that this broker doesn't have yet. The choice is forgotten at a restart. */
 void store_place_in(struct store *st, const struct image_topic *topic, int32_t index, int dir);
-/* Has the replicas load a partition, if necessary. NULL: it can't be loaded, it is offline, or the metadata doesn't have it. */
+/* Returns a partition's open log, and loads it if necessary. NULL: it can't be loaded, it is offline, or the metadata doesn't have it. */
 struct open_log *store_load(struct store *st, const struct stored_partition *s);
 struct open_log *store_next_open(const struct store *st, uint32_t *at); /* as map_next() */
 /* From now on the partition uses `copy`, which lies in `dir`. The caller deletes the old log. */
@@ -99,7 +99,7 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
 /* ---- checkpoints ---- */
 
 void store_rows_are_stale(struct store *st); /* the files may have rows of replicas that aren't here */
-/* Adds this loop's rows to a directory's ROWS_KINDS checkpoints. saved: those of the last call are in the files. */
+/* Adds this loop's rows to a directory's ROWS_KINDS checkpoints. `saved` is true if the rows of the previous call were written. */
 void store_add_rows(struct store *st, int dir, bool saved, struct checkpoint *rows);
 bool store_take_dirty(struct store *st);               /* true: a row may have changed since the last call */
 int64_t checkpoint_topic(const struct uuid *topic_id); /* the number that CHECKPOINT_TOPICS has for a topic */

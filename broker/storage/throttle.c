@@ -18,7 +18,7 @@ static int64_t debt_max(const struct throttle_rate *rate)
     return rate->window_ns < INT64_MAX / 2 / rate->windows ? rate->window_ns * rate->windows : INT64_MAX / 2;
 }
 
-static int64_t price(const struct throttle_rate *rate, int64_t bytes)
+static int64_t cost_ns(const struct throttle_rate *rate, int64_t bytes)
 {
     double ns = (double)bytes * (double)NS_PER_S / (double)(rate->bytes > 0 ? rate->bytes : 1);
     int64_t max = debt_max(rate);
@@ -33,7 +33,7 @@ void throttle_add(struct throttle *t, const struct throttle_rate *rate, int64_t 
     if (rate->bytes == INT64_MAX || bytes <= 0)
         return;
     do {
-        paid = (old < now_ns - rate->window_ns ? now_ns : old) + price(rate, bytes);
+        paid = (old < now_ns - rate->window_ns ? now_ns : old) + cost_ns(rate, bytes);
         if (paid > now_ns + debt_max(rate))
             paid = now_ns + debt_max(rate);
     } while (!atomic_compare_exchange_weak(&t->paid_ns, &old, paid));

@@ -34,7 +34,7 @@ struct throttle_rate {
 struct throttle_rate throttle_rate(const struct config *c, enum config_id rate);
 
 void throttle_add(struct throttle *t, const struct throttle_rate *rate, int64_t bytes, int64_t now_ns);
-/* For the leader's throttle. A follower that gets no records asks again only after replica.fetch.wait.max.ms. So the leader
+/* For the leader's throttle. A follower that gets no records fetches again only after replica.fetch.wait.max.ms. So the leader
  * refuses only when followers are ahead of the rate by more than half a window. */
 bool throttle_exceeded(struct throttle *t, const struct throttle_rate *rate, int64_t now_ns);
 /* How long until all bytes are paid for; 0: more may be copied. */

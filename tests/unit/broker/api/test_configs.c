@@ -13,7 +13,7 @@ struct api_world {
     struct image *image;
     struct arena arena;
     struct config *config;
-    int asked;
+    int n_sent;
 };
 
 static void put_config(struct api_world *a, enum config_resource type, const char *resource, const char *name,
@@ -64,21 +64,21 @@ static void api_world_drop(struct api_world *a)
     heap_drop(a->small.heap);
 }
 
-/* Sends a request of a version whose header isn't flexible and decodes its answer. */
-static void ask(struct api_world *a, int16_t key, int version, const void *in, const struct proto_type *type,
-                void *out)
+/* Sends a request of a version whose header isn't flexible and decodes its response. */
+static void round_trip(struct api_world *a, int16_t key, int version, const void *in,
+                       const struct proto_type *type, void *out)
 {
     struct bytes b;
     struct slice got;
 
     bytes_init(&b, a->raw->heap);
-    frame_add(&b, key, version, a->asked, in);
+    frame_add(&b, key, version, a->n_sent, in);
     raw_send(a->raw, b.p, b.len);
     bytes_drop(&b);
     net_world_run(a->w, 10);
-    CHECK_EQ(raw_response_count(a->raw), a->asked + 1);
-    CHECK_EQ(raw_correlation(a->raw, a->asked), a->asked);
-    got = raw_response(a->raw, a->asked++);
+    CHECK_EQ(raw_response_count(a->raw), a->n_sent + 1);
+    CHECK_EQ(raw_correlation(a->raw, a->n_sent), a->n_sent);
+    got = raw_response(a->raw, a->n_sent++);
     got = arena_copy(&a->arena, got);
     CHECK_OK(proto_decode(type, version, slice_of(got.p + 4, got.len - 4), &a->arena, out));
 }
@@ -98,12 +98,12 @@ static struct DescribeConfigsResponse describe(struct api_world *a, int type, co
     in.resources.v[0].configuration_keys.n = key ? 1 : 0;
     in.include_synonyms = true;
     in.include_documentation = true;
-    ask(a, API_DescribeConfigs, 3, &in, &DescribeConfigsResponse_type, &out);
+    round_trip(a, API_DescribeConfigs, 3, &in, &DescribeConfigsResponse_type, &out);
     CHECK_EQ(out.results.n, 1);
     return out;
 }
 
-/* DescribeConfigs tells the setting that was asked for, with the sources behind it. */
+/* DescribeConfigs returns the requested setting with its source and its synonyms. */
 TEST(configs_api, describes_a_topic)
 {
     struct api_world a;
@@ -124,7 +124,7 @@ TEST(configs_api, describes_a_topic)
 }
 
 /* The documentation of a setting that has no effect says so. */
-TEST(configs_api, admits_that_a_setting_has_no_effect)
+TEST(configs_api, documentation_says_that_a_setting_has_no_effect)
 {
     struct api_world a;
     struct slice doc;
@@ -135,8 +135,8 @@ TEST(configs_api, admits_that_a_setting_has_no_effect)
     api_world_drop(&a);
 }
 
-/* A resource that isn't there is answered with the code that Kafka gives it. */
-TEST(configs_api, describing_answers_with_kafkas_codes)
+/* DescribeConfigs returns Kafka's error code for a resource that is invalid or doesn't exist. */
+TEST(configs_api, describe_returns_kafkas_error_codes)
 {
     static const struct {
         int type;
@@ -158,7 +158,7 @@ TEST(configs_api, describing_answers_with_kafkas_codes)
     api_world_drop(&a);
 }
 
-/* Every resource that has settings is listed once; version 0 knows of subscriptions alone. */
+/* ListConfigResources lists each resource once. Version 0 lists only client metrics subscriptions. */
 TEST(configs_api, lists_resources)
 {
     struct api_world a;
@@ -173,10 +173,10 @@ TEST(configs_api, lists_resources)
     for (int version = 0; version <= 1; version++) {
         struct slice got;
         b.len = 0;
-        frame_add(&b, API_ListConfigResources, version, a.asked, &in);
+        frame_add(&b, API_ListConfigResources, version, a.n_sent, &in);
         raw_send(a.raw, b.p, b.len);
         net_world_run(a.w, 10);
-        got = raw_response(a.raw, a.asked++);
+        got = raw_response(a.raw, a.n_sent++);
         CHECK_OK(proto_decode(&ListConfigResourcesResponse_type, version, slice_of(got.p + 5, got.len - 5),
                               mem, &out));
         CHECK_EQ(out.error_code, 0);
@@ -201,14 +201,14 @@ static struct IncrementalAlterConfigsResponse alter(struct api_world *a, int typ
     on.configs.n = 1;
     in.resources.v = &on;
     in.resources.n = 1;
-    ask(a, API_IncrementalAlterConfigs, 0, &in, &IncrementalAlterConfigsResponse_type, &out);
+    round_trip(a, API_IncrementalAlterConfigs, 0, &in, &IncrementalAlterConfigsResponse_type, &out);
     CHECK_EQ(out.responses.n, 1);
     CHECK(slice_eq(out.responses.v[0].resource_name, SLICE(resource)));
     return out;
 }
 
-/* What the broker refuses never reaches the controller, and says so with Kafka's code and a sentence. */
-TEST(configs_api, the_broker_refuses_by_itself)
+/* The broker rejects an invalid change of settings with Kafka's error code and a message, without forwarding it to the controller. */
+TEST(configs_api, the_broker_rejects_invalid_changes)
 {
     static const struct {
         int type;
@@ -267,15 +267,15 @@ static clock_t refuse_settings(int n)
     in.resources.v = &on;
     in.resources.n = 1;
     from = clock();
-    ask(&a, API_IncrementalAlterConfigs, 0, &in, &IncrementalAlterConfigsResponse_type, &out);
+    round_trip(&a, API_IncrementalAlterConfigs, 0, &in, &IncrementalAlterConfigsResponse_type, &out);
     from = clock() - from;
     CHECK_EQ(out.responses.v[0].error_code, err_wire(E_INVALID_CONFIG));
     api_world_drop(&a);
     return from;
 }
 
-/* A broker's settings cost the same each, as many as a request may bring. */
-TEST(configs_api, thirty_thousand_settings)
+/* The time to validate a change of broker settings grows linearly with their number, up to 30,000. */
+TEST(configs_api, time_is_linear_in_the_number_of_settings)
 {
     test_check_linear(refuse_settings, 30000, 50);
 }
@@ -288,8 +288,8 @@ static struct slice level_of(struct api_world *a, const char *logger)
     return out.results.v[0].configs.v[0].value;
 }
 
-/* A logger's level changes at once; one without a level of its own has that of the logger `root`. */
-TEST(configs_api, loggers_change_here)
+/* A change of a logger's level takes effect at once. A logger without a level of its own inherits that of `root`. */
+TEST(configs_api, logger_levels_change_at_once)
 {
     struct api_world a;
 
@@ -304,7 +304,7 @@ TEST(configs_api, loggers_change_here)
     api_world_drop(&a);
 }
 
-/* Every broker takes its own settings from a client, whichever node leads the metadata. */
+/* Each of three brokers accepts a change of its own settings, whichever node is the active controller. */
 TEST(configs_api, any_broker_of_three_changes_its_settings)
 {
     struct IncrementalAlterConfigsRequest_AlterableConfig one = {

@@ -1,30 +1,30 @@
-/* What brokers and operators ask of the controller, on the wire of a whole node: which listener serves it, and what comes
- * of it. Rules are tested in tests/unit/metadata. */
+/* Tests the requests that brokers and operators send to the controller, over connections to a whole node. The controller's rules are
+ * tested in tests/unit/metadata. */
 #include "base/trace.h"
 #include "broker/node/node.h"
 #include "broker/security/authorize.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 
-enum { CONTROLLER_PORT = 9093, THE_CONTROLLERS_WIRE = 3 };
+enum { CONTROLLER_PORT = 9093, CONTROLLER_WIRE = 3 };
 
-static void cut_and_dial(struct loop *loop, void *arg)
+static void disconnect(struct loop *loop, void *arg)
 {
     struct node_world *w = arg;
 
-    wire_cut(&w->wires[THE_CONTROLLERS_WIRE]);
+    wire_cut(&w->wires[CONTROLLER_WIRE]);
 }
 
-static bool is_cut(void *arg)
+static bool is_disconnected(void *arg)
 {
     const struct node_world *w = arg;
-    return !w->wires[THE_CONTROLLERS_WIRE].dialled;
+    return !w->wires[CONTROLLER_WIRE].dialled;
 }
 
 static bool is_open(void *arg)
 {
     const struct node_world *w = arg;
-    return w->wires[THE_CONTROLLERS_WIRE].open;
+    return w->wires[CONTROLLER_WIRE].open;
 }
 
 static void dial(struct loop *loop, void *arg)
@@ -32,16 +32,16 @@ static void dial(struct loop *loop, void *arg)
     struct node_world *w = arg;
     struct addr to = sim_addr(1, CONTROLLER_PORT);
 
-    wire_dial(&w->wires[THE_CONTROLLERS_WIRE], &to);
+    wire_dial(&w->wires[CONTROLLER_WIRE], &to);
 }
 
-/* The last wire goes to the controller's listener. */
+/* Starts a node, and connects the last client connection to the controller listener. */
 static struct node_world *quorum_world(uint64_t seed)
 {
     struct node_world *w = node_world_new(seed, 1, NULL, 0);
 
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, cut_and_dial, w));
-    CHECK(sim_run(w->sim, is_cut, w, INT64_C(1000000000)));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, disconnect, w));
+    CHECK(sim_run(w->sim, is_disconnected, w, INT64_C(1000000000)));
     CHECK(sim_call(w->sim, w->client, LOOP_NET, dial, w));
     CHECK(sim_run(w->sim, is_open, w, INT64_C(1000000000)));
     return w;
@@ -60,24 +60,25 @@ static bool announced(struct node_world *w, int wire, int16_t key)
     return false;
 }
 
-/* Each listener announces what it serves: a client can't play a broker, nor fetch from a controller. */
-TEST(api_quorum, each_listener_announces_its_own)
+/* ApiVersions lists only the APIs of its listener: BrokerRegistration isn't on the client listener, nor Produce on the controller
+ * listener. */
+TEST(api_quorum, each_listener_advertises_only_its_apis)
 {
     struct node_world *w = quorum_world(1);
 
-    CHECK(announced(w, 0, API_Produce) && !announced(w, THE_CONTROLLERS_WIRE, API_Produce));
-    CHECK(announced(w, 0, API_ElectLeaders) && announced(w, THE_CONTROLLERS_WIRE, API_ElectLeaders));
+    CHECK(announced(w, 0, API_Produce) && !announced(w, CONTROLLER_WIRE, API_Produce));
+    CHECK(announced(w, 0, API_ElectLeaders) && announced(w, CONTROLLER_WIRE, API_ElectLeaders));
     CHECK(!announced(w, 0, API_BrokerRegistration));
-    CHECK(announced(w, THE_CONTROLLERS_WIRE, API_BrokerRegistration));
+    CHECK(announced(w, CONTROLLER_WIRE, API_BrokerRegistration));
     node_world_drop(w);
 }
 
-/* Broker 2, which nobody will hear again. */
-static struct BrokerRegistrationResponse *second_broker(struct node_world *w)
+/* Registers broker 2. No process runs for it, so it stays fenced. */
+static struct BrokerRegistrationResponse *register_second_broker(struct node_world *w)
 {
     const struct DescribeClusterResponse *cluster = node_request(w, 0, 2, node_in(w, 0, API_DescribeCluster));
-    struct BrokerRegistrationRequest *in = node_in(w, THE_CONTROLLERS_WIRE, API_BrokerRegistration);
-    struct arena *a = &w->requests[THE_CONTROLLERS_WIRE].arena;
+    struct BrokerRegistrationRequest *in = node_in(w, CONTROLLER_WIRE, API_BrokerRegistration);
+    struct arena *a = &w->requests[CONTROLLER_WIRE].arena;
 
     in->broker_id = 2;
     in->cluster_id = arena_copy(a, cluster->cluster_id);
@@ -89,10 +90,10 @@ static struct BrokerRegistrationResponse *second_broker(struct node_world *w)
     in->log_dirs.v = arena_alloc(a, sizeof(struct uuid));
     in->log_dirs.n = 1;
     memset(in->log_dirs.v, 66, sizeof(struct uuid));
-    return node_request(w, THE_CONTROLLERS_WIRE, 4, in);
+    return node_request(w, CONTROLLER_WIRE, 4, in);
 }
 
-static int16_t topic_of_two(struct node_world *w, const char *name)
+static int16_t create_replicated_topic(struct node_world *w, const char *name)
 {
     struct CreateTopicsRequest *in = node_in(w, 0, API_CreateTopics);
     const struct CreateTopicsResponse *out;
@@ -105,7 +106,7 @@ static int16_t topic_of_two(struct node_world *w, const char *name)
     return out->topics.v[0].error_code;
 }
 
-static int16_t produced(struct node_world *w, const char *topic, int16_t acks)
+static int16_t produce_error(struct node_world *w, const char *topic, int16_t acks)
 {
     const struct node_batch b = {.producer_id = -1, .n = 1};
     const struct ProduceResponse *out;
@@ -116,26 +117,26 @@ static int16_t produced(struct node_world *w, const char *topic, int16_t acks)
     return out->responses.v[0].partition_responses.v[0].error_code;
 }
 
-/* The second replica's broker is registered and fenced: the first one leads alone and takes records. */
-TEST(api_quorum, a_fenced_replica_holds_nobody_up)
+/* If the broker of the second replica is fenced, the leader alone accepts records, even with acks=all. */
+TEST(api_quorum, a_fenced_replica_does_not_block_produce)
 {
     struct node_world *w = quorum_world(2);
 
-    CHECK_EQ(second_broker(w)->error_code, 0);
-    CHECK_EQ(topic_of_two(w, "two"), 0);
+    CHECK_EQ(register_second_broker(w)->error_code, 0);
+    CHECK_EQ(create_replicated_topic(w, "two"), 0);
     for (int16_t acks = -1; acks <= 1; acks += 2)
-        CHECK_EQ(produced(w, "two", acks), 0);
+        CHECK_EQ(produce_error(w, "two", acks), 0);
     CHECK_EQ(node_offset(w, "two", 0, -1), 2);
     node_world_drop(w);
 }
 
-/* A registration that nobody misses goes with one request; the next finds nobody. */
+/* UnregisterBroker removes a registration. A second request for the same broker gets BROKER_ID_NOT_REGISTERED. */
 TEST(api_quorum, a_broker_is_unregistered_once)
 {
     static const enum err want[] = {E_OK, E_BROKER_ID_NOT_REGISTERED};
     struct node_world *w = quorum_world(3);
 
-    CHECK_EQ(second_broker(w)->error_code, 0);
+    CHECK_EQ(register_second_broker(w)->error_code, 0);
     for (int i = 0; i < 2; i++) {
         struct UnregisterBrokerRequest *in = node_in(w, 0, API_UnregisterBroker);
         const struct UnregisterBrokerResponse *out;
@@ -147,7 +148,7 @@ TEST(api_quorum, a_broker_is_unregistered_once)
     node_world_drop(w);
 }
 
-/* A broker that is unregistered while it lives leads nothing; it registers when it starts again, and has all it had. */
+/* A running broker that is unregistered loses its leaderships. After a restart it registers again and still has its records. */
 TEST(api_quorum, an_unregistered_broker_comes_back)
 {
     struct node_world *w = quorum_world(6);
@@ -155,41 +156,41 @@ TEST(api_quorum, an_unregistered_broker_comes_back)
     const struct UnregisterBrokerResponse *out;
 
     CHECK_EQ(node_topic(w, "one", 1, NULL, 0), 0);
-    CHECK_EQ(produced(w, "one", -1), 0);
+    CHECK_EQ(produce_error(w, "one", -1), 0);
     in = node_in(w, 0, API_UnregisterBroker);
     in->broker_id = 1;
     out = node_request(w, 0, 0, in);
     CHECK_EQ(out->error_code, 0);
-    CHECK_EQ(produced(w, "one", -1), err_wire(E_NOT_LEADER_OR_FOLLOWER));
+    CHECK_EQ(produce_error(w, "one", -1), err_wire(E_NOT_LEADER_OR_FOLLOWER));
     node_world_stop(w);
     node_world_start(w);
-    CHECK_EQ(produced(w, "one", -1), 0);
+    CHECK_EQ(produce_error(w, "one", -1), 0);
     CHECK_EQ(node_offset(w, "one", 0, -1), 2);
     node_world_drop(w);
 }
 
-/* A heartbeat of the right epoch unfences who has caught up, one of another epoch is refused. */
-TEST(api_quorum, heartbeats_unfence_who_has_caught_up)
+/* A heartbeat unfences a broker once it has caught up with the metadata log. A heartbeat with a stale broker epoch is refused. */
+TEST(api_quorum, a_heartbeat_unfences_a_caught_up_broker)
 {
     struct node_world *w = quorum_world(4);
-    int64_t epoch = second_broker(w)->broker_epoch;
+    int64_t epoch = register_second_broker(w)->broker_epoch;
 
     for (int i = 0; i < 3; i++) {
-        struct BrokerHeartbeatRequest *in = node_in(w, THE_CONTROLLERS_WIRE, API_BrokerHeartbeat);
+        struct BrokerHeartbeatRequest *in = node_in(w, CONTROLLER_WIRE, API_BrokerHeartbeat);
         const struct BrokerHeartbeatResponse *out;
 
         in->broker_id = 2;
         in->broker_epoch = i == 0 ? epoch - 1 : epoch;
         in->current_metadata_offset = i == 1 ? epoch - 1 : epoch;
-        out = node_request(w, THE_CONTROLLERS_WIRE, 1, in);
+        out = node_request(w, CONTROLLER_WIRE, 1, in);
         CHECK_EQ(out->error_code, i == 0 ? err_wire(E_STALE_BROKER_EPOCH) : 0);
         CHECK(out->is_fenced == (i < 2) && out->is_caught_up == (i == 2));
     }
     node_world_drop(w);
 }
 
-/* Elections, moves and features are answered on the clients' listener. */
-TEST(api_quorum, operators_ask_any_broker)
+/* The client listener serves ElectLeaders, ListPartitionReassignments and UpdateFeatures. */
+TEST(api_quorum, admin_requests_work_on_the_client_listener)
 {
     struct node_world *w = quorum_world(5);
     const struct ListPartitionReassignmentsResponse *moves;
@@ -225,11 +226,11 @@ TEST(api_quorum, operators_ask_any_broker)
 
 /* ---- Envelope ---- */
 
-/* CreateTopics of one topic as a broker that forwards it has it, for a client at 10.9.8.7. */
+/* Wraps a request in an Envelope, as a broker does that forwards it for a client at 10.9.8.7. */
 static struct EnvelopeRequest *envelope_of(struct node_world *w, int16_t key, int version, const void *inside)
 {
-    struct EnvelopeRequest *in = node_in(w, THE_CONTROLLERS_WIRE, API_Envelope);
-    struct arena *a = &w->requests[THE_CONTROLLERS_WIRE].arena;
+    struct EnvelopeRequest *in = node_in(w, CONTROLLER_WIRE, API_Envelope);
+    struct arena *a = &w->requests[CONTROLLER_WIRE].arena;
     struct DefaultPrincipalData who = {.type = SLICE("User"), .name = SLICE("them")};
     struct bytes b;
 
@@ -259,15 +260,14 @@ static struct EnvelopeRequest *envelope_topic(struct node_world *w, const char *
     return envelope_of(w, API_CreateTopics, 7, &create);
 }
 
-/* A broker asks for its client, and the client's answer comes back whole. */
-TEST(api_quorum, a_request_inside_of_another_is_answered_inside)
+/* The controller executes the request inside an Envelope, and returns the complete inner response. */
+TEST(api_quorum, an_envelope_returns_the_inner_response)
 {
     struct node_world *w = quorum_world(7);
 
     for (int i = 0; i < 2; i++) {
-        const struct EnvelopeResponse *out =
-            node_request(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "inside"));
-        struct arena *a = &w->requests[THE_CONTROLLERS_WIRE].arena;
+        const struct EnvelopeResponse *out = node_request(w, CONTROLLER_WIRE, 0, envelope_topic(w, "inside"));
+        struct arena *a = &w->requests[CONTROLLER_WIRE].arena;
         struct CreateTopicsResponse created;
         int32_t correlation;
 
@@ -278,12 +278,12 @@ TEST(api_quorum, a_request_inside_of_another_is_answered_inside)
         CHECK_EQ(created.topics.n, 1);
         CHECK_EQ(created.topics.v[0].error_code, i == 0 ? 0 : err_wire(E_TOPIC_ALREADY_EXISTS));
     }
-    node_run(w, 100); /* whoever asks a controller isn't kept waiting until all other connections see it */
-    CHECK_EQ(produced(w, "inside", -1), 0);
+    node_run(w, 100); /* the controller responds before the change is visible on other connections */
+    CHECK_EQ(produce_error(w, "inside", -1), 0);
     node_world_drop(w);
 }
 
-/* A change in an Envelope is in the controller's audit log once, behind a line that names who has sent it. */
+/* A forwarded change appears once in the controller's audit log, after a line that names the sender of the Envelope. */
 TEST(api_quorum, a_change_in_an_envelope_is_audited)
 {
     static const struct authorizer allows = {.super_users = "User:ANONYMOUS;User:them"};
@@ -291,7 +291,7 @@ TEST(api_quorum, a_change_in_an_envelope_is_audited)
     struct arena *a = &w->requests[0].arena;
 
     w->whole->node->authorizer = &allows;
-    (void)node_request(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "inside"));
+    (void)node_request(w, CONTROLLER_WIRE, 0, envelope_topic(w, "inside"));
     const char *sender =
         strstr(arena_str(a, io_recent_log(w->whole->io, a)), "allowed: User:ANONYMOUS from ");
     CHECK(sender && strstr(sender, "CLUSTER_ACTION CLUSTER kafka-cluster (Envelope)"));
@@ -301,16 +301,16 @@ TEST(api_quorum, a_change_in_an_envelope_is_audited)
     node_world_drop(w);
 }
 
-/* A repeated request is decided again, as in Kafka. Its response names the offset from which the topic is visible. */
+/* A repeated CreateTopics gets TOPIC_ALREADY_EXISTS, as in Kafka. Each response has the metadata offset from which the topic is
+ * visible. */
 TEST(api_quorum, a_repeated_create_finds_its_topic)
 {
     struct node_world *w = quorum_world(9);
     int64_t created_at = 0;
 
     for (int i = 0; i < 2; i++) {
-        const struct EnvelopeResponse *out =
-            node_request(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "again"));
-        struct arena *a = &w->requests[THE_CONTROLLERS_WIRE].arena;
+        const struct EnvelopeResponse *out = node_request(w, CONTROLLER_WIRE, 0, envelope_topic(w, "again"));
+        struct arena *a = &w->requests[CONTROLLER_WIRE].arena;
         struct CreateTopicsResponse created;
 
         CHECK_OK(proto_response_body(proto_api(API_CreateTopics), 7, out->response_data, a, &created));
@@ -321,8 +321,8 @@ TEST(api_quorum, a_repeated_create_finds_its_topic)
     node_world_drop(w);
 }
 
-/* What can't be forwarded, or can't be read, is refused; the connection and the node go on. */
-TEST(api_quorum, envelopes_with_anything_else_are_refused)
+/* An Envelope is refused if it is malformed or its request can't be forwarded. The connection stays usable. */
+TEST(api_quorum, invalid_envelopes_are_refused)
 {
     struct node_world *w = quorum_world(8);
     struct EnvelopeRequest *in;
@@ -351,11 +351,11 @@ TEST(api_quorum, envelopes_with_anything_else_are_refused)
             in->request_data.p[3] = 99;
         if (i == 5)
             in->request_data.p[0] = 0x60;
-        out = node_request(w, THE_CONTROLLERS_WIRE, 0, in);
+        out = node_request(w, CONTROLLER_WIRE, 0, in);
         CHECK_EQ(out->error_code, err_wire(want[i]));
         CHECK(!out->response_data.p);
     }
-    out = node_request(w, THE_CONTROLLERS_WIRE, 0, envelope_topic(w, "refused"));
+    out = node_request(w, CONTROLLER_WIRE, 0, envelope_topic(w, "refused"));
     CHECK_EQ(out->error_code, 0);
     node_world_drop(w);
 }

@@ -1,13 +1,13 @@
-/* Batches that are much work to unpack or to compress, in a whole node. */
+/* Tests batches that are expensive to decompress or compress, on a whole node. The unpacker does that work in the background. */
 #include "base/unpacker.h"
 #include "broker/node/node.h"
 #include "tests/unit/broker/support/node_world.h"
 
-enum { MIB = 1 << 20, ANSWER_MS = 5000 };
+enum { MIB = 1 << 20, RESPONSE_MS = 5000 };
 
 static const enum codec codecs[] = {CODEC_NONE, CODEC_GZIP, CODEC_SNAPPY, CODEC_LZ4, CODEC_ZSTD};
 
-struct zeros {
+struct zero_batch {
     enum codec codec;
     size_t len;       /* of the first record's value; the second record is small and 10 ms newer */
     int32_t sequence; /* -1: no producer */
@@ -16,7 +16,7 @@ struct zeros {
 };
 
 /* A Produce request for partition 0 of the topic "t". */
-static void *produce_in(struct node_world *w, int wire, struct zeros z)
+static void *produce_in(struct node_world *w, int wire, struct zero_batch z)
 {
     struct ProduceRequest *in = node_in(w, wire, API_Produce);
     struct arena *a = &w->requests[wire].arena;
@@ -50,14 +50,15 @@ static void *produce_in(struct node_world *w, int wire, struct zeros z)
     return in;
 }
 
-static const struct ProduceResponse_PartitionProduceResponse *answers(const struct ProduceResponse *out)
+static const struct ProduceResponse_PartitionProduceResponse *partitions_of(const struct ProduceResponse *out)
 {
     return out->responses.v[0].partition_responses.v;
 }
 
-static const struct ProduceResponse_PartitionProduceResponse *produce(struct node_world *w, struct zeros z)
+static const struct ProduceResponse_PartitionProduceResponse *produce(struct node_world *w,
+                                                                      struct zero_batch z)
 {
-    return answers(node_request(w, 0, 9, produce_in(w, 0, z)));
+    return partitions_of(node_request(w, 0, 9, produce_in(w, 0, z)));
 }
 
 static struct node_world *world_with(const char *name, const char *value)
@@ -76,30 +77,30 @@ static void unpacker_block(struct node_world *w, bool on)
     unpacker_count_results(w->whole->node->unpacker, on ? INT32_MAX : -INT32_MAX);
 }
 
-/* A long batch waits for the unpacker, and the short batch of another client doesn't wait for either. */
+/* While a large batch waits to be decompressed, another client's small batch is appended without delay. */
 TEST_EACH(long_batches, delay_no_other_client, codecs)
 {
     struct node_world *w = world_with(NULL, NULL);
 
     unpacker_block(w, true);
-    node_send(w, 1, 9, produce_in(w, 1, (struct zeros){.codec = *row, .len = 3 * MIB, .sequence = -1}));
+    node_send(w, 1, 9, produce_in(w, 1, (struct zero_batch){.codec = *row, .len = 3 * MIB, .sequence = -1}));
     node_run(w, 1000);
-    CHECK_EQ(produce(w, (struct zeros){.codec = *row, .len = 1000, .sequence = -1})->base_offset, 0);
+    CHECK_EQ(produce(w, (struct zero_batch){.codec = *row, .len = 1000, .sequence = -1})->base_offset, 0);
     CHECK(!node_has_response(w, 1));
     unpacker_block(w, false);
-    CHECK_EQ(answers(node_wait(w, 1, ANSWER_MS))->base_offset, 2);
+    CHECK_EQ(partitions_of(node_wait(w, 1, RESPONSE_MS))->base_offset, 2);
     node_world_drop(w);
 }
 
 struct pipeline {
     struct node_world *w;
     const void *in[3];
-    int answered;
+    int n_responses;
 };
 
-static void count_answer(struct wire_request *a)
+static void count_response(struct wire_request *a)
 {
-    ((struct pipeline *)a->arg)->answered++;
+    ((struct pipeline *)a->arg)->n_responses++;
 }
 
 static void pipeline_send(struct loop *loop, void *arg)
@@ -108,15 +109,15 @@ static void pipeline_send(struct loop *loop, void *arg)
 
     (void)loop;
     for (int i = 0; i < 3; i++) {
-        p->w->requests[i].done = count_answer;
+        p->w->requests[i].done = count_response;
         p->w->requests[i].arg = p;
         CHECK(wire_send(&p->w->wires[0], &p->w->requests[i], 9, p->in[i]));
     }
 }
 
-static bool pipeline_answered(void *arg)
+static bool pipeline_finished(void *arg)
 {
-    return ((struct pipeline *)arg)->answered == 3;
+    return ((struct pipeline *)arg)->n_responses == 3;
 }
 
 /* A short batch doesn't overtake a long one of the same connection. */
@@ -126,14 +127,14 @@ TEST(long_batches, keep_the_order_of_their_connection)
 
     for (int i = 0; i < 3; i++)
         p.in[i] = produce_in(
-            p.w, i, (struct zeros){.codec = CODEC_ZSTD, .len = i == 1 ? MIB : 10, .sequence = 2 * i});
+            p.w, i, (struct zero_batch){.codec = CODEC_ZSTD, .len = i == 1 ? MIB : 10, .sequence = 2 * i});
     unpacker_block(p.w, true);
     CHECK(sim_call(p.w->sim, p.w->client, LOOP_NET, pipeline_send, &p));
     node_run(p.w, 100);
     unpacker_block(p.w, false);
-    CHECK(sim_run(p.w->sim, pipeline_answered, &p, (int64_t)ANSWER_MS * 1000000));
+    CHECK(sim_run(p.w->sim, pipeline_finished, &p, (int64_t)RESPONSE_MS * 1000000));
     for (int i = 0; i < 3; i++)
-        CHECK_EQ(answers(p.w->requests[i].out)->base_offset, 2 * i);
+        CHECK_EQ(partitions_of(p.w->requests[i].out)->base_offset, 2 * i);
     node_world_drop(p.w);
 }
 
@@ -142,8 +143,9 @@ TEST(long_batches, have_a_limit)
 {
     struct node_world *w = world_with(NULL, NULL);
 
-    CHECK_EQ(produce(w, (struct zeros){.codec = CODEC_ZSTD, .len = 33 * MIB, .sequence = -1})->error_code,
-             err_wire(E_MESSAGE_TOO_LARGE));
+    CHECK_EQ(
+        produce(w, (struct zero_batch){.codec = CODEC_ZSTD, .len = 33 * MIB, .sequence = -1})->error_code,
+        err_wire(E_MESSAGE_TOO_LARGE));
     node_world_drop(w);
 }
 
@@ -153,30 +155,30 @@ static const struct request_limit {
     int accepted;
 } request_limits[] = {{"producer", 12 * MIB, 3}, {"uncompressed", 6 * MIB, 3}};
 
-/* Once a request has unpacked too much, or its recompressed batches take too much memory, the rest gets an error that producers
- * retry. */
+/* Once a request has decompressed too many bytes, or its recompressed batches take too much memory, its remaining batches get a
+ * retriable error. */
 TEST_EACH(long_batches, of_one_request_have_a_limit, request_limits)
 {
     struct node_world *w = world_with("compression.type", row->compression);
     const struct ProduceResponse_PartitionProduceResponse *v =
-        produce(w, (struct zeros){.codec = CODEC_ZSTD, .len = row->len, .sequence = 0, .copies = 10});
+        produce(w, (struct zero_batch){.codec = CODEC_ZSTD, .len = row->len, .sequence = 0, .copies = 10});
 
     for (int i = 0; i < 10; i++)
         CHECK_EQ(v[i].error_code, i < row->accepted ? 0 : err_wire(E_REQUEST_TIMED_OUT));
     node_world_drop(w);
 }
 
-/* ListOffsets finds a record inside a long batch, by its time and as the one with the largest timestamp. */
+/* ListOffsets finds a record inside a large batch, both by timestamp and by MAX_TIMESTAMP. */
 TEST_EACH(long_batches, are_searched_by_time, codecs)
 {
     struct node_world *w = world_with(NULL, NULL);
 
-    CHECK_EQ(produce(w, (struct zeros){.codec = *row, .len = 3 * MIB, .sequence = -1, .timestamp = 500})
+    CHECK_EQ(produce(w, (struct zero_batch){.codec = *row, .len = 3 * MIB, .sequence = -1, .timestamp = 500})
                  ->error_code,
              0);
-    CHECK_EQ(
-        produce(w, (struct zeros){.codec = *row, .len = 10, .sequence = -1, .timestamp = 100})->error_code,
-        0);
+    CHECK_EQ(produce(w, (struct zero_batch){.codec = *row, .len = 10, .sequence = -1, .timestamp = 100})
+                 ->error_code,
+             0);
     CHECK_EQ(node_offset(w, "t", 0, 501), 1);
     CHECK_EQ(node_offset(w, "t", 0, -3), 1);
     CHECK_EQ(node_offset(w, "t", 0, 511), -1);
@@ -188,13 +190,13 @@ static struct node_world *world_compacting(enum codec codec)
 {
     struct node_world *w = world_with("cleanup.policy", "compact");
 
-    CHECK_EQ(
-        produce(w, (struct zeros){.codec = codec, .len = MIB, .sequence = -1, .timestamp = 1})->error_code,
-        0);
+    CHECK_EQ(produce(w, (struct zero_batch){.codec = codec, .len = MIB, .sequence = -1, .timestamp = 1})
+                 ->error_code,
+             0);
     unpacker_block(w, true);
-    CHECK_EQ(
-        produce(w, (struct zeros){.len = 1, .sequence = -1, .timestamp = io_wall_ms(w->client)})->error_code,
-        0);
+    CHECK_EQ(produce(w, (struct zero_batch){.len = 1, .sequence = -1, .timestamp = io_wall_ms(w->client)})
+                 ->error_code,
+             0);
     node_run(w, 1000);
     return w;
 }
@@ -208,7 +210,7 @@ static int32_t records_in_first_batch(struct node_world *w)
     return v.count;
 }
 
-/* Compaction leaves a long batch to the unpacker, and goes on with the result. */
+/* Compaction hands a large batch to the unpacker (the background decompressor), and continues when the result arrives. */
 TEST_EACH(long_batches, are_compacted_by_the_unpacker, codecs)
 {
     struct node_world *w = world_compacting(*row);
@@ -220,15 +222,15 @@ TEST_EACH(long_batches, are_compacted_by_the_unpacker, codecs)
     node_world_drop(w);
 }
 
-/* A node that stops while compaction waits for the unpacker leaves nothing behind. */
-TEST(long_batches, outlive_a_compaction_that_is_stopped)
+/* A node shuts down cleanly, without leaks, while compaction waits for a large batch to be decompressed. */
+TEST(long_batches, do_not_leak_if_compaction_is_stopped)
 {
     struct node_world *w = world_compacting(CODEC_ZSTD);
 
     weir_node_stop(w->whole);
     node_run(w, 3000);
     unpacker_block(w, false);
-    CHECK(sim_run(w->sim, weir_node_over, w->whole, (int64_t)ANSWER_MS * 1000000));
+    CHECK(sim_run(w->sim, weir_node_over, w->whole, (int64_t)RESPONSE_MS * 1000000));
     CHECK_OK(w->whole->why);
     node_world_drop(w);
 }

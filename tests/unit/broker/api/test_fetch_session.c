@@ -1,4 +1,4 @@
-/* Incremental fetch sessions, as KIP-227 and Kafka's FetchManager have them. */
+/* Tests incremental fetch sessions against the behaviour of KIP-227 and Kafka's FetchManager. */
 #include "base/check.h"
 #include "broker/api/fetch_session.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -33,7 +33,7 @@ static void rig_end(struct rig *g)
 }
 
 /* A request for partitions 0 .. n-1 of topic "t" from `offset`. */
-static struct FetchRequest *ask(struct rig *g, int32_t id, int32_t epoch, int n, int64_t offset)
+static struct FetchRequest *make_request(struct rig *g, int32_t id, int32_t epoch, int n, int64_t offset)
 {
     g->topic.topic = SLICE("t");
     g->topic.partitions.v = g->parts;
@@ -50,61 +50,62 @@ static struct FetchRequest *ask(struct rig *g, int32_t id, int32_t epoch, int n,
     return &g->request;
 }
 
-static struct fetch_session *begin(struct rig *g, int32_t id, int n)
+static struct fetch_session *create_session(struct rig *g, int32_t id, int n)
 {
     struct fetch_session *s;
-    CHECK_OK(fetch_session_open(g->sessions, g->user, ask(g, 0, FETCH_SESSION_INITIAL, n, 5), 12, id, 0, &s));
+    CHECK_OK(fetch_session_open(g->sessions, g->user, make_request(g, 0, FETCH_SESSION_INITIAL, n, 5), 12, id,
+                                0, &s));
     CHECK(s && s->id == id);
     fetch_session_close(g->sessions, s);
     return s;
 }
 
-/* The first request of a session names its partitions; the next, empty one fetches the same. */
-TEST(fetch_session, remembers_what_it_was_asked_for)
+/* A session remembers the partitions of its first request, so an empty incremental request fetches the same ones. */
+TEST(fetch_session, remembers_its_partitions)
 {
     struct rig g;
     struct fetch_session *s;
     rig_init(&g, 4);
-    begin(&g, 11, 3);
-    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
+    create_session(&g, 11, 3);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 0, 0), 12, 99, 1, &s));
     CHECK_EQ(s->partitions.count, 3);
     CHECK_EQ(container_of(s->order.next, struct requested_partition, link)->offset, 5);
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
 
-/* A request out of turn, or for a session that isn't there, is refused and changes nothing. */
+/* A request with a wrong session epoch or an unknown session id is refused, and leaves the session unchanged. */
 TEST(fetch_session, refuses_wrong_epochs_and_unknown_ids)
 {
     struct rig g;
     struct fetch_session *s;
     rig_init(&g, 4);
-    begin(&g, 11, 1);
-    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 2, 0, 0), 12, 99, 1, &s) ==
+    create_session(&g, 11, 1);
+    CHECK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 2, 0, 0), 12, 99, 1, &s) ==
           E_INVALID_FETCH_SESSION_EPOCH);
-    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 12, 1, 0, 0), 12, 99, 1, &s) ==
+    CHECK(fetch_session_open(g.sessions, g.user, make_request(&g, 12, 1, 0, 0), 12, 99, 1, &s) ==
           E_FETCH_SESSION_ID_NOT_FOUND);
-    CHECK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 13, 99, 1, &s) ==
+    CHECK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 0, 0), 13, 99, 1, &s) ==
           E_FETCH_SESSION_TOPIC_ID_ERROR);
-    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 0, 0), 12, 99, 1, &s));
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
 
-/* Partitions can be added, changed and forgotten in any request; a session without any ends. */
+/* An incremental request can add, change and remove partitions. A session ends when its last partition is removed. */
 TEST(fetch_session, adds_changes_and_forgets)
 {
     struct rig g;
     struct fetch_session *s;
     struct FetchRequest *in;
     rig_init(&g, 4);
-    begin(&g, 11, 2);
-    in = ask(&g, 11, 1, 3, 9);
+    create_session(&g, 11, 2);
+    in = make_request(&g, 11, 1, 3, 9);
     CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
     CHECK_EQ(s->partitions.count, 3);
     CHECK_EQ(container_of(s->order.next, struct requested_partition, link)->offset, 9);
     fetch_session_close(g.sessions, s);
-    in = ask(&g, 11, 2, 0, 0);
+    in = make_request(&g, 11, 2, 0, 0);
     g.forgotten.topic = SLICE("t");
     g.forgotten.partitions.v = g.forgotten_parts;
     for (int i = 0; i < 3; i++)
@@ -119,14 +120,14 @@ TEST(fetch_session, adds_changes_and_forgets)
     rig_end(&g);
 }
 
-/* What a client was told already is left out, unless it changed, has records or failed. */
-TEST(fetch_session, tells_only_what_changed)
+/* An incremental response omits a partition unless its offsets have changed, it has records, or it has an error. */
+TEST(fetch_session, sends_only_changed_partitions)
 {
     struct rig g;
     struct fetch_session *s;
     struct requested_partition *w;
     rig_init(&g, 4);
-    s = begin(&g, 11, 2);
+    s = create_session(&g, 11, 2);
     w = container_of(s->order.next, struct requested_partition, link);
     CHECK(fetch_session_must_send(s, w, 0, 5, 0, false, false));
     CHECK(!fetch_session_must_send(s, w, 0, 5, 0, false, false));
@@ -139,8 +140,8 @@ TEST(fetch_session, tells_only_what_changed)
     rig_end(&g);
 }
 
-/* A follower's partition without news is left out of its fetches until it changes or the follower asks anew. */
-TEST(fetch_session, leaves_out_what_is_idle)
+/* A follower's fetches skip an idle partition until the partition changes or a request names it again. */
+TEST(fetch_session, skips_idle_partitions)
 {
     struct rig g;
     struct fetch_session *s;
@@ -148,7 +149,8 @@ TEST(fetch_session, leaves_out_what_is_idle)
     struct uuid topic = {{7}};
     rig_init(&g, 4);
     g.topic.topic_id = topic;
-    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, FETCH_SESSION_INITIAL, 2, 5), 13, 11, 0, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 0, FETCH_SESSION_INITIAL, 2, 5), 13, 11,
+                                0, &s));
     w = container_of(s->order.next, struct requested_partition, link);
     CHECK(!fetch_session_wake(s, topic, w->partition));
     fetch_session_set_idle(s, w);
@@ -157,30 +159,30 @@ TEST(fetch_session, leaves_out_what_is_idle)
     CHECK(s->order.prev == &w->link);
     fetch_session_set_idle(s, w);
     fetch_session_close(g.sessions, s);
-    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 11, 1, 1, 6), 13, 99, 1, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 1, 6), 13, 99, 1, &s));
     CHECK(s->order.prev == &w->link && w->offset == 6);
     fetch_session_set_idle(s, w);
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
 
-/* With all places taken a new client is answered without a session, until an old one has been idle long enough. */
-TEST(fetch_session, evicts_only_what_is_idle)
+/* If the session cache is full, a new client gets no session until an old session has been idle long enough to be evicted. */
+TEST(fetch_session, evicts_only_idle_sessions)
 {
     struct rig g;
     struct fetch_session *s;
     rig_init(&g, 1);
-    begin(&g, 11, 1);
-    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, 0, 1, 0), 12, 12, 1000, &s));
+    create_session(&g, 11, 1);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 0, 0, 1, 0), 12, 12, 1000, &s));
     CHECK(s == NULL);
-    CHECK_OK(fetch_session_open(g.sessions, g.user, ask(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
+    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
     CHECK(s && s->id == 12);
     CHECK_EQ(fetch_sessions_count(g.sessions), 1);
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
 
-/* Another user can neither use a session nor end it, and neither can a client that has a follower's name. */
+/* Only its owner can use or close a session. A consumer can't use a follower's session, even with the same user name. */
 TEST(fetch_session, belongs_to_its_user)
 {
     const struct fetch_user owner = {SLICE("alice"), true},
@@ -190,29 +192,29 @@ TEST(fetch_session, belongs_to_its_user)
 
     rig_init(&g, 4);
     g.user = owner;
-    begin(&g, 11, 1);
+    create_session(&g, 11, 1);
     for (int i = 0; i < 2; i++) {
-        CHECK(fetch_session_open(g.sessions, others[i], ask(&g, 11, 1, 0, 0), 12, 99, 1, &s) ==
+        CHECK(fetch_session_open(g.sessions, others[i], make_request(&g, 11, 1, 0, 0), 12, 99, 1, &s) ==
               E_FETCH_SESSION_ID_NOT_FOUND);
-        CHECK_OK(
-            fetch_session_open(g.sessions, others[i], ask(&g, 11, FETCH_SESSION_FINAL, 0, 0), 12, 99, 1, &s));
-        CHECK_OK(fetch_session_open(g.sessions, others[i], ask(&g, 11, FETCH_SESSION_INITIAL, 0, 0), 12, 99,
-                                    1, &s));
+        CHECK_OK(fetch_session_open(g.sessions, others[i], make_request(&g, 11, FETCH_SESSION_FINAL, 0, 0),
+                                    12, 99, 1, &s));
+        CHECK_OK(fetch_session_open(g.sessions, others[i], make_request(&g, 11, FETCH_SESSION_INITIAL, 0, 0),
+                                    12, 99, 1, &s));
     }
-    CHECK_OK(fetch_session_open(g.sessions, owner, ask(&g, 11, 1, 0, 0), 12, 99, 1, &s));
+    CHECK_OK(fetch_session_open(g.sessions, owner, make_request(&g, 11, 1, 0, 0), 12, 99, 1, &s));
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
 
-/* Begins sessions until there is no room, and returns how many. */
-static int fill(struct rig *g, const char *user, int32_t first_id, int64_t now_ms)
+/* Creates sessions until the cache is full, and returns how many. */
+static int fill_cache(struct rig *g, const char *user, int32_t first_id, int64_t now_ms)
 {
     struct fetch_session *s;
 
     g->user.name = SLICE(user);
     for (int n = 0;; n++) {
-        CHECK_OK(
-            fetch_session_open(g->sessions, g->user, ask(g, 0, 0, MANY, 0), 12, first_id + n, now_ms, &s));
+        CHECK_OK(fetch_session_open(g->sessions, g->user, make_request(g, 0, 0, MANY, 0), 12, first_id + n,
+                                    now_ms, &s));
         if (!s)
             return n;
         fetch_session_close(g->sessions, s);
@@ -226,36 +228,36 @@ TEST(fetch_session, memory_is_limited_for_each_user_and_in_total)
     int n;
 
     rig_init(&g, 1000);
-    n = fill(&g, "alice", 1000, 0);
+    n = fill_cache(&g, "alice", 1000, 0);
     CHECK(n > 0 && heap_used(g.heap) <= CLIENTS_BYTES / 2);
-    CHECK_EQ(fill(&g, "bob", 2000, 0), n);
-    CHECK(fill(&g, "carol", 3000, 0) < n);
+    CHECK_EQ(fill_cache(&g, "bob", 2000, 0), n);
+    CHECK(fill_cache(&g, "carol", 3000, 0) < n);
     CHECK(heap_used(g.heap) <= CLIENTS_BYTES);
-    CHECK_EQ(fill(&g, "dave", 4000, 1001), n);
+    CHECK_EQ(fill_cache(&g, "dave", 4000, 1001), n);
     rig_end(&g);
 }
 
-/* Clients neither take a follower's room nor evict its session, however long it was idle. */
-TEST(fetch_session, clients_leave_followers_alone)
+/* Consumers can't use up the session slots of followers, nor evict a follower's session, however long it has been idle. */
+TEST(fetch_session, clients_never_evict_followers)
 {
     const struct fetch_user follower = {SLICE("node"), true};
     struct rig g;
     struct fetch_session *s;
 
     rig_init(&g, 2);
-    CHECK_EQ(fill(&g, "eve", 1000, 0), 2);
+    CHECK_EQ(fill_cache(&g, "eve", 1000, 0), 2);
     g.user = follower;
-    begin(&g, 11, 1);
+    create_session(&g, 11, 1);
     g.user.follower = false;
-    CHECK_EQ(fill(&g, "eve", 2000, 5000), 2);
-    CHECK_OK(fetch_session_open(g.sessions, follower, ask(&g, 11, 1, 0, 0), 12, 99, 5000, &s));
+    CHECK_EQ(fill_cache(&g, "eve", 2000, 5000), 2);
+    CHECK_OK(fetch_session_open(g.sessions, follower, make_request(&g, 11, 1, 0, 0), 12, 99, 5000, &s));
     fetch_session_close(g.sessions, s);
     rig_end(&g);
 }
 
 /* ---- on a node ---- */
 
-enum { TOPICS = 64 /* an answer with so many is encoded when its turn comes */ };
+enum { TOPICS = 64 /* a response this large is encoded only just before it is sent */ };
 
 static void *topics_in(struct node_world *w, int i)
 {
@@ -276,7 +278,7 @@ struct pipeline {
     const void *first, *second;
 };
 
-/* Sends asks 1 and 2 over the same connection. */
+/* Sends requests 1 and 2 over the same connection. */
 static void pipeline_send(struct loop *loop, void *arg)
 {
     struct pipeline *p = arg;
@@ -286,8 +288,8 @@ static void pipeline_send(struct loop *loop, void *arg)
     CHECK(wire_send(&p->w->wires[1], &p->w->requests[2], 11, p->second));
 }
 
-/* A long answer that waits behind another one still has its topics' names if the session ends meanwhile. */
-TEST(fetch_session, may_end_before_its_answer_is_sent)
+/* If a session is closed while its large response is queued behind another one, the response still has the right topic names. */
+TEST(fetch_session, may_end_before_its_response_is_sent)
 {
     const char *sets[] = {"num.network.threads=1"};
     struct pipeline p = {.w = node_world_new(1, 1, sets, 1)};

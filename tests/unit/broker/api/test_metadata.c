@@ -2,9 +2,8 @@
 #include "tests/unit/broker/config/config_world.h"
 #include "tests/unit/broker/support/net_world.h"
 
-/* A cluster of three: 1 is whole, 2 is fenced, 3 isn't on the listener that is asked. Topic "a" has three
- * partitions: led by 1, by 3, by nobody; "b" has one on a directory that is lost; "__consumer_offsets" has
- * one. */
+/* A cluster of three brokers: 1 is healthy, 2 is fenced, and 3 lacks the client's listener. Topic "a" has three partitions, led by
+ * broker 1, broker 3 and no broker. "b" has one partition in a lost directory. "__consumer_offsets" has one partition. */
 struct meta_world {
     struct net_world *w;
     struct small_world small;
@@ -12,7 +11,7 @@ struct meta_world {
     struct free_list free_list;
     struct image *image;
     struct arena arena;
-    int asked;
+    int n_sent;
 };
 
 static const struct uuid id_a = {{1}}, id_b = {{2}}, id_offsets = {{3}}, dir = {{9, 9}};
@@ -95,24 +94,24 @@ static void meta_world_drop(struct meta_world *m)
     heap_drop(m->small.heap);
 }
 
-static void ask(struct meta_world *m, int16_t key, int version, const void *in, void *out)
+static void round_trip(struct meta_world *m, int16_t key, int version, const void *in, void *out)
 {
     struct bytes b;
     struct slice got;
 
     bytes_init(&b, m->raw->heap);
-    frame_add(&b, key, version, m->asked, in);
+    frame_add(&b, key, version, m->n_sent, in);
     raw_send(m->raw, b.p, b.len);
     bytes_drop(&b);
     net_world_run(m->w, 10);
-    CHECK_EQ(raw_response_count(m->raw), m->asked + 1);
-    CHECK_EQ(raw_correlation(m->raw, m->asked), m->asked);
-    got = arena_copy(&m->arena, raw_response(m->raw, m->asked++));
+    CHECK_EQ(raw_response_count(m->raw), m->n_sent + 1);
+    CHECK_EQ(raw_correlation(m->raw, m->n_sent), m->n_sent);
+    got = arena_copy(&m->arena, raw_response(m->raw, m->n_sent++));
     CHECK_OK(proto_response_body(proto_api(key), version, got, &m->arena, out));
 }
 
-/* `names` ends with NULL; names itself NULL: all topics. */
-static struct MetadataResponse ask_metadata(struct meta_world *m, int version, const char *const *names)
+/* `names` ends with NULL. If `names` itself is NULL, all topics are requested. */
+static struct MetadataResponse request_metadata(struct meta_world *m, int version, const char *const *names)
 {
     struct MetadataRequest in;
     struct MetadataResponse out;
@@ -129,22 +128,22 @@ static struct MetadataResponse ask_metadata(struct meta_world *m, int version, c
     in.allow_auto_topic_creation = version < 4;
     in.include_topic_authorized_operations = version >= 8;
     in.include_cluster_authorized_operations = version >= 8 && version <= 10;
-    ask(m, API_Metadata, version, &in, &out);
+    round_trip(m, API_Metadata, version, &in, &out);
     return out;
 }
 
 #define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
 static const char no_creation[] = "auto.create.topics.enable=false\n";
 
-/* In every version, clients see the unfenced brokers of their listener, and the one that they asked as
- * controller, for it lives; and all topics by name when they ask for none in particular. */
-TEST(api_metadata, every_version_tells_brokers_and_topics)
+/* Every version of Metadata lists the unfenced brokers of the client's listener, and names the responding broker as controller. A
+ * request for all topics gets them sorted by name. */
+TEST(api_metadata, every_version_lists_brokers_and_topics)
 {
     struct meta_world m;
 
     meta_world_init(&m, no_creation);
     for (int version = 0; version <= 13; version++) {
-        struct MetadataResponse out = ask_metadata(&m, version, NULL);
+        struct MetadataResponse out = request_metadata(&m, version, NULL);
 
         CHECK_EQ(out.brokers.n, 1);
         CHECK_EQ(out.brokers.v[0].node_id, 1);
@@ -164,9 +163,9 @@ TEST(api_metadata, every_version_tells_brokers_and_topics)
     meta_world_drop(&m);
 }
 
-/* A partition tells its leader, or with the version's own code why there is none; version 0 leaves out
- * replicas that can't be reached and says so. */
-TEST(api_metadata, partitions_tell_why_they_have_no_leader)
+/* Metadata returns a partition's leader, or the error code that the version has for a missing leader. Version 0 omits unreachable
+ * replicas and returns REPLICA_NOT_AVAILABLE. */
+TEST(api_metadata, partitions_report_why_they_have_no_leader)
 {
     static const struct {
         int version;
@@ -177,7 +176,7 @@ TEST(api_metadata, partitions_tell_why_they_have_no_leader)
 
     meta_world_init(&m, no_creation);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        struct MetadataResponse out = ask_metadata(&m, rows[i].version, NAMES("a"));
+        struct MetadataResponse out = request_metadata(&m, rows[i].version, NAMES("a"));
 
         CHECK_EQ(out.topics.n, 1);
         for (int p = 0; p < 3; p++) {
@@ -194,27 +193,27 @@ TEST(api_metadata, partitions_tell_why_they_have_no_leader)
     meta_world_drop(&m);
 }
 
-/* A replica on a directory that its broker has lost is offline, though the broker lives. */
+/* A replica in a lost log directory is reported as offline, although its broker is alive. */
 TEST(api_metadata, replica_on_a_lost_directory_is_offline)
 {
     struct meta_world m;
     struct MetadataResponse out;
 
     meta_world_init(&m, no_creation);
-    out = ask_metadata(&m, 13, NAMES("b"));
+    out = request_metadata(&m, 13, NAMES("b"));
     CHECK_EQ(out.topics.v[0].partitions.v[0].offline_replicas.n, 3);
     CHECK_EQ(out.topics.v[0].partitions.v[0].leader_id, 1);
     meta_world_drop(&m);
 }
 
-/* Names that don't exist, or that no topic may have, are told with Kafka's codes, each once. */
-TEST(api_metadata, missing_names_are_told_once_each)
+/* Metadata reports each unknown or invalid topic name once, with Kafka's error code. */
+TEST(api_metadata, unknown_names_are_reported_once)
 {
     struct meta_world m;
     struct MetadataResponse out;
 
     meta_world_init(&m, no_creation);
-    out = ask_metadata(&m, 13, NAMES("nope", "a b", "nope", "a", ""));
+    out = request_metadata(&m, 13, NAMES("nope", "a b", "nope", "a", ""));
     CHECK_EQ(out.topics.n, 4);
     CHECK_EQ(out.topics.v[0].error_code, 3);
     CHECK_EQ(out.topics.v[1].error_code, 17);
@@ -222,14 +221,14 @@ TEST(api_metadata, missing_names_are_told_once_each)
     CHECK_EQ(out.topics.v[3].error_code, 17);
     CHECK_EQ(out.topics.v[0].partitions.n, 0);
     CHECK_EQ(out.topics.v[0].topic_authorized_operations, 3576);
-    out = ask_metadata(&m, 1, NAMES(NULL)); /* no topics, not all */
+    out = request_metadata(&m, 1, NAMES(NULL)); /* no topics, not all */
     CHECK_EQ(out.topics.n, 0);
     meta_world_drop(&m);
 }
 
-/* From version 12 on topics are asked for by id; below, an id is an invalid request, and so is a null
- * name. */
-TEST(api_metadata, ids_count_from_version_12_on)
+/* Metadata accepts topic ids from version 12 on. An id in an older version gets INVALID_REQUEST, and so does a null name without an
+ * id. */
+TEST(api_metadata, topic_ids_need_version_12)
 {
     struct meta_world m;
     struct MetadataRequest in;
@@ -240,30 +239,30 @@ TEST(api_metadata, ids_count_from_version_12_on)
     PROTO_ARRAY_NEW(&m.arena, MetadataRequest_MetadataRequestTopic, in.topics, 2);
     in.topics.v[0].topic_id = id_b;
     in.topics.v[1].topic_id = (struct uuid){{77}};
-    ask(&m, API_Metadata, 12, &in, &out);
+    round_trip(&m, API_Metadata, 12, &in, &out);
     CHECK_EQ(out.topics.n, 2);
     CHECK_EQ(out.topics.v[0].error_code, 0);
     CHECK(slice_eq(out.topics.v[0].name, SLICE("b")));
     CHECK_EQ(out.topics.v[1].error_code, 100);
     CHECK(!out.topics.v[1].name.p && out.topics.v[1].topic_id.b[0] == 77);
-    ask(&m, API_Metadata, 10, &in, &out);
+    round_trip(&m, API_Metadata, 10, &in, &out);
     CHECK_EQ(out.brokers.n, 0);
     CHECK_EQ(out.topics.v[0].error_code, 42);
     in.topics.v[0].topic_id = in.topics.v[1].topic_id = (struct uuid){{0}};
     in.topics.v[0].name = in.topics.v[1].name = SLICE_NULL;
-    ask(&m, API_Metadata, 13, &in, &out);
+    round_trip(&m, API_Metadata, 13, &in, &out);
     CHECK_EQ(out.error_code, 42);
     meta_world_drop(&m);
 }
 
-/* With automatic creation on, a name that no topic may have isn't asked of the controller. */
+/* Automatic topic creation doesn't send an invalid topic name to the controller. */
 TEST(api_metadata, bad_names_are_not_created)
 {
     struct meta_world m;
     struct MetadataResponse out;
 
     meta_world_init(&m, "");
-    out = ask_metadata(&m, 3, NAMES("a b", "a"));
+    out = request_metadata(&m, 3, NAMES("a b", "a"));
     CHECK_EQ(out.topics.n, 2);
     CHECK_EQ(out.topics.v[0].error_code, 17);
     CHECK_EQ(out.topics.v[1].error_code, 0);
@@ -272,7 +271,8 @@ TEST(api_metadata, bad_names_are_not_created)
 
 /* ---- DescribeCluster ---- */
 
-static struct DescribeClusterResponse ask_cluster(struct meta_world *m, int version, int type, bool fenced)
+static struct DescribeClusterResponse describe_cluster(struct meta_world *m, int version, int type,
+                                                       bool fenced)
 {
     struct DescribeClusterRequest in;
     struct DescribeClusterResponse out;
@@ -281,18 +281,18 @@ static struct DescribeClusterResponse ask_cluster(struct meta_world *m, int vers
     in.endpoint_type = (int8_t)type;
     in.include_fenced_brokers = fenced;
     in.include_cluster_authorized_operations = true;
-    ask(m, API_DescribeCluster, version, &in, &out);
+    round_trip(m, API_DescribeCluster, version, &in, &out);
     return out;
 }
 
-/* DescribeCluster tells the brokers of the listener, fenced ones when version 2 asks for them. */
-TEST(api_metadata, cluster_tells_fenced_brokers_when_asked)
+/* DescribeCluster lists the brokers of the client's listener. It includes fenced brokers if a version 2 request asks for them. */
+TEST(api_metadata, cluster_lists_fenced_brokers_on_request)
 {
     struct meta_world m;
 
     meta_world_init(&m, "");
     for (int version = 0; version <= 2; version++) {
-        struct DescribeClusterResponse out = ask_cluster(&m, version, 1, version >= 2);
+        struct DescribeClusterResponse out = describe_cluster(&m, version, 1, version >= 2);
 
         CHECK_EQ(out.error_code, 0);
         CHECK_EQ(out.brokers.n, version >= 2 ? 2 : 1);
@@ -305,15 +305,15 @@ TEST(api_metadata, cluster_tells_fenced_brokers_when_asked)
     meta_world_drop(&m);
 }
 
-/* A broker isn't a controller's endpoint, and other types there are none. */
+/* A broker refuses DescribeCluster for the controller endpoint type and for unknown endpoint types. */
 TEST(api_metadata, cluster_refuses_other_endpoints)
 {
     struct meta_world m;
     struct DescribeClusterResponse out;
 
     meta_world_init(&m, "");
-    CHECK_EQ(ask_cluster(&m, 1, 2, false).error_code, 114);
-    out = ask_cluster(&m, 2, 5, false);
+    CHECK_EQ(describe_cluster(&m, 1, 2, false).error_code, 114);
+    out = describe_cluster(&m, 2, 5, false);
     CHECK_EQ(out.error_code, 115);
     CHECK(slice_eq(out.error_message, SLICE("Unsupported endpoint type 5")));
     CHECK_EQ(out.brokers.n, 0);
@@ -322,8 +322,8 @@ TEST(api_metadata, cluster_refuses_other_endpoints)
 
 /* ---- DescribeTopicPartitions ---- */
 
-static struct DescribeTopicPartitionsResponse ask_pages(struct meta_world *m, const char *const *names,
-                                                        int limit, const char *cursor, int partition)
+static struct DescribeTopicPartitionsResponse describe_page(struct meta_world *m, const char *const *names,
+                                                            int limit, const char *cursor, int partition)
 {
     struct DescribeTopicPartitionsRequest in;
     struct DescribeTopicPartitionsRequest_Cursor at = {.partition_index = partition};
@@ -341,38 +341,38 @@ static struct DescribeTopicPartitionsResponse ask_pages(struct meta_world *m, co
         at.topic_name = SLICE(cursor);
         in.cursor = &at;
     }
-    ask(m, API_DescribeTopicPartitions, 0, &in, &out);
+    round_trip(m, API_DescribeTopicPartitions, 0, &in, &out);
     return out;
 }
 
-/* Page by page, every partition of every topic is told once, in order. */
-TEST(api_metadata, pages_tell_everything_once)
+/* Paging through DescribeTopicPartitions returns every partition once, whatever the page size. */
+TEST(api_metadata, pages_list_every_partition_once)
 {
     struct meta_world m;
 
     meta_world_init(&m, "");
     for (int limit = 0; limit <= 6; limit++) {
         const char *cursor = NULL;
-        int partition = 0, told = 0, pages = 0;
+        int partition = 0, n_described = 0, pages = 0;
 
         do {
-            struct DescribeTopicPartitionsResponse out = ask_pages(&m, NULL, limit, cursor, partition);
+            struct DescribeTopicPartitionsResponse out = describe_page(&m, NULL, limit, cursor, partition);
             int here = 0;
             for (int i = 0; i < out.topics.n; i++)
                 here += out.topics.v[i].partitions.n;
             CHECK(here <= (limit < 1 ? 1 : limit));
-            told += here;
+            n_described += here;
             pages++;
             cursor = out.next_cursor ? arena_str(&m.arena, out.next_cursor->topic_name) : NULL;
             partition = out.next_cursor ? out.next_cursor->partition_index : 0;
         } while (cursor);
-        CHECK_EQ(told, 5);
+        CHECK_EQ(n_described, 5);
         CHECK_EQ(pages, limit < 2 ? 5 : limit == 2 ? 3 : limit < 5 ? 2 : 1);
     }
     meta_world_drop(&m);
 }
 
-/* What a topic's partitions tell: leader, epoch, replicas that could lead, and no error. */
+/* DescribeTopicPartitions returns a partition's leader, epoch and eligible leader replicas. A missing leader is not an error. */
 TEST(api_metadata, described_partitions_name_eligible_leaders)
 {
     struct meta_world m;
@@ -380,7 +380,7 @@ TEST(api_metadata, described_partitions_name_eligible_leaders)
     struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition *p;
 
     meta_world_init(&m, "");
-    out = ask_pages(&m, NAMES("nope", "a", "a", "x y"), 2000, NULL, 0);
+    out = describe_page(&m, NAMES("nope", "a", "a", "x y"), 2000, NULL, 0);
     CHECK_EQ(out.topics.n, 3);
     CHECK(slice_eq(out.topics.v[0].name, SLICE("a")) && !out.next_cursor);
     CHECK_EQ(out.topics.v[0].topic_authorized_operations, 3576);
@@ -396,18 +396,18 @@ TEST(api_metadata, described_partitions_name_eligible_leaders)
     meta_world_drop(&m);
 }
 
-/* A cursor that points outside of what is asked for is an invalid request. */
+/* A cursor that points outside the requested topics or partitions gets INVALID_REQUEST. */
 TEST(api_metadata, wrong_cursors_are_refused)
 {
     struct meta_world m;
     struct DescribeTopicPartitionsResponse out;
 
     meta_world_init(&m, "");
-    out = ask_pages(&m, NAMES("a"), 10, "b", 0);
+    out = describe_page(&m, NAMES("a"), 10, "b", 0);
     CHECK(out.topics.n == 1 && out.topics.v[0].error_code == 42);
-    out = ask_pages(&m, NAMES("a"), 10, "a", -1);
+    out = describe_page(&m, NAMES("a"), 10, "a", -1);
     CHECK(out.topics.n == 1 && out.topics.v[0].error_code == 42);
-    out = ask_pages(&m, NAMES("a", "b"), 10, "b", 0);
+    out = describe_page(&m, NAMES("a", "b"), 10, "b", 0);
     CHECK(out.topics.n == 1 && slice_eq(out.topics.v[0].name, SLICE("b")));
     meta_world_drop(&m);
 }

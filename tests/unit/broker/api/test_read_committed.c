@@ -1,21 +1,21 @@
-/* Consumers that read committed records: what they get of a partition, and when. */
+/* Tests which records a consumer with isolation.level=read_committed gets, and when. */
 #include "tests/unit/broker/support/node_world.h"
 
-struct bench {
+struct fixture {
     struct node_world *w;
     int64_t producer;
     int16_t epoch;
     int32_t sequence;
 };
 
-static void bench_open(struct bench *b, uint64_t seed)
+static void fixture_init(struct fixture *b, uint64_t seed)
 {
     static const char *const sets[] = {"transaction.state.log.num.partitions=1", "num.io.threads=1"};
     struct FindCoordinatorRequest *find;
     struct InitProducerIdRequest *init;
     const struct InitProducerIdResponse *out;
 
-    *b = (struct bench){.w = node_world_new(seed, 1, sets, 2)};
+    *b = (struct fixture){.w = node_world_new(seed, 1, sets, 2)};
     CHECK_EQ(node_topic(b->w, "t", 1, NULL, 0), 0);
     find = node_in(b->w, 0, API_FindCoordinator);
     find->key = SLICE("x");
@@ -31,8 +31,8 @@ static void bench_open(struct bench *b, uint64_t seed)
     b->epoch = out->producer_epoch;
 }
 
-/* One record outside of transactions, or one of the producer's transaction. */
-static void produce_one(struct bench *b, bool transactional, int value)
+/* Produces one record, inside the producer's transaction or outside of any. */
+static void produce_one(struct fixture *b, bool transactional, int value)
 {
     struct node_batch batch = {.producer_id = -1, .epoch = -1, .sequence = -1, .n = 1, .first = value};
     const struct ProduceResponse *out;
@@ -50,8 +50,8 @@ static void produce_one(struct bench *b, bool transactional, int value)
     CHECK_EQ(out->responses.v[0].partition_responses.v[0].error_code, 0);
 }
 
-/* EndTxn is answered before the markers are written. */
-static void end_txn(struct bench *b, bool commit)
+/* The EndTxn response arrives before the markers are written. */
+static void end_txn(struct fixture *b, bool commit)
 {
     struct EndTxnRequest *in = node_in(b->w, 0, API_EndTxn);
     const struct EndTxnResponse *out;
@@ -67,7 +67,7 @@ static void end_txn(struct bench *b, bool commit)
     b->sequence = 0;
 }
 
-static const void *fetch_in(struct bench *b, int wire, int64_t offset, bool committed, int wait_ms)
+static const void *fetch_in(struct fixture *b, int wire, int64_t offset, bool committed, int wait_ms)
 {
     struct FetchRequest *in = node_fetch_in(b->w, wire, "t", 0, offset, wait_ms, 1);
 
@@ -75,12 +75,12 @@ static const void *fetch_in(struct bench *b, int wire, int64_t offset, bool comm
     return in;
 }
 
-static const struct FetchResponse_PartitionData *fetched(struct bench *b, int64_t offset, bool committed)
+static const struct FetchResponse_PartitionData *fetched(struct fixture *b, int64_t offset, bool committed)
 {
     return node_fetched(node_request(b->w, 0, 12, fetch_in(b, 0, offset, committed, 0)));
 }
 
-static int batches(const struct FetchResponse_PartitionData *p)
+static int batch_count(const struct FetchResponse_PartitionData *p)
 {
     struct slice rest = p->records;
     struct batch_view v;
@@ -91,7 +91,7 @@ static int batches(const struct FetchResponse_PartitionData *p)
     return n;
 }
 
-static int64_t listed(struct bench *b, int64_t timestamp, bool committed)
+static int64_t list_offset(struct fixture *b, int64_t timestamp, bool committed)
 {
     struct ListOffsetsRequest *in = node_in(b->w, 0, API_ListOffsets);
     struct arena *a = &b->w->requests[0].arena;
@@ -108,15 +108,15 @@ static int64_t listed(struct bench *b, int64_t timestamp, bool committed)
     return out->topics.v[0].partitions.v[0].offset;
 }
 
-/* Nothing behind the first record of an open transaction is read or found. When the transaction was aborted, everything is read, and the
- * answer says whose records to drop. */
-TEST(read_committed, ends_where_a_transaction_is_open)
+/* Fetch and ListOffsets with read_committed stop at the first record of an open transaction. After an abort, Fetch returns all records
+ * and lists the aborted transaction. */
+TEST(read_committed, stops_at_an_open_transaction)
 {
     const struct FetchResponse_PartitionData *p;
-    struct bench b;
+    struct fixture b;
     int64_t producer;
 
-    bench_open(&b, 1);
+    fixture_init(&b, 1);
     producer = b.producer;
     produce_one(&b, false, 0);
     node_run(b.w, 10);
@@ -124,34 +124,34 @@ TEST(read_committed, ends_where_a_transaction_is_open)
     node_run(b.w, 10); /* each record gets a timestamp of its own */
     produce_one(&b, false, 2);
     p = fetched(&b, 0, false);
-    CHECK(batches(p) == 3 && p->high_watermark == 3 && p->last_stable_offset == 1);
+    CHECK(batch_count(p) == 3 && p->high_watermark == 3 && p->last_stable_offset == 1);
     CHECK_EQ(p->aborted_transactions.n, -1);
     p = fetched(&b, 0, true);
-    CHECK(batches(p) == 1 && p->high_watermark == 3 && p->last_stable_offset == 1);
+    CHECK(batch_count(p) == 1 && p->high_watermark == 3 && p->last_stable_offset == 1);
     CHECK_EQ(p->aborted_transactions.n, 0);
-    CHECK_EQ(batches(fetched(&b, 1, true)), 0);
-    CHECK(listed(&b, -1, false) == 3 && listed(&b, -1, true) == 1);
-    CHECK(listed(&b, -3, false) == 2 && listed(&b, -3, true) == 0);
+    CHECK_EQ(batch_count(fetched(&b, 1, true)), 0);
+    CHECK(list_offset(&b, -1, false) == 3 && list_offset(&b, -1, true) == 1);
+    CHECK(list_offset(&b, -3, false) == 2 && list_offset(&b, -3, true) == 0);
     end_txn(&b, false);
     node_run(b.w, 100);
     p = fetched(&b, 0, true);
-    CHECK(batches(p) == 4 && p->last_stable_offset == 4);
+    CHECK(batch_count(p) == 4 && p->last_stable_offset == 4);
     CHECK_EQ(p->aborted_transactions.n, 1);
     CHECK(p->aborted_transactions.v[0].producer_id == producer &&
           p->aborted_transactions.v[0].first_offset == 1);
-    CHECK_EQ(listed(&b, -1, true), 4);
+    CHECK_EQ(list_offset(&b, -1, true), 4);
     CHECK_EQ(fetched(&b, 3, true)->aborted_transactions.n, 1); /* its marker */
-    CHECK_EQ(batches(fetched(&b, 4, true)), 0);
+    CHECK_EQ(batch_count(fetched(&b, 4, true)), 0);
     node_world_drop(b.w);
 }
 
-/* A fetch that waits for committed records sleeps through the appends behind an open transaction, and is answered when that ends. */
+/* A waiting read_committed fetch ignores appends while a transaction is open, and gets its response when the transaction ends. */
 TEST(read_committed, a_fetch_is_woken_by_the_end_of_a_transaction)
 {
-    struct bench b;
+    struct fixture b;
     int64_t before;
 
-    bench_open(&b, 2);
+    fixture_init(&b, 2);
     produce_one(&b, true, 0);
     node_send(b.w, 1, 12, fetch_in(&b, 1, 0, true, 30000));
     for (int i = 1; i < 20; i++)
@@ -160,19 +160,19 @@ TEST(read_committed, a_fetch_is_woken_by_the_end_of_a_transaction)
     CHECK(!node_has_response(b.w, 1));
     before = sim_now(b.w->sim);
     end_txn(&b, true);
-    CHECK_EQ(batches(node_fetched(node_wait(b.w, 1, 100))), 21);
+    CHECK_EQ(batch_count(node_fetched(node_wait(b.w, 1, 100))), 21);
     CHECK(sim_now(b.w->sim) - before < 100000000);
     node_world_drop(b.w);
 }
 
-/* Without transactions such a fetch waits for min.bytes, as any other. */
+/* Without transactions, a read_committed fetch waits for fetch.min.bytes like any other fetch. */
 TEST(read_committed, a_fetch_waits_until_min_bytes_are_there)
 {
-    struct bench b;
+    struct fixture b;
     struct FetchRequest *in;
     int n = 0;
 
-    bench_open(&b, 3);
+    fixture_init(&b, 3);
     in = node_fetch_in(b.w, 1, "t", 0, 0, 30000, 1000);
     in->isolation_level = 1;
     node_send(b.w, 1, 12, in);
@@ -182,7 +182,7 @@ TEST(read_committed, a_fetch_waits_until_min_bytes_are_there)
     node_world_drop(b.w);
 }
 
-static struct DescribeProducersResponse_ProducerState described(struct bench *b)
+static struct DescribeProducersResponse_ProducerState describe_producer(struct fixture *b)
 {
     struct DescribeProducersRequest *in = node_in(b->w, 0, API_DescribeProducers);
     struct arena *a = &b->w->requests[0].arena;
@@ -199,28 +199,28 @@ static struct DescribeProducersResponse_ProducerState described(struct bench *b)
     return out->topics.v[0].partitions.v[0].active_producers.v[0];
 }
 
-/* DescribeProducers tells where a producer's transaction began and, after its marker, the epoch of the coordinator that ended it. */
+/* DescribeProducers returns where a producer's transaction began and, after its marker, the epoch of the coordinator that ended it. */
 TEST(read_committed, producers_are_described_with_their_transaction)
 {
     struct DescribeProducersResponse_ProducerState p;
-    struct bench b;
+    struct fixture b;
 
-    bench_open(&b, 4);
+    fixture_init(&b, 4);
     produce_one(&b, false, 0);
     produce_one(&b, true, 1);
     produce_one(&b, true, 2);
-    p = described(&b);
+    p = describe_producer(&b);
     CHECK(p.producer_id == b.producer && p.producer_epoch == b.epoch && p.last_sequence == 1);
     CHECK(p.current_txn_start_offset == 1 && p.coordinator_epoch == -1 && p.last_timestamp > 0);
     end_txn(&b, true);
     node_run(b.w, 100);
-    p = described(&b);
+    p = describe_producer(&b);
     CHECK(p.producer_id == b.producer && p.producer_epoch == b.epoch && p.last_sequence == -1);
     CHECK(p.current_txn_start_offset == -1 && p.coordinator_epoch >= 0);
     node_world_drop(b.w);
 }
 
-static void abort_transactions(struct bench *b, int n)
+static void abort_transactions(struct fixture *b, int n)
 {
     for (int i = 0; i < n; i++) {
         produce_one(b, true, i);
@@ -229,17 +229,17 @@ static void abort_transactions(struct bench *b, int n)
     }
 }
 
-/* A fetch that names a partition many times doesn't get its list of aborted transactions as many times. */
-TEST(read_committed, an_answer_lists_a_limited_number_of_aborted_transactions)
+/* The number of aborted transactions in a response is limited, even if the fetch names a partition many times. */
+TEST(read_committed, a_response_limits_its_aborted_transactions)
 {
     enum { ABORTS = 100, TIMES = 1500 };
     struct FetchRequest_FetchPartition one;
     const struct FetchResponse *out;
     struct FetchRequest *in;
-    struct bench b;
+    struct fixture b;
     int listed_n = 0;
 
-    bench_open(&b, 7);
+    fixture_init(&b, 7);
     abort_transactions(&b, ABORTS);
     in = node_fetch_in(b.w, 0, "t", 0, 0, 0, 1);
     in->isolation_level = 1;
@@ -262,9 +262,9 @@ TEST(read_committed, an_answer_lists_a_limited_number_of_aborted_transactions)
 TEST(read_committed, many_aborted_transactions_end_the_wait)
 {
     struct FetchRequest *in;
-    struct bench b;
+    struct fixture b;
 
-    bench_open(&b, 8);
+    fixture_init(&b, 8);
     abort_transactions(&b, 40);
     in = node_fetch_in(b.w, 0, "t", 0, 0, 60000, 1 << 20);
     in->isolation_level = 1;

@@ -1,8 +1,8 @@
-/* CreateTopics, DeleteTopics, CreatePartitions and automatic creation, asked of a whole node. */
+/* Tests CreateTopics, DeleteTopics, CreatePartitions and automatic topic creation on a whole node. */
 #include "tests/unit/broker/support/node_world.h"
 
-static struct MetadataResponse_MetadataResponseTopic *described(struct node_world *w, int i, int version,
-                                                                const char *name, bool create)
+static struct MetadataResponse_MetadataResponseTopic *topic_metadata(struct node_world *w, int i, int version,
+                                                                     const char *name, bool create)
 {
     struct MetadataRequest *in = node_in(w, i, API_Metadata);
     struct MetadataResponse *out;
@@ -15,7 +15,7 @@ static struct MetadataResponse_MetadataResponseTopic *described(struct node_worl
     return &out->topics.v[0];
 }
 
-/* Who hears that a topic was created, has grown or is gone finds it so with the next request, every time. */
+/* Once a topic was created, expanded or deleted, the client's next Metadata request shows the change. */
 TEST(api_topics, metadata_follows_each_change_at_once)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
@@ -29,7 +29,7 @@ TEST(api_topics, metadata_follows_each_change_at_once)
         struct uuid id;
 
         CHECK_EQ(node_topic(w, name, 2, NULL, 0), 0);
-        id = described(w, 0, 13, name, false)->topic_id;
+        id = topic_metadata(w, 0, 13, name, false)->topic_id;
         CHECK(!uuid_is_zero(id));
         grow = node_in(w, 0, API_CreatePartitions);
         PROTO_ARRAY_NEW(&w->requests[0].arena, CreatePartitionsRequest_CreatePartitionsTopic, grow->topics,
@@ -40,7 +40,7 @@ TEST(api_topics, metadata_follows_each_change_at_once)
         grow->topics.v[0].assignments.n = -1;
         grown = node_request(w, 0, 3, grow);
         CHECK(grown->results.n == 1 && grown->results.v[0].error_code == 0);
-        CHECK_EQ(described(w, 0, 13, name, false)->partitions.n, 3);
+        CHECK_EQ(topic_metadata(w, 0, 13, name, false)->partitions.n, 3);
         remove = node_in(w, 0, API_DeleteTopics);
         PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, remove->topics, 1);
         remove->timeout_ms = 1000;
@@ -48,41 +48,41 @@ TEST(api_topics, metadata_follows_each_change_at_once)
         removed = node_request(w, 0, 6, remove);
         CHECK(removed->responses.n == 1 && removed->responses.v[0].error_code == 0);
         CHECK(slice_eq(removed->responses.v[0].name, SLICE(name)));
-        CHECK_EQ(described(w, 0, 13, name, false)->error_code, 3);
+        CHECK_EQ(topic_metadata(w, 0, 13, name, false)->error_code, 3);
     }
     node_world_drop(w);
 }
 
-/* A name that is asked for with automatic creation is unknown in the first answer and there in the next. */
-TEST(api_topics, automatic_creation_answers_unknown_first)
+/* With automatic creation, the first Metadata response reports the topic as unknown, and the next one has it. */
+TEST(api_topics, automatic_creation_returns_unknown_first)
 {
     static const char *const sets[] = {"num.partitions=4"};
     struct node_world *w = node_world_new(2, 1, sets, 1);
-    struct MetadataResponse_MetadataResponseTopic *t = described(w, 0, 12, "new", true);
+    struct MetadataResponse_MetadataResponseTopic *t = topic_metadata(w, 0, 12, "new", true);
 
     CHECK_EQ(t->error_code, 3);
     CHECK(t->partitions.n == 0 && uuid_is_zero(t->topic_id));
-    t = described(w, 0, 12, "new", true);
+    t = topic_metadata(w, 0, 12, "new", true);
     CHECK_EQ(t->error_code, 0);
     CHECK_EQ(t->partitions.n, 4);
-    CHECK_EQ(described(w, 0, 12, "other", false)->error_code, 3);
-    CHECK_EQ(described(w, 0, 12, "other", false)->error_code, 3);
+    CHECK_EQ(topic_metadata(w, 0, 12, "other", false)->error_code, 3);
+    CHECK_EQ(topic_metadata(w, 0, 12, "other", false)->error_code, 3);
     node_world_drop(w);
 }
 
-/* A coordinator's topic that is created by its name gets what its own settings say. */
+/* An automatically created __consumer_offsets follows the offsets.topic.* settings and is compacted. */
 TEST(api_topics, coordinator_topics_have_their_own_settings)
 {
     static const char *const sets[] = {"offsets.topic.num.partitions=7",
                                        "offsets.topic.replication.factor=1"};
     struct node_world *w = node_world_new(3, 1, sets, 2);
-    struct MetadataResponse_MetadataResponseTopic *t = described(w, 0, 12, "__consumer_offsets", true);
+    struct MetadataResponse_MetadataResponseTopic *t = topic_metadata(w, 0, 12, "__consumer_offsets", true);
     struct DescribeConfigsRequest *in;
     struct DescribeConfigsResponse *out;
     struct slice key = SLICE("cleanup.policy");
 
     CHECK(t->error_code == 3 && t->is_internal);
-    t = described(w, 0, 12, "__consumer_offsets", true);
+    t = topic_metadata(w, 0, 12, "__consumer_offsets", true);
     CHECK_EQ(t->error_code, 0);
     CHECK(t->partitions.n == 7 && t->is_internal);
     in = node_in(w, 0, API_DescribeConfigs);
@@ -97,8 +97,8 @@ TEST(api_topics, coordinator_topics_have_their_own_settings)
     node_world_drop(w);
 }
 
-/* While the metadata log's disk stalls, an answer that needs a creation waits and others don't. */
-TEST(api_topics, stalled_creation_holds_up_nobody_else)
+/* While the metadata disk stalls, a Metadata request that creates a topic waits, but other requests don't. */
+TEST(api_topics, a_stalled_creation_blocks_no_other_request)
 {
     struct node_world *w = node_world_new(4, 1, NULL, 0);
     struct MetadataRequest *in;
@@ -110,14 +110,14 @@ TEST(api_topics, stalled_creation_holds_up_nobody_else)
     PROTO_ARRAY_NEW(&w->requests[0].arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("new");
     node_send(w, 0, 12, in);
-    CHECK_EQ(described(w, 1, 12, "t", true)->error_code, 0);
+    CHECK_EQ(topic_metadata(w, 1, 12, "t", true)->error_code, 0);
     CHECK(!node_has_response(w, 0));
     out = node_wait(w, 0, 5000);
     CHECK_EQ(out->topics.v[0].error_code, 3);
     node_world_drop(w);
 }
 
-/* Deletion that is disabled says so in the versions that have a code for it. */
+/* With delete.topic.enable=false, DeleteTopics returns TOPIC_DELETION_DISABLED, or INVALID_REQUEST before version 3. */
 TEST(api_topics, disabled_deletion_is_refused)
 {
     static const char *const sets[] = {"delete.topic.enable=false"};
@@ -135,12 +135,11 @@ TEST(api_topics, disabled_deletion_is_refused)
         CHECK_EQ(out->responses.n, 1);
         CHECK_EQ(out->responses.v[0].error_code, version < 3 ? 42 : 73);
     }
-    CHECK_EQ(described(w, 0, 13, "t", false)->error_code, 0);
+    CHECK_EQ(topic_metadata(w, 0, 13, "t", false)->error_code, 0);
     node_world_drop(w);
 }
 
-/* Every version of CreateTopics creates, and tells the settings from version 5 on, the id from version 7
- * on. */
+/* Every version of CreateTopics creates a topic. The response has the settings from version 5 on, and the topic id from version 7 on. */
 TEST(api_topics, every_version_creates)
 {
     struct node_world *w = node_world_new(6, 1, NULL, 0);

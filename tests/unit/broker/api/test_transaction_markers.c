@@ -1,4 +1,4 @@
-/* WriteTxnMarkers: the end of a transaction reaches each of its partitions, and all replicas of it, before it is confirmed. */
+/* Tests WriteTxnMarkers: a marker must reach all in-sync replicas of a partition before it is acknowledged. */
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/three_nodes_world.h"
 
@@ -26,9 +26,9 @@ static struct WriteTxnMarkersRequest *markers_in(struct wire_request *a, const c
     return in;
 }
 
-static int16_t error_of(const void *answer, int marker, int partition)
+static int16_t error_of(const void *response, int marker, int partition)
 {
-    const struct WriteTxnMarkersResponse *out = answer;
+    const struct WriteTxnMarkersResponse *out = response;
 
     CHECK(marker < out->markers.n && partition < out->markers.v[marker].topics.v[0].partitions.n);
     CHECK_EQ(out->markers.v[marker].topics.v[0].partitions.v[partition].partition_index, partition);
@@ -56,8 +56,8 @@ TEST(txn_markers, reach_every_partition)
     node_world_drop(w);
 }
 
-/* A sender that has no answer sends the marker again: both count as written. */
-TEST(txn_markers, may_come_twice)
+/* A marker that is sent twice, as after a lost response, succeeds both times. */
+TEST(txn_markers, may_be_sent_twice)
 {
     struct node_world *w = node_world_new(2, 1, NULL, 0);
 
@@ -67,8 +67,8 @@ TEST(txn_markers, may_come_twice)
     node_world_drop(w);
 }
 
-/* A coordinator that was replaced can't end the transactions of the next one, and a producer's past none of its present. */
-TEST(txn_markers, of_the_past_are_refused)
+/* A marker with an old coordinator epoch or an old producer epoch is refused. */
+TEST(txn_markers, with_old_epochs_are_refused)
 {
     struct node_world *w = node_world_new(3, 1, NULL, 0);
     struct WriteTxnMarkersRequest *in;
@@ -84,7 +84,7 @@ TEST(txn_markers, of_the_past_are_refused)
     node_world_drop(w);
 }
 
-/* "r", whose one partition is on all nodes. */
+/* Creates the topic "r" with one partition and a replica on each node. */
 static void replicated_topic(struct three_nodes *w)
 {
     struct CreateTopicsRequest *in = wire_in(&w->requests[0], API_CreateTopics);
@@ -109,8 +109,7 @@ static void marker_send(struct loop *loop, void *arg)
     }
 }
 
-/* A marker that only the leader has could be lost with it, so the sender isn't told that it is written. The followers say that they don't
- * lead. */
+/* A marker isn't acknowledged while only the leader has it, because it could be lost. Followers respond with NOT_LEADER_OR_FOLLOWER. */
 TEST(txn_markers, wait_for_the_replicas_in_sync)
 {
     static const char *const sets[] = {"request.timeout.ms=1000"};

@@ -1,7 +1,7 @@
-/* What a leader does about its ISRs, in a cluster of three. test_replication.c has the rules. */
+/* Tests a leader's ISR changes in a cluster of three. test_replication.c tests the rules. */
 #include "tests/unit/broker/support/replicated_topic.h"
 
-/* When a broker rejoins many ISRs at once, the leader logs the first ones and a sum. */
+/* When a broker rejoins many ISRs at once, the leader logs the first changes and then a summary. */
 TEST(isr, many_changes_do_not_flood_the_log)
 {
     enum { PARTITIONS = 50 };

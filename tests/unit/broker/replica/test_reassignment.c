@@ -26,7 +26,7 @@ TEST(replica_moves, a_replica_is_copied_then_deleted)
     three_nodes_drop(&w);
 }
 
-/* A new replica copies a log that DeleteRecords has left to start within a batch. */
+/* A new replica can copy a log whose start offset DeleteRecords has moved into the middle of a batch. */
 TEST(replica_moves, a_log_that_starts_within_a_batch_is_copied)
 {
     struct DeleteRecordsRequest *in;
@@ -54,7 +54,7 @@ TEST(replica_moves, a_log_that_starts_within_a_batch_is_copied)
     three_nodes_drop(&w);
 }
 
-/* The leader can be moved, too. The new leader has all acknowledged records and accepts new ones. */
+/* A reassignment can move the leader. The new leader has all acknowledged records and accepts new ones. */
 TEST(replica_moves, a_leader_moves_away)
 {
     struct uuid topic;
@@ -127,8 +127,8 @@ static const struct throttled_side SIDES[] = {
     {"follower.replication.throttled.rate=100000", "follower.replication.throttled.replicas"},
     {"leader.replication.throttled.rate=100000", "leader.replication.throttled.replicas"}};
 
-/* A throttled replica is copied at its rate, within 10 %. A replica without a throttle isn't slowed down by it. */
-TEST_EACH(replica_moves, a_throttle_holds, SIDES)
+/* A throttled replica is copied at the configured rate, within 10 %. Unthrottled replicas aren't slowed down. */
+TEST_EACH(replica_moves, a_throttle_limits_the_rate, SIDES)
 {
     const char *sets[] = {row->rate, "replica.fetch.max.bytes=50000"};
     struct uuid topic;
@@ -167,7 +167,7 @@ static struct uuid many_partitions(struct three_nodes *w, const char *replicas)
     return topic;
 }
 
-/* The rate also holds if several loops copy many partitions at the same time. */
+/* The replication throttle also holds if several DISK loops copy many partitions at the same time. */
 TEST(replica_moves, a_throttle_holds_for_many_partitions)
 {
     const char *sets[] = {"follower.replication.throttled.rate=500000",
@@ -192,7 +192,7 @@ TEST(replica_moves, a_throttle_holds_for_many_partitions)
     three_nodes_drop(&w);
 }
 
-/* Partitions that are being copied together can be throttled, and released again. */
+/* The throttle can be switched on and off repeatedly during a reassignment, and all partitions still finish. */
 TEST(replica_moves, a_throttle_begins_during_a_move)
 {
     const char *sets[] = {"follower.replication.throttled.rate=1000", "replica.fetch.max.bytes=1000"};
@@ -203,7 +203,7 @@ TEST(replica_moves, a_throttle_begins_during_a_move)
     for (int p = 0; p < MANY; p++)
         CHECK_EQ(three_nodes_reassign(&w, p, BROKERS(1, 3)), 0);
     three_nodes_run(&w, 1000);
-    /* The follower sees the released partitions within 100 ms. One of these pauses ends during its first fetch. */
+    /* The follower notices within 100 ms that the throttle is off. In one of these iterations, it returns during the first fetch. */
     for (int ms = 0; ms < 100 && three_nodes_replica_size(&w, 2, 0) < three_nodes_replica_size(&w, 0, 0);
          ms++) {
         three_nodes_set(&w, "follower.replication.throttled.replicas", "");
@@ -239,7 +239,7 @@ TEST(replica_moves, a_throttle_can_be_taken_off)
     three_nodes_drop(&w);
 }
 
-/* How many fetches node i has answered. */
+/* The number of Fetch requests that node i has served. */
 static uint64_t fetches(const struct three_nodes *w, int i)
 {
     const struct node *node = w->v[i]->node;
@@ -254,7 +254,7 @@ static uint64_t fetches(const struct three_nodes *w, int i)
     return n;
 }
 
-/* While a throttled follower gets no records, it waits for them instead of asking again and again. */
+/* While a throttled follower gets no records, it waits for them instead of fetching in a busy loop. */
 TEST(replica_moves, a_throttled_follower_waits)
 {
     static const char *const sets[] = {"leader.replication.throttled.rate=1000",
@@ -278,8 +278,8 @@ TEST(replica_moves, a_throttled_follower_waits)
     three_nodes_drop(&w);
 }
 
-/* A replica that was moved away and back begins without the recovery point of its former copy. So after a power cut its records are
- * scanned, and what the power cut has torn is copied again. */
+/* A replica that is moved away and back doesn't reuse the recovery point of its former copy. So after a power cut its log is scanned,
+ * and torn records are copied again. */
 TEST(replica_moves, a_replica_that_came_back_survives_a_power_cut)
 {
     static const char *const rarely[] = {"log.flush.offset.checkpoint.interval.ms=20000"};

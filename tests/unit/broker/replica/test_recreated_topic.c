@@ -1,9 +1,9 @@
-/* A topic that is deleted and made again at once: what the new one acknowledged is its own, and stays. */
+/* Tests a topic that is deleted and created again at once. The new topic must keep its acknowledged records, and get none of the old. */
 #include "base/trace.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
-enum { MANY = 200, FIVE = 5 };
+enum { MANY = 200, RECORDS = 5 };
 
 static void delete_send(struct node_world *w, int wire)
 {
@@ -23,7 +23,7 @@ static void delete_now(struct node_world *w)
     CHECK_EQ(((struct DeleteTopicsResponse *)node_wait(w, 1, 10000))->responses.v[0].error_code, 0);
 }
 
-static void each_gets(struct node_world *w, int n, int records)
+static void produce_to_each(struct node_world *w, int n, int records)
 {
     const struct node_batch b = {.producer_id = -1, .n = records};
 
@@ -35,7 +35,7 @@ static void each_gets(struct node_world *w, int n, int records)
     }
 }
 
-static void has(struct node_world *w, int p, int records)
+static void check_records(struct node_world *w, int p, int records)
 {
     CHECK_EQ(
         node_records(w, node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, "t", p, 0, 0, 1))), 0, 0),
@@ -44,24 +44,24 @@ static void has(struct node_world *w, int p, int records)
     CHECK_EQ(node_offset(w, "t", p, -1), records);
 }
 
-static void each_has(struct node_world *w, int n, int records)
+static void check_each_partition(struct node_world *w, int n, int records)
 {
     for (int p = 0; p < n; p++)
-        has(w, p, records);
+        check_records(w, p, records);
 }
 
-/* The disk is slow while a topic goes and comes again: its old directories, which have the names of the new one's, are
- * renamed one after the other, and meanwhile the last of the new ones are written. */
-TEST(recreate, a_disk_that_stalls_takes_nothing_of_the_new_topic)
+/* If a topic is recreated while the disk stalls, renaming its old directories doesn't affect the new topic, whose directories have the
+ * same names. */
+TEST(recreate, a_stalled_disk_loses_no_new_records)
 {
     static const char *const sets[] = {"num.io.threads=4"};
-    const struct node_batch b = {.producer_id = -1, .n = FIVE};
+    const struct node_batch b = {.producer_id = -1, .n = RECORDS};
 
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct node_world *w = node_world_new(seed, 1 + (int)(seed % 2), sets, 1);
 
         CHECK_EQ(node_topic(w, "t", MANY, NULL, 0), 0);
-        each_gets(w, MANY, 2);
+        produce_to_each(w, MANY, 2);
         if (seed % 3 == 0) { /* not loaded */
             node_world_stop(w);
             node_world_start(w);
@@ -71,12 +71,12 @@ TEST(recreate, a_disk_that_stalls_takes_nothing_of_the_new_topic)
         CHECK_EQ(node_topic(w, "t", MANY, NULL, 0), 0);
         for (int p = MANY - 1; p >= MANY - 12; p--) {
             CHECK_EQ(node_produce(w, "t", p, &b)->base_offset, 0);
-            has(w, p, FIVE);
+            check_records(w, p, RECORDS);
         }
         node_run(w, 1000);
-        for (int life = 0; life < 2; life++) {
+        for (int run = 0; run < 2; run++) {
             for (int p = MANY - 1; p >= MANY - 12; p--)
-                has(w, p, FIVE);
+                check_records(w, p, RECORDS);
             node_world_crash(w, SIM_PROCESS);
             node_world_start(w);
         }
@@ -84,7 +84,7 @@ TEST(recreate, a_disk_that_stalls_takes_nothing_of_the_new_topic)
     }
 }
 
-/* A sync of the log directory for each partition would keep the DISK loop from other topics for seconds. */
+/* Deleting a topic syncs the log directory once. One sync per partition would block the DISK loop for seconds. */
 TEST(recreate, partitions_of_a_deleted_topic_share_one_sync)
 {
     static const char *const sets[] = {"num.io.threads=1"};
@@ -92,12 +92,12 @@ TEST(recreate, partitions_of_a_deleted_topic_share_one_sync)
     int64_t calls;
 
     CHECK_EQ(node_topic(w, "t", MANY, NULL, 0), 0);
-    each_gets(w, MANY, 1);
+    produce_to_each(w, MANY, 1);
     calls = sim_file_calls(w->sim, 1);
     delete_now(w);
     node_run(w, 3000);
     CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_deleted), MANY);
-    CHECK_EQ((sim_file_calls(w->sim, 1) - calls) / MANY, 2); /* a rename, and a look at the free space */
+    CHECK_EQ((sim_file_calls(w->sim, 1) - calls) / MANY, 2); /* one rename and one check of the free space */
     node_world_drop(w);
 }
 
@@ -115,8 +115,9 @@ static void records_delete(struct node_world *w, int64_t before)
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
 }
 
-/* The checkpoints of a directory go by name: after a crash they may still speak of the topic that is gone. */
-TEST(recreate, checkpoints_of_the_old_topic_hide_nothing_of_the_new_one)
+/* Checkpoint files identify partitions by name. After a crash, the rows of a deleted topic don't hide records of a new topic with that
+ * name. */
+TEST(recreate, old_checkpoint_rows_are_ignored)
 {
     static const enum sim_crash how[] = {SIM_PROCESS, SIM_POWER};
     static const char *const sets[] = {"log.flush.offset.checkpoint.interval.ms=800",
@@ -127,37 +128,37 @@ TEST(recreate, checkpoints_of_the_old_topic_hide_nothing_of_the_new_one)
         struct node_world *w = node_world_new(7, 1, sets, 2);
 
         CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
-        each_gets(w, 1, FIVE);
+        produce_to_each(w, 1, RECORDS);
         records_delete(w, 3);
         node_run(w, 1000); /* a checkpoint round, and no other until the crash */
         delete_now(w);
         CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
-        each_gets(w, 1, FIVE);
+        produce_to_each(w, 1, RECORDS);
         node_world_crash(w, how[i]);
         node_world_start(w);
         node_run(w, 100);
-        each_has(w, 1, FIVE);
+        check_each_partition(w, 1, RECORDS);
         node_world_drop(w);
     }
 }
 
-/* The process ends before the old directory is out of the way: it is set aside, and the new topic begins empty. */
+/* If the broker crashes before it has removed a deleted topic's directory, a new topic with the same name still starts empty. */
 TEST(recreate, a_crash_before_the_old_directory_is_gone)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct node_world *w = node_world_new(seed, 1, NULL, 0);
 
         CHECK_EQ(node_topic(w, "t", 8, NULL, 0), 0);
-        each_gets(w, 8, 2);
+        produce_to_each(w, 8, 2);
         delete_send(w, 1);
         node_run(w, (int64_t)seed / 2);
         node_world_crash(w, SIM_PROCESS);
         node_world_start(w);
         if (node_topic(w, "t", 8, NULL, 0) == 0) { /* else the deletion was lost */
-            each_gets(w, 8, FIVE);
+            produce_to_each(w, 8, RECORDS);
             node_world_crash(w, SIM_PROCESS);
             node_world_start(w);
-            each_has(w, 8, FIVE);
+            check_each_partition(w, 8, RECORDS);
         }
         node_world_drop(w);
     }
@@ -185,11 +186,10 @@ static void creation_begin(struct three_nodes *w, int partitions)
     three_nodes_send(w, 1, in);
 }
 
-/* A broker may hear of a topic's deletion and of the new topic with that name at once, and in any order. It loses no directory, and copies
- * the new topic. */
+/* One metadata image may contain both a topic's deletion and a new topic with the same name. No log directory fails because of that. */
 TEST(recreate, both_topics_in_one_image)
 {
-    enum { PARTITIONS = 4, LIVES = 5 };
+    enum { PARTITIONS = 4, RECREATIONS = 5 };
 
     for (uint64_t seed = 1; seed <= 8; seed++) {
         struct uuid topic;
@@ -197,10 +197,10 @@ TEST(recreate, both_topics_in_one_image)
 
         three_nodes_init(&w, seed);
         topic = three_nodes_topic(&w, PARTITIONS, N, "min.insync.replicas", "1");
-        for (int life = 0; life < LIVES; life++) {
+        for (int run = 0; run < RECREATIONS; run++) {
             const struct CreateTopicsResponse *out;
 
-            for (int p = 0; p < PARTITIONS && life == 0; p++)
+            for (int p = 0; p < PARTITIONS && run == 0; p++)
                 three_nodes_produce(&w, 0, topic, p, 1);
             three_nodes_run(&w, 200);
             deletion_begin(&w);

@@ -1,9 +1,9 @@
-/* What a replica's log holds after truncations, power cuts and damage. */
+/* Tests the contents of a replica's log after truncations, power cuts and corruption. */
 #include "tests/unit/broker/support/replicated_topic.h"
 
 static const char *const sets[] = {"log.flush.offset.checkpoint.interval.ms=300"};
 
-/* The offset of t-0 in this file on node 0. -1: it has none. */
+/* Returns the offset of t-0 in this checkpoint file of node 0, or -1. */
 static int checkpoint_of(const struct three_nodes *w, const char *path)
 {
     char text[256] = "";
@@ -22,8 +22,8 @@ static int recovery_point(const struct three_nodes *w)
     return checkpoint_of(w, "/data/0/recovery-point-offset-checkpoint");
 }
 
-/* Records that haven't committed may be truncated, and others written in their place, before the next checkpoint. A power cut may
- * tear those, so a start has to scan them. */
+/* The recovery point never passes the high watermark. Uncommitted records may be truncated and replaced before the next checkpoint, so
+ * they must be scanned after a power cut. */
 TEST(replica_log, recovery_point_covers_only_what_has_committed)
 {
     struct uuid topic;
@@ -93,7 +93,7 @@ static int64_t followers_high_watermark(struct three_nodes *w, struct uuid topic
     return out->responses.v[0].partitions.v[0].high_watermark;
 }
 
-/* Followers hear of a new high watermark with the next records. If there are none, they don't wait for them. */
+/* A follower learns of a new high watermark soon, even if no further records are produced. */
 TEST(replica_log, a_follower_shows_the_last_record_soon)
 {
     struct uuid topic;
@@ -109,8 +109,8 @@ TEST(replica_log, a_follower_shows_the_last_record_soon)
     three_nodes_drop(&w);
 }
 
-/* A leader reads a follower's quiet partitions only now and then. When such a follower falls silent, it isn't taken for one that
- * has been behind since the partition's last record. */
+/* If the follower of an idle partition stops fetching, it stays in the ISR for replica.lag.time.max.ms. Its lag isn't counted from the
+ * partition's last record. */
 TEST(replica_log, a_silent_follower_of_a_quiet_partition_stays_in_sync_for_a_while)
 {
     static const char *const lag[] = {"replica.lag.time.max.ms=4000"};
@@ -133,7 +133,7 @@ TEST(replica_log, a_silent_follower_of_a_quiet_partition_stays_in_sync_for_a_whi
     three_nodes_drop(&w);
 }
 
-/* A quota for all clients limits what a consumer gets at once. Brokers are clients too, but followers get everything. */
+/* A default consumer_byte_rate quota doesn't limit the fetches of followers. */
 TEST(replica_log, quotas_of_clients_dont_limit_followers)
 {
     struct AlterClientQuotasRequest *quota;
@@ -172,8 +172,8 @@ TEST(replica_log, quotas_of_clients_dont_limit_followers)
     three_nodes_drop(&w);
 }
 
-/* LATEST of t-0, as node 1 tells it. */
-static int64_t end_told(struct three_nodes *w)
+/* The latest offset of t-0, by ListOffsets on node 1. */
+static int64_t latest_offset(struct three_nodes *w)
 {
     struct ListOffsetsRequest *in = wire_in(&w->requests[1], API_ListOffsets);
     struct arena *a = &w->requests[1].arena;
@@ -189,8 +189,8 @@ static int64_t end_told(struct three_nodes *w)
     return out->topics.v[0].partitions.v[0].offset;
 }
 
-/* A follower takes what its leader has in front of a damaged batch. When it leads, clients see those records at once. */
-TEST(replica_log, counts_what_lies_in_front_of_damage)
+/* A follower copies the leader's records up to a corrupt batch. When it becomes leader, clients see those records at once. */
+TEST(replica_log, keeps_the_records_before_a_corrupt_batch)
 {
     static const char segment[] = "/data/0/t-0/00000000000000000000.log";
     struct uuid topic;
@@ -209,13 +209,13 @@ TEST(replica_log, counts_what_lies_in_front_of_damage)
     three_nodes_run(&w, 5000);
     CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
     three_nodes_run(&w, 1000);
-    CHECK_EQ(end_told(&w), 1);
+    CHECK_EQ(latest_offset(&w), 1);
     weir_node_start(w.v[0]);
     CHECK(sim_run(w.sim, weir_node_up, w.v[0], 20000 * NS_PER_MS));
     three_nodes_drop(&w);
 }
 
-/* What was moved away while a broker was down isn't served there any more, and left to the operator. */
+/* If a replica was reassigned while its broker was down, the broker renames its directory and leaves it to the operator. */
 TEST(replica_log, is_set_aside_if_it_was_moved_while_the_broker_was_down)
 {
     static const char segment[] = "/data/0/t-0/00000000000000000000.log";
@@ -239,7 +239,7 @@ TEST(replica_log, is_set_aside_if_it_was_moved_while_the_broker_was_down)
     three_nodes_drop(&w);
 }
 
-/* Without a controller nobody takes over a leader that stops. Its producers don't hold it up until their timeouts. */
+/* A leader that shuts down without a controller doesn't wait for the timeouts of pending acks=all requests. */
 TEST(replica_log, doesnt_wait_for_replicas_when_its_leader_stops)
 {
     struct ProduceRequest *in;
@@ -290,8 +290,7 @@ TEST(replica_log, a_follower_wakes_consumers)
     three_nodes_drop(&w);
 }
 
-/* All nodes lose their power at once, and the leader doesn't come back. One of the followers leads then, and both still have what
- * they had flushed. */
+/* All nodes lose power at once, and the leader stays down. A follower takes over, and both followers keep their flushed records. */
 TEST(replica_log, survives_a_power_cut_if_the_leader_is_gone)
 {
     static const char *const flushes[] = {"log.flush.interval.messages=1"};
@@ -331,7 +330,7 @@ static bool has_truncated(void *arg)
     return three_nodes_log_count(arg, 0, TR_log_truncated) > 0;
 }
 
-/* After an unclean election a replica gets other records, which may delete keys. They count as not yet compacted. */
+/* After an unclean election, the records that replace a truncated part of the log count as not yet compacted. */
 TEST(replica_log, records_after_a_truncation_are_compacted_again)
 {
     struct uuid topic;

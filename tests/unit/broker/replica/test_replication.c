@@ -1,10 +1,10 @@
-/* Role, high watermark and ISR of one partition, by events alone (broker/replica/replication.h). */
+/* Tests role, high watermark and ISR of one partition without any I/O (broker/replica/replication.h). */
 #include "broker/replica/replication.h"
 #include "tests/check.h"
 
 enum { SELF = 1, LAG_MS = 30000, EPOCH = 100 };
 
-struct small {
+struct fixture {
     struct heap *heap;
     struct replication r;
     struct replica replicas[2];
@@ -12,16 +12,16 @@ struct small {
     int64_t now_ms;
 };
 
-static void image(struct small *w)
+static void apply_image(struct fixture *w)
 {
     w->state.partition_epoch++;
     (void)replication_adopt(&w->r, w->heap, &w->state, w->now_ms);
 }
 
 /* Broker 1 leads in epoch 5 with brokers 2 and 3, all in sync; the log ends at 10. */
-static void small_init(struct small *w)
+static void fixture_init(struct fixture *w)
 {
-    *w = (struct small){.heap = heap_new(true)};
+    *w = (struct fixture){.heap = heap_new(true)};
     for (int i = 0; i < 2; i++)
         w->replicas[i] =
             (struct replica){.id = 2 + i, .in_isr = true, .active = true, .image_epoch = EPOCH + i};
@@ -33,31 +33,31 @@ static void small_init(struct small *w)
                                           .n = 2,
                                           .replicas = w->replicas};
     replication_init(&w->r, SELF, 10, 0, LAG_MS);
-    image(w);
+    apply_image(w);
 }
 
-static void small_drop(struct small *w)
+static void fixture_drop(struct fixture *w)
 {
     replication_drop(&w->r, w->heap);
     heap_drop(w->heap);
 }
 
-/* A follower has everything below `offset`. */
-static void fetches(struct small *w, int32_t id, int64_t offset)
+/* Follower `id` fetches from `offset`, so it has all records below it. */
+static void follower_fetch(struct fixture *w, int32_t id, int64_t offset)
 {
     struct replica *f = replication_follower(&w->r, id);
 
     (void)replication_fetched(&w->r, f, f->image_epoch, 0, offset, w->now_ms);
 }
 
-static void log_ends(struct small *w, int64_t end)
+static void set_log_end(struct fixture *w, int64_t end)
 {
     w->state.log_end = end;
     (void)replication_ends(&w->r, end, w->now_ms);
 }
 
 /* The proposed ISR as digits, this broker first; "" if none is proposed. */
-static const char *proposal(struct small *w, char text[8])
+static const char *proposal(struct fixture *w, char text[8])
 {
     char *at = text;
 
@@ -71,183 +71,183 @@ static const char *proposal(struct small *w, char text[8])
     return text;
 }
 
-static void isr_decided(struct small *w)
+static void isr_decided(struct fixture *w)
 {
     for (int i = 0; i < w->r.n; i++)
         w->replicas[i].in_isr = w->r.followers[i].proposed;
-    image(w);
+    apply_image(w);
 }
 
-/* What the high watermark has passed is on every replica of the ISR. */
-TEST(replication, the_high_watermark_is_what_all_in_sync_have)
+/* The high watermark is the lowest log end offset among the replicas in the ISR. */
+TEST(replication, the_high_watermark_is_the_lowest_end_in_the_isr)
 {
-    struct small w;
+    struct fixture w;
 
-    small_init(&w);
+    fixture_init(&w);
     CHECK_EQ(w.r.hw, 0);
-    fetches(&w, 2, 10);
+    follower_fetch(&w, 2, 10);
     CHECK_EQ(w.r.hw, 0);
-    fetches(&w, 3, 7);
+    follower_fetch(&w, 3, 7);
     CHECK_EQ(w.r.hw, 7);
-    log_ends(&w, 20);
-    fetches(&w, 3, 20);
+    set_log_end(&w, 20);
+    follower_fetch(&w, 3, 20);
     CHECK_EQ(w.r.hw, 10);
-    fetches(&w, 2, 15);
+    follower_fetch(&w, 2, 15);
     CHECK_EQ(w.r.hw, 15);
-    small_drop(&w);
+    fixture_drop(&w);
 }
 
-/* A lagging follower holds the high watermark until the controller has taken it out of the ISR. */
+/* A lagging follower holds back the high watermark until the controller has taken it out of the ISR. */
 TEST(replication, a_laggard_counts_until_it_has_left_the_isr)
 {
-    struct small w;
+    struct fixture w;
     char text[8];
 
-    small_init(&w);
-    fetches(&w, 2, 10);
+    fixture_init(&w);
+    follower_fetch(&w, 2, 10);
     CHECK_STR(proposal(&w, text), "");
     w.now_ms = LAG_MS + 1;
-    log_ends(&w, 12);
-    fetches(&w, 2, 12);
+    set_log_end(&w, 12);
+    follower_fetch(&w, 2, 12);
     CHECK_STR(proposal(&w, text), "12");
     CHECK_STR(proposal(&w, text), ""); /* one at a time */
     CHECK_EQ(w.r.hw, 0);
     isr_decided(&w);
     CHECK_EQ(w.r.hw, 12);
-    small_drop(&w);
+    fixture_drop(&w);
 }
 
-/* One that fetches all the time but is always a few records behind is in sync. */
+/* A follower that keeps fetching, but is always one fetch behind the leader, stays in the ISR. */
 TEST(replication, one_fetch_behind_is_in_sync)
 {
-    struct small w;
+    struct fixture w;
     char text[8];
 
-    small_init(&w);
+    fixture_init(&w);
     for (int i = 0; i < 100; i++) {
-        log_ends(&w, 10 + 10 * (i + 1));
-        fetches(&w, 2, 10 + 10 * i);
-        fetches(&w, 3, 10 + 10 * i);
+        set_log_end(&w, 10 + 10 * (i + 1));
+        follower_fetch(&w, 2, 10 + 10 * i);
+        follower_fetch(&w, 3, 10 + 10 * i);
         w.now_ms += LAG_MS / 10;
         CHECK_STR(proposal(&w, text), "");
     }
-    small_drop(&w);
+    fixture_drop(&w);
 }
 
-/* The high watermark waits for a proposed member before the controller has decided, for it may have by now. */
+/* The high watermark waits for a follower that was proposed for the ISR, because the controller may already have accepted it. */
 TEST(replication, a_proposed_member_counts)
 {
-    struct small w;
+    struct fixture w;
     char text[8];
 
-    small_init(&w);
+    fixture_init(&w);
     w.replicas[1].in_isr = false;
-    image(&w);
-    fetches(&w, 2, 10);
+    apply_image(&w);
+    follower_fetch(&w, 2, 10);
     CHECK_EQ(w.r.hw, 10);
-    fetches(&w, 3, 10);
+    follower_fetch(&w, 3, 10);
     CHECK_STR(proposal(&w, text), "123");
-    log_ends(&w, 15);
+    set_log_end(&w, 15);
     w.now_ms += 2 * LAG_MS;
-    fetches(&w, 2, 15);
+    follower_fetch(&w, 2, 15);
     CHECK_EQ(w.r.hw, 10);
     replication_refused(&w.r);
-    fetches(&w, 2, 15);
+    follower_fetch(&w, 2, 15);
     CHECK_EQ(w.r.hw, 15);
-    small_drop(&w);
+    fixture_drop(&w);
 }
 
-/* Who joins the ISR has all that is committed and all that the leader had when it took over, and is the process that fetched. */
-TEST(replication, who_joins_has_everything)
+/* A follower joins the ISR only if it has reached the high watermark, isn't fenced, and hasn't restarted since its last fetch. */
+TEST(replication, only_a_caught_up_follower_joins_the_isr)
 {
-    struct small w;
+    struct fixture w;
     char text[8];
 
-    small_init(&w);
+    fixture_init(&w);
     w.replicas[0].in_isr = w.replicas[1].in_isr = false;
     w.state.min_isr = 1;
-    image(&w);
+    apply_image(&w);
     CHECK_EQ(w.r.hw, 10);
-    fetches(&w, 2, 9);
+    follower_fetch(&w, 2, 9);
     CHECK_STR(proposal(&w, text), "");
-    fetches(&w, 2, 10);
-    w.replicas[0].image_epoch++; /* it began again after that fetch */
-    image(&w);
+    follower_fetch(&w, 2, 10);
+    w.replicas[0].image_epoch++; /* it has restarted since that fetch */
+    apply_image(&w);
     CHECK_STR(proposal(&w, text), "");
-    fetches(&w, 2, 10);
+    follower_fetch(&w, 2, 10);
     w.replicas[0].active = false;
-    image(&w);
+    apply_image(&w);
     CHECK_STR(proposal(&w, text), "");
     w.replicas[0].active = true;
-    image(&w);
+    apply_image(&w);
     CHECK_STR(proposal(&w, text), "12");
-    small_drop(&w);
+    fixture_drop(&w);
 }
 
-/* With fewer in sync than min.insync.replicas nothing more is committed. */
+/* While the ISR is smaller than min.insync.replicas, the high watermark doesn't advance. */
 TEST(replication, below_the_minimum_nothing_commits)
 {
-    struct small w;
+    struct fixture w;
 
-    small_init(&w);
+    fixture_init(&w);
     w.replicas[0].in_isr = w.replicas[1].in_isr = false;
-    image(&w);
+    apply_image(&w);
     CHECK(!replication_enough(&w.r));
     CHECK_EQ(w.r.hw, 0);
     w.state.min_isr = 5; /* never more than there are replicas */
     w.replicas[0].in_isr = w.replicas[1].in_isr = true;
-    image(&w);
+    apply_image(&w);
     CHECK(replication_enough(&w.r));
-    small_drop(&w);
+    fixture_drop(&w);
 }
 
-/* A new leader knows nothing of the others: what they had under the one before counts for nothing. */
-TEST(replication, a_new_epoch_begins_without_knowledge)
+/* In a new leader epoch, the leader forgets its followers' offsets. The high watermark waits until all have fetched again. */
+TEST(replication, a_new_epoch_forgets_the_followers_offsets)
 {
-    struct small w;
+    struct fixture w;
 
-    small_init(&w);
-    fetches(&w, 2, 10);
-    fetches(&w, 3, 10);
-    log_ends(&w, 12);
+    fixture_init(&w);
+    follower_fetch(&w, 2, 10);
+    follower_fetch(&w, 3, 10);
+    set_log_end(&w, 12);
     w.state.leader_epoch++;
-    image(&w);
+    apply_image(&w);
     CHECK_EQ(w.r.epoch_start, 12);
     CHECK_EQ(w.r.hw, 10);
-    fetches(&w, 2, 12);
+    follower_fetch(&w, 2, 12);
     CHECK_EQ(w.r.hw, 10);
-    fetches(&w, 3, 12);
+    follower_fetch(&w, 3, 12);
     CHECK_EQ(w.r.hw, 12);
-    small_drop(&w);
+    fixture_drop(&w);
 }
 
-/* A follower believes the leader's high watermark as far as its own log reaches. */
-TEST(replication, a_follower_commits_what_it_has)
+/* A follower adopts the leader's high watermark, but only up to the end of its own log. */
+TEST(replication, a_follower_caps_the_high_watermark_at_its_log_end)
 {
-    struct small w;
+    struct fixture w;
 
-    small_init(&w);
+    fixture_init(&w);
     w.state.leader = 2;
     w.state.leader_epoch++;
-    image(&w);
+    apply_image(&w);
     CHECK(replication_followed(&w.r, 50));
     CHECK_EQ(w.r.hw, 10);
     CHECK(!replication_followed(&w.r, 5));
     (void)replication_ends(&w.r, 8, 0);
     CHECK_EQ(w.r.hw, 8);
-    small_drop(&w);
+    fixture_drop(&w);
 }
 
-/* An image that is older than what is known changes nothing. */
+/* Metadata with older epochs than the known ones is ignored. */
 TEST(replication, an_older_state_is_ignored)
 {
-    struct small w;
+    struct fixture w;
 
-    small_init(&w);
+    fixture_init(&w);
     w.state.partition_epoch -= 2;
     w.state.leader = 2;
     w.state.leader_epoch--;
     CHECK(!replication_adopt(&w.r, w.heap, &w.state, 0));
     CHECK(w.r.role == ROLE_LEADER && w.r.leader_epoch == 5);
-    small_drop(&w);
+    fixture_drop(&w);
 }

@@ -44,7 +44,7 @@ static void send_both(struct loop *loop, void *arg)
     }
 }
 
-/* A produce that takes several steps isn't overtaken by the next one of its connection. */
+/* A Produce request with many batches isn't overtaken by the next request of its connection. */
 TEST(scatter, a_long_request_is_not_overtaken)
 {
     enum { BATCHES = 1000 };

@@ -1,4 +1,4 @@
-/* A partition takes the records of a transaction only if the transaction's coordinator knows that it has them. */
+/* A partition accepts transactional records only after the coordinator has confirmed that the partition is in the transaction. */
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/verification.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -12,7 +12,7 @@ enum {
 
 /* ---- one node ---- */
 
-static struct node_world *lone(uint64_t seed, const char *set)
+static struct node_world *single_node(uint64_t seed, const char *set)
 {
     const char *sets[] = {"transaction.state.log.num.partitions=1", "num.io.threads=1", set};
     struct node_world *w = node_world_new(seed, 1, sets, set ? 3 : 2);
@@ -49,10 +49,11 @@ static int16_t add(struct node_world *w, struct txn_producer p)
     return txn_add_error(node_request(w, 0, ADD_VERSION, txn_add_request(&w->requests[0], p, "t")));
 }
 
-/* A client of version 1 that hasn't added a partition to its transaction can't write there, and hears it in words that it knows. */
+/* With transaction version 1, a write to a partition that wasn't added to the transaction is refused, with an error code that the
+ * client's Produce version knows. */
 TEST(verification, a_partition_that_was_not_added_is_refused)
 {
-    struct node_world *w = lone(1, NULL);
+    struct node_world *w = single_node(1, NULL);
     struct txn_producer p = producer_new(w);
 
     CHECK_EQ(produce_error(w, VERSION_1, p, 0), err_wire(E_TRANSACTION_ABORTABLE));
@@ -64,10 +65,10 @@ TEST(verification, a_partition_that_was_not_added_is_refused)
     node_world_drop(w);
 }
 
-/* For a client of version 2 the broker adds the partition, so the end of the transaction reaches it. */
+/* With transaction version 2, the broker adds the partition to the transaction, so the partition gets the commit marker. */
 TEST(verification, a_partition_is_added_for_clients_of_version_2)
 {
-    struct node_world *w = lone(2, NULL);
+    struct node_world *w = single_node(2, NULL);
     struct txn_producer p = producer_new(w);
     struct EndTxnRequest *end;
 
@@ -83,10 +84,10 @@ TEST(verification, a_partition_is_added_for_clients_of_version_2)
     node_world_drop(w);
 }
 
-/* Who doesn't want partitions to be verified gets records of transactions that nobody coordinates; but version 2 counts on it. */
+/* transaction.partition.verification.enable=false turns verification off for transaction version 1, but not for version 2. */
 TEST(verification, can_be_turned_off_for_version_1)
 {
-    struct node_world *w = lone(3, "transaction.partition.verification.enable=false");
+    struct node_world *w = single_node(3, "transaction.partition.verification.enable=false");
     const struct txn_producer p = {.id = 7};
 
     CHECK_EQ(produce_error(w, VERSION_1, p, 0), 0);
@@ -94,15 +95,15 @@ TEST(verification, can_be_turned_off_for_version_1)
     node_world_drop(w);
 }
 
-/* ---- the partition alone: the test answers for the coordinator ---- */
+/* ---- the partition alone: the test plays the coordinator ---- */
 
 struct at_partition {
     struct verification_wait wait;
     struct node_world *w;
     struct uuid topic;
-    enum { VERIFY, ANSWER } what;
-    enum err answer;
-    bool asks;
+    enum { VERIFY, RESPOND } what;
+    enum err verdict;
+    bool must_ask;
     int ended;
     enum err err;
     struct msg msg;
@@ -127,10 +128,10 @@ static void disk_run(struct msg *msg)
     a->topic = topic->id;
     CHECK_OK(partition_find(disk->partitions, &(struct partition_id){topic->id, 0}, &p));
     if (a->what == VERIFY)
-        a->asks = partition_verify(disk->partitions, p, &a->wait);
+        a->must_ask = partition_verify(disk->partitions, p, &a->wait);
     else
         partition_verified(disk->partitions, &(struct partition_id){topic->id, 0}, a->wait.question,
-                           a->answer);
+                           a->verdict);
     a->done = true;
 }
 
@@ -147,7 +148,7 @@ static bool disk_done(void *arg)
     return ((struct at_partition *)arg)->done;
 }
 
-static void on_disk(struct at_partition *a)
+static void run_on_disk_loop(struct at_partition *a)
 {
     a->done = false;
     CHECK(sim_call(a->w->sim, a->w->whole->io, LOOP_NET, disk_post, a));
@@ -159,17 +160,17 @@ static void verify(struct at_partition *a, struct node_world *w, int16_t epoch, 
     *a = (struct at_partition){
         .w = w,
         .wait = {.producer_id = 1, .producer_epoch = epoch, .sequence = sequence, .done = wait_ended}};
-    on_disk(a);
+    run_on_disk_loop(a);
 }
 
-static void answer(struct at_partition *a, enum err err)
+static void verdict(struct at_partition *a, enum err err)
 {
-    a->what = ANSWER;
-    a->answer = err;
-    on_disk(a);
+    a->what = RESPOND;
+    a->verdict = err;
+    run_on_disk_loop(a);
 }
 
-static void marker(struct node_world *w, int16_t epoch)
+static void write_marker(struct node_world *w, int16_t epoch)
 {
     struct WriteTxnMarkersRequest *in = node_in(w, 1, API_WriteTxnMarkers);
     struct arena *a = &w->requests[1].arena;
@@ -188,56 +189,57 @@ static void marker(struct node_world *w, int16_t epoch)
     CHECK_EQ(out->markers.v[0].topics.v[0].partitions.v[0].error_code, 0);
 }
 
-/* A transaction that ends while its coordinator's yes is on the way gets no more records: nobody would end them. */
-TEST(verification, a_marker_makes_a_late_yes_worthless)
+/* If a transaction ends before the coordinator's confirmation arrives, its waiting batches are refused: no marker would follow them. */
+TEST(verification, a_confirmation_after_the_marker_is_ignored)
 {
-    struct node_world *w = lone(4, NULL);
+    struct node_world *w = single_node(4, NULL);
     struct at_partition first, next;
 
     verify(&first, w, 5, 0);
-    CHECK(first.asks && !first.ended);
-    marker(w, 5);
+    CHECK(first.must_ask && !first.ended);
+    write_marker(w, 5);
     CHECK(first.ended == 1 && first.err == E_INVALID_TXN_STATE);
     verify(&next, w, 5, 0); /* of the producer's next transaction */
-    CHECK(next.asks);
-    answer(&first, E_OK);
+    CHECK(next.must_ask);
+    verdict(&first, E_OK);
     CHECK(first.ended == 1 && !next.ended);
-    answer(&next, E_OK);
+    verdict(&next, E_OK);
     CHECK(next.ended == 1 && next.err == E_OK);
     node_world_drop(w);
 }
 
-/* In version 2 a producer goes on before the markers of its last transaction are written. They have its new epoch. */
+/* With transaction version 2, the previous transaction's marker may arrive late, with the producer's new epoch. It doesn't end the
+ * verification of the next transaction. */
 TEST(verification, the_last_transaction_s_marker_does_not_end_the_next)
 {
-    struct node_world *w = lone(5, NULL);
+    struct node_world *w = single_node(5, NULL);
     struct at_partition a = {
         .w = w, .wait = {.producer_id = 1, .producer_epoch = 6, .add = true, .done = wait_ended}};
 
-    on_disk(&a);
-    marker(w, 6);
-    CHECK(a.asks && !a.ended);
-    marker(w, 7);
+    run_on_disk_loop(&a);
+    write_marker(w, 6);
+    CHECK(a.must_ask && !a.ended);
+    write_marker(w, 7);
     CHECK(a.ended == 1 && a.err == E_INVALID_TXN_STATE);
     node_world_drop(w);
 }
 
-/* Batches that follow the first one wait behind it. If it fails, none of them gets in before it has come again. */
+/* Later batches of a producer wait behind its first one. If verification fails, they are refused until the first batch is retried. */
 TEST(verification, keeps_the_order_of_a_producer)
 {
-    struct node_world *w = lone(6, NULL);
+    struct node_world *w = single_node(6, NULL);
     struct at_partition v[3];
 
     verify(&v[0], w, 5, 0);
     verify(&v[1], w, 5, 10);
-    CHECK(v[0].asks && !v[1].asks && !v[1].ended);
-    answer(&v[0], E_COORDINATOR_LOAD_IN_PROGRESS);
+    CHECK(v[0].must_ask && !v[1].must_ask && !v[1].ended);
+    verdict(&v[0], E_COORDINATOR_LOAD_IN_PROGRESS);
     CHECK(v[0].err == E_COORDINATOR_LOAD_IN_PROGRESS && v[1].err == E_COORDINATOR_LOAD_IN_PROGRESS);
     verify(&v[2], w, 5, 20);
-    CHECK(!v[2].asks && v[2].err == E_NOT_ENOUGH_REPLICAS);
+    CHECK(!v[2].must_ask && v[2].err == E_NOT_ENOUGH_REPLICAS);
     verify(&v[0], w, 5, 0);
-    CHECK(v[0].asks);
-    answer(&v[0], E_OK);
+    CHECK(v[0].must_ask);
+    verdict(&v[0], E_OK);
     CHECK(v[0].ended == 1 && v[0].err == E_OK);
     node_world_drop(w);
 }
@@ -259,10 +261,11 @@ static void invent_producers(struct msg *msg)
     a->done = true;
 }
 
-/* A loop remembers a limited number of producers whose first batch failed, and forgets none that waits for its coordinator. */
+/* A DISK loop remembers a limited number of producers whose first batch failed. It never forgets a producer that waits for its
+ * coordinator. */
 TEST(verification, invented_producers_take_limited_memory)
 {
-    struct node_world *w = lone(6, NULL);
+    struct node_world *w = single_node(6, NULL);
     struct at_partition v;
 
     verify(&v, w, 5, 0);
@@ -270,7 +273,7 @@ TEST(verification, invented_producers_take_limited_memory)
     loop_post(w->whole->node->disks->v[0]->loop, &flood.msg, invent_producers);
     CHECK(sim_run(w->sim, disk_done, &flood, NS_PER_MS * 1000));
     CHECK(!v.ended);
-    answer(&v, E_OK);
+    verdict(&v, E_OK);
     CHECK(v.ended == 1 && v.err == E_OK);
     node_world_drop(w);
 }
@@ -287,7 +290,7 @@ static void late_wait_ended(struct hw_wait *w, enum err err)
     container_of(w, struct late_wait, hw)->ended = true;
 }
 
-/* As a produce does whose other batches were appended. */
+/* Begins to wait for the high watermark, like a Produce request whose other batches were appended. */
 static void late_wait_begin(struct verification_wait *v, enum err err)
 {
     struct late_wait *l = container_of(v, struct late_wait, at.wait);
@@ -302,17 +305,17 @@ static void late_wait_begin(struct verification_wait *v, enum err err)
     partition_wait(disk->partitions, p, &l->hw);
 }
 
-/* When a topic is deleted, a produce whose verification ends by that may begin to wait for the high watermark. It ends, too. */
+/* Deleting a topic ends pending verifications. If a Produce request then begins to wait for the high watermark, that wait ends too. */
 TEST(verification, a_deleted_topic_ends_what_waits_afterwards)
 {
-    struct node_world *w = lone(7, NULL);
+    struct node_world *w = single_node(7, NULL);
     struct late_wait l = {
         .at = {.w = w, .wait = {.producer_id = 1, .producer_epoch = 1, .done = late_wait_begin}}};
     struct DeleteTopicsRequest *in;
     struct slice name = SLICE("t");
 
-    on_disk(&l.at);
-    CHECK(l.at.asks);
+    run_on_disk_loop(&l.at);
+    CHECK(l.at.must_ask);
     in = node_in(w, 0, API_DeleteTopics);
     in->topic_names.v = &name;
     in->topic_names.n = 1;
@@ -327,23 +330,23 @@ TEST(verification, a_deleted_topic_ends_what_waits_afterwards)
 
 enum { IN_FLIGHT = 5 };
 
-struct apart {
+struct cluster {
     struct three_nodes w;
     int leader, coordinator; /* 0 to 2 */
     int32_t partition;
     struct txn_producer producer;
     struct wire_request produces[IN_FLIGHT];
-    int answered;
+    int n_responses;
 };
 
 static void produce_done(struct wire_request *a)
 {
-    ((struct apart *)a->arg)->answered++;
+    ((struct cluster *)a->arg)->n_responses++;
 }
 
 static void produces_begin(struct loop *loop, void *arg)
 {
-    struct apart *a = arg;
+    struct cluster *a = arg;
 
     (void)loop;
     for (int i = 0; i < IN_FLIGHT; i++) {
@@ -355,16 +358,16 @@ static void produces_begin(struct loop *loop, void *arg)
 
 static void produces_end(struct loop *loop, void *arg)
 {
-    struct apart *a = arg;
+    struct cluster *a = arg;
 
     (void)loop;
     for (int i = 0; i < IN_FLIGHT; i++)
         wire_request_drop(&a->produces[i]);
 }
 
-static const void *batch_in(const struct apart *a, struct wire_request *ask, int32_t sequence)
+static const void *batch_in(const struct cluster *a, struct wire_request *request, int32_t sequence)
 {
-    struct ProduceRequest *in = wire_in(ask, API_Produce);
+    struct ProduceRequest *in = wire_in(request, API_Produce);
     const struct batch_record record = {.timestamp = sim_wall_ms(a->w.sim, a->leader + 1),
                                         .value = SLICE("v")};
     struct batch_spec spec;
@@ -382,37 +385,38 @@ static const void *batch_in(const struct apart *a, struct wire_request *ask, int
     in->acks = -1;
     in->timeout_ms = 30000;
     in->transactional_id = SLICE("x");
-    PROTO_ARRAY_NEW(&ask->arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
+    PROTO_ARRAY_NEW(&request->arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
     in->topic_data.v[0].name = SLICE("r");
-    PROTO_ARRAY_NEW(&ask->arena, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
+    PROTO_ARRAY_NEW(&request->arena, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data,
+                    1);
     in->topic_data.v[0].partition_data.v[0].index = a->partition;
-    in->topic_data.v[0].partition_data.v[0].records = arena_copy(&ask->arena, bytes_slice(&bytes));
+    in->topic_data.v[0].partition_data.v[0].records = arena_copy(&request->arena, bytes_slice(&bytes));
     bytes_drop(&bytes);
     return in;
 }
 
-/* All at once, over one connection: sequences 0 to 4. */
+/* Sends sequences 0 to 4 at once, over one connection. */
 static void produces_send(struct loop *loop, void *arg)
 {
-    struct apart *a = arg;
+    struct cluster *a = arg;
 
     (void)loop;
-    a->answered = 0;
+    a->n_responses = 0;
     for (int32_t i = 0; i < IN_FLIGHT; i++)
         CHECK(wire_send(&a->w.wires[a->leader], &a->produces[i], VERSION_2, batch_in(a, &a->produces[i], i)));
 }
 
-static void produces_go(struct apart *a)
+static void produces_go(struct cluster *a)
 {
     CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_send, a));
 }
 
-static bool all_answered(void *arg)
+static bool all_responded(void *arg)
 {
-    return ((struct apart *)arg)->answered == IN_FLIGHT;
+    return ((struct cluster *)arg)->n_responses == IN_FLIGHT;
 }
 
-static const struct ProduceResponse_PartitionProduceResponse *produced(const struct apart *a, int i)
+static const struct ProduceResponse_PartitionProduceResponse *produced(const struct cluster *a, int i)
 {
     const struct ProduceResponse *out = a->produces[i].out;
 
@@ -421,7 +425,7 @@ static const struct ProduceResponse_PartitionProduceResponse *produced(const str
 }
 
 /* A partition of "r" that the coordinator doesn't lead. */
-static void partition_choose(struct apart *a)
+static void partition_choose(struct cluster *a)
 {
     const struct MetadataResponse *out;
     struct MetadataRequest *in;
@@ -442,7 +446,7 @@ static void partition_choose(struct apart *a)
     test_fail(__FILE__, __LINE__, "the coordinator leads everything");
 }
 
-static void coordinator_find(struct apart *a)
+static void coordinator_find(struct cluster *a)
 {
     const struct FindCoordinatorResponse *out;
     struct FindCoordinatorRequest *in;
@@ -463,7 +467,7 @@ static void coordinator_find(struct apart *a)
     test_fail(__FILE__, __LINE__, "no coordinator");
 }
 
-static void apart_begin(struct apart *a, uint64_t seed)
+static void cluster_init(struct cluster *a, uint64_t seed)
 {
     static const char *const sets[] = {"transaction.state.log.num.partitions=1",
                                        "transaction.state.log.replication.factor=3",
@@ -472,7 +476,7 @@ static void apart_begin(struct apart *a, uint64_t seed)
     struct CreateTopicsRequest *in;
     int tries = 0;
 
-    *a = (struct apart){0};
+    *a = (struct cluster){0};
     three_nodes_init_with(&a->w, seed, sets, 3);
     CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_begin, a));
     in = wire_in(&a->w.requests[0], API_CreateTopics);
@@ -493,78 +497,78 @@ static void apart_begin(struct apart *a, uint64_t seed)
     partition_choose(a);
 }
 
-static void apart_end(struct apart *a)
+static void cluster_drop(struct cluster *a)
 {
     CHECK(sim_call(a->w.sim, a->w.client, LOOP_NET, produces_end, a));
     three_nodes_drop(&a->w);
 }
 
-/* Producers send five requests before they have an answer. While the first waits for the coordinator, the others wait behind it. */
+/* Five pipelined Produce requests are appended in order, although the first one has to wait for the coordinator. */
 TEST(verification, five_requests_in_flight_keep_their_order)
 {
-    struct apart a;
+    struct cluster a;
 
-    apart_begin(&a, 1);
+    cluster_init(&a, 1);
     sim_pause(a.w.sim, a.coordinator + 1, true);
     produces_go(&a);
     three_nodes_run(&a.w, 500);
-    CHECK_EQ(a.answered, 0);
+    CHECK_EQ(a.n_responses, 0);
     sim_pause(a.w.sim, a.coordinator + 1, false);
-    CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
+    CHECK(sim_run(a.w.sim, all_responded, &a, 5000 * NS_PER_MS));
     for (int i = 0; i < IN_FLIGHT; i++) {
         CHECK_EQ(produced(&a, i)->error_code, 0);
         CHECK_EQ(produced(&a, i)->base_offset, i);
     }
-    apart_end(&a);
+    cluster_drop(&a);
 }
 
-static void wire_gone(struct loop *loop, void *arg)
+static void disconnect(struct loop *loop, void *arg)
 {
     (void)loop;
     wire_cut(arg);
 }
 
-/* A producer that lost its connection sends again what waited: each record is there once. */
-TEST(verification, a_client_that_goes_away_may_come_again)
+/* If a producer reconnects and resends batches that were waiting for verification, each record is written once. */
+TEST(verification, a_retry_after_a_disconnect_writes_no_duplicates)
 {
-    struct apart a;
+    struct cluster a;
 
-    apart_begin(&a, 2);
+    cluster_init(&a, 2);
     sim_pause(a.w.sim, a.coordinator + 1, true);
     produces_go(&a);
     three_nodes_run(&a.w, 100);
-    CHECK(sim_call(a.w.sim, a.w.client, LOOP_NET, wire_gone, &a.w.wires[a.leader]));
+    CHECK(sim_call(a.w.sim, a.w.client, LOOP_NET, disconnect, &a.w.wires[a.leader]));
     three_nodes_run(&a.w, 100);
     three_nodes_dial(&a.w);
     produces_go(&a);
     three_nodes_run(&a.w, 100);
     sim_pause(a.w.sim, a.coordinator + 1, false);
-    CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
+    CHECK(sim_run(a.w.sim, all_responded, &a, 5000 * NS_PER_MS));
     for (int i = 0; i < IN_FLIGHT; i++) {
         CHECK_EQ(produced(&a, i)->error_code, 0);
         CHECK_EQ(produced(&a, i)->base_offset, i);
     }
-    apart_end(&a);
+    cluster_drop(&a);
 }
 
-/* A coordinator that dies before it has answered costs its clients a retry. */
-TEST(verification, outlives_the_coordinator)
+/* If the coordinator crashes during a verification, the producer gets a retriable error, and a retry succeeds. */
+TEST(verification, is_retried_after_a_coordinator_crash)
 {
-    struct apart a;
+    struct cluster a;
     int tries = 0;
 
-    apart_begin(&a, 3);
+    cluster_init(&a, 3);
     sim_pause(a.w.sim, a.coordinator + 1, true);
     produces_go(&a);
     three_nodes_run(&a.w, 100);
     sim_pause(a.w.sim, a.coordinator + 1, false);
     weir_node_crash(a.w.v[a.coordinator], SIM_PROCESS);
-    CHECK(sim_run(a.w.sim, all_answered, &a, 1000 * NS_PER_MS));
+    CHECK(sim_run(a.w.sim, all_responded, &a, 1000 * NS_PER_MS));
     CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
     do {
         three_nodes_run(&a.w, 100);
         produces_go(&a);
-        CHECK(sim_run(a.w.sim, all_answered, &a, 5000 * NS_PER_MS));
+        CHECK(sim_run(a.w.sim, all_responded, &a, 5000 * NS_PER_MS));
     } while (produced(&a, 0)->error_code == err_wire(E_NOT_ENOUGH_REPLICAS) && ++tries < 100);
     for (int i = 0; i < IN_FLIGHT; i++) {
         CHECK_EQ(produced(&a, i)->error_code, 0);
@@ -572,20 +576,20 @@ TEST(verification, outlives_the_coordinator)
     }
     weir_node_start(a.w.v[a.coordinator]);
     CHECK(sim_run(a.w.sim, weir_node_up, a.w.v[a.coordinator], 20000 * NS_PER_MS));
-    apart_end(&a);
+    cluster_drop(&a);
 }
 
-/* A coordinator that says nothing is waited for until the cluster knows that it is gone, not until the request times out. */
+/* If the coordinator hangs, verification fails as soon as the cluster detects that, before the request times out. */
 TEST(verification, does_not_wait_for_a_coordinator_that_is_gone)
 {
-    struct apart a;
+    struct cluster a;
 
-    apart_begin(&a, 4);
+    cluster_init(&a, 4);
     sim_pause(a.w.sim, a.coordinator + 1, true);
     produces_go(&a);
-    CHECK(sim_run(a.w.sim, all_answered, &a, 15000 * NS_PER_MS));
+    CHECK(sim_run(a.w.sim, all_responded, &a, 15000 * NS_PER_MS));
     CHECK_EQ(produced(&a, 0)->error_code, err_wire(E_NOT_ENOUGH_REPLICAS));
     sim_pause(a.w.sim, a.coordinator + 1, false);
     three_nodes_run(&a.w, 10000);
-    apart_end(&a);
+    cluster_drop(&a);
 }

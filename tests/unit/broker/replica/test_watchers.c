@@ -19,7 +19,8 @@ TEST(watcher, watches_a_partition_once)
     CHECK(list_empty(&p.watchers.watches));
 }
 
-/* A request may retry an old batch thousands of times. No wait for the high watermark searches for a place among the others. */
+/* Waits for the high watermark are queued in order of arrival. Sorting them would be slow if a request retries thousands of old
+ * batches. */
 TEST(watcher, waits_for_the_high_watermark_stay_in_order_of_arrival)
 {
     struct partitions ps = {0};

@@ -27,7 +27,7 @@ static uint8_t dir_id(struct node_world *w)
 }
 
 /* The directory of t-0, as soon as the metadata names it. Directory i has the id 0x11 + i (weir_node.c). */
-static int dir_named(struct node_world *w)
+static int dir_in_metadata(struct node_world *w)
 {
     for (int i = 0; i < 100 && dir_id(w) == 0; i++)
         node_run(w, 10);
@@ -64,7 +64,7 @@ static int16_t move_to(struct node_world *w, const char *dir, const char *topic)
 }
 
 /* The number of copies in progress, and their lag, as DescribeLogDirs reports them. */
-static int copies(struct node_world *w, int64_t *lag)
+static int count_future_replicas(struct node_world *w, int64_t *lag)
 {
     struct DescribeLogDirsRequest *in = node_in(w, 0, API_DescribeLogDirs);
     const struct DescribeLogDirsResponse *out;
@@ -86,7 +86,7 @@ static const char *other_dir(int dir)
     return dir ? "/data/0" : "/data/1";
 }
 
-/* A replica moves to another directory and back with all its records while clients use it, and the metadata has its directory. */
+/* A replica can move to another directory and back while clients write to it. It keeps all records, and the metadata follows. */
 TEST(directory_moves, a_replica_moves_there_and_back)
 {
     struct node_world *w = world(1, "log.durable=false");
@@ -95,11 +95,11 @@ TEST(directory_moves, a_replica_moves_there_and_back)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, BATCHES);
     for (int i = 1; i <= 2; i++) {
-        from = dir_named(w);
+        from = dir_in_metadata(w);
         CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
         append(w, 2);
         node_run(w, 2000);
-        CHECK_EQ(dir_named(w), 1 - from);
+        CHECK_EQ(dir_in_metadata(w), 1 - from);
         CHECK(size_in(w, 1 - from) > 0 && size_in(w, from) == -1);
         CHECK_EQ(node_offset(w, "t", 0, -1), (BATCHES + 2 * i) * RECORDS);
     }
@@ -114,11 +114,11 @@ TEST(directory_moves, an_empty_replica_moves)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     node_run(w, 100);
-    from = dir_named(w);
+    from = dir_in_metadata(w);
     CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
     node_run(w, 1000);
     append(w, 1);
-    CHECK_EQ(dir_named(w), 1 - from);
+    CHECK_EQ(dir_in_metadata(w), 1 - from);
     CHECK(size_in(w, 1 - from) > 0);
     node_world_drop(w);
 }
@@ -132,29 +132,29 @@ TEST(directory_moves, a_throttled_move_survives_restarts)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, BATCHES); /* 2 MB, which take ten seconds at this rate */
-    from = dir_named(w);
+    from = dir_in_metadata(w);
     CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
     node_run(w, 1000);
-    CHECK_EQ(copies(w, &lag), 1);
+    CHECK_EQ(count_future_replicas(w, &lag), 1);
     CHECK(lag > 0 && lag < BATCHES * RECORDS);
     before = lag;
     node_world_stop(w);
     node_world_start(w);
-    CHECK_EQ(copies(w, &lag), 1);
+    CHECK_EQ(count_future_replicas(w, &lag), 1);
     CHECK(lag <= before);
     node_world_crash(w, SIM_PROCESS);
     node_world_start(w);
-    CHECK_EQ(copies(w, &lag), 1);
+    CHECK_EQ(count_future_replicas(w, &lag), 1);
     node_run(w, 3000);
     CHECK(size_in(w, from) > 0);
     node_run(w, 12000);
-    CHECK_EQ(copies(w, &lag), 0);
-    CHECK_EQ(dir_named(w), 1 - from);
+    CHECK_EQ(count_future_replicas(w, &lag), 0);
+    CHECK_EQ(dir_in_metadata(w), 1 - from);
     CHECK_EQ(node_offset(w, "t", 0, -1), BATCHES * RECORDS);
     node_world_drop(w);
 }
 
-/* A move that was accepted goes on after a crash, even if it had to wait for its turn and has copied nothing. */
+/* An accepted move continues after a crash, even if it was still queued and had copied nothing. */
 TEST(directory_moves, a_waiting_move_survives_a_crash)
 {
     struct node_world *w = world(12, "replica.alter.log.dirs.io.max.bytes.per.second=20000");
@@ -167,15 +167,16 @@ TEST(directory_moves, a_waiting_move_survives_a_crash)
         for (int k = 0; k < 3; k++) /* a move copies at least one batch at once */
             CHECK_EQ(node_produce(w, topics[i], 0, &b)->error_code, 0);
     }
-    for (int i = 0; i < 3; i++) { /* one of both directories is another one */
+    for (int i = 0; i < 3;
+         i++) { /* the replica is in one of the two directories, so a move to the other one begins */
         CHECK_EQ(move_to(w, "/data/0", topics[i]), 0);
-        if (copies(w, &lag) <= i)
+        if (count_future_replicas(w, &lag) <= i)
             CHECK_EQ(move_to(w, "/data/1", topics[i]), 0);
     }
-    CHECK_EQ(copies(w, &lag), 3);
+    CHECK_EQ(count_future_replicas(w, &lag), 3);
     node_world_crash(w, SIM_PROCESS);
     node_world_start(w);
-    CHECK_EQ(copies(w, &lag), 3);
+    CHECK_EQ(count_future_replicas(w, &lag), 3);
     node_world_drop(w);
 }
 
@@ -190,7 +191,7 @@ TEST_EACH(directory_moves, survive_any_crash, CRASHES)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, batches);
     for (int nth = 1; nth < 60; nth += 2) {
-        int from = dir_named(w);
+        int from = dir_in_metadata(w);
 
         sim_fail_at(w->sim, 1, nth, *row);
         node_send(w, 0, -1, move_in(w, other_dir(from), "t"));
@@ -211,16 +212,16 @@ static void count_leftover(void *arg, const char *path, bool is_dir, int64_t siz
     *(int *)arg += is_dir && (strstr(path, "-future") || strstr(path, "-stray"));
 }
 
-/* t-0 lies in `dir` with its records, and there is no other copy of it. `nth` names the case in a failure. */
+/* Checks that t-0 is in `dir` with all its records, and has no other copy. `nth` identifies the case in a failure message. */
 static void check_arrived(struct node_world *w, int dir, int batches, int nth)
 {
     int leftovers = 0;
 
     sim_files(w->sim, 1, "/data", count_leftover, &leftovers);
-    if (size_in(w, dir) <= 0 || size_in(w, 1 - dir) != -1 || dir_named(w) != dir || leftovers > 0)
+    if (size_in(w, dir) <= 0 || size_in(w, 1 - dir) != -1 || dir_in_metadata(w) != dir || leftovers > 0)
         test_fail(__FILE__, __LINE__,
-                  "crash at disk operation %d: the replica is in %d, not %d; %d leftovers", nth, dir_named(w),
-                  dir, leftovers);
+                  "crash at disk operation %d: the replica is in %d, not %d; %d leftovers", nth,
+                  dir_in_metadata(w), dir, leftovers);
     CHECK_EQ(node_offset(w, "t", 0, -1), batches * RECORDS);
 }
 
@@ -248,7 +249,7 @@ TEST_EACH(directory_moves, an_accepted_move_ends_after_any_crash, CRASHES)
 
         CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
         append(w, 3);
-        to = 1 - dir_named(w);
+        to = 1 - dir_in_metadata(w);
         node_send(w, 0, -1, move_in(w, other_dir(1 - to), "t"));
         crashed = crash_at(w, nth, *row);
         bool accepted = node_has_response(w, 0) && w->end == E_OK;
@@ -261,7 +262,7 @@ TEST_EACH(directory_moves, an_accepted_move_ends_after_any_crash, CRASHES)
     }
 }
 
-/* The same if a second crash interrupts the start after the first. */
+/* An accepted move is completed even if a second crash interrupts the restart. */
 TEST_EACH(directory_moves, an_accepted_move_ends_after_a_crash_during_the_restart, CRASHES)
 {
     bool crashed = true;
@@ -272,7 +273,7 @@ TEST_EACH(directory_moves, an_accepted_move_ends_after_a_crash_during_the_restar
 
         CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
         append(w, 3);
-        to = 1 - dir_named(w);
+        to = 1 - dir_in_metadata(w);
         node_world_stop(w); /* this syncs the records */
         node_world_start(w);
         CHECK_EQ(move_to(w, other_dir(1 - to), "t"), 0);
@@ -287,8 +288,8 @@ TEST_EACH(directory_moves, an_accepted_move_ends_after_a_crash_during_the_restar
     }
 }
 
-/* A move goes on when there is room again, whichever write found the disk full. */
-TEST(directory_moves, wait_for_room)
+/* A move continues once there is free space again, whichever of its writes found the disk full. */
+TEST(directory_moves, wait_for_free_space)
 {
     struct node_world *w = world(7, "log.durable=true");
     const struct node_batch b = {.producer_id = 5, .n = RECORDS, .fill = FILL};
@@ -296,14 +297,15 @@ TEST(directory_moves, wait_for_room)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     CHECK_EQ(node_produce(w, "t", 0, &b)->error_code, 0);
     for (int nth = 1; nth <= WRITES; nth++) {
-        int from = dir_named(w);
+        int from = dir_in_metadata(w);
 
         sim_fail_at(w->sim, 1, nth, SIM_FULL);
         if (move_to(w, other_dir(from), "t")) /* it could not even begin */
             CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
         node_run(w, 3000);
         CHECK_EQ(node_offset(w, "t", 0, -1), RECORDS);
-        if (dir_named(w) == from) { /* a sync failed, which takes the directory offline until a restart */
+        if (dir_in_metadata(w) ==
+            from) { /* a sync failed, which takes the directory offline until a restart */
             node_world_stop(w);
             node_world_start(w);
         }
@@ -326,7 +328,7 @@ static void delete_before(struct node_world *w, int64_t offset)
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
 }
 
-/* A replica moves too if DeleteRecords has left a part of a batch. */
+/* A replica can be moved after DeleteRecords has put its start offset into the middle of a batch. */
 TEST(directory_moves, a_log_that_starts_within_a_batch_moves)
 {
     struct node_world *w = world(8, "log.durable=true");
@@ -335,16 +337,16 @@ TEST(directory_moves, a_log_that_starts_within_a_batch_moves)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, 3);
     delete_before(w, RECORDS + 20);
-    from = dir_named(w);
+    from = dir_in_metadata(w);
     CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
     node_run(w, 1000);
-    CHECK_EQ(dir_named(w), 1 - from);
+    CHECK_EQ(dir_in_metadata(w), 1 - from);
     CHECK_EQ(node_offset(w, "t", 0, -2), RECORDS + 20);
     CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
     node_world_drop(w);
 }
 
-/* What DeleteRecords has deleted stays deleted if the broker crashes right after a move. */
+/* Records that DeleteRecords has deleted stay deleted if the broker crashes right after a move. */
 TEST(directory_moves, deleted_records_stay_deleted_after_a_crash)
 {
     struct node_world *w = world(10, "log.durable=true");
@@ -356,18 +358,18 @@ TEST(directory_moves, deleted_records_stay_deleted_after_a_crash)
     node_world_stop(w); /* this writes the checkpoints */
     node_world_start(w);
     for (int i = 0; i < 2; i++) {
-        from = dir_named(w);
+        from = dir_in_metadata(w);
         CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
         node_run(w, 1000);
         node_world_crash(w, i ? SIM_POWER : SIM_PROCESS);
         node_world_start(w);
-        CHECK_EQ(dir_named(w), 1 - from);
+        CHECK_EQ(dir_in_metadata(w), 1 - from);
         CHECK_EQ(node_offset(w, "t", 0, -2), RECORDS + 20);
     }
     node_world_drop(w);
 }
 
-/* The same if the crash interrupts the next round of checkpoints, at whichever disk operation. */
+/* Deleted records stay deleted if a crash interrupts the first checkpoint after a move, at any disk operation. */
 TEST(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_the_checkpoints)
 {
     struct node_world *w = world(13, "log.flush.offset.checkpoint.interval.ms=2000");
@@ -376,17 +378,17 @@ TEST(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_the_che
     append(w, 3);
     delete_before(w, RECORDS + 20);
     for (int nth = 1; nth < 80; nth++) {
-        int from = dir_named(w);
+        int from = dir_in_metadata(w);
 
         append(w, 1);
-        node_run(w, 3000); /* a whole round, because there is something new */
+        node_run(w, 3000); /* long enough for a checkpoint, which the new records make necessary */
         CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
         node_run(w, 500);
         sim_fail_at(w->sim, 1, nth, SIM_CRASH_PROCESS);
         node_run(w, 3000);
         node_world_crash(w, SIM_PROCESS);
         node_world_start(w);
-        CHECK_EQ(dir_named(w), 1 - from);
+        CHECK_EQ(dir_in_metadata(w), 1 - from);
         CHECK_EQ(node_offset(w, "t", 0, -2), RECORDS + 20);
     }
     node_world_drop(w);
@@ -404,7 +406,7 @@ TEST(directory_moves, a_log_without_its_last_records_moves)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, 2);
     node_run(w, 100);
-    from = dir_named(w);
+    from = dir_in_metadata(w);
     snprintf(path, sizeof(path), "/data/%d/t-0/00000000000000000000.log", from);
     CHECK_OK(sim_file_read(w->sim, 1, path, 0, bytes, sizeof(bytes), &len));
     append(w, 1);
@@ -414,7 +416,7 @@ TEST(directory_moves, a_log_without_its_last_records_moves)
     CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
     CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
     node_run(w, 1000);
-    CHECK_EQ(dir_named(w), 1 - from);
+    CHECK_EQ(dir_in_metadata(w), 1 - from);
     CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
     append(w, 1);
     node_world_drop(w);
@@ -485,12 +487,12 @@ TEST(directory_moves, a_move_out_of_a_cordoned_directory_ends)
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     append(w, BATCHES);
-    from = dir_named(w);
+    from = dir_in_metadata(w);
     cordon(w, other_dir(1 - from), 0);
     CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
-    CHECK_EQ(copies(w, &lag), 1);
+    CHECK_EQ(count_future_replicas(w, &lag), 1);
     CHECK_EQ(move_to(w, other_dir(1 - from), "t"), 0);
-    CHECK_EQ(copies(w, &lag), 0);
+    CHECK_EQ(count_future_replicas(w, &lag), 0);
     node_world_drop(w);
 }
 

@@ -1,5 +1,5 @@
-/* A node whose only disk is full: requests that need no space work, others get a retriable error, and
- * everything works again when there is space, without a restart. */
+/* Tests a node whose only disk is full. Requests that need no space succeed, and others get a retriable error. Once there is space,
+ * everything works again without a restart. */
 #include "base/trace.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
@@ -21,9 +21,9 @@ static const void *create_in(struct node_world *w, int i, const char *name, int 
     return in;
 }
 
-static int16_t created(const void *answer)
+static int16_t create_error(const void *response)
 {
-    const struct CreateTopicsResponse *out = answer;
+    const struct CreateTopicsResponse *out = response;
 
     CHECK_EQ(out->topics.n, 1);
     return out->topics.v[0].error_code;
@@ -57,7 +57,7 @@ static int16_t grow(struct node_world *w, const char *name, int count)
     return out->results.v[0].error_code;
 }
 
-static int16_t produced(struct node_world *w, int first)
+static int16_t produce_error(struct node_world *w, int first)
 {
     const struct node_batch b = {.producer_id = -1, .n = 5, .first = first};
     return node_produce(w, "t", 0, &b)->error_code;
@@ -71,7 +71,7 @@ static int fill(struct node_world *w)
     int n = 0, made = 0;
 
     CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
-    while ((code = produced(w, n)) == 0) {
+    while ((code = produce_error(w, n)) == 0) {
         n += 5;
         sim_disk_limit(w->sim, 1, 0);
     }
@@ -79,7 +79,7 @@ static int fill(struct node_world *w)
     CHECK_EQ(code, err_wire(E_KAFKA_STORAGE_ERROR));
     do {
         (void)snprintf(name, sizeof(name), "fill-%d", made++);
-        code = created(node_request(w, 0, -1, create_in(w, 0, name, 700)));
+        code = create_error(node_request(w, 0, -1, create_in(w, 0, name, 700)));
     } while (!code);
     CHECK_EQ(code, err_wire(E_REQUEST_TIMED_OUT));
     return n;
@@ -93,8 +93,8 @@ static int topics(struct node_world *w, int i)
     return ((struct MetadataResponse *)node_request(w, i, 9, in))->topics.n;
 }
 
-/* Requests that only read are answered at once. */
-static void reads_go_on(struct node_world *w, int n_records)
+/* Checks that read-only requests get their responses at once. */
+static void check_reads_work(struct node_world *w, int n_records)
 {
     int64_t before = sim_now(w->sim);
 
@@ -106,10 +106,10 @@ static void reads_go_on(struct node_world *w, int n_records)
     CHECK(sim_now(w->sim) - before < 50000000);
 }
 
-/* Changes wait until there is space or their time is over. */
+/* On a full disk, metadata changes wait until there is space or they time out. */
 TEST(full_disk, changes_wait_or_time_out)
 {
-    const int16_t late = err_wire(E_REQUEST_TIMED_OUT);
+    const int16_t timed_out = err_wire(E_REQUEST_TIMED_OUT);
 
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct node_world *w = node_world_new(seed, 1, NULL, 0);
@@ -117,17 +117,17 @@ TEST(full_disk, changes_wait_or_time_out)
         int64_t before = sim_now(w->sim);
 
         node_send(w, 1, -1, create_in(w, 1, "waits", 60000));
-        CHECK_EQ(created(node_request(w, 0, -1, create_in(w, 0, "late", 1500))), late);
+        CHECK_EQ(create_error(node_request(w, 0, -1, create_in(w, 0, "late", 1500))), timed_out);
         CHECK(sim_now(w->sim) - before >= 1500000000 && sim_now(w->sim) - before < 1600000000);
-        CHECK_EQ(delete_topic(w, "t"), late);
-        CHECK_EQ(grow(w, "t", 3), late);
-        reads_go_on(w, n);
+        CHECK_EQ(delete_topic(w, "t"), timed_out);
+        CHECK_EQ(grow(w, "t", 3), timed_out);
+        check_reads_work(w, n);
         CHECK(!node_has_response(w, 1));
-        CHECK_EQ(produced(w, n), err_wire(E_KAFKA_STORAGE_ERROR));
+        CHECK_EQ(produce_error(w, n), err_wire(E_KAFKA_STORAGE_ERROR));
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_metadata_disk_full), 1);
 
         sim_disk_limit(w->sim, 1, -1);
-        CHECK_EQ(created(node_wait(w, 1, 2000)), 0);
+        CHECK_EQ(create_error(node_wait(w, 1, 2000)), 0);
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_metadata_disk_has_space), 1);
         CHECK_EQ(node_topic(w, "later", 1, durable, 1), 0);
         CHECK(topics(w, 2) >= 3);
@@ -136,7 +136,7 @@ TEST(full_disk, changes_wait_or_time_out)
 }
 
 /* A node with a full disk stops at once; waiting requests get an error. */
-TEST(full_disk, a_stop_ends_what_waits)
+TEST(full_disk, a_shutdown_ends_waiting_requests)
 {
     struct node_world *w = node_world_new(7, 1, NULL, 0);
     int n = fill(w);
@@ -150,12 +150,12 @@ TEST(full_disk, a_stop_ends_what_waits)
     CHECK(sim_now(w->sim) - before < 1000000000);
     sim_disk_limit(w->sim, 1, -1);
     node_world_start(w);
-    reads_go_on(w, n);
-    CHECK_EQ(produced(w, n), 0);
+    check_reads_work(w, n);
+    CHECK_EQ(produce_error(w, n), 0);
     node_world_drop(w);
 }
 
-static int16_t produced_to(struct node_world *w, const char *topic, size_t bytes)
+static int16_t produce_bytes(struct node_world *w, const char *topic, size_t bytes)
 {
     const struct node_batch b = {.producer_id = -1, .n = 1, .fill = bytes};
     return node_produce(w, topic, 0, &b)->error_code;
@@ -170,14 +170,14 @@ static void fill_with_records(struct node_world *w)
     CHECK_EQ(node_topic(w, "big", 1, durable, 1), 0);
     CHECK_EQ(node_topic(w, "small", 1, NULL, 0), 0);
     sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1) + (6 << 20));
-    while ((code = produced_to(w, "big", 200000)) == 0)
+    while ((code = produce_bytes(w, "big", 200000)) == 0)
         n++;
     CHECK_EQ(code, err_wire(E_KAFKA_STORAGE_ERROR));
     CHECK(n > 15 && n < 25);
 }
 
 /* Another program uses the rest of the disk. */
-static void fill_with_others(struct node_world *w, int64_t limit)
+static void fill_with_foreign_file(struct node_world *w, int64_t limit)
 {
     size_t n = (size_t)(limit - sim_disk_used(w->sim, 1));
     void *p = calloc(1, n + DISK_SLACK);
@@ -195,23 +195,23 @@ static bool has_reserve(struct node_world *w)
 
 /* On a disk that is full of records topics can be created and deleted, and a deletion frees space at once,
  * whatever file.delete.delay.ms says. */
-TEST(full_disk, deletion_makes_room_for_records)
+TEST(full_disk, topic_deletion_frees_space)
 {
     struct node_world *w = node_world_new(11, 1, NULL, 0);
 
     fill_with_records(w);
-    CHECK_EQ(produced_to(w, "small", 200000), err_wire(E_KAFKA_STORAGE_ERROR));
+    CHECK_EQ(produce_bytes(w, "small", 200000), err_wire(E_KAFKA_STORAGE_ERROR));
     CHECK_EQ(node_topic(w, "more", 1, NULL, 0), 0);
     CHECK_EQ(delete_topic(w, "big"), 0);
     node_run(w, 1000);
-    CHECK_EQ(produced_to(w, "small", 100000), 0);
+    CHECK_EQ(produce_bytes(w, "small", 100000), 0);
     CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_reserve_used), 0);
     node_world_drop(w);
 }
 
-/* A node starts on a full disk with the help of its reserve. After a deletion everything works and the
- * reserve is restored, without another start. */
-TEST(full_disk, a_start_needs_no_room)
+/* A node starts on a full disk by releasing its reserve file. After a topic is deleted, everything works and the reserve is restored,
+ * without a restart. */
+TEST(full_disk, a_node_starts_on_a_full_disk)
 {
     for (uint64_t seed = 12; seed < 18; seed++) {
         struct node_world *w = node_world_new(seed, 1, NULL, 0);
@@ -223,25 +223,25 @@ TEST(full_disk, a_start_needs_no_room)
             node_world_stop(w);
         else
             node_world_crash(w, seed % 4 ? SIM_POWER : SIM_PROCESS);
-        fill_with_others(w, limit);
+        fill_with_foreign_file(w, limit);
         node_world_start(w);
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_reserve_used), 1);
         CHECK(!has_reserve(w));
-        CHECK_EQ(created(node_request(w, 0, -1, create_in(w, 0, "late", 700))),
+        CHECK_EQ(create_error(node_request(w, 0, -1, create_in(w, 0, "late", 700))),
                  err_wire(E_REQUEST_TIMED_OUT));
         node_send(w, 1, -1, create_in(w, 1, "waits", 60000));
-        CHECK_EQ(produced_to(w, "small", 100), err_wire(E_KAFKA_STORAGE_ERROR));
+        CHECK_EQ(produce_bytes(w, "small", 100), err_wire(E_KAFKA_STORAGE_ERROR));
         CHECK_EQ(delete_topic(w, "big"), 0);
-        CHECK_EQ(created(node_wait(w, 1, 2000)), 0);
+        CHECK_EQ(create_error(node_wait(w, 1, 2000)), 0);
         CHECK(has_reserve(w));
         node_run(w, 1000);
-        CHECK_EQ(produced_to(w, "small", 100000), 0);
+        CHECK_EQ(produce_bytes(w, "small", 100000), 0);
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_metadata_off_reserve), 1);
         node_world_drop(w);
     }
 }
 
-/* Automatic topic creation and producer ids get answers too. */
+/* On a full disk, automatic topic creation and InitProducerId fail with an error instead of hanging. */
 TEST(full_disk, no_request_waits_for_ever)
 {
     struct node_world *w = node_world_new(8, 1, NULL, 0);
@@ -271,7 +271,7 @@ TEST(full_disk, no_request_waits_for_ever)
 }
 
 /* A directory goes offline when its checkpoints can't be written or synced. */
-TEST(failing_disk, checkpoints_count_too)
+TEST(failing_disk, a_failed_checkpoint_takes_the_directory_offline)
 {
     const char *sets[] = {"log.flush.offset.checkpoint.interval.ms=1000"};
     int failed = 0;
@@ -280,13 +280,13 @@ TEST(failing_disk, checkpoints_count_too)
         struct node_world *w = node_world_new((uint64_t)nth, 1, sets, 1);
 
         CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
-        CHECK_EQ(produced_to(w, "t", 10), 0);
+        CHECK_EQ(produce_bytes(w, "t", 10), 0);
         sim_fail_at(w->sim, 1, nth, SIM_EIO);
         node_run(w, 1500);
         sim_fail_at(w->sim, 1, 0, SIM_EIO);
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_checkpoint_failed), 0);
         if (trace_count(io_trace(w->whole->io), TR_log_dir_failed) > 0) {
-            CHECK_EQ(produced_to(w, "t", 10), err_wire(E_KAFKA_STORAGE_ERROR));
+            CHECK_EQ(produce_bytes(w, "t", 10), err_wire(E_KAFKA_STORAGE_ERROR));
             failed++;
         }
         node_world_drop(w);

@@ -1,4 +1,4 @@
-/* Several log directories: the metadata knows which of them holds a partition, and follows them when one is lost. */
+/* Tests a broker with several log directories. The metadata records each replica's directory, and which directories have failed. */
 #include "base/trace.h"
 #include "broker/node/node.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -6,7 +6,7 @@
 
 enum { PARTITIONS = 8 };
 
-/* Which of the directories the metadata names for t-<p>; -1: none. Directory i has the id 0x11 + i (weir_node.c). */
+/* Returns the directory that the metadata has for the partition, or -1. Directory i has the id 0x11 + i (weir_node.c). */
 static int dir_of(struct node_world *w, const char *topic, int p)
 {
     const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
@@ -15,7 +15,7 @@ static int dir_of(struct node_world *w, const char *topic, int p)
     return dir.b[0] == dir.b[15] && dir.b[0] >= 0x11 ? dir.b[0] - 0x11 : -1;
 }
 
-static bool lies_in(struct node_world *w, const char *topic, int p, int dir)
+static bool is_stored_in(struct node_world *w, const char *topic, int p, int dir)
 {
     char path[96];
 
@@ -29,9 +29,9 @@ static int16_t append(struct node_world *w, const char *topic, int p)
     return node_produce(w, topic, p, &b)->error_code;
 }
 
-/* A new partition's directory is chosen by the broker and known in the metadata, before its first record comes, and after
- * restarts the record goes where the metadata says. */
-TEST(dirs, are_told_when_a_partition_is_made)
+/* The broker chooses a new partition's directory and reports it before the first record arrives. After a restart, records go to that
+ * directory. */
+TEST(dirs, are_reported_when_a_partition_is_created)
 {
     struct node_world *w = node_world_new(1, 3, NULL, 0);
     int dirs[PARTITIONS], used = 0;
@@ -52,14 +52,15 @@ TEST(dirs, are_told_when_a_partition_is_made)
             node_world_start(w);
         }
         CHECK_EQ(append(w, "t", p), 0);
-        CHECK(lies_in(w, "t", p, dirs[p]));
+        CHECK(is_stored_in(w, "t", p, dirs[p]));
         CHECK_EQ(dir_of(w, "t", p), dirs[p]);
     }
     node_world_drop(w);
 }
 
-/* How many partitions DescribeLogDirs tells, each in the directory that the metadata names; with so many bytes in all. */
-static int described(struct node_world *w, int64_t *bytes)
+/* Returns how many partitions DescribeLogDirs lists, and their total size. Checks that each is in the directory that the metadata
+ * names. */
+static int count_described(struct node_world *w, int64_t *bytes)
 {
     struct DescribeLogDirsRequest *in = node_in(w, 0, API_DescribeLogDirs);
     const struct DescribeLogDirsResponse *out;
@@ -81,7 +82,7 @@ static int described(struct node_world *w, int64_t *bytes)
     return n;
 }
 
-/* DescribeLogDirs tells every partition of this broker, also those that were never written to. */
+/* DescribeLogDirs lists every partition of this broker, even if it was never written to. */
 TEST(dirs, empty_partitions_are_described)
 {
     for (int n_dirs = 1; n_dirs <= 3; n_dirs += 2) {
@@ -90,13 +91,13 @@ TEST(dirs, empty_partitions_are_described)
 
         CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
         node_run(w, 100);
-        for (int life = 0; life < 2; life++) {
-            CHECK(described(w, &bytes) == PARTITIONS && bytes == 0);
+        for (int run = 0; run < 2; run++) {
+            CHECK(count_described(w, &bytes) == PARTITIONS && bytes == 0);
             node_world_stop(w);
             node_world_start(w);
         }
         CHECK_EQ(append(w, "t", 0), 0);
-        CHECK(described(w, &bytes) == PARTITIONS && bytes > 0);
+        CHECK(count_described(w, &bytes) == PARTITIONS && bytes > 0);
         node_world_drop(w);
     }
 }
@@ -107,9 +108,9 @@ static int32_t leader_of(struct node_world *w, const char *topic, int p)
     return image_partition(image_topic_by_name(image, SLICE(topic)), p)->leader;
 }
 
-/* When a directory fails nobody leads what lies there, its partitions say so by KAFKA_STORAGE_ERROR, new ones go elsewhere;
- * after a restart that finds it well again they are led and hold what they held. */
-TEST(dirs, that_fail_take_their_leaders_along)
+/* When a directory fails, its partitions lose their leader and return KAFKA_STORAGE_ERROR, and new partitions go elsewhere. If it
+ * works after a restart, they are back with their records. */
+TEST(dirs, a_failure_takes_their_partitions_offline)
 {
     static const struct node_setting durable[] = {{"log.durable", "true"}};
     struct node_world *w = node_world_new(2, 2, NULL, 0);
@@ -182,9 +183,9 @@ TEST(dirs, that_failed_stay_offline_after_another_registration)
     node_world_drop(w);
 }
 
-/* A broker that can't tell any controller in time of a lost directory would be taken for the leader of what it can't
- * serve: it stops. Here the controller's own log takes longer than that time. */
-TEST(dirs, that_fail_in_silence_end_the_node)
+/* A broker stops if it can't report a failed directory to the controller within log.dir.failure.timeout.ms. Otherwise it would remain
+ * the leader of partitions that it can't serve. */
+TEST(dirs, an_unreported_failure_stops_the_node)
 {
     static const struct node_setting durable[] = {{"log.durable", "true"}};
     static const char *const sets[] = {"log.dir.failure.timeout.ms=50"};
@@ -218,7 +219,7 @@ static void rename_run(struct loop *loop, void *arg)
     CHECK_OK(path_move(r->io, r->from, r->to));
 }
 
-/* While the node is down. */
+/* Renames a directory while the node is down. */
 static void dir_move(struct node_world *w, const char *from, const char *to)
 {
     struct renaming r = {.io = sim_node(w->sim, 1), .from = from, .to = to};
@@ -239,15 +240,15 @@ static struct node_world *two_dirs(void)
     return w;
 }
 
-/* An empty directory in the place of another one takes nobody's place: what lies in the missing one is offline, and the log says
- * so once; when it is back its partitions hold what they held. */
-TEST(dirs, that_are_missing_take_their_leaders_along)
+/* If a directory is replaced by an empty one, its partitions are offline, and that is logged once. When it is back, they have their
+ * records again. */
+TEST(dirs, a_missing_directory_takes_its_partitions_offline)
 {
     struct node_world *w = two_dirs();
 
     dir_move(w, "/data/1", "/data/away");
     weir_node_dir(w->whole, "/data/1", 0x31);
-    for (int life = 0; life < 2; life++) {
+    for (int run = 0; run < 2; run++) {
         node_world_start(w);
         CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_dir_missing), 1);
         for (int p = 0; p < PARTITIONS; p++) {
@@ -268,8 +269,8 @@ TEST(dirs, that_are_missing_take_their_leaders_along)
     node_world_drop(w);
 }
 
-/* A directory that was formatted again, with all that is in it, is another one for the metadata, and its partitions are found. */
-TEST(dirs, with_another_id_are_looked_through)
+/* If a directory is formatted again and gets a new id, the broker still finds the partitions in it. */
+TEST(dirs, partitions_are_found_after_a_new_directory_id)
 {
     struct node_world *w = two_dirs();
 
@@ -284,7 +285,7 @@ TEST(dirs, with_another_id_are_looked_through)
     node_world_drop(w);
 }
 
-/* If the size of a file can't be read, the node doesn't start or the directory goes offline. No record is cut or hidden. */
+/* If the size of a file can't be read, the node doesn't start or the directory goes offline. No record is truncated or hidden. */
 TEST(dirs, a_failing_fstat_loses_nothing)
 {
     int offline = 0;
@@ -307,7 +308,8 @@ TEST(dirs, a_failing_fstat_loses_nothing)
             node_world_crash(w, SIM_PROCESS);
         }
         node_world_start(w);
-        CHECK(sim_file_size(w->sim, 1, "/data/0/t-0/00000000000000000000.log") > 0 || lies_in(w, "t", 0, 1));
+        CHECK(sim_file_size(w->sim, 1, "/data/0/t-0/00000000000000000000.log") > 0 ||
+              is_stored_in(w, "t", 0, 1));
         node_world_drop(w);
     }
     CHECK(offline > 0);

@@ -1,4 +1,4 @@
-/* Retention, flush.ms and checkpoints on a whole node, where they have much to do. */
+/* Tests retention, flush.ms and checkpoints on a whole node, with many segments or partitions. */
 #include "base/trace.h"
 #include "broker/replica/partitions_internal.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -30,7 +30,7 @@ static uint64_t retired(struct node_world *w)
     return trace_count(io_trace(w->whole->io), TR_log_segment_retired);
 }
 
-/* A timer on the DISK loop, which notes the most segments that were deleted between two of its turns. */
+/* A timer on the DISK loop. It records the largest number of segments deleted between two of its runs. */
 struct observer {
     struct msg start;
     struct timer timer;
@@ -55,7 +55,8 @@ static void observer_start(struct msg *msg)
     observe(&container_of(msg, struct observer, start)->timer);
 }
 
-/* DeleteRecords hides the records at once. Their segments and snapshots go in steps, without waiting for the next pass of retention. */
+/* DeleteRecords hides the records at once. Their segments and snapshots are deleted in small steps, without waiting for the next
+ * retention check. */
 TEST(maintenance, many_segments_are_deleted_in_steps)
 {
     static const struct node_setting settings[] = {{"segment.index.bytes", "4"},
@@ -100,7 +101,7 @@ static void produce_to_all(struct node_world *w, int n)
     (void)node_request(w, 0, 9, made);
 }
 
-/* A checkpoint syncs every log, also if a loop has more of them than one step looks at. */
+/* A checkpoint syncs every log, even if a DISK loop has too many logs for one step. */
 TEST(checkpointer, syncs_all_logs)
 {
     enum { PARTITIONS = 300 };
@@ -117,7 +118,7 @@ TEST(checkpointer, syncs_all_logs)
     node_world_drop(w);
 }
 
-/* The partitions whose flush.ms ends together share flushes, so they are on disk soon however many they are. */
+/* Partitions whose flush.ms expires at the same time share flushes, so many of them are synced quickly. */
 TEST(maintenance, flush_ms_syncs_many_partitions_together)
 {
     enum { PARTITIONS = SYNC_MAX + 20 };
@@ -135,7 +136,8 @@ TEST(maintenance, flush_ms_syncs_many_partitions_together)
     node_world_drop(w);
 }
 
-/* Settings that change together are applied to each partition once. The lists of throttled replicas are read entry by entry. */
+/* Topic settings that change in one request reconfigure each partition only once. Lists of throttled replicas match whole entries
+ * only. */
 TEST(maintenance, settings_of_a_topic_are_applied_together)
 {
     static const struct node_setting settings[] = {

@@ -24,12 +24,12 @@ static int64_t copied(struct throttle *t, int64_t from, int64_t size, int64_t ta
     return bytes;
 }
 
-struct answer_size {
+struct response_size {
     int64_t bytes, takes_ms;
 };
-static const struct answer_size SIZES[] = {{1000, 0}, {100000, 5}, {1000000, 20}, {4000000, 100}};
+static const struct response_size SIZES[] = {{1000, 0}, {100000, 5}, {1000000, 20}, {4000000, 100}};
 
-/* The average is within 10 % of the rate, whatever the size and the duration of a response. */
+/* The average copy rate is within 10 % of the configured rate, whatever the size and the duration of a response. */
 TEST_EACH(throttle, holds_its_rate, SIZES)
 {
     struct throttle t = {0};
@@ -56,8 +56,8 @@ TEST(throttle, followers_that_sleep_lose_nothing)
     CHECK(bytes > 20 * RATE.bytes * 9 / 10 && bytes < 20 * RATE.bytes * 11 / 10);
 }
 
-/* After a pause of an hour, a follower may not copy the bytes of an hour at once. */
-TEST(throttle, a_pause_is_no_credit)
+/* After an idle hour, a follower can't copy an hour's worth of bytes at once. */
+TEST(throttle, a_pause_allows_no_burst)
 {
     struct throttle t = {0};
 
@@ -68,7 +68,7 @@ TEST(throttle, a_pause_is_no_credit)
 
 /* A batch that is much larger than the rate delays the next one by at most replication.quota.window.num windows. Without a
  * throttle, there is no delay. */
-TEST(throttle, a_debt_is_forgotten)
+TEST(throttle, the_delay_is_limited)
 {
     struct throttle_rate tiny = RATE, none = RATE;
     struct throttle t = {0};

@@ -26,7 +26,7 @@ static void describe_failed(struct request *r, enum err err)
 struct describing {
     struct acl_filter filter;
     struct pmap_iter it;
-    const struct image_acl *next; /* the first match of the next resource */
+    const struct image_acl *next; /* the first matching ACL of the next resource */
 };
 
 static const struct image_acl *next_match(struct describing *d)
@@ -45,8 +45,8 @@ static bool same_resource(const struct AccessControlEntryRecord *a, const struct
            slice_eq(a->resource_name, b->resource_name);
 }
 
-/* One resource with its ACLs, which follow each other in acl_names. */
-static bool describe_step(struct long_response *answer, struct request *r, void *state)
+/* Adds one resource with its ACLs, which are adjacent in acl_names. */
+static bool describe_step(struct long_response *response, struct request *r, void *state)
 {
     struct describing *d = state;
     const struct image_acl *first = d->next, *a = first;
@@ -59,15 +59,15 @@ static bool describe_step(struct long_response *answer, struct request *r, void 
     one.resource_name = first->acl.resource_name;
     one.pattern_type = first->acl.pattern_type;
     for (; a && same_resource(&a->acl, &first->acl); a = next_match(d))
-        *vector_add(long_scratch(answer), &acls) =
+        *vector_add(long_scratch(response), &acls) =
             (struct DescribeAclsResponse_AclDescription){.principal = a->acl.principal,
                                                          .host = a->acl.host,
                                                          .operation = a->acl.operation,
                                                          .permission_type = a->acl.permission_type};
     one.acls.v = acls.v;
     one.acls.n = acls.n;
-    long_work(answer, one.acls.n);
-    long_add(answer, &DescribeAclsResponse_DescribeAclsResource_type, &one);
+    long_work(response, one.acls.n);
+    long_add(response, &DescribeAclsResponse_DescribeAclsResource_type, &one);
     d->next = a;
     return d->next != NULL;
 }

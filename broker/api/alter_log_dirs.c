@@ -5,7 +5,7 @@
 #include "broker/storage/directory_moves.h"
 #include "proto_gen.h"
 
-enum { NAME_MAX_BYTES = 255, ENDING_BYTES = 40, DIR_UNKNOWN = -1 };
+enum { NAME_MAX_BYTES = 255, SUFFIX_BYTES = 40, DIR_UNKNOWN = -1 };
 
 struct moved_part {
     struct scatter_item item;
@@ -45,7 +45,7 @@ static enum err part_check(const struct request *r, struct slice name, bool allo
 
     if (!allowed)
         return E_CLUSTER_AUTHORIZATION_FAILED;
-    if (name.len + ENDING_BYTES + 2 > NAME_MAX_BYTES)
+    if (name.len + SUFFIX_BYTES + 2 > NAME_MAX_BYTES)
         return E_INVALID_TOPIC_EXCEPTION;
     if (part->dir == DIR_UNKNOWN)
         return E_LOG_DIR_NOT_FOUND;

@@ -1,9 +1,9 @@
 /* ApiVersions: the APIs of this node and the features of the cluster.
  *
- * The answer lists the APIs of handlers.def. A forwarded API is listed only in versions that the active
+ * The response lists the APIs of handlers.def. A forwarded API is listed only in versions that the active
  * controller supports too (peer/leader_apis.h). Supported features are constants of this build. Finalized
  * features come from the metadata image, but kraft.version comes from the quorum. Clients that use a version
- * below 4 fail on a feature whose minimum is 0, so their answer omits such features. The answer's header always
+ * below 4 fail on a feature whose minimum is 0, so their response omits such features. The response's header always
  * has version 0, because the client doesn't know our versions yet. */
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
@@ -17,7 +17,7 @@ static bool is_letter_or_digit(uint8_t c)
 }
 
 /* Letters, digits, dots and hyphens; the first and the last character are a letter or a digit. */
-static bool software_ok(struct slice s)
+static bool is_valid_software_name(struct slice s)
 {
     if (s.len == 0 || !is_letter_or_digit(s.p[0]) || !is_letter_or_digit(s.p[s.len - 1]))
         return false;
@@ -31,7 +31,7 @@ static void add_apis(struct request *r, struct ApiVersionsResponse *out)
 {
     const struct ApiVersionsRequest *in = r->in;
     const enum served_on here = r->listener && r->listener->controller ? ON_CONTROLLER : ON_BROKER;
-    const bool ours = r->version >= 3 && slice_eq(in->client_software_name, SLICE("weir"));
+    const bool is_weir = r->version >= 3 && slice_eq(in->client_software_name, SLICE("weir"));
     int n = 0;
 
     for (const struct handler *h = handler_next(NULL); h; h = handler_next(h))
@@ -41,7 +41,7 @@ static void add_apis(struct request *r, struct ApiVersionsResponse *out)
     for (const struct handler *h = handler_next(NULL); h; h = handler_next(h)) {
         int16_t min = h->version_min, max = h->version_max;
 
-        if (!(h->on & here) || (h->key >= OWN_API_FIRST && !ours) ||
+        if (!(h->on & here) || (h->key >= OWN_API_FIRST && !is_weir) ||
             (here == ON_BROKER && (h->traits & FORWARDED) &&
              !leader_apis_intersect(&r->net->controller, h->key, &min, &max)))
             continue;
@@ -86,7 +86,7 @@ static void add_features(struct request *r, struct ApiVersionsResponse *out)
     out->finalized_features_epoch = image->offset;
 }
 
-/* As in Kafka: the answer lists only ApiVersions, so that the client asks again in a version that we support. */
+/* As in Kafka: the response lists only ApiVersions, so that the client retries in a version that we support. */
 static void unsupported(struct request *r)
 {
     struct ApiVersionsResponse *out = r->out;
@@ -108,8 +108,8 @@ void api_versions(struct request *r)
         unsupported(r);
         return;
     }
-    if (r->version >= 3 &&
-        (!software_ok(in->client_software_name) || !software_ok(in->client_software_version))) {
+    if (r->version >= 3 && (!is_valid_software_name(in->client_software_name) ||
+                            !is_valid_software_name(in->client_software_version))) {
         out->error_code = err_wire(E_INVALID_REQUEST);
     } else {
         add_apis(r, out);

@@ -12,8 +12,8 @@ enum { CREATE_TOPICS_VERSION = 7, SETTINGS_MAX = 5, WAIT_MS = 1000 };
 struct auto_topics {
     struct request *r;
     int max;
-    struct CreateTopicsRequest ask;
-    struct CreateTopicsResponse answer;
+    struct CreateTopicsRequest create;
+    struct CreateTopicsResponse response;
     struct control_call call;
     void (*done)(struct request *r);
     bool internal; /* a coordinator's topic */
@@ -63,10 +63,10 @@ struct auto_topics *auto_topics_new(struct request *r, int max)
 
     a->r = r;
     a->max = max;
-    proto_defaults(&CreateTopicsRequest_type, &a->ask);
-    proto_defaults(&CreateTopicsResponse_type, &a->answer);
-    PROTO_ARRAY_NEW(&r->arena, CreateTopicsRequest_CreatableTopic, a->ask.topics, max);
-    a->ask.topics.n = 0;
+    proto_defaults(&CreateTopicsRequest_type, &a->create);
+    proto_defaults(&CreateTopicsResponse_type, &a->response);
+    PROTO_ARRAY_NEW(&r->arena, CreateTopicsRequest_CreatableTopic, a->create.topics, max);
+    a->create.topics.n = 0;
     return a;
 }
 
@@ -89,9 +89,9 @@ static void settings_fill(struct auto_topics *a, const struct coordinator_topic 
     t->configs.n = n;
 }
 
-static void topic_ask(struct auto_topics *a, struct slice name)
+static void add_topic(struct auto_topics *a, struct slice name)
 {
-    struct CreateTopicsRequest_CreatableTopic *t = &a->ask.topics.v[a->ask.topics.n++];
+    struct CreateTopicsRequest_CreatableTopic *t = &a->create.topics.v[a->create.topics.n++];
 
     t->name = name;
     t->num_partitions = (int32_t)config_int(a->r->net->config, C_num_partitions);
@@ -103,24 +103,24 @@ static void topic_ask(struct auto_topics *a, struct slice name)
 
 enum err auto_topics_add(struct auto_topics *a, struct slice name)
 {
-    ASSERT(a->ask.topics.n < a->max);
+    ASSERT(a->create.topics.n < a->max);
     if (!authorize_topic_or_cluster(a->r, OP_CREATE, name))
         return E_TOPIC_AUTHORIZATION_FAILED;
     if (!topic_name_ok(name))
         return E_INVALID_TOPIC_EXCEPTION;
-    topic_ask(a, name);
+    add_topic(a, name);
     return E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
 void auto_topics_add_internal(struct auto_topics *a, struct slice name)
 {
-    ASSERT(a->ask.topics.n < a->max);
-    topic_ask(a, name);
+    ASSERT(a->create.topics.n < a->max);
+    add_topic(a, name);
     a->internal = true;
 }
 
-/* Ignores the result: if the client asks again, it finds the topic or requests it again. */
-static void decided(struct control_call *c)
+/* Ignores the result. On its next request, the client finds the topic or triggers its creation again. */
+static void on_decided(struct control_call *c)
 {
     struct auto_topics *a = c->arg;
     a->done(a->r);
@@ -131,19 +131,19 @@ void auto_topics_go(struct auto_topics *a, void (*done)(struct request *r))
     int16_t min = 0, max = CREATE_TOPICS_VERSION;
 
     a->done = done;
-    a->ask.timeout_ms = WAIT_MS;
-    if (a->ask.topics.n == 0) {
+    a->create.timeout_ms = WAIT_MS;
+    if (a->create.topics.n == 0) {
         done(a->r);
         return;
     }
-    a->call = control_call_of(a->r, decide_create_topics, &a->ask, decided, a);
+    a->call = control_call_of(a->r, decide_create_topics, &a->create, on_decided, a);
     a->call.api_key = API_CreateTopics;
-    a->call.out = &a->answer;
+    a->call.out = &a->response;
     a->call.version = CREATE_TOPICS_VERSION;
     if (leader_apis_intersect(&a->r->net->controller, API_CreateTopics, &min, &max))
         a->call.version = max;
-    a->call.timeout_ms = WAIT_MS; /* the client gets its answer in any case */
+    a->call.timeout_ms = WAIT_MS; /* the client gets its response in any case */
     if (a->internal)
-        a->call.request = NULL; /* this broker asks, so the client needs no right to create topics */
+        a->call.request = NULL; /* sent as this broker, so the client needs no CREATE permission */
     control_call(&a->call);
 }

@@ -1,14 +1,13 @@
-/* Handles what brokers and controllers ask of the active controller: registrations, heartbeats, changes of
- * the ISR, log directories of replicas, and producer ids. UnregisterBroker is here, too. The decisions are in
- * metadata/decide_*.c. For registrations and heartbeats, controller/controller_tasks.h adds to their input
- * what the controller knows of brokers: connections, sessions and metadata offsets. */
+/* Handles requests of brokers and controllers to the active controller: registrations, heartbeats, ISR changes, directory assignments,
+ * producer ids, and UnregisterBroker. The decisions are in metadata/decide_*.c. For registrations and heartbeats,
+ * controller/controller_tasks.h adds the brokers' connections, sessions and metadata offsets to the input. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
 #include "broker/controller/controller_tasks.h"
 #include "proto_gen.h"
 
-/* All of these responses have a field with this name. */
+/* Defines a function that sets the top-level error_code, which all of these responses have. */
 #define FAILED(function, Response)                                                                           \
     static void function(struct request *r, enum err err)                                                    \
     {                                                                                                        \

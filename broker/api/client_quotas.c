@@ -104,7 +104,7 @@ static void entry_begin(struct request *r, entry *e, const struct record_quota *
     e->values.n = 0;
 }
 
-/* Quotas of the same entity follow each other. */
+/* The image has the quotas of one entity next to each other. */
 static void describe(struct request *r, const struct filter *f)
 {
     struct DescribeClientQuotasResponse *out = r->out;

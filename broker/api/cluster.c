@@ -1,5 +1,4 @@
-/* Answers DescribeCluster. Also has brokers, partitions and permissions as clients see them, for other
- * handlers. */
+/* Handles DescribeCluster. Also gives other handlers the clients' view of brokers, partitions and permissions. */
 #include "cluster.h"
 #include "base/check.h"
 #include "base/ip.h"
@@ -59,7 +58,7 @@ const struct node_view *cluster_node(const struct cluster_view *c, int32_t id)
 int32_t cluster_controller(const struct cluster_view *c, struct request *r)
 {
     const struct node_view *self = cluster_node(c, r->net->node->id);
-    uint32_t chance = 0;
+    uint32_t pick = 0;
     int unfenced = 0;
 
     if (self &&
@@ -70,10 +69,10 @@ int32_t cluster_controller(const struct cluster_view *c, struct request *r)
     if (unfenced == 0)
         return -1;
     if (unfenced > 1)
-        io_random(r->net->node->io, &chance, sizeof(chance));
-    chance %= (uint32_t)unfenced;
+        io_random(r->net->node->io, &pick, sizeof(pick));
+    pick %= (uint32_t)unfenced;
     for (int i = 0; i < c->n; i++)
-        if (!c->v[i].broker->reg.fenced && chance-- == 0)
+        if (!c->v[i].broker->reg.fenced && pick-- == 0)
             return c->v[i].id;
     return -1;
 }
@@ -270,7 +269,7 @@ static void add_operations(struct request *r)
                                                  : 0;
 }
 
-static void leader_known(struct msg *call)
+static void describe_controllers(struct msg *call)
 {
     const struct control_query *q = container_of(call, struct control_query, call);
     struct request *r = q->request;
@@ -310,8 +309,8 @@ static void brokers_describe(struct request *r)
     request_respond(r);
 }
 
-/* Clients of a broker see the brokers, one of them in the controller's place. On the controller listener they
- * see the controllers and the real leader, and need ALTER on the cluster, as in Kafka. */
+/* On a client listener, the response lists the brokers and names one of them as controller. On the controller listener, it lists the
+ * controllers and the real leader, and the client needs ALTER on the cluster, as in Kafka. */
 void describe_cluster(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;
@@ -323,7 +322,7 @@ void describe_cluster(struct request *r)
         endpoint_refuse(r, here, in->endpoint_type);
         request_respond(r);
     } else if (here == ENDPOINT_CONTROLLER) {
-        control_query(r, leader_known);
+        control_query(r, describe_controllers);
     } else {
         brokers_describe(r);
     }

@@ -1,7 +1,7 @@
 /* The cluster as seen through one listener: shared by Metadata, DescribeCluster and DescribeTopicPartitions.
  * Loop:   the NET loop of the request.
  * Memory: a view comes from the request's arena and uses the loop's image. It is valid for one callback, or
- *         as long as a long answer holds that image. */
+ *         as long as a long response holds that image. */
 #pragma once
 #include "broker/controller/control.h"
 #include "metadata/image.h"
@@ -43,17 +43,17 @@ struct partition_view_rules {
 };
 void partition_view_init(struct partition_view *p, const struct cluster_view *c, struct arena *arena,
                          const struct image_partition *ip, const struct partition_view_rules *rules);
-/* For int32 arrays of generated responses, which only read what they point to. */
+/* Points an int32 array of a generated response at `ids`, without copying. The encoder only reads it. */
 #define IDS_LEND(array, ids) ((array).v = (int32_t *)(ids).v, (array).n = (ids).n)
 
-/* Where the request came from, as Java writes an address. */
+/* The client's IP address, formatted as Java does. */
 const char *peer_ip_text(struct request *r);
 
 /* The operations that this client may do, one bit for each of Kafka's. All of them if the node has no authorizer. */
 int32_t authorized_operations(const struct request *r, enum acl_resource type, struct slice name);
-/* May this client do that to the cluster? If not, `failed` fills r->out and the request has been answered. */
+/* Returns true if the client may do `op` on the cluster. Otherwise `failed` fills r->out, and the response is sent. */
 typedef void (*cluster_failed_fn)(struct request *r, enum err err);
 bool cluster_allowed(struct request *r, enum acl_operation op, cluster_failed_fn failed);
-/* The same, then lets the controller decide (control.h). */
+/* Calls cluster_allowed(), then lets the controller decide (control.h). */
 void cluster_request(struct request *r, enum acl_operation op, ctl_decide_fn decide,
                      cluster_failed_fn failed);

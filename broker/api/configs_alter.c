@@ -28,10 +28,10 @@ struct alter {
     const struct change *changes;
     int n;
     enum err err;
-    int16_t code; /* the controller's result, if it was asked */
+    int16_t code; /* the controller's result, if it was forwarded */
     const char *why;
     struct slice message;
-    int asked; /* index in the controller's request; -1: decided here */
+    int forwarded; /* index in the controller's request; -1: decided here */
 };
 
 struct altering {
@@ -40,7 +40,7 @@ struct altering {
     bool validate_only;
     struct alter *v;
     int n;
-    int n_asked;
+    int n_forwarded;
     struct control_call call;
 };
 
@@ -50,7 +50,7 @@ static void refuse(struct alter *a, enum err err, const char *why)
     a->why = why;
 }
 
-/* AlterConfigs also changes the settings that it doesn't name: it deletes them. */
+/* True if the request changes a TLS or SASL setting. AlterConfigs also does so by omitting one, which deletes it. */
 static bool changes_security(const struct altering *x, const struct alter *a)
 {
     const struct image_config *c;
@@ -98,7 +98,7 @@ static int by_name(const void *a, const void *b)
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-static bool has_twice(struct slice *v, int n)
+static bool has_duplicates(struct slice *v, int n)
 {
     qsort(v, (size_t)n, sizeof(*v), by_name);
     for (int i = 1; i < n; i++)
@@ -115,7 +115,7 @@ static int by_resource(const void *a, const void *b)
 }
 
 /* Rejects resources that are named twice. */
-static void refuse_twins(struct altering *x)
+static void refuse_duplicates(struct altering *x)
 {
     struct alter **v = arena_alloc(&x->r->arena, (size_t)(x->n + 1) * sizeof(*v));
 
@@ -144,7 +144,7 @@ static bool well_formed(struct altering *x, struct alter *a)
                 a, E_INVALID_REQUEST,
                 arena_printf(&x->r->arena, "%.*s: the value must not be null", (int)c->name.len, c->name.p));
     }
-    if (!a->err && has_twice(names, a->n))
+    if (!a->err && has_duplicates(names, a->n))
         refuse(a, E_INVALID_REQUEST, "Each setting must appear once");
     return !a->err;
 }
@@ -225,14 +225,14 @@ static uint64_t hash_seed(const struct altering *x)
 }
 
 /* The dynamic settings of one broker, or of all, after the change. */
-struct owns {
+struct dynamic_settings {
     struct slice *names;
     struct slice *values;
     int n;
     struct map at; /* name → index in values */
 };
 
-static void owns_put(struct owns *o, struct slice name, struct slice value)
+static void settings_put(struct dynamic_settings *o, struct slice name, struct slice value)
 {
     struct slice *at = map_get(&o->at, name);
 
@@ -242,7 +242,7 @@ static void owns_put(struct owns *o, struct slice name, struct slice value)
     *at = value;
 }
 
-static void owns_begin(struct altering *x, const struct alter *a, struct owns *o)
+static void settings_init(struct altering *x, const struct alter *a, struct dynamic_settings *o)
 {
     const struct image_config *c;
     int n = 0;
@@ -250,17 +250,19 @@ static void owns_begin(struct altering *x, const struct alter *a, struct owns *o
     for (struct image_configs it = image_configs_of(x->r->net->image, CONFIG_BROKER, a->name);
          image_configs_next(&it);)
         n++;
-    *o = (struct owns){.names = arena_alloc(&x->r->arena, (size_t)(n + a->n + 1) * sizeof(*o->names)),
-                       .values = arena_alloc(&x->r->arena, (size_t)(n + a->n + 1) * sizeof(*o->values))};
+    *o = (struct dynamic_settings){
+        .names = arena_alloc(&x->r->arena, (size_t)(n + a->n + 1) * sizeof(*o->names)),
+        .values = arena_alloc(&x->r->arena, (size_t)(n + a->n + 1) * sizeof(*o->values))};
     map_init(&o->at, x->r->net->node->heap, hash_seed(x));
     if (!x->incremental)
         return;
     for (struct image_configs it = image_configs_of(x->r->net->image, CONFIG_BROKER, a->name);
          (c = image_configs_next(&it));)
-        owns_put(o, c->name, c->value);
+        settings_put(o, c->name, c->value);
 }
 
-static void owns_change(struct altering *x, struct alter *a, const struct change *c, struct owns *o)
+static void settings_apply(struct altering *x, struct alter *a, const struct change *c,
+                           struct dynamic_settings *o)
 {
     struct arena *mem = &x->r->arena;
     const char *preset = config_default(CONFIG_BROKER, c->name);
@@ -280,23 +282,23 @@ static void owns_change(struct altering *x, struct alter *a, const struct change
     }
     a->err = config_check(x->r->net->config, CONFIG_BROKER, a->name, c->name, value, why, sizeof(why));
     a->why = a->err ? arena_str(mem, SLICE(why)) : NULL;
-    owns_put(o, c->name, value);
+    settings_put(o, c->name, value);
 }
 
 /* Checks all settings of the broker together. Only the broker knows its static settings, so it checks before
- * it forwards the request. A client may also ask a controller directly for any broker; the controller's own
+ * it forwards the request. A client may also send a change of any broker to a controller; the controller's own
  * static settings are used then. */
 static void check_broker(struct altering *x, struct alter *a)
 {
-    struct owns o;
+    struct dynamic_settings o;
     char why[512];
 
     if (request_is_embedded(x->r) ||
         (a->name.len > 0 && !x->r->listener->controller && !is_this_broker(x, a)))
         return;
-    owns_begin(x, a, &o);
+    settings_init(x, a, &o);
     for (int i = 0; i < a->n && !a->err; i++)
-        owns_change(x, a, &a->changes[i], &o);
+        settings_apply(x, a, &a->changes[i], &o);
     map_drop(&o.at);
     if (a->err)
         return;
@@ -313,7 +315,7 @@ static void check_broker(struct altering *x, struct alter *a)
 
 static void decide_here(struct altering *x, struct alter *a)
 {
-    a->asked = -1;
+    a->forwarded = -1;
     if (a->err || !well_formed(x, a) || !allowed(x->r, a) || !security_allowed(x, a))
         return;
     switch (a->type) {
@@ -334,14 +336,14 @@ static void decide_here(struct altering *x, struct alter *a)
         refuse(a, E_INVALID_REQUEST, arena_printf(&x->r->arena, "Unknown resource type %d", a->type));
     }
     if (!a->err)
-        a->asked = x->n_asked++;
+        a->forwarded = x->n_forwarded++;
 }
 
-static void answer(struct altering *x)
+static void respond(struct altering *x)
 {
     struct arena *mem = &x->r->arena;
 
-#define ANSWER(Name)                                                                                         \
+#define FILL_RESPONSE(Name)                                                                                  \
     do {                                                                                                     \
         struct Name##Response *out = x->r->out;                                                              \
         PROTO_ARRAY_NEW(mem, Name##Response_AlterConfigsResourceResponse, out->responses, x->n);             \
@@ -354,68 +356,68 @@ static void answer(struct altering *x)
     } while (0)
     for (int i = 0; i < x->n; i++) {
         struct alter *a = &x->v[i];
-        if (a->asked >= 0 && !a->err)
+        if (a->forwarded >= 0 && !a->err)
             continue;
         a->code = err_wire(a->err);
         a->message = a->err ? SLICE(a->why ? a->why : err_text(a->err)) : SLICE_NULL;
     }
     if (x->incremental)
-        ANSWER(IncrementalAlterConfigs);
+        FILL_RESPONSE(IncrementalAlterConfigs);
     else
-        ANSWER(AlterConfigs);
-#undef ANSWER
+        FILL_RESPONSE(AlterConfigs);
+#undef FILL_RESPONSE
     request_respond(x->r);
 }
 
-/* The controller answers in the order of its request. */
+/* The controller's results are in the order of the forwarded request. */
 static void alter_done(struct control_call *call)
 {
     struct altering *x = call->arg;
 
-#define TAKE(Name)                                                                                           \
+#define COPY_RESULT(Name)                                                                                    \
     do {                                                                                                     \
         const struct Name##Response *out = call->out;                                                        \
-        if (a->asked < out->responses.n) {                                                                   \
-            a->code = out->responses.v[a->asked].error_code;                                                 \
-            a->message = out->responses.v[a->asked].error_message;                                           \
+        if (a->forwarded < out->responses.n) {                                                               \
+            a->code = out->responses.v[a->forwarded].error_code;                                             \
+            a->message = out->responses.v[a->forwarded].error_message;                                       \
         } else {                                                                                             \
             a->err = E_UNKNOWN_SERVER_ERROR;                                                                 \
         }                                                                                                    \
     } while (0)
     for (struct alter *a = x->v; a < x->v + x->n; a++) {
-        if (a->asked < 0)
+        if (a->forwarded < 0)
             continue;
         if (call->err)
             a->err = call->err;
         else if (x->incremental)
-            TAKE(IncrementalAlterConfigs);
+            COPY_RESULT(IncrementalAlterConfigs);
         else
-            TAKE(AlterConfigs);
+            COPY_RESULT(AlterConfigs);
     }
-#undef TAKE
-    answer(x);
+#undef COPY_RESULT
+    respond(x);
 }
 
-static void ask(struct altering *x, const struct proto_type *in, const struct proto_type *out,
-                ctl_decide_fn decide)
+static void forward(struct altering *x, const struct proto_type *in, const struct proto_type *out,
+                    ctl_decide_fn decide)
 {
     void *request = proto_new(in, &x->r->arena, 1);
 
-#define ASK(Name)                                                                                            \
+#define FILL_REQUEST(Name)                                                                                   \
     do {                                                                                                     \
         const struct Name##Request *from = x->r->in;                                                         \
         struct Name##Request *to = request;                                                                  \
         to->validate_only = x->validate_only;                                                                \
-        PROTO_ARRAY_NEW(&x->r->arena, Name##Request_AlterConfigsResource, to->resources, x->n_asked);        \
+        PROTO_ARRAY_NEW(&x->r->arena, Name##Request_AlterConfigsResource, to->resources, x->n_forwarded);    \
         for (int i = 0; i < x->n; i++)                                                                       \
-            if (x->v[i].asked >= 0)                                                                          \
-                to->resources.v[x->v[i].asked] = from->resources.v[i];                                       \
+            if (x->v[i].forwarded >= 0)                                                                      \
+                to->resources.v[x->v[i].forwarded] = from->resources.v[i];                                   \
     } while (0)
     if (x->incremental)
-        ASK(IncrementalAlterConfigs);
+        FILL_REQUEST(IncrementalAlterConfigs);
     else
-        ASK(AlterConfigs);
-#undef ASK
+        FILL_REQUEST(AlterConfigs);
+#undef FILL_REQUEST
     x->call = control_call_of(x->r, decide, request, alter_done, x);
     x->call.out = proto_new(out, &x->r->arena, 1);
     control_call(&x->call);
@@ -444,13 +446,13 @@ void alter_configs(struct request *r)
         x->v[i] = (struct alter){
             .type = from->resource_type, .name = from->resource_name, .changes = v, .n = from->configs.n};
     }
-    refuse_twins(x);
+    refuse_duplicates(x);
     for (int i = 0; i < x->n; i++)
         decide_here(x, &x->v[i]);
-    if (x->n_asked)
-        ask(x, &AlterConfigsRequest_type, &AlterConfigsResponse_type, decide_alter_configs);
+    if (x->n_forwarded)
+        forward(x, &AlterConfigsRequest_type, &AlterConfigsResponse_type, decide_alter_configs);
     else
-        answer(x);
+        respond(x);
 }
 
 void incremental_alter_configs(struct request *r)
@@ -468,12 +470,12 @@ void incremental_alter_configs(struct request *r)
         x->v[i] = (struct alter){
             .type = from->resource_type, .name = from->resource_name, .changes = v, .n = from->configs.n};
     }
-    refuse_twins(x);
+    refuse_duplicates(x);
     for (int i = 0; i < x->n; i++)
         decide_here(x, &x->v[i]);
-    if (x->n_asked)
-        ask(x, &IncrementalAlterConfigsRequest_type, &IncrementalAlterConfigsResponse_type,
-            decide_incremental_alter_configs);
+    if (x->n_forwarded)
+        forward(x, &IncrementalAlterConfigsRequest_type, &IncrementalAlterConfigsResponse_type,
+                decide_incremental_alter_configs);
     else
-        answer(x);
+        respond(x);
 }

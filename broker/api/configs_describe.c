@@ -1,5 +1,5 @@
-/* Answers DescribeConfigs and ListConfigResources from the image and the settings of the NET loop. The answers
- * are made in steps, so that the loop can serve others in between (net/long_response.h). */
+/* Handles DescribeConfigs and ListConfigResources from the image and the NET loop's settings. Responses are encoded in steps, so that
+ * the loop can serve other requests in between (net/long_response.h). */
 #include "base/trace.h"
 #include "broker/api/handlers.h"
 #include "broker/net/long_response.h"
@@ -13,9 +13,9 @@ typedef struct DescribeConfigsRequest_DescribeConfigsResource wanted_t;
 typedef struct DescribeConfigsResponse_DescribeConfigsResult result_t;
 typedef struct DescribeConfigsResponse_DescribeConfigsResourceResult setting_t;
 
-/* When an answer exceeds this size, the remaining resources get an error. A small request could otherwise
+/* When a response exceeds this size, the remaining resources get an error. A small request could otherwise
  * name one broker many times. */
-enum { ANSWER_BYTES_MAX = 16 << 20, RESOURCE_WORK = 30 };
+enum { RESPONSE_BYTES_MAX = 16 << 20, RESOURCE_WORK = 30 };
 
 static void refuse(result_t *to, enum err err, const char *why)
 {
@@ -47,7 +47,7 @@ static void fill_synonyms(struct arena *a, const struct config_described *d, set
                                                                     .source = (int8_t)d->synonyms[i].source};
 }
 
-/* The value in use if a changed setting waits for the next start; else 0. */
+/* Returns the number of running threads if a changed thread setting awaits the next restart, else 0. */
 static int threads_running(const struct node *n, const struct config_described *d)
 {
     int running = 0;
@@ -170,15 +170,15 @@ static bool allowed(const struct request *r, const wanted_t *w, result_t *to)
     return false;
 }
 
-static void describe_one(const struct request *r, struct arena *a, size_t answer_bytes, const wanted_t *w,
+static void describe_one(const struct request *r, struct arena *a, size_t response_bytes, const wanted_t *w,
                          result_t *to)
 {
     to->resource_type = w->resource_type;
     to->resource_name = w->resource_name;
     if (!allowed(r, w, to))
         return;
-    if (answer_bytes > ANSWER_BYTES_MAX) {
-        refuse(to, E_INVALID_REQUEST, "The answer would be too large: ask for fewer resources at a time");
+    if (response_bytes > RESPONSE_BYTES_MAX) {
+        refuse(to, E_INVALID_REQUEST, "The response would be too large: request fewer resources at a time");
         return;
     }
     switch (w->resource_type) {

@@ -83,7 +83,7 @@ void describe_producers(struct request *r)
 
 /* ---- DescribeLogDirs ---- */
 
-struct found {
+struct replica_info {
     struct slice topic;
     int32_t index;
     int32_t dir;
@@ -95,7 +95,7 @@ struct found {
 /* The results of one loop. */
 struct found_list {
     struct arena *arena; /* the shard's */
-    VECTOR(struct found) found;
+    VECTOR(struct replica_info) replica_info;
 };
 
 struct log_dirs_call {
@@ -104,11 +104,11 @@ struct log_dirs_call {
     struct DescribeLogDirsResponse_DescribeLogDirsResult *results;
 };
 
-typedef struct DescribeLogDirsRequest_DescribableLogDirTopic asked_topic;
+typedef struct DescribeLogDirsRequest_DescribableLogDirTopic requested_topic;
 
 static int by_partition(const void *a, const void *b)
 {
-    const asked_topic *x = a, *y = b;
+    const requested_topic *x = a, *y = b;
     int32_t i = x->partitions.v[0], j = y->partitions.v[0];
 
     return i != j ? (i > j) - (i < j) : slice_cmp(x->topic, y->topic);
@@ -126,31 +126,31 @@ static const struct DescribeLogDirsRequest *request_sort(struct request *r)
     for (int32_t i = 0; i < in->topics.n; i++)
         n += (size_t)in->topics.v[i].partitions.n;
     sorted = arena_alloc(&r->arena, sizeof(*sorted));
-    sorted->topics.v = arena_alloc(&r->arena, (n + 1) * sizeof(asked_topic));
+    sorted->topics.v = arena_alloc(&r->arena, (n + 1) * sizeof(requested_topic));
     for (int32_t i = 0; i < in->topics.n; i++) {
-        const asked_topic *t = &in->topics.v[i];
+        const requested_topic *t = &in->topics.v[i];
         const struct image_topic *topic = image_topic_by_name(r->net->image, t->topic);
 
         for (int32_t j = 0; topic && j < t->partitions.n; j++)
             if (image_partition(topic, t->partitions.v[j]))
                 sorted->topics.v[sorted->topics.n++] =
-                    (asked_topic){.topic = t->topic, .partitions = {&t->partitions.v[j], 1}};
+                    (requested_topic){.topic = t->topic, .partitions = {&t->partitions.v[j], 1}};
     }
-    qsort(sorted->topics.v, (size_t)sorted->topics.n, sizeof(asked_topic), by_partition);
+    qsort(sorted->topics.v, (size_t)sorted->topics.n, sizeof(requested_topic), by_partition);
     return sorted;
 }
 
 static bool wanted(const struct DescribeLogDirsRequest *in, struct slice topic, int32_t index)
 {
-    const asked_topic key = {.topic = topic, .partitions = {&index, 1}};
+    const requested_topic key = {.topic = topic, .partitions = {&index, 1}};
 
     if (in->topics.n <= 0)
         return in->topics.n < 0;
     return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), by_partition) != NULL;
 }
 
-/* Every replica of this broker counts, whoever leads. One that was never used has no directory yet, and size 0. */
-static void found_add(struct store *st, const struct image_topic *t, int32_t index, struct found_list *list)
+/* Adds a replica, leader or not. A replica that was never used has no directory yet, and size 0. */
+static void add_replica(struct store *st, const struct image_topic *t, int32_t index, struct found_list *list)
 {
     struct replica_location at;
     struct slice topic;
@@ -158,19 +158,19 @@ static void found_add(struct store *st, const struct image_topic *t, int32_t ind
     if (!store_locate(st, t, index, &at))
         return;
     topic = arena_copy(list->arena, t->name);
-    *vector_add(list->arena, &list->found) =
-        (struct found){.topic = topic, .index = index, .dir = at.dir, .size = at.size};
+    *vector_add(list->arena, &list->replica_info) =
+        (struct replica_info){.topic = topic, .index = index, .dir = at.dir, .size = at.size};
     if (at.future_dir >= 0)
-        *vector_add(list->arena, &list->found) = (struct found){.topic = topic,
-                                                                .index = index,
-                                                                .dir = at.future_dir,
-                                                                .size = at.future_size,
-                                                                .lag = at.future_lag,
-                                                                .future = true};
+        *vector_add(list->arena, &list->replica_info) = (struct replica_info){.topic = topic,
+                                                                              .index = index,
+                                                                              .dir = at.future_dir,
+                                                                              .size = at.future_size,
+                                                                              .lag = at.future_lag,
+                                                                              .future = true};
 }
 
-static void found_all(struct disk_loop *disk, const struct DescribeLogDirsRequest *in,
-                      struct found_list *list)
+static void collect_replicas(struct disk_loop *disk, const struct DescribeLogDirsRequest *in,
+                             struct found_list *list)
 {
     struct image_topics topics = image_topics_from(disk->image, SLICE_NULL);
     const struct image_topic *t;
@@ -181,11 +181,11 @@ static void found_all(struct disk_loop *disk, const struct DescribeLogDirsReques
         while ((p = image_partitions_next(&all)))
             if (partition_loop(disk->node, t->name, partition_index(p)) == disk &&
                 ids_has(partition_replicas(p), disk->node->id) && wanted(in, t->name, partition_index(p)))
-                found_add(disk->store, t, partition_index(p), list);
+                add_replica(disk->store, t, partition_index(p), list);
     }
 }
 
-/* The first loop asks for the free space of the directory. */
+/* Adds the total and free space of each directory. Only the first DISK loop does this. */
 static void add_space(const struct disk_loop *disk, struct log_dirs_call *c)
 {
     struct config_list dirs = config_log_dirs(disk->node->config);
@@ -212,22 +212,22 @@ static void log_dirs_pass(struct shard *shard)
     struct found_list *list = &c->shards[shard->disk->index];
 
     list->arena = &shard->arena;
-    found_all(shard->disk, c->in, list);
+    collect_replicas(shard->disk, c->in, list);
     if (shard->disk->index == 0)
         add_space(shard->disk, c);
     shard_return(shard);
 }
 
-static int by_place(const void *a, const void *b)
+static int by_location(const void *a, const void *b)
 {
-    const struct found *x = a, *y = b;
+    const struct replica_info *x = a, *y = b;
     int c = x->dir != y->dir ? (x->dir > y->dir) - (x->dir < y->dir) : slice_cmp(x->topic, y->topic);
 
     return c ? c : (x->index > y->index) - (x->index < y->index);
 }
 
 /* `all` is sorted by directory, topic and partition. */
-static void result_fill(struct request *r, const struct found *all, int32_t n,
+static void result_fill(struct request *r, const struct replica_info *all, int32_t n,
                         struct DescribeLogDirsResponse_DescribeLogDirsResult *out)
 {
     struct DescribeLogDirsResponse_DescribeLogDirsTopic *topic = NULL;
@@ -253,18 +253,18 @@ static void log_dirs_done(struct scatter *s)
 {
     struct request *r = s->request;
     struct log_dirs_call *c = s->state;
-    struct found *all;
+    struct replica_info *all;
     int32_t n = 0, at = 0;
 
     for (int i = 0; i < s->n_shards; i++)
-        n += c->shards[i].found.n;
+        n += c->shards[i].replica_info.n;
     all = arena_alloc(&r->arena, (size_t)n * sizeof(*all));
     for (int i = 0; i < s->n_shards; i++) {
-        if (c->shards[i].found.n > 0)
-            memcpy(all + at, c->shards[i].found.v, (size_t)c->shards[i].found.n * sizeof(*all));
-        at += c->shards[i].found.n;
+        if (c->shards[i].replica_info.n > 0)
+            memcpy(all + at, c->shards[i].replica_info.v, (size_t)c->shards[i].replica_info.n * sizeof(*all));
+        at += c->shards[i].replica_info.n;
     }
-    qsort(all, (size_t)n, sizeof(*all), by_place);
+    qsort(all, (size_t)n, sizeof(*all), by_location);
     for (int32_t from = 0, to; from < n; from = to) {
         for (to = from; to < n && all[to].dir == all[from].dir; to++)
             ;

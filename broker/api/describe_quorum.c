@@ -1,8 +1,8 @@
 /* DescribeQuorum: the voters, the leader, and the progress of each replica.
  *
- * Only the leader knows the progress. So brokers forward the request to it, and it answers after a majority has
- * confirmed that it still leads. On the controller listener, a node that isn't the leader answers
- * NOT_LEADER_OR_FOLLOWER, as in Kafka. The observers in the answer are those that fetch from the leader. */
+ * Only the leader knows the progress. So brokers forward the request to it, and it responds after a majority has
+ * confirmed that it still leads. On the controller listener, a node that isn't the leader returns
+ * NOT_LEADER_OR_FOLLOWER, as in Kafka. The observers in the response are those that fetch from the leader. */
 #include "broker/api/describe_quorum.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -19,15 +19,15 @@ struct describe {
     struct control_call call;
 };
 
-static bool metadata_asked(const struct DescribeQuorumRequest *in)
+static bool is_metadata_request(const struct DescribeQuorumRequest *in)
 {
     return in->topics.n == 1 && slice_eq(in->topics.v[0].topic_name, SLICE(METADATA_TOPIC)) &&
            in->topics.v[0].partitions.n == 1 && in->topics.v[0].partitions.v[0].partition_index == 0;
 }
 
-/* Any other partition is unknown. */
-static void unknown(struct arena *a, const struct DescribeQuorumRequest *in,
-                    struct DescribeQuorumResponse *out)
+/* Reports all requested partitions as unknown: only the metadata partition has a quorum. */
+static void respond_unknown(struct arena *a, const struct DescribeQuorumRequest *in,
+                            struct DescribeQuorumResponse *out)
 {
     PROTO_ARRAY_NEW(a, DescribeQuorumResponse_TopicData, out->topics, in->topics.n);
     for (int i = 0; i < in->topics.n; i++) {
@@ -66,8 +66,7 @@ static bool is_voter(const struct quorum_view *v, const struct known_observer *x
     return at >= 0 && uuid_eq(v->progress[at].directory_id, x->directory);
 }
 
-/* Nodes that fetched from this one recently and aren't voters. Those that fetch from another voter are
- * missing. */
+/* Adds the non-voters that recently fetched from this node. Observers that fetch from another voter are not listed. */
 static void add_observers(const struct observers *f, const struct quorum_view *v, struct ctl_out *o,
                           struct DescribeQuorumResponse_PartitionData *p)
 {
@@ -90,7 +89,7 @@ static void add_observers(const struct observers *f, const struct quorum_view *v
 }
 
 /* This node's own endpoints, until it has registered. */
-static struct config_voter own_place(const struct node *node)
+static struct config_voter own_endpoint(const struct node *node)
 {
     int n;
     const struct config_listener *all = config_listeners(node->config, &n);
@@ -138,7 +137,7 @@ static void add_endpoint(const struct node *node, const struct config_voter *at,
 static void add_nodes(const struct image *tip, const struct node *node, const struct quorum_view *v,
                       struct ctl_out *o, struct DescribeQuorumResponse *out)
 {
-    const struct config_voter own = own_place(node);
+    const struct config_voter own = own_endpoint(node);
     int n;
     const struct config_voter *of_settings = config_voters(node->config, &n);
 
@@ -166,8 +165,8 @@ void decide_describe_quorum(const struct image *tip, const void *in, void *respo
     struct DescribeQuorumResponse *out = response;
     struct DescribeQuorumResponse_PartitionData *p;
 
-    if (!metadata_asked(in)) {
-        unknown(o->arena, in, out);
+    if (!is_metadata_request(in)) {
+        respond_unknown(o->arena, in, out);
         return;
     }
     PROTO_ARRAY_NEW(o->arena, DescribeQuorumResponse_TopicData, out->topics, 1);

@@ -1,5 +1,5 @@
-/* DescribeTopicPartitions: topics sorted by name, with a limited number of partitions in each answer. A
- * cursor says where the next answer starts. The answer is encoded in steps (net/long_response.h). */
+/* DescribeTopicPartitions: topics sorted by name, with a limited number of partitions in each response. A
+ * cursor says where the next response starts. The response is encoded in steps (net/long_response.h). */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
@@ -22,11 +22,11 @@ struct page {
     struct image_topics walk; /* all topics */
     bool in_topic;
     struct image_partitions partitions;                         /* the rest of the current topic */
-    int32_t n_partitions;                                       /* how many of them go into this answer */
+    int32_t n_partitions;                                       /* how many of them go into this response */
     const struct DescribeTopicPartitionsRequest_Cursor *cursor; /* NULL: from the start */
     struct slice *names;                                        /* the requested topics, sorted and unique */
     int32_t n_names;
-    int32_t left; /* partitions that still fit into this answer */
+    int32_t left; /* partitions that still fit into this response */
 };
 
 /* ---- the request ---- */
@@ -63,7 +63,7 @@ static bool cursor_ok(const struct request *r, const struct page *p)
     return p->cursor->partition_index >= 0;
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static void add_partition(struct long_response *to, struct page *p)
 {
@@ -105,7 +105,7 @@ static void cursor_set(struct request *r, struct slice topic, int32_t partition)
     out->next_cursor->partition_index = partition;
 }
 
-/* A topic without its partitions. Its authorized operations are never sent. */
+/* Adds a topic without partitions. If `operations` is 0, no authorized operations are sent. */
 static void topic_add(struct long_response *to, struct slice name, enum err err, int32_t operations)
 {
     topic_result result;
@@ -119,7 +119,7 @@ static void topic_add(struct long_response *to, struct slice name, enum err err,
     long_add(to, &DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic_type, &result);
 }
 
-/* False: the answer ends inside this topic. Its partitions follow in the next steps. */
+/* Begins a topic, whose partitions follow in the next steps. Returns false if the response ends inside this topic. */
 static bool add_topic(struct long_response *to, struct request *r, struct page *p,
                       const struct image_topic *t)
 {
@@ -147,7 +147,7 @@ static bool add_topic(struct long_response *to, struct request *r, struct page *
     return false;
 }
 
-/* Each of these three returns false after its last element. */
+/* Each step_*() function adds one element, and returns false after its last one. */
 static bool step_all(struct long_response *to, struct request *r, struct page *p)
 {
     const struct image_topic *t = image_topics_next(&p->walk);
@@ -195,7 +195,7 @@ static bool step_refused(struct long_response *to, struct request *r, struct pag
     return true;
 }
 
-/* As in Kafka: only the topics, each with that error. */
+/* For an invalid cursor, lists only the requested topics, each with INVALID_REQUEST, as in Kafka. */
 static bool step_invalid(struct long_response *to, struct request *r, struct page *p)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;

@@ -1,6 +1,6 @@
 /* Envelope: a broker forwards a request of one of its clients to the active controller. The inner request runs
- * with the client's principal and address. Its answer is sent inside the Envelope's answer. If this node isn't
- * the active controller, the Envelope's own error code is NOT_CONTROLLER, so that the broker asks another
+ * with the client's principal and address. Its response is sent inside the Envelope's response. If this node isn't
+ * the active controller, the Envelope's own error code is NOT_CONTROLLER, so that the broker tries another
  * node. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -38,7 +38,8 @@ static bool address_read(struct slice in, struct addr *out)
     return true;
 }
 
-static void answered(struct request *r, const struct request *inner, enum err err, struct slice answer)
+static void on_inner_response(struct request *r, const struct request *inner, enum err err,
+                              struct slice response)
 {
     struct EnvelopeResponse *out = r->out;
 
@@ -47,7 +48,7 @@ static void answered(struct request *r, const struct request *inner, enum err er
     else if (err == E_NOMEM)
         err = E_INVALID_REQUEST;
     out->error_code = err_wire(err);
-    out->response_data = err ? SLICE_NULL : answer;
+    out->response_data = err ? SLICE_NULL : response;
     out->visible_from = err ? 0 : inner->visible_from;
     request_respond(r);
 }
@@ -64,10 +65,10 @@ void envelope(struct request *r)
     const struct EnvelopeRequest *in = r->in;
     struct principal *principal = arena_alloc(&r->arena, sizeof(*principal));
     struct addr *peer = arena_alloc(&r->arena, sizeof(*peer));
-    const struct request_origin asks = {.time_left_ms = in->time_left_ms > 0 ? in->time_left_ms : 0,
-                                        .principal = principal,
-                                        .peer = peer,
-                                        .serves = forwarded};
+    const struct request_origin origin = {.time_left_ms = in->time_left_ms > 0 ? in->time_left_ms : 0,
+                                          .principal = principal,
+                                          .peer = peer,
+                                          .serves = forwarded};
     enum err err = E_OK;
 
     if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
@@ -77,7 +78,7 @@ void envelope(struct request *r)
     else if (!address_read(in->client_host_address, peer))
         err = E_INVALID_REQUEST;
     else
-        err = request_run_embedded(r, in->request_data, &asks, answered);
+        err = request_run_embedded(r, in->request_data, &origin, on_inner_response);
     if (err)
         refuse(r, err == E_TRUNCATED || err == E_MALFORMED || err == E_NOMEM ? E_INVALID_REQUEST : err);
 }

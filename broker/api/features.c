@@ -1,21 +1,21 @@
-/* Answers UpdateFeatures. The controller writes the new feature levels as records (metadata/decide_features.c).
+/* Handles UpdateFeatures. The controller writes the new feature levels as records (metadata/decide_features.c).
  * All records of one request are in one batch, so that all or none commit.
  *
  * kraft.version belongs to the quorum. Its record only says that the version is to be raised. The leader of the
- * quorum then raises it, or the next leader if this one fails (quorum_upgrade_kraft_version()). The answer waits
+ * quorum then raises it, or the next leader if this one fails (quorum_upgrade_kraft_version()). The response waits
  * for that. While voters are being added or removed, the version can't be raised. If that takes longer than the
- * request's timeout, the answer is REQUEST_TIMED_OUT, and the version is raised later. */
+ * request's timeout, the response is REQUEST_TIMED_OUT, and the version is raised later. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
 #include "proto_gen.h"
 
-enum { RAISE_AGAIN_MS = 5 };
+enum { UPGRADE_RETRY_MS = 5 };
 
 struct features_call {
     struct control_call call;
     struct quorum_change change;
-    struct timer again;
+    struct timer retry;
 };
 
 static void features_failed(struct request *r, enum err err)
@@ -25,7 +25,7 @@ static void features_failed(struct request *r, enum err err)
     out->error_code = err_wire(err);
 }
 
-static void answered(struct control_call *call)
+static void on_decided(struct control_call *call)
 {
     struct request *r = call->arg;
 
@@ -43,7 +43,7 @@ static void upgraded(struct quorum_change *change, enum err err)
     if (err == E_UNSUPPORTED_VERSION) /* it has the version already */
         err = E_OK;
     if (err == E_REQUEST_TIMED_OUT && loop_now(loop) < f->call.deadline) {
-        timer_set(loop, &f->again, loop_now(loop) + (int64_t)RAISE_AGAIN_MS * NS_PER_MS);
+        timer_set(loop, &f->retry, loop_now(loop) + (int64_t)UPGRADE_RETRY_MS * NS_PER_MS);
         return;
     }
     if (err && err != E_NOT_CONTROLLER) {
@@ -60,15 +60,15 @@ static bool upgrade_wanted(const struct control_call *call)
     return features_kraft(call->in, call->out);
 }
 
-/* Does this node show the new version in ApiVersions? */
-static bool upgrade_shown(const struct control_call *call)
+/* True once this node's ApiVersions response has the new version. */
+static bool upgrade_is_visible(const struct control_call *call)
 {
     return !upgrade_wanted(call) || control_kraft_version(call->node->control) > 0;
 }
 
-static void upgrade_again(struct timer *timer)
+static void try_upgrade(struct timer *timer)
 {
-    struct features_call *f = container_of(timer, struct features_call, again);
+    struct features_call *f = container_of(timer, struct features_call, retry);
 
     f->change = (struct quorum_change){.kind = QUORUM_UPGRADE, .node = f->call.node->id, .done = upgraded};
     control_change_voters(f->call.node->control, &f->change);
@@ -78,9 +78,9 @@ static void upgrade_here(struct control_call *call)
 {
     struct features_call *f = container_of(call, struct features_call, call);
 
-    f->again = (struct timer){.fire = upgrade_again};
-    list_init(&f->again.link);
-    upgrade_again(&f->again);
+    f->retry = (struct timer){.fire = try_upgrade};
+    list_init(&f->retry.link);
+    try_upgrade(&f->retry);
 }
 
 void update_features(struct request *r)
@@ -90,9 +90,9 @@ void update_features(struct request *r)
     if (!cluster_allowed(r, OP_ALTER, features_failed))
         return;
     f = arena_alloc(&r->arena, sizeof(*f));
-    f->call = control_call_of(r, decide_update_features, r->in, answered, r);
+    f->call = control_call_of(r, decide_update_features, r->in, on_decided, r);
     f->call.here = upgrade_here;
     f->call.wants = upgrade_wanted;
-    f->call.shows = upgrade_shown;
+    f->call.shows = upgrade_is_visible;
     control_call(&f->call);
 }

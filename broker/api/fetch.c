@@ -2,7 +2,7 @@
  *
  * The DISK loop of each partition finds the range of the log file to send. The NET loop divides max.bytes
  * among the ranges in request order and sends them from the page cache. Nothing is copied.
- * A shard is the part of a request that one DISK loop gets (replica/scatter.h). A pass asks all shards once.
+ * A shard is the part of a request that one DISK loop gets (replica/scatter.h). A pass visits all shards once.
  * If a pass finds less than min.bytes, the fetch waits without polling: its shards watch their partitions.
  *
  *   fetch_go(watch) ─► pass ─► fetch_done ─┬─ enough, or an error ─► fetch_leave
@@ -37,10 +37,10 @@
 
 /* From this version of Fetch on, consumers may read from followers (KIP-392). */
 enum { FOLLOWERS_FROM = 11 };
-/* How often a follower's idle partitions are read as well during replica.lag.time.max.ms. */
+/* A follower's idle partitions are still read this many times per replica.lag.time.max.ms. */
 enum { IDLE_READS = 4 };
-/* Fetches of different followers don't end together: a large cluster would have its work in bursts. */
-enum { FOLLOWERS_APART_MS = 7 };
+/* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
+enum { FOLLOWER_STAGGER_MS = 7 };
 /* A consumer gets records from at most RANGES_MAX partitions of each DISK loop, and from none after ABORTED_MAX aborted transactions
  * have been read. That limits the time of a pass. The other partitions are treated as if max.bytes were used up. */
 enum { RANGES_MAX = 2000, ABORTED_MAX = 50000 };
@@ -49,14 +49,14 @@ struct fetch_shard {
     struct watcher watcher;
     struct fetch *fetch;
     struct shard *shard;
-    struct msg wake;            /* to the NET loop */
-    bool watching;              /* `watches` of the last pass that has ended */
-    uint32_t heard, heard_then; /* wakes that have arrived: until now, and when the pass began */
-    bool watches;               /* set by a pass: the shard watches its partitions */
+    struct msg wake;                            /* to the NET loop */
+    bool watching;                              /* `watches` of the last pass that has ended */
+    uint32_t wakes_received, wakes_before_pass; /* totals: now, and when the pass began */
+    bool watches;                               /* set by a pass: the shard watches its partitions */
     /* Used only by the DISK loop: */
-    uint32_t woke;   /* wakes that were sent */
-    bool counted;    /* the follower's position was noted */
-    bool pass_waits; /* for shard_look(), which has been posted before */
+    uint32_t wakes_sent; /* total of wake messages posted */
+    bool counted;        /* the follower's fetch offset was recorded */
+    bool pass_waits;     /* the pass waits for on_partition_grown(), which is already queued */
 };
 
 struct fetch {
@@ -69,17 +69,17 @@ struct fetch {
     struct timer deadline;
     int64_t max_bytes;
     struct fetch_reader by;
-    struct slice asked; /* the topic that the authorizer last decided about */
-    bool allowed;       /* its decision; for a follower, the decision about all topics */
-    bool may_watch;     /* in the pass under way */
-    bool woken;         /* during a pass */
-    bool expired;       /* max.wait is over */
+    struct slice authorized_topic; /* the topic that the authorizer last decided about */
+    bool allowed;                  /* its decision; for a follower, the decision about all topics */
+    bool may_watch;                /* shards may watch during the current pass */
+    bool woken;                    /* a wake arrived during the pass */
+    bool expired;                  /* max.wait is over */
     bool leaving;
-    bool one_shard;    /* has all partitions */
-    bool skips_idle;   /* partitions without news become idle in the session */
+    bool one_shard;    /* one shard has all partitions */
+    bool skips_idle;   /* unchanged partitions become idle in the session */
     bool out;          /* a pass is under way */
-    _Atomic bool gone; /* the connection has closed, so the reader needn't read any more */
-    struct msg warm;   /* to the reader and back */
+    _Atomic bool gone; /* the connection has closed, so read-ahead can stop */
+    struct msg warm;   /* call to the read-ahead loop */
 };
 
 static void fetch_woken(struct msg *msg);
@@ -121,7 +121,7 @@ static struct fetch_part *part_new(struct fetch *f, struct requested_partition *
     return p;
 }
 
-/* Adds those of the follower's idle partitions that have changed since the shard was read last. */
+/* Adds the follower's idle partitions that have changed since the last read. */
 static void shard_add_changed(struct shard *shard)
 {
     struct fetch *f = shard->scatter->state;
@@ -142,7 +142,7 @@ static void shard_add_changed(struct shard *shard)
     f->session->seen = partitions_news_count(ps);
 }
 
-/* Reads all partitions of the shard. Returns how many bytes are still missing for a response: 0 if there is other news. */
+/* Reads all partitions of the shard. Returns how many bytes are missing to reach min.bytes, or 0 if the response is due anyway. */
 static int64_t shard_read(struct shard *shard)
 {
     const struct fetch *f = shard->scatter->state;
@@ -172,7 +172,7 @@ static void fetch_pass(struct shard *shard)
 {
     struct fetch *f = shard->scatter->state;
     struct fetch_shard *fs = shard->state;
-    bool wake_comes = fs->woke != fs->heard_then;
+    bool wake_pending = fs->wakes_sent != fs->wakes_before_pass;
     int64_t need = 0;
 
     fs->pass_waits = watcher_is_waking(&fs->watcher);
@@ -181,7 +181,7 @@ static void fetch_pass(struct shard *shard)
     watcher_clear(&fs->watcher);
     if (!f->leaving)
         need = shard_read(shard);
-    fs->watches = f->may_watch && !wake_comes && need > 0;
+    fs->watches = f->may_watch && !wake_pending && need > 0;
     if (fs->watches)
         shard_watch(shard, need);
     if (fs->watches && f->one_shard)
@@ -191,7 +191,7 @@ static void fetch_pass(struct shard *shard)
 }
 
 /* A watched partition has grown. */
-static void shard_look(struct watcher *w)
+static void on_partition_grown(struct watcher *w)
 {
     struct fetch_shard *fs = container_of(w, struct fetch_shard, watcher);
     struct fetch *f = fs->fetch;
@@ -206,7 +206,7 @@ static void shard_look(struct watcher *w)
         shard_watch(fs->shard, need);
         return;
     }
-    fs->woke++;
+    fs->wakes_sent++;
     loop_post(f->r->net->loop, &fs->wake, fetch_woken);
 }
 
@@ -217,13 +217,13 @@ static struct fetch_shard *shard_of(const struct fetch *f, int i)
     return f->scatter->shards[i].state;
 }
 
-static void shards_equip(struct fetch *f)
+static void shards_init(struct fetch *f)
 {
     for (int i = 0; i < f->scatter->n_shards; i++) {
         struct fetch_shard *fs = arena_alloc(&f->r->arena, sizeof(*fs));
         fs->fetch = f;
         fs->shard = &f->scatter->shards[i];
-        watcher_init(&fs->watcher, fs->shard->disk->loop, f->by.reads, f->by.replica, shard_look);
+        watcher_init(&fs->watcher, fs->shard->disk->loop, f->by.reads, f->by.replica, on_partition_grown);
         f->scatter->shards[i].state = fs;
     }
 }
@@ -232,7 +232,7 @@ static void fetch_go(struct fetch *f, bool watch)
 {
     ASSERT(!f->out);
     for (int i = 0; i < f->scatter->n_shards; i++)
-        shard_of(f, i)->heard_then = shard_of(f, i)->heard;
+        shard_of(f, i)->wakes_before_pass = shard_of(f, i)->wakes_received;
     f->may_watch = watch;
     f->woken = false;
     f->out = true;
@@ -246,7 +246,7 @@ static int16_t part_error(const struct fetch_part *p)
 
 /* How much of a partition's range is sent if the response has space for `left` bytes. The first batch of a response is always sent:
  * otherwise a client could never read a batch that is larger than its limits. */
-static size_t part_spend(const struct fetch_part *p, int64_t left, bool first)
+static size_t bytes_to_send(const struct fetch_part *p, int64_t left, bool first)
 {
     size_t whole = p->range.first_len;
 
@@ -358,7 +358,7 @@ static void response_build(struct fetch *f)
         topic->partitions.n++;
     }
     if (f->r->version >= 16 && leaders.n > 0)
-        NEW_LEADERS_TELL(&leaders, FetchResponse_NodeEndpoint, out->node_endpoints);
+        NEW_LEADERS_FILL(&leaders, FetchResponse_NodeEndpoint, out->node_endpoints);
 }
 
 static void fetch_end(struct fetch *f)
@@ -378,7 +378,7 @@ static void fetch_end(struct fetch *f)
         request_skip(r);
 }
 
-/* ---- ranges that may not be in memory: the reader, a loop of its own, reads them ahead, so that no NET loop waits ---- */
+/* ---- read-ahead: a separate loop pages in ranges that may not be in memory, so that no NET loop blocks ---- */
 
 static void fetch_warmed(struct msg *msg)
 {
@@ -397,14 +397,14 @@ static void fetch_warm(struct msg *msg)
 }
 
 /* Divides max.bytes among the ranges in request order. Returns true if all that will be sent is in memory. */
-static bool fetch_spend(struct fetch *f)
+static bool divide_max_bytes(struct fetch *f)
 {
     struct throttle_rate rate = throttle_rate(f->r->net->config, C_leader_replication_throttled_rate);
     int64_t left = f->max_bytes, throttled = 0;
     bool first = true, warm = true;
 
     for (struct fetch_part *p = f->parts; p; p = p->next) {
-        p->len = part_error(p) ? 0 : part_spend(p, left, first);
+        p->len = part_error(p) ? 0 : bytes_to_send(p, left, first);
         left -= (int64_t)p->len;
         throttled += p->throttled ? (int64_t)p->len : 0;
         first &= p->len == 0;
@@ -419,7 +419,7 @@ static bool fetch_spend(struct fetch *f)
 
 static void fetch_respond(struct fetch *f)
 {
-    if (fetch_spend(f) || !f->r->conn) {
+    if (divide_max_bytes(f) || !f->r->conn) {
         fetch_end(f);
         return;
     }
@@ -481,7 +481,7 @@ static void fetch_woken(struct msg *msg)
     struct fetch_shard *fs = container_of(msg, struct fetch_shard, wake);
     struct fetch *f = fs->fetch;
 
-    fs->heard++;
+    fs->wakes_received++;
     fs->watching = false;
     if (f->leaving)
         return;
@@ -505,14 +505,14 @@ static void fetch_deadline(struct timer *t)
         fetch_go(f, false);
 }
 
-static void fetch_hurry(struct request *r)
+static void on_shutdown_begun(struct request *r)
 {
     struct fetch *f = r->state;
 
     fetch_deadline(&f->deadline);
 }
 
-static void fetch_gone(struct request *r)
+static void on_connection_closed(struct request *r)
 {
     struct fetch *f = r->state;
 
@@ -523,11 +523,11 @@ static void fetch_gone(struct request *r)
         fetch_leave(f);
 }
 
-/* Asks the authorizer once for consecutive partitions of a topic, because a fetch may name a thousand of them. */
+/* Authorizes consecutive partitions of a topic only once, because a fetch may name a thousand of them. */
 static bool part_allowed(struct fetch *f, struct slice topic)
 {
-    if (f->by.replica < 0 && (!f->asked.p || !same_name(f->asked, topic))) {
-        f->asked = topic;
+    if (f->by.replica < 0 && (!f->authorized_topic.p || !same_name(f->authorized_topic, topic))) {
+        f->authorized_topic = topic;
         f->allowed = authorize(f->r, OP_READ, RES_TOPIC, topic);
     }
     return f->allowed;
@@ -555,7 +555,7 @@ static enum err part_find(struct request *r, bool replica, struct fetch_part *p)
     return partition_led(ip, r->net->node->id);
 }
 
-/* A follower's session remembers that this broker leads the partition. */
+/* Finds a partition's DISK loop. A follower's session caches the result until the topics change. */
 static enum err part_resolve(struct request *r, bool replica, struct fetch_part *p)
 {
     struct requested_partition *w = p->requested;
@@ -593,7 +593,7 @@ static bool has_one_shard(const struct scatter *s)
     return n == 1;
 }
 
-/* Idle partitions are read as well now and then, because the ISR depends on when a follower has fetched last. */
+/* Adds the session's partitions. Idle ones are included periodically, because a follower's last fetch time keeps it in the ISR. */
 static void parts_of_session(struct fetch *f)
 {
     const struct net_loop *net = f->r->net;
@@ -636,7 +636,7 @@ static struct fetch *fetch_new(struct request *r)
     f->last = &f->parts;
     f->by.replica = r->version >= 15 ? f->in->replica_state.replica_id : f->in->replica_id;
     if (f->by.replica < 0)
-        limit = fetch_quota_most(r, limit);
+        limit = fetch_quota_max_bytes(r, limit);
     f->max_bytes = f->in->max_bytes < limit ? f->in->max_bytes : limit;
     f->by.may_read_followers = f->by.replica < 0 && r->version >= FOLLOWERS_FROM;
     f->by.rack = f->in->rack_id;
@@ -648,12 +648,12 @@ static struct fetch *fetch_new(struct request *r)
     f->scatter = scatter_new(r, NULL, fetch_pass, fetch_done);
     f->scatter->must_finish = true;
     f->scatter->state = f;
-    shards_equip(f);
+    shards_init(f);
     list_init(&f->deadline.link);
     f->deadline.fire = fetch_deadline;
     r->state = f;
-    r->on_close = fetch_gone;
-    r->on_shutdown = fetch_hurry;
+    r->on_close = on_connection_closed;
+    r->on_shutdown = on_shutdown_begun;
     if (f->by.replica >= 0 && authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
         f->allowed = true;
         request_exempt(r);
@@ -662,12 +662,12 @@ static struct fetch *fetch_new(struct request *r)
     return f;
 }
 
-/* Fetches of one follower end together, so that one wake-up of a loop serves several. The first ones wait shorter for that. */
+/* Aligns the deadlines of one follower's fetches, so that one wake-up of a loop serves several. That shortens the first waits. */
 static int64_t deadline_of(const struct fetch *f)
 {
     const int64_t wait = f->in->max_wait_ms * NS_PER_MS, end = loop_now(f->r->net->loop) + wait;
 
-    return f->by.replica < 0 ? end : end - (end + f->by.replica * NS_PER_MS * FOLLOWERS_APART_MS) % wait;
+    return f->by.replica < 0 ? end : end - (end + f->by.replica * NS_PER_MS * FOLLOWER_STAGGER_MS) % wait;
 }
 
 void fetch(struct request *r)

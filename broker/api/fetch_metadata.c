@@ -1,6 +1,6 @@
-/* Handles Fetch requests of observers for the metadata log. They arrive on the controller listener. Every voter
- * answers them, not only the leader: it sends the records that it knows to be committed, and names the leader.
- * Fetches that wait for new records are in voters/metadata_fetch_server.h. */
+/* Handles observers' Fetch requests for the metadata log, on the controller listener. Every voter serves them, not only the leader: it
+ * sends the records that it knows to be committed, and names the leader. Fetches that wait for new records are in
+ * voters/metadata_fetch_server.h. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
@@ -15,7 +15,7 @@ enum { VERSION_MIN = 12 }; /* the first whose response can name the leader, a sn
 struct metadata_fetch {
     struct observer_fetch fetch;
     struct request *r;
-    const struct FetchRequest_FetchPartition *asked;
+    const struct FetchRequest_FetchPartition *requested;
     struct FetchResponse_PartitionData *out;
 };
 
@@ -26,7 +26,7 @@ static bool is_metadata(const struct request *r, const struct FetchRequest_Fetch
     return r->version >= 13 ? uuid_eq(t->topic_id, id) : slice_eq(t->topic, SLICE(METADATA_TOPIC));
 }
 
-static enum err whole_check(const struct request *r)
+static enum err request_check(const struct request *r)
 {
     const struct FetchRequest *in = r->in;
 
@@ -66,7 +66,7 @@ static void add_leader_endpoint(struct request *r, int32_t leader)
     out->node_endpoints.v[0].port = port;
 }
 
-static void fetch_answered(struct observer_fetch *x)
+static void on_fetched(struct observer_fetch *x)
 {
     struct metadata_fetch *f = container_of(x, struct metadata_fetch, fetch);
     struct FetchResponse_PartitionData *out = f->out;
@@ -99,22 +99,22 @@ static void fetch_answered(struct observer_fetch *x)
 static void fetch_begin(struct metadata_fetch *f)
 {
     const struct FetchRequest *in = f->r->in;
-    int32_t max = f->asked->partition_max_bytes;
+    int32_t max = f->requested->partition_max_bytes;
 
     if (in->max_bytes < max)
         max = in->max_bytes;
     f->fetch = (struct observer_fetch){
         .observers = control_observers(f->r->net->node->control),
         .replica = f->r->version >= 15 ? in->replica_state.replica_id : in->replica_id,
-        .directory = f->asked->replica_directory_id,
-        .offset = f->asked->fetch_offset,
-        .last_epoch = f->asked->last_fetched_epoch,
-        .leader_epoch = f->asked->current_leader_epoch,
+        .directory = f->requested->replica_directory_id,
+        .offset = f->requested->fetch_offset,
+        .last_epoch = f->requested->last_fetched_epoch,
+        .leader_epoch = f->requested->current_leader_epoch,
         .wait_ms = in->max_wait_ms,
         .max_bytes = max < 1                      ? 1
                      : max < METADATA_FETCH_BYTES ? (size_t)max
                                                   : METADATA_FETCH_BYTES,
-        .done = fetch_answered,
+        .done = on_fetched,
     };
     observers_fetch(f->r->net->loop, &f->fetch);
 }
@@ -124,7 +124,7 @@ void fetch_metadata(struct request *r)
     const struct FetchRequest *in = r->in;
     struct FetchResponse *out = r->out;
     struct metadata_fetch *f = arena_alloc(&r->arena, sizeof(*f));
-    enum err err = whole_check(r);
+    enum err err = request_check(r);
 
     out->error_code = err_wire(err);
     if (err) {
@@ -132,13 +132,13 @@ void fetch_metadata(struct request *r)
         return;
     }
     f->r = r;
-    f->asked = &in->topics.v[0].partitions.v[0];
+    f->requested = &in->topics.v[0].partitions.v[0];
     PROTO_ARRAY_NEW(&r->arena, FetchResponse_FetchableTopicResponse, out->responses, 1);
     out->responses.v[0].topic = in->topics.v[0].topic;
     out->responses.v[0].topic_id = in->topics.v[0].topic_id;
     PROTO_ARRAY_NEW(&r->arena, FetchResponse_PartitionData, out->responses.v[0].partitions, 1);
     f->out = &out->responses.v[0].partitions.v[0];
-    f->out->partition_index = f->asked->partition;
+    f->out->partition_index = f->requested->partition;
     f->out->high_watermark = -1;
     f->out->records = slice_of("", 0);
     f->out->error_code = err_wire(partition_check(r, &in->topics.v[0]));

@@ -1,9 +1,9 @@
 #include "broker/api/fetch_part.h"
 #include "broker/storage/throttle.h"
 
-/* A range this near to its file's end, written since the partition was loaded, is taken to be in memory. */
+/* A range is assumed to be in the page cache if it is this close to its file's end and was written since the partition was loaded. */
 enum { WARM_BYTES = 16 << 20 };
-/* A fetch that waits holds no longer list of aborted transactions for a partition, because no budget counts it. */
+/* A fetch stops waiting once it holds more aborted transactions than this for a partition, because no memory budget covers them. */
 enum { WAITING_ABORTED_MAX = 32 };
 
 static enum err part_diverges(struct partition *p, struct fetch_part *part)
@@ -38,7 +38,7 @@ static bool must_wait(const struct disk_loop *disk, const struct fetch_part *par
     return part->throttled && throttle_exceeded(&disk->node->throttles->leader, &rate, loop_now(disk->loop));
 }
 
-/* A follower also gets uncommitted records. Its fetch offset tells which records it has. */
+/* Reads for a follower, which also gets uncommitted records. Its fetch offset acknowledges all records before it. */
 static enum err replica_read(struct disk_loop *disk, const struct fetch_reader *by, struct fetch_part *part,
                              struct partition *p, bool counted)
 {
@@ -93,7 +93,7 @@ enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, 
     if (err)
         return err;
     if (part->requested->max_bytes < 0 || by->malformed)
-        return E_UNKNOWN_SERVER_ERROR; /* Kafka's code for them */
+        return E_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
     part->hw = partition_hw(p);
     part->last_stable = partition_last_stable(p);
     part->log_start = log_start(partition_log(p));

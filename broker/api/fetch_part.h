@@ -4,12 +4,12 @@
 #include "broker/replica/scatter.h"
 #include "broker/replica/watchers.h"
 
-/* Who fetches: the same for all partitions of a request. */
+/* The consumer or follower that fetches. The same for all partitions of a request. */
 struct fetch_reader {
     int32_t replica; /* the broker that follows; -1: a consumer */
     int64_t replica_epoch;
     enum reader reads;
-    bool may_read_followers; /* a consumer that knows of KIP-392 */
+    bool may_read_followers; /* a consumer that supports KIP-392 */
     struct slice rack;
     bool malformed; /* a limit of the request is negative, or its isolation level unknown */
 };
@@ -26,16 +26,16 @@ struct fetch_part {
     struct log_range range;
     struct aborted_list aborted; /* for consumers with read_committed; v is from the node's heap */
     bool warm;                   /* the range was written lately, so it is in memory */
-    bool in_sync;                /* the follower is */
+    bool in_sync;                /* the follower is in the ISR */
     bool throttled;              /* leader.replication.throttled.rate limits it */
     bool risen;                  /* the follower must get the new high watermark */
     bool no_space;               /* the response has no space for its records */
     size_t len;                  /* how much of the range is sent */
 };
 
-/* Finds what is sent of the partition. counted: the follower's position was noted before. */
+/* Finds the range of the partition to send. `counted`: the follower's fetch offset has been recorded already. */
 enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, struct fetch_part *part,
                          bool counted);
 /* True if the response must be sent at once, even with less than min.bytes. */
 bool fetch_part_has_news(const struct fetch_reader *by, const struct fetch_part *part);
-void fetch_part_drop(struct fetch_part *p); /* gives the range back */
+void fetch_part_drop(struct fetch_part *p); /* releases the range */

@@ -189,7 +189,7 @@ void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms)
     session->all_active_ms = now_ms;
 }
 
-/* A name longer than any topic's can't be in the image. It gets its response from the request and not stored. */
+/* Adds or updates a partition of the session. A name that is too long for a topic isn't stored. */
 static void requested_put(struct fetch_sessions *s, struct fetch_session *session,
                           const struct FetchRequest_FetchTopic *t,
                           const struct FetchRequest_FetchPartition *p)
@@ -262,12 +262,12 @@ static size_t bytes_wanted(const struct FetchRequest *in)
     return bytes;
 }
 
-static bool pool_has_room(const struct fetch_sessions *s, const struct pool *p, int slots, size_t bytes)
+static bool pool_has_capacity(const struct fetch_sessions *s, const struct pool *p, int slots, size_t bytes)
 {
     return p->n + slots <= s->slots && p->bytes + bytes <= p->bytes_max;
 }
 
-static bool user_has_room(const struct pool *p, struct slice user, size_t bytes)
+static bool user_has_capacity(const struct pool *p, struct slice user, size_t bytes)
 {
     const struct fetch_owner *o = map_get(&p->owners, user);
 
@@ -275,8 +275,8 @@ static bool user_has_room(const struct pool *p, struct slice user, size_t bytes)
 }
 
 /* Makes space for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been idle for eviction_ms. */
-static bool room_make(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
-                      int64_t now_ms)
+static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
+                          int64_t now_ms)
 {
     struct pool *p = pool_of(s, user);
 
@@ -285,15 +285,15 @@ static bool room_make(struct fetch_sessions *s, struct fetch_user user, int slot
 
         if (now_ms - old->used_ms <= s->eviction_ms)
             break;
-        bool in_the_way = user_has_room(p, user.name, bytes) ? !pool_has_room(s, p, slots, bytes)
-                                                             : slice_eq(old->owner->name, user.name);
-        if (in_the_way && !old->busy)
+        bool must_evict = user_has_capacity(p, user.name, bytes) ? !pool_has_capacity(s, p, slots, bytes)
+                                                                 : slice_eq(old->owner->name, user.name);
+        if (must_evict && !old->busy)
             session_free(s, old);
     }
-    return pool_has_room(s, p, slots, bytes) && user_has_room(p, user.name, bytes);
+    return pool_has_capacity(s, p, slots, bytes) && user_has_capacity(p, user.name, bytes);
 }
 
-/* NULL: there is no such session, or it is somebody else's. */
+/* Returns NULL if there is no such session, or it belongs to another user. */
 static struct fetch_session *session_find(struct fetch_sessions *s, struct fetch_user user, int32_t id)
 {
     struct fetch_session *session = map_get(&s->by_id, id_key(&id));
@@ -347,7 +347,7 @@ static enum err session_begin(struct fetch_sessions *s, struct fetch_user user, 
 
     if (old && !old->busy)
         session_free(s, old);
-    if (in->session_epoch == FETCH_SESSION_FINAL || bytes == 0 || !room_make(s, user, 1, bytes, now_ms) ||
+    if (in->session_epoch == FETCH_SESSION_FINAL || bytes == 0 || !make_capacity(s, user, 1, bytes, now_ms) ||
         map_get(&s->by_id, id_key(&new_id)))
         return E_OK;
     *out = session_new(s, owner_of(s, user), new_id, version >= 13, now_ms);
@@ -375,7 +375,7 @@ enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, co
     session->used_ms = now_ms;
     list_remove(&session->lru);
     list_add(&session->owner->pool->lru, &session->lru);
-    if (!room_make(s, user, 0, bytes_wanted(in), now_ms)) {
+    if (!make_capacity(s, user, 0, bytes_wanted(in), now_ms)) {
         session_free(s, session);
         return E_FETCH_SESSION_ID_NOT_FOUND;
     }

@@ -9,7 +9,7 @@
  * Memory: clients and followers have separate pools, so neither evicts the other. Each has the loop's part of
  *         max.incremental.fetch.session.cache.slots and a limit in bytes. One user's sessions may take half of the
  *         clients' bytes. If there is no space, the response has no session.
- * Idle:   a follower's session may have thousands of partitions, and few of them have news. The others are idle: a
+ * Idle:   a follower's session may have thousands of partitions, and few of them change. The others are idle: a
  *         fetch reads them only if they have changed since the last one. Their DISK loop knows that, so a fetch lends
  *         it the session.
  * Order:  the response has the partitions in the order of the session. Those that had data move to its end, so that
@@ -28,7 +28,7 @@ enum {
     FETCH_FOLLOWERS_BYTES = 48 << 20, /* on each loop, because one connection may fetch 200,000 partitions */
 };
 
-/* Who sends a request. */
+/* The sender of a Fetch request. */
 struct fetch_user {
     struct slice name;
     bool follower; /* the request has a replica id, and the user has CLUSTER_ACTION */
@@ -47,31 +47,30 @@ struct requested_partition {
     int64_t offset;
     int64_t own_start; /* where the follower's log starts */
     int64_t known_hw;  /* the high watermark that the follower knows; INT64_MAX: unknown */
-    /* What the last response said. */
+    /* The values in the last response. */
     int64_t hw;
     int64_t log_start;
     bool reported;
-    bool idle; /* in the session's list of that name */
-    /* Of a follower: this broker leads the partition while the loop's topics_version is that one. */
+    bool idle; /* linked in the session's idle list */
+    /* For a follower: this broker is known to lead the partition as long as the loop's topics_version has this value. */
     uint64_t led_version;
-    struct disk_loop *disk; /* that owns it */
+    struct disk_loop *disk; /* the loop that owns the partition */
 };
 
 struct fetch_session {
     struct fetch_owner *owner;
     size_t requested_bytes;
-    size_t bytes; /* all its memory, as its owner has counted it */
+    size_t bytes; /* its total memory, as charged to its owner */
     int32_t id;
     int32_t epoch; /* expected in the next request */
     bool by_id;
     bool busy; /* a request is in progress; only one at a time */
     int64_t used_ms;
     struct list lru;
-    struct list order; /* struct requested_partition: what the next fetch reads */
-    struct list
-        idle;      /* struct requested_partition: what it reads only after a change; all of one DISK loop */
-    uint64_t seen; /* that loop's partitions_news_count() at the last read */
-    int64_t all_active_ms; /* when all were made active last */
+    struct list order;     /* struct requested_partition: what the next fetch reads */
+    struct list idle;      /* partitions that are read only after a change; all on one DISK loop */
+    uint64_t seen;         /* that loop's partitions_news_count() at the last read */
+    int64_t all_active_ms; /* when fetch_session_wake_all() last ran */
     struct map partitions;
 };
 
@@ -86,16 +85,16 @@ int fetch_sessions_count(const struct fetch_sessions *s);
  * E_FETCH_SESSION_ID_NOT_FOUND, E_INVALID_FETCH_SESSION_EPOCH, E_FETCH_SESSION_TOPIC_ID_ERROR: for the whole request */
 enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, const struct FetchRequest *in,
                             int version, int32_t new_id, int64_t now_ms, struct fetch_session **out);
-/* The partition had no news: it becomes idle. */
+/* Marks an unchanged partition as idle, so that fetches skip it. */
 void fetch_session_set_idle(struct fetch_session *session, struct requested_partition *w);
-/* A partition has changed. Returns it; it isn't idle any more. NULL: it wasn't, or there is none. */
+/* Reactivates an idle partition that has changed, and returns it. NULL: it isn't idle, or not in the session. */
 struct requested_partition *fetch_session_wake(struct fetch_session *session, struct uuid topic_id,
                                                int32_t partition);
 void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms);
-/* The request has its response; the next one may come. */
+/* Ends the current request of the session, so that the next one is accepted. */
 void fetch_session_close(struct fetch_sessions *s, struct fetch_session *session);
 
-/* Must the response contain this partition? Remembers what the response says. */
+/* Returns true if the response must contain this partition. Remembers the values as sent. */
 bool fetch_session_must_send(struct fetch_session *session, struct requested_partition *w, int16_t error,
                              int64_t hw, int64_t log_start, bool has_records, bool diverging);
 void requested_partition_init(const struct FetchRequest_FetchTopic *topic,

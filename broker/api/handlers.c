@@ -60,5 +60,5 @@ const struct handler *handler_next(const struct handler *h)
 _Static_assert(0
 #include "broker/api/handlers.def"
                    <= FORWARDED_APIS_MAX,
-               "what a controller has of each fits");
+               "FORWARDED_APIS_MAX is too small");
 #undef X

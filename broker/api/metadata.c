@@ -1,6 +1,6 @@
-/* Answers Metadata requests: brokers, with their addresses on the request's listener, and topics. Topics are
+/* Handles Metadata requests: brokers, with their addresses on the request's listener, and topics. Topics are
  * encoded in steps, and equal requests for all topics share the encoded list (net/long_response.h). If a broker
- * has just died, the answer waits for the election of new leaders (node/lost_brokers.h). */
+ * has just died, the response waits for the election of new leaders (node/lost_brokers.h). */
 #include "base/check.h"
 #include "base/map.h"
 #include "broker/api/auto_topic.h"
@@ -16,22 +16,22 @@
 enum { TOPIC_IDS_FROM = 12 }; /* versions 10 and 11 have the field, but only names count there */
 
 /* The requested topics, each once, in the order of the request. */
-struct asked {
+struct requested {
     struct slice *v;  /* names, or ids of 16 bytes */
     enum err *errors; /* for names: E_OK, or the error for a topic that is being created for this request */
     int n;
     bool ids;
 };
 
-/* Progress of the answer. */
-struct answer {
+/* Progress of the response. */
+struct response {
     const struct image *image;
     struct cluster_view cluster;
     struct partition_view_rules rules;
-    bool operations;           /* include authorized operations */
-    struct image_topics walk;  /* all topics, … */
-    const struct asked *asked; /* … or the requested ones */
-    int at;                    /* next index in those */
+    bool operations;                   /* include authorized operations */
+    struct image_topics walk;          /* if all topics are requested */
+    const struct requested *requested; /* if specific topics are requested */
+    int at;                            /* next index in `requested` */
     bool in_topic;
     struct image_partitions partitions; /* the rest of the current topic */
 };
@@ -41,8 +41,8 @@ typedef struct MetadataResponse_MetadataResponsePartition partition_result;
 
 /* ---- topics ---- */
 
-/* The next partition of the current topic, or its end. */
-static void add_partition(struct long_response *to, struct answer *a)
+/* Adds the next partition of the current topic, or ends the topic. */
+static void add_partition(struct long_response *to, struct response *a)
 {
     const struct image_partition *ip = image_partitions_next(&a->partitions);
     struct partition_view view;
@@ -65,8 +65,8 @@ static void add_partition(struct long_response *to, struct answer *a)
     long_add(to, &MetadataResponse_MetadataResponsePartition_type, &result);
 }
 
-/* Its partitions come in the next steps. */
-static void add_topic(struct long_response *to, const struct request *r, struct answer *a,
+/* Begins a topic. Its partitions follow in the next steps. */
+static void add_topic(struct long_response *to, const struct request *r, struct response *a,
                       const struct image_topic *t)
 {
     topic_result result;
@@ -97,7 +97,7 @@ static void topic_refuse(struct long_response *to, const struct uuid *id, struct
     long_add(to, &MetadataResponse_MetadataResponseTopic_type, &result);
 }
 
-static void topic_missing(struct long_response *to, const struct request *r, const struct answer *a,
+static void topic_missing(struct long_response *to, const struct request *r, const struct response *a,
                           struct slice name, enum err err)
 {
     topic_result result;
@@ -113,14 +113,14 @@ static void topic_missing(struct long_response *to, const struct request *r, con
 
 /* ---- requested topics ---- */
 
-static bool all_asked(const struct request *r)
+static bool wants_all_topics(const struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     return in->topics.n < 0 || (r->version == 0 && in->topics.n == 0);
 }
 
 /* If any topic has an id, names are ignored. */
-static bool ids_asked(const struct request *r)
+static bool has_topic_ids(const struct request *r)
 {
     const struct MetadataRequest *in = r->in;
 
@@ -132,7 +132,7 @@ static bool ids_asked(const struct request *r)
 
 static bool step_all(struct long_response *to, struct request *r, void *state)
 {
-    struct answer *a = state;
+    struct response *a = state;
     const struct image_topic *t;
 
     if (a->in_topic) {
@@ -145,16 +145,16 @@ static bool step_all(struct long_response *to, struct request *r, void *state)
     return t != NULL;
 }
 
-static void asked_collect(struct request *r, bool ids, struct asked *asked)
+static void collect_requested(struct request *r, bool ids, struct requested *requested)
 {
     const struct MetadataRequest *in = r->in;
     struct map seen;
     uint64_t seed;
 
-    asked->n = 0;
-    asked->ids = ids;
-    asked->v = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*asked->v));
-    asked->errors = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*asked->errors));
+    requested->n = 0;
+    requested->ids = ids;
+    requested->v = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*requested->v));
+    requested->errors = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*requested->errors));
     io_random(r->net->node->io, &seed, sizeof(seed));
     map_init(&seen, r->net->node->heap, seed);
     for (int32_t i = 0; i < in->topics.n; i++) {
@@ -162,14 +162,14 @@ static void asked_collect(struct request *r, bool ids, struct asked *asked)
         struct slice key = ids ? slice_of(t->topic_id.b, sizeof(t->topic_id.b)) : t->name;
         if ((ids && uuid_is_zero(t->topic_id)) || map_get(&seen, key))
             continue;
-        if (map_put(&seen, key, asked))
+        if (map_put(&seen, key, requested))
             ASSERT(false);
-        asked->v[asked->n++] = key;
+        requested->v[requested->n++] = key;
     }
     map_drop(&seen);
 }
 
-static void add_by_id(struct long_response *to, const struct request *r, struct answer *a, struct slice key)
+static void add_by_id(struct long_response *to, const struct request *r, struct response *a, struct slice key)
 {
     const struct image_topic *t;
     struct uuid id;
@@ -187,7 +187,7 @@ static enum err name_missing(struct slice name)
     return topic_name_ok(name) ? E_UNKNOWN_TOPIC_OR_PARTITION : E_INVALID_TOPIC_EXCEPTION;
 }
 
-static void add_by_name(struct long_response *to, const struct request *r, struct answer *a,
+static void add_by_name(struct long_response *to, const struct request *r, struct response *a,
                         struct slice name, enum err err)
 {
     const struct image_topic *t = image_topic_by_name(a->image, name);
@@ -202,25 +202,25 @@ static void add_by_name(struct long_response *to, const struct request *r, struc
         topic_missing(to, r, a, name, name_missing(name));
 }
 
-static bool step_asked(struct long_response *to, struct request *r, void *state)
+static bool step_requested(struct long_response *to, struct request *r, void *state)
 {
-    struct answer *a = state;
+    struct response *a = state;
 
     if (a->in_topic) {
         add_partition(to, a);
         return true;
     }
-    if (a->at == a->asked->n)
+    if (a->at == a->requested->n)
         return false;
-    if (a->asked->ids)
-        add_by_id(to, r, a, a->asked->v[a->at]);
+    if (a->requested->ids)
+        add_by_id(to, r, a, a->requested->v[a->at]);
     else
-        add_by_name(to, r, a, a->asked->v[a->at], a->asked->errors[a->at]);
+        add_by_name(to, r, a, a->requested->v[a->at], a->requested->errors[a->at]);
     a->at++;
     return true;
 }
 
-/* ---- the answer ---- */
+/* ---- the response ---- */
 
 static void add_brokers(struct request *r, const struct cluster_view *c)
 {
@@ -238,11 +238,11 @@ static void add_brokers(struct request *r, const struct cluster_view *c)
     out->brokers.n = n;
 }
 
-static struct answer *answer_start(struct request *r)
+static struct response *response_start(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     struct MetadataResponse *out = r->out;
-    struct answer *a = arena_alloc(&r->arena, sizeof(*a));
+    struct response *a = arena_alloc(&r->arena, sizeof(*a));
 
     a->image = r->net->image;
     cluster_view_init(&a->cluster, r);
@@ -262,25 +262,24 @@ static struct answer *answer_start(struct request *r)
 static void begin_all(struct request *r, struct long_plan *plan)
 {
     struct MetadataResponse *out = r->out;
-    struct answer *a = answer_start(r);
+    struct response *a = response_start(r);
 
     a->walk = image_topics_from(a->image, SLICE_NULL);
     *plan = (struct long_plan){
         .array = &out->topics, .step = step_all, .state = a, .shared = true, .flags = a->operations};
 }
 
-static void begin_asked(struct request *r, struct long_plan *plan)
+static void begin_requested(struct request *r, struct long_plan *plan)
 {
     struct MetadataResponse *out = r->out;
-    struct answer *a = answer_start(r);
+    struct response *a = response_start(r);
 
-    a->asked = r->state;
-    *plan = (struct long_plan){.array = &out->topics, .step = step_asked, .state = a};
+    a->requested = r->state;
+    *plan = (struct long_plan){.array = &out->topics, .step = step_requested, .state = a};
 }
 
-/* The request says something that its version doesn't allow. As in Kafka, the answer is only the topics with
- * that error. */
-static void answer_invalid(struct request *r)
+/* The request uses a field that its version doesn't allow. As in Kafka, the response lists only the topics, each with INVALID_REQUEST. */
+static void respond_invalid(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     struct MetadataResponse *out = r->out;
@@ -309,47 +308,47 @@ static bool request_valid(const struct request *r, bool ids)
 
 static void created(struct request *r)
 {
-    request_respond_long(r, begin_asked);
+    request_respond_long(r, begin_requested);
 }
 
-static void names_create(struct request *r, struct asked *asked)
+static void names_create(struct request *r, struct requested *requested)
 {
-    struct auto_topics *create = auto_topics_new(r, asked->n);
+    struct auto_topics *create = auto_topics_new(r, requested->n);
 
-    for (int i = 0; i < asked->n; i++) {
-        struct slice name = asked->v[i];
+    for (int i = 0; i < requested->n; i++) {
+        struct slice name = requested->v[i];
         if (may(r, OP_DESCRIBE, RES_TOPIC, name) && !image_topic_by_name(r->net->image, name))
-            asked->errors[i] = auto_topics_add(create, name);
+            requested->errors[i] = auto_topics_add(create, name);
     }
     auto_topics_go(create, created);
 }
 
-static void metadata_answer(struct request *r)
+static void metadata_respond(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
-    bool ids = ids_asked(r);
-    struct asked *asked;
+    bool ids = has_topic_ids(r);
+    struct requested *requested;
 
-    if (all_asked(r)) {
+    if (wants_all_topics(r)) {
         request_respond_long(r, begin_all);
         return;
     }
     if (!request_valid(r, ids)) {
-        answer_invalid(r);
+        respond_invalid(r);
         return;
     }
-    asked = arena_alloc(&r->arena, sizeof(*asked));
-    asked_collect(r, ids, asked);
-    r->state = asked;
+    requested = arena_alloc(&r->arena, sizeof(*requested));
+    collect_requested(r, ids, requested);
+    r->state = requested;
     if (!ids && in->allow_auto_topic_creation && config_bool(r->net->config, C_auto_create_topics_enable))
-        names_create(r, asked);
+        names_create(r, requested);
     else
-        request_respond_long(r, begin_asked);
+        request_respond_long(r, begin_requested);
 }
 
 /* ---- a leader has just died ---- */
 
-static const int64_t LOOK_AGAIN_NS = 2000000;
+static const int64_t POLL_NS = 2000000;
 
 struct election_wait {
     struct timer timer;
@@ -365,23 +364,23 @@ static void wait_ended(struct request *r)
     r->state = NULL;
 }
 
-static void wait_gone(struct request *r)
+static void on_connection_closed(struct request *r)
 {
     wait_ended(r);
     request_respond(r);
 }
 
-static void look_again(struct timer *t)
+static void poll_election(struct timer *t)
 {
     struct request *r = container_of(t, struct election_wait, timer)->request;
     int64_t now = loop_now(r->net->loop);
 
     if (lost_brokers_any(r->net->node->lost_brokers, r->net->image, now)) {
-        timer_set(r->net->loop, t, now + LOOK_AGAIN_NS);
+        timer_set(r->net->loop, t, now + POLL_NS);
         return;
     }
     wait_ended(r);
-    metadata_answer(r);
+    metadata_respond(r);
 }
 
 void metadata(struct request *r)
@@ -390,14 +389,14 @@ void metadata(struct request *r)
     int64_t now = loop_now(r->net->loop);
 
     if (!lost_brokers_any(r->net->node->lost_brokers, r->net->image, now)) {
-        metadata_answer(r);
+        metadata_respond(r);
         return;
     }
     w = arena_alloc(&r->arena, sizeof(*w));
     w->request = r;
-    w->timer.fire = look_again;
+    w->timer.fire = poll_election;
     list_init(&w->timer.link);
     r->state = w;
-    r->on_close = wait_gone;
-    timer_set(r->net->loop, &w->timer, now + LOOK_AGAIN_NS);
+    r->on_close = on_connection_closed;
+    timer_set(r->net->loop, &w->timer, now + POLL_NS);
 }

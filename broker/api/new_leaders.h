@@ -1,14 +1,13 @@
-/* When a client asks a broker that doesn't lead the partition, the answer names the leader and its address
- * (KIP-951). So the client can go there at once instead of asking for metadata first.
- * Loop:   the NET loop of the request.
- * Memory: from the request's arena and the loop's image: valid for one callback. */
+/* If this broker doesn't lead a requested partition, the response names the leader and its address (KIP-951). The client can then go
+ * there without a Metadata request. Loop: the request's NET loop. Memory: from the request's arena and the loop's image, valid for one
+ * callback. */
 #pragma once
 #include "broker/api/cluster.h"
 
 struct new_leaders {
     struct request *request;
     struct cluster_view cluster; /* filled by the first new_leader_of() */
-    const struct node_view **v;  /* the leaders that the answer names, each once */
+    const struct node_view **v;  /* the leaders that the response names, each once */
     int n;
 };
 
@@ -21,7 +20,7 @@ struct new_leader {
 struct new_leader new_leader_of(struct new_leaders *l, const struct uuid *topic_id, int32_t partition);
 
 /* Fills the field node_endpoints of a response. */
-#define NEW_LEADERS_TELL(l, type, array)                                                                     \
+#define NEW_LEADERS_FILL(l, type, array)                                                                     \
     do {                                                                                                     \
         PROTO_ARRAY_NEW(&(l)->request->arena, type, array, (l)->n);                                          \
         for (int i_ = 0; i_ < (l)->n; i_++)                                                                  \

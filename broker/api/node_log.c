@@ -1,4 +1,4 @@
-/* NodeLog: `weir report` asks for the newest log lines of this node.
+/* NodeLog: `weir report` requests the newest log lines of this node.
  *
  * They name users, groups, topics, addresses and files, and no single permission covers all of these. So a client needs ALTER on
  * the cluster: with it, the client could change the ACLs and see all of them anyway. */

@@ -1,5 +1,5 @@
-/* NodeStatus: another node's status page asks for the numbers of this one. Its monitor answers. `weir status` asks only
- * which limits this node has reached. */
+/* NodeStatus: returns this node's metrics, from its monitor, for another node's status page. `weir status` requests only the limits
+ * that this node has reached. */
 #include "broker/api/node_status.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"

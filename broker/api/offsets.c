@@ -26,12 +26,12 @@ struct list_part {
     struct ListOffsetsResponse_ListOffsetsPartitionResponse *out;
 };
 
-/* A shard works in steps. Searches by time that aren't done SEARCH_MS after the request came get REQUEST_TIMED_OUT. */
+/* A shard is processed in steps. A timestamp search that isn't finished SEARCH_MS after the request arrived gets REQUEST_TIMED_OUT. */
 enum { STEP_NS = 2 * NS_PER_MS, SEARCH_MS = 10000 };
 
 struct list_shard {
     struct shard *shard;
-    struct scatter_item *next; /* the first one that isn't done */
+    struct scatter_item *next; /* the first unfinished item */
     struct log_search search;  /* for `next` */
     struct msg step;
     struct unpack_job job;
@@ -181,7 +181,7 @@ static void list_pass(struct shard *shard)
     list_step(&l->step);
 }
 
-static void list_gone(struct request *r)
+static void list_on_close(struct request *r)
 {
     struct scatter *s = r->state;
 
@@ -202,17 +202,17 @@ static int32_t list_parts_fill(struct map *seen, const struct ListOffsetsRequest
     int32_t n = 0;
 
     for (int32_t i = 0; i < in->partitions.n; i++) {
-        const struct ListOffsetsRequest_ListOffsetsPartition *asked = &in->partitions.v[i];
-        struct slice key = slice_of(&asked->partition_index, sizeof(asked->partition_index));
-        struct list_part *twin = map_get(seen, key);
+        const struct ListOffsetsRequest_ListOffsetsPartition *requested = &in->partitions.v[i];
+        struct slice key = slice_of(&requested->partition_index, sizeof(requested->partition_index));
+        struct list_part *duplicate = map_get(seen, key);
 
-        if (twin) {
-            twin->item.err = E_INVALID_REQUEST;
+        if (duplicate) {
+            duplicate->item.err = E_INVALID_REQUEST;
             continue;
         }
-        parts[n] = (struct list_part){.item.id.index = asked->partition_index,
-                                      .timestamp = asked->timestamp,
-                                      .current_leader_epoch = asked->current_leader_epoch};
+        parts[n] = (struct list_part){.item.id.index = requested->partition_index,
+                                      .timestamp = requested->timestamp,
+                                      .current_leader_epoch = requested->current_leader_epoch};
         (void)map_put(seen, key, &parts[n++]);
     }
     map_drop(seen);
@@ -263,7 +263,7 @@ void list_offsets(struct request *r)
         l->job.user = user;
     }
     r->state = s;
-    r->on_close = list_gone;
+    r->on_close = list_on_close;
     request_map_init(r, &seen);
     PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsTopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
@@ -343,7 +343,7 @@ void offset_for_leader_epoch(struct request *r)
 
 struct delete_part {
     struct scatter_item item;
-    struct hw_wait wait; /* until the other replicas have deleted them too */
+    struct hw_wait wait; /* until all replicas have deleted the records */
     struct shard *shard;
     int64_t offset; /* -1: the high watermark */
     struct DeleteRecordsResponse_DeleteRecordsPartitionResult *out;

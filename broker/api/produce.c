@@ -24,14 +24,14 @@
 #include "proto_gen.h"
 
 enum { ACKS_ALL = -1 };
-/* Smaller frames aren't released before the response. Below the second size, the release doesn't wake the NET loop. */
+/* Frames below RELEASED_FRAME_MIN are kept until the response. Releasing one below RELEASED_AT_ONCE_MIN doesn't wake the NET loop. */
 enum { RELEASED_FRAME_MIN = 4096, RELEASED_AT_ONCE_MIN = 256 << 10 };
 
 struct produce_part {
     struct scatter_item item;
     struct ProduceResponse_PartitionProduceResponse *out;
     struct produce_batch batch;
-    struct produce_transaction *transaction; /* NULL: the batch belongs to none, or isn't verified */
+    struct produce_transaction *transaction; /* NULL: not transactional, or verification is off */
     int64_t last_offset;
     int32_t leader_epoch; /* in which it was appended */
     bool must_flush;
@@ -49,14 +49,14 @@ struct produce_transaction {
 /* The state of one shard. */
 struct produce_shard {
     struct shard *shard;
-    int pending; /* step 3 awaits: the end of the pass, the shard's question, and batches that wait for a coordinator */
+    int pending; /* events until step 3 ends: the end of the pass, the coordinator's response, each unverified batch */
     bool must_flush;
     struct flush_wait flush;
-    struct produce_question *question; /* NULL: no batch is to be verified */
+    struct shard_verification *verification; /* NULL: no batch is to be verified */
 };
 
-/* What a shard asks the coordinator. */
-struct produce_question {
+/* A shard's part of the verification request to the transaction coordinator. */
+struct shard_verification {
     struct transaction_check check;
     struct shard *shard;
 };
@@ -70,10 +70,10 @@ struct produce {
     int32_t node_id;
     enum err refused; /* an error for the whole request */
     bool failed;
-    struct produce_part *not_led; /* another broker leads them */
-    _Atomic int asking;           /* shards that may still have a question for the coordinator */
-    _Atomic(struct transaction_check *) questions;
-    _Atomic int appending; /* shards that need the frame; 0 from the start: it isn't released early */
+    struct produce_part *not_led; /* partitions that another broker leads */
+    _Atomic int verifying;        /* shards that may still add partitions to verify */
+    _Atomic(struct transaction_check *) checks;
+    _Atomic int appending; /* shards that still need the frame; 0 at the start: no early release */
     struct frame_release release;
 };
 
@@ -81,8 +81,8 @@ static void part_process(struct shard *shard, struct scatter_item *it);
 static void parts_processed(struct shard *shard);
 static void part_verify(struct shard *shard, struct produce_part *part);
 static void batches_checked(struct produce_batches *batches);
-static void questions_prepare(struct request *r, struct scatter *sc);
-static void question_add(struct produce *s, struct transaction_check *c);
+static void verifications_prepare(struct request *r, struct scatter *sc);
+static void verification_add(struct produce *s, struct transaction_check *c);
 static void shard_appended(struct shard *shard);
 static void await_flush(struct shard *shard);
 static void await_replicas(struct shard *shard);
@@ -108,7 +108,7 @@ static void part_fail(struct produce *s, struct produce_part *p, enum err err)
 
 /* ---- 1. on the NET loop: find the partitions ---- */
 
-/* All transactional batches of a request have the same producer, and the client may use its transactional id. */
+/* Checks that all transactional batches have the same producer, and that the client may use the transactional id. */
 static enum err transactions_check(const struct request *r, const struct ProduceRequest *in)
 {
     struct batch_view first, v;
@@ -272,7 +272,7 @@ static void batches_checked(struct produce_batches *batches)
             scatter_add(s->scatter, &p->item);
     }
     if (in->transactional_id.p)
-        questions_prepare(r, s->scatter);
+        verifications_prepare(r, s->scatter);
     for (int i = 0; i < s->scatter->n_shards && in->acks == ACKS_ALL && r->frame.len >= RELEASED_FRAME_MIN;
          i++)
         s->appending += s->scatter->shards[i].wanted;
@@ -321,14 +321,14 @@ static void parts_processed(struct shard *shard)
 {
     struct produce_shard *state = shard->state;
 
-    if (state->question) {
-        state->pending += state->question->check.partitions_n > 0;
-        question_add(shard->scatter->state, &state->question->check);
+    if (state->verification) {
+        state->pending += state->verification->check.partitions_n > 0;
+        verification_add(shard->scatter->state, &state->verification->check);
     }
     shard_appended(shard);
 }
 
-/* Counts one of produce_shard.pending off. After the last one, all batches are appended or refused. */
+/* Decrements produce_shard.pending. At zero, all batches of the shard are appended or refused. */
 static void shard_appended(struct shard *shard)
 {
     struct produce_shard *state = shard->state;
@@ -436,7 +436,7 @@ static void leaders_add(struct request *r, const struct produce *s)
         p->out->current_leader.leader_epoch = now.epoch;
     }
     if (leaders.n > 0)
-        NEW_LEADERS_TELL(&leaders, ProduceResponse_NodeEndpoint, out->node_endpoints);
+        NEW_LEADERS_FILL(&leaders, ProduceResponse_NodeEndpoint, out->node_endpoints);
 }
 
 /* Translates the coordinator's errors for producers. After NOT_ENOUGH_REPLICAS a producer just sends the batch again. */
@@ -488,13 +488,13 @@ static void produce_done(struct scatter *sc)
 
 /* ---- the detour of transactions: partition_verify() ─► transaction_check_start() ─► coordinator ─► step 3 ---- */
 
-static void question_returned(struct transaction_check *c)
+static void verification_returned(struct transaction_check *c)
 {
-    shard_appended(container_of(c, struct produce_question, check)->shard);
+    shard_appended(container_of(c, struct shard_verification, check)->shard);
 }
 
 /* On the NET loop: allocates the coordinator's requests, one for each shard. */
-static void questions_prepare(struct request *r, struct scatter *sc)
+static void verifications_prepare(struct request *r, struct scatter *sc)
 {
     const struct ProduceRequest *in = r->in;
     struct produce *s = sc->state;
@@ -511,19 +511,19 @@ static void questions_prepare(struct request *r, struct scatter *sc)
             }
         if (!t)
             continue;
-        s->asking++;
-        state->question = arena_alloc(&r->arena, sizeof(*state->question));
-        state->question->shard = &sc->shards[i];
-        state->question->check = (struct transaction_check){
+        s->verifying++;
+        state->verification = arena_alloc(&r->arena, sizeof(*state->verification));
+        state->verification->shard = &sc->shards[i];
+        state->verification->check = (struct transaction_check){
             .transactional_id = in->transactional_id,
             .producer_id = t->verify.producer_id,
             .producer_epoch = t->verify.producer_epoch,
             .add = adds_partitions(r),
             .old_client = r->version < 11,
-            .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*state->question->check.partitions)),
+            .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*state->verification->check.partitions)),
             .disk = sc->shards[i].disk,
             .net = r->net,
-            .done = question_returned};
+            .done = verification_returned};
     }
 }
 
@@ -542,7 +542,7 @@ static void part_verify(struct shard *shard, struct produce_part *part)
     struct partitions *ps = shard->disk->partitions;
     struct produce_transaction *t = part->transaction;
     struct produce_shard *state = shard->state;
-    struct transaction_check *c = &state->question->check;
+    struct transaction_check *c = &state->verification->check;
     struct partition *p;
 
     part->item.err = partition_find(ps, &part->item.id, &p);
@@ -556,14 +556,14 @@ static void part_verify(struct shard *shard, struct produce_part *part)
             .topic = t->topic, .id = part->item.id, .question = t->verify.question};
 }
 
-/* Adds a shard's question. The last shard sends all of them to the coordinator, in one request. */
-static void question_add(struct produce *s, struct transaction_check *c)
+/* Adds a shard's partitions to verify. The last shard sends all of them to the coordinator in one request. */
+static void verification_add(struct produce *s, struct transaction_check *c)
 {
     if (c->partitions_n > 0) {
-        c->next = atomic_load(&s->questions);
-        while (!atomic_compare_exchange_weak(&s->questions, &c->next, c))
+        c->next = atomic_load(&s->checks);
+        while (!atomic_compare_exchange_weak(&s->checks, &c->next, c))
             ;
     }
-    if (atomic_fetch_sub(&s->asking, 1) == 1 && (c = atomic_load(&s->questions)))
+    if (atomic_fetch_sub(&s->verifying, 1) == 1 && (c = atomic_load(&s->checks)))
         transaction_check_start(c);
 }

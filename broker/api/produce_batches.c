@@ -17,9 +17,9 @@ static size_t at_most(size_t n, size_t max)
     return n < max ? n : max;
 }
 
-static void faults_tell(struct request *r, const struct batch_rules *rules,
-                        const struct batch_checked *checked,
-                        struct ProduceResponse_PartitionProduceResponse *out)
+static void add_record_errors(struct request *r, const struct batch_rules *rules,
+                              const struct batch_checked *checked,
+                              struct ProduceResponse_PartitionProduceResponse *out)
 {
     int n = checked->faults_n < BATCH_FAULTS_MAX ? checked->faults_n : BATCH_FAULTS_MAX;
 
@@ -44,7 +44,7 @@ static enum err check(struct request *r, struct codec_cache *codecs, struct prod
     enum err err = batch_check(&batch->rules, codecs, batch->bytes, &checked);
 
     if (err && err != E_BUSY)
-        faults_tell(r, &batch->rules, &checked, batch->out);
+        add_record_errors(r, &batch->rules, &checked, batch->out);
     if (err)
         return err;
     batch->bytes = slice_of(checked.batch.p, checked.batch.len);
@@ -73,16 +73,17 @@ static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct
     return err;
 }
 
-/* Checks a batch unless that is done, and recompresses it if necessary. E_BUSY: that isn't short work; the call may be repeated. */
+/* Checks a batch if it is unchecked, and recompresses it if necessary. E_BUSY: too expensive for the NET loop; the call may be
+ * repeated. */
 static enum err prepare(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
-                        bool has_room)
+                        bool has_capacity)
 {
     struct node *node = r->net->node;
     enum err err = batch->checked ? E_OK : check(r, codecs, batch);
 
     if (err || !batch->rules.recompress)
         return err;
-    return has_room ? recompress(node->heap, codecs, batch) : E_BUSY;
+    return has_capacity ? recompress(node->heap, codecs, batch) : E_BUSY;
 }
 
 static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *codecs)
@@ -121,14 +122,15 @@ static void prepared_on_unpacker(struct msg *call)
     request_resume_connection(b->request, job->took_ns);
 }
 
-static void connection_gone(struct request *r)
+static void on_connection_closed(struct request *r)
 {
     struct produce_batches *b = r->state;
 
     atomic_store(&b->gone, true);
 }
 
-/* False: it isn't short work. All results are dropped then, because the unpacker may wait for their memory before it runs this request. */
+/* Prepares the batches on the NET loop. Returns false if that is too expensive. All results are freed then, because the unpacker may
+ * wait for their memory before it runs this request. */
 static bool prepare_here(struct produce_batches *b)
 {
     struct request *r = b->request;
@@ -158,7 +160,7 @@ void produce_batches_check(struct produce_batches *b)
         return;
     }
     r->state = b;
-    r->on_close = connection_gone;
+    r->on_close = on_connection_closed;
     request_pause_connection(r);
     b->job = (struct unpack_job){.user = request_user_hash(r)};
     unpacker_call(r->net->loop, r->net->node->unpacker, &b->job, prepare_on_unpacker, prepared_on_unpacker);

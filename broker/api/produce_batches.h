@@ -1,4 +1,4 @@
-/* Checks the batches of a Produce request, and recompresses those whose topic has another codec. The NET loop does this if it is short
+/* Checks the batches of a Produce request, and recompresses those whose topic has another codec. The NET loop does this if it is little
  * work (base/codec.h). Otherwise the unpacker does it. The connection isn't read meanwhile, so that its batches keep their order.
  *
  * On the unpacker, a request has limits on bytes, time and memory. Once it exceeds one, its remaining batches get REQUEST_TIMED_OUT,
@@ -15,12 +15,12 @@
 struct produce_batch {
     struct produce_batch *next;
     struct batch_rules rules;
-    int level;                 /* of rules.codec */
+    int level;                 /* compression level for rules.codec */
     struct slice bytes;        /* the client's; once it is checked, the batch alone */
     struct slice recompressed; /* null: `bytes` is to be appended */
     bool checked;
     enum err err;
-    struct ProduceResponse_PartitionProduceResponse *out; /* gets the texts of an error */
+    struct ProduceResponse_PartitionProduceResponse *out; /* receives the error messages */
 };
 
 struct produce_batches {

@@ -6,7 +6,7 @@
  * connection, and only while that controller uses the metadata directory that its hello named. A hello with
  * VoterId -1 binds nothing: it only asks which node this is and which controllers it knows.
  *
- * A Raft message is answered after the control loop has taken it. This limits what a connection can queue. */
+ * A Raft message gets its response after the control loop has taken it. This limits what a connection can queue. */
 #include "base/call.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -29,8 +29,8 @@ struct inbound_connection {
     struct transport_peer *peer;
     struct list link; /* in transport_peer.inbound */
     struct uuid directory_id;
-    int64_t heard_ns; /* when the last request arrived */
-    bool old;         /* of a previous process of the peer: doesn't count */
+    int64_t last_request_ns; /* when the last request arrived */
+    bool old;                /* from a previous process of the peer, so it is ignored */
 };
 
 /* A live peer sends something at least every RAFT_PROBE_MS. */
@@ -55,7 +55,7 @@ static struct inbound_connection *inbound_of(const struct request *r)
     return binding ? container_of(binding, struct inbound_connection, binding) : NULL;
 }
 
-static bool only_asks(const struct request *r)
+static bool is_query(const struct request *r)
 {
     return ((const struct RaftHelloRequest *)r->in)->voter_id == -1;
 }
@@ -71,7 +71,7 @@ static enum err identity_check(struct request *r, const char **why)
                             (int)in->cluster_id.len, (const char *)in->cluster_id.p, node->cluster_id);
         return E_INCONSISTENT_CLUSTER_ID;
     }
-    if (in->voter_id != node->id && !only_asks(r)) {
+    if (in->voter_id != node->id && !is_query(r)) {
         *why = arena_printf(&r->arena, "it expects node %d, this is node %d", in->voter_id, node->id);
         return E_INVALID_VOTER_KEY;
     }
@@ -79,7 +79,8 @@ static enum err identity_check(struct request *r, const char **why)
         *why = "its node id or directory id is missing";
         return E_INVALID_VOTER_KEY;
     }
-    if ((in->node_id == node->id) != uuid_eq(in->directory_id, control_transport(node->control)->directory_id)) {
+    if ((in->node_id == node->id) !=
+        uuid_eq(in->directory_id, control_transport(node->control)->directory_id)) {
         *why = in->node_id == node->id ? "it has this node's id and another directory"
                                        : "it has a copy of this node's directory";
         return E_INVALID_VOTER_KEY;
@@ -87,8 +88,7 @@ static enum err identity_check(struct request *r, const char **why)
     return E_OK;
 }
 
-/* Is the peer's known directory still in use? After a power failure its connection may stay open here, but
- * nothing arrives on it. */
+/* True if the peer is still connected with its known directory. After a power failure its connection may stay open here, but silent. */
 static bool connected(const struct transport_peer *p)
 {
     int64_t now = loop_now(p->transport->net);
@@ -98,7 +98,7 @@ static bool connected(const struct transport_peer *p)
     list_each (it, &p->inbound) {
         const struct inbound_connection *in = container_of(it, struct inbound_connection, link);
 
-        if (!in->old && now - in->heard_ns < SILENT_MS * NS_PER_MS)
+        if (!in->old && now - in->last_request_ns < SILENT_MS * NS_PER_MS)
             return true;
     }
     return false;
@@ -115,7 +115,7 @@ static enum err peer_check(struct request *r, struct transport_peer **peer, cons
     *peer = NULL;
     if (in->node_id == r->net->node->id) {
         *why = "it is this node itself";
-        return only_asks(r) ? E_OK : E_INVALID_VOTER_KEY;
+        return is_query(r) ? E_OK : E_INVALID_VOTER_KEY;
     }
     *peer = p = transport_peer_add(l, in->node_id);
     if (!p) {
@@ -134,7 +134,7 @@ static enum err peer_check(struct request *r, struct transport_peer **peer, cons
 }
 
 /* A node has one process at a time, so connections of an earlier one are dead. */
-static void incarnation_take(struct transport_peer *p, const struct uuid *incarnation)
+static void set_incarnation(struct transport_peer *p, const struct uuid *incarnation)
 {
     if (uuid_eq(p->incarnation, *incarnation))
         return;
@@ -148,27 +148,27 @@ static void incarnation_take(struct transport_peer *p, const struct uuid *incarn
     }
 }
 
-static void hello_take(struct request *r, struct transport_peer *p)
+static void accept_hello(struct request *r, struct transport_peer *p)
 {
-    const struct RaftHelloRequest *said = r->in;
+    const struct RaftHelloRequest *hello = r->in;
     struct inbound_connection *in = r->conn ? inbound_of(r) : NULL;
 
-    (void)peer_address_set(p, ADDRESS_FROM_ITSELF, said->host.len ? said->host : SLICE(peer_ip_text(r)),
-                           said->port);
-    if (only_asks(r)) {
+    (void)peer_address_set(p, ADDRESS_FROM_ITSELF, hello->host.len ? hello->host : SLICE(peer_ip_text(r)),
+                           hello->port);
+    if (is_query(r)) {
         transport_peer_connect(p);
         return;
     }
     if (in)
-        in->heard_ns = loop_now(p->transport->net);
+        in->last_request_ns = loop_now(p->transport->net);
     if (!r->conn || in)
         return;
     in = heap_alloc(p->transport->node->heap, sizeof(*in));
     in->binding.cut = inbound_closed;
     in->peer = p;
-    in->directory_id = said->directory_id;
-    in->heard_ns = loop_now(p->transport->net);
-    incarnation_take(p, &said->incarnation_id);
+    in->directory_id = hello->directory_id;
+    in->last_request_ns = loop_now(p->transport->net);
+    set_incarnation(p, &hello->incarnation_id);
     list_add(&p->inbound, &in->link);
     request_bind_connection(r, &in->binding);
     transport_peer_said_hello(p, &in->directory_id);
@@ -201,7 +201,7 @@ static enum err hello_check(struct request *r, struct transport_peer **p, const 
         err = identity_check(r, why);
     if (!err)
         err = peer_check(r, p, why);
-    return err || only_asks(r) ? err : binding_check(r, *p, why);
+    return err || is_query(r) ? err : binding_check(r, *p, why);
 }
 
 void raft_hello(struct request *r)
@@ -213,7 +213,7 @@ void raft_hello(struct request *r)
 
     if (!err) {
         if (p)
-            hello_take(r, p);
+            accept_hello(r, p);
         known_controllers_fill(control_transport(r->net->node->control), &r->arena, out);
     } else {
         TRACE_CLIENT(r->net->net, r->peer, controller_hello_refused,
@@ -230,25 +230,25 @@ struct raft_in {
     struct msg msg;
     struct request *r;
     struct transport_peer *peer;
-    bool reads;
+    bool valid;
 };
 
-static void in_taken(struct msg *msg)
+static void on_message_delivered(struct msg *msg)
 {
     struct raft_in *in = container_of(msg, struct raft_in, msg);
 
-    if (in->reads)
+    if (in->valid)
         request_respond(in->r);
     else
         request_abort(in->r);
 }
 
-static void in_came(struct msg *msg)
+static void deliver_message(struct msg *msg)
 {
     struct raft_in *in = container_of(msg, struct raft_in, msg);
     struct raft_transport *l = in->peer->transport;
 
-    in->reads = l->stopping ||
+    in->valid = l->stopping ||
                 l->ops.came(l->ops.arg, in->peer->node, ((const struct RaftRequest *)in->r->in)->message);
     loop_return(msg);
 }
@@ -265,11 +265,12 @@ void raft_message(struct request *r)
         request_respond(r);
         return;
     }
-    binding->heard_ns = loop_now(binding->peer->transport->net);
+    binding->last_request_ns = loop_now(binding->peer->transport->net);
     in = arena_alloc(&r->arena, sizeof(*in));
     in->r = r;
     in->peer = binding->peer;
-    loop_call(r->net->loop, binding->peer->transport->control, &in->msg, in_came, in_taken);
+    loop_call(r->net->loop, binding->peer->transport->control, &in->msg, deliver_message,
+              on_message_delivered);
 }
 
 /* ---- snapshots ---- */
@@ -279,9 +280,11 @@ struct snapshot_read {
     struct request *r;
 };
 
-static enum err epoch_check(int32_t asked, int32_t now)
+static enum err epoch_check(int32_t requested, int32_t now)
 {
-    return asked < 0 || asked == now ? E_OK : asked < now ? E_FENCED_LEADER_EPOCH : E_UNKNOWN_LEADER_EPOCH;
+    return requested < 0 || requested == now ? E_OK
+           : requested < now                 ? E_FENCED_LEADER_EPOCH
+                                             : E_UNKNOWN_LEADER_EPOCH;
 }
 
 static void snapshot_done(struct msg *call)
@@ -290,20 +293,20 @@ static void snapshot_done(struct msg *call)
     struct request *r = container_of(q, struct snapshot_read, read)->r;
     const struct FetchSnapshotRequest *in = r->in;
     struct FetchSnapshotResponse *out = r->out;
-    const struct FetchSnapshotRequest_PartitionSnapshot *asked = &in->topics.v[0].partitions.v[0];
+    const struct FetchSnapshotRequest_PartitionSnapshot *requested = &in->topics.v[0].partitions.v[0];
     struct FetchSnapshotResponse_PartitionSnapshot *p = &out->topics.v[0].partitions.v[0];
-    enum err err = epoch_check(asked->current_leader_epoch, q->epoch);
+    enum err err = epoch_check(requested->current_leader_epoch, q->epoch);
     struct part part = {.file = q->range.file, .at = q->range.at, .len = q->range.len};
 
     p->current_leader.leader_id = q->leader;
     p->current_leader.leader_epoch = q->epoch;
-    p->snapshot_id.end_offset = asked->snapshot_id.end_offset;
-    p->snapshot_id.epoch = asked->snapshot_id.epoch;
+    p->snapshot_id.end_offset = requested->snapshot_id.end_offset;
+    p->snapshot_id.epoch = requested->snapshot_id.epoch;
     if (!err)
         err = q->err;
     p->error_code = err_wire(err);
     p->size = err ? 0 : q->size;
-    p->position = asked->position;
+    p->position = requested->position;
     p->unaligned_records = slice_of("", 0);
     if (!err && part.len > 0)
         p->unaligned_records = request_range(r, &part);
@@ -331,7 +334,7 @@ void fetch_snapshot(struct request *r)
     const struct FetchSnapshotRequest *in = r->in;
     struct FetchSnapshotResponse *out = r->out;
     struct FetchSnapshotResponse_PartitionSnapshot *p;
-    const struct FetchSnapshotRequest_PartitionSnapshot *asked;
+    const struct FetchSnapshotRequest_PartitionSnapshot *requested;
     struct snapshot_read *s;
     enum err err = snapshot_check(r);
 
@@ -340,13 +343,13 @@ void fetch_snapshot(struct request *r)
         request_respond(r);
         return;
     }
-    asked = &in->topics.v[0].partitions.v[0];
+    requested = &in->topics.v[0].partitions.v[0];
     PROTO_ARRAY_NEW(&r->arena, FetchSnapshotResponse_TopicSnapshot, out->topics, 1);
     out->topics.v[0].name = in->topics.v[0].name;
     PROTO_ARRAY_NEW(&r->arena, FetchSnapshotResponse_PartitionSnapshot, out->topics.v[0].partitions, 1);
     p = &out->topics.v[0].partitions.v[0];
-    p->index = asked->partition;
-    if (asked->partition != 0 || !slice_eq(in->topics.v[0].name, SLICE(METADATA_TOPIC))) {
+    p->index = requested->partition;
+    if (requested->partition != 0 || !slice_eq(in->topics.v[0].name, SLICE(METADATA_TOPIC))) {
         p->error_code = err_wire(E_UNKNOWN_TOPIC_OR_PARTITION);
         p->unaligned_records = slice_of("", 0);
         request_respond(r);
@@ -354,13 +357,13 @@ void fetch_snapshot(struct request *r)
     }
     s = arena_alloc(&r->arena, sizeof(*s));
     s->r = r;
-    s->read = (struct quorum_read){.offset = asked->position,
-                                   .max_bytes = (size_t)(in->max_bytes < 1 ? 1
-                                                         : in->max_bytes < SNAPSHOT_PIECE_BYTES
-                                                             ? in->max_bytes
-                                                             : SNAPSHOT_PIECE_BYTES),
-                                   .is_snapshot = true,
-                                   .snapshot = {asked->snapshot_id.end_offset, asked->snapshot_id.epoch}};
+    s->read = (struct quorum_read){
+        .offset = requested->position,
+        .max_bytes = (size_t)(in->max_bytes < 1                      ? 1
+                              : in->max_bytes < SNAPSHOT_PIECE_BYTES ? in->max_bytes
+                                                                     : SNAPSHOT_PIECE_BYTES),
+        .is_snapshot = true,
+        .snapshot = {requested->snapshot_id.end_offset, requested->snapshot_id.epoch}};
     call_begin(r->net->loop, &s->read.call, snapshot_done);
     control_read_log(r->net->node->control, &s->read);
 }

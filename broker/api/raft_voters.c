@@ -2,15 +2,15 @@
  *
  * The first two change the voters. Brokers forward them to the active controller, which passes them to the
  * quorum. If the active controller itself is removed, it hands over leadership, and the request goes to the next
- * leader. On the controller listener, a node that isn't the leader answers NOT_LEADER_OR_FOLLOWER, as in Kafka.
+ * leader. On the controller listener, a node that isn't the leader returns NOT_LEADER_OR_FOLLOWER, as in Kafka.
  *
- *     handler ─► control_call ─► active controller: checks ─► quorum_change ─► answer
- *                                AddRaftVoter first asks the new voter who it is (voters/raft_handshake.c)
+ *     handler ─► control_call ─► active controller: checks ─► quorum_change ─► response
+ *                                AddRaftVoter first checks the new voter's identity (voters/raft_handshake.c)
  *
  * A new voter that can't be reached at the given address, or is another node, is refused before anything changes.
- * AddRaftVoter's TimeoutMs limits that check and the wait for the answer. A change that has begun goes on.
+ * AddRaftVoter's TimeoutMs limits that check and the wait for the response. A change that has begun goes on.
  *
- * UpdateRaftVoter only tells the leader a voter's new address. Addresses go to voters/raft_transport.h, because
+ * UpdateRaftVoter only sends the leader a voter's new address. Addresses go to voters/raft_transport.h, because
  * the quorum doesn't know them. */
 #include "broker/api/raft_voters.h"
 #include "base/check.h"
@@ -23,15 +23,15 @@
 #include <stdio.h>
 #include <strings.h>
 
-/* A change of the voters. It lasts until it has committed; its request may be answered earlier. */
+/* A change of the voters. It lasts until it has committed, but its request may get a response earlier. */
 struct voter_change {
     struct quorum_change change;
     struct msg begun;
-    bool has_begun;            /* that message has run */
-    struct control_call *call; /* NULL: it has been answered */
+    bool has_begun;            /* change_begun() has run */
+    struct control_call *call; /* NULL: the response has been sent */
     struct node *node;
-    struct timer late; /* the request's timeout; the change goes on */
-    bool waits;        /* for the commit */
+    struct timer timeout; /* the request's timeout; the change goes on */
+    bool waits;           /* the response waits for the commit */
     bool over;
     struct controller_address at; /* AddRaftVoter: the new voter's address; its host is from the heap */
 };
@@ -42,12 +42,12 @@ struct voter_call {
     int16_t *error_code;
     struct slice *error_message;
     char why[QUORUM_WHY_MAX];
-    struct voter_check vet;
+    struct voter_check probe;
 };
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
-static void answer(struct voter_call *v, struct arena *a, enum err err)
+static void set_result(struct voter_call *v, struct arena *a, enum err err)
 {
     *v->error_code = err_wire(err);
     if (!err)
@@ -55,22 +55,22 @@ static void answer(struct voter_call *v, struct arena *a, enum err err)
     *v->error_message = v->why[0] ? arena_copy(a, SLICE(v->why)) : SLICE(err_text(err));
 }
 
-/* If another node has answered, `out` is complete. */
-static void answered(struct control_call *call)
+/* If another node has handled the request, `out` is already complete. */
+static void on_response(struct control_call *call)
 {
     struct request *r = call->arg;
     struct voter_call *v = container_of(call, struct voter_call, call);
 
     if (call->err)
-        answer(v, &r->arena, call->err == E_NOT_CONTROLLER ? E_NOT_LEADER_OR_FOLLOWER : call->err);
+        set_result(v, &r->arena, call->err == E_NOT_CONTROLLER ? E_NOT_LEADER_OR_FOLLOWER : call->err);
     request_respond(r);
 }
 
-/* On the control loop: ends with the result, or with E_NOT_CONTROLLER to ask another node. */
+/* Ends the call on the control loop. E_NOT_CONTROLLER makes it go to another node. */
 static void decided(struct voter_call *v, enum err err)
 {
     if (err != E_NOT_CONTROLLER) {
-        answer(v, v->call.arena, err);
+        set_result(v, v->call.arena, err);
         err = E_OK;
     }
     control_call_end(&v->call, err); /* the call may be freed */
@@ -86,22 +86,22 @@ static void change_drop(struct voter_change *c)
     heap_free(c->node->heap, c);
 }
 
-static void change_answer(struct voter_change *c, enum err err)
+static void change_respond(struct voter_change *c, enum err err)
 {
     struct voter_call *v = c->call ? container_of(c->call, struct voter_call, call) : NULL;
 
     c->call = NULL;
-    timer_stop(&c->late);
+    timer_stop(&c->timeout);
     if (!v)
         return;
     snprintf(v->why, sizeof(v->why), "%s", c->over ? c->change.why : "");
     decided(v, err);
 }
 
-/* The change may still happen. */
-static void change_late(struct timer *timer)
+/* The request has timed out, but the change may still commit. */
+static void change_timed_out(struct timer *timer)
 {
-    change_answer(container_of(timer, struct voter_change, late), E_REQUEST_TIMED_OUT);
+    change_respond(container_of(timer, struct voter_change, timeout), E_REQUEST_TIMED_OUT);
 }
 
 static void change_done(struct quorum_change *change, enum err err)
@@ -109,12 +109,12 @@ static void change_done(struct quorum_change *change, enum err err)
     struct voter_change *c = container_of(change, struct voter_change, change);
 
     c->over = true;
-    change_answer(c, err);
+    change_respond(c, err);
     change_drop(c);
 }
 
-/* Runs after the quorum's own message: a change that it didn't refuse at once is in progress. The address is
- * noted only now, because the transport remembers few controllers and forgets none (RAFT_PEERS_MAX). */
+/* Runs after the quorum has seen the change: unless it was refused at once, it is in progress. The address is stored only now, because
+ * the transport has few slots (RAFT_PEERS_MAX) and never frees one. */
 static void change_begun(struct msg *msg)
 {
     struct voter_change *c = container_of(msg, struct voter_change, begun);
@@ -124,7 +124,7 @@ static void change_begun(struct msg *msg)
     if (c->at.port && !c->over && link)
         raft_transport_set_address(link, c->at.node, c->at.host, c->at.port);
     if (!c->waits && !c->over)
-        change_answer(c, E_OK);
+        change_respond(c, E_OK);
     change_drop(c);
 }
 
@@ -140,9 +140,9 @@ static struct voter_change *change(struct control_call *call, enum quorum_change
     c->call = call;
     c->node = call->node;
     c->waits = waits;
-    c->late.fire = change_late;
-    list_init(&c->late.link);
-    timer_set(control_loop(call->node->control), &c->late, call->deadline);
+    c->timeout.fire = change_timed_out;
+    list_init(&c->timeout.link);
+    timer_set(control_loop(call->node->control), &c->timeout, call->deadline);
     control_change_voters(call->node->control, &c->change);
     loop_post(control_loop(call->node->control), &c->begun, change_begun);
     return c;
@@ -174,22 +174,23 @@ static bool is_controller_listener(const struct node *node, struct slice name)
     return slice_is_caseless(name, default_listener(node));
 }
 
-static void vetted(struct voter_check *vet, enum err err)
+static void on_voter_checked(struct voter_check *probe, enum err err)
 {
-    struct voter_call *v = container_of(vet, struct voter_call, vet);
+    struct voter_call *v = container_of(probe, struct voter_call, probe);
     const struct AddRaftVoterRequest *in = v->call.in;
     struct voter_change *c;
 
     if (err) {
-        snprintf(v->why, sizeof(v->why), "%s", vet->why);
+        snprintf(v->why, sizeof(v->why), "%s", probe->why);
         decided(v, err);
         return;
     }
     c = change(&v->call, QUORUM_ADD, in->voter_id, &in->voter_directory_id, in->ack_when_committed);
-    c->at = (struct controller_address){in->voter_id, heap_copy(v->call.node->heap, vet->host), vet->port};
+    c->at =
+        (struct controller_address){in->voter_id, heap_copy(v->call.node->heap, probe->host), probe->port};
 }
 
-/* Refuses what the quorum would refuse anyway, before the new voter is asked. */
+/* True if the quorum would refuse the new voter anyway, so that it needn't be contacted. */
 static bool refused_anyway(const struct control_call *call)
 {
     const struct AddRaftVoterRequest *in = call->in;
@@ -199,20 +200,20 @@ static bool refused_anyway(const struct control_call *call)
            view.leader != call->node->id;
 }
 
-static void vet(struct control_call *call, const struct AddRaftVoterRequest_Listener *at)
+static void probe_voter(struct control_call *call, const struct AddRaftVoterRequest_Listener *at)
 {
     struct voter_call *v = container_of(call, struct voter_call, call);
     const struct AddRaftVoterRequest *in = call->in;
     int64_t left = (call->deadline - loop_now(control_loop(call->node->control))) / NS_PER_MS;
 
-    v->vet = (struct voter_check){.node = in->voter_id,
-                                  .directory_id = in->voter_directory_id,
-                                  .host = at->host,
-                                  .port = at->port,
-                                  .kraft_version = control_quorum(call->node->control).kraft_version,
-                                  .timeout_ms = left > 0 ? left : 1,
-                                  .done = vetted};
-    voter_check(control_transport(call->node->control), &v->vet);
+    v->probe = (struct voter_check){.node = in->voter_id,
+                                    .directory_id = in->voter_directory_id,
+                                    .host = at->host,
+                                    .port = at->port,
+                                    .kraft_version = control_quorum(call->node->control).kraft_version,
+                                    .timeout_ms = left > 0 ? left : 1,
+                                    .done = on_voter_checked};
+    voter_check(control_transport(call->node->control), &v->probe);
 }
 
 static void add_here(struct control_call *call)
@@ -234,7 +235,7 @@ static void add_here(struct control_call *call)
         return;
     }
     if (control_transport(call->node->control) && !refused_anyway(call))
-        vet(call, at);
+        probe_voter(call, at);
     else
         (void)change(call, QUORUM_ADD, in->voter_id, &in->voter_directory_id, in->ack_when_committed);
 }
@@ -269,8 +270,9 @@ static enum err request_check(const struct request *r, enum acl_operation op, st
 }
 
 /* timeout_ms: 0 or less: the default. */
-static void ask(struct request *r, struct slice cluster_id, int32_t timeout_ms, ctl_decide_fn decide,
-                void (*here)(struct control_call *call), int16_t *error_code, struct slice *error_message)
+static void forward_change(struct request *r, struct slice cluster_id, int32_t timeout_ms,
+                           ctl_decide_fn decide, void (*here)(struct control_call *call), int16_t *error_code,
+                           struct slice *error_message)
 {
     struct voter_call *v = arena_alloc(&r->arena, sizeof(*v));
     enum err err = request_check(r, OP_ALTER, cluster_id);
@@ -278,11 +280,11 @@ static void ask(struct request *r, struct slice cluster_id, int32_t timeout_ms, 
     v->error_code = error_code;
     v->error_message = error_message;
     if (err) {
-        answer(v, &r->arena, err);
+        set_result(v, &r->arena, err);
         request_respond(r);
         return;
     }
-    v->call = control_call_of(r, decide, r->in, answered, r);
+    v->call = control_call_of(r, decide, r->in, on_response, r);
     v->call.timeout_ms = timeout_ms;
     v->call.here = here;
     control_call(&v->call);
@@ -299,9 +301,9 @@ static bool another_broker_is_alive(struct request *r)
     return found;
 }
 
-/* A node restarts when it becomes a voter or stops being one, so it couldn't pass on the answer. If another broker is alive, the
- * client is made to ask that one. */
-static bool goes_elsewhere(struct request *r, int32_t voter)
+/* A node restarts when it becomes a voter or stops being one, so it couldn't deliver the response. If another broker is alive, this
+ * makes the client retry there, and returns true. */
+static bool redirect_client(struct request *r, int32_t voter)
 {
     if (voter != r->net->node->id || r->listener->controller || !another_broker_is_alive(r))
         return false;
@@ -315,9 +317,10 @@ void add_raft_voter(struct request *r)
     const struct AddRaftVoterRequest *in = r->in;
     struct AddRaftVoterResponse *out = r->out;
 
-    if (in->ack_when_committed && goes_elsewhere(r, in->voter_id))
+    if (in->ack_when_committed && redirect_client(r, in->voter_id))
         return;
-    ask(r, in->cluster_id, in->timeout_ms, decide_add_voter, add_here, &out->error_code, &out->error_message);
+    forward_change(r, in->cluster_id, in->timeout_ms, decide_add_voter, add_here, &out->error_code,
+                   &out->error_message);
 }
 
 void remove_raft_voter(struct request *r)
@@ -325,14 +328,15 @@ void remove_raft_voter(struct request *r)
     const struct RemoveRaftVoterRequest *in = r->in;
     struct RemoveRaftVoterResponse *out = r->out;
 
-    if (goes_elsewhere(r, in->voter_id))
+    if (redirect_client(r, in->voter_id))
         return;
-    ask(r, in->cluster_id, 0, decide_remove_voter, remove_here, &out->error_code, &out->error_message);
+    forward_change(r, in->cluster_id, 0, decide_remove_voter, remove_here, &out->error_code,
+                   &out->error_message);
 }
 
 /* ---- UpdateRaftVoter: a voter's own endpoints ---- */
 
-static const struct UpdateRaftVoterRequest_Listener *update_place(const struct request *r)
+static const struct UpdateRaftVoterRequest_Listener *controller_endpoint(const struct request *r)
 {
     const struct UpdateRaftVoterRequest *in = r->in;
 
@@ -352,7 +356,7 @@ static enum err update_check(const struct request *r, const struct quorum_view *
         return in->current_leader_epoch < view->epoch ? E_FENCED_LEADER_EPOCH : E_UNKNOWN_LEADER_EPOCH;
     if (view->leader != r->net->node->id)
         return E_NOT_LEADER_OR_FOLLOWER;
-    if (!is_key(in->voter_id, &in->voter_directory_id) || !update_place(r))
+    if (!is_key(in->voter_id, &in->voter_directory_id) || !controller_endpoint(r))
         return E_INVALID_REQUEST;
     if (in->kraft_version_feature.min_supported_version > view->kraft_version ||
         in->kraft_version_feature.max_supported_version < view->kraft_version)
@@ -361,7 +365,7 @@ static enum err update_check(const struct request *r, const struct quorum_view *
                                                                                        : E_VOTER_NOT_FOUND;
 }
 
-/* The answer names the current leader. */
+/* The response names the current leader. */
 static void update_with_quorum_view(struct msg *call)
 {
     const struct control_query *query = container_of(call, struct control_query, call);
@@ -374,7 +378,8 @@ static void update_with_quorum_view(struct msg *call)
     uint16_t port;
 
     if (!err && link && in->voter_id != r->net->node->id)
-        raft_transport_set_address(link, in->voter_id, update_place(r)->host, update_place(r)->port);
+        raft_transport_set_address(link, in->voter_id, controller_endpoint(r)->host,
+                                   controller_endpoint(r)->port);
     out->error_code = err_wire(err);
     out->current_leader.leader_id = query->view.leader;
     out->current_leader.leader_epoch = query->view.epoch;

@@ -1,6 +1,6 @@
 /* CreateTopics, DeleteTopics and CreatePartitions. The handlers check permissions. The controller decides
  * about the permitted topics (metadata/decide_topics.c, decide_delete.c), and the handlers add the refused
- * ones to the answer. The answer is sent when the records have committed and this node's images show them.
+ * ones to the response. The response is sent when the records have committed and this node's images show them.
  * The request's timeout limits how long it may wait for a decision, for example during an election or while
  * the metadata disk is full. */
 #include "base/check.h"
@@ -16,21 +16,21 @@ struct change {
     int32_t n_refused;
     union {
         struct {
-            struct CreateTopicsRequest ask;
+            struct CreateTopicsRequest allowed;
             struct slice *refused;
         } create;
         struct {
-            struct DeleteTopicsRequest ask;
+            struct DeleteTopicsRequest allowed;
             struct DeleteTopicsResponse_DeletableTopicResult *refused;
         } remove;
         struct {
-            struct CreatePartitionsRequest ask;
+            struct CreatePartitionsRequest allowed;
             struct slice *refused;
         } grow;
     };
 };
 
-static void *room_for(struct request *r, int32_t n, size_t size)
+static void *alloc_array(struct request *r, int32_t n, size_t size)
 {
     return arena_alloc(&r->arena, (size_t)(n > 0 ? n : 0) * size);
 }
@@ -44,10 +44,10 @@ static struct change *change_new(struct request *r, ctl_decide_fn decide,
     return c;
 }
 
-/* A request that arrives after its timeout isn't decided. */
-static void change_go(struct change *c, const void *ask, int32_t timeout_ms)
+/* Sends the request to the controller, unless its timeout is 0 or less. */
+static void change_go(struct change *c, const void *allowed, int32_t timeout_ms)
 {
-    c->call.in = ask;
+    c->call.in = allowed;
     c->call.timeout_ms = timeout_ms;
     if (timeout_ms > 0) {
         control_call(&c->call);
@@ -63,7 +63,7 @@ typedef struct CreateTopicsResponse_CreatableTopicResult created_topic;
 
 static bool may_create(const struct request *r, struct slice name)
 {
-    /* The metadata log can't be created; the controller answers so. */
+    /* The controller refuses to create the metadata topic, so it needs no authorization here. */
     return slice_eq(name, SLICE(METADATA_TOPIC)) || authorize_topic_or_cluster(r, OP_CREATE, name);
 }
 
@@ -72,9 +72,9 @@ static void create_failed(struct request *r, const struct change *c)
     struct CreateTopicsResponse *out = r->out;
 
     PROTO_ARRAY_NEW(&r->arena, CreateTopicsResponse_CreatableTopicResult, out->topics,
-                    c->create.ask.topics.n);
+                    c->create.allowed.topics.n);
     for (int32_t i = 0; i < out->topics.n; i++) {
-        out->topics.v[i].name = c->create.ask.topics.v[i].name;
+        out->topics.v[i].name = c->create.allowed.topics.v[i].name;
         out->topics.v[i].error_code = err_wire(c->call.err);
         out->topics.v[i].error_message = SLICE_NULL;
     }
@@ -122,19 +122,19 @@ void create_topics(struct request *r)
 {
     const struct CreateTopicsRequest *in = r->in;
     struct change *c = change_new(r, decide_create_topics, create_done);
-    struct CreateTopicsRequest *ask = &c->create.ask;
+    struct CreateTopicsRequest *allowed = &c->create.allowed;
 
-    *ask = *in;
-    ask->topics.v = room_for(r, in->topics.n, sizeof(*ask->topics.v));
-    ask->topics.n = 0;
-    c->create.refused = room_for(r, in->topics.n, sizeof(*c->create.refused));
+    *allowed = *in;
+    allowed->topics.v = alloc_array(r, in->topics.n, sizeof(*allowed->topics.v));
+    allowed->topics.n = 0;
+    c->create.refused = alloc_array(r, in->topics.n, sizeof(*c->create.refused));
     for (int32_t i = 0; i < in->topics.n; i++) {
         if (may_create(r, in->topics.v[i].name))
-            ask->topics.v[ask->topics.n++] = in->topics.v[i];
+            allowed->topics.v[allowed->topics.n++] = in->topics.v[i];
         else
             c->create.refused[c->n_refused++] = in->topics.v[i].name;
     }
-    change_go(c, ask, in->timeout_ms);
+    change_go(c, allowed, in->timeout_ms);
 }
 
 /* ---- DeleteTopics ---- */
@@ -152,10 +152,10 @@ static enum err delete_error(const struct request *r, const struct DeleteTopicsR
                : E_TOPIC_AUTHORIZATION_FAILED;
 }
 
-/* By id: the name is hidden from clients that may not describe the topic. An id that this loop doesn't know
- * yet goes to the controller if the client may delete all topics; else it is unknown. */
+/* Returns true, and fills `result`, if the client may not delete the topic. A topic's name is hidden from clients that may not
+ * describe it. An id that this loop doesn't know yet goes to the controller only if the client may delete all topics. */
 static bool delete_refused(const struct request *r, const struct DeleteTopicsRequest_DeleteTopicState *t,
-                           deleted_topic *told)
+                           deleted_topic *result)
 {
     const struct image_topic *topic = t->name.p ? NULL : image_topic_by_id(r->net->image, t->topic_id);
     struct slice name = topic ? topic->name : t->name;
@@ -164,29 +164,29 @@ static bool delete_refused(const struct request *r, const struct DeleteTopicsReq
                : authorize(r, OP_DELETE, RES_CLUSTER, CLUSTER_NAME))
         return false;
     if (!name.p && uuid_is_zero(t->topic_id))
-        return false; /* names no topic: the controller answers so */
-    *told = (deleted_topic){.name = t->name, .topic_id = t->topic_id};
+        return false; /* names no topic: the controller reports that */
+    *result = (deleted_topic){.name = t->name, .topic_id = t->topic_id};
     if (topic && may(r, OP_DESCRIBE, RES_TOPIC, name))
-        told->name = arena_copy(&((struct request *)r)->arena, name);
-    told->error_code = err_wire(delete_error(r, t, name));
+        result->name = arena_copy(&((struct request *)r)->arena, name);
+    result->error_code = err_wire(delete_error(r, t, name));
     return true;
 }
 
 static void delete_failed(struct request *r, const struct change *c)
 {
-    const struct DeleteTopicsRequest *ask = &c->remove.ask;
+    const struct DeleteTopicsRequest *allowed = &c->remove.allowed;
     struct DeleteTopicsResponse *out = r->out;
     int32_t n = 0;
 
     PROTO_ARRAY_NEW(&r->arena, DeleteTopicsResponse_DeletableTopicResult, out->responses,
-                    ask->topics.n + ask->topic_names.n);
-    for (int32_t i = 0; i < ask->topics.n; i++, n++) {
-        out->responses.v[n].name = ask->topics.v[i].name;
-        out->responses.v[n].topic_id = ask->topics.v[i].topic_id;
+                    allowed->topics.n + allowed->topic_names.n);
+    for (int32_t i = 0; i < allowed->topics.n; i++, n++) {
+        out->responses.v[n].name = allowed->topics.v[i].name;
+        out->responses.v[n].topic_id = allowed->topics.v[i].topic_id;
         out->responses.v[n].error_code = err_wire(c->call.err);
     }
-    for (int32_t i = 0; i < ask->topic_names.n; i++, n++) {
-        out->responses.v[n].name = ask->topic_names.v[i];
+    for (int32_t i = 0; i < allowed->topic_names.n; i++, n++) {
+        out->responses.v[n].name = allowed->topic_names.v[i];
         out->responses.v[n].error_code = err_wire(c->call.err);
     }
 }
@@ -217,27 +217,27 @@ void delete_topics(struct request *r)
 {
     const struct DeleteTopicsRequest *in = r->in;
     struct change *c = change_new(r, decide_delete_topics, delete_done);
-    struct DeleteTopicsRequest *ask = &c->remove.ask;
+    struct DeleteTopicsRequest *allowed = &c->remove.allowed;
 
-    *ask = *in;
-    ask->topics.v = room_for(r, in->topics.n, sizeof(*ask->topics.v));
-    ask->topic_names.v = room_for(r, in->topic_names.n, sizeof(*ask->topic_names.v));
-    ask->topics.n = ask->topic_names.n = 0;
-    c->remove.refused = room_for(r, in->topics.n + in->topic_names.n, sizeof(*c->remove.refused));
+    *allowed = *in;
+    allowed->topics.v = alloc_array(r, in->topics.n, sizeof(*allowed->topics.v));
+    allowed->topic_names.v = alloc_array(r, in->topic_names.n, sizeof(*allowed->topic_names.v));
+    allowed->topics.n = allowed->topic_names.n = 0;
+    c->remove.refused = alloc_array(r, in->topics.n + in->topic_names.n, sizeof(*c->remove.refused));
     for (int32_t i = 0; i < in->topics.n; i++) {
         if (delete_refused(r, &in->topics.v[i], &c->remove.refused[c->n_refused]))
             c->n_refused++;
         else
-            ask->topics.v[ask->topics.n++] = in->topics.v[i];
+            allowed->topics.v[allowed->topics.n++] = in->topics.v[i];
     }
     for (int32_t i = 0; i < in->topic_names.n; i++) {
         const struct DeleteTopicsRequest_DeleteTopicState by_name = {.name = in->topic_names.v[i]};
         if (delete_refused(r, &by_name, &c->remove.refused[c->n_refused]))
             c->n_refused++;
         else
-            ask->topic_names.v[ask->topic_names.n++] = in->topic_names.v[i];
+            allowed->topic_names.v[allowed->topic_names.n++] = in->topic_names.v[i];
     }
-    change_go(c, ask, in->timeout_ms);
+    change_go(c, allowed, in->timeout_ms);
 }
 
 /* ---- CreatePartitions ---- */
@@ -249,9 +249,9 @@ static void grow_failed(struct request *r, const struct change *c)
     struct CreatePartitionsResponse *out = r->out;
 
     PROTO_ARRAY_NEW(&r->arena, CreatePartitionsResponse_CreatePartitionsTopicResult, out->results,
-                    c->grow.ask.topics.n);
+                    c->grow.allowed.topics.n);
     for (int32_t i = 0; i < out->results.n; i++) {
-        out->results.v[i].name = c->grow.ask.topics.v[i].name;
+        out->results.v[i].name = c->grow.allowed.topics.v[i].name;
         out->results.v[i].error_code = err_wire(c->call.err);
     }
 }
@@ -284,17 +284,17 @@ void create_partitions(struct request *r)
 {
     const struct CreatePartitionsRequest *in = r->in;
     struct change *c = change_new(r, decide_create_partitions, grow_done);
-    struct CreatePartitionsRequest *ask = &c->grow.ask;
+    struct CreatePartitionsRequest *allowed = &c->grow.allowed;
 
-    *ask = *in;
-    ask->topics.v = room_for(r, in->topics.n, sizeof(*ask->topics.v));
-    ask->topics.n = 0;
-    c->grow.refused = room_for(r, in->topics.n, sizeof(*c->grow.refused));
+    *allowed = *in;
+    allowed->topics.v = alloc_array(r, in->topics.n, sizeof(*allowed->topics.v));
+    allowed->topics.n = 0;
+    c->grow.refused = alloc_array(r, in->topics.n, sizeof(*c->grow.refused));
     for (int32_t i = 0; i < in->topics.n; i++) {
         if (authorize(r, OP_ALTER, RES_TOPIC, in->topics.v[i].name))
-            ask->topics.v[ask->topics.n++] = in->topics.v[i];
+            allowed->topics.v[allowed->topics.n++] = in->topics.v[i];
         else
             c->grow.refused[c->n_refused++] = in->topics.v[i].name;
     }
-    change_go(c, ask, in->timeout_ms);
+    change_go(c, allowed, in->timeout_ms);
 }

@@ -13,8 +13,7 @@ typedef struct WriteTxnMarkersRequest_WritableTxnMarker marker_in;
 struct marker_part {
     struct scatter_item item;
     const marker_in *in;
-    const struct coordinator_kind
-        *kind; /* the partition's coordinator has to apply the marker; NULL: there is none */
+    const struct coordinator_kind *kind; /* the coordinator that must apply the marker; NULL: none */
     struct shard *shard;
     struct hw_wait replicated;
     struct coordinator_wait committed;
@@ -34,7 +33,7 @@ static void part_replicated(struct hw_wait *w, enum err err)
     part_end(container_of(w, struct marker_part, replicated), err);
 }
 
-/* The sender doesn't know the errors of a coordinator. It tries again after this one. */
+/* The sender doesn't expect coordinator errors, so they become NOT_LEADER_OR_FOLLOWER, which it retries. */
 static void coordinator_committed(struct coordinator_wait *w, enum err err)
 {
     bool not_ready = err == E_NOT_COORDINATOR || err == E_COORDINATOR_NOT_AVAILABLE ||

@@ -271,8 +271,8 @@ TEST(api_metadata, bad_names_are_not_created)
 
 /* ---- DescribeCluster ---- */
 
-static struct DescribeClusterResponse describe_cluster(struct meta_world *m, int version, int type,
-                                                       bool fenced)
+static struct DescribeClusterResponse request_cluster(struct meta_world *m, int version, int type,
+                                                      bool fenced)
 {
     struct DescribeClusterRequest in;
     struct DescribeClusterResponse out;
@@ -292,7 +292,7 @@ TEST(api_metadata, cluster_lists_fenced_brokers_on_request)
 
     meta_world_init(&m, "");
     for (int version = 0; version <= 2; version++) {
-        struct DescribeClusterResponse out = describe_cluster(&m, version, 1, version >= 2);
+        struct DescribeClusterResponse out = request_cluster(&m, version, 1, version >= 2);
 
         CHECK_EQ(out.error_code, 0);
         CHECK_EQ(out.brokers.n, version >= 2 ? 2 : 1);
@@ -312,8 +312,8 @@ TEST(api_metadata, cluster_refuses_other_endpoints)
     struct DescribeClusterResponse out;
 
     meta_world_init(&m, "");
-    CHECK_EQ(describe_cluster(&m, 1, 2, false).error_code, 114);
-    out = describe_cluster(&m, 2, 5, false);
+    CHECK_EQ(request_cluster(&m, 1, 2, false).error_code, 114);
+    out = request_cluster(&m, 2, 5, false);
     CHECK_EQ(out.error_code, 115);
     CHECK(slice_eq(out.error_message, SLICE("Unsupported endpoint type 5")));
     CHECK_EQ(out.brokers.n, 0);

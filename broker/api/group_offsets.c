@@ -206,7 +206,7 @@ static void transaction_verify(struct coordinator_call *call)
     } else if (partition_verify(ps, p, &t->verify)) {
         shard_hold(call->shard); /* the check may end after the wait has ended */
         t->partition = (struct transaction_check_partition){
-            .topic = SLICE(group_coordinator.topic), .id = call->item.id, .question = t->verify.question};
+            .topic = SLICE(group_coordinator.topic), .id = call->item.id, .verify_id = t->verify.verify_id};
         t->check.disk = call->shard->disk;
         t->check.done = transaction_checked;
         transaction_check_start(&t->check);

@@ -553,7 +553,7 @@ static void part_verify(struct shard *shard, struct produce_part *part)
     t->verify.done = part_verified;
     if (partition_verify(ps, p, &t->verify))
         c->partitions[c->partitions_n++] = (struct transaction_check_partition){
-            .topic = t->topic, .id = part->item.id, .question = t->verify.question};
+            .topic = t->topic, .id = part->item.id, .verify_id = t->verify.verify_id};
 }
 
 /* Adds a shard's partitions to verify. The last shard sends all of them to the coordinator in one request. */

@@ -18,7 +18,7 @@ static void check_completed(struct msg *msg)
 
     for (int32_t i = 0; i < c->partitions_n; i++) {
         const struct transaction_check_partition *p = &c->partitions[i];
-        partition_verified(c->disk->partitions, &p->id, p->question, p->err);
+        partition_verified(c->disk->partitions, &p->id, p->verify_id, p->err);
     }
     c->done(c); /* may free c */
 }

@@ -27,8 +27,8 @@ struct transaction_checks;
 struct transaction_check_partition {
     struct slice topic;
     struct partition_id id;
-    uint64_t question; /* as partition_verify() has set it */
-    enum err err;      /* the result */
+    uint64_t verify_id; /* as partition_verify() has set it */
+    enum err err;       /* the result */
 };
 
 struct transaction_check {

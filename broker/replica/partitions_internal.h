@@ -69,9 +69,9 @@ struct partition_verification {
 };
 struct loop_verification {
     /* ---- verification.c's own ---- */
-    uint64_t questions;  /* requests to transaction coordinators so far */
-    struct list settled; /* verifications that wait for no coordinator, oldest first */
-    int count;           /* verifications in all partitions of the loop */
+    uint64_t last_verify_id; /* counts the requests to transaction coordinators */
+    struct list settled;     /* verifications that wait for no coordinator, oldest first */
+    int count;               /* verifications in all partitions of the loop */
 };
 
 struct loop_follow_metadata {

@@ -16,8 +16,8 @@ struct verification {
     bool add;
     int32_t first_sequence; /* the lowest sequence seen; that batch must be appended first */
     int64_t settled_ns;
-    uint64_t question;
-    struct list waits; /* struct verification_wait.link, in order; only while it is ASKED */
+    uint64_t verify_id; /* identifies the request to the coordinator */
+    struct list waits;  /* struct verification_wait.link, in order; only while it is ASKED */
 };
 
 void verifications_init(struct partitions *ps)
@@ -148,14 +148,15 @@ bool partition_verify(struct partitions *ps, struct partition *p, struct verific
         v->state = ASKED;
         list_remove(&v->settled);
         v->add = w->add;
-        v->question = w->question = ++ps->verification.questions;
+        v->verify_id = w->verify_id = ++ps->verification.last_verify_id;
         list_add(&v->waits, &w->link);
         return true;
     }
     return false;
 }
 
-void partition_verified(struct partitions *ps, const struct partition_id *id, uint64_t question, enum err err)
+void partition_verified(struct partitions *ps, const struct partition_id *id, uint64_t verify_id,
+                        enum err err)
 {
     struct partition *p = partition_loaded(ps, id);
     struct list waits;
@@ -164,7 +165,7 @@ void partition_verified(struct partitions *ps, const struct partition_id *id, ui
     list_each (it, p ? &p->verification.producers : &waits) {
         struct verification *v = container_of(it, struct verification, link);
 
-        if (v->question != question)
+        if (v->verify_id != verify_id)
             continue;
         v->state = err ? FAILED : CONFIRMED;
         v->settled_ns = loop_now(ps->disk->loop);

@@ -24,17 +24,17 @@ struct verification_wait {
     struct list link;
     int64_t producer_id;
     int16_t producer_epoch;
-    int32_t sequence; /* the batch's first; -1: it has none */
-    bool add;         /* the coordinator is asked to add the partition, not only whether it was added */
-    uint64_t question;
+    int32_t sequence;   /* the batch's first; -1: it has none */
+    bool add;           /* the coordinator is asked to add the partition, not only whether it was added */
+    uint64_t verify_id; /* identifies the request to the coordinator */
     /* E_OK: append it now. Or the coordinator's error; E_INVALID_TXN_STATE (the transaction has ended), E_INVALID_PRODUCER_EPOCH,
      * E_NOT_ENOUGH_REPLICAS (an earlier batch must come first), or an error of partition_wait(). */
     void (*done)(struct verification_wait *w, enum err err);
 };
 
 /* Calls w->done when a batch of a transaction may be appended, or with an error. Returns true if the caller has to ask the
- * coordinator, and then to pass w->question and its verdict to partition_verified(). */
+ * coordinator, and then to pass w->verify_id and its verdict to partition_verified(). */
 bool partition_verify(struct partitions *ps, struct partition *p, struct verification_wait *w);
 /* The coordinator has responded. It doesn't matter if the partition is gone. */
-void partition_verified(struct partitions *ps, const struct partition_id *id, uint64_t question,
+void partition_verified(struct partitions *ps, const struct partition_id *id, uint64_t verify_id,
                         enum err err);

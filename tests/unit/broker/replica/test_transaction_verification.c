@@ -130,7 +130,7 @@ static void disk_run(struct msg *msg)
     if (a->what == VERIFY)
         a->must_ask = partition_verify(disk->partitions, p, &a->wait);
     else
-        partition_verified(disk->partitions, &(struct partition_id){topic->id, 0}, a->wait.question,
+        partition_verified(disk->partitions, &(struct partition_id){topic->id, 0}, a->wait.verify_id,
                            a->verdict);
     a->done = true;
 }
@@ -254,7 +254,7 @@ static void invent_producers(struct msg *msg)
         struct at_partition one = {.wait = {.producer_id = 100 + i, .done = wait_ended}};
 
         CHECK(partition_verify(ps, p, &one.wait));
-        partition_verified(ps, &(struct partition_id){a->topic, 0}, one.wait.question,
+        partition_verified(ps, &(struct partition_id){a->topic, 0}, one.wait.verify_id,
                            E_INVALID_PRODUCER_ID_MAPPING);
     }
     CHECK(verifications_count(ps) <= VERIFICATIONS_MAX);

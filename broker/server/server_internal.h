@@ -12,6 +12,7 @@
 #include "broker/net/listener_security.h"
 #include "broker/net/net.h"
 #include "broker/peer/dial.h"
+#include "broker/peer/leader_apis.h"
 #include "broker/registration/directory_reports.h"
 #include "broker/registration/isr_changes.h"
 #include "broker/registration/registration.h"
@@ -19,7 +20,6 @@
 #include "broker/server/server.h"
 #include "broker/storage/log_storage.h"
 #include "broker/storage/throttle.h"
-#include "broker/peer/leader_apis.h"
 #include "proto_gen.h"
 
 enum {
@@ -33,8 +33,8 @@ enum phase { STARTING, RUNNING, STOPPING };
 
 struct server;
 
-/* One stage of the start or the stop. Exactly one field is set, and says where the function runs. The next stage begins when
- * `call` has been returned on each of these loops. A table ends with an empty row. */
+/* One stage of the start or the stop. A field says on which loops its function runs. The next stage begins when
+ * `call` has been returned on all of these loops. A table ends with an empty row. */
 struct stage {
     void (*control)(struct server *s, struct msg *call);
     void (*acceptor)(struct server *s, struct msg *call);

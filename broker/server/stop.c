@@ -31,24 +31,22 @@ static void close_listeners(struct server *s, struct msg *call)
     loop_return(call);
 }
 
-static void stop_coordinators(struct disk_loop *d, struct msg *call)
+static void stop_coordinators_and_replication(struct disk_loop *d, struct msg *call)
 {
-    coordinators_stop(d->coordinators, call);
-}
+    struct call_group *g = call_group_new(d->node->heap, d->loop, call);
 
-static void stop_replication(struct disk_loop *d, struct msg *call)
-{
-    partitions_stop_replication(d->partitions, call);
-}
-
-static void stop_transaction_checks(struct net_loop *l, struct msg *call)
-{
-    transaction_checks_stop(l->transaction_checks, call);
+    coordinators_stop(d->coordinators, call_group_add(g, NULL));
+    partitions_stop_replication(d->partitions, call_group_add(g, NULL));
+    call_group_close(g);
 }
 
 static void drain_connections(struct net_loop *l, struct msg *call)
 {
-    net_stop(l->net, STOP_GRACE_NS, call);
+    struct call_group *g = call_group_new(l->node->heap, l->loop, call);
+
+    transaction_checks_stop(l->transaction_checks, call_group_add(g, NULL));
+    net_stop(l->net, STOP_GRACE_NS, call_group_add(g, NULL));
+    call_group_close(g);
 }
 
 /* Each connection that has closed has sent the acceptor a last message. This call runs behind them. */
@@ -127,14 +125,13 @@ static void stop_handling_signals(struct server *s, struct msg *call)
 
 const struct stage STOP_STAGES[] = {
     /* Take no new work. */
-    {.control = end_controller_calls},
     {.control = stop_monitor},
     {.acceptor = close_listeners},
-    /* Respond to the requests that wait, so that their connections can close. */
-    {.each_disk = stop_coordinators},
-    {.each_disk = stop_replication},
-    {.each_net = stop_transaction_checks},
-    {.each_net = drain_connections},
+    /* Respond to the requests that wait, and close the connections. This is one stage, so that a slow disk or name server keeps no
+     * connection open. */
+    {.control = end_controller_calls,
+     .each_disk = stop_coordinators_and_replication,
+     .each_net = drain_connections},
     {.acceptor = await_closed_connections},
     /* End the network. */
     {.control = disconnect_voters},

@@ -143,6 +143,7 @@ static struct voter_connection *connection_of(struct liveness_client *p, int32_t
     at->node = node;
     at->sent_epoch = -1;
     backoff_init(&at->backoff, on_retry);
+    at->backoff.max_ms = BACKOFF_BACKGROUND_MAX_MS;
     arena_init(&at->arena, p->node->heap, SIZE_MAX);
     p->connections[p->n++] = at;
     return at;

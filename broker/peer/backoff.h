@@ -5,7 +5,12 @@
 #pragma once
 #include "base/io.h"
 
-enum { BACKOFF_FIRST_MS = 2, BACKOFF_MAX_MS = 500 };
+enum {
+    BACKOFF_FIRST_MS = 2,
+    BACKOFF_MAX_MS = 500,
+    BACKOFF_BACKGROUND_MAX_MS =
+        2000, /* the limit for calls that no request waits for, and that may fail for days */
+};
 
 /* The rule itself. `failures` counts those before this one. */
 int64_t backoff_ms(int failures, int64_t first_ms, int64_t max_ms);
@@ -14,7 +19,7 @@ int64_t backoff_ms(int failures, int64_t first_ms, int64_t max_ms);
 struct backoff {
     struct timer timer;
     int failures;
-    int64_t first_ms, max_ms; /* change them after backoff_init() where a setting names them */
+    int64_t first_ms, max_ms; /* change them after backoff_init() where other values are needed */
 };
 
 void backoff_init(struct backoff *b, void (*retry)(struct timer *timer));

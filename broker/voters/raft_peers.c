@@ -296,5 +296,7 @@ void controller_search_run(struct raft_transport *l)
 void controller_search_init(struct raft_transport *l)
 {
     raft_backoff_init(l, &l->search.backoff, search_send);
+    if (l->search.backoff.max_ms < BACKOFF_BACKGROUND_MAX_MS)
+        l->search.backoff.max_ms = BACKOFF_BACKGROUND_MAX_MS;
     arena_init(&l->search.arena, l->node->heap, SIZE_MAX);
 }

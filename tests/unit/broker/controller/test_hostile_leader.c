@@ -1,4 +1,5 @@
-/* A leader of the quorum that writes records which no controller decides. Its followers stop with a message, or go on. */
+/* The quorum's leader writes records that a correct controller would never write. Its followers must stop with a message or keep
+ * working. */
 #include "metadata/batches.h"
 #include "proto_gen.h"
 #include "tests/unit/broker/support/replicated_topic.h"
@@ -22,7 +23,7 @@ static void forged_submit(struct msg *msg)
     ctl_skip(f->control->ctl, f->entry.last_offset + 1);
 }
 
-/* Appends a batch to the log of node i, which leads, behind the back of its controller. Its memory goes when that node crashes. */
+/* Appends a batch to the log of the leader, node i, bypassing its controller. The memory is freed when that node crashes. */
 static void forge(struct three_nodes *w, int i, int64_t offset, const struct meta_record *v, int n)
 {
     struct control *c = (struct control *)weir_node_control(w->v[i]);
@@ -130,7 +131,7 @@ static bool has_next_leader(void *arg)
     return leader >= 0 && leader != t->former && weir_node_control(t->w->v[leader])->leads;
 }
 
-struct reaching {
+struct offset_target {
     struct three_nodes *w;
     int node;
     int64_t offset;
@@ -138,16 +139,16 @@ struct reaching {
 
 static bool has_reached(void *arg)
 {
-    const struct reaching *r = arg;
+    const struct offset_target *r = arg;
 
     return three_nodes_offset(r->w, r->node) >= r->offset;
 }
 
-/* The leader writes the records and crashes. Returns the next leader, which must decide on them. */
+/* The leader writes the records and crashes. Returns the next leader, whose controller must work with them. */
 static int forge_and_crash(struct three_nodes *w, const struct meta_record *v, int n)
 {
     struct takeover t = {w, three_nodes_leader(w)};
-    struct reaching r = {w, (t.former + 1) % N, 0};
+    struct offset_target r = {w, (t.former + 1) % N, 0};
 
     CHECK(sim_run(w->sim, three_nodes_all_equal, w, 5000 * NS_PER_MS));
     r.offset = three_nodes_offset(w, t.former) + n;
@@ -158,7 +159,7 @@ static int forge_and_crash(struct three_nodes *w, const struct meta_record *v, i
     return three_nodes_leader(w);
 }
 
-/* A topic without partitions has no coordinator and can't grow. */
+/* If __consumer_offsets has no partitions, FindCoordinator and CreatePartitions return errors instead of crashing the node. */
 TEST(hostile_leader, a_topic_without_partitions_is_served)
 {
     const struct meta_record empty = {.type = RECORD_TOPIC, .topic = {SLICE("__consumer_offsets"), {{7}}}};
@@ -187,7 +188,8 @@ TEST(hostile_leader, a_topic_without_partitions_is_served)
     three_nodes_crash_all(&w);
 }
 
-/* A topic may return under its id with fewer partitions, while the brokers' settings change. */
+/* If one batch recreates a topic under the same id without partitions and also changes a broker setting, the broker deletes the old
+ * replica. */
 TEST(hostile_leader, a_topic_that_shrinks_loses_its_replicas)
 {
     struct meta_record v[] = {
@@ -208,8 +210,8 @@ TEST(hostile_leader, a_topic_that_shrinks_loses_its_replicas)
     three_nodes_crash_all(&w);
 }
 
-/* The next controller can decide on top of the largest numbers that a record may have. */
-TEST(hostile_leader, the_largest_numbers_can_be_continued)
+/* If a partition record has the largest valid epochs, the next controller can still change that partition. */
+TEST(hostile_leader, maximum_epochs_dont_break_the_next_controller)
 {
     static const int32_t brokers[] = {1, 2, 3};
     static const struct uuid dirs[3];

@@ -7,7 +7,7 @@
 
 #define DIR "data"
 
-struct kept {
+struct fixture {
     struct io *io;
     struct initial_features features;
     enum err err;
@@ -25,7 +25,7 @@ static void write_and_read(struct loop *loop, void *arg)
                                                     .server_key = SLICE("key")};
     const struct initial_users nobody = {0}, one = {&alice, 1};
     struct initial_users users;
-    struct kept *k = arg;
+    struct fixture *k = arg;
     struct arena a;
 
     (void)loop;
@@ -48,7 +48,7 @@ static void write_and_read(struct loop *loop, void *arg)
 
 static void read_again(struct loop *loop, void *arg)
 {
-    struct kept *k = arg;
+    struct fixture *k = arg;
     struct initial_users users;
     struct arena a;
 
@@ -58,13 +58,13 @@ static void read_again(struct loop *loop, void *arg)
     arena_drop(&a);
 }
 
-/* A directory says with which features a new cluster begins, the newest if it says nothing; a file that is damaged in
- * any of its bytes, or asks for a version that there isn't, is refused. */
-TEST(bootstrap, says_where_a_cluster_begins)
+/* bootstrap.checkpoint stores the features of a new cluster; without the file the newest are used. A damaged file or an unknown
+ * metadata.version is refused. */
+TEST(bootstrap, stores_the_initial_features)
 {
     struct sim_options o = sim_plain(1);
     struct sim *sim = sim_new_with(&o);
-    struct kept k = {.io = sim_node(sim, 1)};
+    struct fixture k = {.io = sim_node(sim, 1)};
     int64_t size;
 
     CHECK(sim_call(sim, k.io, LOOP_DISK, write_and_read, &k));
@@ -73,7 +73,7 @@ TEST(bootstrap, says_where_a_cluster_begins)
     CHECK(k.features.group == 0 && k.features.transaction == 0 && k.features.elr == ELR_VERSION);
     size = sim_file_size(sim, 1, DIR "/bootstrap.checkpoint");
     CHECK(size > 0);
-    for (int64_t at = 17; at < size; at++) { /* behind what no checksum of the first batch covers */
+    for (int64_t at = 17; at < size; at++) { /* no checksum covers the first 17 bytes */
         CHECK_OK(sim_file_flip(sim, 1, DIR "/bootstrap.checkpoint", at, 1));
         CHECK(sim_call(sim, k.io, LOOP_DISK, read_again, &k));
         CHECK(k.err == E_MALFORMED || k.features.metadata == METADATA_VERSION - 1);
@@ -94,14 +94,13 @@ static int first_leader(struct weir_node *const *v)
     return -1;
 }
 
-static bool is_led(void *arg)
+static bool has_had_leader(void *arg)
 {
     return first_leader(arg) >= 0;
 }
 
-/* A cluster begins with the newest metadata.version, also if its first leader dies before the others have that from it, or while
- * it tells them. */
-TEST(bootstrap, a_first_leader_that_dies_at_once)
+/* A new cluster gets the newest metadata.version even if its first leader crashes before or while it replicates that record. */
+TEST(bootstrap, survives_the_first_leaders_crash)
 {
     const char *voters = "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093";
 
@@ -112,7 +111,7 @@ TEST(bootstrap, a_first_leader_that_dies_at_once)
 
         for (int i = 0; i < N; i++)
             weir_node_start(v[i] = weir_node_new(sim, i + 1, 1, &voters, 1));
-        CHECK(sim_run(sim, is_led, v, 5000 * NS_PER_MS));
+        CHECK(sim_run(sim, has_had_leader, v, 5000 * NS_PER_MS));
         leader = first_leader(v);
         (void)sim_run(sim, NULL, NULL, (int64_t)(seed % 4) * NS_PER_MS / 20);
         weir_node_crash(v[leader], seed % 2 ? SIM_PROCESS : SIM_POWER);

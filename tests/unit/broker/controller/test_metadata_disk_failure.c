@@ -5,13 +5,13 @@
 
 #define LOG "/meta/__cluster_metadata-0"
 
-static void creates(struct three_nodes *w, int i)
+static void create_topic(struct three_nodes *w, int i)
 {
     three_nodes_create_begin(w, i);
     three_nodes_wait_created(w, i, 10000);
 }
 
-static void starts(struct three_nodes *w, int i)
+static void start_node(struct three_nodes *w, int i)
 {
     weir_node_start(w->v[i]);
     CHECK(sim_run(w->sim, three_nodes_is_voter, w->v[i], 20000 * NS_PER_MS));
@@ -20,13 +20,13 @@ static void starts(struct three_nodes *w, int i)
     three_nodes_dial(w);
 }
 
-/* Without the next leader, creating a topic needs this node. */
-static void votes_again(struct three_nodes *w, int i)
+/* Checks that node i votes again: with another voter down, a topic can be created only if it does. */
+static void check_votes_again(struct three_nodes *w, int i)
 {
     struct weir_node *next = w->v[(i + 1) % N];
 
     weir_node_crash(next, SIM_PROCESS);
-    creates(w, i);
+    create_topic(w, i);
     weir_node_start(next);
     CHECK(sim_run(w->sim, three_nodes_is_voter, next, 20000 * NS_PER_MS));
     sim_reset(w->sim, CLIENT, next->id);
@@ -36,8 +36,8 @@ static void votes_again(struct three_nodes *w, int i)
 
 /* ---- while it runs ---- */
 
-/* On a leader and on a follower: the others go on and nothing is lost. The node comes back with the repaired
- * disk or with an empty one. */
+/* If the metadata disk of a leader or a follower fails, that node stops and the others lose nothing. The node rejoins with a repaired or
+ * an empty disk. */
 TEST(metadata_disk, a_node_stops_and_comes_back)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -48,17 +48,17 @@ TEST(metadata_disk, a_node_stops_and_comes_back)
             int i = (three_nodes_leader(&w) + n) % N, other = (i + 1) % N;
 
             sim_disk_break(w.sim, i + 1, "/meta");
-            creates(&w, other);
+            create_topic(&w, other);
             three_nodes_check_stopped(&w, i, LOG);
-            creates(&w, other);
+            create_topic(&w, other);
             CHECK(three_nodes_leader(&w) >= 0 && three_nodes_leader(&w) != i);
             sim_disk_break(w.sim, i + 1, NULL);
             if (seed % 2) {
                 weir_node_new_disk(w.v[i]);
                 weir_node_dir(w.v[i], "/meta", (uint8_t)(0x20 + i));
             }
-            starts(&w, i);
-            votes_again(&w, i);
+            start_node(&w, i);
+            check_votes_again(&w, i);
             CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 5000 * NS_PER_MS));
         }
         three_nodes_drop(&w);
@@ -77,15 +77,15 @@ static bool has_failed(void *arg)
     return three_nodes_log_count(f->w, f->i, TR_server_failed) > 0;
 }
 
-static bool led_elsewhere(void *arg)
+static bool has_other_leader(void *arg)
 {
     const struct failing *f = arg;
 
     return three_nodes_leader(f->w) >= 0 && three_nodes_leader(f->w) != f->i;
 }
 
-/* The stopped leader's port closes, so another one leads long before a timeout. */
-TEST(metadata_disk, the_next_leader_is_there_at_once)
+/* A leader whose disk fails closes its port, so another voter takes over without waiting for a timeout. */
+TEST(metadata_disk, a_failed_leader_is_replaced_at_once)
 {
     for (uint64_t seed = 20; seed < 28; seed++) {
         struct three_nodes w;
@@ -96,16 +96,16 @@ TEST(metadata_disk, the_next_leader_is_there_at_once)
         sim_disk_break(w.sim, f.i + 1, "/meta");
         three_nodes_create_begin(&w, (f.i + 1) % N);
         CHECK(sim_run(w.sim, has_failed, &f, 5000 * NS_PER_MS));
-        CHECK(sim_run(w.sim, led_elsewhere, &f, 100 * NS_PER_MS));
+        CHECK(sim_run(w.sim, has_other_leader, &f, 100 * NS_PER_MS));
         three_nodes_wait_created(&w, (f.i + 1) % N, 5000);
         three_nodes_check_stopped(&w, f.i, LOG);
         sim_disk_break(w.sim, f.i + 1, NULL);
-        starts(&w, f.i);
+        start_node(&w, f.i);
         three_nodes_drop(&w);
     }
 }
 
-/* Disks fail at random moments, one at a time: every answer stays true. */
+/* If metadata disks fail at random moments, one at a time, topic creation still succeeds and all nodes end up with the same metadata. */
 TEST(metadata_disk, disks_break_at_any_moment)
 {
     int stops = 0;
@@ -126,7 +126,7 @@ TEST(metadata_disk, disks_break_at_any_moment)
             three_nodes_run(&w, 1000);
             if (w.v[i]->stopped) {
                 CHECK(sim_run(w.sim, weir_node_over, w.v[i], 10000 * NS_PER_MS));
-                starts(&w, i);
+                start_node(&w, i);
                 stops++;
             }
             CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 5000 * NS_PER_MS));
@@ -136,7 +136,7 @@ TEST(metadata_disk, disks_break_at_any_moment)
     CHECK(stops > 40);
 }
 
-/* The only voter, or a broker outside the quorum: after the next start everything that was answered is there. */
+/* The only voter, or a broker outside the quorum, also stops when its metadata disk fails. It starts again once the disk works. */
 TEST(metadata_disk, a_single_node_stops_too)
 {
     static const char *const controller[] = {"process.roles=controller", "listeners=CONTROLLER://:9093",
@@ -180,7 +180,8 @@ TEST(metadata_disk, a_single_node_stops_too)
 
 /* ---- at the start ---- */
 
-/* The node names the file that can't be read, and calls only damaged files damaged. */
+/* If a metadata file can't be read at startup, the error names the file. It says "damaged" only for corrupt contents, not for an I/O
+ * error. */
 TEST(metadata_disk, a_start_names_the_unreadable_file)
 {
     static const char *const sets[] = {"metadata.log.dir=/meta", "controller.quorum.voters=",
@@ -195,23 +196,23 @@ TEST(metadata_disk, a_start_names_the_unreadable_file)
         {LOG "/00000000000000000000.log", LOG}};
 
     for (int k = 0; k < 5; k++)
-        for (int rotten = 0; rotten < 2; rotten++) {
+        for (int corrupt = 0; corrupt < 2; corrupt++) {
             struct three_nodes w = {.sim = sim_new(17)};
             struct weir_node *v = w.v[0] = weir_node_new(w.sim, 1, 1, sets, 3);
 
             weir_node_dir(v, "/meta", 0x20);
             three_nodes_format(w.sim, v, 1);
-            if (k > 2) { /* these come with the first start */
+            if (k > 2) { /* the first start creates these files */
                 weir_node_start(v);
                 CHECK(sim_run(w.sim, weir_node_ready, v, 20000 * NS_PER_MS));
                 weir_node_crash(v, SIM_PROCESS);
             }
-            if (rotten)
+            if (corrupt)
                 CHECK_OK(sim_file_put(w.sim, 1, files[k].file, "rotten", 6));
             else
                 sim_disk_break(w.sim, 1, files[k].file);
             weir_node_start(v);
-            if (!rotten) {
+            if (!corrupt) {
                 three_nodes_check_stopped(&w, 0, files[k].words);
                 CHECK(!strstr(v->text, "damaged"));
             } else if (k < 3) {
@@ -223,11 +224,11 @@ TEST(metadata_disk, a_start_names_the_unreadable_file)
         }
 }
 
-enum { CALLS = 76 }; /* of a start, and some more */
+enum { CALLS = 76 }; /* a few more than the file operations of one start */
 
-/* One file operation of a start fails: the node starts anyway or says what failed. The next start works, and
- * what it answers is on disk. */
-static int errors(enum sim_fault fault, bool formatted)
+/* Fails each file operation of a start in turn. The node must start anyway or report what failed. The next start must work and store
+ * changes durably. Returns how many starts failed. */
+static int fail_each_start_call(enum sim_fault fault, bool formatted)
 {
     static const char *const sets[] = {"metadata.log.dir=/meta", "controller.quorum.voters=",
                                        "controller.quorum.bootstrap.servers=10.0.0.1:9093"};
@@ -251,7 +252,8 @@ static int errors(enum sim_fault fault, bool formatted)
         sim_fail_at(w.sim, 1, 0, SIM_EIO);
         if (v->stopped) {
             CHECK(strstr(v->text, "/meta") || strstr(v->text, "could not register"));
-            CHECK(!strstr(v->text, LOG) || strstr(v->text, "replace the disk")); /* it waits for room */
+            CHECK(!strstr(v->text, LOG) ||
+                  strstr(v->text, "replace the disk")); /* a full disk makes it wait, not stop */
             CHECK(sim_run(w.sim, weir_node_over, v, 10000 * NS_PER_MS));
             weir_node_start(v);
             CHECK(sim_run(w.sim, weir_node_ready, v, 20000 * NS_PER_MS));
@@ -261,7 +263,7 @@ static int errors(enum sim_fault fault, bool formatted)
         CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_begin, &w));
         CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
         three_nodes_run(&w, 10);
-        creates(&w, 0);
+        create_topic(&w, 0);
         weir_node_crash(v, SIM_POWER);
         weir_node_start(v);
         CHECK(sim_run(w.sim, weir_node_ready, v, 20000 * NS_PER_MS));
@@ -275,18 +277,20 @@ static int errors(enum sim_fault fault, bool formatted)
     return stops;
 }
 
-TEST(metadata_disk, an_error_at_any_call)
+/* If any one file operation fails at startup, the node starts anyway or reports the error, and the next start works. */
+TEST(metadata_disk, survives_an_io_error_at_any_step_of_a_start)
 {
-    CHECK(errors(SIM_EIO, false) > 15);
+    CHECK(fail_each_start_call(SIM_EIO, false) > 15);
 }
 
-TEST(metadata_disk, an_error_at_any_call_formatted)
+/* A node that was formatted with initial voters also recovers from an I/O error in any one file operation at startup. */
+TEST(metadata_disk, survives_an_io_error_at_any_step_of_a_formatted_start)
 {
-    CHECK(errors(SIM_EIO, true) > 15);
+    CHECK(fail_each_start_call(SIM_EIO, true) > 15);
 }
 
-/* A full disk alone is no reason to stop. */
-TEST(metadata_disk, no_room_at_any_call)
+/* If any one file operation finds the disk full at startup, the node usually waits and retries instead of stopping. */
+TEST(metadata_disk, survives_a_full_disk_at_any_step_of_a_start)
 {
-    CHECK(errors(SIM_FULL, false) < 20);
+    CHECK(fail_each_start_call(SIM_FULL, false) < 20);
 }

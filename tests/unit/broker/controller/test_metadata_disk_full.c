@@ -4,14 +4,14 @@
 
 /* ---- a disk that is full ---- */
 
-enum { ROOM = 65536 }; /* for the topics that are deleted when there is none */
+enum { FREE_BYTES = 65536 }; /* enough for the topics that the tests delete once the disk is full */
 
-static void limit(struct three_nodes *w, int i, int64_t room)
+static void limit(struct three_nodes *w, int i, int64_t free_bytes)
 {
-    sim_disk_limit(w->sim, i + 1, room < 0 ? -1 : sim_disk_used(w->sim, i + 1) + room);
+    sim_disk_limit(w->sim, i + 1, free_bytes < 0 ? -1 : sim_disk_used(w->sim, i + 1) + free_bytes);
 }
 
-static int64_t gave_way(const struct three_nodes *w)
+static int64_t count_handovers(const struct three_nodes *w)
 {
     int64_t n = 0;
 
@@ -20,39 +20,38 @@ static int64_t gave_way(const struct three_nodes *w)
     return n;
 }
 
-static bool is_tight(const struct three_nodes *w, int i)
+static bool is_on_reserve(const struct three_nodes *w, int i)
 {
     return w->v[i]->node->control->on_reserve;
 }
 
-/* A leader without disk space hands over to a node that has some, but not again soon. A snapshot may free
- * much meanwhile. */
-static void fill_later(struct three_nodes *w, int i, int asked)
+/* Waits for the pending response, then limits node i's disk again, because a snapshot may have freed space meanwhile. */
+static void wait_and_limit(struct three_nodes *w, int i, int via)
 {
-    CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[asked], 35000 * NS_PER_MS));
-    limit(w, i, ROOM);
+    CHECK(sim_run(w->sim, three_nodes_has_response, &w->responded[via], 35000 * NS_PER_MS));
+    limit(w, i, FREE_BYTES);
 }
 
 /* Creates topics until node i is out of disk space. The last one may wait. */
-static void fill(struct three_nodes *w, int i, int asked)
+static void fill(struct three_nodes *w, int i, int via)
 {
-    if (!is_tight(w, i) && w->requests[asked].wire)
-        fill_later(w, i, asked);
-    for (int n = 0; !is_tight(w, i); n++) {
+    if (!is_on_reserve(w, i) && w->requests[via].wire)
+        wait_and_limit(w, i, via);
+    for (int n = 0; !is_on_reserve(w, i); n++) {
         CHECK(n < 2000);
-        three_nodes_create_begin(w, asked);
-        if (sim_run(w->sim, three_nodes_has_response, &w->responded[asked], 3000 * NS_PER_MS)) {
-            three_nodes_wait_created(w, asked, 0);
+        three_nodes_create_begin(w, via);
+        if (sim_run(w->sim, three_nodes_has_response, &w->responded[via], 3000 * NS_PER_MS)) {
+            three_nodes_wait_created(w, via, 0);
             three_nodes_run(w, 5);
-        } else if (!is_tight(w, i)) {
-            fill_later(w, i, asked);
+        } else if (!is_on_reserve(w, i)) {
+            wait_and_limit(w, i, via);
         }
     }
     three_nodes_run(w, 100);
-    CHECK(is_tight(w, i));
+    CHECK(is_on_reserve(w, i));
 }
 
-/* A leader that uses its reserve hands over if another voter has space, and keeps the reserve. */
+/* A leader that has to use its disk reserve hands the leadership to a voter with free space. */
 TEST(metadata_room, a_leader_on_reserve_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -62,8 +61,8 @@ TEST(metadata_room, a_leader_on_reserve_hands_over)
         three_nodes_init(&w, seed);
         i = three_nodes_leader(&w);
         other = (i + 1) % N;
-        limit(&w, i, ROOM);
-        limit(&w, other, ROOM); /* the third one is to lead */
+        limit(&w, i, FREE_BYTES);
+        limit(&w, other, FREE_BYTES); /* the third one is to lead */
         fill(&w, i, seed % 2 ? other : i);
         three_nodes_create_begin(&w, i);
         three_nodes_create_begin(&w, other);
@@ -72,35 +71,35 @@ TEST(metadata_room, a_leader_on_reserve_hands_over)
         CHECK_EQ(three_nodes_leader(&w), (i + 2) % N);
         three_nodes_run(&w, 60000);
         CHECK_EQ(three_nodes_leader(&w), (i + 2) % N);
-        CHECK(gave_way(&w) <= 2); /* the second one may have had room until it led */
+        CHECK(count_handovers(&w) <= 2); /* the second node may have had free space until it became leader */
         limit(&w, i, -1);
         limit(&w, other, -1);
         three_nodes_run(&w, 1000);
-        CHECK(!is_tight(&w, i) && !is_tight(&w, other));
+        CHECK(!is_on_reserve(&w, i) && !is_on_reserve(&w, other));
         three_nodes_drop(&w);
     }
 }
 
-/* If no node has space the leader stays, and waiting requests are decided when one has some. */
+/* If all disks are full, the leader stays. Waiting requests complete as soon as one voter has free space. */
 TEST(metadata_room, a_leader_stays_if_all_disks_are_full)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct three_nodes w;
-        int64_t ways;
+        int64_t handovers;
         int i;
 
         three_nodes_init(&w, seed);
         for (i = 0; i < N; i++)
-            limit(&w, i, ROOM);
+            limit(&w, i, FREE_BYTES);
         for (i = 0; i < N; i++)
             fill(&w, i, 0);
         three_nodes_run(&w, 35000);
-        three_nodes_dial(&w); /* a topic may have waited for longer than connections rest */
-        ways = gave_way(&w);
+        three_nodes_dial(&w); /* the wait may have exceeded the connections' idle timeout */
+        handovers = count_handovers(&w);
         i = three_nodes_leader(&w);
         three_nodes_create_begin(&w, i);
         three_nodes_run(&w, 25000);
-        CHECK(!w.responded[i] && gave_way(&w) == ways && three_nodes_leader(&w) == i);
+        CHECK(!w.responded[i] && count_handovers(&w) == handovers && three_nodes_leader(&w) == i);
         limit(&w, (i + 1) % N, -1);
         three_nodes_wait_created(&w, i, 3000);
         CHECK_EQ(three_nodes_leader(&w), (i + 1) % N);
@@ -109,25 +108,25 @@ TEST(metadata_room, a_leader_stays_if_all_disks_are_full)
 }
 
 /* A leader whose reserve is used up is replaced, and follows again when there is space. */
-TEST(metadata_room, a_leader_without_room_hands_over)
+TEST(metadata_room, a_leader_without_free_space_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct three_nodes w;
-        int64_t ways;
+        int64_t handovers;
         int i, other;
 
         three_nodes_init(&w, seed);
         i = three_nodes_leader(&w);
         other = (i + 1) % N;
         for (int n = 0; n < N; n++)
-            limit(&w, n, ROOM);
+            limit(&w, n, FREE_BYTES);
         for (int n = 0; n < N; n++)
             fill(&w, n, other);
         i = three_nodes_leader(&w);
         other = (i + 1) % N;
-        ways = three_nodes_log_count(&w, i, TR_quorum_hands_over);
+        handovers = three_nodes_log_count(&w, i, TR_quorum_hands_over);
         limit(&w, i, 0);
-        for (int n = 0; three_nodes_log_count(&w, i, TR_quorum_hands_over) == ways; n++) {
+        for (int n = 0; three_nodes_log_count(&w, i, TR_quorum_hands_over) == handovers; n++) {
             CHECK(n < w.topics);
             three_nodes_delete_topic(&w, other, n);
         }
@@ -146,8 +145,8 @@ TEST(metadata_room, a_leader_without_room_hands_over)
 
 /* ---- a start without disk space ---- */
 
-/* One of three waits and is a voter again when there is space; the others go on. */
-TEST(metadata_room, a_start_of_one_of_three_waits)
+/* If one of three voters starts with a full disk, it waits while the others keep working. It rejoins once there is free space. */
+TEST(metadata_room, a_voter_waits_for_free_space_at_startup)
 {
     for (uint64_t seed = 21; seed <= 28; seed++) {
         struct three_nodes w;
@@ -178,8 +177,8 @@ TEST(metadata_room, a_start_of_one_of_three_waits)
     }
 }
 
-/* The only voter waits, even at its first start, and can be stopped meanwhile. */
-TEST(metadata_room, a_start_of_the_only_voter_waits)
+/* If the only voter starts with a full disk, it waits for free space, even at its first start. It can be stopped while it waits. */
+TEST(metadata_room, the_only_voter_waits_for_free_space_at_startup)
 {
     static const char *const sets[] = {"metadata.log.dir=/meta"};
 
@@ -218,14 +217,14 @@ struct failing {
     int i;
 };
 
-static bool leads_no_more(void *arg)
+static bool has_other_leader(void *arg)
 {
     const struct failing *f = arg;
 
     return three_nodes_leader(f->w) >= 0 && three_nodes_leader(f->w) != f->i;
 }
 
-/* If the leader's disk hangs another one leads. The node follows when its disk answers again. */
+/* If the leader's disk hangs, another voter takes over. The old leader becomes a follower once its disk responds again. */
 TEST(metadata_room, a_leaders_disk_hangs)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -238,7 +237,7 @@ TEST(metadata_room, a_leaders_disk_hangs)
         other = (i + 1) % N;
         sim_disk_stall(w.sim, i + 1, sim_now(w.sim) + 20000 * NS_PER_MS);
         three_nodes_create_begin(&w, other);
-        CHECK(sim_run(w.sim, leads_no_more, &f, 5000 * NS_PER_MS));
+        CHECK(sim_run(w.sim, has_other_leader, &f, 5000 * NS_PER_MS));
         three_nodes_wait_created(&w, other, 1000);
         three_nodes_run(&w, 16000);
         CHECK_EQ(three_nodes_log_count(&w, i, TR_metadata_disk_stalled), 1);

@@ -7,7 +7,7 @@
 enum { SOON_MS = 15, STALL_MS = 400, NEVER_MS = 5000, BUSY = 40 };
 
 /* Does every NET loop of node i have the last topic? */
-static bool shows(const struct three_nodes *w, int i)
+static bool is_visible(const struct three_nodes *w, int i)
 {
     const struct node *n = w->v[i]->node;
     char name[16];
@@ -29,9 +29,9 @@ static int follower(const struct three_nodes *w)
     return (three_nodes_leader(w) + 1) % N;
 }
 
-/* A broker answers only when it shows the change, even if it is far behind the controller. Commits reach it
- * at once, not with the next heartbeat. */
-TEST(visible_changes, answered_changes_are_visible)
+/* A broker responds to CreateTopics only once its own metadata has the topic, even if it lags behind the controller. Commits reach it at
+ * once, not with the next heartbeat. */
+TEST(visible_changes, acknowledged_changes_are_visible)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct three_nodes w;
@@ -40,22 +40,21 @@ TEST(visible_changes, answered_changes_are_visible)
         for (int n = 0; n < 4 * N; n++) {
             three_nodes_create_begin(&w, n % N);
             three_nodes_wait_created(&w, n % N, SOON_MS);
-            CHECK(shows(&w, n % N));
+            CHECK(is_visible(&w, n % N));
         }
         stall(&w, follower(&w), STALL_MS);
         three_nodes_create_begin(&w, follower(&w));
         three_nodes_run(&w, STALL_MS - 50);
         CHECK(!w.responded[follower(&w)]);
         three_nodes_wait_created(&w, follower(&w), 200);
-        CHECK(shows(&w, follower(&w)) &&
+        CHECK(is_visible(&w, follower(&w)) &&
               three_nodes_log_count(&w, follower(&w), TR_response_before_image) == 0);
         three_nodes_drop(&w);
     }
 }
 
-/* A broker that gets no new images answers after a second, or when the request's time is over, and logs that
- * once. */
-TEST(visible_changes, a_broker_without_news_answers_late)
+/* If a broker's metadata doesn't catch up with a change, the broker responds anyway after a second, and logs that once. */
+TEST(visible_changes, a_stalled_broker_responds_after_a_second)
 {
     struct three_nodes w;
     int f;
@@ -68,19 +67,20 @@ TEST(visible_changes, a_broker_without_news_answers_late)
         three_nodes_run(&w, 990);
         CHECK(!w.responded[f]);
         three_nodes_wait_created(&w, f, 100);
-        CHECK(!shows(&w, f));
+        CHECK(!is_visible(&w, f));
     }
     CHECK_EQ(three_nodes_log_count(&w, f, TR_response_before_image), 1);
     three_nodes_run(&w, NEVER_MS);
-    CHECK(shows(&w, f));
+    CHECK(is_visible(&w, f));
     stall(&w, f, 0);
     three_nodes_create_begin(&w, f);
     three_nodes_wait_created(&w, f, 200);
-    CHECK(shows(&w, f));
+    CHECK(is_visible(&w, f));
     three_nodes_drop(&w);
 }
 
-/* A broker reports that a topic exists only when it shows the topic: the request may be a repeated one that has created it. */
+/* A broker returns TOPIC_ALREADY_EXISTS only once its own metadata has the topic, because the request may be a retry of the one that
+ * created it. */
 TEST(visible_changes, a_topic_that_exists_is_visible)
 {
     const struct CreateTopicsResponse *out;
@@ -97,7 +97,7 @@ TEST(visible_changes, a_topic_that_exists_is_visible)
     CHECK(sim_run(w.sim, three_nodes_has_response, &w.responded[f], 2 * STALL_MS * NS_PER_MS));
     out = w.requests[f].out;
     CHECK_EQ(out->topics.v[0].error_code, err_wire(E_TOPIC_ALREADY_EXISTS));
-    CHECK(shows(&w, f));
+    CHECK(is_visible(&w, f));
     three_nodes_drop(&w);
 }
 
@@ -105,8 +105,8 @@ static void idle(struct msg *msg)
 {
 }
 
-/* The answer waits for a busy NET loop, because the client's next connection may be there. */
-TEST(visible_changes, busy_loops_show_it_too)
+/* The response to a change waits until even a busy NET loop has the new metadata, because the client's next connection may land there. */
+TEST(visible_changes, a_change_is_visible_on_busy_loops)
 {
     static const char *const sets[] = {"num.network.threads=3"};
     struct sim_options o = sim_plain(7);

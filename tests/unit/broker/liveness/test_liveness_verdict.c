@@ -17,12 +17,15 @@ static const struct verdict_row VERDICTS[] = {
     {{1000, 2000, -1}, 2250, LIVENESS_ALIVE, 10000},    /* grace is over: its session decides */
     {{1000, 2000, 2000}, 2000, LIVENESS_DEAD, 0},       /* refused in the same step */
     {{1000, 2000, 2100}, 2100, LIVENESS_DEAD, 0},       /* refused at a later probe */
-    {{1000, 2000, 1500}, 2000, LIVENESS_SUSPECTED, 2050}, /* an older refusal is of another time */
-    {{2010, 2000, 2005}, 2010, LIVENESS_ALIVE, 11010},    /* heard since */
+    {{1000, 2000, 1500},
+     2000,
+     LIVENESS_SUSPECTED,
+     2050},                                            /* a refusal from before the disconnect is ignored */
+    {{2010, 2000, 2005}, 2010, LIVENESS_ALIVE, 11010}, /* a heartbeat arrived afterwards */
     {{1000, 9990, -1}, 9990, LIVENESS_SUSPECTED, 10000},
 };
 
-/* A broker whose kernel says so is dead at once; a paused one lives as long as its session. */
+/* A disconnected broker whose port refuses connections is dead at once. A paused broker counts as alive until its session expires. */
 TEST_EACH(liveness_verdict, verdict_follows_the_evidence, VERDICTS)
 {
     const struct liveness_rules rules = {.grace_ms = 250, .session_ms = 9000};

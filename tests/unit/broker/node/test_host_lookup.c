@@ -4,7 +4,7 @@
 enum { SOON_MS = 3000, LONG_MS = 30000 };
 
 struct dead_name {
-    bool formatted; /* voters that may come and go, else controller.quorum.voters */
+    bool formatted; /* dynamic voters; if false, controller.quorum.voters */
     enum err found;
     int64_t takes_ms;
 };
@@ -29,7 +29,7 @@ static void create_at(struct three_nodes *w, int i)
     three_nodes_wait_created(w, i, SOON_MS);
 }
 
-/* All nodes are up and unfenced. */
+/* Restores all names, waits until all nodes are up and unfenced, and drops them. */
 static void end(struct three_nodes *w)
 {
     for (int i = 1; i <= N; i++)
@@ -54,7 +54,7 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
     sim_name(w.sim, 3, row->found, row->takes_ms * NS_PER_MS);
     for (int i = 0; i < N; i++)
         weir_node_crash(w.v[i], SIM_POWER);
-    for (int round = 0; round < 2; round++) { /* in the second one the other one runs already */
+    for (int round = 0; round < 2; round++) { /* in the second round, one of the two is already running */
         for (int i = 0; i < 2; i++)
             if (!w.v[i]->io)
                 weir_node_start(w.v[i]);
@@ -104,7 +104,8 @@ TEST(host_lookup, names_are_resolved_later)
     }
 }
 
-/* A node that gets no thread for a lookup says so and goes on. It finds the others when there are threads again. */
+/* If a node can't start a thread for a DNS lookup, it logs that and keeps running. It finds the other nodes once threads are available
+ * again. */
 TEST(host_lookup, a_lookup_without_a_thread_is_tried_again)
 {
     struct three_nodes w;

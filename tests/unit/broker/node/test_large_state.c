@@ -285,7 +285,7 @@ static clock_t balance_beside_a_member_without_topics(int n)
     return took;
 }
 
-/* All of them get their partitions from the first member, or else from nobody. */
+/* The new members get all their partitions from the first member, or from the unassigned ones if members_before is 0. */
 static clock_t add_many_members(int n, int members_before)
 {
     static const int32_t first[] = {0};
@@ -372,7 +372,8 @@ static const struct {
     {add_one_topic_in_many_entries, 4000},
 };
 
-/* With 16 times the state a step takes about 16 times as long, and not 256 times. */
+/* Each of these operations on a map, group or transaction takes linear time: 16 times the state takes about 16 times as long, not 256
+ * times. */
 TEST_EACH(large_state, a_step_takes_linear_time, steps)
 {
     test_check_linear(row->step, row->n, 20);
@@ -392,7 +393,7 @@ TEST(large_state, a_subscription_with_too_many_topics_is_refused)
     group_world_drop(&w);
 }
 
-/* A partition counts with the memory that its marker will take, because all transactions may time out together. */
+/* Each partition in a transaction reserves memory for its end marker, because all transactions may time out together. */
 TEST(large_state, partitions_of_a_transaction_reserve_memory_for_their_markers)
 {
     enum { PARTITIONS = 1000 };
@@ -411,7 +412,7 @@ TEST(large_state, partitions_of_a_transaction_reserve_memory_for_their_markers)
     heap_drop(markers);
 }
 
-/* The search for expired offsets goes in steps, even if it finds none. */
+/* The scan for expired offsets is split into several steps, even if it finds none. */
 TEST(large_state, expiry_looks_at_a_part_of_the_groups_in_one_step)
 {
     struct group_world w;
@@ -435,16 +436,17 @@ static bool is_visible(const void *arg, struct slice topic)
     return true;
 }
 
-static bool has_no_room(struct allowance *a, size_t bytes)
+static bool deny_memory(struct allowance *a, size_t bytes)
 {
     (void)a, (void)bytes;
     return false;
 }
 
-/* Many heartbeats may search for topics at the same time, so the names that each has found count as memory of its request. */
+/* The topic names that a regex subscription matches count toward the request's memory, because many heartbeats may search at once. The
+ * search fails at the limit. */
 TEST(large_state, a_search_for_topics_ends_when_its_request_has_no_memory)
 {
-    struct allowance allowance = {.count = has_no_room};
+    struct allowance allowance = {.count = deny_memory};
     struct topic_search search;
     struct group_world w;
 

@@ -1,4 +1,4 @@
-/* Images reach every loop before the answers that depend on them. */
+/* A metadata image reaches every loop before any response that depends on it. */
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
 #include "broker/node/node.h"
@@ -8,14 +8,14 @@
 enum { LOOPS_MAX = 16 };
 
 /* Checks from one loop whether its image has the topic. */
-struct look {
+struct image_check {
     struct msg msg;
-    struct asked *asked;
+    struct creation *creation;
     const struct image *const *image;
 };
 
 /* Creates a topic from a NET loop, like a request. */
-struct asked {
+struct creation {
     struct msg go;
     struct control_call call;
     struct arena arena;
@@ -23,45 +23,45 @@ struct asked {
     struct CreateTopicsRequest_CreatableTopic topic;
     struct CreateTopicsResponse out;
     struct net_loop *net;
-    struct look looks[LOOPS_MAX];
-    int n_looks, n_found, n_looked;
+    struct image_check checks[LOOPS_MAX];
+    int n_checks, n_found, n_checked;
     char name[16];
 };
 
-static void look(struct msg *msg)
+static void check_image(struct msg *msg)
 {
-    struct look *l = container_of(msg, struct look, msg);
+    struct image_check *l = container_of(msg, struct image_check, msg);
 
-    l->asked->n_looked++;
-    l->asked->n_found += image_topic_by_name(*l->image, SLICE(l->asked->name)) != NULL;
+    l->creation->n_checked++;
+    l->creation->n_found += image_topic_by_name(*l->image, SLICE(l->creation->name)) != NULL;
 }
 
 /* Checks the loop of the request at once, and the others as soon as a message from it has arrived. */
-static void made(struct control_call *call)
+static void on_created(struct control_call *call)
 {
-    struct asked *a = call->arg;
+    struct creation *a = call->arg;
     struct node *n = a->net->node;
 
     CHECK(!call->err && a->out.topics.n == 1 && a->out.topics.v[0].error_code == 0);
     CHECK(image_topic_by_name(a->net->image, SLICE(a->name)));
     for (int i = 0; i < n->n_net + n->disks->n; i++) {
-        struct look *l = &a->looks[a->n_looks++];
-        *l = (struct look){.asked = a};
+        struct image_check *l = &a->checks[a->n_checks++];
+        *l = (struct image_check){.creation = a};
         l->image = i < n->n_net ? &n->net[i]->image : &n->disks->v[i - n->n_net]->image;
-        loop_post(i < n->n_net ? n->net[i]->loop : n->disks->v[i - n->n_net]->loop, &l->msg, look);
+        loop_post(i < n->n_net ? n->net[i]->loop : n->disks->v[i - n->n_net]->loop, &l->msg, check_image);
     }
 }
 
-static bool is_made(void *arg)
+static bool is_checked(void *arg)
 {
-    const struct asked *a = arg;
+    const struct creation *a = arg;
 
-    return a->n_looks > 0 && a->n_looked == a->n_looks;
+    return a->n_checks > 0 && a->n_checked == a->n_checks;
 }
 
-static void make(struct msg *msg)
+static void create_topic(struct msg *msg)
 {
-    struct asked *a = container_of(msg, struct asked, go);
+    struct creation *a = container_of(msg, struct creation, go);
 
     proto_defaults(&CreateTopicsRequest_type, &a->in);
     proto_defaults(&CreateTopicsRequest_CreatableTopic_type, &a->topic);
@@ -78,13 +78,13 @@ static void make(struct msg *msg)
                                     .out = &a->out,
                                     .version = 7,
                                     .arena = &a->arena,
-                                    .done = made,
+                                    .done = on_created,
                                     .arg = a};
     control_call(&a->call);
 }
 
-/* The image is on the answering loop, and on every other loop that gets a message from it. */
-TEST(publisher, images_come_before_answers)
+/* When a metadata change completes, the responding loop has the new image, and so does any loop that then gets a message from it. */
+TEST(publisher, images_arrive_before_responses)
 {
     static const char *const sets[] = {"num.network.threads=3", "num.io.threads=4"};
 
@@ -93,13 +93,13 @@ TEST(publisher, images_come_before_answers)
         struct node *n = w->whole->node;
 
         for (int i = 0; i < n->n_net; i++) {
-            struct asked a = {.net = n->net[i]};
+            struct creation a = {.net = n->net[i]};
             snprintf(a.name, sizeof(a.name), "t-%d", i);
             arena_init(&a.arena, n->heap, SIZE_MAX);
-            loop_post(a.net->loop, &a.go, make);
+            loop_post(a.net->loop, &a.go, create_topic);
             node_run(w, 1000);
-            CHECK(a.n_looks == n->n_net + n->disks->n && a.n_looked == a.n_looks);
-            CHECK_EQ(a.n_found, a.n_looks);
+            CHECK(a.n_checks == n->n_net + n->disks->n && a.n_checked == a.n_checks);
+            CHECK_EQ(a.n_found, a.n_checks);
             arena_drop(&a.arena);
         }
         node_world_drop(w);
@@ -109,7 +109,7 @@ TEST(publisher, images_come_before_answers)
 /* ---- many in a row ---- */
 
 /* A DISK loop without requests. */
-struct rester {
+struct idle_loop {
     struct node *node;
     struct loop *loop;
     struct image_slot slot;
@@ -117,47 +117,48 @@ struct rester {
     int64_t offset;
 };
 
-static void rester_adopted(struct image_slot *slot, const struct published *old, const struct published *now)
+static void idle_loop_adopted(struct image_slot *slot, const struct published *old,
+                              const struct published *now)
 {
-    struct rester *r = container_of(slot, struct rester, slot);
+    struct idle_loop *r = container_of(slot, struct idle_loop, slot);
 
     r->adopted++;
     r->offset = now->image->offset;
 }
 
-static void rester_begin(struct loop *loop, void *arg)
+static void idle_loop_begin(struct loop *loop, void *arg)
 {
-    struct rester *r = arg;
+    struct idle_loop *r = arg;
 
-    control_slot(r->node->control, &r->slot, r->loop, LOOP_DISK, rester_adopted);
+    control_slot(r->node->control, &r->slot, r->loop, LOOP_DISK, idle_loop_adopted);
 }
 
 static bool has_newest(void *arg)
 {
-    const struct rester *r = arg;
+    const struct idle_loop *r = arg;
 
     return r->offset == control_image(r->node->control)->offset;
 }
 
-/* An idle loop isn't woken for each image of a series, and soon has the newest. */
+/* During a burst of metadata changes, an idle loop isn't woken for each image, but it soon has the newest one. */
 TEST(publisher, idle_loops_are_not_woken_for_each_image)
 {
-    enum { MADE = 60, SOON_NS = 7000000 };
+    enum { TOPICS = 60, SOON_NS = 7000000 };
     struct node_world *w = node_world_new(3, 1, NULL, 0);
     struct node *n = w->whole->node;
-    struct rester r = {.node = n, .loop = loop_start(n->io, LOOP_DISK, "rester")};
+    struct idle_loop r = {.node = n, .loop = loop_start(n->io, LOOP_DISK, "rester")};
 
-    CHECK(sim_call(w->sim, n->io, LOOP_DISK, rester_begin, &r));
-    for (int i = 0; i < MADE; i++) {
-        struct asked a = {.net = n->net[0]};
+    CHECK(sim_call(w->sim, n->io, LOOP_DISK, idle_loop_begin, &r));
+    for (int i = 0; i < TOPICS; i++) {
+        struct creation a = {.net = n->net[0]};
         snprintf(a.name, sizeof(a.name), "t-%d", i);
         arena_init(&a.arena, n->heap, SIZE_MAX);
-        loop_post(a.net->loop, &a.go, make);
-        CHECK(sim_run(w->sim, is_made, &a, 1000000000));
+        loop_post(a.net->loop, &a.go, create_topic);
+        CHECK(sim_run(w->sim, is_checked, &a, 1000000000));
         arena_drop(&a.arena);
     }
     CHECK(sim_run(w->sim, has_newest, &r, SOON_NS));
-    CHECK(r.adopted > 0 && r.adopted < MADE / 2);
+    CHECK(r.adopted > 0 && r.adopted < TOPICS / 2);
     node_world_crash(w, SIM_PROCESS); /* nobody stops this loop */
     node_world_drop(w);
 }

@@ -66,8 +66,8 @@ static const struct {
     int16_t (*add)(struct group_world *w, const char *group, int i);
 } additions[] = {{add_member}, {add_member_id}, {add_consumer}, {add_offset}, {add_pending_offset}};
 
-/* However one group grows, it gets only a part of the memory, and other groups can do the same. */
-TEST_EACH(state_memory, one_group_leaves_room_for_others, additions)
+/* However a group grows, it gets only a part of the memory for groups, so other groups can still grow. */
+TEST_EACH(state_memory, one_group_leaves_memory_for_others, additions)
 {
     struct group_world w;
     int16_t code = 0;
@@ -81,7 +81,7 @@ TEST_EACH(state_memory, one_group_leaves_room_for_others, additions)
     group_world_drop(&w);
 }
 
-/* When no new group fits, the groups that exist commit, take members and rebalance, also after they were loaded again. */
+/* When there is no memory for a new group, existing groups can still commit, add members and rebalance, even after a failover. */
 TEST_EACH(state_memory, groups_go_on_when_no_new_one_fits, additions)
 {
     struct group_client c[2] = {{.id = "one", .group = "new", .topics = 1},
@@ -105,8 +105,8 @@ TEST_EACH(state_memory, groups_go_on_when_no_new_one_fits, additions)
     group_world_drop(&w);
 }
 
-/* A broker that has loaded more than its limit answers heartbeats, takes commits to existing keys, and lets members leave. */
-TEST(state_memory, what_adds_nothing_works_beyond_the_limit)
+/* A broker that has loaded more state than its limit still handles heartbeats, commits to existing keys, and members that leave. */
+TEST(state_memory, requests_that_add_no_state_work_beyond_the_limit)
 {
     struct group_client c = {.id = "one", .group = "new", .topics = 1};
     struct group_request *joined;
@@ -155,7 +155,7 @@ TEST(state_memory, partitions_move_beyond_the_limit)
     group_world_drop(&w);
 }
 
-/* Whatever the memory, a classic group doesn't grow far beyond what its record can store. */
+/* Even without a memory limit, a classic group refuses members once it has outgrown what its record can store. */
 TEST(state_memory, classic_group_is_limited_by_its_record)
 {
     struct group_world w;
@@ -168,7 +168,7 @@ TEST(state_memory, classic_group_is_limited_by_its_record)
     group_world_drop(&w);
 }
 
-/* A node with 512 MB has room for a group of 1,000 members. */
+/* A group of 1,000 members fits within the limit of a node with 512 MB. */
 TEST(state_memory, large_group_fits_on_a_small_node)
 {
     struct group_request *joined[1000];
@@ -251,7 +251,8 @@ static const struct {
              {node_add_transactional_id, E_COORDINATOR_NOT_AVAILABLE},
              {node_add_topic, E_POLICY_VIOLATION}};
 
-/* A node's limits follow from its memory and hold after a restart. It counts each refusal. */
+/* A node refuses new groups, transactional ids and topics at a limit derived from its memory, also after a restart. It counts each
+ * refusal. */
 TEST_EACH(state_memory, node_refuses_what_does_not_fit, kinds)
 {
     const char *sets[] = {"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2"};
@@ -275,7 +276,7 @@ TEST_EACH(state_memory, node_refuses_what_does_not_fit, kinds)
     node_world_stop(w);
     node_world_start(w);
     node_run(w, 500);
-    for (int i = 0; i < 100 && row->add(w, n) == 0; i++) /* loading may leave a little more room */
+    for (int i = 0; i < 100 && row->add(w, n) == 0; i++) /* loading may use a little less memory */
         n++;
     CHECK_EQ(row->add(w, n), err_wire(row->err));
     CHECK(n < 100);
@@ -285,11 +286,11 @@ TEST_EACH(state_memory, node_refuses_what_does_not_fit, kinds)
 
 /* ---- metadata ---- */
 
-#define ASK(w, Api, decide, in, version)                                                                     \
-    ((struct Api##Response *)ask(w, decide, in, &Api##Response_type, version))
+#define CALL_CONTROLLER(w, Api, decide, in, version)                                                         \
+    ((struct Api##Response *)call_controller(w, decide, in, &Api##Response_type, version))
 
-static void *ask(struct ctl_world *w, ctl_decide_fn decide, const void *in, const struct proto_type *response,
-                 int16_t version)
+static void *call_controller(struct ctl_world *w, ctl_decide_fn decide, const void *in,
+                             const struct proto_type *response, int16_t version)
 {
     void *out = proto_new(response, &w->arena, 1);
 
@@ -305,7 +306,7 @@ static int16_t add_partitions(struct ctl_world *w, int i)
     in->topics.v[0].name = SLICE("t");
     in->topics.v[0].count = 2 + 3 * i;
     in->topics.v[0].assignments.n = -1;
-    return ASK(w, CreatePartitions, decide_create_partitions, in, 3)->results.v[0].error_code;
+    return CALL_CONTROLLER(w, CreatePartitions, decide_create_partitions, in, 3)->results.v[0].error_code;
 }
 
 static int16_t add_setting(struct ctl_world *w, int i)
@@ -317,7 +318,7 @@ static int16_t add_setting(struct ctl_world *w, int i)
     in->resources.v[0].resource_name = SLICE(long_name(&w->arena, i, 10000));
     PROTO_ARRAY_NEW(&w->arena, AlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
     in->resources.v[0].configs.v[0].name = in->resources.v[0].configs.v[0].value = SLICE("x");
-    return ASK(w, AlterConfigs, decide_alter_configs, in, 2)->responses.v[0].error_code;
+    return CALL_CONTROLLER(w, AlterConfigs, decide_alter_configs, in, 2)->responses.v[0].error_code;
 }
 
 static int16_t add_acl(struct ctl_world *w, int i)
@@ -333,7 +334,7 @@ static int16_t add_acl(struct ctl_world *w, int i)
                                                .host = SLICE("*"),
                                                .operation = OP_READ,
                                                .permission_type = ACL_ALLOW};
-    return ASK(w, CreateAcls, decide_create_acls, in, 3)->results.v[0].error_code;
+    return CALL_CONTROLLER(w, CreateAcls, decide_create_acls, in, 3)->results.v[0].error_code;
 }
 
 static int16_t add_quota(struct ctl_world *w, int i)
@@ -349,7 +350,7 @@ static int16_t add_quota(struct ctl_world *w, int i)
     PROTO_ARRAY_NEW(&w->arena, AlterClientQuotasRequest_OpData, e->ops, 1);
     e->ops.v[0].key = SLICE("producer_byte_rate");
     e->ops.v[0].value = 1000;
-    return ASK(w, AlterClientQuotas, decide_alter_client_quotas, in, 1)->entries.v[0].error_code;
+    return CALL_CONTROLLER(w, AlterClientQuotas, decide_alter_client_quotas, in, 1)->entries.v[0].error_code;
 }
 
 static int16_t add_user(struct ctl_world *w, int i)
@@ -364,14 +365,14 @@ static int16_t add_user(struct ctl_world *w, int i)
         .iterations = 4096,
         .salt = SLICE(long_name(&w->arena, i, 1000)),
         .salted_password = SLICE(long_name(&w->arena, i, 32))};
-    return ASK(w, AlterUserScramCredentials, decide_alter_scram, in, 0)->results.v[0].error_code;
+    return CALL_CONTROLLER(w, AlterUserScramCredentials, decide_alter_scram, in, 0)->results.v[0].error_code;
 }
 
 static const struct {
     int16_t (*add)(struct ctl_world *w, int i);
 } changes[] = {{add_partitions}, {add_setting}, {add_acl}, {add_quota}, {add_user}};
 
-/* Every kind of metadata that clients create counts, and a deletion makes room again. */
+/* Every kind of metadata that clients create counts toward the memory limit, and deleting a topic frees memory again. */
 TEST_EACH(state_memory, metadata_is_limited, changes)
 {
     struct DeleteTopicsRequest removal;
@@ -394,7 +395,8 @@ TEST_EACH(state_memory, metadata_is_limited, changes)
     proto_defaults(&DeleteTopicsRequest_type, &removal);
     removal.topic_names.v = &topic.topics.v[0].name;
     removal.topic_names.n = 1;
-    CHECK_EQ(ASK(&w, DeleteTopics, decide_delete_topics, &removal, 5)->responses.v[0].error_code, 0);
+    CHECK_EQ(CALL_CONTROLLER(&w, DeleteTopics, decide_delete_topics, &removal, 5)->responses.v[0].error_code,
+             0);
     CHECK_EQ(row->add(&w, n), 0);
     ctl_world_stop(&w);
 }

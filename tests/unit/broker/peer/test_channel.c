@@ -1,5 +1,5 @@
-/* Channels of the node of net_world. It calls itself by its node id, and by its address as if it were another node. The home loop
- * is a DISK loop. */
+/* Tests channels on net_world's node. The node calls itself by its id, or by its address as if it were another node. The caller runs on
+ * a DISK loop. */
 #include "base/call.h"
 #include "broker/peer/channel.h"
 #include "tests/unit/broker/support/net_world.h"
@@ -168,7 +168,7 @@ TEST(channel, a_call_to_itself_takes_no_socket)
     caller_drop(&c);
 }
 
-/* A call to itself needs no ACL. The same request on a connection does. */
+/* A node's local call to itself needs no ACL, but the same request over a connection does. */
 TEST(channel, only_a_call_to_itself_has_the_node_s_authority)
 {
     const struct authorizer denies_all = {0};
@@ -195,7 +195,7 @@ TEST(channel, a_call_to_itself_fails_until_the_broker_serves)
     caller_drop(&c);
 }
 
-/* A call to itself times out like any other, and a later response is dropped. */
+/* A node's call to itself times out like any other call, and a late response is dropped. */
 TEST(channel, a_call_to_itself_times_out)
 {
     struct caller c;
@@ -211,7 +211,7 @@ TEST(channel, a_call_to_itself_times_out)
     caller_drop(&c);
 }
 
-/* If the handler aborts a call to itself, the caller sees what it would see on a connection. */
+/* If the handler aborts a node's call to itself, the caller gets E_RESET, as it would over a connection. */
 TEST(channel, an_aborted_call_to_itself_is_reset)
 {
     struct caller c;

@@ -85,7 +85,8 @@ static void *default_request(struct tool *t, int16_t api_key)
     return proto_new(proto_api(api_key)->request, &t->arena, 1);
 }
 
-static struct client_call *ask(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+static struct client_call *send_call(struct tool *t, struct client_route route, int16_t api_key,
+                                     const void *in)
 {
     struct client_call *call = arena_alloc(&t->arena, sizeof(*call));
 
@@ -97,14 +98,14 @@ static struct client_call *ask(struct tool *t, struct client_route route, int16_
     return call;
 }
 
-static void ask_versions_thrice(struct tool *t)
+static void send_api_versions_thrice(struct tool *t)
 {
     struct ApiVersionsRequest *in = default_request(t, API_ApiVersions);
 
     in->client_software_name = SLICE("tool");
     in->client_software_version = SLICE("1");
     for (int i = 0; i < 3; i++)
-        t->calls[i] = ask(t, client_any(), API_ApiVersions, in);
+        t->calls[i] = send_call(t, client_any(), API_ApiVersions, in);
 }
 
 static bool announces(const struct ApiVersionsResponse *out, int16_t key)
@@ -121,7 +122,7 @@ TEST(client, parallel_calls_get_their_responses)
     struct net_world *w = net_world_new(1);
     struct tool t;
 
-    tool_start(&t, w, "10.0.0.1:9092", ask_versions_thrice);
+    tool_start(&t, w, "10.0.0.1:9092", send_api_versions_thrice);
     net_world_run(w, 100);
     CHECK_EQ(t.completed, 1);
     for (int i = 0; i < 3; i++) {
@@ -142,7 +143,7 @@ TEST(client, tries_every_bootstrap_address)
     struct net_world *w = net_world_new(2);
     struct tool t;
 
-    tool_start(&t, w, "10.0.0.1:1, 10.0.0.1:9092", ask_versions_thrice);
+    tool_start(&t, w, "10.0.0.1:1, 10.0.0.1:9092", send_api_versions_thrice);
     net_world_run(w, 500);
     CHECK_EQ(t.completed, 1);
     CHECK_OK(t.calls[2]->err);
@@ -150,7 +151,8 @@ TEST(client, tries_every_bootstrap_address)
     net_world_drop(w);
 }
 
-/* One that says nothing is left after its time, which doubles while it stays silent, up to a bound. */
+/* If a bootstrap address is silent, the client tries the next one after the setup timeout. That timeout doubles with each failure, up to
+ * a maximum. */
 TEST(client, a_silent_address_is_left_for_the_next)
 {
     struct net_world *w = net_world_new(3);
@@ -158,7 +160,7 @@ TEST(client, a_silent_address_is_left_for_the_next)
 
     sim_node(w->sim, 3);
     sim_partition(w->sim, 2, 3, true);
-    tool_start(&t, w, "10.0.0.3:1, 10.0.0.3:2, 10.0.0.3:3, 10.0.0.1:9092", ask_versions_thrice);
+    tool_start(&t, w, "10.0.0.3:1, 10.0.0.3:2, 10.0.0.3:3, 10.0.0.1:9092", send_api_versions_thrice);
     net_world_run(w, 450);
     CHECK_EQ(t.completed, 0);
     net_world_run(w, 150);
@@ -168,13 +170,13 @@ TEST(client, a_silent_address_is_left_for_the_next)
     net_world_drop(w);
 }
 
-/* When no address answers, each call ends with the last refusal. */
+/* If all bootstrap addresses refuse the connection, each call fails with E_REFUSED. */
 TEST(client, refusal_ends_the_calls)
 {
     struct net_world *w = net_world_new(3);
     struct tool t;
 
-    tool_start(&t, w, "10.0.0.1:1,10.0.0.1:2", ask_versions_thrice);
+    tool_start(&t, w, "10.0.0.1:1,10.0.0.1:2", send_api_versions_thrice);
     net_world_run(w, 500);
     CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_REFUSED);
@@ -187,29 +189,29 @@ static const struct {
     const char *text;
 } bad_lists[] = {{""}, {"host"}, {":9092"}, {"host:"}, {"host:0"}, {"host:99999"}, {"a:1,b"}, {"host:12x"}};
 
-/* A bootstrap list that isn't one is refused at once. */
+/* client_new() rejects a malformed bootstrap list. */
 TEST_EACH(client, bad_bootstrap_lists, bad_lists)
 {
     struct net_world *w = net_world_new(4);
     struct tool t;
 
-    tool_start(&t, w, row->text, ask_versions_thrice);
+    tool_start(&t, w, row->text, send_api_versions_thrice);
     CHECK_EQ(t.new_err, E_INVALID_REQUEST);
     net_world_drop(w);
 }
 
-static void ask_vote(struct tool *t)
+static void send_vote(struct tool *t)
 {
-    t->calls[0] = ask(t, client_any(), API_Vote, default_request(t, API_Vote));
+    t->calls[0] = send_call(t, client_any(), API_Vote, default_request(t, API_Vote));
 }
 
-/* A call that the node has no version for says so. */
+/* A call fails with UNSUPPORTED_VERSION if the client and the node share no version of its API. */
 TEST(client, no_version_in_common)
 {
     struct net_world *w = net_world_new(5);
     struct tool t;
 
-    tool_start(&t, w, "10.0.0.1:9092", ask_vote);
+    tool_start(&t, w, "10.0.0.1:9092", send_vote);
     net_world_run(w, 100);
     CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_UNSUPPORTED_VERSION);
@@ -217,7 +219,7 @@ TEST(client, no_version_in_common)
     net_world_drop(w);
 }
 
-/* ---- Routing: the node announces Metadata, and tells of one broker and one topic ---- */
+/* ---- Routing: the node supports Metadata, and reports one broker and one topic ---- */
 
 static void announce_metadata(struct request *r)
 {
@@ -230,7 +232,7 @@ static void announce_metadata(struct request *r)
     request_respond(r);
 }
 
-static void answer_metadata(struct request *r)
+static void respond_metadata(struct request *r)
 {
     const struct MetadataRequest *in = r->in;
     struct MetadataResponse *out = r->out;
@@ -263,28 +265,29 @@ static void answer_metadata(struct request *r)
     request_respond(r);
 }
 
-static void ask_leaders(struct tool *t)
+static void send_to_leaders(struct tool *t)
 {
     struct ApiVersionsRequest *in = default_request(t, API_ApiVersions);
 
     in->client_software_name = in->client_software_version = SLICE("1");
-    t->calls[0] = ask(t, client_leader(SLICE("here"), 0), API_ApiVersions, in);
-    t->calls[1] = ask(t, client_leader(SLICE("gone"), 0), API_ApiVersions, in);
-    t->calls[2] = ask(t, client_leader(SLICE("here"), 1), API_ApiVersions, in);
-    t->calls[3] = ask(t, client_controller(), API_ApiVersions, in);
+    t->calls[0] = send_call(t, client_leader(SLICE("here"), 0), API_ApiVersions, in);
+    t->calls[1] = send_call(t, client_leader(SLICE("gone"), 0), API_ApiVersions, in);
+    t->calls[2] = send_call(t, client_leader(SLICE("here"), 1), API_ApiVersions, in);
+    t->calls[3] = send_call(t, client_controller(), API_ApiVersions, in);
 }
 
-/* A call for a leader or the controller finds it, waits while there is none, and fails for a topic that isn't there. */
+/* The client routes calls to a partition's leader or to the controller. A call waits while its partition has no leader, and fails if the
+ * topic doesn't exist. */
 TEST(client, finds_leaders_and_the_controller)
 {
     struct net_world *w = net_world_new(6);
     struct tool t;
 
     w->versions = announce_metadata;
-    w->run = answer_metadata;
-    tool_start(&t, w, "10.0.0.1:9092", ask_leaders);
+    w->run = respond_metadata;
+    tool_start(&t, w, "10.0.0.1:9092", send_to_leaders);
     net_world_run(w, 100);
-    CHECK_EQ(w->n_ran, 1); /* one question for all */
+    CHECK_EQ(w->n_ran, 1); /* one Metadata request for all calls */
     CHECK_EQ(t.completed, 0);
     CHECK_OK(t.calls[0]->err);
     CHECK(t.calls[0]->out && t.calls[3]->out);
@@ -297,23 +300,23 @@ TEST(client, finds_leaders_and_the_controller)
     net_world_drop(w);
 }
 
-static void ask_damaged(struct tool *t)
+static void send_to_damaged_topic(struct tool *t)
 {
     struct ApiVersionsRequest *in = default_request(t, API_ApiVersions);
 
     in->client_software_name = in->client_software_version = SLICE("1");
-    t->calls[0] = ask(t, client_leader(SLICE("damaged"), 0), API_ApiVersions, in);
+    t->calls[0] = send_call(t, client_leader(SLICE("damaged"), 0), API_ApiVersions, in);
 }
 
-/* A server whose partitions have impossible numbers has no leader to offer. */
+/* If a Metadata response has an impossible partition index, the client ignores the partition, and the call to its leader fails. */
 TEST(client, ignores_partitions_with_gaps)
 {
     struct net_world *w = net_world_new(8);
     struct tool t;
 
     w->versions = announce_metadata;
-    w->run = answer_metadata;
-    tool_start(&t, w, "10.0.0.1:9092", ask_damaged);
+    w->run = respond_metadata;
+    tool_start(&t, w, "10.0.0.1:9092", send_to_damaged_topic);
     net_world_run(w, 60000);
     CHECK_EQ(t.completed, 1);
     CHECK(t.calls[0]->err != E_OK);
@@ -321,8 +324,8 @@ TEST(client, ignores_partitions_with_gaps)
     net_world_drop(w);
 }
 
-/* The first answer has a long frame, the second a short one that decodes to much, the third is small. */
-static void answer_too_much(struct request *r)
+/* The first response has a long frame, the second has a short frame that decodes to a large structure, and the third is small. */
+static void respond_oversized(struct request *r)
 {
     struct MetadataResponse *out = r->out;
     int turn = (net_world_of(r)->n_ran - 1) % 3;
@@ -336,22 +339,22 @@ static void answer_too_much(struct request *r)
     request_respond(r);
 }
 
-static void ask_too_much(struct tool *t)
+static void request_oversized(struct tool *t)
 {
     for (int i = 0; i < 4; i++)
-        t->calls[i] = ask(t, client_any(), API_Metadata, default_request(t, API_Metadata));
+        t->calls[i] = send_call(t, client_any(), API_Metadata, default_request(t, API_Metadata));
     t->calls[3]->response_more = 1 << 20;
 }
 
-/* A response that is larger than its call allows, on the wire or decoded, ends that call and no other. */
+/* If a response exceeds its call's size limit, on the wire or decoded, only that call fails. */
 TEST(client, a_response_above_its_limit_is_dropped)
 {
     struct net_world *w = net_world_new(10);
     struct tool t;
 
     w->versions = announce_metadata;
-    w->run = answer_too_much;
-    tool_start(&t, w, "10.0.0.1:9092", ask_too_much);
+    w->run = respond_oversized;
+    tool_start(&t, w, "10.0.0.1:9092", request_oversized);
     net_world_run(w, 1000);
     CHECK_EQ(t.completed, 1);
     CHECK_EQ(t.calls[0]->err, E_MESSAGE_TOO_LARGE);
@@ -363,20 +366,20 @@ TEST(client, a_response_above_its_limit_is_dropped)
     net_world_drop(w);
 }
 
-static void ask_metadata(struct tool *t)
+static void send_metadata(struct tool *t)
 {
-    t->calls[0] = ask(t, client_any(), API_Metadata, default_request(t, API_Metadata));
-    t->calls[1] = ask(t, client_node(7), API_Metadata, default_request(t, API_Metadata));
+    t->calls[0] = send_call(t, client_any(), API_Metadata, default_request(t, API_Metadata));
+    t->calls[1] = send_call(t, client_node(7), API_Metadata, default_request(t, API_Metadata));
 }
 
-/* A node that doesn't answer costs a call its timeout and no more. */
+/* If the node doesn't respond, a call fails with E_TIMEOUT when its timeout expires. */
 TEST(client, silence_is_a_timeout)
 {
     struct net_world *w = net_world_new(7);
     struct tool t;
 
     w->versions = announce_metadata;
-    tool_start(&t, w, "10.0.0.1:9092", ask_metadata);
+    tool_start(&t, w, "10.0.0.1:9092", send_metadata);
     net_world_run(w, 1900);
     CHECK_EQ(t.completed, 0);
     net_world_run(w, 300);
@@ -387,7 +390,7 @@ TEST(client, silence_is_a_timeout)
     net_world_drop(w);
 }
 
-static void ask_at_length(struct loop *loop, void *arg)
+static void send_long_request(struct loop *loop, void *arg)
 {
     enum { TOPICS = 50, NAME = 30000 };
     struct tool *t = arg;
@@ -398,21 +401,21 @@ static void ask_at_length(struct loop *loop, void *arg)
     PROTO_ARRAY_NEW(&t->arena, MetadataRequest_MetadataRequestTopic, in->topics, TOPICS);
     for (int i = 0; i < TOPICS; i++)
         in->topics.v[i].name = slice_of(name, NAME);
-    t->calls[0] = ask(t, client_any(), API_Metadata, in);
+    t->calls[0] = send_call(t, client_any(), API_Metadata, in);
 }
 
-/* A paused node doesn't read. A call of which a part can't be sent ends after its timeout too, and the client can close. */
-TEST(client, a_call_that_nobody_reads_is_a_timeout)
+/* If a paused node stops reading, a partly sent call times out too, and the client can still be closed. */
+TEST(client, a_blocked_send_times_out)
 {
     struct net_world *w = net_world_new(9);
     struct tool t;
 
     w->versions = announce_metadata;
-    tool_start(&t, w, "10.0.0.1:9092", ask_versions_thrice);
+    tool_start(&t, w, "10.0.0.1:9092", send_api_versions_thrice);
     net_world_run(w, 1000);
     CHECK_EQ(t.completed, 1);
     sim_pause(w->sim, NET_WORLD_NODE, true);
-    CHECK(sim_call(w->sim, t.io, LOOP_NET, ask_at_length, &t));
+    CHECK(sim_call(w->sim, t.io, LOOP_NET, send_long_request, &t));
     net_world_run(w, 2200);
     CHECK_EQ(t.completed, 2);
     CHECK_EQ(t.calls[0]->err, E_TIMEOUT);
@@ -421,14 +424,14 @@ TEST(client, a_call_that_nobody_reads_is_a_timeout)
     net_world_drop(w);
 }
 
-/* Closing ends what was asked, wherever it stands. */
+/* Closing the client completes even while calls are queued or waiting for a response. */
 TEST(client, closing_ends_calls)
 {
     struct net_world *w = net_world_new(8);
     struct tool t;
 
     w->versions = announce_metadata;
-    tool_start(&t, w, "10.0.0.1:9092", ask_metadata);
+    tool_start(&t, w, "10.0.0.1:9092", send_metadata);
     net_world_run(w, 100);
     tool_stop(&t);
     net_world_drop(w);

@@ -7,12 +7,12 @@
 
 enum { NAMES = 60000 }; /* more than one request may have */
 
-static const struct divided {
+static const struct split_api {
     int16_t key;
 } APIS[] = {{API_ConsumerGroupDescribe}, {API_DeleteGroups}, {API_DescribeConfigs}, {API_DescribeGroups},
             {API_FindCoordinator},       {API_ListOffsets},  {API_Metadata},        {API_OffsetFetch}};
 
-struct asker {
+struct caller {
     struct io *io;
     struct host_lookups names;
     struct client *client;
@@ -24,12 +24,12 @@ struct asker {
 
 static void set_done(void *arg)
 {
-    ((struct asker *)arg)->done = true;
+    ((struct caller *)arg)->done = true;
 }
 
 static bool is_done(void *arg)
 {
-    return ((struct asker *)arg)->done;
+    return ((struct caller *)arg)->done;
 }
 
 /* The first array of a request or response that is about groups or topics. */
@@ -62,9 +62,9 @@ static void call_done(struct client_call *call)
     set_done(call->arg);
 }
 
-static void ask(struct loop *loop, void *arg)
+static void send_request(struct loop *loop, void *arg)
 {
-    struct asker *a = arg;
+    struct caller *a = arg;
     const struct client_options o = {.io = a->io,
                                      .net = loop,
                                      .names = &a->names,
@@ -93,23 +93,23 @@ static void ask(struct loop *loop, void *arg)
 
 static void end(struct loop *loop, void *arg)
 {
-    struct asker *a = arg;
+    struct caller *a = arg;
 
     a->done = false;
     arena_drop(&a->arena);
     client_close(a->client, set_done, a);
 }
 
-/* A request with more names than a node accepts gets a result for each of them. */
-TEST_EACH(client_portions, a_long_request_is_answered_completely, APIS)
+/* If a request has more names than a node accepts, the client splits it and returns a result for every name. */
+TEST_EACH(client_portions, a_long_request_gets_all_results, APIS)
 {
     static const char *const sets[] = {"auto.create.topics.enable=false"};
     struct node_world *w = node_world_new(1, 1, sets, 1);
-    struct asker a = {.io = w->client, .key = row->key};
+    struct caller a = {.io = w->client, .key = row->key};
     const struct proto_field *results = items_of(proto_api(row->key)->response);
     int64_t sum = 0;
 
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask, &a));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, send_request, &a));
     CHECK(sim_run(w->sim, is_done, &a, INT64_C(60000000000)));
     CHECK_OK(a.call.err);
     for (int i = 0; i < NAMES; i++)

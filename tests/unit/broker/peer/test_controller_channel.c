@@ -8,7 +8,7 @@
 #include "tests/unit/broker/config/config_world.h"
 #include "tests/unit/broker/support/net_world.h"
 
-enum { SELF = 3, LEADER = 5, OTHER = 6, DEAD = 7, SILENT = 8, LIKES = 41 };
+enum { SELF = 3, LEADER = 5, OTHER = 6, DEAD = 7, SILENT = 8, ACCEPTED = 41 };
 
 struct caller {
     struct net_world *w;
@@ -97,7 +97,7 @@ static void leader_run(struct loop *loop, void *arg)
     controller_channel_set_leader(c->channel, c->leader);
 }
 
-static void leads(struct caller *c, int32_t id)
+static void set_leader(struct caller *c, int32_t id)
 {
     c->leader = id;
     CHECK(sim_call(c->w->sim, c->io, LOOP_DISK, leader_run, c));
@@ -107,7 +107,7 @@ static enum err read_response(struct controller_call *call)
 {
     const struct MetadataResponse *out = call->out;
 
-    return out->controller_id == LIKES ? E_OK : E_NOT_CONTROLLER;
+    return out->controller_id == ACCEPTED ? E_OK : E_NOT_CONTROLLER;
 }
 
 static void call_done(struct controller_call *call)
@@ -115,7 +115,7 @@ static void call_done(struct controller_call *call)
     ((struct caller *)call->arg)->done = true;
 }
 
-static void ask_run(struct loop *loop, void *arg)
+static void send_run(struct loop *loop, void *arg)
 {
     struct caller *c = arg;
 
@@ -133,10 +133,10 @@ static void ask_run(struct loop *loop, void *arg)
     CHECK(!c->done);
 }
 
-static void ask(struct caller *c, int64_t timeout_ms)
+static void send_call(struct caller *c, int64_t timeout_ms)
 {
     c->timeout_ms = timeout_ms;
-    CHECK(sim_call(c->w->sim, c->io, LOOP_DISK, ask_run, c));
+    CHECK(sim_call(c->w->sim, c->io, LOOP_DISK, send_run, c));
 }
 
 static bool is_done(void *arg)
@@ -149,7 +149,7 @@ static bool done_within(struct caller *c, int64_t ms)
     return sim_run(c->w->sim, is_done, c, ms * 1000000);
 }
 
-static void end_came(struct msg *msg)
+static void on_stopped(struct msg *msg)
 {
     container_of(msg, struct caller, ended_msg)->ended = true;
 }
@@ -159,7 +159,7 @@ static void end_run(struct loop *loop, void *arg)
     struct caller *c = arg;
 
     leader_apis_end(c->node.leader_apis);
-    controller_channel_stop(c->channel, call_begin(loop, &c->ended_msg, end_came));
+    controller_channel_stop(c->channel, call_begin(loop, &c->ended_msg, on_stopped));
 }
 
 static bool is_ended(void *arg)
@@ -195,13 +195,13 @@ static void caller_drop(struct caller *c)
     heap_drop(c->settings.heap);
 }
 
-static void yes(struct request *r)
+static void accept_request(struct request *r)
 {
-    ((struct MetadataResponse *)r->out)->controller_id = LIKES;
+    ((struct MetadataResponse *)r->out)->controller_id = ACCEPTED;
     request_respond(r);
 }
 
-static void no(struct request *r)
+static void refuse_request(struct request *r)
 {
     ((struct MetadataResponse *)r->out)->controller_id = -1;
     request_respond(r);
@@ -212,102 +212,102 @@ TEST(controller_channel, a_call_waits_for_a_leader)
 {
     struct caller c;
 
-    caller_init(&c, 1, yes);
-    ask(&c, 5000);
+    caller_init(&c, 1, accept_request);
+    send_call(&c, 5000);
     CHECK(!done_within(&c, 1000) && c.w->n_ran == 0);
-    leads(&c, LEADER);
+    set_leader(&c, LEADER);
     CHECK(done_within(&c, 100));
     CHECK_OK(c.call.err);
     CHECK(c.w->n_ran == 1 && c.call.to == LEADER);
     caller_drop(&c);
 }
 
-/* Without a leader a call ends exactly when its time is over. */
-TEST(controller_channel, a_call_without_a_leader_ends_in_its_time)
+/* If the quorum has no leader, a call fails exactly at its timeout. */
+TEST(controller_channel, a_call_without_a_leader_times_out)
 {
     struct caller c;
 
-    caller_init(&c, 2, yes);
-    ask(&c, 300);
+    caller_init(&c, 2, accept_request);
+    send_call(&c, 300);
     CHECK(!done_within(&c, 299));
     CHECK(done_within(&c, 2));
     CHECK(c.call.err == E_REQUEST_TIMED_OUT);
     caller_drop(&c);
 }
 
-/* After NOT_CONTROLLER the same node is asked again with a delay, another leader at once. */
+/* After NOT_CONTROLLER, a call is retried on the same node with a back-off, or at once on a new leader. */
 TEST(controller_channel, not_controller_is_retried_with_a_delay)
 {
     struct caller c;
 
-    caller_init(&c, 3, no);
-    leads(&c, LEADER);
-    ask(&c, 60000);
+    caller_init(&c, 3, refuse_request);
+    set_leader(&c, LEADER);
+    send_call(&c, 60000);
     CHECK(!done_within(&c, 5000));
     CHECK(c.w->n_ran >= 8 && c.w->n_ran <= 20);
-    c.w->run = yes;
-    leads(&c, OTHER);
+    c.w->run = accept_request;
+    set_leader(&c, OTHER);
     CHECK(done_within(&c, 100));
     CHECK(!c.call.err && c.call.to == OTHER);
     CHECK(c.left_ms <= 55000 && c.left_ms > 54000); /* the time that is left, not the whole again */
     caller_drop(&c);
 }
 
-/* A dead leader is retried until another one leads. */
+/* A call to a dead leader is retried until a new leader handles it. */
 TEST(controller_channel, a_dead_leader_is_replaced_by_the_next)
 {
     struct caller c;
 
-    caller_init(&c, 4, yes);
-    leads(&c, DEAD);
-    ask(&c, 60000);
+    caller_init(&c, 4, accept_request);
+    set_leader(&c, DEAD);
+    send_call(&c, 60000);
     CHECK(!done_within(&c, 2000));
-    leads(&c, LEADER);
+    set_leader(&c, LEADER);
     CHECK(done_within(&c, 100));
     CHECK_OK(c.call.err);
     caller_drop(&c);
 }
 
-/* A former leader that doesn't respond is left after a while for the new one. */
+/* If the leader changes and the former leader doesn't respond, the call moves to the new leader after a short wait. */
 TEST(controller_channel, a_silent_former_leader_is_disconnected)
 {
     struct caller c;
 
     caller_init(&c, 5, net_world_hold);
-    leads(&c, SILENT);
-    ask(&c, 60000);
+    set_leader(&c, SILENT);
+    send_call(&c, 60000);
     CHECK(!done_within(&c, 1000) && c.w->n_held == 1);
-    c.w->run = yes;
-    leads(&c, LEADER);
+    c.w->run = accept_request;
+    set_leader(&c, LEADER);
     CHECK(!done_within(&c, FORMER_LEADER_WAIT_MS - 10));
     CHECK(done_within(&c, 100));
     CHECK(!c.call.err && c.call.to == LEADER);
     caller_drop(&c);
 }
 
-/* A leader that doesn't respond is asked again after controller.socket.timeout.ms. */
-TEST(controller_channel, a_silent_leader_is_asked_again)
+/* If the leader doesn't respond, the call is sent again after controller.socket.timeout.ms. */
+TEST(controller_channel, a_call_to_a_silent_leader_is_retried)
 {
     struct caller c;
 
     caller_init(&c, 8, net_world_hold);
-    leads(&c, SILENT);
-    ask(&c, 60000);
+    set_leader(&c, SILENT);
+    send_call(&c, 60000);
     CHECK(!done_within(&c, 2990) && c.w->n_held == 1);
-    c.w->run = yes;
+    c.w->run = accept_request;
     CHECK(done_within(&c, 1000));
     CHECK(!c.call.err && c.w->n_ran == 2 && c.left_ms <= 57000 && c.left_ms > 56000);
     caller_drop(&c);
 }
 
-/* A node that becomes the active controller decides its own calls. */
+/* If the calling node becomes the active controller, the call is returned unsent, to be handled locally. */
 TEST(controller_channel, the_leader_decides_its_own_calls)
 {
     struct caller c;
 
-    caller_init(&c, 6, yes);
-    ask(&c, 60000);
-    leads(&c, SELF);
+    caller_init(&c, 6, accept_request);
+    send_call(&c, 60000);
+    set_leader(&c, SELF);
     CHECK(done_within(&c, 10));
     CHECK(c.call.here && c.call.err == E_NOT_CONTROLLER && c.w->n_ran == 0);
     caller_drop(&c);
@@ -321,8 +321,8 @@ TEST(controller_channel, a_stop_ends_all_calls)
 
         caller_init(&c, 7, net_world_hold);
         if (under_way)
-            leads(&c, SILENT);
-        ask(&c, 60000);
+            set_leader(&c, SILENT);
+        send_call(&c, 60000);
         CHECK(!done_within(&c, 100));
         caller_end(&c);
         CHECK(c.done && c.call.err == E_NOT_CONTROLLER && !c.call.here);
@@ -332,7 +332,7 @@ TEST(controller_channel, a_stop_ends_all_calls)
 
 /* ---- API versions of the active controller ---- */
 
-struct told {
+struct client_response {
     struct heap *heap;
     struct arena arena;
     void *out;
@@ -350,8 +350,9 @@ static void forget_run(struct loop *loop, void *arg)
     c->w->loops[0].controller = (struct api_ranges){.known = false};
 }
 
-/* The API versions that a broker announces to clients. */
-static void *ask_as(struct caller *c, struct told *t, int16_t key, int16_t version, const void *in)
+/* Sends a request to the broker as a client, and returns the decoded response. */
+static void *request_as_client(struct caller *c, struct client_response *t, int16_t key, int16_t version,
+                               const void *in)
 {
     void (*versions)(struct request * r) = c->w->versions;
     const struct proto_api *api = proto_api(key);
@@ -379,42 +380,43 @@ static void *ask_as(struct caller *c, struct told *t, int16_t key, int16_t versi
     return t->out;
 }
 
-static void told_drop(struct told *t)
+static void client_response_drop(struct client_response *t)
 {
     arena_drop(&t->arena);
     heap_drop(t->heap);
 }
 
 /* Is that API announced with exactly these versions? max -1: is it missing? */
-static bool tells(struct caller *c, int16_t key, int min, int max)
+static bool announces(struct caller *c, int16_t key, int min, int max)
 {
     bool is = max < 0;
     const struct ApiVersionsResponse *out;
     struct ApiVersionsRequest in;
-    struct told t;
+    struct client_response t;
 
     proto_defaults(&ApiVersionsRequest_type, &in);
     in.client_software_name = in.client_software_version = SLICE("t");
-    out = ask_as(c, &t, API_ApiVersions, 4, &in);
+    out = request_as_client(c, &t, API_ApiVersions, 4, &in);
     CHECK(out->api_keys.n > 10);
     for (int i = 0; i < out->api_keys.n; i++)
         if (out->api_keys.v[i].api_key == key)
             is = out->api_keys.v[i].min_version == min && out->api_keys.v[i].max_version == max;
-    told_drop(&t);
+    client_response_drop(&t);
     return is;
 }
 
-static bool tells_ours(struct caller *c, int16_t key)
+static bool announces_own(struct caller *c, int16_t key)
 {
-    return tells(c, key, handler_find(key)->version_min, handler_find(key)->version_max);
+    return announces(c, key, handler_find(key)->version_min, handler_find(key)->version_max);
 }
 
-/* Newer in DeleteTopics, older in CreateTopics, without DescribeQuorum; AlterConfigs of other versions altogether. */
+/* Responds to ApiVersions like a controller with newer DeleteTopics, older CreateTopics, no DescribeQuorum, and no common version of
+ * AlterConfigs. */
 static void announce_less(struct request *r)
 {
     struct ApiVersionsResponse *out = r->out;
 
-    net_world_of(r)->n_held++; /* counts the questions */
+    net_world_of(r)->n_held++; /* counts the ApiVersions requests */
     PROTO_ARRAY_NEW(&r->arena, ApiVersionsResponse_ApiVersion, out->api_keys, 5);
     out->api_keys.v[0] = (struct ApiVersionsResponse_ApiVersion){.api_key = API_Metadata, .max_version = 13};
     out->api_keys.v[1] = (struct ApiVersionsResponse_ApiVersion){
@@ -428,9 +430,9 @@ static void announce_less(struct request *r)
     request_respond(r);
 }
 
-static void called(struct caller *c)
+static void call_and_wait(struct caller *c)
 {
-    ask(c, 5000);
+    send_call(c, 5000);
     CHECK(done_within(c, 1000));
     CHECK_OK(c->call.err);
 }
@@ -441,22 +443,22 @@ TEST(controller_channel, forwarded_apis_have_shared_versions)
 {
     struct caller c;
 
-    caller_init(&c, 9, yes);
+    caller_init(&c, 9, accept_request);
     c.w->versions = announce_less;
-    leads(&c, LEADER);
-    CHECK(tells_ours(&c, API_CreateTopics) && tells_ours(&c, API_DescribeQuorum));
-    called(&c);
-    called(&c);
+    set_leader(&c, LEADER);
+    CHECK(announces_own(&c, API_CreateTopics) && announces_own(&c, API_DescribeQuorum));
+    call_and_wait(&c);
+    call_and_wait(&c);
     CHECK_EQ(c.w->n_held, 1);
-    CHECK(tells(&c, API_CreateTopics, handler_find(API_CreateTopics)->version_min, 5));
-    CHECK(tells(&c, API_DeleteTopics, 4, handler_find(API_DeleteTopics)->version_max));
-    CHECK(tells(&c, API_AlterConfigs, 0, -1) && tells(&c, API_DescribeQuorum, 0, -1));
-    CHECK(tells_ours(&c, API_Produce) && tells_ours(&c, API_Metadata));
+    CHECK(announces(&c, API_CreateTopics, handler_find(API_CreateTopics)->version_min, 5));
+    CHECK(announces(&c, API_DeleteTopics, 4, handler_find(API_DeleteTopics)->version_max));
+    CHECK(announces(&c, API_AlterConfigs, 0, -1) && announces(&c, API_DescribeQuorum, 0, -1));
+    CHECK(announces_own(&c, API_Produce) && announces_own(&c, API_Metadata));
     caller_drop(&c);
 }
 
-/* A request in a version that the active controller lacks gets UNSUPPORTED_VERSION in its own answer. */
-TEST(controller_channel, what_the_controller_lacks_is_refused)
+/* If the active controller lacks a request's version, the broker responds with UNSUPPORTED_VERSION. */
+TEST(controller_channel, a_version_the_controller_lacks_is_refused)
 {
     const struct DescribeQuorumResponse *quorum;
     const struct CreateTopicsResponse *created;
@@ -464,56 +466,56 @@ TEST(controller_channel, what_the_controller_lacks_is_refused)
     struct CreateTopicsRequest create;
     struct DescribeQuorumRequest describe;
     struct caller c;
-    struct told t;
+    struct client_response t;
 
-    caller_init(&c, 11, yes);
+    caller_init(&c, 11, accept_request);
     c.w->versions = announce_less;
-    leads(&c, LEADER);
-    called(&c);
+    set_leader(&c, LEADER);
+    call_and_wait(&c);
     proto_defaults(&CreateTopicsRequest_type, &create);
     proto_defaults(&DescribeQuorumRequest_type, &describe);
     create.topics.v = &topic;
     create.topics.n = 1;
     create.timeout_ms = 1000;
     for (int16_t version = 6; version <= 7; version++) {
-        created = ask_as(&c, &t, API_CreateTopics, version, &create);
+        created = request_as_client(&c, &t, API_CreateTopics, version, &create);
         CHECK_EQ(created->topics.n, 1);
         CHECK(slice_eq(created->topics.v[0].name, SLICE("t")));
         CHECK_EQ(created->topics.v[0].error_code, err_wire(E_UNSUPPORTED_VERSION));
-        told_drop(&t);
+        client_response_drop(&t);
     }
-    quorum = ask_as(&c, &t, API_DescribeQuorum, 2, &describe);
+    quorum = request_as_client(&c, &t, API_DescribeQuorum, 2, &describe);
     CHECK_EQ(quorum->error_code, err_wire(E_UNSUPPORTED_VERSION));
-    told_drop(&t);
+    client_response_drop(&t);
     caller_drop(&c);
 }
 
-static bool narrow(struct caller *c)
+static bool announces_less(struct caller *c)
 {
-    return tells(c, API_CreateTopics, handler_find(API_CreateTopics)->version_min, 5);
+    return announces(c, API_CreateTopics, handler_find(API_CreateTopics)->version_min, 5);
 }
 
-/* Another leader's versions replace the former one's once they are known, at once where they were before; while nobody
- * leads, nothing changes; where this node leads, its own count. */
-TEST(controller_channel, the_next_leader_s_versions_replace_the_last_one_s)
+/* A broker announces a new leader's API versions as soon as it knows them. Without a leader it keeps the last ones. If it leads itself,
+ * it announces its own. */
+TEST(controller_channel, announced_versions_follow_the_leader)
 {
     struct caller c;
 
-    caller_init(&c, 10, yes);
+    caller_init(&c, 10, accept_request);
     c.w->versions = announce_less;
-    leads(&c, LEADER);
-    called(&c);
-    CHECK(narrow(&c));
-    leads(&c, -1);
-    CHECK(narrow(&c));
+    set_leader(&c, LEADER);
+    call_and_wait(&c);
+    CHECK(announces_less(&c));
+    set_leader(&c, -1);
+    CHECK(announces_less(&c));
     c.w->versions = NULL;
-    leads(&c, OTHER);
-    CHECK(narrow(&c));
-    called(&c);
-    CHECK(tells_ours(&c, API_CreateTopics) && tells_ours(&c, API_DescribeQuorum));
-    leads(&c, LEADER);
-    CHECK(narrow(&c));
-    leads(&c, SELF);
-    CHECK(tells_ours(&c, API_CreateTopics) && tells_ours(&c, API_DescribeQuorum));
+    set_leader(&c, OTHER);
+    CHECK(announces_less(&c));
+    call_and_wait(&c);
+    CHECK(announces_own(&c, API_CreateTopics) && announces_own(&c, API_DescribeQuorum));
+    set_leader(&c, LEADER);
+    CHECK(announces_less(&c));
+    set_leader(&c, SELF);
+    CHECK(announces_own(&c, API_CreateTopics) && announces_own(&c, API_DescribeQuorum));
     caller_drop(&c);
 }

@@ -1,4 +1,4 @@
-/* What a new start of a node costs the metadata log, and what clients see of it. */
+/* Tests what a node's restart writes to the metadata log, and what clients see of the restart. */
 #include "tests/unit/broker/support/node_world.h"
 
 static int32_t leader_epoch(struct node_world *w)
@@ -16,13 +16,13 @@ static int32_t leader_epoch(struct node_world *w)
     return out->topics.v[0].partitions.v[0].leader_epoch;
 }
 
-struct sized {
+struct size_sum {
     int64_t bytes;
 };
 
-static void file_sized(void *arg, const char *path, bool is_dir, int64_t size)
+static void add_file_size(void *arg, const char *path, bool is_dir, int64_t size)
 {
-    struct sized *s = arg;
+    struct size_sum *s = arg;
     size_t len = strlen(path);
 
     if (!is_dir && strstr(path, "__cluster_metadata-0") && len > 4 && strcmp(path + len - 4, ".log") == 0)
@@ -31,26 +31,25 @@ static void file_sized(void *arg, const char *path, bool is_dir, int64_t size)
 
 static int64_t metadata_bytes(struct node_world *w)
 {
-    struct sized s = {0};
+    struct size_sum s = {0};
 
-    sim_files(w->sim, 1, "/data", file_sized, &s);
+    sim_files(w->sim, 1, "/data", add_file_size, &s);
     CHECK(s.bytes > 0);
     return s.bytes;
 }
 
-/* A stop, or a crash that the kernel outlives, loses nothing: partitions are led on in their epoch, and a new start
- * writes as much as it would without any. */
-TEST(restart, costs_no_record_for_a_partition)
+/* After a clean stop or a process crash, partitions keep their leader epoch, so the restart writes no metadata record per partition. */
+TEST(restart, writes_no_record_per_partition)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
     int32_t epoch;
 
     CHECK_EQ(node_topic(w, "t", 1000, NULL, 0), 0);
     epoch = leader_epoch(w);
-    for (int life = 0; life < 4; life++) {
+    for (int run = 0; run < 4; run++) {
         int64_t before = metadata_bytes(w);
 
-        if (life % 2)
+        if (run % 2)
             node_world_stop(w);
         else
             node_world_crash(w, SIM_PROCESS);
@@ -61,7 +60,7 @@ TEST(restart, costs_no_record_for_a_partition)
     node_world_drop(w);
 }
 
-/* After a power cut records may be gone that were told: the epoch is a new one. */
+/* A power failure may lose acknowledged records, so every partition gets a new leader epoch afterwards. */
 TEST(restart, leads_in_a_new_epoch_after_a_power_cut)
 {
     struct node_world *w = node_world_new(2, 1, NULL, 0);
@@ -69,11 +68,11 @@ TEST(restart, leads_in_a_new_epoch_after_a_power_cut)
 
     CHECK_EQ(node_topic(w, "t", 1000, NULL, 0), 0);
     epoch = leader_epoch(w);
-    for (int life = 0; life < 3; life++) {
+    for (int run = 0; run < 3; run++) {
         node_world_crash(w, SIM_POWER);
         node_world_start(w);
         node_run(w, 1000);
-        CHECK_EQ(leader_epoch(w), epoch + life + 1);
+        CHECK_EQ(leader_epoch(w), epoch + run + 1);
     }
     node_world_crash(w, SIM_PROCESS);
     node_world_start(w);
@@ -81,8 +80,8 @@ TEST(restart, leads_in_a_new_epoch_after_a_power_cut)
     node_world_drop(w);
 }
 
-/* Whatever file call fails while a node stops, every loop hears of the directory that failed, and the stop ends. */
-TEST(restart, a_stop_ends_though_a_directory_fails_meanwhile)
+/* A shutdown completes whichever of its file operations fails. */
+TEST(restart, a_stop_completes_if_a_directory_fails)
 {
     static const int64_t STOP_NS = 60000000000;
     int64_t calls = 1;
@@ -125,9 +124,9 @@ static int64_t latest(struct node_world *w)
     return out->topics.v[0].partitions.v[0].error_code ? -1 : out->topics.v[0].partitions.v[0].offset;
 }
 
-/* A durable partition that a crash left is served with all that was acknowledged or not at all, whichever call of the disk
- * fails while it is loaded. */
-TEST(restart, shows_all_that_was_durable_or_nothing)
+/* If a file operation fails while a durable partition is loaded after a crash, the partition serves either all acknowledged records or a
+ * storage error. */
+TEST(restart, serves_all_durable_records_or_an_error)
 {
     const struct node_setting durable[] = {{"log.durable", "true"}};
     const struct node_batch b = {.producer_id = -1, .n = 5};
@@ -143,11 +142,11 @@ TEST(restart, shows_all_that_was_durable_or_nothing)
         node_world_crash(w, SIM_PROCESS);
         node_world_start(w);
         sim_fail_at(w->sim, 1, nth, SIM_EIO);
-        for (int look = 0; look < 2; look++) {
+        for (int attempt = 0; attempt < 2; attempt++) {
             int64_t end = latest(w);
             CHECK(end == -1 || end == 5);
             refused += end == -1;
-            whole |= end == 5 && look == 0;
+            whole |= end == 5 && attempt == 0;
         }
         sim_fail_at(w->sim, 1, 0, SIM_EIO);
         node_world_crash(w, SIM_PROCESS);
@@ -172,7 +171,7 @@ static bool wire_is_open(void *arg)
 }
 
 /* Dials until the node listens, which is some time before it is ready. */
-static void come_early(struct node_world *w)
+static void connect_early(struct node_world *w)
 {
     while (!w->wires[1].open) {
         CHECK(sim_call(w->sim, w->client, LOOP_NET, wires_dial, w));
@@ -181,8 +180,8 @@ static void come_early(struct node_world *w)
     CHECK(!w->whole->ready);
 }
 
-/* Who comes as soon as the node listens is served by what this life decides: a topic finds its broker unfenced, and records
- * go into the epoch that leads since a power cut. */
+/* A client that connects right after a restart is served only once the broker has registered again. So CreateTopics finds the broker
+ * unfenced, and records get the new leader epoch. */
 TEST(restart, serves_nobody_before_it_is_registered)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
@@ -200,7 +199,7 @@ TEST(restart, serves_nobody_before_it_is_registered)
         CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
         node_world_crash(w, SIM_POWER);
         weir_node_start(w->whole);
-        come_early(w);
+        connect_early(w);
         node_produce_make(w, 1, "t", 0, 1, &b, &produce);
         CHECK_EQ(((struct ProduceResponse *)node_request(w, 1, 9, produce))
                      ->responses.v[0]
@@ -214,7 +213,7 @@ TEST(restart, serves_nobody_before_it_is_registered)
         node_world_stop(w);
 
         weir_node_start(w->whole);
-        come_early(w);
+        connect_early(w);
         in = node_in(w, 1, API_CreateTopics);
         PROTO_ARRAY_NEW(&w->requests[1].arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
         in->topics.v[0].name = SLICE("early");
@@ -245,7 +244,7 @@ static void delete_topic(struct node_world *w, const char *name)
     (void)node_request(w, 0, 5, in);
 }
 
-/* A topic that lies alone, in the second of two directories. */
+/* Returns a crashed node whose only topic is in the second of its two log directories. */
 static struct node_world *second_directory_world(void)
 {
     static const char *const sets[] = {"num.io.threads=1"};
@@ -263,9 +262,9 @@ static struct node_world *second_directory_world(void)
     return w;
 }
 
-/* Whatever file call fails at a start: a partition whose directory can't be read never begins anew in another one; it says
- * so until the disk is well, while a topic that is made meanwhile works. */
-TEST(restart, no_partition_of_a_failed_directory_begins_anew)
+/* If a log directory fails at startup, its partition is never recreated empty in another directory. It returns a storage error until the
+ * disk works again, while new topics work. */
+TEST(restart, a_partition_of_a_failed_directory_is_not_recreated)
 {
     int64_t calls = 1, before, at;
     int failed = 0;

@@ -24,7 +24,7 @@ static struct forming_decision decide(const struct machine *v, int n, int self)
     return d;
 }
 
-/* A new cluster is formed when all machines have answered and have no data. Only the first one in the list forms it. */
+/* A new cluster is formed once all machines have responded that they have no data. Only the first machine in the list forms it. */
 TEST(forming, first_machine_begins_when_all_are_empty)
 {
     const struct machine all[] = {EMPTY("a"), EMPTY("b"), EMPTY("c")};
@@ -52,8 +52,8 @@ TEST(forming, empty_machine_joins_the_cluster_that_is_there)
     CHECK_EQ(decide(both, 3, 1).action, FORMING_JOIN);
 }
 
-/* A machine ignores its own answer: only those of the others count. */
-TEST(forming, own_answer_is_ignored)
+/* When a machine decides whether to form or join a cluster, it ignores its own entry in the list. */
+TEST(forming, own_response_is_ignored)
 {
     const struct machine v[] = {MEMBER("a", "X"), EMPTY("b")};
 
@@ -70,8 +70,8 @@ TEST(forming, two_clusters_are_reported)
     CHECK(strstr(d.why, "b belongs to cluster X, and c to cluster Y") != NULL);
 }
 
-/* No cluster is formed while a machine has another list, because that machine might be the first one in its own list. */
-TEST(forming, unfit_machine_delays_the_beginning)
+/* No cluster is formed while a machine has a different cluster.nodes list, because it might be the first in its own list. */
+TEST(forming, a_different_list_delays_forming)
 {
     struct machine v[] = {EMPTY("a"), EMPTY("b"), EMPTY("c")};
 
@@ -123,7 +123,7 @@ static bool events_passed(void *arg)
     return --*(int *)arg == 0;
 }
 
-/* A stop signal counts at any moment, also if the cluster is formed just then. Only the last event before the end is too late. */
+/* A stop signal ends cluster formation at any moment, except during the very last event before the cluster is formed. */
 TEST(forming, ends_with_a_signal_at_any_moment)
 {
     static const char text[] =

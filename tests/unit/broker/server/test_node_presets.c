@@ -4,7 +4,7 @@
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 
-static const char *true_and_a_blank(void *arg, const char *name)
+static const char *env_true_with_space(void *arg, const char *name)
 {
     return "true ";
 }
@@ -12,15 +12,15 @@ static const char *true_and_a_blank(void *arg, const char *name)
 struct trial {
     struct io *io;
     const char *sets[3];
-    const char *wanted; /* one of the expected presets; NULL: an error is expected */
-    const char *said;   /* a part of the expected error message */
+    const char *wanted;  /* one of the expected presets; NULL: an error is expected */
+    const char *message; /* a part of the expected error message */
     bool temporary;
 };
 
 static void run(struct loop *loop, void *arg)
 {
     const struct trial *x = arg;
-    const struct config_world world = {.env = true_and_a_blank};
+    const struct config_world world = {.env = env_true_with_space};
     struct node_source from = {.sets = x->sets, .data = "data", .port = NODE_PORT};
     struct node_presets out;
     struct arena arena;
@@ -31,17 +31,17 @@ static void run(struct loop *loop, void *arg)
     while (from.n_sets < 3 && x->sets[from.n_sets])
         from.n_sets++;
     found = node_presets_find(x->io, &world, &arena, &from, &out);
-    const char *said = found ? "" : out.error.text;
+    const char *message = found ? "" : out.error.text;
     for (int i = 0; found && i < out.n; i++)
         has |= x->wanted && strcmp(out.v[i], x->wanted) == 0;
-    if (found != (x->wanted != NULL) || (found && !has) || (x->said && !strstr(said, x->said)))
+    if (found != (x->wanted != NULL) || (found && !has) || (x->message && !strstr(message, x->message)))
         test_fail(__FILE__, __LINE__, "%s: wanted %s, it said: %s", x->sets[0],
-                  x->wanted ? x->wanted : "none", said);
+                  x->wanted ? x->wanted : "none", message);
     CHECK_EQ(out.error.temporary, x->temporary);
     arena_drop(&arena);
 }
 
-static void all(struct trial *v, int n)
+static void run_trials(struct trial *v, int n)
 {
     struct sim *sim = sim_new(1);
     struct io *io = sim_node(sim, 1);
@@ -54,7 +54,7 @@ static void all(struct trial *v, int n)
     sim_drop(sim);
 }
 
-/* A machine finds itself in cluster.nodes by its name or an address, and its place is its node's id. */
+/* A machine finds itself in cluster.nodes by its name or address, and its position in the list becomes its node id. */
 TEST(node_presets, machine_finds_its_place)
 {
     struct trial v[] = {
@@ -67,7 +67,7 @@ TEST(node_presets, machine_finds_its_place)
          .wanted = "advertised.listeners=PLAINTEXT://node1:9092,CONTROLLER://node1:9093"},
     };
 
-    all(v, sizeof(v) / sizeof(*v));
+    run_trials(v, sizeof(v) / sizeof(*v));
 }
 
 /* If a machine can't find itself in the list, the error message names --node-id. If a host name can't be resolved, the error is
@@ -75,14 +75,16 @@ TEST(node_presets, machine_finds_its_place)
 TEST(node_presets, unknown_place_needs_an_id)
 {
     struct trial v[] = {
-        {.sets = {"cluster.nodes=127.0.0.1:1,127.0.0.1:2"}, .said = "--node-id N gives its place"},
-        {.sets = {"cluster.nodes=10.0.0.2,nowhere"}, .said = "nowhere can't be resolved", .temporary = true},
-        {.sets = {"cluster.nodes=node1,node2", "node.id=3"}, .said = "from 1 to 2"},
-        {.sets = {"cluster.nodes=node1:9092,node2"}, .said = "a port is the controller's"},
-        {.sets = {"cluster.join=node2"}, .said = "--node-id N"},
+        {.sets = {"cluster.nodes=127.0.0.1:1,127.0.0.1:2"}, .message = "--node-id N gives its place"},
+        {.sets = {"cluster.nodes=10.0.0.2,nowhere"},
+         .message = "nowhere can't be resolved",
+         .temporary = true},
+        {.sets = {"cluster.nodes=node1,node2", "node.id=3"}, .message = "from 1 to 2"},
+        {.sets = {"cluster.nodes=node1:9092,node2"}, .message = "a port is the controller's"},
+        {.sets = {"cluster.join=node2"}, .message = "--node-id N"},
     };
 
-    all(v, sizeof(v) / sizeof(*v));
+    run_trials(v, sizeof(v) / sizeof(*v));
 }
 
 /* A broker that joins a cluster advertises the address from which it reaches the cluster. */
@@ -95,10 +97,11 @@ TEST(node_presets, joining_broker_is_reachable)
          .wanted = "controller.quorum.bootstrap.servers=node2:9093"},
     };
 
-    all(v, sizeof(v) / sizeof(*v));
+    run_trials(v, sizeof(v) / sizeof(*v));
 }
 
-/* A node that is started without a settings file has its status page where the package has it. */
+/* A node without a settings file serves its status page at the same address as a packaged node. The value of `secure` is parsed like any
+ * other boolean setting. */
 TEST(node_presets, node_has_a_status_page)
 {
     struct trial v[] = {
@@ -108,12 +111,12 @@ TEST(node_presets, node_has_a_status_page)
         {.sets = {"secure=false"}, .wanted = "metrics.listener=127.0.0.1:9404"},
     };
 
-    all(v, sizeof(v) / sizeof(*v));
+    run_trials(v, sizeof(v) / sizeof(*v));
 }
 
-/* With secure=true clients log in over TLS, and so do the nodes among themselves. The first machine of a cluster creates the authority
- * that the others copy from it. */
-TEST(node_presets, secure_node_asks_for_a_login)
+/* With secure=true, clients and nodes log in over TLS. The first machine of a cluster creates the certificate authority, and the others
+ * need a copy of it. */
+TEST(node_presets, secure_node_requires_a_login)
 {
     struct trial v[] = {
         {.sets = {"secure=true"}, .wanted = "listeners=SASL_SSL://:9092,CONTROLLER://127.0.0.1:0"},
@@ -121,11 +124,11 @@ TEST(node_presets, secure_node_asks_for_a_login)
         {.sets = {"secure=true", "cluster.nodes=node1,node2"},
          .wanted = "advertised.listeners=SASL_SSL://node1:9092,CONTROLLER://node1:9093"},
         {.sets = {"secure=true", "cluster.nodes=node2,node1"},
-         .said = "node2 creates the file",
+         .message = "node2 creates the file",
          .temporary = true},
-        {.sets = {"secure=true", "super.users=User:alice"}, .said = "User:weir-node"},
+        {.sets = {"secure=true", "super.users=User:alice"}, .message = "User:weir-node"},
         {.sets = {"secure=false"}, .wanted = "listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:0"},
     };
 
-    all(v, sizeof(v) / sizeof(*v));
+    run_trials(v, sizeof(v) / sizeof(*v));
 }

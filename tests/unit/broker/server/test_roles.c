@@ -17,8 +17,8 @@ struct roles_world {
     struct weir_node *controller, *broker;
     struct io *client;
     struct wire wires[2];
-    struct wire_request asks[2];
-    bool answered[2];
+    struct wire_request requests[2];
+    bool responded[2];
 };
 
 #define VOTERS "controller.quorum.voters=1@10.0.0.1:9093"
@@ -26,12 +26,12 @@ static const char *const of_controller[] = {"process.roles=controller", "listene
                                             "advertised.listeners=CONTROLLER://10.0.0.1:9093", VOTERS};
 static const char *const of_broker[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092", VOTERS};
 
-static void ask_done(struct wire_request *a)
+static void request_done(struct wire_request *a)
 {
     struct roles_world *w = a->arg;
 
     CHECK_OK(a->err);
-    w->answered[a - w->asks] = true;
+    w->responded[a - w->requests] = true;
 }
 
 static void client_begin(struct loop *loop, void *arg)
@@ -41,10 +41,10 @@ static void client_begin(struct loop *loop, void *arg)
 
     for (int i = 0; i < 2; i++) {
         wire_init(&w->wires[i], w->client, loop);
-        wire_request_init(&w->asks[i], w->client);
-        w->asks[i].timeout = 10 * INT64_C(1000000000);
-        w->asks[i].done = ask_done;
-        w->asks[i].arg = w;
+        wire_request_init(&w->requests[i], w->client);
+        w->requests[i].timeout = 10 * INT64_C(1000000000);
+        w->requests[i].done = request_done;
+        w->requests[i].arg = w;
         wire_dial(&w->wires[i], &to);
     }
 }
@@ -100,7 +100,7 @@ static void world_drop(struct roles_world *w)
     CHECK(sim_call(w->sim, w->client, LOOP_NET, client_end, w));
     run(w, 100);
     for (int i = 0; i < 2; i++)
-        wire_request_drop(&w->asks[i]);
+        wire_request_drop(&w->requests[i]);
     weir_node_drop(w->broker);
     weir_node_drop(w->controller);
     sim_drop(w->sim);
@@ -118,32 +118,32 @@ static void send_run(struct loop *loop, void *arg)
 {
     struct sending *s = arg;
 
-    s->w->answered[s->i] = false;
-    CHECK(wire_send(&s->w->wires[s->i], &s->w->asks[s->i], -1, s->in));
+    s->w->responded[s->i] = false;
+    CHECK(wire_send(&s->w->wires[s->i], &s->w->requests[s->i], -1, s->in));
 }
 
-static void ask(struct roles_world *w, int i, const void *in)
+static void send_request(struct roles_world *w, int i, const void *in)
 {
     struct sending s = {w, i, in};
 
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, &s));
 }
 
-static bool is_answered(void *arg)
+static bool has_response(void *arg)
 {
     return *(bool *)arg;
 }
 
 static const void *wait_for(struct roles_world *w, int i)
 {
-    CHECK(sim_run(w->sim, is_answered, &w->answered[i], WAIT_MS * INT64_C(1000000)));
-    return w->asks[i].out;
+    CHECK(sim_run(w->sim, has_response, &w->responded[i], WAIT_MS * INT64_C(1000000)));
+    return w->requests[i].out;
 }
 
 static struct FetchRequest_FetchPartition *fetch_in(struct roles_world *w, int i, struct FetchRequest **out)
 {
-    struct FetchRequest *in = wire_in(&w->asks[i], API_Fetch);
-    struct arena *a = &w->asks[i].arena;
+    struct FetchRequest *in = wire_in(&w->requests[i], API_Fetch);
+    struct arena *a = &w->requests[i].arena;
     const struct uuid id = METADATA_TOPIC_ID;
     struct FetchRequest_FetchPartition *p;
 
@@ -165,21 +165,21 @@ static const struct FetchResponse_PartitionData *fetched(const struct FetchRespo
     return &out->responses.v[0].partitions.v[0];
 }
 
-/* All that has committed, from the first offset on. */
+/* Fetches all committed records, from the first offset on. */
 static const struct FetchResponse_PartitionData *fetch_all(struct roles_world *w, int i)
 {
     struct FetchRequest *in;
 
     (void)fetch_in(w, i, &in);
-    ask(w, i, in);
+    send_request(w, i, in);
     return fetched(wait_for(w, i));
 }
 
-/* A setting of all brokers: one record. */
+/* Writes one metadata record by changing a setting of all brokers. */
 static void write_one(struct roles_world *w, int i, const char *value)
 {
-    struct IncrementalAlterConfigsRequest *in = wire_in(&w->asks[i], API_IncrementalAlterConfigs);
-    struct arena *a = &w->asks[i].arena;
+    struct IncrementalAlterConfigsRequest *in = wire_in(&w->requests[i], API_IncrementalAlterConfigs);
+    struct arena *a = &w->requests[i].arena;
     const struct IncrementalAlterConfigsResponse *out;
 
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
@@ -188,7 +188,7 @@ static void write_one(struct roles_world *w, int i, const char *value)
     PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
     in->resources.v[0].configs.v[0].name = SLICE("log.retention.ms");
     in->resources.v[0].configs.v[0].value = SLICE(value);
-    ask(w, i, in);
+    send_request(w, i, in);
     out = wait_for(w, i);
     CHECK(out->responses.n == 1);
     CHECK_EQ(out->responses.v[0].error_code, 0);
@@ -196,7 +196,7 @@ static void write_one(struct roles_world *w, int i, const char *value)
 
 /* ---- the controller ---- */
 
-/* A controller without the broker role starts, decides and stops, and has no DISK loops for partitions. */
+/* A controller without the broker role starts, changes metadata and restarts. It has no DISK loops for partitions. */
 TEST(roles, a_controller_alone)
 {
     struct roles_world w;
@@ -223,7 +223,7 @@ static const struct refusal_row {
     {-1, -1, 1},
 };
 
-/* Invalid fetches get Kafka's errors, and the answer names the leader. */
+/* A metadata fetch with a wrong epoch or offset gets Kafka's error code, and the response names the leader. */
 TEST_EACH(roles, invalid_fetches, refusals)
 {
     struct FetchRequest *in;
@@ -235,7 +235,7 @@ TEST_EACH(roles, invalid_fetches, refusals)
     p = fetch_in(&w, 0, &in);
     p->current_leader_epoch = row->leader_epoch;
     p->fetch_offset = row->offset;
-    ask(&w, 0, in);
+    send_request(&w, 0, in);
     out = fetched(wait_for(&w, 0));
     CHECK_EQ(out->error_code, row->error);
     if (row->offset >= 0)
@@ -254,17 +254,17 @@ TEST(roles, fetches_of_other_topics)
     world_init(&w, 3);
     (void)fetch_in(&w, 0, &in);
     in->topics.v[0].topic_id.b[0] = 5;
-    ask(&w, 0, in);
+    send_request(&w, 0, in);
     CHECK_EQ(fetched(wait_for(&w, 0))->error_code, 100);
     (void)fetch_in(&w, 0, &in);
     in->cluster_id = SLICE("another");
-    ask(&w, 0, in);
+    send_request(&w, 0, in);
     out = wait_for(&w, 0);
     CHECK_EQ(out->error_code, 104);
     world_drop(&w);
 }
 
-/* A follower whose log has diverged learns where its last epoch ends here. */
+/* If a fetcher's metadata log has diverged, the response says where the fetcher's last epoch ends in the leader's log. */
 TEST(roles, a_fetch_that_diverges)
 {
     const struct FetchResponse_PartitionData *out;
@@ -277,7 +277,7 @@ TEST(roles, a_fetch_that_diverges)
     p = fetch_in(&w, 0, &in);
     p->fetch_offset = 4;
     p->last_fetched_epoch = 1; /* it is 2 */
-    ask(&w, 0, in);
+    send_request(&w, 0, in);
     out = fetched(wait_for(&w, 0));
     CHECK_EQ(out->error_code, 0);
     CHECK_EQ(out->diverging_epoch.epoch, 1);
@@ -296,17 +296,17 @@ TEST(roles, a_fetch_at_the_end_waits_for_a_commit)
     int64_t end, began;
 
     world_init(&w, 5);
-    (void)fetch_all(&w, 1); /* a wire that asks nothing ends */
-    run(&w, 1000);          /* the controller says who it is, which is a record too */
+    (void)fetch_all(&w, 1); /* an unused connection would be closed */
+    run(&w, 1000);          /* the controller's own registration is a record too */
     end = fetch_all(&w, 0)->high_watermark;
     for (int i = 0; i < 2; i++) {
         p = fetch_in(&w, 0, &in);
         p->fetch_offset = end;
         in->max_wait_ms = 3000;
         began = sim_now(w.sim);
-        ask(&w, 0, in);
+        send_request(&w, 0, in);
         run(&w, 2900);
-        CHECK(!w.answered[0]);
+        CHECK(!w.responded[0]);
         if (i == 1)
             write_one(&w, 1, "2000000");
         out = fetched(wait_for(&w, 0));
@@ -331,16 +331,16 @@ TEST(roles, a_stop_ends_fetches_that_wait)
     p = fetch_in(&w, 0, &in);
     p->fetch_offset = end;
     in->max_wait_ms = 9000;
-    ask(&w, 0, in);
+    send_request(&w, 0, in);
     run(&w, 100);
     began = sim_now(w.sim);
     stop(&w, w.controller);
-    CHECK(w.answered[0]);
+    CHECK(w.responded[0]);
     CHECK(sim_now(w.sim) - began < 1000 * INT64_C(1000000));
     world_drop(&w);
 }
 
-/* The progress of each observer is known by node and directory. */
+/* The controller tracks how far each observer has fetched the metadata log. */
 TEST(roles, observers_are_remembered)
 {
     const struct observers *f;
@@ -375,13 +375,14 @@ TEST(roles, observers_are_described)
     weir_node_start(w.broker);
     CHECK(sim_run(w.sim, weir_node_up, w.broker, WAIT_MS * INT64_C(1000000)));
     for (int round = 0; round < 2; round++) {
-        struct DescribeQuorumRequest *in = wire_in(&w.asks[0], API_DescribeQuorum);
+        struct DescribeQuorumRequest *in = wire_in(&w.requests[0], API_DescribeQuorum);
 
-        PROTO_ARRAY_NEW(&w.asks[0].arena, DescribeQuorumRequest_TopicData, in->topics, 1);
+        PROTO_ARRAY_NEW(&w.requests[0].arena, DescribeQuorumRequest_TopicData, in->topics, 1);
         in->topics.v[0].topic_name = SLICE(METADATA_TOPIC);
-        PROTO_ARRAY_NEW(&w.asks[0].arena, DescribeQuorumRequest_PartitionData, in->topics.v[0].partitions, 1);
+        PROTO_ARRAY_NEW(&w.requests[0].arena, DescribeQuorumRequest_PartitionData, in->topics.v[0].partitions,
+                        1);
         run(&w, 100);
-        ask(&w, 0, in);
+        send_request(&w, 0, in);
         out = wait_for(&w, 0);
         CHECK_EQ(out->error_code, 0);
         p = &out->topics.v[0].partitions.v[0];
@@ -402,7 +403,7 @@ TEST(roles, observers_are_described)
 
 #define LOG_FILE "/data/0/__cluster_metadata-0/00000000000000000000.log"
 
-static void same_log(struct roles_world *w)
+static void check_same_log(struct roles_world *w)
 {
     uint8_t ours[1 << 14], theirs[1 << 14];
     size_t n = 0, m = 0;
@@ -422,19 +423,19 @@ TEST(roles, a_broker_copies_the_log)
     CHECK(sim_run(w.sim, weir_node_up, w.broker, WAIT_MS * INT64_C(1000000)));
     CHECK(w.broker->ready);
     run(&w, 20);
-    same_log(&w);
+    check_same_log(&w);
     write_one(&w, 0, "3000000");
     run(&w, 20);
-    same_log(&w);
+    check_same_log(&w);
     stop(&w, w.controller);
     run(&w, 3000);
     weir_node_start(w.controller);
     run(&w, 3000);
-    same_log(&w);
+    check_same_log(&w);
     world_drop(&w);
 }
 
-/* A broker stops while it waits for a leader that never answers. */
+/* A broker can be stopped while it waits for a controller that never responds. */
 TEST(roles, a_broker_stops_while_it_waits)
 {
     struct roles_world w;
@@ -460,11 +461,12 @@ struct three_world {
 
 static struct weir_node *three_new(struct sim *s, int id)
 {
-    char told[64];
-    const char *controller[] = {"process.roles=controller", "listeners=CONTROLLER://:9093", told, THREE};
+    char advertised[64];
+    const char *controller[] = {"process.roles=controller", "listeners=CONTROLLER://:9093", advertised,
+                                THREE};
     const char *broker[] = {"process.roles=broker", "listeners=PLAINTEXT://:9092", THREE};
 
-    (void)snprintf(told, sizeof(told), "advertised.listeners=CONTROLLER://10.0.0.%d:9093", id);
+    (void)snprintf(advertised, sizeof(advertised), "advertised.listeners=CONTROLLER://10.0.0.%d:9093", id);
     return id == FOLLOWER ? weir_node_new(s, id, 1, broker, 3) : weir_node_new(s, id, 1, controller, 4);
 }
 
@@ -541,7 +543,7 @@ TEST(roles, damaged_records_come_from_another_voter)
     three_end(&w);
 }
 
-/* A broker leaves a voter that is cut off from the others and knows no leader. */
+/* If a voter is partitioned from the others and knows no leader, a starting broker fetches from another voter. */
 TEST(roles, a_voter_without_a_leader_is_skipped)
 {
     struct three_world w;
@@ -561,8 +563,7 @@ TEST(roles, a_voter_without_a_leader_is_skipped)
     three_end(&w);
 }
 
-/* When the leader dies, its broker finds the next one by way of another voter, little later than the
- * election. Nodes that come back keep their log. */
+/* When the leader dies, a broker finds the next one through another voter, soon after the election. Restarted nodes keep their log. */
 TEST(roles, a_broker_finds_the_next_leader)
 {
     struct three_world w;

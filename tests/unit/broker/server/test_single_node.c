@@ -1,4 +1,4 @@
-/* A whole node: server_start() to its last loop, over simulated disks and sockets. */
+/* Tests a complete node, from server_start() to the end of its last loop, on simulated disks and sockets. */
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct node_setting durable[] = {{"log.durable", "true"}};
@@ -18,16 +18,16 @@ static int64_t produce_ok(struct node_world *w, const char *topic, int first, in
     return p->base_offset;
 }
 
-/* What was produced is fetched, also after a clean stop and a new start. */
+/* Produced records can be fetched, also after a clean restart. */
 TEST(node, keeps_records_over_a_clean_restart)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
 
     CHECK_EQ(node_topic(w, "t", 2, NULL, 0), 0);
-    for (int life = 0; life < 2; life++) {
-        CHECK_EQ(produce_ok(w, "t", life * 10, 10), life * 10);
-        CHECK_EQ(fetch_all(w, "t", 0, 0), (life + 1) * 10);
-        CHECK_EQ(node_offset(w, "t", 0, -1), (life + 1) * 10);
+    for (int run = 0; run < 2; run++) {
+        CHECK_EQ(produce_ok(w, "t", run * 10, 10), run * 10);
+        CHECK_EQ(fetch_all(w, "t", 0, 0), (run + 1) * 10);
+        CHECK_EQ(node_offset(w, "t", 0, -1), (run + 1) * 10);
         CHECK_EQ(node_offset(w, "t", 0, -2), 0);
         CHECK_EQ(node_offset(w, "t", 1, -1), 0);
         node_world_stop(w);
@@ -37,14 +37,14 @@ TEST(node, keeps_records_over_a_clean_restart)
     node_world_drop(w);
 }
 
-/* A crash of the process loses nothing that was answered. */
+/* A process crash loses no acknowledged records. */
 TEST(node, keeps_records_over_a_crash_of_the_process)
 {
     struct node_world *w = node_world_new(2, 1, NULL, 0);
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
-    for (int life = 0; life < 5; life++) {
-        CHECK_EQ(produce_ok(w, "t", life * 10, 10), life * 10);
+    for (int run = 0; run < 5; run++) {
+        CHECK_EQ(produce_ok(w, "t", run * 10, 10), run * 10);
         node_world_crash(w, SIM_PROCESS);
         node_world_start(w);
     }
@@ -52,14 +52,14 @@ TEST(node, keeps_records_over_a_crash_of_the_process)
     node_world_drop(w);
 }
 
-/* A crash of the power loses nothing that a durable topic has answered, the topic itself least of all. */
-TEST(node, keeps_durable_records_over_a_crash_of_the_power)
+/* A power failure loses neither a durable topic nor its acknowledged records. */
+TEST(node, keeps_durable_records_over_a_power_failure)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct node_world *w = node_world_new(seed, 1, NULL, 0);
         CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
-        for (int life = 0; life < 5; life++) {
-            CHECK_EQ(produce_ok(w, "t", life * 10, 10), life * 10);
+        for (int run = 0; run < 5; run++) {
+            CHECK_EQ(produce_ok(w, "t", run * 10, 10), run * 10);
             node_world_crash(w, SIM_POWER);
             node_world_start(w);
         }
@@ -68,7 +68,7 @@ TEST(node, keeps_durable_records_over_a_crash_of_the_power)
     }
 }
 
-/* A fetch that waits is answered by the append that it waited for, at once, and by its deadline without one. */
+/* A waiting fetch returns as soon as records are appended, or empty at its deadline if none are. */
 TEST(node, wakes_a_fetch_that_waits)
 {
     struct node_world *w = node_world_new(3, 1, NULL, 0);
@@ -91,7 +91,7 @@ TEST(node, wakes_a_fetch_that_waits)
     node_world_drop(w);
 }
 
-/* A fetch that wants more bytes waits through appends that are too few. */
+/* A fetch keeps waiting through appends until min_bytes are available. */
 TEST(node, fetch_waits_until_min_bytes_are_there)
 {
     struct node_world *w = node_world_new(4, 1, NULL, 0);
@@ -100,13 +100,13 @@ TEST(node, fetch_waits_until_min_bytes_are_there)
     CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
     node_send(w, 1, 12, node_fetch_in(w, 1, "t", 0, 0, 30000, 1000));
     for (; !node_has_response(w, 1) && n < 100; n++)
-        (void)produce_ok(w, "t", n, 1); /* 61 bytes of a head and some ten of a record */
+        (void)produce_ok(w, "t", n, 1); /* a 61-byte batch header and a record of about ten bytes */
     CHECK(n >= 12 && n <= 18);
     CHECK(node_records(w, node_fetched(node_wait(w, 1, 50)), 0, 0) >= 12);
     node_world_drop(w);
 }
 
-/* A stop answers the fetches that wait at once, and a connection that goes away takes its waiting fetch along. */
+/* Waiting fetches don't delay a shutdown, whether their connections are open or were reset. */
 TEST(node, stops_while_a_fetch_waits)
 {
     struct node_world *w = node_world_new(5, 1, NULL, 0);
@@ -127,7 +127,7 @@ TEST(node, stops_while_a_fetch_waits)
     node_world_drop(w);
 }
 
-/* A topic's fetches that wait end when it is deleted, and its name can be used again, empty. */
+/* Deleting a topic ends its waiting fetches. A new topic with the same name starts empty. */
 TEST(node, deletes_a_topic_under_a_fetch_that_waits)
 {
     struct node_world *w = node_world_new(6, 1, NULL, 0);
@@ -188,8 +188,8 @@ TEST(node, stores_a_batch_once)
     node_world_drop(w);
 }
 
-/* A clean stop doesn't make clean what a crash had left and nobody has touched since: it is scanned when it is. */
-TEST(node, clean_stop_keeps_an_older_crash_in_mind)
+/* If a log hasn't been loaded since a crash, a clean stop doesn't mark it clean. It is still recovered on first use. */
+TEST(node, clean_stop_keeps_an_unrecovered_log_dirty)
 {
     struct node_world *w = node_world_new(11, 1, NULL, 0);
     const struct InitProducerIdResponse *id;
@@ -227,7 +227,7 @@ static const struct DeleteRecordsResponse_DeleteRecordsPartitionResult *delete_t
     return &out->topics.v[0].partitions.v[0];
 }
 
-/* Deleted records stay away: out of range at once, and after a clean restart. */
+/* After DeleteRecords, the deleted offsets are out of range, also after a clean restart. */
 TEST(node, deletes_records)
 {
     struct node_world *w = node_world_new(8, 1, NULL, 0);
@@ -236,7 +236,7 @@ TEST(node, deletes_records)
     CHECK_EQ(produce_ok(w, "t", 0, 10), 0);
     CHECK_EQ(delete_to(w, 11)->error_code, err_wire(E_OFFSET_OUT_OF_RANGE));
     CHECK_EQ(delete_to(w, 4)->low_watermark, 4);
-    for (int life = 0; life < 2; life++) {
+    for (int run = 0; run < 2; run++) {
         CHECK_EQ(node_offset(w, "t", 0, -2), 4);
         CHECK_EQ(node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, "t", 0, 3, 0, 1)))->error_code,
                  err_wire(E_OFFSET_OUT_OF_RANGE));
@@ -248,7 +248,7 @@ TEST(node, deletes_records)
     node_world_drop(w);
 }
 
-/* A full disk refuses produces by an error that clients retry, and takes them again once there is room. */
+/* While the disk is full, Produce fails with a retriable error. It succeeds again once there is free space. */
 TEST(node, full_disk_refuses_and_recovers)
 {
     struct node_world *w = node_world_new(9, 1, NULL, 0);
@@ -271,7 +271,7 @@ TEST(node, full_disk_refuses_and_recovers)
     node_world_drop(w);
 }
 
-/* While a disk stalls and produces wait for it, other connections are answered. */
+/* While a Produce waits for a stalled disk, requests on other connections get prompt responses. */
 TEST(node, stalled_disk_delays_nobody_else)
 {
     struct node_world *w = node_world_new(10, 1, NULL, 0);
@@ -301,8 +301,7 @@ TEST(node, stalled_disk_delays_nobody_else)
     node_world_drop(w);
 }
 
-/* Whose coordinator is which broker is told in every version and for every kind of key. Those of share groups
- * aren't there yet. */
+/* FindCoordinator names the coordinator of groups and transactions in every version. Share groups and unknown key types get an error. */
 TEST(node, finds_coordinators)
 {
     struct node_world *w = node_world_new(7, 1, NULL, 0);
@@ -355,7 +354,7 @@ static void list_strays(struct loop *loop, void *arg)
     CHECK_OK(dir_list(l->io, "/data/0", stray_seen, &l->seen));
 }
 
-/* A directory with a partition's name but another topic's id is never served, and kept for the operator. */
+/* If a directory has a partition's name but another topic's id, it is never served. It is renamed to "-stray" and kept for the operator. */
 TEST(node, sets_a_directory_of_another_topic_aside)
 {
     struct node_world *w = node_world_new(11, 1, NULL, 0);
@@ -382,7 +381,7 @@ TEST(node, sets_a_directory_of_another_topic_aside)
     node_world_drop(w);
 }
 
-/* A fetch of many partitions that wants more than there will ever be. */
+/* Sends a fetch for many partitions whose min_bytes is never reached. */
 static void fetch_greedily(struct node_world *w, int i, int partitions, int wait_ms)
 {
     struct FetchRequest *in = node_fetch_in(w, i, "t", 0, 0, wait_ms, 1000000);
@@ -396,11 +395,11 @@ static void fetch_greedily(struct node_world *w, int i, int partitions, int wait
     node_send(w, i, 12, in);
 }
 
-/* Partitions, of several loops or one, wake one fetch again and again while its NET loop is slow: no wake is posted while it is
- * still on its way. */
+/* If appends keep waking one fetch while its NET loop is slow, a wake-up message is never posted while the previous one is still in
+ * flight. */
 TEST(node, wakes_a_busy_fetch_by_one_message_at_a_time)
 {
-    enum { MAKERS = NODE_WIRES - 1 };
+    enum { PRODUCERS = NODE_WIRES - 1 };
 
     for (uint64_t seed = 1; seed <= 5; seed++) {
         struct sim_options o = sim_plain(seed);
@@ -414,12 +413,12 @@ TEST(node, wakes_a_busy_fetch_by_one_message_at_a_time)
         CHECK_EQ(node_topic(w, "t", partitions, durable, 1), 0);
         fetch_greedily(w, 0, partitions, 1000);
         while (!node_has_response(w, 0)) {
-            for (int i = 1; i <= MAKERS; i++) {
+            for (int i = 1; i <= PRODUCERS; i++) {
                 const struct node_batch b = {.producer_id = -1, .n = 1, .first = n};
                 node_produce_make(w, i, "t", n++ % partitions, -1, &b, &in);
                 node_send(w, i, 9, in);
             }
-            for (int i = 1; i <= MAKERS; i++)
+            for (int i = 1; i <= PRODUCERS; i++)
                 (void)node_wait(w, i, 5000);
         }
         CHECK(n > 50);

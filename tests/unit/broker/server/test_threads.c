@@ -22,7 +22,7 @@ static void threads_set(struct node_world *w, const char *name, const char *n)
     CHECK_EQ(out->responses.v[0].error_code, 0);
 }
 
-static bool said_to_wait(struct node_world *w, const char *name)
+static bool is_reported_pending(struct node_world *w, const char *name)
 {
     struct DescribeConfigsRequest *in = node_in(w, 0, API_DescribeConfigs);
     struct arena *a = &w->requests[0].arena;
@@ -42,25 +42,26 @@ static bool said_to_wait(struct node_world *w, const char *name)
     return memmem(doc.p, doc.len, CONFIG_WAITS, strlen(CONFIG_WAITS)) != NULL;
 }
 
-/* DescribeConfigs says that the change waits, and after the next start that it doesn't. */
-TEST(threads, a_change_is_said_to_wait_for_the_next_start)
+/* After a thread count is changed, DescribeConfigs reports that the change needs a restart. After the restart it no longer does. */
+TEST(threads, a_change_is_reported_as_pending_until_restart)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
     static const char *const names[] = {"num.io.threads", "num.network.threads"};
 
     for (int i = 0; i < 2; i++) {
-        CHECK(!said_to_wait(w, names[i]));
+        CHECK(!is_reported_pending(w, names[i]));
         threads_set(w, names[i], "4");
-        CHECK(said_to_wait(w, names[i]));
+        CHECK(is_reported_pending(w, names[i]));
     }
     CHECK_EQ(trace_count(io_trace(w->whole->io), TR_threads_change_deferred), 2);
     node_world_stop(w);
     node_world_start(w);
-    CHECK(!said_to_wait(w, names[0]) && !said_to_wait(w, names[1]));
+    CHECK(!is_reported_pending(w, names[0]) && !is_reported_pending(w, names[1]));
     node_world_drop(w);
 }
 
-/* Other loops own a partition after such a start, and find all of it, after a stop as after a crash. */
+/* After a restart with a different num.io.threads, partitions belong to other loops and keep all their records, after a clean stop or a
+ * crash. */
 TEST(threads, every_partition_is_found_by_its_new_loop)
 {
     static const char *const threads[] = {"4", "2", "1", "2", "3"};

@@ -1,4 +1,4 @@
-/* Adding and removing voters by request: whole nodes, of which the first started the quorum alone. */
+/* Tests AddRaftVoter, RemoveRaftVoter and UpdateRaftVoter on three simulated nodes. Node 1 starts as the only voter. */
 #include "base/trace.h"
 #include "broker/controller/control.h"
 #include "broker/voters/formatted.h"
@@ -13,13 +13,13 @@ enum { N = 3, CLIENT = 9 };
 struct voting {
     struct sim *sim;
     struct weir_node *v[N];
-    const char *extra; /* a setting of all; voters of the first alone */
+    const char *extra; /* a setting for all nodes; controller.quorum.voters is set only on node 1 */
     struct io *client;
     struct wire wire;
-    struct wire_request ask;
+    struct wire_request request;
     struct addr to;
     const void *in;
-    bool answered;
+    bool responded;
 };
 
 static struct uuid directory_of(int id)
@@ -31,7 +31,7 @@ static struct uuid directory_of(int id)
     return u;
 }
 
-static void standalone(struct loop *loop, void *arg)
+static void format_standalone(struct loop *loop, void *arg)
 {
     struct voting *w = arg;
     struct formatted f = {.n = 1};
@@ -56,7 +56,7 @@ static void voting_init_at(struct voting *w, uint64_t seed, const char *servers,
         w->v[i] = weir_node_new(w->sim, i + 1, 1, sets, 4);
     }
     w->client = sim_node(w->sim, 1);
-    CHECK(sim_call(w->sim, w->client, LOOP_DISK, standalone, w));
+    CHECK(sim_call(w->sim, w->client, LOOP_DISK, format_standalone, w));
     sim_exit(w->sim, 1);
     w->client = sim_node(w->sim, CLIENT);
 }
@@ -82,31 +82,31 @@ static void voting_drop(struct voting *w)
     sim_drop(w->sim);
 }
 
-static int64_t told(const struct weir_node *w, enum trace_id id)
+static int64_t log_count(const struct weir_node *w, enum trace_id id)
 {
     return (int64_t)trace_count(io_trace(w->io), id);
 }
 
 /* ---- requests to a node ---- */
 
-static void ask_done(struct wire_request *a)
+static void request_done(struct wire_request *a)
 {
-    ((struct voting *)a->arg)->answered = true;
+    ((struct voting *)a->arg)->responded = true;
 }
 
-static void ask_begin(struct loop *loop, void *arg)
+static void client_begin(struct loop *loop, void *arg)
 {
     struct voting *w = arg;
 
     wire_init(&w->wire, w->client, loop);
-    wire_request_init(&w->ask, w->client);
-    w->wire.timeout = w->ask.timeout = 60000 * NS_PER_MS;
-    w->ask.done = ask_done;
-    w->ask.arg = w;
+    wire_request_init(&w->request, w->client);
+    w->wire.timeout = w->request.timeout = 60000 * NS_PER_MS;
+    w->request.done = request_done;
+    w->request.arg = w;
     wire_dial(&w->wire, &w->to);
 }
 
-static bool ask_open(void *arg)
+static bool client_is_open(void *arg)
 {
     return ((struct voting *)arg)->wire.open;
 }
@@ -117,70 +117,70 @@ static void dial(struct voting *w, int id, uint16_t port)
         sim_crash(w->sim, CLIENT, SIM_PROCESS);
     w->client = sim_node(w->sim, CLIENT);
     w->to = sim_addr(id, port);
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_begin, w));
-    CHECK(sim_run(w->sim, ask_open, w, 1000 * NS_PER_MS));
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, client_begin, w));
+    CHECK(sim_run(w->sim, client_is_open, w, 1000 * NS_PER_MS));
 }
 
-static void ask_run(struct loop *loop, void *arg)
+static void send_run(struct loop *loop, void *arg)
 {
     struct voting *w = arg;
 
-    CHECK(wire_send(&w->wire, &w->ask, -1, w->in));
+    CHECK(wire_send(&w->wire, &w->request, -1, w->in));
 }
 
-static bool ask_over(void *arg)
+static bool has_response(void *arg)
 {
-    return ((struct voting *)arg)->answered;
+    return ((struct voting *)arg)->responded;
 }
 
-static const void *asks(struct voting *w, const void *in)
+static const void *send_and_wait(struct voting *w, const void *in)
 {
-    w->answered = false;
+    w->responded = false;
     w->in = in;
-    CHECK(sim_call(w->sim, w->client, LOOP_NET, ask_run, w));
-    CHECK(sim_run(w->sim, ask_over, w, 60000 * NS_PER_MS));
-    CHECK_OK(w->ask.err);
-    return w->ask.out;
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, send_run, w));
+    CHECK(sim_run(w->sim, has_response, w, 60000 * NS_PER_MS));
+    CHECK_OK(w->request.err);
+    return w->request.out;
 }
 
 static struct AddRaftVoterRequest *add_in(struct voting *w, int id)
 {
-    struct AddRaftVoterRequest *in = wire_in(&w->ask, API_AddRaftVoter);
+    struct AddRaftVoterRequest *in = wire_in(&w->request, API_AddRaftVoter);
 
     in->cluster_id = SLICE("sim-cluster");
     in->voter_id = id;
     in->voter_directory_id = directory_of(id);
-    PROTO_ARRAY_NEW(&w->ask.arena, AddRaftVoterRequest_Listener, in->listeners, 1);
+    PROTO_ARRAY_NEW(&w->request.arena, AddRaftVoterRequest_Listener, in->listeners, 1);
     in->listeners.v[0].name = SLICE("CONTROLLER");
-    in->listeners.v[0].host = SLICE(arena_printf(&w->ask.arena, "10.0.0.%d", id));
+    in->listeners.v[0].host = SLICE(arena_printf(&w->request.arena, "10.0.0.%d", id));
     in->listeners.v[0].port = WEIR_NODE_CONTROL_PORT;
     return in;
 }
 
-static int added(struct voting *w, const struct AddRaftVoterRequest *in)
+static int add_voter(struct voting *w, const struct AddRaftVoterRequest *in)
 {
-    const struct AddRaftVoterResponse *out = asks(w, in);
+    const struct AddRaftVoterResponse *out = send_and_wait(w, in);
 
     CHECK((out->error_code != 0) == (out->error_message.len > 0));
     return out->error_code;
 }
 
-static int removed(struct voting *w, int id, struct uuid directory_id)
+static int remove_voter(struct voting *w, int id, struct uuid directory_id)
 {
-    struct RemoveRaftVoterRequest *in = wire_in(&w->ask, API_RemoveRaftVoter);
+    struct RemoveRaftVoterRequest *in = wire_in(&w->request, API_RemoveRaftVoter);
     const struct RemoveRaftVoterResponse *out;
 
     in->cluster_id = SLICE("sim-cluster");
     in->voter_id = id;
     in->voter_directory_id = directory_id;
-    out = asks(w, in);
+    out = send_and_wait(w, in);
     CHECK((out->error_code != 0) == (out->error_message.len > 0));
     return out->error_code;
 }
 
 /* ---- the voters as a node sees them ---- */
 
-struct expects {
+struct expected_quorum {
     struct voting *w;
     int at, n_voters;
     bool observes;
@@ -188,7 +188,7 @@ struct expects {
 
 static bool as_expected(void *arg)
 {
-    const struct expects *e = arg;
+    const struct expected_quorum *e = arg;
     const struct control *c = weir_node_control(e->w->v[e->at - 1]);
     struct quorum_view v;
 
@@ -201,17 +201,16 @@ static bool as_expected(void *arg)
     return v.committed == v.end && v.n_voters == e->n_voters && v.observes == e->observes && v.leader > 0;
 }
 
-static bool becomes(struct voting *w, int at, int n_voters, bool observes)
+static bool wait_for_quorum(struct voting *w, int at, int n_voters, bool observes)
 {
-    struct expects e = {w, at, n_voters, observes};
+    struct expected_quorum e = {w, at, n_voters, observes};
 
     return sim_run(w->sim, as_expected, &e, 20000 * NS_PER_MS);
 }
 
-/* The quorum grows from one controller to three, by requests to any broker. A node whose role changes
- * restarts by itself. The active controller is removed, answers its client, and stays removed after a
- * restart. */
-TEST(raft_voters, a_quorum_grows_and_its_leader_goes)
+/* Requests to any broker grow the quorum from one controller to three. If the active controller is then removed, it still responds to
+ * its client, and it remains an observer after a restart. */
+TEST(raft_voters, a_quorum_grows_and_its_leader_is_removed)
 {
     for (uint64_t seed = 1; seed <= 3; seed++) {
         struct voting w;
@@ -220,28 +219,28 @@ TEST(raft_voters, a_quorum_grows_and_its_leader_goes)
         start(&w, 1);
         start(&w, 2);
         start(&w, 3);
-        CHECK(becomes(&w, 2, 1, true));
+        CHECK(wait_for_quorum(&w, 2, 1, true));
         dial(&w, 1, WEIR_NODE_PORT);
-        CHECK_EQ(added(&w, add_in(&w, 2)), 0);
-        CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_DUPLICATE_VOTER));
-        CHECK(becomes(&w, 2, 2, false));
+        CHECK_EQ(add_voter(&w, add_in(&w, 2)), 0);
+        CHECK_EQ(add_voter(&w, add_in(&w, 2)), err_wire(E_DUPLICATE_VOTER));
+        CHECK(wait_for_quorum(&w, 2, 2, false));
         dial(&w, 2, WEIR_NODE_PORT);
-        CHECK_EQ(added(&w, add_in(&w, 3)), 0);
+        CHECK_EQ(add_voter(&w, add_in(&w, 3)), 0);
         for (int id = 1; id <= N; id++)
-            CHECK(becomes(&w, id, 3, false));
-        CHECK_EQ(removed(&w, 1, directory_of(2)), err_wire(E_VOTER_NOT_FOUND));
-        CHECK_EQ(removed(&w, 1, directory_of(1)), 0);
-        CHECK(becomes(&w, 1, 2, true) && becomes(&w, 3, 2, false));
-        CHECK_EQ(told(w.v[0], TR_quorum_removed), 1);
+            CHECK(wait_for_quorum(&w, id, 3, false));
+        CHECK_EQ(remove_voter(&w, 1, directory_of(2)), err_wire(E_VOTER_NOT_FOUND));
+        CHECK_EQ(remove_voter(&w, 1, directory_of(1)), 0);
+        CHECK(wait_for_quorum(&w, 1, 2, true) && wait_for_quorum(&w, 3, 2, false));
+        CHECK_EQ(log_count(w.v[0], TR_quorum_removed), 1);
         CHECK(sim_run(w.sim, weir_node_ready, w.v[0], 5000 * NS_PER_MS));
         weir_node_crash(w.v[0], SIM_POWER);
         start(&w, 1);
-        CHECK(becomes(&w, 1, 2, true));
+        CHECK(wait_for_quorum(&w, 1, 2, true));
         voting_drop(&w);
     }
 }
 
-/* A voter that was removed while it was down learns it when it is back, observes, and can be added again. */
+/* If a voter is removed while it is down, it becomes an observer after its restart, and it can be added again. */
 TEST(raft_voters, a_voter_that_is_down_is_removed)
 {
     for (uint64_t seed = 21; seed <= 24; seed++) {
@@ -252,17 +251,17 @@ TEST(raft_voters, a_voter_that_is_down_is_removed)
         for (int i = 1; i <= N; i++)
             start(&w, i);
         dial(&w, 1, WEIR_NODE_PORT);
-        CHECK_EQ(added(&w, add_in(&w, 2)), 0);
-        CHECK_EQ(added(&w, add_in(&w, 3)), 0);
-        CHECK(becomes(&w, 3, 3, false));
+        CHECK_EQ(add_voter(&w, add_in(&w, 2)), 0);
+        CHECK_EQ(add_voter(&w, add_in(&w, 3)), 0);
+        CHECK(wait_for_quorum(&w, 3, 3, false));
         weir_node_crash(w.v[id - 1], SIM_PROCESS);
         dial(&w, 2, WEIR_NODE_PORT);
-        CHECK_EQ(removed(&w, id, directory_of(id)), 0);
-        CHECK(becomes(&w, 2, 2, false));
+        CHECK_EQ(remove_voter(&w, id, directory_of(id)), 0);
+        CHECK(wait_for_quorum(&w, 2, 2, false));
         start(&w, id);
-        CHECK(becomes(&w, id, 2, true));
-        CHECK_EQ(added(&w, add_in(&w, id)), 0);
-        CHECK(becomes(&w, id, 3, false));
+        CHECK(wait_for_quorum(&w, id, 2, true));
+        CHECK_EQ(add_voter(&w, add_in(&w, id)), 0);
+        CHECK(wait_for_quorum(&w, id, 3, false));
         voting_drop(&w);
     }
 }
@@ -278,31 +277,31 @@ TEST(raft_voters, invalid_requests_have_error_codes)
     dial(&w, 1, WEIR_NODE_CONTROL_PORT);
     in = add_in(&w, 2);
     in->cluster_id = SLICE("another");
-    CHECK_EQ(added(&w, in), err_wire(E_INCONSISTENT_CLUSTER_ID));
+    CHECK_EQ(add_voter(&w, in), err_wire(E_INCONSISTENT_CLUSTER_ID));
     in = add_in(&w, 2);
     in->voter_directory_id = (struct uuid){{0}};
-    CHECK_EQ(added(&w, in), err_wire(E_INVALID_REQUEST));
+    CHECK_EQ(add_voter(&w, in), err_wire(E_INVALID_REQUEST));
     in = add_in(&w, 2);
     in->listeners.v[0].name = SLICE("OTHER");
-    CHECK_EQ(added(&w, in), err_wire(E_INVALID_REQUEST));
-    CHECK_EQ(removed(&w, 1, directory_of(1)), err_wire(E_INVALID_REQUEST)); /* nobody would be left */
-    CHECK_EQ(removed(&w, 2, directory_of(2)), err_wire(E_VOTER_NOT_FOUND));
-    in = add_in(&w, 2); /* nobody runs there: it can't catch up */
-    CHECK_EQ(added(&w, in), err_wire(E_REQUEST_TIMED_OUT));
-    CHECK(becomes(&w, 1, 1, false));
+    CHECK_EQ(add_voter(&w, in), err_wire(E_INVALID_REQUEST));
+    CHECK_EQ(remove_voter(&w, 1, directory_of(1)), err_wire(E_INVALID_REQUEST)); /* it is the last voter */
+    CHECK_EQ(remove_voter(&w, 2, directory_of(2)), err_wire(E_VOTER_NOT_FOUND));
+    in = add_in(&w, 2); /* node 2 isn't running, so it can't catch up */
+    CHECK_EQ(add_voter(&w, in), err_wire(E_REQUEST_TIMED_OUT));
+    CHECK(wait_for_quorum(&w, 1, 1, false));
     start(&w, 2);
     dial(&w, 2, WEIR_NODE_CONTROL_PORT);
-    CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_NOT_LEADER_OR_FOLLOWER));
+    CHECK_EQ(add_voter(&w, add_in(&w, 2)), err_wire(E_NOT_LEADER_OR_FOLLOWER));
     dial(&w, 2, WEIR_NODE_PORT);
     in = add_in(&w, 2);
-    in->ack_when_committed = false; /* it has begun: the rest is seen */
-    CHECK_EQ(added(&w, in), 0);
-    CHECK(becomes(&w, 2, 2, false));
+    in->ack_when_committed = false; /* respond as soon as the change has begun */
+    CHECK_EQ(add_voter(&w, in), 0);
+    CHECK(wait_for_quorum(&w, 2, 2, false));
     voting_drop(&w);
 }
 
-/* controller.quorum.auto.join.enable: a controller joins the voters, also in place of its lost directory, but
- * not after it was removed. */
+/* With controller.quorum.auto.join.enable, a controller adds itself to the voters, also after its disk was replaced. It doesn't rejoin
+ * after an operator removed it. */
 TEST(raft_voters, auto_join)
 {
     struct voting w;
@@ -310,48 +309,48 @@ TEST(raft_voters, auto_join)
     voting_init(&w, 7, "controller.quorum.auto.join.enable=true");
     start(&w, 1);
     start(&w, 2);
-    CHECK(becomes(&w, 2, 2, false));
+    CHECK(wait_for_quorum(&w, 2, 2, false));
     start(&w, 3);
-    CHECK(becomes(&w, 3, 3, false));
+    CHECK(wait_for_quorum(&w, 3, 3, false));
     weir_node_crash(w.v[2], SIM_POWER);
     weir_node_new_disk(w.v[2]);
     start(&w, 3);
-    CHECK(becomes(&w, 3, 3, false));
-    CHECK(told(w.v[2], TR_quorum_joins) >= 2);
+    CHECK(wait_for_quorum(&w, 3, 3, false));
+    CHECK(log_count(w.v[2], TR_quorum_joins) >= 2);
     dial(&w, 1, WEIR_NODE_PORT);
-    CHECK_EQ(removed(&w, 2, directory_of(2)), 0);
-    CHECK(becomes(&w, 2, 2, true));
+    CHECK_EQ(remove_voter(&w, 2, directory_of(2)), 0);
+    CHECK(wait_for_quorum(&w, 2, 2, true));
     weir_node_crash(w.v[1], SIM_PROCESS);
     start(&w, 2);
     (void)sim_run(w.sim, NULL, NULL, 10000 * NS_PER_MS);
-    CHECK(becomes(&w, 2, 2, true) && told(w.v[1], TR_quorum_joins) == 0);
-    CHECK_EQ(added(&w, add_in(&w, 2)), 0);
-    CHECK(becomes(&w, 2, 3, false));
+    CHECK(wait_for_quorum(&w, 2, 2, true) && log_count(w.v[1], TR_quorum_joins) == 0);
+    CHECK_EQ(add_voter(&w, add_in(&w, 2)), 0);
+    CHECK(wait_for_quorum(&w, 2, 3, false));
     voting_drop(&w);
 }
 
 /* With controller.quorum.voters, kraft.version is 0 and voters can't be added or removed. */
-TEST(raft_voters, fixed_voters_stay)
+TEST(raft_voters, static_voters_cannot_be_changed)
 {
     struct voting w;
 
     voting_init(&w, 9, "controller.quorum.voters=1@10.0.0.1:9093");
     start(&w, 1);
     dial(&w, 1, WEIR_NODE_PORT);
-    CHECK_EQ(added(&w, add_in(&w, 2)), err_wire(E_UNSUPPORTED_VERSION));
-    CHECK_EQ(removed(&w, 1, directory_of(1)), err_wire(E_UNSUPPORTED_VERSION));
-    CHECK(becomes(&w, 1, 1, false));
+    CHECK_EQ(add_voter(&w, add_in(&w, 2)), err_wire(E_UNSUPPORTED_VERSION));
+    CHECK_EQ(remove_voter(&w, 1, directory_of(1)), err_wire(E_UNSUPPORTED_VERSION));
+    CHECK(wait_for_quorum(&w, 1, 1, false));
     voting_drop(&w);
 }
 
 /* ---- kraft.version, with other features in one request ---- */
 
-static struct UpdateFeaturesRequest *levels_in(struct voting *w)
+static struct UpdateFeaturesRequest *update_features_in(struct voting *w)
 {
-    struct UpdateFeaturesRequest *in = wire_in(&w->ask, API_UpdateFeatures);
+    struct UpdateFeaturesRequest *in = wire_in(&w->request, API_UpdateFeatures);
 
     in->timeout_ms = 10000;
-    PROTO_ARRAY_NEW(&w->ask.arena, UpdateFeaturesRequest_FeatureUpdateKey, in->feature_updates, 2);
+    PROTO_ARRAY_NEW(&w->request.arena, UpdateFeaturesRequest_FeatureUpdateKey, in->feature_updates, 2);
     in->feature_updates.v[0].feature = SLICE(FEATURE_KRAFT);
     in->feature_updates.v[1].feature = SLICE(FEATURE_ELR);
     in->feature_updates.v[0].max_version_level = 1;
@@ -376,8 +375,9 @@ static bool both_or_none(void *arg)
     return kraft_raised(arg) == elr_removed(arg);
 }
 
-/* If the controller dies during the request, both changes are in force soon after its restart, or neither is. */
-TEST(raft_voters, levels_change_together)
+/* If the controller crashes during an UpdateFeatures request for two features, then soon after its restart either both have changed or
+ * neither has. */
+TEST(raft_voters, features_change_atomically)
 {
     int none = 0, both = 0;
 
@@ -387,12 +387,12 @@ TEST(raft_voters, levels_change_together)
         voting_init(&w, 40, "controller.quorum.voters=1@10.0.0.1:9093");
         start(&w, 1);
         dial(&w, 1, WEIR_NODE_PORT);
-        w.answered = false;
-        w.in = levels_in(&w);
-        CHECK(sim_call(w.sim, w.client, LOOP_NET, ask_run, &w));
+        w.responded = false;
+        w.in = update_features_in(&w);
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, send_run, &w));
         (void)sim_run(w.sim, NULL, NULL, at * NS_PER_MS / 10);
-        CHECK(!w.answered || (kraft_raised(&w) && elr_removed(&w)));
-        both += w.answered;
+        CHECK(!w.responded || (kraft_raised(&w) && elr_removed(&w)));
+        both += w.responded;
         none += !elr_removed(&w) && !kraft_raised(&w);
         weir_node_crash(w.v[0], SIM_POWER);
         start(&w, 1);
@@ -411,9 +411,9 @@ static bool image_raised(void *arg)
     return image_feature(control_image(w->v[1]->node->control), FEATURE_KRAFT) > 0;
 }
 
-/* A broker that reports the new kraft.version as done also announces it, even if it is outside the quorum and
- * the leader's disk hangs. */
-TEST(raft_voters, a_raised_level_is_visible)
+/* A broker confirms an upgrade of kraft.version only once it announces the new version itself, even if it is an observer and its disk
+ * hangs. */
+TEST(raft_voters, a_raised_kraft_version_is_visible)
 {
     for (uint64_t seed = 41; seed <= 44; seed++) {
         struct UpdateFeaturesRequest *in;
@@ -422,22 +422,22 @@ TEST(raft_voters, a_raised_level_is_visible)
         voting_init(&w, seed, "controller.quorum.voters=1@10.0.0.1:9093");
         start(&w, 1);
         start(&w, 2);
-        CHECK(becomes(&w, 2, 1, true));
+        CHECK(wait_for_quorum(&w, 2, 1, true));
         dial(&w, 2, WEIR_NODE_PORT);
-        in = levels_in(&w);
+        in = update_features_in(&w);
         in->feature_updates.n = 1;
-        w.answered = false;
+        w.responded = false;
         w.in = in;
-        CHECK(sim_call(w.sim, w.client, LOOP_NET, ask_run, &w));
+        CHECK(sim_call(w.sim, w.client, LOOP_NET, send_run, &w));
         CHECK(sim_run(w.sim, image_raised, &w, 1000 * NS_PER_MS));
-        CHECK(!w.answered && control_kraft_version(w.v[1]->node->control) == 0);
+        CHECK(!w.responded && control_kraft_version(w.v[1]->node->control) == 0);
         sim_disk_stall(w.sim, 2, sim_now(w.sim) + 400 * NS_PER_MS);
         (void)sim_run(w.sim, NULL, NULL, 390 * NS_PER_MS);
-        CHECK(!w.answered && kraft_raised(&w));
-        CHECK(sim_run(w.sim, ask_over, &w, 100 * NS_PER_MS));
-        CHECK_EQ(((const struct UpdateFeaturesResponse *)w.ask.out)->error_code, 0);
+        CHECK(!w.responded && kraft_raised(&w));
+        CHECK(sim_run(w.sim, has_response, &w, 100 * NS_PER_MS));
+        CHECK_EQ(((const struct UpdateFeaturesResponse *)w.request.out)->error_code, 0);
         CHECK_EQ(control_kraft_version(w.v[1]->node->control), 1);
-        CHECK(told(w.v[1], TR_response_before_image) == 0);
+        CHECK(log_count(w.v[1], TR_response_before_image) == 0);
         voting_drop(&w);
     }
 }
@@ -450,19 +450,19 @@ static int64_t quorum_end(const struct voting *w)
     return control_quorum(w->v[0]->node->control).end;
 }
 
-static enum err refused(struct voting *w, const struct AddRaftVoterRequest *in, const char *words)
+static enum err check_add_refused(struct voting *w, const struct AddRaftVoterRequest *in, const char *words)
 {
     int64_t end = quorum_end(w);
-    const struct AddRaftVoterResponse *out = asks(w, in);
+    const struct AddRaftVoterResponse *out = send_and_wait(w, in);
 
     CHECK_EQ(quorum_end(w), end);
-    if (!strstr(arena_str(&w->ask.arena, out->error_message), words))
-        CHECK_STR(arena_str(&w->ask.arena, out->error_message), words);
+    if (!strstr(arena_str(&w->request.arena, out->error_message), words))
+        CHECK_STR(arena_str(&w->request.arena, out->error_message), words);
     return err_of_wire(out->error_code);
 }
 
-/* A new voter that doesn't answer is waited for until the request's timeout; one whose port refuses isn't.
- * The quorum doesn't change. */
+/* Adding an unreachable voter fails: at once if its port refuses connections, otherwise at the request's timeout. The quorum doesn't
+ * change. */
 TEST(raft_voters, an_unreachable_voter_is_refused)
 {
     struct voting w;
@@ -472,23 +472,23 @@ TEST(raft_voters, an_unreachable_voter_is_refused)
     voting_init(&w, 11, NULL);
     start(&w, 1);
     for (int by = 0; by < 2; by++) {
-        sim_partition(w.sim, 2, 1, by == 1); /* nobody runs there; what says so doesn't come through */
+        sim_partition(w.sim, 2, 1, by == 1); /* node 2 isn't running; the partition drops the refusal */
         dial(&w, 1, by ? WEIR_NODE_PORT : WEIR_NODE_CONTROL_PORT);
         in = add_in(&w, 2);
         in->timeout_ms = 1000;
         began = sim_now(w.sim);
-        CHECK_EQ(refused(&w, in, "node 2 can't be reached at 10.0.0.2:9093"), E_REQUEST_TIMED_OUT);
+        CHECK_EQ(check_add_refused(&w, in, "node 2 can't be reached at 10.0.0.2:9093"), E_REQUEST_TIMED_OUT);
         CHECK((by == 0 || sim_now(w.sim) - began >= 990 * NS_PER_MS) &&
               sim_now(w.sim) - began < (by ? 1500 : 500) * NS_PER_MS);
-        CHECK(becomes(&w, 1, 1, false));
+        CHECK(wait_for_quorum(&w, 1, 1, false));
     }
     sim_partition(w.sim, 2, 1, false);
     in = add_in(&w, 2);
     in->listeners.v[0].host = SLICE("nowhere.invalid");
-    CHECK_EQ(refused(&w, in, "nowhere.invalid"), E_REQUEST_TIMED_OUT);
+    CHECK_EQ(check_add_refused(&w, in, "nowhere.invalid"), E_REQUEST_TIMED_OUT);
     in = add_in(&w, 2);
     in->listeners.v[0].host = SLICE("");
-    CHECK_EQ(refused(&w, in, "invalid address"), E_INVALID_REQUEST);
+    CHECK_EQ(check_add_refused(&w, in, "invalid address"), E_INVALID_REQUEST);
     voting_drop(&w);
 }
 
@@ -505,18 +505,18 @@ TEST(raft_voters, another_node_is_refused)
     dial(&w, 1, WEIR_NODE_PORT);
     in = add_in(&w, 2);
     in->listeners.v[0].host = SLICE("10.0.0.1");
-    CHECK_EQ(refused(&w, in, "is node 1"), E_INVALID_REQUEST);
+    CHECK_EQ(check_add_refused(&w, in, "is node 1"), E_INVALID_REQUEST);
     in = add_in(&w, 3);
     in->listeners.v[0].host = SLICE("10.0.0.2");
-    CHECK_EQ(refused(&w, in, "is node 2"), E_INVALID_REQUEST);
+    CHECK_EQ(check_add_refused(&w, in, "is node 2"), E_INVALID_REQUEST);
     in = add_in(&w, 2);
     in->voter_directory_id = directory_of(3);
-    CHECK_EQ(refused(&w, in, "has directory"), E_INVALID_REQUEST);
+    CHECK_EQ(check_add_refused(&w, in, "has directory"), E_INVALID_REQUEST);
     in = add_in(&w, 2);
     in->listeners.v[0].port = WEIR_NODE_PORT;
-    CHECK_EQ(refused(&w, in, "no weir controller"), E_INVALID_REQUEST);
-    CHECK_EQ(added(&w, add_in(&w, 2)), 0);
-    CHECK(becomes(&w, 2, 2, false));
+    CHECK_EQ(check_add_refused(&w, in, "no weir controller"), E_INVALID_REQUEST);
+    CHECK_EQ(add_voter(&w, add_in(&w, 2)), 0);
+    CHECK(wait_for_quorum(&w, 2, 2, false));
     voting_drop(&w);
 }
 
@@ -528,7 +528,7 @@ static bool is_known(const struct voting *w, int id)
     return raft_transport_find_address(control_transport(w->v[0]->node->control), id, &host, &port);
 }
 
-/* The address of a new voter is noted only after the quorum has accepted the change. */
+/* The leader stores a new voter's address only after the quorum has accepted the change. */
 TEST(raft_voters, a_refused_voter_is_forgotten)
 {
     struct voting w;
@@ -545,8 +545,8 @@ TEST(raft_voters, a_refused_voter_is_forgotten)
     dial(&w, 1, WEIR_NODE_PORT);
     in = add_in(&w, 2);
     in->ack_when_committed = false;
-    CHECK_EQ(added(&w, in), 0);
-    out = asks(&w, add_in(&w, 3));
+    CHECK_EQ(add_voter(&w, in), 0);
+    out = send_and_wait(&w, add_in(&w, 3));
     CHECK_EQ(out->error_code, err_wire(E_REQUEST_TIMED_OUT));
     CHECK(slice_eq(out->error_message, SLICE("another change of the voters is under way")));
     (void)sim_run(w.sim, NULL, NULL, 100 * NS_PER_MS);
@@ -556,13 +556,13 @@ TEST(raft_voters, a_refused_voter_is_forgotten)
 
 static struct UpdateRaftVoterRequest *update_in(struct voting *w, int id, int32_t epoch)
 {
-    struct UpdateRaftVoterRequest *in = wire_in(&w->ask, API_UpdateRaftVoter);
+    struct UpdateRaftVoterRequest *in = wire_in(&w->request, API_UpdateRaftVoter);
 
     in->cluster_id = SLICE("sim-cluster");
     in->current_leader_epoch = epoch;
     in->voter_id = id;
     in->voter_directory_id = directory_of(id);
-    PROTO_ARRAY_NEW(&w->ask.arena, UpdateRaftVoterRequest_Listener, in->listeners, 1);
+    PROTO_ARRAY_NEW(&w->request.arena, UpdateRaftVoterRequest_Listener, in->listeners, 1);
     in->listeners.v[0].name = SLICE("CONTROLLER");
     in->listeners.v[0].host = SLICE("10.0.0.2");
     in->listeners.v[0].port = WEIR_NODE_CONTROL_PORT;
@@ -570,10 +570,10 @@ static struct UpdateRaftVoterRequest *update_in(struct voting *w, int id, int32_
     return in;
 }
 
-/* The error code. Every answer names the leader and its address, except when no answer comes. */
-static enum err updated(struct voting *w, const struct UpdateRaftVoterRequest *in)
+/* Returns the error code. Checks that the response names the leader and its address, unless the cluster id was wrong. */
+static enum err update_voter(struct voting *w, const struct UpdateRaftVoterRequest *in)
 {
-    const struct UpdateRaftVoterResponse *out = asks(w, in);
+    const struct UpdateRaftVoterResponse *out = send_and_wait(w, in);
     enum err err = err_of_wire(out->error_code);
 
     if (err == E_INCONSISTENT_CLUSTER_ID)
@@ -584,7 +584,7 @@ static enum err updated(struct voting *w, const struct UpdateRaftVoterRequest *i
     return err;
 }
 
-/* UpdateRaftVoter: each invalid request has its error code, and every answer names the leader. */
+/* UpdateRaftVoter returns a specific error code for each kind of invalid request, and its responses name the leader. */
 TEST(raft_voters, a_voter_updates_its_address)
 {
     struct voting w;
@@ -595,32 +595,32 @@ TEST(raft_voters, a_voter_updates_its_address)
     start(&w, 1);
     start(&w, 2);
     dial(&w, 1, WEIR_NODE_PORT);
-    CHECK_EQ(added(&w, add_in(&w, 2)), 0);
-    CHECK(becomes(&w, 2, 2, false));
+    CHECK_EQ(add_voter(&w, add_in(&w, 2)), 0);
+    CHECK(wait_for_quorum(&w, 2, 2, false));
     epoch = control_quorum(w.v[0]->node->control).epoch;
     dial(&w, 2, WEIR_NODE_CONTROL_PORT);
-    CHECK_EQ(updated(&w, update_in(&w, 2, epoch)), E_NOT_LEADER_OR_FOLLOWER);
-    CHECK_EQ(updated(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);
+    CHECK_EQ(update_voter(&w, update_in(&w, 2, epoch)), E_NOT_LEADER_OR_FOLLOWER);
+    CHECK_EQ(update_voter(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);
     dial(&w, 1, WEIR_NODE_CONTROL_PORT);
-    CHECK_EQ(updated(&w, update_in(&w, 2, epoch)), E_OK);
-    CHECK_EQ(updated(&w, update_in(&w, 1, epoch)), E_OK);
-    CHECK_EQ(updated(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);
-    CHECK_EQ(updated(&w, update_in(&w, 2, epoch + 1)), E_UNKNOWN_LEADER_EPOCH);
-    CHECK_EQ(updated(&w, update_in(&w, 3, epoch)), E_VOTER_NOT_FOUND);
+    CHECK_EQ(update_voter(&w, update_in(&w, 2, epoch)), E_OK);
+    CHECK_EQ(update_voter(&w, update_in(&w, 1, epoch)), E_OK);
+    CHECK_EQ(update_voter(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);
+    CHECK_EQ(update_voter(&w, update_in(&w, 2, epoch + 1)), E_UNKNOWN_LEADER_EPOCH);
+    CHECK_EQ(update_voter(&w, update_in(&w, 3, epoch)), E_VOTER_NOT_FOUND);
     in = update_in(&w, 2, epoch);
     in->cluster_id = SLICE("another");
-    CHECK_EQ(updated(&w, in), E_INCONSISTENT_CLUSTER_ID);
+    CHECK_EQ(update_voter(&w, in), E_INCONSISTENT_CLUSTER_ID);
     in = update_in(&w, 2, epoch);
     in->voter_directory_id = directory_of(3);
-    CHECK_EQ(updated(&w, in), E_VOTER_NOT_FOUND);
+    CHECK_EQ(update_voter(&w, in), E_VOTER_NOT_FOUND);
     in = update_in(&w, 2, epoch);
     in->voter_directory_id = (struct uuid){{0}};
-    CHECK_EQ(updated(&w, in), E_INVALID_REQUEST);
+    CHECK_EQ(update_voter(&w, in), E_INVALID_REQUEST);
     in = update_in(&w, 3, epoch);
     in->listeners.v[0].name = SLICE("OTHER");
-    CHECK_EQ(updated(&w, in), E_INVALID_REQUEST);
+    CHECK_EQ(update_voter(&w, in), E_INVALID_REQUEST);
     in = update_in(&w, 2, epoch);
     in->kraft_version_feature.max_supported_version = 0;
-    CHECK_EQ(updated(&w, in), E_INVALID_REQUEST);
+    CHECK_EQ(update_voter(&w, in), E_INVALID_REQUEST);
     voting_drop(&w);
 }

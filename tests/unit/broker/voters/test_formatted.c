@@ -9,13 +9,13 @@
 #define LOG       DIR "/__cluster_metadata-0"
 #define FILE_NAME LOG "/00000000000000000000-0000000000.checkpoint"
 
-struct kept {
+struct fixture {
     struct io *io;
     struct formatted f;
     enum err err;
 };
 
-static struct formatted two(void)
+static struct formatted two_voters(void)
 {
     struct formatted f = {.n = 2};
 
@@ -27,10 +27,10 @@ static struct formatted two(void)
     return f;
 }
 
-static void write_it(struct loop *loop, void *arg)
+static void write_voters(struct loop *loop, void *arg)
 {
-    struct kept *k = arg;
-    const struct formatted f = two();
+    struct fixture *k = arg;
+    const struct formatted f = two_voters();
     struct metadata_snapshot_list list;
     int64_t oldest;
 
@@ -44,28 +44,28 @@ static void write_it(struct loop *loop, void *arg)
     CHECK_OK(metadata_snapshot_keep(k->io, LOG, 1, &oldest));
 }
 
-static void read_it(struct loop *loop, void *arg)
+static void read_voters(struct loop *loop, void *arg)
 {
-    struct kept *k = arg;
+    struct fixture *k = arg;
 
     (void)loop;
     k->err = formatted_read(k->io, DIR, &k->f);
 }
 
-/* Who begins the quorum is read as it was written, and the file is taken for no snapshot and never removed as one; damaged in
- * any byte that a checksum covers, it is refused. */
-TEST(formatted, names_the_first_voters)
+/* The initial voters are read back as they were written. Their file is never listed or deleted as a snapshot. Reading fails if the file
+ * is truncated or a checksummed byte is damaged. */
+TEST(formatted, initial_voters_are_read_back)
 {
     struct sim_options o = sim_plain(1);
     struct sim *sim = sim_new_with(&o);
-    struct kept k = {.io = sim_node(sim, 1)};
-    const struct formatted f = two();
+    struct fixture k = {.io = sim_node(sim, 1)};
+    const struct formatted f = two_voters();
     uint8_t bytes[1024];
     size_t got;
     int64_t size;
 
-    CHECK(sim_call(sim, k.io, LOOP_DISK, write_it, &k));
-    CHECK(sim_call(sim, k.io, LOOP_DISK, read_it, &k));
+    CHECK(sim_call(sim, k.io, LOOP_DISK, write_voters, &k));
+    CHECK(sim_call(sim, k.io, LOOP_DISK, read_voters, &k));
     CHECK(!k.err && k.f.n == 2);
     for (int i = 0; i < 2; i++) {
         CHECK(k.f.v[i].node == f.v[i].node && k.f.v[i].port == f.v[i].port);
@@ -76,15 +76,15 @@ TEST(formatted, names_the_first_voters)
     CHECK(size > 100);
     for (int64_t at = 17; at < size; at++) {
         CHECK_OK(sim_file_flip(sim, 1, FILE_NAME, at, 1));
-        CHECK(sim_call(sim, k.io, LOOP_DISK, read_it, &k));
+        CHECK(sim_call(sim, k.io, LOOP_DISK, read_voters, &k));
         CHECK(k.err ? k.f.n == 0 : k.f.n == 2);
-        CHECK(k.err || at >= 83); /* the places and epochs of later batches */
+        CHECK(k.err || at >= 83); /* no checksum covers the offsets and epochs of later batches */
         CHECK_OK(sim_file_flip(sim, 1, FILE_NAME, at, 1));
     }
     CHECK(size <= (int64_t)sizeof(bytes));
     CHECK_OK(sim_file_read(sim, 1, FILE_NAME, 0, bytes, (size_t)size, &got));
     CHECK_OK(sim_file_put(sim, 1, FILE_NAME, bytes, (size_t)size - 75)); /* the footer */
-    CHECK(sim_call(sim, k.io, LOOP_DISK, read_it, &k));
+    CHECK(sim_call(sim, k.io, LOOP_DISK, read_voters, &k));
     CHECK_EQ(k.err, E_TRUNCATED);
     sim_drop(sim);
 }

@@ -1,4 +1,4 @@
-/* A raft_transport without a quorum, as voter 2, and a whole node that it connects to. */
+/* Runs a raft_transport as voter 2, without a quorum on top of it. It connects to a complete simulated node, which is voter 1. */
 #include "base/call.h"
 #include "base/trace.h"
 #include "broker/controller/control.h"
@@ -25,7 +25,7 @@ struct lone {
     struct raft_transport *link;
     struct metadata_fetch_client *fetch;
     struct msg fetch_stopped, stopped_msg;
-    int n_hellos, n_alive, n_dead, n_pieces, n_taken;
+    int n_hellos, n_alive, n_dead, n_pieces, n_queued;
     size_t message;
     struct snapshot_id id;
     int64_t at, size;
@@ -34,7 +34,7 @@ struct lone {
     bool stopped;
 };
 
-static bool lone_came(void *arg, int32_t node, struct slice bytes)
+static bool lone_received(void *arg, int32_t node, struct slice bytes)
 {
     return true;
 }
@@ -81,7 +81,7 @@ static void lone_begin(struct loop *loop, void *arg)
     struct lone *l = arg;
     struct raft_transport_settings settings = {.directory_id = {{9, 9}}};
     const struct raft_transport_ops ops = {
-        .hello = lone_hello, .came = lone_came, .dead = lone_dead, .alive = lone_alive, .arg = l};
+        .hello = lone_hello, .came = lone_received, .dead = lone_dead, .alive = lone_alive, .arg = l};
     const struct metadata_fetch_ops fetch = {.piece = lone_piece, .arg = l};
 
     settings.voters = config_voters(l->node.config, &settings.n_voters);
@@ -123,7 +123,7 @@ static void lone_stopped(struct msg *msg)
     container_of(msg, struct lone, stopped_msg)->stopped = true;
 }
 
-static void lone_unlinks(struct msg *msg)
+static void lone_stop_transport(struct msg *msg)
 {
     struct lone *l = container_of(msg, struct lone, fetch_stopped);
 
@@ -134,10 +134,10 @@ static void lone_end(struct loop *loop, void *arg)
 {
     struct lone *l = arg;
 
-    metadata_fetch_client_stop(l->fetch, call_begin(loop, &l->fetch_stopped, lone_unlinks));
+    metadata_fetch_client_stop(l->fetch, call_begin(loop, &l->fetch_stopped, lone_stop_transport));
 }
 
-static bool lone_over(void *arg)
+static bool lone_has_stopped(void *arg)
 {
     return ((struct lone *)arg)->stopped;
 }
@@ -145,7 +145,7 @@ static bool lone_over(void *arg)
 static void lone_drop(struct lone *l)
 {
     CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_end, l));
-    CHECK(sim_run(l->sim, lone_over, l, 1000 * NS_PER_MS));
+    CHECK(sim_run(l->sim, lone_has_stopped, l, 1000 * NS_PER_MS));
     weir_node_crash(l->whole, SIM_PROCESS);
     weir_node_drop(l->whole);
     heap_drop(l->settings.heap);
@@ -164,56 +164,57 @@ static void lone_wait(struct lone *l)
     CHECK(sim_run(l->sim, lone_up, l, 20000 * NS_PER_MS));
 }
 
-/* As many messages as it takes, in one turn. */
-static void lone_sends(struct loop *loop, void *arg)
+/* Sends messages until the transport refuses one, within one turn of the loop. */
+static void lone_send_run(struct loop *loop, void *arg)
 {
     struct lone *l = arg;
     struct slice bytes = slice_of(heap_alloc(l->node.heap, l->message), l->message);
 
-    l->n_taken = 0;
-    while (l->n_taken < 2 * RAFT_TRANSPORT_MESSAGES && raft_transport_send(l->link, 1, bytes))
-        l->n_taken++;
+    l->n_queued = 0;
+    while (l->n_queued < 2 * RAFT_TRANSPORT_MESSAGES && raft_transport_send(l->link, 1, bytes))
+        l->n_queued++;
     CHECK(!raft_transport_send(l->link, 5, bytes));
     heap_free(l->node.heap, bytes.p);
 }
 
-static int lone_takes(struct lone *l, size_t message)
+static int lone_fill_queue(struct lone *l, size_t message)
 {
     l->message = message;
-    CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_sends, l));
-    return l->n_taken;
+    CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_send_run, l));
+    return l->n_queued;
 }
 
 static const char *const two[] = {VOTERS_TWO};
 
-/* The messages that wait for one voter are limited in number and bytes, except for a single one. A lost
- * connection makes room again. */
+/* The send queue for a voter is limited in messages and in bytes, but a single oversized message is accepted. Losing the connection
+ * empties the queue. */
 TEST(raft_transport_alone, waiting_messages_are_limited)
 {
     struct lone l;
 
     lone_init(&l, 1, two, 1);
-    CHECK_EQ(lone_takes(&l, 10), 0);
+    CHECK_EQ(lone_fill_queue(&l, 10), 0);
     weir_node_start(l.whole);
     lone_wait(&l);
-    CHECK_EQ(lone_takes(&l, 10),
-             RAFT_TRANSPORT_MESSAGES); /* they don't read: the connection ends, and comes again */
+    CHECK_EQ(
+        lone_fill_queue(&l, 10),
+        RAFT_TRANSPORT_MESSAGES); /* they are malformed, so the voter disconnects and the transport reconnects */
     lone_wait(&l);
-    CHECK_EQ(lone_takes(&l, 64 << 10), RAFT_TRANSPORT_BYTES / (64 << 10));
+    CHECK_EQ(lone_fill_queue(&l, 64 << 10), RAFT_TRANSPORT_BYTES / (64 << 10));
     lone_wait(&l);
-    CHECK_EQ(lone_takes(&l, RAFT_TRANSPORT_BYTES + 1), 1);
+    CHECK_EQ(lone_fill_queue(&l, RAFT_TRANSPORT_BYTES + 1), 1);
     lone_drop(&l);
 }
 
-static void lone_learns(struct loop *loop, void *arg)
+static void lone_set_voters(struct loop *loop, void *arg)
 {
     static const int32_t voters[] = {1, SECOND};
 
     raft_transport_set_voters(((struct lone *)arg)->link, voters, 2);
 }
 
-/* A voter whose address isn't in the settings is found by asking a bootstrap server. Its directory is
- * reported before its messages. */
+/* The transport gets a voter's address from a bootstrap server if the settings lack it. It reports the voter's directory id before any
+ * message. */
 TEST(raft_transport_alone, a_voter_is_found_by_a_bootstrap_server)
 {
     static const char *const own[] = {LONE_ROLES, "controller.quorum.bootstrap.servers=10.0.0.1:9093"};
@@ -223,15 +224,14 @@ TEST(raft_transport_alone, a_voter_is_found_by_a_bootstrap_server)
     weir_node_start(l.whole);
     (void)sim_run(l.sim, NULL, NULL, 1000 * NS_PER_MS);
     CHECK_EQ(l.n_alive, 0);
-    CHECK(sim_call(l.sim, l.io, LOOP_DISK, lone_learns, &l));
+    CHECK(sim_call(l.sim, l.io, LOOP_DISK, lone_set_voters, &l));
     lone_wait(&l);
     CHECK_EQ(l.n_hellos, 1);
-    CHECK_EQ(lone_takes(&l, RAFT_TRANSPORT_BYTES + 1), 1);
+    CHECK_EQ(lone_fill_queue(&l, RAFT_TRANSPORT_BYTES + 1), 1);
     lone_drop(&l);
 }
 
-/* A voter is reported dead once when its port refuses, and again after it was back. A machine that doesn't
- * answer isn't dead. */
+/* A voter is reported dead once each time its port starts to refuse connections. A voter that is merely silent isn't reported dead. */
 TEST(raft_transport_alone, a_refusing_port_means_dead)
 {
     struct lone l;
@@ -259,27 +259,27 @@ TEST(raft_transport_alone, a_refusing_port_means_dead)
     lone_drop(&l);
 }
 
-static void lone_asks(struct loop *loop, void *arg)
+static void lone_fetch_run(struct loop *loop, void *arg)
 {
     struct lone *l = arg;
 
     metadata_fetch_snapshot(l->fetch, 1, l->id, l->at);
 }
 
-static bool lone_answered(void *arg)
+static bool lone_fetch_is_done(void *arg)
 {
     const struct lone *l = arg;
 
     return l->n_pieces > 0 && (l->err || l->at == l->size);
 }
 
-static enum err lone_fetches(struct lone *l, int64_t at)
+static enum err lone_fetch_snapshot(struct lone *l, int64_t at)
 {
     l->n_pieces = 0;
     l->at = at;
     l->size = -1;
-    CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_asks, l));
-    CHECK(sim_run(l->sim, lone_answered, l, 40000 * NS_PER_MS));
+    CHECK(sim_call(l->sim, l->io, LOOP_DISK, lone_fetch_run, l));
+    CHECK(sim_run(l->sim, lone_fetch_is_done, l, 40000 * NS_PER_MS));
     return l->err;
 }
 
@@ -303,13 +303,13 @@ TEST(raft_transport_alone, a_snapshot_is_fetched_in_pieces)
     (void)sim_run(l.sim, NULL, NULL, 1000 * NS_PER_MS);
     v = control_quorum(l.whole->node->control);
     l.id = (struct snapshot_id){v.snapshot, v.epoch};
-    CHECK_OK(lone_fetches(&l, 0));
+    CHECK_OK(lone_fetch_snapshot(&l, 0));
     CHECK(l.size > 300 && l.n_pieces == (l.size + 99) / 100);
-    CHECK_EQ(lone_fetches(&l, l.size), E_POSITION_OUT_OF_RANGE);
-    CHECK_EQ(lone_fetches(&l, INT64_MIN), E_POSITION_OUT_OF_RANGE);
+    CHECK_EQ(lone_fetch_snapshot(&l, l.size), E_POSITION_OUT_OF_RANGE);
+    CHECK_EQ(lone_fetch_snapshot(&l, INT64_MIN), E_POSITION_OUT_OF_RANGE);
     l.id.offset++;
-    CHECK_EQ(lone_fetches(&l, 0), E_SNAPSHOT_NOT_FOUND);
+    CHECK_EQ(lone_fetch_snapshot(&l, 0), E_SNAPSHOT_NOT_FOUND);
     weir_node_crash(l.whole, SIM_PROCESS);
-    CHECK(lone_fetches(&l, 0) != E_OK && l.err != E_SNAPSHOT_NOT_FOUND);
+    CHECK(lone_fetch_snapshot(&l, 0) != E_OK && l.err != E_SNAPSHOT_NOT_FOUND);
     lone_drop(&l);
 }

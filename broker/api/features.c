@@ -93,6 +93,6 @@ void update_features(struct request *r)
     f->call = control_call_of(r, decide_update_features, r->in, on_decided, r);
     f->call.here = upgrade_here;
     f->call.wants = upgrade_wanted;
-    f->call.shows = upgrade_is_visible;
+    f->call.is_visible = upgrade_is_visible;
     control_call(&f->call);
 }

@@ -171,7 +171,7 @@ static void accept_hello(struct request *r, struct transport_peer *p)
     set_incarnation(p, &hello->incarnation_id);
     list_add(&p->inbound, &in->link);
     request_bind_connection(r, &in->binding);
-    transport_peer_said_hello(p, &in->directory_id);
+    transport_peer_hello_received(p, &in->directory_id);
 }
 
 /* A connection belongs to one peer. */
@@ -249,7 +249,7 @@ static void deliver_message(struct msg *msg)
     struct raft_transport *l = in->peer->transport;
 
     in->valid = l->stopping ||
-                l->ops.came(l->ops.arg, in->peer->node, ((const struct RaftRequest *)in->r->in)->message);
+                l->ops.received(l->ops.arg, in->peer->node, ((const struct RaftRequest *)in->r->in)->message);
     loop_return(msg);
 }
 

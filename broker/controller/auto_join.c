@@ -14,17 +14,17 @@ struct auto_join {
     struct timer timer;
     struct controller_call call;
     struct arena arena;
-    bool asking, stopped;
+    bool in_flight, stopped;
 };
 
 static void check_later(struct auto_join *j)
 {
-    timer_set(j->control, &j->timer, loop_now(j->control) + JOIN_REST_MS * NS_PER_MS);
+    timer_set(j->control, &j->timer, loop_now(j->control) + JOIN_RETRY_MS * NS_PER_MS);
 }
 
-/* ---- answers of the controller ---- */
+/* ---- responses of the controller ---- */
 
-static enum err read_added(struct controller_call *c)
+static enum err read_add_response(struct controller_call *c)
 {
     const struct AddRaftVoterResponse *out = c->out;
     enum err err = err_of_wire(out->error_code);
@@ -32,7 +32,7 @@ static enum err read_added(struct controller_call *c)
     return err == E_NOT_LEADER_OR_FOLLOWER ? E_NOT_CONTROLLER : err;
 }
 
-static enum err read_removed(struct controller_call *c)
+static enum err read_remove_response(struct controller_call *c)
 {
     const struct RemoveRaftVoterResponse *out = c->out;
     enum err err = err_of_wire(out->error_code);
@@ -40,7 +40,7 @@ static enum err read_removed(struct controller_call *c)
     return err == E_NOT_LEADER_OR_FOLLOWER ? E_NOT_CONTROLLER : err;
 }
 
-static const struct AddRaftVoterRequest *add_in(struct auto_join *j)
+static const struct AddRaftVoterRequest *add_voter_request(struct auto_join *j)
 {
     struct AddRaftVoterRequest *in = proto_new(&AddRaftVoterRequest_type, &j->arena, 1);
     int n;
@@ -68,7 +68,8 @@ static const struct AddRaftVoterRequest *add_in(struct auto_join *j)
     return in;
 }
 
-static const struct RemoveRaftVoterRequest *remove_in(struct auto_join *j, const struct uuid *directory_id)
+static const struct RemoveRaftVoterRequest *remove_voter_request(struct auto_join *j,
+                                                                 const struct uuid *directory_id)
 {
     struct RemoveRaftVoterRequest *in = proto_new(&RemoveRaftVoterRequest_type, &j->arena, 1);
 
@@ -78,11 +79,11 @@ static const struct RemoveRaftVoterRequest *remove_in(struct auto_join *j, const
     return in;
 }
 
-static void answered(struct controller_call *c)
+static void on_response(struct controller_call *c)
 {
     struct auto_join *j = c->arg;
 
-    j->asking = false;
+    j->in_flight = false;
     if (j->stopped)
         return;
     if (c->err)
@@ -90,7 +91,7 @@ static void answered(struct controller_call *c)
     check_later(j);
 }
 
-/* ---- when to ask ---- */
+/* ---- when to send a request ---- */
 
 static void check(struct timer *timer)
 {
@@ -98,7 +99,7 @@ static void check(struct timer *timer)
     const struct quorum_view v = control_quorum(j->node->control);
     const int old = quorum_view_voter(&v, j->node->id);
 
-    if (j->asking)
+    if (j->in_flight)
         return;
     if (!v.observes || v.removed || v.kraft_version == 0 || v.n_voters == 0 || v.leader < 0 || v.failed) {
         check_later(j);
@@ -109,14 +110,15 @@ static void check(struct timer *timer)
         return;
     }
     arena_reset(&j->arena);
-    j->asking = true;
+    j->in_flight = true;
     j->call = (struct controller_call){
         .api_key = old < 0 ? API_AddRaftVoter : API_RemoveRaftVoter,
-        .in = old < 0 ? (const void *)add_in(j) : (const void *)remove_in(j, &v.progress[old].directory_id),
+        .in = old < 0 ? (const void *)add_voter_request(j)
+                      : (const void *)remove_voter_request(j, &v.progress[old].directory_id),
         .arena = &j->arena,
         .timeout_ms = CALL_MS,
-        .read = old < 0 ? read_added : read_removed,
-        .done = answered,
+        .read = old < 0 ? read_add_response : read_remove_response,
+        .done = on_response,
         .arg = j};
     TRACE(j->node->io, quorum_joins,
           old < 0 ? "asks to join the voters" : "asks to remove its old directory from the voters");
@@ -150,7 +152,7 @@ void auto_join_drop(struct auto_join *j)
 {
     if (!j)
         return;
-    ASSERT(!j->asking);
+    ASSERT(!j->in_flight);
     arena_drop(&j->arena);
     heap_free(j->node->heap, j);
 }

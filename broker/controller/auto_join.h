@@ -7,7 +7,7 @@
 #pragma once
 #include "broker/peer/controller_channel.h"
 
-enum { JOIN_REST_MS = 1000 };
+enum { JOIN_RETRY_MS = 1000 };
 
 struct auto_join;
 

@@ -96,9 +96,9 @@ void control_bootstrap(struct control *c)
 
 /* ---- start and stop ---- */
 
-static void on_shown(void *arg)
+static void on_image_adopted(void *arg)
 {
-    send_visible_answers(arg);
+    send_visible_responses(arg);
 }
 
 static void on_no_memory(void *arg)
@@ -116,8 +116,8 @@ struct control *control_start(struct node *node, const struct control_settings *
 {
     struct control *c = heap_alloc(node->heap, sizeof(*c));
     const struct config *cfg = settings->config;
-    const struct controller_tasks_ops oversight = {.submit = on_submit, .arg = c};
-    const struct liveness_client_ops present = {.voter_dead = control_voter_dead, .arg = c};
+    const struct controller_tasks_ops tasks_ops = {.submit = on_submit, .arg = c};
+    const struct liveness_client_ops liveness_ops = {.voter_dead = control_voter_dead, .arg = c};
     c->node = node;
     c->loop = settings->loop;
     c->settings = *settings;
@@ -134,12 +134,12 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->ctl = ctl_new(node->heap, &c->rules, &ctl_ops, c);
     c->image_trace = (struct image_trace){.node = node, .free_list = ctl_free_list(c->ctl)};
     c->publisher = publisher_new(node, c->loop, ctl_free_list(c->ctl), cfg);
-    publisher_on_adopted(c->publisher, on_shown, c);
+    publisher_on_adopted(c->publisher, on_image_adopted, c);
     c->channel = controller_channel_new(node, c->loop);
     c->forwarding = controller_channel_new(node, c->loop);
-    c->liveness = liveness_client_new(node, c->loop, &present);
+    c->liveness = liveness_client_new(node, c->loop, &liveness_ops);
     c->observers = observers_new(node, c->loop);
-    c->tasks = controller_tasks_new(node, c->loop, &oversight);
+    c->tasks = controller_tasks_new(node, c->loop, &tasks_ops);
     control_quorum_start(c);
     if (config_controls(cfg) && config_bool(cfg, C_controller_quorum_auto_join_enable))
         c->auto_join = auto_join_new(node, c->loop, c->forwarding, &c->settings.metadata_dir_id);
@@ -211,7 +211,7 @@ static void quorum_stopped(struct msg *msg)
     struct msg *stopped = c->stopped;
     struct heap *heap = c->node->heap;
 
-    if (c->turn_posted) { /* its message is on the way: c must still exist then */
+    if (c->turn_posted) { /* the posted turn still needs c: run again after it */
         loop_post(c->loop, &c->quorum_stopped, quorum_stopped);
         return;
     }
@@ -247,7 +247,7 @@ void control_end_calls(struct control *c, struct msg *call)
     observers_stop(c->observers);
     control_release_held(c, E_NOT_CONTROLLER);
     quorum_end_waits(c->quorum);
-    send_waiting_answers(c); /* the connections of their clients close next */
+    send_waiting_responses(c); /* their clients' connections are about to close */
     call_group_close(g);
 }
 

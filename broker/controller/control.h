@@ -4,19 +4,19 @@
  * Forward:  if another node is the active controller, the request goes there (controller/forward.h). During an
  *           election the request waits, at most until its timeout. A request whose response was lost is sent and
  *           decided again, so a CreateTopics may get TOPIC_ALREADY_EXISTS, as in Kafka.
- * Versions: a request in a version that the active controller lacks gets E_UNSUPPORTED_VERSION in its answer.
+ * Versions: a request in a version that the active controller lacks gets E_UNSUPPORTED_VERSION in its response.
  *           (Kafka's broker closes the connection instead, so that the client asks for the versions again.)
  * Timeouts: a request that can't be decided in time, for example because the metadata disk is full, ends with
- *           E_REQUEST_TIMED_OUT. When a broker stops, its clients get no answer: the connection closes and
+ *           E_REQUEST_TIMED_OUT. When a broker stops, its clients get no response: the connection closes and
  *           they ask another broker.
  * DiskFull: while the metadata log uses its reserve (log/reserve.h), only these requests are decided:
  *           deletions of topics, changes of settings, registrations and heartbeats of brokers. The rest waits
  *           in order.
  * Order:    requests are decided in order of arrival, on the newest state, committed or not. A request is
- *           answered when all of the state that it was decided on has committed. An image reaches every DISK
+ *           completed when all of the state that it was decided on has committed. An image reaches every DISK
  *           loop before any NET loop, so a client that sees a new topic can use it.
- * Visible:  once a client has been told that a change succeeded, this broker shows it on every connection
- *           (control_shown.c). */
+ * Visible:  once this broker has acknowledged a change, the change is visible on all its connections
+ *           (control_visible.c). */
 #pragma once
 #include "broker/net/request.h"
 #include "broker/node/node.h"
@@ -25,21 +25,21 @@
 #include "metadata/controller.h"
 #include "quorum/quorum.h"
 
-/* Lets the controller run `decide` on the request, fills r->out and replies on the NET loop when the records
- * have committed. If no controller could be asked, `failed` fills r->out instead. */
+/* Lets the active controller run `decide` on the request, fills r->out and responds on the NET loop once the records have committed. If
+ * no controller could decide it, `failed` fills r->out instead. */
 void control_request(struct request *r, ctl_decide_fn decide,
                      void (*failed)(struct request *r, enum err err));
-/* The same with another input, from r's arena, for decisions that need more than the request. */
+/* Like control_request(), but `decide` gets `in`, which is allocated from r's arena. For decisions that need more than the request. */
 void control_request_in(struct request *r, ctl_decide_fn decide, const void *in,
                         void (*failed)(struct request *r, enum err err));
 
-/* The same with `done` in place of the reply, for decisions inside larger requests (automatic topic creation,
- * producer id blocks). in, out and arena are lent until then. */
+/* A call to the active controller that ends with `done` instead of a response to a client. For decisions inside larger requests
+ * (automatic topic creation, producer id blocks). in, out and arena are lent until `done`. */
 struct control_call {
     struct msg msg;
     struct node *node;
     struct loop *back;
-    struct request *request;       /* the client's request; NULL: this broker asks for itself */
+    struct request *request; /* the client's request; NULL: the broker's own call */
     int16_t api_key;
     const struct handler *handler; /* its row of api/handlers.def; set by control_call() */
     ctl_decide_fn decide;
@@ -57,21 +57,21 @@ struct control_call {
     struct timer timer;
     int64_t deadline;
     struct quorum_confirm confirm;
-    /* Something to do on the control loop of the active controller after the decision, before the answer. It
-     * ends with control_call_end(); E_NOT_CONTROLLER: another node must be asked. NULL: nothing. */
+    /* An extra step on the active controller's control loop, between the decision and the response; may be NULL. It must end with
+     * control_call_end(), where E_NOT_CONTROLLER forwards the call to another node. */
     void (*here)(struct control_call *c);
     bool (*wants)(const struct control_call *c); /* is `here` needed? NULL: always */
-    bool held;                                   /* waits for room on the metadata disk */
-    int64_t visible_from;                        /* as in struct request, whichever node decided it */
-    /* For a change that isn't in images: true once this node shows it. NULL: images show the change. */
-    bool (*shows)(const struct control_call *c);
+    bool held;                                   /* waits for free space on the metadata disk */
+    int64_t visible_from; /* the first metadata offset that reflects the response, as in struct request */
+    /* For a change that images don't record: returns true once the change is visible on this node. NULL for all other changes. */
+    bool (*is_visible)(const struct control_call *c);
     enum err err; /* E_REQUEST_TIMED_OUT: it may still happen; E_NOT_CONTROLLER; E_UNSUPPORTED_VERSION */
     void (*done)(struct control_call *c);
     void *arg;
 };
 void control_call(struct control_call *c);
 void control_call_end(struct control_call *c, enum err err);
-/* A call for a client's request. The answer goes into r->out on r's loop. */
+/* Builds a call for a client's request. The result is written to r->out, and `done` runs on r's loop. */
 struct control_call control_call_of(struct request *r, ctl_decide_fn decide, const void *in,
                                     void (*done)(struct control_call *c), void *arg);
 
@@ -89,19 +89,20 @@ struct control_settings {
     const struct config *config; /* the settings at the start */
 };
 struct control_ops {
-    /* the state from the log, before anything is published */
+    /* The metadata has been loaded from the log. Nothing has been published yet. */
     void (*loaded)(void *arg, const struct image *image);
     void (*leader)(void *arg, bool self); /* the leader has changed; self: it is this node */
-    /* is == true: too many voters are dead to elect a leader. False: a leader can be elected again. A broker
-     * without a controller role learns it from its own connections (liveness/liveness_client.h). */
+    /* Called with true when too many voters are dead to elect a leader, and with false when an election is possible again. A node
+     * without the controller role learns this from its own connections (liveness/liveness_client.h). */
     void (*quorum_lost)(void *arg, bool is);
     /* every loop has been sent this image; lent for the call */
     void (*published)(void *arg, const struct image *image);
-    /* published with an image; lent for the call */
+    /* This broker's settings have changed and were published with an image. `config` is lent for the call. */
     void (*configured)(void *arg, const struct config *config);
     /* an error of the metadata log; `what` names the file */
     void (*failed)(void *arg, enum err err, const char *what);
-    void (*restart)(void *arg, const char *why); /* the quorum can't go on, but it can after a restart */
+    void (*restart)(void *arg,
+                    const char *why); /* the quorum can continue only after the node has restarted */
     void *arg;
 };
 /* Called on the control loop; the callbacks run there. */
@@ -119,20 +120,20 @@ const struct image *control_image(const struct control *c); /* the newest commit
 /* This broker's settings including dynamic ones. Valid from `loaded` until the next change. */
 const struct config *control_config(const struct control *c);
 struct quorum_view control_quorum(const struct control *c);
-/* The same for a handler: `done` runs on the request's loop, and gets the query's `call`. */
+/* control_quorum() for a request handler: `done` runs on the request's loop and gets the query's `call`. */
 struct control_query {
     struct msg call;
     struct request *request;
     struct quorum_view view;
 };
 void control_query(struct request *r, msg_fn done);
-/* From the newest configuration of the voters; 0 if c is NULL, as on a node that has no cluster yet. Any loop. */
+/* Returns kraft.version from the newest voter set, or 0 if c is NULL (the node has no cluster yet). Any loop may call it. */
 int16_t control_kraft_version(const struct control *c);
 /* quorum_change(), on the control loop. */
 void control_change_voters(struct control *c, struct quorum_change *change);
 /* quorum_read() from any loop. */
 void control_read_log(struct control *c, struct quorum_read *r);
-/* For messages to the control loop. */
+/* Parts of the control loop, for messages that other loops send to them. */
 struct controller_tasks *control_tasks(const struct control *c);
 struct observers *control_observers(const struct control *c);
 /* NULL: this node has no connections to other voters, or c is NULL. */
@@ -143,7 +144,7 @@ void control_registered(struct control *c, int64_t epoch);
 /* The stop has three steps. Each returns `call` when it has finished.
  * 1. Ends all requests that wait for disk space or for another node. Afterwards they need no NET loop any more. */
 void control_end_calls(struct control *c, struct msg *call);
-/* 2. Closes the connections to the other voters; nothing commits from then on. No request of theirs may be in progress. net[0]
+/* 2. Closes the connections to the other voters; nothing commits from then on. No request from a voter may be in progress, and net[0]
  * must still run. */
 void control_disconnect(struct control *c, struct msg *call);
 /* 3. Closes the log after all submitted records have committed, and frees c. Every loop with a slot must have stopped before. */

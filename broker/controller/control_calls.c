@@ -1,5 +1,5 @@
-#include "broker/net/net.h"
 #include "broker/controller/control_internal.h"
+#include "broker/net/net.h"
 
 /* Requests to the active controller, from clients and from this node itself. If this node is the active
  * controller, they are decided here. If not, they are forwarded to it. */
@@ -20,7 +20,7 @@ static void call_back(struct msg *msg)
     c->done(c); /* may free c */
 }
 
-static void call_answer(struct control_call *call)
+static void call_respond(struct control_call *call)
 {
     if (call->request && call->err == E_NOT_CONTROLLER)
         call->request->abandoned = call->node->control->ending;
@@ -28,23 +28,23 @@ static void call_answer(struct control_call *call)
         loop_return(&call->msg); /* the call may be freed from now on */
 }
 
-void control_send_answers(struct control *c)
+void control_send_responses(struct control *c)
 {
     list_each_safe (it, &c->decided) {
         list_remove(it);
-        call_answer(container_of(it, struct control_call, ctl.link));
+        call_respond(container_of(it, struct control_call, ctl.link));
     }
 }
 
 static void call_submit(struct control_call *call);
 
-/* A call counts as a client's if brokers forward its API, even if a node has made it. */
+/* A call counts as a client's if brokers forward its API, even if a node made the call itself. */
 static bool is_of_client(const struct control_call *call)
 {
     return call->handler->traits & FORWARDED;
 }
 
-/* The remaining time is counted by the active controller. */
+/* The forwarded call has ended. If this node has become the active controller meanwhile, it decides the call itself. */
 static void call_forwarded(struct controller_call *forwarded)
 {
     struct control_call *call = container_of(forwarded, struct control_call, forwarded);
@@ -53,7 +53,7 @@ static void call_forwarded(struct controller_call *forwarded)
     if (forwarded->here)
         call_submit(call);
     else
-        call_answer(call);
+        call_respond(call);
 }
 
 /* This node isn't the active controller, or not any more (call->err): send the call to another node. */
@@ -63,7 +63,7 @@ static void call_forward(struct control_call *call)
 
     timer_stop(&call->timer);
     if (c->ending || !forward_allowed(call)) {
-        call_answer(call);
+        call_respond(call);
         return;
     }
     forward_call(call);
@@ -82,7 +82,7 @@ static void call_confirmed(struct quorum_confirm *confirm, enum err err)
     if (err)
         call_forward(call);
     else
-        call_answer(call);
+        call_respond(call);
 }
 
 void control_call_end(struct control_call *call, enum err err)
@@ -91,11 +91,11 @@ void control_call_end(struct control_call *call, enum err err)
     if (err == E_NOT_CONTROLLER)
         call_forward(call);
     else
-        call_answer(call);
+        call_respond(call);
 }
 
-/* The offset from which images agree with the response; 0: all do. A client's request that has changed nothing may
- * be the repetition of one that has. */
+/* Returns the first metadata offset that reflects the response, or 0 if any does. A client's request that changed nothing still needs
+ * the current offset, because it may be a retry of a request that did. */
 static int64_t visible_from(const struct control_call *call)
 {
     if (call->ctl.changed)
@@ -103,8 +103,8 @@ static int64_t visible_from(const struct control_call *call)
     return is_of_client(call) ? ctl_image(call->node->control->ctl)->offset : 0;
 }
 
-/* An answer without records could come from a controller that has lost its leadership. A majority must
- * confirm it first. */
+/* A decision that wrote no records could come from a controller that has lost its leadership. So a majority must confirm the leadership
+ * before the response is sent. */
 static void call_decided(struct ctl_request *r, enum err err)
 {
     struct control_call *call = container_of(r, struct control_call, ctl);
@@ -125,7 +125,7 @@ static void call_decided(struct ctl_request *r, enum err err)
         call->confirm.done = call_confirmed;
         quorum_confirm(c->quorum, &call->confirm);
     } else {
-        call_answer(call);
+        call_respond(call);
     }
 }
 
@@ -145,7 +145,7 @@ void control_release_held(struct control *c, enum err err)
     }
 }
 
-/* A request whose records are partly submitted is answered when all of them have committed. */
+/* A call can't time out once some of its records were submitted. It completes when all of them have committed. */
 static void on_call_timeout(struct timer *timer)
 {
     struct control_call *call = container_of(timer, struct control_call, timer);
@@ -156,7 +156,7 @@ static void on_call_timeout(struct timer *timer)
         return;
     call->held = false;
     call->err = E_REQUEST_TIMED_OUT;
-    call_answer(call);
+    call_respond(call);
 }
 
 static void call_submit(struct control_call *call)

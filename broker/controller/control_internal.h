@@ -1,6 +1,6 @@
 /* Shared by the files of the control loop; nobody else includes it. control.c runs decisions and publishes
- * images, control_calls.c handles requests from other loops, control_shown.c delays answers until this broker
- * shows the change, control_quorum.c connects the metadata log.
+ * images, control_calls.c handles requests from other loops, control_visible.c delays responses until their
+ * change is visible, control_quorum.c connects the metadata log.
  * Loop: the control loop, except for messages that name another one. */
 #pragma once
 #include "base/call.h"
@@ -30,7 +30,7 @@ struct control {
     struct ctl_rules rules;
     struct controller *ctl;
     struct quorum *quorum;
-    /* Two connections to the active controller, because answers come in order: a heartbeat mustn't wait behind a client. */
+    /* Two connections to the active controller, because responses arrive in order: a heartbeat mustn't wait behind a client's request. */
     struct controller_channel *channel;    /* for this node's own requests */
     struct controller_channel *forwarding; /* for the APIs of clients */
     struct auto_join *auto_join;           /* NULL: controller.quorum.auto.join.enable is off */
@@ -56,16 +56,16 @@ struct control {
     bool bootstrapping;
     struct msg turn;
     bool turn_posted;
-    bool committing;     /* answers in `decided` wait until their records are published */
+    bool committing;     /* responses in `decided` wait until their records are published */
     struct list decided; /* struct control_call.ctl.link */
-    /* struct control_call.ctl.link: answers that wait until this broker shows the change */
+    /* struct control_call.ctl.link: responses that wait until their change is visible on this broker */
     struct list waiting_for_image;
-    bool answered_before_image; /* an answer was sent before this broker showed the change */
-    bool on_reserve;            /* the metadata disk is full: the log uses its reserve */
-    struct list held;           /* struct control_call.ctl.link: requests that wait for disk space */
-    bool leads;                 /* this node leads the quorum */
-    bool publishing;            /* control_publish() was called */
-    bool ending;                /* control_end_calls() was called */
+    bool responded_before_image; /* a response was sent before its change was visible here */
+    bool on_reserve;             /* the metadata disk is full: the log uses its reserve */
+    struct list held;            /* struct control_call.ctl.link: requests that wait for disk space */
+    bool leads;                  /* this node leads the quorum */
+    bool publishing;             /* control_publish() was called */
+    bool ending;                 /* control_end_calls() was called */
     struct msg *stopped;
     struct msg quorum_stopped;
 };
@@ -79,15 +79,16 @@ void control_publish_image(struct control *c);
 void control_bootstrap(struct control *c); /* this node leads: write the first records if there are none */
 
 /* ---- control_calls.c ---- */
-/* Ends the calls that wait for disk space with `err`; E_OK: decides them in order. */
+/* Ends the calls that wait for disk space with `err`. If err is E_OK, decides them in order instead. */
 void control_release_held(struct control *c, enum err err);
-void control_send_answers(struct control *c);        /* sends all answers whose image has been published */
+void control_send_responses(struct control *c); /* sends the responses whose image has been published */
 
-/* ---- control_shown.c ---- */
-/* True: the answer must wait until this broker shows the change. */
+/* ---- control_visible.c ---- */
+/* Returns true if the response was queued until its change is visible on this broker. */
 bool wait_for_image(struct control_call *call);
-void send_visible_answers(struct control *c); /* answers requests whose changes this node already shows */
-void send_waiting_answers(struct control *c); /* answers all requests, shown or not */
+void send_visible_responses(struct control *c); /* sends the queued responses whose change is visible now */
+void send_waiting_responses(
+    struct control *c); /* sends all queued responses, even if their change isn't visible */
 
 /* ---- control_quorum.c ---- */
 void control_quorum_start(struct control *c);

@@ -8,7 +8,7 @@ enum { HEARTBEATS = 4 }; /* a leader's heartbeats within the election timeout */
 
 /* ---- records from the controller to the quorum ---- */
 
-/* Images are published before answers are sent, so a client finds the topic that it has created. */
+/* Images are published before responses are sent, so a client finds the topic that it has created. */
 static void flight_done(struct quorum_entry *e, enum err err)
 {
     struct control *c = container_of(e, struct flight, entry)->control;
@@ -21,7 +21,7 @@ static void flight_done(struct quorum_entry *e, enum err err)
     c->committing = false;
     if (moved)
         control_publish_image(c);
-    control_send_answers(c);
+    control_send_responses(c);
     observers_wake(c->observers);
     control_turn(c);
 }
@@ -99,7 +99,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     control_bootstrap(c);
     controller_tasks_set_active(c->tasks, true);
     c->ops.leader(c->ops.arg, true);
-    send_visible_answers(c);
+    send_visible_responses(c);
 }
 
 static void on_skipped(void *arg, int64_t next_offset)
@@ -152,8 +152,8 @@ static void on_reserve(void *arg, bool on_reserve)
         control_release_held(c, E_OK);
 }
 
-/* Stops the node after an error of the metadata log; waiting requests go to another controller. After a full
- * disk the node restarts and waits for room. An error during a stop isn't reported as a failure. */
+/* Stops the node after an error of the metadata log; waiting requests go to another controller. If the disk is full, the node restarts
+ * and waits for free space, unless it is stopping anyway. */
 static void on_failed(void *arg, enum err err, const char *what)
 {
     struct control *c = arg;
@@ -205,7 +205,7 @@ static void dead_voter_set(struct control *c, int32_t node, bool is)
     check_quorum_lost(c);
 }
 
-/* Only for a node without raft_transport, which notices dead voters by itself. */
+/* Ignored on a node with a raft_transport, because the transport detects dead voters itself. */
 void control_voter_dead(void *arg, int32_t node, bool is)
 {
     struct control *c = arg;
@@ -266,14 +266,14 @@ static void on_fetched(void *arg, const struct quorum_fetched *f)
     quorum_fetched(c->quorum, f);
 }
 
-/* Started when the quorum first fetches something. */
+/* Starts the fetch client on first use. */
 static struct metadata_fetch_client *fetch_client_of(struct control *c)
 {
     const struct metadata_fetch_ops ops = {.fetched = on_fetched, .piece = on_piece, .arg = c};
 
     if (!c->fetch_client)
-        c->fetch_client = metadata_fetch_client_start(c->node, c->loop, &c->settings.metadata_dir_id,
-                                                      c->transport, &ops);
+        c->fetch_client =
+            metadata_fetch_client_start(c->node, c->loop, &c->settings.metadata_dir_id, c->transport, &ops);
     return c->fetch_client;
 }
 
@@ -306,7 +306,7 @@ static void on_voters(void *arg)
     atomic_store(&c->kraft_version, (int16_t)v.kraft_version);
     if (c->transport)
         raft_transport_set_voters(c->transport, v.voters, v.n_voters);
-    send_visible_answers(c);
+    send_visible_responses(c);
 }
 
 /* Controllers reach each other through the first of controller.listener.names. */
@@ -341,7 +341,7 @@ static void first_voters(const struct control *c, const struct config_voter *vot
     const struct formatted *f = c->settings.formatted;
 
     out->fixed = n > 0;
-    out->joins = !out->fixed && !formatted_names(f, c->node->id, &c->settings.metadata_dir_id);
+    out->joins = !out->fixed && !formatted_has_voter(f, c->node->id, &c->settings.metadata_dir_id);
     for (int i = 0; i < n; i++)
         out->voters[out->n_voters++] = voters[i].id;
     for (int i = 0; i < f->n && !out->fixed; i++) {
@@ -357,15 +357,14 @@ static void transport_start(struct control *c, const struct config_voter *voters
     const struct raft_transport_settings settings = {
         .directory_id = c->settings.metadata_dir_id, .voters = voters, .n_voters = n};
     const struct raft_transport_ops ops = {
-        .hello = on_hello, .came = on_message, .dead = on_dead, .alive = on_alive, .arg = c};
+        .hello = on_hello, .received = on_message, .dead = on_dead, .alive = on_alive, .arg = c};
     const struct formatted *f = c->settings.formatted;
 
     c->transport = raft_transport_start(c->node, c->loop, &settings, &ops);
     /* the addresses given to `weir format`, until the controllers send their own */
     for (int i = 0; i < f->n && n == 0; i++)
         if (f->v[i].node != c->node->id && f->v[i].port)
-            raft_transport_set_address(c->transport, f->v[i].node, SLICE(f->v[i].host),
-                                       f->v[i].port);
+            raft_transport_set_address(c->transport, f->v[i].node, SLICE(f->v[i].host), f->v[i].port);
 }
 
 void control_quorum_start(struct control *c)

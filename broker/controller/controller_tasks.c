@@ -9,15 +9,15 @@
 
 enum {
     ELECTIONS_MAX = 1000,
-    /* after the election of a controller; by then, brokers that died with the previous one have been
-     * fenced */
+    /* A new controller waits this long before it looks for leaderless partitions. By then it has fenced the brokers that died with the
+     * previous controller. */
     LEADERLESS_CHECK_MS = 1000
 };
 
 /* Elections that run periodically, one kind at a time. */
 struct periodic_election {
     ctl_decide_fn decide;
-    const char *who; /* which leaders it elects, for the log */
+    const char *description; /* which leaders it elects, for the log */
     struct balance in;
     struct balance_done out;
     struct ctl_request ctl;
@@ -25,7 +25,7 @@ struct periodic_election {
     struct timer timer;
     struct controller_tasks *tasks;
     int64_t every_ms; /* 0: it runs once */
-    bool asking;
+    bool in_flight;
 };
 
 struct controller_tasks {
@@ -179,7 +179,7 @@ struct broker_connection {
     bool dedicated;
 };
 
-/* From the connection's loop to the control loop. */
+/* A message from the connection's loop to the control loop: a broker's connection has opened or closed. */
 struct connection_change {
     struct msg msg;
     struct node *node;
@@ -246,7 +246,7 @@ void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, b
 _Static_assert((int)LIVENESS_RECONNECT_MS >= 2 * (int)LIVENESS_RECONNECT_DELAY_MS,
                "a live broker has reconnected by then");
 
-/* From the control loop to a NET loop. */
+/* A message from the control loop to a NET loop: close this broker's liveness connections. */
 struct close_connections {
     struct msg msg;
     struct net_loop *net;
@@ -294,9 +294,9 @@ static void election_done(struct ctl_request *ctl, enum err err)
     struct periodic_election *r = container_of(ctl, struct periodic_election, ctl);
     struct controller_tasks *t = r->tasks;
 
-    r->asking = false;
+    r->in_flight = false;
     if (!err && r->out.elected > 0)
-        TRACE(t->node->io, leaders_elected, r->out.elected, r->who);
+        TRACE(t->node->io, leaders_elected, r->out.elected, r->description);
     if (!err && r->out.more && t->leads && !t->ended)
         timer_set(t->loop, &r->timer, loop_now(t->loop));
     else
@@ -307,9 +307,9 @@ static void election_run(struct periodic_election *r)
 {
     struct controller_tasks *t = r->tasks;
 
-    if (!t->leads || t->ended || r->asking)
+    if (!t->leads || t->ended || r->in_flight)
         return;
-    r->asking = true;
+    r->in_flight = true;
     r->out = (struct balance_done){0};
     arena_reset(&r->arena);
     r->ctl = (struct ctl_request){
@@ -323,11 +323,11 @@ static void election_fire(struct timer *timer)
 }
 
 static void election_init(struct controller_tasks *t, struct periodic_election *r, ctl_decide_fn decide,
-                          const char *who, int64_t every_ms)
+                          const char *description, int64_t every_ms)
 {
     r->tasks = t;
     r->decide = decide;
-    r->who = who;
+    r->description = description;
     r->every_ms = every_ms;
     r->in = (struct balance){.max = ELECTIONS_MAX}; /* partitions in one election, as in Kafka */
     r->timer.fire = election_fire;
@@ -395,7 +395,7 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
 
 void controller_tasks_drop(struct controller_tasks *t)
 {
-    ASSERT(!t->preferred.asking && !t->unclean.asking && !t->leaderless.asking);
+    ASSERT(!t->preferred.in_flight && !t->unclean.in_flight && !t->leaderless.in_flight);
     broker_liveness_drop(t->liveness);
     port_prober_drop(t->prober);
     arena_drop(&t->preferred.arena);

@@ -1,4 +1,4 @@
-/* What the active controller does without being asked:
+/* The background tasks of the active controller:
  *
  *   - it fences dead brokers (liveness/broker_liveness.h)
  *   - it elects preferred leaders (auto.leader.rebalance.enable)
@@ -20,7 +20,7 @@ struct controller_tasks_ops {
 
 struct controller_tasks *controller_tasks_new(struct node *node, struct loop *control,
                                               const struct controller_tasks_ops *ops);
-/* brokers can be probed from now on */
+/* Call it once the NET loop runs. Brokers' ports can be probed from then on. */
 void controller_tasks_open(struct controller_tasks *o, struct net_loop *net);
 void controller_tasks_set_image(struct controller_tasks *o, const struct image *image);
 void controller_tasks_set_active(struct controller_tasks *o, bool leads);
@@ -28,9 +28,9 @@ void controller_tasks_set_active(struct controller_tasks *o, bool leads);
 void controller_tasks_set_own_epoch(struct controller_tasks *o, int64_t epoch);
 /* Call it before a decision: adds what is known about the broker to the decision's input. */
 void controller_tasks_before_decision(struct controller_tasks *o, const struct control_call *call);
-/* Call it after the decision. */
+/* Call it after a decision: notes when a heartbeat has begun a controlled shutdown. */
 void controller_tasks_after_decision(struct controller_tasks *o, const struct control_call *call);
-/* Starts nothing new; `ended` is posted when no other loop is in use. */
+/* Starts no new task. Posts `ended` once the tasks no longer use any other loop. */
 void controller_tasks_stop(struct controller_tasks *o, struct msg *ended);
 void controller_tasks_drop(struct controller_tasks *o);
 

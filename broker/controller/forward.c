@@ -31,7 +31,7 @@ static bool is_ipv4(const struct addr *a)
     return memcmp(a->ip, mapped, sizeof(mapped)) == 0;
 }
 
-/* In the format of Kafka's brokers: the version, then the message. */
+/* Encodes the principal as Kafka's brokers do: the version, then the message. */
 static enum err principal_write(const struct principal *p, struct bytes *out)
 {
     struct DefaultPrincipalData d;
@@ -43,7 +43,7 @@ static enum err principal_write(const struct principal *p, struct bytes *out)
     return proto_encode(&DefaultPrincipalData_type, DefaultPrincipalData_type.versions.last, &d, out, NULL);
 }
 
-/* The client's request as this broker has checked it, with its header but without its length. */
+/* Wraps the client's request in an Envelope: re-encoded as this broker has checked it, with its header but without its length. */
 static enum err envelope_make(struct controller_call *forwarded)
 {
     struct control_call *call = forwarded->arg;
@@ -109,7 +109,7 @@ void forward_call(struct control_call *call)
                                                .make = call->request ? envelope_make : NULL,
                                                .read = call->request ? envelope_read : own_read,
                                                .arg = call};
-    /* Answers for clients, such as that of DeleteAcls, don't depend on the size of the request. */
+    /* A response to a client, such as that of DeleteAcls, may be far larger than its request. */
     if (call->handler->traits & FORWARDED)
         call->forwarded.response_more = (size_t)net_memory(call->node->net_shared).request_max;
 }

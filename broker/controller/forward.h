@@ -10,5 +10,5 @@ bool forward_allowed(const struct control_call *call);
 /* True if the active controller supports this API in the call's version, as far as this NET loop knows. The
  * client may have asked for versions before the controller changed, or not at all. */
 bool forward_version_known(const struct control_call *call);
-/* Fills call->forwarded except for `done` and the timeout. The answer goes to call->out. */
+/* Fills call->forwarded except for `done` and the timeout. The response goes to call->out. */
 void forward_call(struct control_call *call);

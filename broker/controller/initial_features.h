@@ -10,6 +10,6 @@
 /* dir: metadata.log.dir, which exists. */
 enum err bootstrap_write(struct io *io, const char *dir, const struct initial_features *features,
                          const struct initial_users *users);
-/* Those of METADATA_VERSION if there is no file. E_MALFORMED: it is damaged, or from elsewhere. */
+/* Without the file, returns the default features of METADATA_VERSION. E_MALFORMED: the file is damaged or has an unsupported version. */
 enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct initial_features *features,
                         struct initial_users *users);

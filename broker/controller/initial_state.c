@@ -17,8 +17,8 @@ enum err initial_state_read(struct io *io, const char *dir, struct arena *a, str
 
     if (!err) {
         file = METADATA_TOPIC
-            "-0/00000000000000000000-0000000000.checkpoint, which `weir format` wrote to say who "
-            "votes first,";
+            "-0/00000000000000000000-0000000000.checkpoint, which `weir format` wrote to name the "
+            "initial voters,";
         err = formatted_read(io, dir, &out->voters);
     }
     if (err)

@@ -10,6 +10,6 @@ struct initial_state {
     struct formatted voters; /* the first voters, if no setting names them */
 };
 
-/* dir: metadata.log.dir. The users lie in the arena. After an error, `why` has the message for the operator. */
+/* dir: metadata.log.dir. The users are allocated from the arena. After an error, `why` has the message for the operator. */
 enum err initial_state_read(struct io *io, const char *dir, struct arena *a, struct initial_state *out,
                             char *why, size_t why_size);

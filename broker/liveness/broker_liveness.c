@@ -19,8 +19,7 @@ struct known_broker {
     bool in_image; /* in the newest image */
 };
 
-/* Connections with a broker epoch that this node's image doesn't have yet. A follower's image is a little
- * behind. */
+/* Connections from a broker epoch that this node's image doesn't have yet, because a follower's image lags a little. */
 struct early_connections {
     int32_t id;
     int64_t epoch;
@@ -87,7 +86,7 @@ static int early_connections_take(struct broker_liveness *w, int32_t id, int64_t
     return n_open;
 }
 
-/* by: 1 or -1. */
+/* Adds `by`, which is 1 or -1, to the early connections of that broker epoch. */
 static void early_connections_count(struct broker_liveness *w, int32_t id, int64_t epoch, int by)
 {
     for (int i = 0; i < w->early.n; i++) {
@@ -236,7 +235,7 @@ static int64_t check_broker(struct broker_liveness *w, struct known_broker *b, c
                             int64_t now_ms)
 {
     int64_t due = suspect_if_silent(w, b, now_ms);
-    struct liveness_judged j = liveness_judge(&b->evidence, &w->rules, now_ms);
+    struct liveness_result j = liveness_evaluate(&b->evidence, &w->rules, now_ms);
 
     if (j.verdict == LIVENESS_DEAD) {
         if (!b->fencing) {
@@ -274,9 +273,8 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
 
 /* ---- what the controller's decisions need to know ---- */
 
-/* True if another process that registers with this broker's directories must wait. If it is unknown whether
- * the broker is alive, its connections are closed, so that a live one reconnects. If none could be closed,
- * its silence proves nothing. */
+/* True if a new process that registers with this broker's directories must wait. To find out whether the old process is alive, its
+ * connections are closed, so that it has to reconnect. If none could be closed, its silence proves nothing. */
 static bool blocks_registration(struct broker_liveness *w, struct known_broker *b, bool connected,
                                 int64_t now_ms)
 {
@@ -330,7 +328,7 @@ void broker_liveness_before_heartbeat(struct broker_liveness *w, struct broker_h
 
     b->leaving = false;
     b->lowest_offset = INT64_MAX;
-    if (!k) /* another epoch: the heartbeat will be refused */
+    if (!k) /* a stale or unknown epoch: the heartbeat will be refused */
         return;
     k->evidence.heard_ms = now_ms;
     k->silent = false;

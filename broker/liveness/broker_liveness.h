@@ -17,7 +17,7 @@
  *    whose last connection here has closed. After LIVENESS_PROBE_MS it suspects those that have neither
  *    connected nor sent a heartbeat.
  * 4. Each broker has at most one probe and one fencing in progress. The broker in this process is never
- *    judged.
+ *    checked.
  * 5. After a power failure a broker's old connection may stay open here. When a new process registers with
  *    the same log directories, the controller closes the old connections that exist only for liveness
  *    (liveness_client.h). A live broker reconnects. One that doesn't reconnect within LIVENESS_RECONNECT_MS
@@ -34,7 +34,7 @@ struct broker_liveness;
 
 struct broker_liveness_ops {
     void (*probe)(void *arg, const struct image_broker *b);
-    /* The result comes by broker_liveness_fence_done(). */
+    /* Fences the broker. Report the result with broker_liveness_fence_done(). */
     void (*fence)(void *arg, int32_t id, int64_t epoch, const char *why);
     /* Closes the broker's liveness connections. broker_liveness_disconnected() follows and, if the broker is
      * alive, _connected() and _before_heartbeat(). */

@@ -106,7 +106,7 @@ static void on_retry(struct timer *timer)
     send_if_needed(container_of(timer, struct voter_connection, backoff.timer));
 }
 
-/* Any response will do: the voter knows this connection now. */
+/* Any response, even an error, means that the voter now counts this connection for this broker. */
 static void heartbeat_done(struct node_call *call)
 {
     struct voter_connection *at = container_of(call, struct voter_connection, call);
@@ -168,7 +168,7 @@ struct voter_update {
     int64_t epoch;
 };
 
-static bool votes(const struct voter_update *update, int32_t node)
+static bool is_voter(const struct voter_update *update, int32_t node)
 {
     for (int i = 0; i < update->n; i++)
         if (update->voters[i] == node)
@@ -188,7 +188,7 @@ static void update_run(struct msg *msg)
     for (int i = 0; i < p->n; i++) {
         struct voter_connection *at = p->connections[i];
 
-        at->wanted = votes(update, at->node);
+        at->wanted = is_voter(update, at->node);
         if (!at->wanted) {
             channel_cancel(p->channel, at->node);
             status_post(at, false);

@@ -1,4 +1,4 @@
-/* Shows every voter that this broker is alive. The broker keeps a connection to each of them and sends one
+/* Lets every voter detect this broker's death. The broker keeps a connection to each of them and sends one
  * BrokerHeartbeat on it. When the process ends, the kernel closes the connection. So the next active
  * controller knows of a dead broker at once, even if the leader changes at the same time (broker_liveness.h).
  *
@@ -14,7 +14,7 @@
  *            reconnects after LIVENESS_RECONNECT_DELAY_MS.
  * Reports:   ops.voter_dead() reports a voter as dead when the voter's port refuses connections, and as
  *            alive when it responds again or is no longer a voter.
- * Loop:      the control loop calls and is called. Connections live on net[0].
+ * Loop:      functions and callbacks run on the control loop. Connections live on net[0].
  * Memory:    one connection and one request for each voter. There is space for LIVENESS_VOTERS_MAX voters, and
  *            former voters keep their place until the process ends. */
 #pragma once

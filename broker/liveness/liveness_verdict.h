@@ -9,13 +9,13 @@
 
 enum {
     LIVENESS_PROBE_MS = 50,
-    LIVENESS_RECONNECT_MS = 250 /* a live broker that is asked to reconnect has done so by then */
+    LIVENESS_RECONNECT_MS = 250 /* the time that a live broker gets to reconnect */
 };
 
 struct liveness_evidence {
-    int64_t heard_ms; /* its last heartbeat, or its registration */
-    /* When its last liveness connection closed; -1: one is open. If a new leader gets no connection within
-     * LIVENESS_PROBE_MS: the end of that time. */
+    int64_t heard_ms; /* when its last heartbeat or its registration arrived */
+    /* When the broker's last liveness connection closed; -1: one is open. If a new controller gets no connection within
+     * LIVENESS_PROBE_MS, this is the end of that period. */
     int64_t closed_ms;
     int64_t refused_ms; /* when its port refused a connection; -1: never */
 };
@@ -27,14 +27,14 @@ struct liveness_rules {
 
 enum liveness_verdict {
     LIVENESS_ALIVE,
-    LIVENESS_SUSPECTED, /* probe its port now, and judge again */
+    LIVENESS_SUSPECTED, /* probe its port now, and check again */
     LIVENESS_DEAD
 };
 
-struct liveness_judged {
+struct liveness_result {
     enum liveness_verdict verdict;
     const char *why;     /* if LIVENESS_DEAD, for the log */
-    int64_t check_at_ms; /* judge again then, if nothing happens before */
+    int64_t check_at_ms; /* when to check again, if nothing happens before */
 };
-struct liveness_judged liveness_judge(const struct liveness_evidence *l, const struct liveness_rules *rules,
-                                      int64_t now_ms);
+struct liveness_result liveness_evaluate(const struct liveness_evidence *l,
+                                         const struct liveness_rules *rules, int64_t now_ms);

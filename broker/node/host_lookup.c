@@ -17,7 +17,7 @@ static void work_failed(struct msg *msg)
     w->done(w);
 }
 
-/* An idle thread, or a new one; NULL: the system has none. */
+/* Returns an idle thread or starts a new one. NULL: no thread could be started. */
 static struct lookup_thread *thread_take(struct host_lookups *threads)
 {
     struct lookup_thread *t = threads->idle;
@@ -91,16 +91,16 @@ void slow_work_start(struct host_lookups *threads, struct slow_work *w)
     threads->last = w;
 }
 
-static void found(struct slow_work *w)
+static void lookup_done(struct slow_work *w)
 {
     struct lookup *l = container_of(w, struct lookup, work);
 
     if (w->no_thread)
-        l->err = E_TIMEOUT; /* as if the name server didn't answer */
+        l->err = E_TIMEOUT; /* as if the name server didn't respond */
     l->done(l);
 }
 
-static void find(struct slow_work *w)
+static void lookup_run(struct slow_work *w)
 {
     struct lookup *l = container_of(w, struct lookup, work);
 
@@ -110,7 +110,7 @@ static void find(struct slow_work *w)
 void host_lookup_start(struct host_lookups *lookups, struct lookup *l)
 {
     l->n = 0;
-    l->work = (struct slow_work){.run = find, .done = found};
+    l->work = (struct slow_work){.run = lookup_run, .done = lookup_done};
     slow_work_start(lookups, &l->work);
 }
 

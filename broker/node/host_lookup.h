@@ -1,7 +1,7 @@
 /* Threads that do slow work for one NET loop: they resolve host names and log in by Kerberos. Each piece of work has a
  * thread to itself, so that a slow name server delays only the lookups that need it.
  * Loop:   the NET loop. host_lookup_stop() may run on any loop once no work is in progress.
- * Memory: the caller keeps the lookup, its `host` and its `v` (room for the addresses) until `done` is called.
+ * Memory: the caller keeps the lookup, its `host` and its `v` (the buffer for the addresses) until `done` is called.
  *         Idle threads are reused. */
 #pragma once
 #include "base/io.h"
@@ -18,13 +18,13 @@ struct host_lookups {
     bool starved;                   /* the last thread could not be started, which was logged */
 };
 
-/* Work of any kind, for example a step of a login. */
+/* A blocking job of any kind, for example a step of a login. */
 struct slow_work {
     /* filled by the caller */
     void (*run)(struct slow_work *w);  /* on the thread */
     void (*done)(struct slow_work *w); /* afterwards, on the NET loop */
-    /* the answer */
-    bool no_thread; /* the system had none, so `run` didn't run; a later try may succeed */
+    /* the result */
+    bool no_thread; /* no thread could be started, so `run` didn't run; a retry may succeed */
     /* private */
     struct slow_work *next;
     struct host_lookups *threads;
@@ -40,7 +40,7 @@ struct lookup {
     struct addr *v;
     int max;
     void (*done)(struct lookup *l);
-    /* the answer */
+    /* the result */
     enum err err;
     int n;
     /* private */

@@ -1,14 +1,14 @@
 #include "broker/node/lost_brokers.h"
 
-/* After this time, the broker isn't dead after all, or no new leader can be elected. */
-static const int64_t SOON_NS = 1000000000;
-enum { PLACES = 64 }; /* brokers whose ids share a place may be confused; that only delays an answer */
+/* If a lost broker isn't fenced within this time, it is alive after all, or no new leader can be elected. */
+static const int64_t LOST_MAX_NS = 1000000000;
+enum { SLOTS = 64 }; /* ids that share a slot may be confused, which only delays a response */
 
 struct lost_brokers {
-    struct place {
+    struct slot {
         _Atomic int32_t id;
-        _Atomic int64_t since; /* 0: the place is free */
-    } places[PLACES];
+        _Atomic int64_t since; /* 0: the slot is free */
+    } slots[SLOTS];
     _Atomic int64_t last;
 };
 
@@ -19,7 +19,7 @@ struct lost_brokers *lost_brokers_new(struct heap *h)
 
 void lost_brokers_add(struct lost_brokers *l, int32_t id, int64_t now)
 {
-    struct place *p = &l->places[id % PLACES];
+    struct slot *p = &l->slots[id % SLOTS];
 
     atomic_store(&p->id, id);
     atomic_store(&p->since, now);
@@ -28,7 +28,7 @@ void lost_brokers_add(struct lost_brokers *l, int32_t id, int64_t now)
 
 void lost_brokers_remove(struct lost_brokers *l, int32_t id)
 {
-    struct place *p = &l->places[id % PLACES];
+    struct slot *p = &l->slots[id % SLOTS];
 
     if (atomic_load(&p->since) != 0)
         atomic_store(&p->since, 0);
@@ -38,13 +38,13 @@ bool lost_brokers_any(struct lost_brokers *l, const struct image *image, int64_t
 {
     int64_t last = atomic_load(&l->last);
 
-    if (last == 0 || now - last > SOON_NS)
+    if (last == 0 || now - last > LOST_MAX_NS)
         return false;
-    for (int i = 0; i < PLACES; i++) {
-        int64_t since = atomic_load(&l->places[i].since);
-        const struct image_broker *b = since ? image_broker(image, atomic_load(&l->places[i].id)) : NULL;
+    for (int i = 0; i < SLOTS; i++) {
+        int64_t since = atomic_load(&l->slots[i].since);
+        const struct image_broker *b = since ? image_broker(image, atomic_load(&l->slots[i].id)) : NULL;
 
-        if (b && !b->reg.fenced && !b->reg.in_controlled_shutdown && now - since <= SOON_NS)
+        if (b && !b->reg.fenced && !b->reg.in_controlled_shutdown && now - since <= LOST_MAX_NS)
             return true;
     }
     return false;

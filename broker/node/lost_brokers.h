@@ -1,8 +1,8 @@
 /* Brokers that have probably just died: their connections broke within the last second, and they aren't fenced.
  *
  * When a leader dies, its clients ask another broker for the new leader within a millisecond. The election
- * needs a few milliseconds more. If the answer still named the old leader, the client would wait a second
- * before it asks again. So the answer to a Metadata request waits until the election is over, but no longer
+ * needs a few milliseconds more. If the response still named the old leader, the client would wait a second
+ * before it asks again. So the response to a Metadata request waits until the election is over, but no longer
  * than a second.
  * Loop: any. */
 #pragma once
@@ -12,7 +12,7 @@ struct lost_brokers;
 struct lost_brokers *lost_brokers_new(struct heap *h);
 /* A connection from or to that broker has ended unexpectedly. */
 void lost_brokers_add(struct lost_brokers *l, int32_t id, int64_t now);
-/* The broker has been heard from again. */
+/* Call it when the broker has shown that it is alive. */
 void lost_brokers_remove(struct lost_brokers *l, int32_t id);
-/* True if one of them is probably dead, so that the metadata will change soon. */
+/* True if any broker has probably just died, so that the metadata will change soon. */
 bool lost_brokers_any(struct lost_brokers *l, const struct image *image, int64_t now);

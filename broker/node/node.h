@@ -51,8 +51,8 @@ struct disk_loops {
     struct disk_loop *v[];
 };
 
-/* The newest published image for one loop. The writer swaps it in. If the loop hasn't taken the previous one
- * yet, the writer takes that back, so at most one is on its way. */
+/* The newest image published to one loop. The publisher swaps it in, and takes back the previous one if the loop hasn't adopted it yet.
+ * So at most one is pending. */
 struct published {
     const struct image *image;
     const struct config *config; /* this broker's settings under that image */
@@ -67,7 +67,7 @@ struct image_slot {
     void (*adopted)(struct image_slot *s, const struct published *old, const struct published *now);
     struct published *now; /* what the loop has adopted */
     /* The offset of the image that a NET loop has adopted; -1: none. Used by the control loop. */
-    int64_t shown;
+    int64_t adopted_offset;
 };
 
 /* Keeps the adopted image and settings for work that continues in later callbacks. Used by the slot's loop. */
@@ -115,8 +115,9 @@ struct disk_loop {
     struct image_slot slot;
     const struct image *image;
     const struct config *config;
-    struct list long_shards; /* replica/scatter.c: shards that take several steps, and those behind them */
-    struct store *store;     /* storage/store.h */
+    struct list
+        long_shards; /* replica/scatter.c: shards of requests that take several steps, and shards queued behind them */
+    struct store *store;               /* storage/store.h */
     struct partitions *partitions;     /* replica/partitions.h */
     struct coordinators *coordinators; /* coordinator/coordinator.h */
 };
@@ -128,8 +129,8 @@ struct report_inbox {
     void *receiver;
 };
 
-/* Who this node is, and where its parts are. Only server/ sets these fields, while the node starts. Each part is changed by its own
- * module, through the functions of the header that is named here. */
+/* A node's identity and pointers to its parts. Only server/ sets these fields, while the node starts. Each part is changed only through
+ * the header named beside it. */
 struct node {
     struct io *io;
     struct heap *heap;
@@ -145,7 +146,7 @@ struct node {
     struct loop *reader;       /* reads ahead for clients that are behind; owns nothing */
     struct unpacker *unpacker; /* base/unpacker.h; NULL if `disks` is */
 
-    /* shared by both wings */
+    /* shared by the control plane and the data plane */
     struct net_shared *net_shared;                  /* net/net.h: listeners, limits and the table of APIs */
     const struct authorizer *authorizer;            /* security/authorize.h; NULL: everything is allowed */
     struct quotas *quotas;                          /* security/quotas.h */
@@ -157,7 +158,7 @@ struct node {
     struct report_inbox isr_inbox, directory_inbox; /* node/reports.h */
 
     struct control *control;     /* the control plane: controller/control.h */
-    struct throttles *throttles; /* the data plane, as far as its DISK loops share it: storage/throttle.h */
+    struct throttles *throttles; /* replication throttles, shared by the DISK loops: storage/throttle.h */
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
 };
 

@@ -20,7 +20,7 @@ static inline struct slice partition_id_key(const struct partition_id *id)
     return slice_of(id, sizeof(*id));
 }
 
-/* The name of the partition's directory, TOPIC-INDEX. The result lies in `buffer`, and a NUL follows it. */
+/* Writes the name of the partition's directory, TOPIC-INDEX, into `buffer`, NUL-terminated. */
 enum { PARTITION_NAME_SIZE = TOPIC_NAME_MAX + sizeof("-2147483648") + 1 };
 struct slice partition_dir_name(struct slice topic, int32_t index, char buffer[PARTITION_NAME_SIZE]);
 
@@ -28,6 +28,6 @@ struct slice partition_dir_name(struct slice topic, int32_t index, char buffer[P
  * topic is deleted and created again, one loop removes the old directory and then creates the new one. */
 struct disk_loop *partition_loop(const struct node *node, struct slice topic, int32_t index);
 
-/* E_NOT_LEADER_OR_FOLLOWER: by the image, another node has to be asked. E_OK also for a replica of this node that has no
- * leader: its DISK loop knows whether a failed directory is the reason. */
+/* Returns E_OK if the image names this node as the partition's leader, else E_NOT_LEADER_OR_FOLLOWER. A leaderless partition with a
+ * replica here also gets E_OK: its DISK loop knows whether a failed directory is the reason. */
 enum err partition_led(const struct image_partition *ip, int32_t node_id);

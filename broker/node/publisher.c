@@ -2,8 +2,8 @@
 #include "base/check.h"
 #include <stdio.h>
 
-/* A loop needn't wake for each image, because a request is posted after the image that it may need. Work that
- * a loop starts by itself is delayed by this much at most. */
+/* An idle loop is woken for new images at most this often. That is safe because a request is posted after any image that it needs. Only
+ * work that a loop starts by itself is delayed. */
 enum { WAKE_MS = 5 };
 
 /* Settings in force, shared by images that don't change them. */
@@ -24,7 +24,7 @@ struct publisher {
     int n_disk;
     int64_t woken; /* when all loops were woken last */
     struct timer wake;
-    void (*shown)(void *arg);
+    void (*on_adopted)(void *arg);
     void *arg;
 };
 
@@ -87,14 +87,14 @@ static void adopted_run(struct msg *msg)
 {
     struct copy *c = container_of(msg, struct copy, adopted_msg);
 
-    c->slot->shown = c->image->offset;
-    if (c->publisher->shown)
-        c->publisher->shown(c->publisher->arg);
+    c->slot->adopted_offset = c->image->offset;
+    if (c->publisher->on_adopted)
+        c->publisher->on_adopted(c->publisher->arg);
 }
 
 /* ---- on the slot's loop ---- */
 
-static void copy_leave(struct copy *c)
+static void copy_return(struct copy *c)
 {
     loop_post_quietly(c->publisher->control, &c->back, copy_back);
 }
@@ -117,7 +117,7 @@ void slot_release(struct image_slot *s, struct published *p)
 
     ASSERT(c->holds > 0);
     if (--c->holds == 0 && p != s->now)
-        copy_leave(c);
+        copy_return(c);
 }
 
 static void slot_adopt(struct msg *msg)
@@ -131,7 +131,7 @@ static void slot_adopt(struct msg *msg)
     s->adopted(s, old, now);
     report_adopted(container_of(now, struct copy, pub));
     if (old && container_of(old, struct copy, pub)->holds == 0)
-        copy_leave(container_of(old, struct copy, pub));
+        copy_return(container_of(old, struct copy, pub));
 }
 
 /* ---- settings ---- */
@@ -241,7 +241,7 @@ void publisher_slot(struct publisher *p, struct image_slot *slot, struct loop *l
     slot->node = p->node;
     slot->loop = loop;
     slot->kind = kind;
-    slot->shown = -1;
+    slot->adopted_offset = -1;
     slot->adopted = adopted;
     if (p->last) {
         slot_put(p, slot, p->last);
@@ -254,14 +254,14 @@ int64_t publisher_adopted_offset(const struct publisher *p)
     int64_t lowest = INT64_MAX;
 
     for (int i = p->n_disk; i < p->n; i++)
-        if (p->slots[i]->shown < lowest)
-            lowest = p->slots[i]->shown;
+        if (p->slots[i]->adopted_offset < lowest)
+            lowest = p->slots[i]->adopted_offset;
     return lowest;
 }
 
-void publisher_on_adopted(struct publisher *p, void (*shown)(void *arg), void *arg)
+void publisher_on_adopted(struct publisher *p, void (*on_adopted)(void *arg), void *arg)
 {
-    p->shown = shown;
+    p->on_adopted = on_adopted;
     p->arg = arg;
 }
 

@@ -12,12 +12,12 @@ struct publisher *publisher_new(struct node *node, struct loop *control, struct 
  * NET loops. */
 void publisher_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
                     void (*adopted)(struct image_slot *, const struct published *, const struct published *));
-/* Wakes the NET loops at once instead of within WAKE_MS (publisher.c), because an answer waits for them. */
+/* Wakes the NET loops at once instead of within WAKE_MS (publisher.c), because a response waits for them. */
 void publisher_wake_now(struct publisher *p);
 /* The lowest offset that any NET loop has adopted. */
 int64_t publisher_adopted_offset(const struct publisher *p);
-/* `shown` runs whenever a NET loop has adopted an image. */
-void publisher_on_adopted(struct publisher *p, void (*shown)(void *arg), void *arg);
+/* `on_adopted` runs whenever a NET loop has adopted an image. */
+void publisher_on_adopted(struct publisher *p, void (*on_adopted)(void *arg), void *arg);
 /* Computes the settings under the loaded image, before anything is published. */
 void publisher_load_config(struct publisher *p, const struct image *image);
 /* Does nothing if the image is the last one. True: the settings have changed. */

@@ -1,15 +1,15 @@
-/* What the data plane reports to the control plane. A report is a message to an inbox of the node, so neither wing includes the
+/* What the data plane reports to the control plane. A report is a message to an inbox of the node, so neither plane includes the
  * other. registration/ receives the reports and takes them to the controller; the result comes back with a later image.
  * Loop: any. The inboxes are set before the first DISK loop starts. */
 #pragma once
 #include "base/list.h"
 #include "broker/node/partition_id.h"
 
-/* The head of each report. */
+/* The common header of all reports. */
 struct report {
     struct msg call;
     struct list link; /* for the receiver */
-    void *receiver;   /* that of the inbox */
+    void *receiver;   /* copied from the inbox */
 };
 
 /* ---- a leader proposes another ISR ---- */
@@ -29,12 +29,13 @@ struct isr_change {
     struct isr_member isr[];
 };
 
-/* A call: `done` runs on the sender's loop when the controller has responded, or this broker stops. `change` is lent until then. */
+/* Proposes the ISR change to the controller. `done` runs on the sender's loop when the controller has responded or this broker stops.
+ * `change` is lent until then. */
 void report_isr_change(struct isr_change *change, msg_fn done);
 
 /* ---- log directories ---- */
 
-/* One way. The receiver frees it. */
+/* A one-way report about a log directory. The receiver frees it. */
 struct directory_report {
     struct report report;
     struct uuid dir;

@@ -8,18 +8,18 @@
 enum {
     BACKOFF_FIRST_MS = 2,
     BACKOFF_MAX_MS = 500,
-    BACKOFF_BACKGROUND_MAX_MS =
-        2000, /* the limit for calls that no request waits for, and that may fail for days */
+    BACKOFF_BACKGROUND_MAX_MS = 2000,
+    /* the limit for calls that no request waits for, and that may fail for days */
 };
 
-/* The rule itself. `failures` counts those before this one. */
+/* Returns the delay after a failure. `failures` counts the earlier consecutive ones. */
 int64_t backoff_ms(int failures, int64_t first_ms, int64_t max_ms);
 
-/* A timer that follows the rule. */
+/* A retry timer whose delay grows as in backoff_ms(). */
 struct backoff {
     struct timer timer;
     int failures;
-    int64_t first_ms, max_ms; /* change them after backoff_init() where other values are needed */
+    int64_t first_ms, max_ms; /* may be overridden after backoff_init() */
 };
 
 void backoff_init(struct backoff *b, void (*retry)(struct timer *timer));

@@ -46,7 +46,7 @@ static void client_open(struct channel *ch)
     if (ch->o.to == DIAL_BROKERS) /* the monitor's loop runs no handlers */
         o.local = net->net ? net : node->net[FIRST_CLIENT_LOOP];
     err = client_new(&o, &ch->client);
-    ASSERT(!err); /* only a list of bootstrap servers can be wrong */
+    ASSERT(!err); /* only a bootstrap list can be invalid, and there is none */
 }
 
 static enum err route_find(struct channel *ch, struct target to, struct client_route *out)
@@ -65,7 +65,7 @@ static enum err route_find(struct channel *ch, struct target to, struct client_r
     } else if (!dial_find(ch->o.net, ch->o.to, to.node, &host, &port)) {
         return E_BROKER_NOT_AVAILABLE;
     }
-    client_place(ch->client, to.node, host, port);
+    client_set_address(ch->client, to.node, host, port);
     return E_OK;
 }
 

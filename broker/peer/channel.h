@@ -9,7 +9,7 @@
  * controller, whichever node that is.
  *
  * Loop:   all functions but channel_new() are called on the `home` loop, and `done` runs there. The connections live on `net`. If
- *         these are the same loop, a call changes no thread.
+ *         these are the same loop, a call stays on one thread.
  * Memory: a call is lent, with all that it points to, until `done`. The response is in its arena, which must have no limit. client.h
  *         has the limits of a response.
  * Order:  calls to one node leave in the order given. `done` runs once for each call, never inside a function of this header.
@@ -27,14 +27,15 @@ struct channel_options {
     enum dial_to to;    /* selects the listener, and with it the certificates and the login */
     int64_t timeout_ms; /* of a call without its own, including the connection setup */
     bool transient;     /* the connections close whenever no call is in progress */
-    /* On `net`, and may be NULL. A connection is ready; or one that was ready has ended, and so have its calls. */
+    /* Optional callbacks, run on `net`. ready: a connection is ready for calls. ended: a connection that was ready has closed, and its
+     * calls have ended. */
     void (*ready)(void *arg, int32_t node, const struct ApiVersionsResponse *has);
     void *ready_arg;
     void (*ended)(void *arg, int32_t node);
     void *ended_arg;
 };
 
-/* Whom to call. */
+/* The node that a call goes to. */
 struct target {
     int32_t node;        /* -1: whichever node listens at the address */
     const char *address; /* host:port or [v6]:port; NULL: from the settings or the image */
@@ -65,8 +66,8 @@ struct node_call {
     struct arena *arena;
     int64_t timeout_ms;                /* 0: the channel's */
     size_t response_more, records_max; /* raise the limits of the response */
-    /* On `net`, and may be NULL: for work that must not wait for `home`, or must not burden it. prepare() runs before the request is
-     * encoded, and may change the fields above; its error ends the call. inspect() runs when the result is known, and may change it. */
+    /* Optional hooks, run on `net`, for work that must not wait for `home` or slow it down. prepare() runs before the request is encoded
+     * and may change the fields above; an error from it ends the call. inspect() runs when the result is known, and may change it. */
     enum err (*prepare)(struct node_call *call);
     void (*inspect)(struct node_call *call);
     void (*done)(struct node_call *call);
@@ -80,7 +81,8 @@ struct node_call {
     struct client_call client_call;
 };
 
-/* The format gives the client id. A broker that sees "broker-" and a number there gives the requests the cluster's own memory. */
+/* `format` builds the client id. A broker charges requests whose client id starts with "broker-" and a number to the memory reserved for
+ * cluster traffic. */
 struct channel *channel_new(const struct channel_options *options, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void channel_send(struct channel *ch, struct node_call *call);

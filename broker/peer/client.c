@@ -19,7 +19,7 @@ static void metadata_send(struct client *c);
 
 /* ---- Time ---- */
 
-static void timer_by(struct client *c, int64_t due)
+static void timer_set_no_later(struct client *c, int64_t due)
 {
     if (due >= c->timer_due)
         return;
@@ -40,7 +40,7 @@ static void call_expire(struct client_call *call)
     }
 }
 
-static void client_fire(struct timer *timer)
+static void on_timer(struct timer *timer)
 {
     struct client *c = container_of(timer, struct client, timer);
     int64_t now = loop_now(c->o.net), next = INT64_MAX;
@@ -63,7 +63,7 @@ static void client_fire(struct timer *timer)
             next = call->deadline;
     }
     list_take(&c->all, &seen);
-    timer_by(c, next < c->retry_at ? next : c->retry_at);
+    timer_set_no_later(c, next < c->retry_at ? next : c->retry_at);
 }
 
 /* ---- Metadata ---- */
@@ -79,7 +79,7 @@ static struct peer *peer_of(struct client *c, int32_t node)
     return NULL;
 }
 
-void client_place(struct client *c, int32_t node, struct slice host, uint16_t port)
+void client_set_address(struct client *c, int32_t node, struct slice host, uint16_t port)
 {
     struct peer *p = peer_of(c, node);
 
@@ -158,7 +158,7 @@ static void brokers_learn(struct client *c, const struct MetadataResponse *m)
         const struct MetadataResponse_MetadataResponseBroker *b = &m->brokers.v[i];
 
         if (b->port >= 0 && b->port <= UINT16_MAX)
-            client_place(c, b->node_id, b->host, (uint16_t)b->port);
+            client_set_address(c, b->node_id, b->host, (uint16_t)b->port);
     }
     c->controller = m->controller_id;
 }
@@ -238,17 +238,17 @@ static void call_route(struct client *c, struct client_call *call)
     err = route(c, call, &p);
     if (!err) {
         peer_add_call(p, call);
-    } else if (call->metadata_came && err != E_LEADER_NOT_AVAILABLE) {
+    } else if (call->has_metadata && err != E_LEADER_NOT_AVAILABLE) {
         call_end(call, err);
     } else {
         call->stage = CALL_UNROUTED;
         list_remove(&call->link);
         list_add(&c->unrouted, &call->link);
-        if (!call->metadata_came) {
+        if (!call->has_metadata) {
             c->metadata_wanted = true;
         } else {
             c->retry_at = loop_now(c->o.net) + CLIENT_RETRY_NS;
-            timer_by(c, c->retry_at);
+            timer_set_no_later(c, c->retry_at);
         }
     }
 }
@@ -274,7 +274,7 @@ static void metadata_done(struct client_call *metadata_call)
         if (!m) {
             call_end(call, metadata_call->err);
         } else if (call->metadata_request == c->metadata_requests) {
-            call->metadata_came = true;
+            call->has_metadata = true;
             call_route(c, call);
         } else { /* the call is newer than the response */
             list_remove(&call->link);
@@ -363,7 +363,7 @@ void client_send(struct client *c, struct client_call *call)
     bytes_init(&call->frame, c->heap);
     list_add(&c->fresh, &call->link);
     list_add(&c->all, &call->all);
-    timer_by(c, call->deadline);
+    timer_set_no_later(c, call->deadline);
     work_post(c);
 }
 
@@ -503,7 +503,7 @@ static bool bootstrap_parse(struct peer *p, const char *text)
     return p->n_hosts > 0;
 }
 
-static void closed_unseen(void *arg)
+static void ignore_closed(void *arg)
 {
     (void)arg;
 }
@@ -528,10 +528,10 @@ enum err client_new(const struct client_options *options, struct client **out)
     list_init(&c->fresh);
     list_init(&c->unrouted);
     list_init(&c->local_calls);
-    c->timer.fire = client_fire;
+    c->timer.fire = on_timer;
     c->timer_due = c->retry_at = INT64_MAX;
     c->controller = -1;
-    c->closed = closed_unseen;
+    c->closed = ignore_closed;
     arena_init(&c->metadata_arena, h, SIZE_MAX);
     map_init(&c->topics, h, seed);
     if (!bootstrap_parse(peer_new(c, -1), c->bootstrap_text) && options->bootstrap) {

@@ -31,7 +31,7 @@ struct client_options {
     struct io *io;
     struct loop *net;           /* of the client */
     struct host_lookups *names; /* of that loop */
-    /* host:port, separated by commas; [v6]:port. NULL: client_place() gives all addresses */
+    /* host:port, separated by commas; [v6]:port. NULL: client_set_address() gives all addresses */
     const char *bootstrap;
     const char *client_id;
     const char *software_version; /* sent in ApiVersions with the name weir */
@@ -88,7 +88,7 @@ enum client_stage { CALL_FRESH, CALL_UNROUTED, CALL_WAITING, CALL_SENT, CALL_LOC
 struct client_call {
     /* filled by client_call_init(); the caller may narrow the versions afterwards */
     const struct proto_api *api;
-    int16_t version_min, version_max; /* the highest version that the node supports is used */
+    int16_t version_min, version_max; /* the highest of these versions that the node supports is used */
     struct client_route route;
     const void *in;
     struct arena *arena;
@@ -110,8 +110,8 @@ struct client_call {
     int32_t correlation;
     int metadata_request; /* number of the Metadata request that will name the target */
     enum client_stage stage;
-    bool metadata_came; /* that request has its response */
-    bool sending;       /* the socket still uses the request's bytes */
+    bool has_metadata; /* that request has its response */
+    bool sending;      /* the socket still uses the request's bytes */
     struct bytes frame;
     struct part part;
     struct out sent;
@@ -125,9 +125,9 @@ void client_close(struct client *c, void (*closed)(void *arg), void *arg);
 void client_call_init(struct client_call *call, int16_t api_key, struct client_route route, const void *in,
                       struct arena *arena);
 void client_send(struct client *c, struct client_call *call);
-/* The same, but a request about many groups, topics or partitions is sent in portions, one after the other, so that it stays within
- * the node's limits on a request. `out` has the results of all portions. The timeout applies to each, and the first error ends the
- * call. An entry for a topic isn't divided: give it at most CLIENT_PORTION partitions, and name the topic again for the rest. */
+/* Like client_send(), but splits a request about many groups, topics or partitions into portions that stay within the node's request
+ * limits, and sends them one after the other. `out` gets the results of all portions. The timeout applies to each, and the first error
+ * ends the call. A topic's entry is never split: give it at most CLIENT_PORTION partitions, and repeat the topic for the rest. */
 void client_send_portions(struct client *c, struct client_call *call);
 /* Decodes a response (without its length) into `out`, in at most `max` bytes of the arena. After an error `out` has its defaults.
  * E_MESSAGE_TOO_LARGE, or the errors of proto_decode(). */
@@ -135,7 +135,7 @@ enum err client_decode(const struct proto_api *api, int version, struct slice fr
                        struct arena *a, void *out);
 /* Sets the address of a node for later calls. An existing connection is used until it ends. A negative id is
  * ignored: calls to it end with E_BROKER_NOT_AVAILABLE. */
-void client_place(struct client *c, int32_t node, struct slice host, uint16_t port);
+void client_set_address(struct client *c, int32_t node, struct slice host, uint16_t port);
 /* Closes the connection to a node; its calls end with E_CANCELED. */
 void client_disconnect(struct client *c, int32_t node);
 void client_disconnect_all(struct client *c);
@@ -143,7 +143,8 @@ void client_disconnect_all(struct client *c);
 bool client_reaches(struct client *c, int32_t node);
 /* Parses host:port or [v6]:port. `host` points into the text. */
 bool client_parse_address(struct slice text, struct slice *host, uint16_t *port);
-/* In `done`, after a response on a connection: what that node supports. Lent for the callback. */
+/* Returns the API versions that the node supports. Call it only in `done`, after a response on a connection; the result is lent for that
+ * callback. */
 const struct ApiVersionsResponse *client_call_versions(const struct client_call *call);
 /* Forgets leaders and the controller, after NOT_LEADER_OR_FOLLOWER and the like. The next calls request
  * Metadata again. */

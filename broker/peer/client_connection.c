@@ -152,7 +152,7 @@ void peer_ready(struct peer *p)
 
 /* ---- Receiving ---- */
 
-/* ApiVersions and SASL, which a server serves before it is trusted. */
+/* True for ApiVersions and SASL calls, which are sent before the server is trusted. */
 static bool is_setup(const struct peer *p, const struct client_call *call)
 {
     return call == &p->versions_call || call == &p->login_call;
@@ -260,7 +260,7 @@ static struct slice peer_buffer(struct sock *s)
     return slice_of(p->client->scratch, sizeof(p->client->scratch));
 }
 
-static void peer_came(struct sock *s, size_t len)
+static void peer_received(struct sock *s, size_t len)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
     struct slice in = slice_of(peer_buffer(s).p, len);
@@ -299,7 +299,7 @@ static void peer_open(struct sock *s)
     peer_request_versions(p, ApiVersionsRequest_type.versions.last);
 }
 
-static void peer_silent(struct timer *timer)
+static void on_setup_timeout(struct timer *timer)
 {
     struct peer *p = container_of(timer, struct peer, setup);
 
@@ -310,7 +310,7 @@ static void peer_silent(struct timer *timer)
 static void peer_closed(struct sock *s, enum err why);
 
 static const struct sock_ops peer_ops = {
-    .open = peer_open, .get_buffer = peer_buffer, .received = peer_came, .closed = peer_closed};
+    .open = peer_open, .get_buffer = peer_buffer, .received = peer_received, .closed = peer_closed};
 
 static void peer_dial(struct peer *p)
 {
@@ -430,7 +430,7 @@ struct peer *peer_new(struct client *c, int32_t node)
 
     p->client = c;
     p->node = node;
-    p->setup.fire = peer_silent;
+    p->setup.fire = on_setup_timeout;
     list_init(&p->waiting);
     list_init(&p->pending);
     arena_init(&p->arena, c->heap, SIZE_MAX);

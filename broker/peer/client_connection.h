@@ -12,7 +12,8 @@ enum {
     PEER_ADDRS_MAX = 8,
     CLIENT_SCRATCH = 16 * 1024,
     RESPONSE_PER_REQUEST_BYTE = 16,
-    CLIENT_RETRY_NS = 100 * 1000 * 1000, /* between two questions for a leader that isn't elected yet */
+    CLIENT_RETRY_NS =
+        100 * 1000 * 1000, /* the delay between Metadata requests while a leader isn't elected yet */
 };
 
 enum peer_state { PEER_IDLE, PEER_LOOKUP, PEER_DIALING, PEER_VERSIONS, PEER_LOGIN, PEER_READY, PEER_CLOSING };
@@ -53,7 +54,7 @@ struct peer {
     uint8_t got;
     struct slice frame;
     size_t read;
-    size_t skip; /* bytes that are still to come of a response that is dropped */
+    size_t skip; /* the remaining bytes of a response that is being discarded */
 };
 
 struct client {
@@ -95,7 +96,7 @@ void peer_add_call(struct peer *p, struct client_call *call); /* sends it now or
 void peer_fail(struct peer *p, enum err why);                 /* ends the connection and its calls */
 void peer_transmit(struct peer *p, struct client_call *call);
 void peer_login(struct peer *p); /* ends in peer_ready() or peer_fail() */
-/* False: a step of the login still runs on another thread; peer_end() comes when it has ended. */
+/* Returns false if a login step still runs on another thread. peer_end() is called when that step ends. */
 bool peer_login_stop(struct peer *p);
 void peer_end(struct peer *p);   /* the connection has closed: tries the next address, or ends its calls */
 void peer_ready(struct peer *p); /* the connection can carry calls, after a first or a repeated login */

@@ -8,7 +8,7 @@
 struct local_call {
     struct local_request request;
     struct heap *heap;
-    struct client_call *call; /* NULL: it has ended, and the client may be gone */
+    struct client_call *call; /* NULL: the call has ended, and the client may have been freed */
 };
 
 static enum err response_decode(struct client_call *call, const struct local_request *r)

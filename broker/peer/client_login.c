@@ -31,7 +31,7 @@ static void login_call(struct peer *p, int16_t key, const void *in, void (*done)
     peer_transmit(p, call);
 }
 
-static void authenticated(struct client_call *call)
+static void authenticate_done(struct client_call *call)
 {
     struct peer *p = call->peer;
     const struct SaslAuthenticateResponse *out = call->out;
@@ -75,7 +75,7 @@ static void login_step(struct peer *p, struct slice token)
     } else {
         in = proto_new(&SaslAuthenticateRequest_type, &p->login_arena, 1);
         in->auth_bytes = next;
-        login_call(p, API_SaslAuthenticate, in, authenticated);
+        login_call(p, API_SaslAuthenticate, in, authenticate_done);
     }
 }
 
@@ -109,7 +109,7 @@ bool peer_login_stop(struct peer *p)
     return true;
 }
 
-static void greeted(struct client_call *call)
+static void handshake_done(struct client_call *call)
 {
     struct peer *p = call->peer;
     const struct SaslHandshakeResponse *out = call->out;
@@ -145,5 +145,5 @@ void peer_login(struct peer *p)
                        arena_printf(&p->login_arena, "%s@%s", login->service, p->hosts[p->host - 1].name));
     in = proto_new(&SaslHandshakeRequest_type, &p->login_arena, 1);
     in->mechanism = SLICE(sasl_name(login->mechanism));
-    login_call(p, API_SaslHandshake, in, greeted);
+    login_call(p, API_SaslHandshake, in, handshake_done);
 }

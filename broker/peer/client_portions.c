@@ -7,7 +7,7 @@
 static const struct divisible {
     int16_t key;
     const char *items, *results; /* the arrays in the request and in the response */
-    int32_t elements;            /* of a portion; fewer if the result for an item is often large */
+    int32_t elements;            /* the most elements per portion; lower if an item's result is often large */
 } divisibles[] = {
     {API_ConsumerGroupDescribe, "groupIds", "groups", 500},
     {API_DeleteGroups, "groupsNames", "results", 100},
@@ -23,7 +23,7 @@ struct portions {
     struct client_call whole; /* as the caller made it */
     const struct proto_field *items, *results;
     int32_t elements;
-    int32_t sent; /* items */
+    int32_t sent; /* how many items have been sent */
     struct proto_array joined;
     int32_t capacity; /* of `joined` */
 };
@@ -33,7 +33,7 @@ static struct proto_array *array_of(const void *message, const struct proto_fiel
     return (struct proto_array *)(void *)((char *)message + f->offset);
 }
 
-/* An item counts as one, and so does each element of its arrays and each PROTO_ELEMENT_BYTES of its names. */
+/* Returns an item's weight: 1 for the item, 1 for each element of its arrays, and 1 for each PROTO_ELEMENT_BYTES of its names. */
 static int64_t elements_in(const struct proto_field *f, const void *item)
 {
     int64_t n = 1;

@@ -6,7 +6,7 @@
 
 enum { KEPT = 64 };
 
-/* What the settings and files said when they were read. */
+/* Certificates and login, as read from the settings and files at one moment. */
 struct credentials {
     struct arena arena; /* for `login` */
     struct tls_context *tls;
@@ -18,8 +18,8 @@ struct client_security {
     _Atomic int refs;
     bool encrypts;
     const char *mechanism; /* NULL: it doesn't log in */
-    /* The newest credentials. Replaced ones are kept until KEPT newer ones have come, because another loop may still use them. */
-    _Atomic uint32_t n; /* how many have come so far */
+    /* A ring of the last KEPT credentials. Replaced ones are kept because another loop may still use them. */
+    _Atomic uint32_t n; /* how many have been loaded so far */
     struct credentials *v[KEPT];
 };
 

@@ -13,12 +13,12 @@ struct controller_channel {
     struct timer former_leader_timer;
     bool ending;
     struct net_loop *net;    /* NULL: not open yet */
-    struct channel *channel; /* the same */
+    struct channel *channel; /* NULL: not open yet */
 };
 
 /* ---- on the NET loop ---- */
 
-/* At least 1: 0 means that the request has no time limit. */
+/* Returns at least 1, because 0 would mean that the request has no time limit. */
 static int32_t time_left_ms(const struct controller_call *c)
 {
     int64_t ms = (c->deadline - loop_now(c->channel->net->loop)) / NS_PER_MS;
@@ -26,7 +26,7 @@ static int32_t time_left_ms(const struct controller_call *c)
     return ms < 1 ? 1 : ms > INT32_MAX ? INT32_MAX : (int32_t)ms;
 }
 
-/* The timeout of one attempt. After it the call is sent again, to the leader of that time. */
+/* Returns the timeout of one attempt. When it expires, the call is sent again to the current leader. */
 static int64_t attempt_timeout_ms(const struct controller_call *c)
 {
     int64_t left = (c->deadline - loop_now(c->channel->net->loop)) / NS_PER_MS + CHANNEL_GRACE_MS;

@@ -17,7 +17,8 @@
 
 enum {
     CHANNEL_GRACE_MS = 2000,
-    FORMER_LEADER_WAIT_MS = 500, /* for responses of a former leader, once there is a new one */
+    FORMER_LEADER_WAIT_MS =
+        500, /* how long to wait for a former leader's responses once there is a new leader */
 };
 
 struct controller_channel;
@@ -54,7 +55,7 @@ struct controller_call {
 };
 
 struct controller_channel *controller_channel_new(struct node *node, struct loop *control);
-/* Calls wait until there is a NET loop for the client. */
+/* Gives the channel the NET loop for its connections. Calls wait until then. */
 void controller_channel_open(struct controller_channel *u, struct net_loop *net);
 /* The leader according to the quorum; -1: unknown. Also informs node->leader_apis. */
 void controller_channel_set_leader(struct controller_channel *u, int32_t leader);

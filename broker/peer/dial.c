@@ -16,7 +16,8 @@ static enum err security_read(struct node *node, const struct config_peers *to, 
     enum err err =
         client_security_new(node->io, &settings, to->protocol, to->mechanism, reason, sizeof(reason), out);
 
-    if (strncmp(to->protocol, "SASL", 4) == 0) /* it is GSSAPI by default, which many don't expect */
+    if (strncmp(to->protocol, "SASL", 4) ==
+        0) /* name the mechanism: its default, GSSAPI, surprises many operators */
         (void)snprintf(choice, sizeof(choice), " (sasl.mechanism.%s.protocol=%s)", kind, to->mechanism);
     if (err)
         (void)snprintf(why, why_size, "connections to listener %s of other nodes%s: %s", own.listener, choice,

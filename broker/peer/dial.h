@@ -11,9 +11,9 @@ enum dial_to { DIAL_BROKERS, DIAL_CONTROLLERS };
 /* Reads this node's certificates and logins for connections to
  * other nodes. On a DISK loop, before the first connection. */
 enum err dial_security(struct node *node, char *why, size_t why_size);
-/* The listener of other nodes, and how they are connected to. */
+/* Returns the listener name and security settings for connections to other brokers or controllers. */
 const struct config_peers *dial_peers(const struct node *node, enum dial_to to);
-/* The files or settings of dial_security() have changed: they are read again. c: the newest settings. */
+/* Reloads what dial_security() has read, after its files or settings have changed. c: the newest settings. */
 void dial_renew(struct node *node, const struct config *c, enum dial_to to);
 /* The endpoint for other brokers (config_brokers()), else the first one. NULL: none. */
 const struct endpoint *dial_broker(const struct node *node, const struct image_broker *b);

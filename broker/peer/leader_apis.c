@@ -15,7 +15,7 @@ struct leader_apis {
     struct loop *control;
     int32_t leader;
     int n, oldest;
-    struct entry known[LEADER_APIS_BOOK];
+    struct entry known[LEADER_APIS_MAX];
     struct api_ranges current; /* what the NET loops have been sent last */
     bool ended;
 };
@@ -115,11 +115,11 @@ static void learned_run(struct msg *msg)
     struct leader_apis *r = learned->leader_apis;
     struct entry *e = known_find(r, learned->entry.controller);
 
-    if (!e && r->n < LEADER_APIS_BOOK)
+    if (!e && r->n < LEADER_APIS_MAX)
         e = &r->known[r->n++];
     if (!e) {
         e = &r->known[r->oldest];
-        r->oldest = (r->oldest + 1) % LEADER_APIS_BOOK;
+        r->oldest = (r->oldest + 1) % LEADER_APIS_MAX;
     }
     *e = learned->entry;
     if (e->controller == r->leader)

@@ -10,7 +10,7 @@
  * Default: this node's own versions, until those of a leader are known, and whenever this node leads. While
  *          there is no leader, or the versions of a new leader aren't known yet, those of the previous leader
  *          stay in force.
- * Memory:  the versions of up to LEADER_APIS_BOOK controllers. The oldest are forgotten first. Each change
+ * Memory:  the versions of up to LEADER_APIS_MAX controllers. The oldest are forgotten first. Each change
  *          sends one message to each NET loop. */
 #pragma once
 #include "broker/node/node.h"
@@ -18,15 +18,15 @@
 struct ApiVersionsResponse;
 struct leader_apis;
 
-enum { LEADER_APIS_BOOK = 32 };
+enum { LEADER_APIS_MAX = 32 };
 
-/* Before there are NET loops. */
+/* Call it before the NET loops start. */
 struct leader_apis *leader_apis_new(struct node *node, struct loop *control);
 /* channel_options.ready, on net[0]; arg: the struct leader_apis. */
 void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsResponse *has);
 /* On the control loop; -1: no leader is known. */
 void leader_apis_set_leader(struct leader_apis *r, int32_t leader);
-/* On the control loop, for a NET loop that starts now. */
+/* Returns the versions in force, to initialize a new NET loop. Call it on the control loop. */
 struct api_ranges leader_apis_current(const struct leader_apis *r);
 /* Sends nothing more to NET loops. Call it before the first of them stops. */
 void leader_apis_end(struct leader_apis *r);

@@ -41,7 +41,7 @@ static struct slice socket_buffer(struct sock *s)
     return SLICE_NULL;
 }
 
-static void socket_came(struct sock *s, size_t len)
+static void socket_received(struct sock *s, size_t len)
 {
     (void)s;
     (void)len;
@@ -70,7 +70,7 @@ static void on_timeout(struct timer *timer)
 }
 
 static const struct sock_ops ops = {
-    .open = socket_close, .get_buffer = socket_buffer, .received = socket_came, .closed = socket_closed};
+    .open = socket_close, .get_buffer = socket_buffer, .received = socket_received, .closed = socket_closed};
 
 static void dial(struct lookup *l)
 {

@@ -50,7 +50,7 @@ static void on_registered(struct broker_session *s, const struct broker_session_
         s->state = SESSION_FENCED;
         s->epoch = ev->epoch;
         s->tries = 0;
-        s->heard_ms = ev->now_ms;
+        s->last_response_ms = ev->now_ms;
         s->due_ms = s->offset >= s->epoch ? ev->now_ms : ev->now_ms + s->heartbeat_ms;
     } else if (is_final(ev->err) || ev->now_ms - s->since_ms >= s->registration_ms) {
         fail(s, ev->err, fx);
@@ -62,7 +62,7 @@ static void on_registered(struct broker_session *s, const struct broker_session_
 
 static bool leave_timed_out(const struct broker_session *s, int64_t now)
 {
-    int64_t heard = s->heard_ms > s->since_ms ? s->heard_ms : s->since_ms;
+    int64_t heard = s->last_response_ms > s->since_ms ? s->last_response_ms : s->since_ms;
 
     return now - heard >= SESSION_LEAVE_SILENCE_MS || now - s->since_ms >= SESSION_LEAVE_MAX_MS;
 }
@@ -72,7 +72,7 @@ static bool reports_often(const struct broker_session *s)
     return s->other_leaving && s->state == SESSION_ACTIVE && !s->local;
 }
 
-/* After an answer, or none. */
+/* Returns when the next heartbeat is due, after the last one got a response or failed. */
 static int64_t next_heartbeat(const struct broker_session *s, const struct broker_session_event *ev)
 {
     if (ev->err)
@@ -82,7 +82,7 @@ static int64_t next_heartbeat(const struct broker_session *s, const struct broke
     return s->state == SESSION_ACTIVE && s->local ? SESSION_NEVER : ev->now_ms + s->heartbeat_ms;
 }
 
-static void on_heartbeat_answered(struct broker_session *s, const struct broker_session_event *ev,
+static void on_heartbeat_response(struct broker_session *s, const struct broker_session_event *ev,
                                   struct broker_session_effects *fx)
 {
     bool leaving = s->state == SESSION_LEAVING;
@@ -101,7 +101,7 @@ static void on_heartbeat_answered(struct broker_session *s, const struct broker_
         return;
     }
     if (!ev->err) {
-        s->heard_ms = ev->now_ms;
+        s->last_response_ms = ev->now_ms;
         s->tries = 0;
         if (!leaving)
             s->state = ev->fenced ? SESSION_FENCED : SESSION_ACTIVE;
@@ -124,8 +124,8 @@ static void on_image(struct broker_session *s, const struct broker_session_event
     s->unfenced = ev->unfenced;
     if ((s->state == SESSION_FENCED && caught_up) || (s->state == SESSION_ACTIVE && s->local && !s->unfenced))
         s->due_ms = ev->now_ms;
-    else if (reports_often(s) && !s->asking && s->due_ms > s->heard_ms + SESSION_LEAVE_POLL_MS)
-        s->due_ms = s->heard_ms + SESSION_LEAVE_POLL_MS;
+    else if (reports_often(s) && !s->in_flight && s->due_ms > s->last_response_ms + SESSION_LEAVE_POLL_MS)
+        s->due_ms = s->last_response_ms + SESSION_LEAVE_POLL_MS;
 }
 
 /* A new leader gets a heartbeat at once. */
@@ -152,11 +152,11 @@ static void on_leave(struct broker_session *s, const struct broker_session_event
 }
 
 /* Sends the next request if it is due, or right after the one in progress. */
-static void ask(struct broker_session *s, int64_t now, struct broker_session_effects *fx)
+static void send_if_due(struct broker_session *s, int64_t now, struct broker_session_effects *fx)
 {
     if (s->due_ms > now)
         return;
-    if (s->asking) {
+    if (s->in_flight) {
         s->again = true;
         s->due_ms = SESSION_NEVER;
         return;
@@ -164,7 +164,7 @@ static void ask(struct broker_session *s, int64_t now, struct broker_session_eff
     fx->send_registration = s->state == SESSION_REGISTERING;
     fx->send_heartbeat = !fx->send_registration;
     fx->want_shut_down = s->state == SESSION_LEAVING;
-    s->asking = true;
+    s->in_flight = true;
     s->again = false;
     s->due_ms = SESSION_NEVER;
 }
@@ -177,7 +177,7 @@ static bool invariant(const struct broker_session *s)
         return s->due_ms == SESSION_NEVER && !s->again;
     if (s->state != SESSION_REGISTERING && s->epoch < 0)
         return false;
-    return s->asking || s->due_ms != SESSION_NEVER || (s->local && s->state == SESSION_ACTIVE);
+    return s->in_flight || s->due_ms != SESSION_NEVER || (s->local && s->state == SESSION_ACTIVE);
 }
 
 void broker_session_init(struct broker_session *s, int64_t heartbeat_ms, int64_t registration_ms)
@@ -190,17 +190,17 @@ void broker_session_init(struct broker_session *s, int64_t heartbeat_ms, int64_t
                                  .due_ms = SESSION_NEVER};
 }
 
-static void answered(struct broker_session *s, const struct broker_session_event *ev,
-                     struct broker_session_effects *fx)
+static void on_response(struct broker_session *s, const struct broker_session_event *ev,
+                        struct broker_session_effects *fx)
 {
     bool again = s->again;
 
-    ASSERT(s->asking);
-    s->asking = s->again = false;
+    ASSERT(s->in_flight);
+    s->in_flight = s->again = false;
     if (ev->type == SESSION_REGISTERED)
         on_registered(s, ev, fx);
     else
-        on_heartbeat_answered(s, ev, fx);
+        on_heartbeat_response(s, ev, fx);
     if (again && s->state != SESSION_LEFT && s->state != SESSION_FAILED)
         s->due_ms = ev->now_ms;
 }
@@ -215,8 +215,8 @@ void broker_session_step(struct broker_session *s, const struct broker_session_e
         register_again(s, ev->now_ms);
         break;
     case SESSION_REGISTERED:
-    case SESSION_HEARTBEAT_ANSWERED:
-        answered(s, ev, fx);
+    case SESSION_HEARTBEAT_RESPONSE:
+        on_response(s, ev, fx);
         break;
     case SESSION_IMAGE:
         on_image(s, ev, fx);
@@ -235,9 +235,9 @@ void broker_session_step(struct broker_session *s, const struct broker_session_e
     }
     if (s->state == SESSION_LEAVING && (s->quorum_lost || leave_timed_out(s, ev->now_ms)))
         leave_now(s, fx);
-    ask(s, ev->now_ms, fx);
+    send_if_due(s, ev->now_ms, fx);
     fx->tick_ms = s->due_ms;
     if (s->state == SESSION_LEAVING && s->due_ms == SESSION_NEVER)
-        fx->tick_ms = ev->now_ms + SESSION_LEAVE_POLL_MS; /* an answer may never come */
+        fx->tick_ms = ev->now_ms + SESSION_LEAVE_POLL_MS; /* a response may never come */
     ASSERT(invariant(s));
 }

@@ -1,16 +1,16 @@
 /* Decides when a broker registers with the active controller, sends heartbeats, and may stop. A state machine
  * without I/O: events in, effects out.
  *
- *     IDLE ──start──► REGISTERING ──registered──► FENCED ◄──heartbeat's answer──► ACTIVE
+ *     IDLE ──start──► REGISTERING ──registered──► FENCED ◄──heartbeat response──► ACTIVE
  *                      │       ▲                     │                              │
  *          refused, or │       │ epoch is stale      ├──────────────────────────────┘
  *          no success  │       └─────────────────────┤
  *          in time     ▼                             │ leave
  *                    FAILED                          ▼
- *                                                 LEAVING ──allowed, or no answer in time──► LEFT
+ *                                                 LEAVING ──allowed, or no response in time──► LEFT
  *
  * 1. At most one request is in progress. If another one becomes due meanwhile, it is sent right after the
- *    answer.
+ *    response.
  * 2. A heartbeat carries the epoch of the last successful registration.
  * 3. `ready` is reported once: when an image shows this broker, in this epoch, as unfenced.
  * 4. A broker in the same process as the active controller needs no heartbeats while it is ACTIVE. It sends
@@ -25,13 +25,12 @@
 #include <stdint.h>
 
 enum {
-    SESSION_RETRY_MS = 50, /* after an error or no answer; doubles up to the next value */
+    SESSION_RETRY_MS = 50, /* first retry delay; doubles up to SESSION_RETRY_MAX_MS */
     SESSION_RETRY_MAX_MS = 2000,
-    /* While a broker shuts down, it and the others send heartbeats this often. A producer that was told that
-     * the leader has moved tries again after 100 ms, and librdkafka looks for the new leader only when this
-     * broker is gone. */
+    /* While a broker shuts down, all brokers send heartbeats this often, to keep the shutdown short: a producer retries 100 ms after a
+     * leader change, and librdkafka looks for the new leader only once the old broker is gone. */
     SESSION_LEAVE_POLL_MS = 20,
-    /* a shutdown waits this long for an answer: the whole cluster may be stopping */
+    /* a shutdown waits this long for a response: the whole cluster may be stopping */
     SESSION_LEAVE_SILENCE_MS = 3000,
     SESSION_LEAVE_MAX_MS = 60000,
 };
@@ -53,23 +52,23 @@ struct broker_session {
     int64_t registration_ms; /* initial.broker.registration.timeout.ms */
     int64_t epoch;           /* -1: not registered yet */
     bool local;              /* this node is the active controller */
-    bool asking;             /* a request is in progress */
-    bool again;              /* another one follows it */
-    bool ready;              /* has been reported */
+    bool in_flight;          /* a request is in progress */
+    bool again;              /* send another request right after this one */
+    bool ready;              /* the `ready` effect has been reported */
     bool unfenced;           /* as the image says */
     bool quorum_lost;        /* too many voters are dead to elect a leader */
     bool other_leaving;      /* another broker shuts down and waits for the offset in this one's heartbeats */
     int tries;               /* consecutive failures */
-    int64_t offset;          /* of this node's image */
-    int64_t due_ms;          /* of the next request; SESSION_NEVER */
+    int64_t offset;          /* the offset of this node's metadata image */
+    int64_t due_ms;          /* when the next request is due, or SESSION_NEVER */
     int64_t since_ms;        /* start of REGISTERING or LEAVING */
-    int64_t heard_ms;        /* the last answer */
+    int64_t last_response_ms; /* when the last response arrived */
 };
 
 enum broker_session_event_type {
     SESSION_START,
     SESSION_REGISTERED,         /* err, epoch */
-    SESSION_HEARTBEAT_ANSWERED, /* err, fenced, should_shut_down */
+    SESSION_HEARTBEAT_RESPONSE, /* err, fenced, should_shut_down */
     SESSION_IMAGE,              /* offset, unfenced, other_leaving */
     SESSION_LEADER,             /* local: this node is the new leader */
     SESSION_LEAVE,              /* alone */
@@ -93,7 +92,7 @@ struct broker_session_event {
 };
 
 struct broker_session_effects {
-    bool send_registration; /* send BrokerRegistration; its answer has the epoch */
+    bool send_registration; /* send BrokerRegistration; its response has the epoch */
     bool send_heartbeat;    /* send BrokerHeartbeat */
     bool want_shut_down;    /* set WantShutDown in it */
     bool ready;

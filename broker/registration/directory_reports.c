@@ -16,14 +16,14 @@ struct directory_reports {
     struct uuids cordoned;     /* to be reported; n is -1 if there is nothing to report */
     struct timer report_timer; /* runs while failed directories are unreported */
     /* number of reports in the request that is in progress; they are the first ones of their list */
-    int asked;
+    int n_in_flight;
     bool sending_failures, sending_cordoned;
     bool stopped;
     struct arena arena;
-    struct broker_heartbeat beat;
+    struct broker_heartbeat heartbeat;
     struct control_call call;
     const int16_t *response_err; /* error code of the response */
-    int64_t asked_epoch;
+    int64_t sent_epoch;
 };
 
 static void send_next(struct directory_reports *d);
@@ -59,26 +59,26 @@ static void failures_reported(struct directory_reports *d, int n)
 static void on_response(struct control_call *c)
 {
     struct directory_reports *d = container_of(c, struct directory_reports, call);
-    bool counts = d->asked_epoch == d->broker_epoch; /* else the broker has registered again meanwhile */
+    bool is_current = d->sent_epoch == d->broker_epoch; /* else the broker has registered again meanwhile */
 
     d->sending_cordoned = false;
-    if (counts && !c->err && *d->response_err)
+    if (is_current && !c->err && *d->response_err)
         d->broker_epoch = -1; /* the controller doesn't know this registration: wait for the next one */
-    else if (counts && !c->err && d->sending_failures)
-        failures_reported(d, d->asked);
-    else if (counts && !c->err) /* the controller refuses only partitions that don't exist any more */
-        reports_drop(d, &d->choices, d->asked);
+    else if (is_current && !c->err && d->sending_failures)
+        failures_reported(d, d->n_in_flight);
+    else if (is_current && !c->err) /* the controller refuses only partitions that don't exist any more */
+        reports_drop(d, &d->choices, d->n_in_flight);
     if (list_empty(&d->failures))
         timer_stop(&d->report_timer);
-    d->asked = 0;
+    d->n_in_flight = 0;
     if (c->err != E_NOT_CONTROLLER)
         send_next(d);
 }
 
-static void ask(struct directory_reports *d, int16_t api_key, ctl_decide_fn decide, const void *in,
-                const void *sent, void *out)
+static void send_request(struct directory_reports *d, int16_t api_key, ctl_decide_fn decide, const void *in,
+                         const void *sent, void *out)
 {
-    d->asked_epoch = d->broker_epoch;
+    d->sent_epoch = d->broker_epoch;
     d->call = (struct control_call){.node = d->node,
                                     .back = d->control,
                                     .api_key = api_key,
@@ -116,14 +116,14 @@ static void send_failures(struct directory_reports *d)
         if (in->offline_log_dirs.n < n)
             in->offline_log_dirs.v[in->offline_log_dirs.n++] =
                 container_of(it, struct directory_report, report.link)->dir;
-    d->asked = n;
+    d->n_in_flight = n;
     d->sending_failures = true;
-    d->beat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
+    d->heartbeat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
     d->response_err = &out->error_code;
-    ask(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->beat, in, out);
+    send_request(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->heartbeat, in, out);
 }
 
-/* Each choice gets an entry of its own for directory, topic and partition, because their order matters. */
+/* Sends the directories chosen for replicas. Each choice gets its own directory, topic and partition entry, because their order matters. */
 static void send_choices(struct directory_reports *d)
 {
     struct AssignReplicasToDirsRequest *in = proto_new(&AssignReplicasToDirsRequest_type, &d->arena, 1);
@@ -144,10 +144,10 @@ static void send_choices(struct directory_reports *d)
         PROTO_ARRAY_NEW(&d->arena, AssignReplicasToDirsRequest_PartitionData, dir->topics.v[0].partitions, 1);
         dir->topics.v[0].partitions.v[0].partition_index = t->partition.index;
     }
-    d->asked = n;
+    d->n_in_flight = n;
     d->sending_failures = false;
     d->response_err = &out->error_code;
-    ask(d, API_AssignReplicasToDirs, decide_assign_replicas, in, in, out);
+    send_request(d, API_AssignReplicasToDirs, decide_assign_replicas, in, in, out);
 }
 
 static void send_cordoned(struct directory_reports *d)
@@ -163,16 +163,16 @@ static void send_cordoned(struct directory_reports *d)
     if (d->cordoned.n > 0)
         memcpy(in->cordoned_log_dirs.v, d->cordoned.v, (size_t)d->cordoned.n * sizeof(struct uuid));
     d->cordoned.n = -1; /* after a lost request, server_report_cordoned() asks for another one */
-    d->asked = 0;
+    d->n_in_flight = 0;
     d->sending_cordoned = true;
-    d->beat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
+    d->heartbeat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
     d->response_err = &out->error_code;
-    ask(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->beat, in, out);
+    send_request(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->heartbeat, in, out);
 }
 
 static void send_next(struct directory_reports *d)
 {
-    if (d->asked > 0 || d->sending_cordoned || d->broker_epoch < 0 || d->stopped)
+    if (d->n_in_flight > 0 || d->sending_cordoned || d->broker_epoch < 0 || d->stopped)
         return;
     arena_reset(&d->arena);
     if (!list_empty(&d->failures))
@@ -183,7 +183,7 @@ static void send_next(struct directory_reports *d)
         send_cordoned(d);
 }
 
-/* Before a failure is added to those that wait. */
+/* Starts the timeout for reporting failed directories. Call it before a failure is queued. */
 static void report_timer_start(struct directory_reports *d)
 {
     if (list_empty(&d->failures) && !d->stopped)
@@ -252,7 +252,7 @@ void directory_reports_stop(struct directory_reports *d)
 
 void directory_reports_drop(struct directory_reports *d)
 {
-    ASSERT(d->asked == 0 && !d->sending_cordoned);
+    ASSERT(d->n_in_flight == 0 && !d->sending_cordoned);
     heap_free(d->node->heap, (void *)d->cordoned.v);
     reports_drop(d, &d->choices, length(&d->choices, INT32_MAX));
     reports_drop(d, &d->failures, length(&d->failures, INT32_MAX));

@@ -12,14 +12,14 @@ struct isr_changes {
     struct loop *control;
     int64_t broker_epoch; /* -1: not registered yet */
     struct list changes;
-    int asked; /* how many changes, from the front of the list, are in the request in progress */
+    int n_in_flight; /* how many changes, from the front of the list, are in the request in progress */
     bool backing_off, stopped;
     struct timer backoff;
     struct arena arena;
     struct control_call call;
 };
 
-static void changes_work(struct isr_changes *s);
+static void send_changes(struct isr_changes *s);
 
 static void change_end(struct isr_change *c, bool refused)
 {
@@ -28,7 +28,8 @@ static void change_end(struct isr_change *c, bool refused)
     loop_return(&c->report.call);
 }
 
-/* Other errors mean that a newer state of the partition is on its way here with the image. */
+/* True if the controller has rejected the change for good. Other errors mean that a newer state of the partition will arrive with the
+ * next image. */
 static bool is_refusal(enum err err)
 {
     return err == E_INELIGIBLE_REPLICA || err == E_INVALID_REQUEST || err == E_UNKNOWN_TOPIC_ID ||
@@ -40,10 +41,10 @@ static void backoff_over(struct timer *t)
     struct isr_changes *s = container_of(t, struct isr_changes, backoff);
 
     s->backing_off = false;
-    changes_work(s);
+    send_changes(s);
 }
 
-static enum err verdict(const struct AlterPartitionResponse *out, int i)
+static enum err partition_error(const struct AlterPartitionResponse *out, int i)
 {
     return out->topics.v[i].partitions.n == 1 ? err_of_wire(out->topics.v[i].partitions.v[0].error_code)
                                               : E_OK;
@@ -57,13 +58,14 @@ static void on_response(struct control_call *call)
 
     if (s->stopped)
         return;
-    again = call->err || out->error_code || out->topics.n != s->asked;
+    again = call->err || out->error_code || out->topics.n != s->n_in_flight;
 
-    for (int i = 0; i < s->asked && !again; i++)
-        change_end(list_first(&s->changes, struct isr_change, report.link), is_refusal(verdict(out, i)));
-    s->asked = 0;
+    for (int i = 0; i < s->n_in_flight && !again; i++)
+        change_end(list_first(&s->changes, struct isr_change, report.link),
+                   is_refusal(partition_error(out, i)));
+    s->n_in_flight = 0;
     if (!again) {
-        changes_work(s);
+        send_changes(s);
     } else {
         s->backing_off = true;
         timer_set(s->control, &s->backoff, loop_now(s->control) + BACKOFF_MS * NS_PER_MS);
@@ -88,12 +90,12 @@ static void change_write(struct isr_changes *s, const struct isr_change *c,
             .broker_epoch = c->isr[i].id == s->node->id ? s->broker_epoch : c->isr[i].epoch};
 }
 
-static void changes_work(struct isr_changes *s)
+static void send_changes(struct isr_changes *s)
 {
     struct AlterPartitionRequest *in;
     int n = 0;
 
-    if (s->asked > 0 || s->backing_off || s->stopped || s->broker_epoch < 0 || list_empty(&s->changes))
+    if (s->n_in_flight > 0 || s->backing_off || s->stopped || s->broker_epoch < 0 || list_empty(&s->changes))
         return;
     arena_reset(&s->arena);
     in = proto_new(&AlterPartitionRequest_type, &s->arena, 1);
@@ -104,8 +106,8 @@ static void changes_work(struct isr_changes *s)
             break;
     PROTO_ARRAY_NEW(&s->arena, AlterPartitionRequest_TopicData, in->topics, n);
     list_each (it, &s->changes) {
-        change_write(s, container_of(it, struct isr_change, report.link), &in->topics.v[s->asked]);
-        if (++s->asked == n)
+        change_write(s, container_of(it, struct isr_change, report.link), &in->topics.v[s->n_in_flight]);
+        if (++s->n_in_flight == n)
             break;
     }
     s->call = (struct control_call){.node = s->node,
@@ -129,10 +131,10 @@ static void change_receive(struct msg *call)
     if (s->stopped)
         change_end(c, false);
     else
-        changes_work(s);
+        send_changes(s);
 }
 
-/* ---- beginning and end ---- */
+/* ---- start and stop ---- */
 
 struct isr_changes *isr_changes_new(struct node *node, struct loop *control)
 {
@@ -156,7 +158,7 @@ struct report_inbox isr_changes_inbox(struct isr_changes *s)
 void isr_changes_registered(struct isr_changes *s, int64_t broker_epoch)
 {
     s->broker_epoch = broker_epoch;
-    changes_work(s);
+    send_changes(s);
 }
 
 void isr_changes_stop(struct isr_changes *s)

@@ -8,11 +8,11 @@ enum { BROKER_CALL_MS = 5000, CONTROLLER_CALL_MS = 5000, CONTROLLER_RETRY_MS = 1
 /* Registers this node's controller until the image has the registration. */
 struct controller_registration {
     const struct ControllerRegistrationRequest *request;
-    struct ControllerRegistrationResponse answer;
+    struct ControllerRegistrationResponse response;
     struct control_call call;
     struct arena arena;
     struct timer retry;
-    bool asking, waiting;
+    bool in_flight, waiting;
 };
 
 struct registration {
@@ -23,25 +23,25 @@ struct registration {
     struct timer tick;
     struct BrokerRegistrationRequest request;
     struct broker_registration registration_in;
-    struct BrokerRegistrationResponse registration_answer;
+    struct BrokerRegistrationResponse registration_response;
     struct BrokerHeartbeatRequest heartbeat_send;
     struct broker_heartbeat heartbeat_in;
-    struct BrokerHeartbeatResponse heartbeat_answer;
+    struct BrokerHeartbeatResponse heartbeat_response;
     struct control_call call; /* the session's request; one at a time */
     struct arena arena;
     struct controller_registration controller_registration;
     bool begun, is_broker;
     bool only_broker;
     bool stopped;
-    struct msg up, left;
+    struct msg ready, left;
 };
 
 static void step(struct registration *r, struct broker_session_event ev);
 
 /* ---- requests of the session ---- */
 
-static void ask(struct registration *r, int16_t api_key, ctl_decide_fn decide, const void *in,
-                const void *sent, void *out, int64_t wait_ms, void (*done)(struct control_call *c))
+static void send_request(struct registration *r, int16_t api_key, ctl_decide_fn decide, const void *in,
+                         const void *sent, void *out, int64_t wait_ms, void (*done)(struct control_call *c))
 {
     arena_reset(&r->arena);
     r->call = (struct control_call){.node = r->node,
@@ -67,53 +67,54 @@ static enum err error_of(const struct control_call *c, int16_t code)
 static void register_broker_done(struct control_call *c)
 {
     struct registration *r = c->arg;
-    enum err err = error_of(c, r->registration_answer.error_code);
+    enum err err = error_of(c, r->registration_response.error_code);
 
     if (!err && !r->stopped)
-        r->ops.joined(r->ops.arg, r->registration_answer.broker_epoch);
+        r->ops.joined(r->ops.arg, r->registration_response.broker_epoch);
     step(r, (struct broker_session_event){
-                .type = SESSION_REGISTERED, .err = err, .epoch = r->registration_answer.broker_epoch});
+                .type = SESSION_REGISTERED, .err = err, .epoch = r->registration_response.broker_epoch});
 }
 
-/* A session that registers again keeps its partitions. */
+/* A broker that registers again names its previous epoch, so that it keeps its partitions. */
 static void register_broker(struct registration *r)
 {
     if (r->session.epoch >= 0)
         r->request.previous_broker_epoch = r->session.epoch;
-    proto_defaults(&BrokerRegistrationResponse_type, &r->registration_answer);
+    proto_defaults(&BrokerRegistrationResponse_type, &r->registration_response);
     r->registration_in = (struct broker_registration){.request = &r->request};
-    ask(r, API_BrokerRegistration, decide_broker_registration, &r->registration_in, &r->request,
-        &r->registration_answer, BROKER_CALL_MS, register_broker_done);
+    send_request(r, API_BrokerRegistration, decide_broker_registration, &r->registration_in, &r->request,
+                 &r->registration_response, BROKER_CALL_MS, register_broker_done);
 }
 
 static void heartbeat_done(struct control_call *c)
 {
     struct registration *r = c->arg;
 
-    step(r, (struct broker_session_event){.type = SESSION_HEARTBEAT_ANSWERED,
-                                          .err = error_of(c, r->heartbeat_answer.error_code),
-                                          .fenced = r->heartbeat_answer.is_fenced,
-                                          .should_shut_down = r->heartbeat_answer.should_shut_down});
+    step(r, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
+                                          .err = error_of(c, r->heartbeat_response.error_code),
+                                          .fenced = r->heartbeat_response.is_fenced,
+                                          .should_shut_down = r->heartbeat_response.should_shut_down});
 }
 
 static void heartbeat_send(struct registration *r, bool want_shut_down)
 {
     proto_defaults(&BrokerHeartbeatRequest_type, &r->heartbeat_send);
-    proto_defaults(&BrokerHeartbeatResponse_type, &r->heartbeat_answer);
+    proto_defaults(&BrokerHeartbeatResponse_type, &r->heartbeat_response);
     r->heartbeat_send.broker_id = r->node->id;
     r->heartbeat_send.broker_epoch = r->session.epoch;
     r->heartbeat_send.current_metadata_offset = r->session.offset;
     r->heartbeat_send.want_shut_down = want_shut_down;
     r->heartbeat_in = (struct broker_heartbeat){.request = &r->heartbeat_send, .lowest_offset = INT64_MAX};
-    ask(r, API_BrokerHeartbeat, decide_broker_heartbeat, &r->heartbeat_in, &r->heartbeat_send,
-        &r->heartbeat_answer, config_int(r->node->config, C_broker_session_timeout_ms) / 2, heartbeat_done);
+    send_request(r, API_BrokerHeartbeat, decide_broker_heartbeat, &r->heartbeat_in, &r->heartbeat_send,
+                 &r->heartbeat_response, config_int(r->node->config, C_broker_session_timeout_ms) / 2,
+                 heartbeat_done);
 }
 
 /* ---- effects of an event ---- */
 
-static void up_run(struct msg *msg)
+static void ready_run(struct msg *msg)
 {
-    struct registration *r = container_of(msg, struct registration, up);
+    struct registration *r = container_of(msg, struct registration, ready);
 
     r->ops.ready(r->ops.arg);
 }
@@ -142,7 +143,7 @@ static void step(struct registration *r, struct broker_session_event ev)
     else
         timer_set(r->loop, &r->tick, fx.tick_ms * NS_PER_MS);
     if (fx.ready)
-        loop_post(r->loop, &r->up, up_run);
+        loop_post(r->loop, &r->ready, ready_run);
     if (fx.left)
         loop_post(r->loop, &r->left, left_run);
     if (fx.failed)
@@ -161,7 +162,7 @@ static void register_controller_done(struct control_call *c)
     struct registration *r = c->arg;
     struct controller_registration *t = &r->controller_registration;
 
-    t->asking = false;
+    t->in_flight = false;
     if (r->stopped)
         return;
     t->waiting = true; /* also after a success: the image with it is on its way */
@@ -179,19 +180,19 @@ static void register_controller(struct registration *r, const struct image *imag
 {
     struct controller_registration *t = &r->controller_registration;
 
-    if (!r->begun || !t->request || t->asking || t->waiting || r->stopped ||
+    if (!r->begun || !t->request || t->in_flight || t->waiting || r->stopped ||
         controller_registered(r, image) ||
         image_feature(image, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS)
         return;
-    t->asking = true;
+    t->in_flight = true;
     arena_reset(&t->arena);
-    proto_defaults(&ControllerRegistrationResponse_type, &t->answer);
+    proto_defaults(&ControllerRegistrationResponse_type, &t->response);
     t->call = (struct control_call){.node = r->node,
                                     .back = r->loop,
                                     .api_key = API_ControllerRegistration,
                                     .decide = decide_controller_registration,
                                     .in = t->request,
-                                    .out = &t->answer,
+                                    .out = &t->response,
                                     .timeout_ms = CONTROLLER_CALL_MS,
                                     .arena = &t->arena,
                                     .done = register_controller_done,
@@ -299,7 +300,7 @@ void registration_stop(struct registration *r)
 
 void registration_drop(struct registration *r)
 {
-    ASSERT(r->stopped && !r->controller_registration.asking);
+    ASSERT(r->stopped && !r->controller_registration.in_flight);
     arena_drop(&r->arena);
     arena_drop(&r->controller_registration.arena);
     heap_free(r->node->heap, r);

@@ -31,6 +31,6 @@ void registration_set_leader(struct registration *m, bool local);
 /* quorum_lost: too many voters are dead to elect a leader, so a shutdown doesn't wait for a hand-over. */
 void registration_set_quorum_lost(struct registration *m, bool quorum_lost);
 void registration_leave(struct registration *m);
-/* Sends no more requests. One in progress ends with control_end_waiting(). */
+/* Sends no more requests. One in progress ends with control_end_calls(). */
 void registration_stop(struct registration *m);
 void registration_drop(struct registration *m);

@@ -22,7 +22,7 @@ static void listener_renew(struct msg *msg)
     heap_free(r->server->node.heap, r);
 }
 
-static void renewal_pass(struct msg *msg)
+static void renewal_forward(struct msg *msg)
 {
     struct renewal *r = container_of(msg, struct renewal, msg);
 
@@ -57,10 +57,11 @@ static void listener_check(struct server *s, int i)
     TRACE(s->node.io, net_certificates_new, l->name);
     r = heap_alloc(s->node.heap, sizeof(*r));
     *r = (struct renewal){.server = s, .listener = l, .security = changed};
-    loop_post(s->control_loop, &r->msg, renewal_pass);
+    loop_post(s->control_loop, &r->msg, renewal_forward);
 }
 
-/* How this node itself connects to brokers or controllers. It may have no such listener. */
+/* Reloads the credentials for this node's own connections to brokers or controllers if they have changed. The node may have no such
+ * listener itself. */
 static void peers_check(struct server *s, enum dial_to to)
 {
     const struct config_peers *peers = dial_peers(&s->node, to);

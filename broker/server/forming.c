@@ -1,5 +1,4 @@
-/* Implements forming.h: sends NodeIdentity requests to the other
- * machines, and answers theirs on the controller listener. */
+/* Implements forming.h: sends NodeIdentity requests to the other machines, and responds to theirs on the controller listener. */
 #include "broker/server/forming.h"
 #include "base/call.h"
 #include "broker/api/handlers.h"
@@ -8,9 +7,9 @@
 #include "broker/server/server_internal.h"
 #include <stdio.h>
 
-enum { POLL_MS = 300, ANSWER_MS = 2000, QUIET_MS = 1000, REMIND_MS = 10000, START_MORE_S = 60 };
+enum { POLL_MS = 300, RESPONSE_TIMEOUT_MS = 2000, QUIET_MS = 1000, REMIND_MS = 10000, START_MORE_S = 60 };
 
-struct asked {
+struct identity_query {
     struct forming *forming;
     struct machine *machine;
     int32_t node; /* -1: any */
@@ -19,7 +18,7 @@ struct asked {
     struct node_call call;
     struct NodeIdentityRequest in;
     struct arena arena;
-    bool asking;
+    bool in_flight;
 };
 
 struct forming {
@@ -29,25 +28,25 @@ struct forming {
     struct net_loop net;
     struct net_limits limits;
     struct listener_open listener; /* config is NULL on a node that has no controller listener */
-    struct asked *v;
+    struct identity_query *v;
     struct machine *machines; /* what is known about v[i] */
     int n, self;
     const char *voters;
     struct arena arena;
     struct timer timer;
     int64_t quiet_until, remind;
-    char said[sizeof(((struct forming_decision *)0)->why)];
+    char logged[sizeof(((struct forming_decision *)0)->why)];
     struct msg begin, signal, cancel, end;
-    bool ending;   /* the NET loop's */
-    bool canceled; /* the control loop's */
-    bool closed;   /* the same: the network has closed, and its loop ends */
+    bool ending;   /* used by the NET loop */
+    bool canceled; /* used by the control loop */
+    bool closed;   /* used by the control loop: the network has closed, and its loop is ending */
     enum err err;
     char cluster_id[64];
 };
 
-/* ---- the end ---- */
+/* ---- stop ---- */
 
-/* On the control loop, after the message of a signal. */
+/* Frees everything and reports the result. Runs on the control loop, after any pending signal message. */
 static void signals_ended(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, end);
@@ -76,7 +75,7 @@ static void signals_ended(struct msg *msg)
     loop_stop(control, NULL);
 }
 
-/* On the control loop. If a signal has come, its message runs before this one comes back. */
+/* Stops handling signals, on the control loop. The message of a signal that has already arrived runs before signals_ended(). */
 static void finished(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, end);
@@ -127,7 +126,7 @@ static void cancel(struct msg *msg)
     finish(container_of(msg, struct forming, cancel), E_CANCELED, "");
 }
 
-static void signal_came(struct msg *msg)
+static void on_signal(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, signal);
 
@@ -138,24 +137,24 @@ static void signal_came(struct msg *msg)
 
 /* ---- decisions ---- */
 
-/* Tells the operator what this node waits for. `systemctl status` always shows it. The log shows it when it changes, and
+/* Reports what this node waits for. `systemctl status` always shows it. The log shows it when it changes, and
  * every REMIND_MS, but not in the first second, because other machines may be starting at the same time. */
 static void report(struct forming *f, const char *why)
 {
     int64_t now = loop_now(f->net.loop);
-    char text[sizeof(f->said) + 80];
+    char text[sizeof(f->logged) + 80];
 
     snprintf(text, sizeof(text), "EXTEND_TIMEOUT_USEC=%d000000\nSTATUS=Starting: this node %s", START_MORE_S,
              why);
     (void)io_notify(f->node.io, text);
-    if (now < f->quiet_until || (strcmp(f->said, why) == 0 && now < f->remind))
+    if (now < f->quiet_until || (strcmp(f->logged, why) == 0 && now < f->remind))
         return;
-    snprintf(f->said, sizeof(f->said), "%s", why);
+    snprintf(f->logged, sizeof(f->logged), "%s", why);
     f->remind = now + REMIND_MS * NS_PER_MS;
     TRACE(f->node.io, forming_waits, why);
 }
 
-static void look(struct forming *f)
+static void decide_next(struct forming *f)
 {
     struct forming_decision d;
 
@@ -181,16 +180,16 @@ static void look(struct forming *f)
     }
 }
 
-/* ---- questions to other machines ---- */
+/* ---- requests to other machines ---- */
 
-static void unfit(struct asked *a, const char *why)
+static void mark_incompatible(struct identity_query *a, const char *why)
 {
     snprintf(a->text, sizeof(a->text), "%s", why);
-    a->machine->state = MACHINE_UNFIT;
+    a->machine->state = MACHINE_INCOMPATIBLE;
     a->machine->problem = a->text;
 }
 
-static void take(struct asked *a, const struct NodeIdentityResponse *out)
+static void read_identity(struct identity_query *a, const struct NodeIdentityResponse *out)
 {
     const struct forming *f = a->forming;
     struct machine *m = a->machine;
@@ -204,11 +203,11 @@ static void take(struct asked *a, const struct NodeIdentityResponse *out)
     }
     if (out->error_code) {
         snprintf(why, sizeof(why), "refuses this node: %s", err_wire_name(out->error_code));
-        unfit(a, why);
+        mark_incompatible(a, why);
     } else if (a->node >= 0 && out->node_id != a->node) {
         snprintf(why, sizeof(why), "is node %d, not node %d: start all machines with the same list",
                  out->node_id, a->node);
-        unfit(a, why);
+        mark_incompatible(a, why);
     } else if (out->cluster_id.len) {
         m->state = MACHINE_MEMBER;
         snprintf(a->cluster_id, sizeof(a->cluster_id), "%.*s", (int)out->cluster_id.len,
@@ -217,7 +216,7 @@ static void take(struct asked *a, const struct NodeIdentityResponse *out)
     } else if (f->self >= 0 && !slice_eq(out->voters, SLICE(f->voters))) {
         snprintf(why, sizeof(why), "was started with another list of machines: %.*s", (int)out->voters.len,
                  (const char *)out->voters.p);
-        unfit(a, why);
+        mark_incompatible(a, why);
     } else {
         m->state = MACHINE_EMPTY;
     }
@@ -229,52 +228,52 @@ static bool is_insecure(enum err err)
            err == E_ILLEGAL_SASL_STATE;
 }
 
-static void answered(struct node_call *call)
+static void on_response(struct node_call *call)
 {
-    struct asked *a = container_of(call, struct asked, call);
+    struct identity_query *a = container_of(call, struct identity_query, call);
     char why[sizeof(a->text)];
 
-    a->asking = false;
+    a->in_flight = false;
     if (call->err == E_UNSUPPORTED_VERSION) {
-        unfit(a, "isn't a weir controller, or runs an older version");
+        mark_incompatible(a, "isn't a weir controller, or runs an older version");
     } else if (is_insecure(call->err)) {
         snprintf(why, sizeof(why),
                  "can't be trusted: %s. With secure=true all nodes need the same authority.pem",
                  node_call_why(call));
-        unfit(a, why);
+        mark_incompatible(a, why);
     } else if (call->err) {
         a->machine->state = MACHINE_SILENT;
     } else {
-        take(a, call->out);
+        read_identity(a, call->out);
     }
-    look(a->forming);
+    decide_next(a->forming);
 }
 
-static void ask(struct asked *a)
+static void query_machine(struct identity_query *a)
 {
     arena_reset(&a->arena);
     a->call = (struct node_call){.to = to_address(a->name),
                                  .api_key = API_NodeIdentity,
                                  .in = &a->in,
                                  .arena = &a->arena,
-                                 .done = answered};
-    a->asking = true;
+                                 .done = on_response};
+    a->in_flight = true;
     channel_send(a->channel, &a->call);
 }
 
-static void ask_all(struct timer *timer)
+static void query_all(struct timer *timer)
 {
     struct forming *f = container_of(timer, struct forming, timer);
 
     for (int i = 0; i < f->n; i++)
-        if (i != f->self && !f->v[i].asking)
-            ask(&f->v[i]);
-    look(f);
+        if (i != f->self && !f->v[i].in_flight)
+            query_machine(&f->v[i]);
+    decide_next(f);
     if (!f->ending)
         timer_set(f->net.loop, &f->timer, loop_now(f->net.loop) + POLL_MS * NS_PER_MS);
 }
 
-/* ---- the beginning ---- */
+/* ---- start ---- */
 
 /* On the NET loop. */
 static void begin_network(struct msg *msg)
@@ -283,7 +282,7 @@ static void begin_network(struct msg *msg)
     const struct config_listener *l = f->listener.config;
     enum err err = l ? listeners_open(f->node.net_shared, &f->net, &f->listener, 1) : E_OK;
     const struct channel_options o = {
-        .home = f->net.loop, .net = &f->net, .to = DIAL_CONTROLLERS, .timeout_ms = ANSWER_MS};
+        .home = f->net.loop, .net = &f->net, .to = DIAL_CONTROLLERS, .timeout_ms = RESPONSE_TIMEOUT_MS};
     char why[400];
 
     if (err) {
@@ -295,12 +294,12 @@ static void begin_network(struct msg *msg)
     }
     for (int i = 0; i < f->n; i++)
         f->v[i].channel = channel_new(&o, "weir");
-    f->timer.fire = ask_all;
+    f->timer.fire = query_all;
     f->quiet_until = loop_now(f->net.loop) + QUIET_MS * NS_PER_MS;
-    ask_all(&f->timer);
+    query_all(&f->timer);
 }
 
-/* Until the node belongs to a cluster, it answers only ApiVersions and NodeIdentity. */
+/* Until the node belongs to a cluster, it serves only ApiVersions, NodeIdentity and the SASL login. */
 static const struct handler *serve(int16_t key)
 {
     const bool logs_in = key == API_SaslHandshake || key == API_SaslAuthenticate;
@@ -313,7 +312,7 @@ static void machine_add(struct forming *f, int32_t node, const char *name)
     const struct config *c = f->options.config;
     int n;
     const struct config_listener *l = config_listeners(c, &n);
-    struct asked *a = &f->v[f->n];
+    struct identity_query *a = &f->v[f->n];
 
     if (node == f->node.id)
         f->self = f->n;
@@ -396,6 +395,6 @@ void forming_start(struct io *io, const struct forming_options *options)
     arena_init(&f->arena, f->node.heap, SIZE_MAX);
     f->voters = config_voters_text(options->config, &f->arena);
     f->control = loop_start(io, LOOP_DISK, "forming");
-    io_on_stop(io, f->control, &f->signal, signal_came);
+    io_on_stop(io, f->control, &f->signal, on_signal);
     loop_post(f->control, &f->begin, begin);
 }

@@ -8,9 +8,9 @@
  *
  * The machines are controller.quorum.voters, or controller.quorum.bootstrap.servers for a node that joins later.
  *
- *  1. Only the first voter of the list chooses a cluster id, and only if all others answer that they have none. So the
+ *  1. Only the first voter of the list chooses a cluster id, and only if all others respond that they have none. So the
  *     machines never form two clusters, even if some of them are killed meanwhile.
- *  2. A node tells others its cluster id only after it has stored the id on its disk.
+ *  2. A node reports its cluster id only after it has stored the id on its disk.
  *  3. A node that finds a cluster always joins it, even if its own disk was emptied. It never begins a second one.
  *  4. The cluster id alone doesn't make a node a voter. The quorum decides that (quorum/initial_voters.h,
  *     membership.c).
@@ -21,10 +21,10 @@
 #include "broker/config/config.h"
 
 enum machine_state {
-    MACHINE_SILENT, /* no answer yet */
-    MACHINE_UNFIT,  /* it can't be part of this cluster: see `problem` */
-    MACHINE_EMPTY,  /* it belongs to no cluster yet */
-    MACHINE_MEMBER, /* it belongs to cluster_id */
+    MACHINE_SILENT,       /* no response yet */
+    MACHINE_INCOMPATIBLE, /* it can't be part of this cluster: see `problem` */
+    MACHINE_EMPTY,        /* it belongs to no cluster yet */
+    MACHINE_MEMBER,       /* it belongs to cluster_id */
 };
 struct machine {
     const char *name; /* host:port */

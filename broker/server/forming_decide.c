@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-static void because(struct forming_decision *out, enum forming_action action, const char *fmt, ...)
+static void set_decision(struct forming_decision *out, enum forming_action action, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-static void because(struct forming_decision *out, enum forming_action action, const char *fmt, ...)
+static void set_decision(struct forming_decision *out, enum forming_action action, const char *fmt, ...)
 {
     va_list args;
 
@@ -28,23 +28,24 @@ static void decide_join(const struct machine *v, int n, int self, const struct m
         if (i == self || v[i].state != MACHINE_MEMBER)
             continue;
         if (strcmp(v[i].cluster_id, member->cluster_id) != 0) {
-            because(out, FORMING_WAIT,
-                    "%s belongs to cluster %s, and %s to cluster %s. Stop the one that is wrong, and empty "
-                    "its data "
-                    "directory or move it away",
-                    member->name, member->cluster_id, v[i].name, v[i].cluster_id);
+            set_decision(
+                out, FORMING_WAIT,
+                "%s belongs to cluster %s, and %s to cluster %s. Stop the one that is wrong, and empty "
+                "its data "
+                "directory or move it away",
+                member->name, member->cluster_id, v[i].name, v[i].cluster_id);
             return;
         }
         loaded |= v[i].loaded;
         holder = v[i].holder ? v[i].holder : holder;
     }
     if (holder) {
-        because(out, FORMING_REFUSE,
-                "another node of cluster %s, at %s, has this node's id; choose another with --node-id",
-                member->cluster_id, holder);
+        set_decision(out, FORMING_REFUSE,
+                     "another node of cluster %s, at %s, has this node's id; choose another with --node-id",
+                     member->cluster_id, holder);
     } else if (self < 0 && !loaded) {
-        because(out, FORMING_WAIT, "waits until the controllers of cluster %s have elected a leader",
-                member->cluster_id);
+        set_decision(out, FORMING_WAIT, "waits until the controllers of cluster %s have elected a leader",
+                     member->cluster_id);
     } else {
         out->action = FORMING_JOIN;
         out->cluster_id = member->cluster_id;
@@ -64,17 +65,17 @@ void forming_decide(const struct machine *v, int n, int self, struct forming_dec
             return;
         }
     for (int i = 0; i < n; i++)
-        if (i != self && v[i].state == MACHINE_UNFIT) {
-            because(out, FORMING_WAIT, "waits: %s %s", v[i].name, v[i].problem);
+        if (i != self && v[i].state == MACHINE_INCOMPATIBLE) {
+            set_decision(out, FORMING_WAIT, "waits: %s %s", v[i].name, v[i].problem);
             return;
         }
     for (int i = 0; i < n && len < sizeof(silent); i++)
         if (i != self && v[i].state == MACHINE_SILENT)
             len += (size_t)snprintf(silent + len, sizeof(silent) - len, "%s%s", len ? ", " : "", v[i].name);
     if (len)
-        because(out, FORMING_WAIT, "waits for %s", silent);
+        set_decision(out, FORMING_WAIT, "waits for %s", silent);
     else if (self == 0)
         out->action = FORMING_BEGIN;
     else
-        because(out, FORMING_WAIT, "waits for %s to begin the cluster", v[0].name);
+        set_decision(out, FORMING_WAIT, "waits for %s to begin the cluster", v[0].name);
 }

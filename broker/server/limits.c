@@ -16,7 +16,7 @@ static void change_free(struct limits_change *c)
     heap_free(heap, c);
 }
 
-/* On the acceptor's loop. The previous limits come back in the same message. */
+/* Applies the new limits on the acceptor's loop, and frees the previous ones. */
 static void limits_set(struct msg *msg)
 {
     struct limits_change *c = container_of(msg, struct limits_change, msg);
@@ -28,7 +28,7 @@ static void limits_set(struct msg *msg)
     change_free(c);
 }
 
-static void limits_pass(struct msg *msg)
+static void limits_forward(struct msg *msg)
 {
     struct limits_change *c = container_of(msg, struct limits_change, msg);
 
@@ -51,5 +51,5 @@ void limits_adopted(struct image_slot *slot, const struct published *old, const 
     c = heap_alloc(s->node.heap, sizeof(*c));
     c->server = s;
     net_limits_of(s->node.io, s->node.heap, now->config, &c->limits);
-    loop_post(s->control_loop, &c->msg, limits_pass);
+    loop_post(s->control_loop, &c->msg, limits_forward);
 }

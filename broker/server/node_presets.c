@@ -16,7 +16,7 @@ struct entry {
     const char *host;
     uint16_t port;
 };
-struct finding {
+struct presets_builder {
     struct io *io;
     const struct config_world *world;
     struct arena *arena;
@@ -28,8 +28,8 @@ struct finding {
     const char *protocol; /* for clients: PLAINTEXT or SASL_SSL */
 };
 
-static void fail(struct finding *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void fail(struct finding *f, const char *fmt, ...)
+static void fail(struct presets_builder *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void fail(struct presets_builder *f, const char *fmt, ...)
 {
     char text[4096];
     va_list args;
@@ -42,7 +42,7 @@ static void fail(struct finding *f, const char *fmt, ...)
 
 /* ---- the operator's settings ---- */
 
-static bool settings_file_read(struct finding *f, const char *path)
+static bool settings_file_read(struct presets_builder *f, const char *path)
 {
     const char *wrong;
     struct bytes text;
@@ -57,7 +57,7 @@ static bool settings_file_read(struct finding *f, const char *path)
     return !f->out->error.text;
 }
 
-static const char *given_text(const struct finding *f, enum config_id id)
+static const char *given_text(const struct presets_builder *f, enum config_id id)
 {
     const char *name = config_row(id)->name;
     struct property p;
@@ -70,7 +70,7 @@ static const char *given_text(const struct finding *f, enum config_id id)
 
 /* The value of a setting in the arguments or the file, parsed as the node will parse it. NULL: neither has it, or it is invalid,
  * which config_load() reports. */
-static const char *given(const struct finding *f, enum config_id id)
+static const char *given(const struct presets_builder *f, enum config_id id)
 {
     const char *text = given_text(f, id);
     struct slice value;
@@ -81,15 +81,15 @@ static const char *given(const struct finding *f, enum config_id id)
     return config_normalize(config_row(id), value, f->arena, why, sizeof(why));
 }
 
-static bool is_given(const struct finding *f, enum config_id id)
+static bool is_given(const struct presets_builder *f, enum config_id id)
 {
     const char *value = given(f, id);
 
     return value && *value;
 }
 
-static void add(struct finding *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void add(struct finding *f, const char *fmt, ...)
+static void add(struct presets_builder *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void add(struct presets_builder *f, const char *fmt, ...)
 {
     char text[2048];
     va_list args;
@@ -102,7 +102,7 @@ static void add(struct finding *f, const char *fmt, ...)
 }
 
 /* Reads a list of host, host:port or [v6]:port, separated by commas. */
-static bool entries_read(struct finding *f, enum config_id id)
+static bool entries_read(struct presets_builder *f, enum config_id id)
 {
     struct slice rest = SLICE(given(f, id)), one, host;
 
@@ -153,8 +153,8 @@ static bool is_own(struct io *io, const struct addr *at)
     return memcmp(from.ip, at->ip, sizeof(from.ip)) == 0 || ip_is_loopback(from.ip);
 }
 
-/* Finds this machine by its name. The first place is 1. 0: no entry or several entries match. */
-static int place_by_name(const struct finding *f)
+/* Returns this machine's position in the list, counted from 1, by its name. 0: no entry or several entries match. */
+static int place_by_name(const struct presets_builder *f)
 {
     char own[256];
     int place = 0, found = 0;
@@ -169,7 +169,7 @@ static int place_by_name(const struct finding *f)
 }
 
 /* Finds this machine by its addresses. *unknown: an entry whose name can't be resolved at the moment. */
-static int place_by_address(const struct finding *f, const char **unknown)
+static int place_by_address(const struct presets_builder *f, const char **unknown)
 {
     int place = 0, found = 0;
 
@@ -191,7 +191,7 @@ static int place_by_address(const struct finding *f, const char **unknown)
 }
 
 /* Where the metadata is: metadata.log.dir, else the first of log.dirs. NULL: Kafka's default. */
-static const char *metadata_directory(const struct finding *f)
+static const char *metadata_directory(const struct presets_builder *f)
 {
     const char *dir = given(f, C_metadata_log_dir), *dirs = given(f, C_log_dirs);
 
@@ -203,7 +203,7 @@ static const char *metadata_directory(const struct finding *f)
 }
 
 /* The id that an earlier start has written to the log directory. 0: there was none. */
-static int32_t id_of_directory(const struct finding *f)
+static int32_t id_of_directory(const struct presets_builder *f)
 {
     const char *dir = metadata_directory(f);
     struct log_meta meta;
@@ -211,8 +211,8 @@ static int32_t id_of_directory(const struct finding *f)
     return dir && log_meta_read(f->io, dir, &meta) == E_OK ? meta.node_id : 0;
 }
 
-/* This node's id, which is its place in the list; 0 after fail(). */
-static int32_t id_find(struct finding *f)
+/* Returns this node's id, which is its position in the list; 0 after fail(). */
+static int32_t id_find(struct presets_builder *f)
 {
     const char *text = given(f, C_node_id), *unknown = NULL, *list = given(f, C_cluster_nodes);
     int32_t id;
@@ -251,12 +251,12 @@ static int32_t id_find(struct finding *f)
 
 /* ---- presets ---- */
 
-static const char *host_port(struct finding *f, const char *host, unsigned port)
+static const char *host_port(struct presets_builder *f, const char *host, unsigned port)
 {
     return arena_printf(f->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
 }
 
-static void replication_add(struct finding *f, int n)
+static void replication_add(struct presets_builder *f, int n)
 {
     const int copies = n < 3 ? n : 3, needed = n < 2 ? n : 2;
 
@@ -267,7 +267,7 @@ static void replication_add(struct finding *f, int n)
     add(f, "share.coordinator.state.topic.min.isr=%d", needed);
 }
 
-static const char *ip_string(struct finding *f, const struct addr *a)
+static const char *ip_string(struct presets_builder *f, const struct addr *a)
 {
     char *text = arena_alloc(f->arena, IP_TEXT_MAX);
 
@@ -275,9 +275,9 @@ static const char *ip_string(struct finding *f, const struct addr *a)
     return text;
 }
 
-/* The address by which other machines most likely reach this one: that of its default route. The addresses asked for are reserved
- * for documentation, and nothing is sent there. */
-static const char *public_address(struct finding *f)
+/* Returns the address by which other machines most likely reach this one: the source address of its default route. The destinations used
+ * to find it are reserved for documentation, and nothing is sent to them. */
+static const char *public_address(struct presets_builder *f)
 {
     static const char *const outside[] = {"192.0.2.1", "2001:db8::1"};
 
@@ -290,7 +290,7 @@ static const char *public_address(struct finding *f)
     return "localhost";
 }
 
-static void alone(struct finding *f)
+static void single_node_presets(struct presets_builder *f)
 {
     const bool secure = strcmp(f->protocol, "PLAINTEXT") != 0;
     /* Without a settings file, several single nodes may run on one machine, so each takes any free port. */
@@ -310,7 +310,7 @@ static void alone(struct finding *f)
     replication_add(f, 1);
 }
 
-static bool cluster(struct finding *f)
+static bool cluster_presets(struct presets_builder *f)
 {
     const struct entry *self;
     const char *voters = "";
@@ -343,7 +343,7 @@ static bool cluster(struct finding *f)
 }
 
 /* The address of this machine that its connections to the cluster come from. */
-static const char *own_address(struct finding *f)
+static const char *own_address(struct presets_builder *f)
 {
     for (int i = 0; i < f->n; i++) {
         struct addr to, from;
@@ -358,7 +358,7 @@ static const char *own_address(struct finding *f)
     return NULL;
 }
 
-static bool joins(struct finding *f)
+static bool join_presets(struct presets_builder *f)
 {
     const char *servers = "", *own;
 
@@ -386,7 +386,7 @@ static bool joins(struct finding *f)
 
 /* ---- secure=true ---- */
 
-static void host_add(struct finding *f, const char **list, struct slice host)
+static void host_add(struct presets_builder *f, const char **list, struct slice host)
 {
     uint8_t ip[IP_BYTES];
 
@@ -396,7 +396,7 @@ static void host_add(struct finding *f, const char **list, struct slice host)
 }
 
 /* All names by which a client or another node may connect. */
-static const char *own_hosts(struct finding *f)
+static const char *own_hosts(struct presets_builder *f)
 {
     static const enum config_id named[] = {C_listeners, C_advertised_listeners};
     const char *list = "DNS:localhost,IP:127.0.0.1,IP:::1";
@@ -418,8 +418,8 @@ static const char *own_hosts(struct finding *f)
     return list;
 }
 
-/* Settings that the operator writes override presets, and these would lock the nodes out. */
-static bool super_users_fit(struct finding *f)
+/* An operator's super.users overrides the preset. Fails if it lacks the nodes' own user, because that would lock the nodes out. */
+static bool check_super_users(struct presets_builder *f)
 {
     const char *users = given(f, C_super_users);
 
@@ -430,7 +430,7 @@ static bool super_users_fit(struct finding *f)
     return false;
 }
 
-static bool secure(struct finding *f)
+static bool secure(struct presets_builder *f)
 {
     const char *dir = metadata_directory(f);
     const bool creates = f->out->kind == NODE_ALONE || (f->out->kind == NODE_CLUSTER && f->out->place == 1);
@@ -443,7 +443,7 @@ static bool secure(struct finding *f)
                                       .writes = f->from->starts};
     struct secured *s = &f->out->secured;
 
-    if (!super_users_fit(f) || !secured_find(&node, s))
+    if (!check_super_users(f) || !secured_find(&node, s))
         return false;
     for (int i = 0; i < s->n; i++)
         f->out->v[f->out->n++] = s->v[i];
@@ -452,30 +452,30 @@ static bool secure(struct finding *f)
     return true;
 }
 
-static bool wants_security(const struct finding *f)
+static bool wants_security(const struct presets_builder *f)
 {
     const char *value = given(f, C_secure);
 
     return value && strcmp(value, "true") == 0;
 }
 
-static bool presets_add(struct finding *f)
+static bool presets_add(struct presets_builder *f)
 {
     switch (f->out->kind) {
     case NODE_ALONE:
-        alone(f);
+        single_node_presets(f);
         return true;
     case NODE_CLUSTER:
-        return cluster(f);
+        return cluster_presets(f);
     default:
-        return joins(f);
+        return join_presets(f);
     }
 }
 
 bool node_presets_find(struct io *io, const struct config_world *world, struct arena *arena,
                        const struct node_source *from, struct node_presets *out)
 {
-    struct finding f = {.io = io, .world = world, .arena = arena, .from = from, .out = out};
+    struct presets_builder f = {.io = io, .world = world, .arena = arena, .from = from, .out = out};
 
     *out = (struct node_presets){.kind = NODE_GIVEN};
     if (from->path && !settings_file_read(&f, from->path))
@@ -495,7 +495,7 @@ bool node_presets_find(struct io *io, const struct config_world *world, struct a
     add(&f, "controller.listener.names=CONTROLLER");
     if (from->data)
         add(&f, "log.dirs=%s", from->data);
-    /* On another port, it is a further node on this machine, and the first one has the page's port. */
+    /* A node on a non-default port is probably a second node on this machine, where the first already has the status page's port. */
     if (from->data && from->port == NODE_PORT)
         add(&f, "metrics.listener=127.0.0.1:%d", PAGE_PORT);
     return presets_add(&f) && (!wants_security(&f) || secure(&f));

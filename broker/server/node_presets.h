@@ -26,7 +26,7 @@ struct node_presets {
     enum node_kind kind;
     const char *v[36]; /* "name=value" */
     int n;
-    int place;              /* in cluster.nodes, from 1 on */
+    int place;              /* the position in cluster.nodes, counted from 1 */
     const char *host;       /* the advertised host, if the presets set it */
     struct secured secured; /* with secure=true; else empty */
     struct presets_error error;

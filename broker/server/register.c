@@ -2,7 +2,7 @@
 #include "broker/controller/controller_tasks.h"
 #include "broker/server/server_internal.h"
 
-/* The advertised address and port; without them, the host and the port in use. */
+/* Returns the advertised host; without one, the listener's own host, or else localhost. */
 struct slice advertised_host_of(const struct config_listener *l)
 {
     return SLICE(l->advertised_host[0] ? l->advertised_host : l->host[0] ? l->host : "localhost");
@@ -105,7 +105,7 @@ static void on_joined(void *arg, int64_t broker_epoch)
         directory_reports_set_epoch(s->directory_reports, broker_epoch);
 }
 
-static void may_serve(struct server *s)
+static void begin_serving(struct server *s)
 {
     s->phase = RUNNING;
     monitor_set_stage(s->node.monitor, NODE_SERVES);
@@ -121,7 +121,7 @@ static void on_ready(void *arg)
     if (s->phase != STARTING)
         return;
     directory_reports_set_epoch(s->directory_reports, s->broker_epoch);
-    may_serve(s);
+    begin_serving(s);
 }
 
 static void on_left(void *arg)
@@ -154,7 +154,7 @@ void server_register(struct server *s, struct msg *call)
     registration_start(s->registration, s->serves ? &s->broker_request : NULL,
                        controls ? &s->controller_request : NULL);
     if (!s->serves) /* a controller needs no permission to start */
-        may_serve(s);
+        begin_serving(s);
 }
 
 void server_leave(struct server *s)

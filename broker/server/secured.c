@@ -30,8 +30,8 @@ static bool write_private(const struct secured_node *node, const char *name, str
     return !err || file_error(node, name, err);
 }
 
-/* A new cluster begins with the user admin in its metadata. One that has data already can't get a user before it runs, so there the
- * settings of its nodes name the user, for the mechanism PLAIN. The authority's file says so, because all nodes have it. */
+/* Creates the text of authority.pem. A new cluster gets the admin user in its metadata. A cluster that already has data can't get a user
+ * before it runs, so its nodes' settings define the user, for SASL PLAIN. This file records that choice, because all nodes have it. */
 static void authority_make(const struct secured_node *node, struct bytes *to)
 {
     struct log_meta meta;
@@ -81,7 +81,7 @@ static const char *password_of(struct arena *a, struct slice authority, const ch
     return text;
 }
 
-/* Text of several lines as one value of a properties file. */
+/* Appends multi-line text as one value of a properties file. */
 static void value_add(struct bytes *to, struct slice text)
 {
     struct slice line;

@@ -14,7 +14,7 @@
 #define SECURED_ADMIN "admin"
 #define SECURED_NODE  "weir-node" /* the user that nodes use to log in to each other */
 
-/* Why a node's presets can't be found. */
+/* Why a node's presets couldn't be computed. */
 struct presets_error {
     const char *text; /* a sentence for the operator; NULL: no error */
     bool temporary;   /* a later start may succeed with the same settings */
@@ -24,10 +24,10 @@ struct secured_node {
     struct io *io;
     struct arena *arena;
     struct presets_error *error;
-    const char *dir;     /* of the metadata */
+    const char *dir;     /* the metadata directory */
     const char *creator; /* the machine that creates the cluster's authority; NULL: this one */
     const char *hosts;   /* how others reach this node: "DNS:a.example,IP:10.0.0.1" */
-    bool writes;         /* false: the settings are only looked at, and no file is made */
+    bool writes;         /* false: only compute the settings, and create no file */
 };
 struct secured {
     const char *v[12]; /* "name=value" */

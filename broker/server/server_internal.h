@@ -104,8 +104,8 @@ void server_free(struct server *s); /* after the last stage of the stop */
 /* start.c */
 /* Resolves the listener's host to its first address, and reads the listener's certificates. On a DISK loop. */
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,
-                          size_t room, struct listener_open *out);
-/* service.c: what the service manager is told */
+                          size_t why_size, struct listener_open *out);
+/* service.c: notifications to the service manager */
 void service_starts(struct server *s);
 void service_ready(struct server *s);
 void service_stops(struct server *s);

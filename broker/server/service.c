@@ -3,12 +3,12 @@
 #include "broker/server/server_internal.h"
 #include <stdio.h>
 
-/* The unit's watchdog ends a process that says nothing for 60 s. */
+/* The unit's watchdog kills a process that sends no notification for 60 s. */
 #define TICK_NS (10 * NS_PER_S)
-/* A start may take this much longer, each time it is heard of. */
+/* Each status notification during the start extends systemd's start timeout by this much. */
 enum { START_MORE_S = 60 };
 
-/* Other nodes of the cluster, as the newest image knows them. */
+/* Counts the other nodes of the cluster in the newest image. */
 static int others_count(const struct server *s, const struct image *image)
 {
     struct image_brokers brokers = image_brokers_all(image);
@@ -50,7 +50,7 @@ static void status_report(struct server *s)
     (void)io_notify(s->node.io, text);
 }
 
-/* ---- the watchdog: each NET loop answers the control loop. A DISK loop may wait for a slow disk, and a restart wouldn't help. */
+/* ---- The watchdog checks that each NET loop responds. DISK loops aren't checked: a restart wouldn't help a slow disk. ---- */
 
 static void net_loops_alive(struct msg *call)
 {

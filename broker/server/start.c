@@ -17,7 +17,7 @@
 /* ---- loops ---- */
 
 /* Checks the limit of open files first. Otherwise an unrelated step would fail later. */
-static bool files_enough(struct server *s)
+static bool check_file_limit(struct server *s)
 {
     int has = io_files_max(s->node.io);
     int needs =
@@ -50,7 +50,7 @@ static void disk_loops_start(struct server *s)
         t->v[i] = disk_loop_start(s, i);
 }
 
-/* The loops of the controller listener. They start before there is anything to serve to clients. */
+/* Starts the NET loops of the controller listener, which are needed before the metadata is loaded. */
 static void net_first_start(struct server *s)
 {
     struct node *n = &s->node;
@@ -83,7 +83,7 @@ static int32_t buffer_bytes(const struct config *c, enum config_id id)
 }
 
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,
-                          size_t room, struct listener_open *out)
+                          size_t why_size, struct listener_open *out)
 {
     int found = 1;
     enum err err = E_OK;
@@ -99,12 +99,12 @@ enum err listener_prepare(struct io *io, const struct config *c, const struct co
         err = addr_find(io, l->host, l->port, &out->at, 1, &found);
     out->at.port = l->port;
     if (err || !found) {
-        snprintf(why, room, "listener %s: no address for %s", l->name, l->host);
+        snprintf(why, why_size, "listener %s: no address for %s", l->name, l->host);
         return err ? err : E_NOENT;
     }
     err = listener_security_new(io, c, l, reason, sizeof(reason), &out->security);
     if (err)
-        snprintf(why, room, "listener %s: %s", l->name, reason);
+        snprintf(why, why_size, "listener %s: %s", l->name, reason);
     return err;
 }
 
@@ -135,7 +135,8 @@ static const char *monitor_resolve(struct server *s)
     return NULL;
 }
 
-/* Warns of plain text on a public address without ACLs: once, because the advice is the same for each listener. */
+/* Logs a warning if a listener serves plain text on a public address without ACLs. It logs only one, because the advice is the same for
+ * all listeners. */
 static void unprotected_warn(const struct server *s)
 {
     struct authorizer rules;
@@ -251,7 +252,7 @@ static enum err directories_read(struct server *s)
 /* Returns true if the start may go on. */
 static bool prepare(struct server *s)
 {
-    enum err err = files_enough(s) ? E_OK : E_FILES;
+    enum err err = check_file_limit(s) ? E_OK : E_FILES;
 
     if (!err && (err = directories_read(s)) != E_OK) {
         on_failed(s, err, s->log_dirs.why);
@@ -359,7 +360,7 @@ static void open_client_listeners(struct server *s, struct msg *call)
     loop_return(call);
 }
 
-/* Until now, connections of clients have waited in the kernel. */
+/* Starts to accept clients. Until now their connections have waited in the kernel's backlog. */
 static void accept_clients(struct server *s, struct msg *call)
 {
     listeners_spread(s->node.net_shared, s->node.net + FIRST_CLIENT_LOOP, client_loops(&s->node));
@@ -400,7 +401,7 @@ static void start_begin(struct msg *msg)
     stages_run(container_of(msg, struct server, stage_call), START_STAGES);
 }
 
-static void signal_came(struct msg *msg)
+static void on_signal(struct msg *msg)
 {
     server_leave(container_of(msg, struct server, signal));
 }
@@ -432,6 +433,6 @@ struct node *server_start(struct io *io, const struct server_options *options)
     server_registration_new(s);
     n->leader_apis = leader_apis_new(n, s->control_loop);
     loop_post(s->control_loop, &s->stage_call, start_begin);
-    io_on_stop(io, s->control_loop, &s->signal, signal_came);
+    io_on_stop(io, s->control_loop, &s->signal, on_signal);
     return n;
 }

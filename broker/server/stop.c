@@ -49,7 +49,7 @@ static void drain_connections(struct net_loop *l, struct msg *call)
     call_group_close(g);
 }
 
-/* Each connection that has closed has sent the acceptor a last message. This call runs behind them. */
+/* Each closed connection has sent the acceptor a last message. This stage does nothing but queue behind those messages. */
 static void await_closed_connections(struct server *s, struct msg *call)
 {
     loop_return(call);
@@ -115,7 +115,7 @@ static void close_metadata_log(struct server *s, struct msg *call)
         loop_return(call);
 }
 
-/* If a signal has come already, its message runs before this call is back. */
+/* The message of a signal that has already arrived runs before this call returns. */
 static void stop_handling_signals(struct server *s, struct msg *call)
 {
     s->node.control = NULL; /* the stage before has freed it */
@@ -136,7 +136,8 @@ const struct stage STOP_STAGES[] = {
     /* End the network. */
     {.control = disconnect_voters},
     {.control = end_net_loops},
-    /* Close the logs. All DISK loops run until all have done so, because a directory that fails on one is reported to each. */
+    /* Close the logs. All DISK loops keep running until every one has closed its logs, because a directory failure on one is reported to
+     * all. */
     {.each_disk = log_storage_stop},
     {.control = end_reader},
     {.each_disk = close_partitions},

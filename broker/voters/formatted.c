@@ -7,7 +7,7 @@
 #define LOG_NAME "__cluster_metadata-0"
 enum { BYTES_MAX = 1 << 16 };
 
-bool formatted_names(const struct formatted *f, int32_t node, const struct uuid *directory_id)
+bool formatted_has_voter(const struct formatted *f, int32_t node, const struct uuid *directory_id)
 {
     for (int i = 0; i < f->n; i++)
         if (f->v[i].node == node && uuid_eq(f->v[i].directory_id, *directory_id))
@@ -89,7 +89,7 @@ enum err formatted_write(struct io *io, const char *dir, const char *listener, c
 
 /* ---- reading ---- */
 
-static enum err take_voter(const struct VotersRecord_Voter *r, struct formatted *out)
+static enum err parse_voter(const struct VotersRecord_Voter *r, struct formatted *out)
 {
     struct formatted_voter *to = &out->v[out->n];
     const struct VotersRecord_Endpoint *at = r->endpoints.v;
@@ -107,7 +107,7 @@ static enum err take_voter(const struct VotersRecord_Voter *r, struct formatted 
     return E_OK;
 }
 
-static enum err take_voters(const struct batch_content *c, struct arena *a, struct formatted *out)
+static enum err parse_voters(const struct batch_content *c, struct arena *a, struct formatted *out)
 {
     struct KRaftVersionRecord version;
     struct VotersRecord r;
@@ -125,12 +125,12 @@ static enum err take_voters(const struct batch_content *c, struct arena *a, stru
         r.voters.n > VOTERS_MAX)
         return E_UNSUPPORTED_VERSION;
     for (int i = 0; i < r.voters.n && !err; i++)
-        err = take_voter(&r.voters.v[i], out);
+        err = parse_voter(&r.voters.v[i], out);
     return err ? err : out->n > 0 ? E_OK : E_MALFORMED;
 }
 
-/* The file may have any number of batches. The version and the voters must be in the same one. */
-static enum err take(struct slice in, struct arena *a, struct formatted *out)
+/* Parses the file, which may have any number of batches. kraft.version and the voters must be in the same batch. */
+static enum err parse_file(struct slice in, struct arena *a, struct formatted *out)
 {
     struct batch_content c;
     bool footer = false;
@@ -144,7 +144,7 @@ static enum err take(struct slice in, struct arena *a, struct formatted *out)
         if (!err && (!c.is_control || c.n < 1 || footer))
             err = E_MALFORMED;
         if (!err && c.control[0].type == CONTROL_KRAFT_VERSION)
-            err = take_voters(&c, a, out);
+            err = parse_voters(&c, a, out);
         else if (!err)
             footer = c.control[0].type == CONTROL_SNAPSHOT_FOOTER;
     }
@@ -167,7 +167,7 @@ enum err formatted_read(struct io *io, const char *dir, struct formatted *out)
     arena_init(&a, io_heap(io), BYTES_MAX * 4);
     err = whole_file_read(io, path, BYTES_MAX, &in);
     if (!err)
-        err = take(bytes_slice(&in), &a, out);
+        err = parse_file(bytes_slice(&in), &a, out);
     else if (err == E_NOENT)
         err = E_OK;
     if (err)

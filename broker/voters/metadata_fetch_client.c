@@ -72,7 +72,7 @@ struct metadata_fetch_client {
     struct source sources[SOURCES_MAX];
     int n;
     int at;                 /* index of the voter that was asked last */
-    int logged;             /* the voter that the log last named; -1: none */
+    int logged;             /* the voter last named in a log line; -1: none */
     int32_t leader;         /* as the last response said; -1: none */
     struct backoff backoff; /* when all voters are skipped */
     /* when the current voter began to report no leader; 0: it knows one, or sent records */
@@ -238,7 +238,7 @@ static void fetch_send(struct metadata_fetch_client *f)
                                  .in = fetch_request(f),
                                  .arena = &q->arena,
                                  .done = fetch_done};
-    /* The first batch comes whole. One that is larger than this couldn't be replayed. */
+    /* A response always has one complete batch, even beyond max_bytes. A batch larger than BATCHES_MEMORY_MAX couldn't be replayed. */
     q->call.records_max =
         (size_t)config_int(f->node->config, C_controller_quorum_fetch_max_bytes) + BATCHES_MEMORY_MAX;
     channel_send(f->log_channel, &q->call);
@@ -339,7 +339,7 @@ static void fetch_run(struct msg *msg)
 {
     struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, log_fetch.msg);
 
-    /* If that voter's records at this offset were damaged, another voter is asked. */
+    /* The same offset is requested again, so the last voter's records were damaged: fetch from another one. */
     if (f->useful_offset == f->log_fetch.offset)
         source_skip(f);
     fetch_send(f);

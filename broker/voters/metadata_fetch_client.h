@@ -4,7 +4,7 @@
  *     metadata_fetch_log ───────────► Fetch from the leader, or from each voter in turn ──► a voter
  *     ops.fetched ◄────────────────── its response; without one the next voter is asked
  *
- * Loop:    the control loop calls and is called. Connections live on net[0].
+ * Loop:    functions and callbacks run on the control loop. Connections live on net[0].
  * Memory:  one fetch of the log and one piece of a snapshot at a time. A response is lent for the callback.
  * Order:   each metadata_fetch_log() gets exactly one response, however long that takes. After
  *          metadata_fetch_client_stop() there are none.
@@ -27,13 +27,13 @@ struct metadata_fetch_ops {
     void *arg;
 };
 
-/* net[0] runs. transport: that of a controller, which must stop later; else NULL. */
+/* net[0] must be running. transport: NULL unless this node is a controller; it must be stopped after this client. */
 struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, struct loop *control,
                                                           const struct uuid *directory_id,
                                                           struct raft_transport *transport,
                                                           const struct metadata_fetch_ops *ops);
 void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t epoch);
-/* from: who has the snapshot: quorum_fetched.node of the response that named it, or the node id of a voter. */
+/* Fetches one piece of a snapshot. from: quorum_fetched.node of the response that named the snapshot, or a voter's node id. */
 void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, struct snapshot_id id,
                              int64_t at);
 /* Makes no more callbacks. net[0] must run until `call` is returned; f is freed then. */

@@ -20,7 +20,7 @@ struct observers {
 
 /* ---- observers ---- */
 
-static struct known *known_find(struct observers *f, const struct observer_fetch *x)
+static struct known *observer_find(struct observers *f, const struct observer_fetch *x)
 {
     for (int i = 0; i < f->n; i++)
         if (f->known[i].who.replica == x->replica && uuid_eq(f->known[i].who.directory, x->directory))
@@ -28,7 +28,7 @@ static struct known *known_find(struct observers *f, const struct observer_fetch
     return NULL;
 }
 
-static struct known *known_add(struct observers *f, const struct observer_fetch *x)
+static struct known *observer_add(struct observers *f, const struct observer_fetch *x)
 {
     struct known *k = &f->known[0];
 
@@ -42,16 +42,16 @@ static struct known *known_add(struct observers *f, const struct observer_fetch 
     return k;
 }
 
-/* True if the observer last received another leader or epoch. */
+/* Records the observer's progress. Returns true if the leader or epoch has changed since its last response. */
 static bool observer_note(struct observers *f, const struct observer_fetch *x, const struct quorum_view *v)
 {
     struct known *k;
 
     if (x->replica < 0)
         return false;
-    k = known_find(f, x);
+    k = observer_find(f, x);
     if (!k)
-        k = known_add(f, x);
+        k = observer_add(f, x);
     k->who.end = x->offset;
     k->who.fetched_ms = io_wall_ms(f->node->io);
     if (x->offset >= v->committed)
@@ -82,7 +82,7 @@ static void fetch_deliver(struct msg *msg)
 static void respond(struct observers *f, struct observer_fetch *x)
 {
     struct quorum_view v = {.leader = -1, .epoch = -1};
-    struct known *k = known_find(f, x);
+    struct known *k = observer_find(f, x);
 
     if (f->quorum)
         v = quorum_view(f->quorum);
@@ -96,7 +96,7 @@ static void respond(struct observers *f, struct observer_fetch *x)
     loop_return(&x->msg); /* x may be freed from now on */
 }
 
-/* The error, if the fetch can be refused without reading the log. */
+/* Returns the error if the fetch can be refused without reading the log, else E_OK. */
 static enum err refusal(const struct observers *f, const struct observer_fetch *x,
                         const struct quorum_view *v)
 {
@@ -239,7 +239,7 @@ void observers_wake(struct observers *f)
     }
 }
 
-/* ---- begin and end ---- */
+/* ---- start and stop ---- */
 
 struct observers *observers_new(struct node *node, struct loop *control)
 {

@@ -34,7 +34,7 @@ struct observer_fetch {
      * earlier), E_KAFKA_STORAGE_ERROR. */
     enum err err;
     int32_t leader, epoch;
-    bool begins_later;       /* start with the snapshot read.newest */
+    bool begins_later; /* the log begins after `offset`: the observer must load the snapshot read.newest */
     struct quorum_read read; /* the caller drops its range */
     /* private */
     struct msg msg;
@@ -45,7 +45,7 @@ struct observer_fetch {
 
 struct observers;
 struct observers *observers_new(struct node *node, struct loop *control);
-void observers_open(struct observers *f, struct quorum *q); /* fetches wait until then */
+void observers_open(struct observers *f, struct quorum *q); /* fetches wait until this call */
 void observers_fetch(struct loop *here, struct observer_fetch *f);
 /* Something has committed, or the leader has changed. */
 void observers_wake(struct observers *f);

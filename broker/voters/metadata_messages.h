@@ -20,8 +20,9 @@ struct FetchSnapshotResponse;
     } /* AAAAAAAAAAAAAAAAAAAAAQ */
 
 enum {
-    METADATA_FETCH_BYTES = 64 << 10, /* of one response, which a follower processes in one callback */
-    SNAPSHOT_PIECE_BYTES = 1 << 20   /* the same, of a snapshot */
+    METADATA_FETCH_BYTES =
+        64 << 10,                  /* the size of one response, which a follower processes in one callback */
+    SNAPSHOT_PIECE_BYTES = 1 << 20 /* the size of one FetchSnapshot response */
 };
 
 struct metadata_reader {

@@ -170,7 +170,7 @@ static void hello_done(struct node_call *call)
     retry_in(p, RAFT_PROBE_MS);
 }
 
-/* A peer that doesn't vote may get no messages for a long time. The probe detects the end of its connection. */
+/* A peer that doesn't vote may get no messages for a long time, so a periodic hello detects when its connection has ended. */
 static void probe_done(struct node_call *call)
 {
     struct transport_peer *p = container_of(call, struct transport_peer, call);
@@ -178,7 +178,7 @@ static void probe_done(struct node_call *call)
     p->calling = false;
     if (p->transport->ending)
         return;
-    /* connection_ended() retries; or the connection was lost meanwhile */
+    /* After an error or a lost connection, reconnect unless connection_ended() has already done so. */
     if (call->err || p->state != TRANSPORT_PEER_CONNECTED) {
         transport_peer_connect(p);
         return;
@@ -251,7 +251,7 @@ void transport_peer_verify(struct transport_peer *p)
         transport_peer_connect(p);
 }
 
-void transport_peer_said_hello(struct transport_peer *p, const struct uuid *directory_id)
+void transport_peer_hello_received(struct transport_peer *p, const struct uuid *directory_id)
 {
     p->n_inbound++;
     p->dead = p->refused = false;
@@ -366,7 +366,7 @@ static void send_finished(struct msg *msg)
     heap_free(p->transport->node->heap, s);
 }
 
-/* The peer responded to a message, but doesn't know this connection: say hello again. */
+/* If the peer responds with an error, it doesn't know this connection, so the hello is sent again. */
 static void send_done(struct node_call *call)
 {
     struct raft_send *s = container_of(call, struct raft_send, call);

@@ -1,7 +1,7 @@
 /* Carries Raft messages between the controllers of a cluster.
  *
  *     control loop             net[0]                                        net[0]              control loop
- *     raft_transport_send ──► one connection per controller ───────────► api/raft_messages.c ──► ops.came
+ *     raft_transport_send ──► one connection per controller ───────────► api/raft_messages.c ──► ops.received
  *          ▲                  first RaftHello, then Raft messages             checks the hello          │
  *          └── the message no longer counts as waiting ◄───────── response ◄────────────────────────────┘
  *
@@ -12,7 +12,7 @@
  * Address: controller.quorum.voters comes first, then the controller's own hello, its registration, and what
  *          other controllers say. While a voter can't be reached, the controllers in
  *          controller.quorum.bootstrap.servers and all connected ones are asked for its address.
- * Loop:    the control loop calls and is called. The connections live on net[0]; an incoming
+ * Loop:    functions and callbacks run on the control loop. The connections live on net[0]; an incoming
  *          one moves there with its hello. So one loop sees both directions of each peer.
  * Memory:  raft_transport_send() copies the bytes. At most RAFT_TRANSPORT_BYTES and RAFT_TRANSPORT_MESSAGES
  *          wait for the responses of one peer. A peer responds once its control loop has taken the message.
@@ -38,17 +38,17 @@ struct raft_transport_settings {
 };
 
 struct raft_transport_ops {
-    /* The node speaks from this metadata directory: call quorum_hello(). */
+    /* Reports the metadata directory that a peer uses. Pass it to quorum_hello(). */
     void (*hello)(void *arg, int32_t node, const struct uuid *directory_id);
     /* A message from that node, lent for the call. Return false if it is malformed; its connection is closed
      * then. */
-    bool (*came)(void *arg, int32_t node, struct slice bytes);
+    bool (*received)(void *arg, int32_t node, struct slice bytes);
     void (*dead)(void *arg, int32_t node);
     void (*alive)(void *arg, int32_t node); /* it has accepted this node's hello */
     void *arg;
 };
 
-/* net[0] runs: start to connect. */
+/* Starts to connect to the voters. net[0] must be running. */
 struct raft_transport *raft_transport_start(struct node *node, struct loop *control,
                                             const struct raft_transport_settings *settings,
                                             const struct raft_transport_ops *ops);

@@ -44,7 +44,7 @@ struct transport_peer {
     bool refused;            /* its port refused the last dial */
     bool dead;               /* reported dead */
     struct list inbound;     /* connections on which it said hello here: struct inbound_connection */
-    int n_inbound;           /* those of its newest process */
+    int n_inbound;           /* how many of them belong to the peer's newest process */
     struct uuid incarnation; /* identifies that process */
     bool known;              /* directory_id is known */
     struct uuid directory_id;
@@ -104,7 +104,7 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
                              struct slice host);
 void known_controllers_fill(const struct raft_transport *l, struct arena *a, struct RaftHelloResponse *out);
 void raft_hello_fill(const struct raft_transport *l, int32_t node, struct RaftHelloRequest *out);
-/* The back-off that controller.quorum.retry.backoff.ms asks for. */
+/* Initializes a back-off from controller.quorum.retry.backoff.ms. */
 void raft_backoff_init(const struct raft_transport *l, struct backoff *b, void (*retry)(struct timer *timer));
 /* Searches for the addresses of voters that aren't connected. Call it after each change of the connections. */
 void controller_search_run(struct raft_transport *l);
@@ -116,6 +116,6 @@ void transport_peer_connect(struct transport_peer *p); /* if it is idle and shou
 /* A hello named another directory for this peer: find out whether the known one is still in use. */
 void transport_peer_verify(struct transport_peer *p);
 /* The peer has said hello here, or such a connection has ended. */
-void transport_peer_said_hello(struct transport_peer *p, const struct uuid *directory_id);
+void transport_peer_hello_received(struct transport_peer *p, const struct uuid *directory_id);
 void transport_peer_disconnected(struct transport_peer *p);
-void transport_peer_retry(struct timer *timer); /* of its back-off */
+void transport_peer_retry(struct timer *timer); /* the callback of the peer's back-off timer */

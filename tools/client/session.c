@@ -93,7 +93,7 @@ static void run_place(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
-    client_place(s->t->client, s->node, s->host, s->port);
+    client_set_address(s->t->client, s->node, s->host, s->port);
     done(s);
 }
 

@@ -53,7 +53,8 @@ bool session_should_repeat(struct tool *t);
 /* Prints t->out, waits, and starts afresh: with new connections, no requests or responses, and no error. */
 void session_restart(struct tool *t, int ms);
 
-void session_place(struct tool *t, int32_t node, struct slice host, uint16_t port); /* see client_place() */
+void session_place(struct tool *t, int32_t node, struct slice host,
+                   uint16_t port);                     /* see client_set_address() */
 void session_disconnect(struct tool *t, int32_t node); /* see client_disconnect() */
 void session_refresh(struct tool *t);                  /* forgets the cached partition leaders */
 void session_pause(struct tool *t, int ms);

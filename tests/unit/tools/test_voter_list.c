@@ -17,7 +17,7 @@ TEST(voter_list, valid_list_is_parsed)
     CHECK_STR(f.v[0].host, "a.example");
     CHECK_STR(f.v[1].host, "::1");
     CHECK(f.v[0].port == 9093 && f.v[1].port == 1);
-    CHECK(formatted_names(&f, 1, &a) && !formatted_names(&f, 2, &a));
+    CHECK(formatted_has_voter(&f, 1, &a) && !formatted_has_voter(&f, 2, &a));
 }
 
 static const struct bad {

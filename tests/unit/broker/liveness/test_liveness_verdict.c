@@ -29,7 +29,7 @@ static const struct verdict_row VERDICTS[] = {
 TEST_EACH(liveness_verdict, verdict_follows_the_evidence, VERDICTS)
 {
     const struct liveness_rules rules = {.grace_ms = 250, .session_ms = 9000};
-    struct liveness_judged j = liveness_judge(&row->evidence, &rules, row->now);
+    struct liveness_result j = liveness_evaluate(&row->evidence, &rules, row->now);
 
     CHECK_EQ(j.verdict, row->verdict);
     CHECK_EQ(j.check_at_ms, row->check_at);

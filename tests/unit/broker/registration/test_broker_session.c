@@ -29,7 +29,7 @@ static void registration_response(struct fixture *d, enum err err)
 
 static void heartbeat_response(struct fixture *d, enum err err, bool fenced, bool should_shut_down)
 {
-    deliver(d, (struct broker_session_event){.type = SESSION_HEARTBEAT_ANSWERED,
+    deliver(d, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
                                              .err = err,
                                              .fenced = fenced,
                                              .should_shut_down = should_shut_down});

@@ -75,7 +75,7 @@ TEST(forming, a_different_list_delays_forming)
 {
     struct machine v[] = {EMPTY("a"), EMPTY("b"), EMPTY("c")};
 
-    v[1].state = MACHINE_UNFIT;
+    v[1].state = MACHINE_INCOMPATIBLE;
     v[1].problem = "was started with another list of machines: b,a,c";
     CHECK_EQ(decide(v, 3, 0).action, FORMING_WAIT);
     CHECK(strcmp(decide(v, 3, 0).why, "waits: b was started with another list of machines: b,a,c") == 0);

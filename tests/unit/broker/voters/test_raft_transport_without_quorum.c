@@ -81,7 +81,7 @@ static void lone_begin(struct loop *loop, void *arg)
     struct lone *l = arg;
     struct raft_transport_settings settings = {.directory_id = {{9, 9}}};
     const struct raft_transport_ops ops = {
-        .hello = lone_hello, .came = lone_received, .dead = lone_dead, .alive = lone_alive, .arg = l};
+        .hello = lone_hello, .received = lone_received, .dead = lone_dead, .alive = lone_alive, .arg = l};
     const struct metadata_fetch_ops fetch = {.piece = lone_piece, .arg = l};
 
     settings.voters = config_voters(l->node.config, &settings.n_voters);

@@ -1,4 +1,5 @@
 #include "broker/coordinator/transaction_check.h"
+#include "base/call.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/node/node.h"
 #include "proto_gen.h"
@@ -27,8 +28,8 @@ static void checks_end(struct transaction_check *first)
 {
     arena_drop(&first->arena);
     for (struct transaction_check *c = first, *next; c; c = next) {
-        next = c->next; /* the DISK loop may free c as soon as it is posted */
-        loop_post(c->disk->loop, &c->msg, check_completed);
+        next = c->next; /* the DISK loop may free c as soon as it is returned */
+        loop_return(&c->msg);
     }
 }
 
@@ -161,7 +162,7 @@ static void check_send(struct msg *msg)
 
 void transaction_check_start(struct transaction_check *c)
 {
-    loop_post(c->net->loop, &c->msg, check_send);
+    loop_call(c->disk->loop, c->net->loop, &c->msg, check_send, check_completed);
 }
 
 /* ---- start and stop ---- */

@@ -274,7 +274,7 @@ static void copy_note(struct msg *msg)
     }
     c->noted = c->last;
     if (!c->complete)
-        loop_post(c->disk->loop, &c->msg, copy_step);
+        loop_call(l->net->loop, c->disk->loop, &c->msg, copy_step, copy_note);
     else if (--l->copying == 0)
         ends_request_all(l);
 }
@@ -318,7 +318,7 @@ static void copy_step(struct msg *msg)
             c->complete = true;
         cost += PIECE_COST + got.seen;
     }
-    loop_post(c->lag->net->loop, &c->msg, copy_note);
+    loop_return(msg);
 }
 
 void group_lag_start(struct group_lag *l)
@@ -344,7 +344,7 @@ void group_lag_start(struct group_lag *l)
     for (int i = 0; i < l->n_copies; i++) {
         l->copies[i].series_max = GROUP_LAG_SERIES_MAX / l->n_copies;
         arena_init(&l->copies[i].arena, node->heap, SIZE_MAX);
-        loop_post(l->copies[i].disk->loop, &l->copies[i].msg, copy_step);
+        loop_call(l->net->loop, l->copies[i].disk->loop, &l->copies[i].msg, copy_step, copy_note);
     }
     if (l->n_copies == 0)
         ends_request_all(l);

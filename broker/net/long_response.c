@@ -33,8 +33,7 @@ struct long_response {
     enum err err;
     int32_t n;  /* elements in the array */
     size_t len; /* their size in bytes */
-    struct bytes *pages;
-    int n_pages;
+    VECTOR(struct bytes) pages;
     int work; /* extra work in this step */
     bool open;
     struct bytes tail; /* the rest of the open element */
@@ -58,14 +57,13 @@ struct long_response {
 /* Returns a page with free space for the next piece. */
 static struct bytes *page(struct long_response *a)
 {
-    struct bytes *last = a->n_pages > 0 ? &a->pages[a->n_pages - 1] : NULL;
+    struct bytes *last = a->pages.n > 0 ? &a->pages.v[a->pages.n - 1] : NULL;
 
     if (last && last->len <= PAGE_BYTES - PAGE_LEFT)
         return last;
-    a->pages = heap_resize(a->net->heap, a->pages, (size_t)(a->n_pages + 1) * sizeof(*a->pages));
-    last = &a->pages[a->n_pages++];
+    last = vector_add(a->net->heap, &a->pages);
     bytes_init(last, a->net->heap);
-    (void)bytes_more(last, a->n_pages == 1 ? PAGE_FIRST : PAGE_BYTES);
+    (void)bytes_more(last, a->pages.n == 1 ? PAGE_FIRST : PAGE_BYTES);
     last->len = 0;
     return last;
 }
@@ -154,9 +152,9 @@ static struct long_response *response_new(struct net *net, const struct request 
 
 static void response_free(struct long_response *a)
 {
-    for (int i = 0; i < a->n_pages; i++)
-        bytes_drop(&a->pages[i]);
-    heap_free(a->net->heap, a->pages);
+    for (int i = 0; i < a->pages.n; i++)
+        bytes_drop(&a->pages.v[i]);
+    vector_drop(a->net->heap, &a->pages);
     heap_free(a->net->heap, a->who_type.p);
     heap_free(a->net->heap, a->who_name.p);
     bytes_drop(&a->tail);
@@ -219,12 +217,12 @@ static void keep(struct net *net, struct long_response *a)
 
 int long_pages(const struct long_response *a)
 {
-    return a->n_pages;
+    return a->pages.n;
 }
 
 size_t long_part(const struct long_response *a, int i, struct part *out)
 {
-    const struct bytes *b = &a->pages[i];
+    const struct bytes *b = &a->pages.v[i];
 
     *out = (struct part){.mem = bytes_slice(b), .len = b->len};
     return b->len;
@@ -359,13 +357,13 @@ static void small_run(struct response_queue *l)
                 continue;
         }
         complete = build(q, &units);
-        if (complete || q->response->n_pages > 1)
+        if (complete || q->response->pages.n > 1)
             allowance_count(&q->allowance, q->response->len);
         if (allowance_exceeded(&q->allowance))
             q->response->err = E_NOMEM;
         if (complete || q->response->err) {
             finish(l, q);
-        } else if (q->response->n_pages > 1) {
+        } else if (q->response->pages.n > 1) {
             list_remove(&q->turn);
             list_add(&l->waiting, &q->turn);
             large_try(l, q);

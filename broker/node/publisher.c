@@ -1,5 +1,6 @@
 #include "broker/node/publisher.h"
 #include "base/check.h"
+#include "base/vector.h"
 #include <stdio.h>
 
 /* An idle loop is woken for new images at most this often. That is safe because a request is posted after any image that it needs. Only
@@ -18,9 +19,8 @@ struct publisher {
     struct free_list *free_list;
     const struct config *base;
     struct shared_config *config;
-    struct image *last;        /* the newest published one, with a reference */
-    struct image_slot **slots; /* DISK loops first, then NET loops */
-    int n;
+    struct image *last;                /* the newest published one, with a reference */
+    VECTOR(struct image_slot *) slots; /* DISK loops first, then NET loops */
     int n_disk;
     int64_t woken; /* when all loops were woken last */
     struct timer wake;
@@ -200,9 +200,9 @@ static void slot_put(struct publisher *p, struct image_slot *slot, struct image 
 
 static void wake_from(struct publisher *p, int first)
 {
-    for (int i = first; i < p->n; i++)
-        if (atomic_load_explicit(&p->slots[i]->newest, memory_order_relaxed))
-            loop_wake(p->slots[i]->loop);
+    for (int i = first; i < p->slots.n; i++)
+        if (atomic_load_explicit(&p->slots.v[i]->newest, memory_order_relaxed))
+            loop_wake(p->slots.v[i]->loop);
 }
 
 static void wake_all(struct timer *timer)
@@ -232,12 +232,9 @@ void publisher_wake_now(struct publisher *p)
 void publisher_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
                     void (*adopted)(struct image_slot *, const struct published *, const struct published *))
 {
-    int at = kind == LOOP_DISK ? p->n_disk++ : p->n;
+    int at = kind == LOOP_DISK ? p->n_disk++ : p->slots.n;
 
-    p->slots = heap_resize(p->node->heap, p->slots, (size_t)(p->n + 1) * sizeof(struct image_slot *));
-    memmove(p->slots + at + 1, p->slots + at, (size_t)(p->n - at) * sizeof(struct image_slot *));
-    p->slots[at] = slot;
-    p->n++;
+    *vector_insert(p->node->heap, &p->slots, at) = slot;
     slot->node = p->node;
     slot->loop = loop;
     slot->kind = kind;
@@ -253,9 +250,9 @@ int64_t publisher_adopted_offset(const struct publisher *p)
 {
     int64_t lowest = INT64_MAX;
 
-    for (int i = p->n_disk; i < p->n; i++)
-        if (p->slots[i]->adopted_offset < lowest)
-            lowest = p->slots[i]->adopted_offset;
+    for (int i = p->n_disk; i < p->slots.n; i++)
+        if (p->slots.v[i]->adopted_offset < lowest)
+            lowest = p->slots.v[i]->adopted_offset;
     return lowest;
 }
 
@@ -282,8 +279,8 @@ bool publisher_publish(struct publisher *p, struct image *image)
         image_diff(p->last, image, &ops);
     if (changed)
         config_renew(p, image);
-    for (int i = 0; i < p->n; i++)
-        slot_put(p, p->slots[i], image);
+    for (int i = 0; i < p->slots.n; i++)
+        slot_put(p, p->slots.v[i], image);
     wake_in_time(p);
     image_ref(image);
     if (p->last)
@@ -299,16 +296,16 @@ void publisher_stop(struct publisher *p)
 
 void publisher_drop(struct publisher *p)
 {
-    for (int i = 0; i < p->n; i++) {
-        struct published *left = atomic_exchange_explicit(&p->slots[i]->newest, NULL, memory_order_acq_rel);
+    for (int i = 0; i < p->slots.n; i++) {
+        struct published *left = atomic_exchange_explicit(&p->slots.v[i]->newest, NULL, memory_order_acq_rel);
         if (left)
             copy_free(container_of(left, struct copy, pub));
-        if (p->slots[i]->now)
-            copy_free(container_of(p->slots[i]->now, struct copy, pub));
+        if (p->slots.v[i]->now)
+            copy_free(container_of(p->slots.v[i]->now, struct copy, pub));
     }
     if (p->last)
         image_unref(p->last, p->free_list);
     config_unref(p, p->config);
-    heap_free(p->node->heap, p->slots);
+    vector_drop(p->node->heap, &p->slots);
     heap_free(p->node->heap, p);
 }

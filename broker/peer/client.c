@@ -103,7 +103,7 @@ static struct peer *peer_at(struct client *c, struct slice host, uint16_t port)
 
         if (p->node >= 0 || it == c->peers.next) /* the first is the bootstrap connection */
             continue;
-        if (p->hosts[0].port == port && slice_eq(SLICE(p->hosts[0].name), host))
+        if (p->hosts.v[0].port == port && slice_eq(SLICE(p->hosts.v[0].name), host))
             return p;
         if (p->state == PEER_IDLE)
             idle = p;
@@ -500,7 +500,7 @@ static bool bootstrap_parse(struct peer *p, const char *text)
             peer_host_add(p, host, port);
         text += len + (text[len] == ',');
     }
-    return p->n_hosts > 0;
+    return p->hosts.n > 0;
 }
 
 static void ignore_closed(void *arg)

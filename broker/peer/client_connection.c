@@ -323,7 +323,7 @@ static void peer_dial(struct peer *p)
     if (timeout_ns > 0)
         timer_set(o->net, &p->setup, loop_now(o->net) + timeout_ns);
     tls = (struct stream_tls){.context = client_security_tls(o->security),
-                              .host = p->hosts[p->host - 1].name,
+                              .host = p->hosts.v[p->host - 1].name,
                               .io = o->io,
                               .buffers = &p->client->tls_buffers};
     stream_dial(&p->stream, o->net, &peer_ops, &p->addrs[p->addr++], &tls);
@@ -333,7 +333,7 @@ static void lookup_done(struct lookup *l);
 
 static void peer_lookup(struct peer *p)
 {
-    const struct peer_host *h = &p->hosts[p->host];
+    const struct peer_host *h = &p->hosts.v[p->host];
 
     p->lookup = (struct lookup){
         .host = h->name, .port = h->port, .v = p->addrs, .max = PEER_ADDRS_MAX, .done = lookup_done};
@@ -357,7 +357,7 @@ static void peer_next(struct peer *p, enum err why)
     } else if (p->addr < p->n_addrs) {
         peer_dial(p);
         return;
-    } else if (p->host < p->n_hosts) {
+    } else if (p->host < p->hosts.n) {
         p->state = PEER_LOOKUP;
         peer_lookup(p);
         return;
@@ -443,25 +443,22 @@ void peer_host_add(struct peer *p, struct slice host, uint16_t port)
 {
     struct heap *h = p->client->heap;
 
-    p->hosts = heap_resize(h, p->hosts, (size_t)(p->n_hosts + 1) * sizeof(*p->hosts));
-    p->hosts[p->n_hosts++] = (struct peer_host){.name = heap_str(h, host), .port = port};
+    *vector_add(h, &p->hosts) = (struct peer_host){.name = heap_str(h, host), .port = port};
 }
 
 static void hosts_drop(struct peer *p)
 {
     struct heap *h = p->client->heap;
 
-    for (int i = 0; i < p->n_hosts; i++)
-        heap_free(h, p->hosts[i].name);
-    heap_free(h, p->hosts);
-    p->hosts = NULL;
-    p->n_hosts = 0;
+    for (int i = 0; i < p->hosts.n; i++)
+        heap_free(h, p->hosts.v[i].name);
+    vector_drop(h, &p->hosts);
 }
 
 void peer_moved(struct peer *p, struct slice host, uint16_t port)
 {
-    ASSERT(p->state == PEER_IDLE && p->n_hosts == 1);
-    if (p->hosts[0].port == port && slice_eq(SLICE(p->hosts[0].name), host))
+    ASSERT(p->state == PEER_IDLE && p->hosts.n == 1);
+    if (p->hosts.v[0].port == port && slice_eq(SLICE(p->hosts.v[0].name), host))
         return;
     hosts_drop(p);
     peer_host_add(p, host, port);

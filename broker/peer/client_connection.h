@@ -3,6 +3,7 @@
 #pragma once
 #include "base/check.h"
 #include "base/map.h"
+#include "base/vector.h"
 #include "broker/net/stream.h"
 #include "broker/peer/client.h"
 #include "broker/peer/client_security.h"
@@ -27,8 +28,8 @@ struct peer {
     struct client *client;
     struct list link;
     int32_t node; /* -1: bootstrap, or called by its address */
-    struct peer_host *hosts;
-    int n_hosts, host; /* tried in order */
+    VECTOR(struct peer_host) hosts;
+    int host; /* the next one to try */
     enum peer_state state;
     struct stream stream;
     struct lookup lookup;

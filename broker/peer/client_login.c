@@ -142,7 +142,7 @@ void peer_login(struct peer *p)
     if (login->mechanism == SASL_GSSAPI)
         p->login.gssapi =
             gssapi_new(p->client->heap, &login->kerberos,
-                       arena_printf(&p->login_arena, "%s@%s", login->service, p->hosts[p->host - 1].name));
+                       arena_printf(&p->login_arena, "%s@%s", login->service, p->hosts.v[p->host - 1].name));
     in = proto_new(&SaslHandshakeRequest_type, &p->login_arena, 1);
     in->mechanism = SLICE(sasl_name(login->mechanism));
     login_call(p, API_SaslHandshake, in, handshake_done);

@@ -1,7 +1,7 @@
 # A node that starts for the first time asks the other nodes which cluster they belong to (broker/server/forming.h).
 # Request: Voters is controller.quorum.voters of the node that asks; it is empty if that node won't vote. Clients connect to
 # that node at Host and Port.
-# Response: ClusterId is empty if the node that answers belongs to no cluster yet. Loaded is true if it knows all registered
+# Response: ClusterId is empty if the node that responds belongs to no cluster yet. Loaded is true if it knows all registered
 # nodes. Holder is the host:port of another node that already uses the requested NodeId.
 api NodeIdentity key=28680 versions=0 flexible=0+ listeners=controller
 

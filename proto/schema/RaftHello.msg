@@ -2,7 +2,7 @@
 # VoterId        the expected controller; -1: any, and the connection is closed after the response
 # IncarnationId  a random id of the sender's process. A new process of the same directory ends the connections of the one before
 # Host, Port     where the sender listens. Host is empty if that is the address from which the connection comes; port 0: it can't be reached
-# The response says who has answered, and where the controllers listen that it knows, itself included.
+# The response says which node has responded, and lists the addresses of the controllers that it knows, its own included.
 api RaftHello key=28672 versions=0 flexible=0+ listeners=controller
 
 request

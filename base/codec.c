@@ -38,11 +38,13 @@ enum { SHORT_NS = 8000000, ZSTD_SHORT_WINDOW_LOG_MAX = 23 };
 /* The highest levels may compress less than a megabyte a second, and zstd's tables for them grow with the input. */
 enum { LEVEL_MAX_BYTES = 2 * 1024 * 1024 };
 
-/* Compression levels: min to max are Kafka's range, and `other` is also allowed. Codecs without levels have min > max. At the level
- * `standard` and at levels up to `quick`, compressing a byte takes at most `cost` times as long as decompressing and parsing it. */
 static const struct codec_row {
     const char *name;
-    int min, max, other, standard, quick, cost;
+    int min, max; /* Kafka's range of compression levels; min > max: the codec has no levels */
+    int other;    /* one more level that is allowed */
+    int standard; /* the default level */
+    int quick;    /* the highest level that counts as fast; the default level counts as fast too */
+    int cost; /* at a fast level, compressing takes at most this many times as long as decompressing and parsing */
 } codecs[] = {
     [CODEC_NONE] = {.name = "none", .min = 1, .other = INT_MIN},
     [CODEC_GZIP] = {.name = "gzip",

@@ -9,7 +9,7 @@
 
 enum key_type { KEY_GROUP, KEY_TRANSACTION, KEY_SHARE };
 
-static enum err key_allowed(const struct request *r, int8_t type, struct slice key)
+static enum err key_authorize(const struct request *r, int8_t type, struct slice key)
 {
     switch ((enum key_type)type) {
     case KEY_GROUP:
@@ -41,7 +41,7 @@ static const struct node_view *coordinator_of(const struct request *r, const str
 static void locate_key(struct request *r, const struct cluster_view *view, int8_t type,
                        struct FindCoordinatorResponse_Coordinator *out)
 {
-    enum err err = key_allowed(r, type, out->key);
+    enum err err = key_authorize(r, type, out->key);
     const struct node_view *node = !err ? coordinator_of(r, view, type, out->key) : NULL;
 
     if (!err && !node)
@@ -91,9 +91,9 @@ static bool some_allowed(const struct request *r)
     const struct FindCoordinatorRequest *in = r->in;
 
     if (r->version < 4)
-        return !key_allowed(r, in->key_type, in->key);
+        return key_authorize(r, in->key_type, in->key) == E_OK;
     for (int32_t i = 0; i < in->coordinator_keys.n; i++)
-        if (!key_allowed(r, in->key_type, in->coordinator_keys.v[i]))
+        if (key_authorize(r, in->key_type, in->coordinator_keys.v[i]) == E_OK)
             return true;
     return false;
 }

@@ -1,11 +1,13 @@
 /* Produce. The sections of this file are the steps of a request, in their order:
  *
- *  1. NET   produce() finds each partition in the image, and has the batches checked (produce_batches.h).
+ *  1. NET   produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly checks run
+ *           on the unpacker's thread.
  *  2. NET   batches_checked() sends each DISK loop its shard of the request (replica/scatter.h).
- *  3. DISK  part_append() appends each batch to its partition's log, which wakes the fetches of the followers.
- *  4. DISK  With log.durable, the shard waits for a flush, which it shares with the loop's other appends.
+ *  3. DISK  part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
+ *           Each follower appends what it receives and fetches again (replica/fetcher.c).
+ *  4. DISK  With log.durable or flush.messages, the shard waits for a flush, which it shares with the loop's other appends.
  *  5. DISK  With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
- *           is its acknowledgement: api/fetch_part.c calls partition_fetched(), which raises the high watermark (replica/commit.c).
+ *           is its acknowledgement: api/fetch_part.c calls partition_fetched() in replica/isr.c, which may raise the high watermark.
  *  6. NET   When all shards are back, produce_done() sends the response.
  *
  * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the

@@ -5,12 +5,13 @@
  *        └─────────── request_respond() ◄──── back on the NET loop ◄── messages ─┘ messages to other loops
  *
  * Loop:   a request belongs to the NET loop of its connection. Its handler and all request_*() functions run
- *         there. A handler that needs another loop posts a message that lies in the request's arena. That
- *         loop may read the request and write what the handler lent it, and posts the message back.
+ *         there. A handler that needs another loop calls it (base/call.h), with a message from the request's arena. That
+ *         loop may read the request and write what the handler lent it, until it returns the call.
  * Memory: `in` points into the frame. Both, and everything from `arena`, are valid until the request ends.
  * Limit:  all memory of a request must come from `arena`, or from an arena that has its allowance, such as a shard's. A handler
  *         needs no limits of its own. Once a request has exceeded the allowance, a scatter skips its remaining items, coordinators
- *         and the controller write no records for it, and request_respond() closes its connection.
+ *         and the controller write no records for it, and request_respond() closes its connection. Two exceptions have limits of
+ *         their own: batches that Produce compresses anew, and the lists of aborted transactions in a Fetch.
  * Order:  responses leave a connection in the order of its requests. Each request is ended by exactly one
  *         request_respond(), request_skip() or request_abort().
  * Ends:   when a connection closes, its requests live on until their handlers end them; their responses are
@@ -45,9 +46,10 @@ struct request {
     void *out;      /* the response, filled with defaults */
     /* The response's ThrottleTimeMs. After the response, the connection isn't read for that long (KIP-219). */
     int32_t throttle_ms;
-    void (*on_close)(struct request *r);    /* called if the connection closes while the handler waits */
-    void (*on_shutdown)(struct request *r); /* called at shutdown: respond now instead of waiting */
-    void *state;                            /* for the handler */
+    void (*on_close)(struct request *r); /* called if the connection closes while the handler waits */
+    void (*on_shutdown)(
+        struct request *r); /* the node stops: end the wait, and respond from a later callback */
+    void *state;            /* for the handler */
 
     VECTOR(struct part) ranges; /* file ranges of `records` fields: request_range() */
 

@@ -6,8 +6,10 @@
  *             requests of clients to the active controller
  *   net[2…]   NET loops of clients, num.network.threads: dispatch, handlers (net/, api/)
  *   disk[i]   DISK loops: partitions and their logs                        (replica/, storage/)
- *   reader    DISK loop: reads files ahead for clients that are behind
+ *   reader    DISK loop: reads files ahead for clients that are behind; reloads certificates and limits
  *   unpacker  DISK loop: long work on records, one job at a time           (base/unpacker.h)
+ *
+ * A loop's kind says whether it may block on files (DISK) or has sockets (NET). Elsewhere in broker/, "the DISK loop" means disk[i].
  *
  * Loop:   each loop's struct is used by that loop only, except for fields that never change after the start
  *         (io, heap, loops, ids).
@@ -143,7 +145,7 @@ struct node {
     struct net_loop **net; /* the array moves once, before the first image is published */
     int n_net;
     struct disk_loops *disks;  /* NULL: not a broker, or the metadata isn't loaded yet */
-    struct loop *reader;       /* reads ahead for clients that are behind; owns nothing */
+    struct loop *reader;       /* see the list of loops above */
     struct unpacker *unpacker; /* base/unpacker.h; NULL if `disks` is */
 
     /* shared by the control plane and the data plane */

@@ -1,7 +1,7 @@
 /* Takes a leader's records from the append to the high watermark:
  *
  *     partition_append() ─► the flush of this turn, if one is due ─► partition_advance() ─┬► partition_hw_rose()
- *                                      a follower's next fetch ─► partition_fetched() ───┘
+ *                                      a follower's next fetch ─► partition_fetched() ───┘   (isr.c)
  *
  * All appends of one turn of the DISK loop share one flush. replication.h decides how far the high watermark rises. */
 #include "broker/replica/partitions_internal.h"

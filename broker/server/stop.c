@@ -1,4 +1,6 @@
-/* Stops a node: listeners, coordinators, connections, partitions, and the metadata quorum last. STOP_STAGES has the order. */
+/* Stops a node. SIGTERM begins the stop with server_leave() in register.c, where the controller moves this broker's leaderships to
+ * other brokers. Then, or at once after a fatal error, server_stop() runs STOP_STAGES. A node that leads the metadata quorum doesn't
+ * resign: the other voters hold an election as soon as its port refuses connections. */
 #include "base/unpacker.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"

@@ -67,7 +67,7 @@ class Codec:
 
     def length_kind(self, f, array):
         """The type of the length in front of an array, a string or bytes. None: a varint."""
-        return None if self.flexible and not f.rigid else NUMBERS["int16" if f.kind == "string" and not array else "int32"]
+        return None if self.flexible and not f.never_compact else NUMBERS["int16" if f.kind == "string" and not array else "int32"]
 
     def length(self, f, n, array=False):
         kind = self.length_kind(f, array)

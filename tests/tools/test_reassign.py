@@ -34,9 +34,9 @@ def plan_flags(cluster, topic, new_replicas):
 
 
 def test_execute_moves_replicas_and_prints_a_file_that_reverts_the_move(cluster, tmp_path):
-    """--verify reports the end of the move, and removes its throttle."""
-    def is_throttled():
-        return "throttled" in caught_up(cluster).weir("configs --describe --topic moves").stdout
+    """--verify reports the end of the move, and removes the brokers' throttle."""
+    def is_throttled():  # not the topic's settings: the controller removes those as soon as the move ends
+        return "throttled" in caught_up(cluster).weir("configs --describe --broker 3").stdout
 
     create_topic(cluster, "moves", "--replica-assignment", "1:2,2:3")
     plan = plan_flags(cluster, "moves", [3, 2])

@@ -31,7 +31,7 @@ void call_group_close(struct call_group *g)
     loop_return(call);
 }
 
-static void member_returned(struct msg *call)
+static void on_member_returned(struct msg *call)
 {
     struct member *m = container_of(call, struct member, call);
     struct call_group *g = m->group;
@@ -47,7 +47,7 @@ struct msg *call_group_add(struct call_group *g, void *arg)
     m->group = g;
     m->arg = arg;
     g->pending++;
-    return call_begin(g->here, &m->call, member_returned);
+    return call_begin(g->here, &m->call, on_member_returned);
 }
 
 void *call_arg(struct msg *call)

@@ -67,9 +67,10 @@ struct codec_stream {
     struct slice rest; /* decoded and not yet read, by codec_read() */
     enum err failed;
     bool begun, ended;
-    bool xerial;                            /* snappy */
-    bool block_checksums, content_checksum; /* lz4 */
-    size_t block_max;                       /* lz4 */
+    bool xerial;           /* snappy */
+    bool block_checksums;  /* lz4: a checksum follows each block */
+    bool content_checksum; /* lz4: a checksum follows the last block */
+    size_t block_max;      /* lz4 */
 };
 
 struct codec_cache {
@@ -175,7 +176,7 @@ enum err codec_spend(struct codec_cache *c, size_t bytes)
     return exceeds_byte_limit(c, 0) ? E_BUSY : E_OK;
 }
 
-static bool is_quick(enum codec codec, int level)
+static bool is_quick_level(enum codec codec, int level)
 {
     return level <= codecs[codec].quick || level == codecs[codec].standard ||
            codecs[codec].min > codecs[codec].max;
@@ -186,7 +187,7 @@ enum err codec_spend_compressing(struct codec_cache *c, enum codec codec, int le
     ASSERT((unsigned)codec < CODECS);
     if (!c->short_loop || codec == CODEC_NONE)
         return E_OK;
-    return !is_quick(codec, level) || exceeds_time_limit(c)
+    return !is_quick_level(codec, level) || exceeds_time_limit(c)
                ? E_BUSY
                : codec_spend(c, bytes * (size_t)codecs[codec].cost);
 }
@@ -211,7 +212,7 @@ static void library_free(void *heap, void *p)
     heap_free(heap, p);
 }
 
-static ZSTD_customMem zstd_memory(struct heap *h)
+static ZSTD_customMem zstd_allocator(struct heap *h)
 {
     return (ZSTD_customMem){.customAlloc = zstd_alloc, .customFree = library_free, .opaque = h};
 }
@@ -237,7 +238,7 @@ static void put_be32(uint8_t *p, uint32_t v)
     put_le32(p, __builtin_bswap32(v));
 }
 
-static struct slice skip(struct slice s, size_t n)
+static struct slice skip_bytes(struct slice s, size_t n)
 {
     return slice_of(s.p + n, s.len - n);
 }
@@ -301,7 +302,7 @@ static void gzip_compress(struct codec_cache *c, int level, struct slice in, str
 static const uint8_t xerial_magic[8] = {0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0};
 
 /* Writes Java's block framing: a header (magic, version 1, oldest compatible version 1), then each block after its length. */
-static void snappy_frame(struct slice in, struct bytes *out)
+static void snappy_compress_framed(struct slice in, struct bytes *out)
 {
     uint8_t *head = bytes_more(out, SNAPPY_HEAD_BYTES);
 
@@ -315,7 +316,7 @@ static void snappy_frame(struct slice in, struct bytes *out)
         ASSERT(snappy_compress((const char *)in.p, n, (char *)to + 4, &len) == SNAPPY_OK);
         put_be32(to, (uint32_t)len);
         out->len = before + 4 + len;
-        in = skip(in, n);
+        in = skip_bytes(in, n);
     }
 }
 
@@ -331,7 +332,8 @@ enum {
 #define LZ4_STORED 0x80000000u
 
 /* As in Java, the default level uses the fast compressor and any other level uses LZ4 HC. */
-static int lz4_block(struct codec_cache *c, int level, const uint8_t *from, int n, uint8_t *to, int capacity)
+static int lz4_compress_block(struct codec_cache *c, int level, const uint8_t *from, int n, uint8_t *to,
+                              int capacity)
 {
     if (level == codecs[CODEC_LZ4].standard) {
         if (!c->lz4_state)
@@ -344,7 +346,7 @@ static int lz4_block(struct codec_cache *c, int level, const uint8_t *from, int 
 }
 
 /* Writes independent blocks of 64 KiB. Only the header has a checksum. */
-static void lz4_frame(struct codec_cache *c, int level, struct slice in, struct bytes *out)
+static void lz4_compress_frame(struct codec_cache *c, int level, struct slice in, struct bytes *out)
 {
     uint8_t *head = bytes_more(out, 7);
 
@@ -355,12 +357,13 @@ static void lz4_frame(struct codec_cache *c, int level, struct slice in, struct 
     while (in.len > 0) {
         size_t n = in.len < LZ4_BLOCK_BYTES ? in.len : LZ4_BLOCK_BYTES, before = out->len;
         uint8_t *to = bytes_more(out, 4 + n);
-        int len = lz4_block(c, level, in.p, (int)n, to + 4, (int)n - 1); /* 0: the block is incompressible */
+        int len = lz4_compress_block(c, level, in.p, (int)n, to + 4,
+                                     (int)n - 1); /* 0: the block is incompressible */
         if (len <= 0)
             memcpy(to + 4, in.p, n);
         put_le32(to, len > 0 ? (uint32_t)len : (uint32_t)n | LZ4_STORED);
         out->len = before + 4 + (len > 0 ? (size_t)len : n);
-        in = skip(in, n);
+        in = skip_bytes(in, n);
     }
     put_le32(bytes_more(out, 4), 0);
 }
@@ -370,7 +373,7 @@ static void zstd_compress(struct codec_cache *c, int level, struct slice in, str
     size_t capacity = ZSTD_compressBound(in.len), before = out->len;
 
     if (!c->zstd_out)
-        c->zstd_out = ZSTD_createCCtx_advanced(zstd_memory(c->heap));
+        c->zstd_out = ZSTD_createCCtx_advanced(zstd_allocator(c->heap));
     ASSERT(c->zstd_out && !ZSTD_isError(ZSTD_CCtx_setParameter(c->zstd_out, ZSTD_c_compressionLevel, level)));
     size_t n = ZSTD_compress2(c->zstd_out, bytes_more(out, capacity), capacity, in.p, in.len);
     ASSERT(!ZSTD_isError(n));
@@ -384,7 +387,7 @@ static void zstd_compress(struct codec_cache *c, int level, struct slice in, str
 void codec_compress(struct codec_cache *c, enum codec codec, int level, struct slice in, struct bytes *out)
 {
     ASSERT((unsigned)codec < CODECS && in.len <= INT32_MAX);
-    if (level == INT_MIN || (in.len > LEVEL_MAX_BYTES && !is_quick(codec, level)))
+    if (level == INT_MIN || (in.len > LEVEL_MAX_BYTES && !is_quick_level(codec, level)))
         level = codecs[codec].standard;
     switch (codec) {
     case CODEC_NONE:
@@ -394,10 +397,10 @@ void codec_compress(struct codec_cache *c, enum codec codec, int level, struct s
         gzip_compress(c, level, in, out);
         break;
     case CODEC_SNAPPY:
-        snappy_frame(in, out);
+        snappy_compress_framed(in, out);
         break;
     case CODEC_LZ4:
-        lz4_frame(c, level, in, out);
+        lz4_compress_frame(c, level, in, out);
         break;
     case CODEC_ZSTD:
         zstd_compress(c, level, in, out);
@@ -430,7 +433,7 @@ void codec_close(struct codec_stream *s)
     }
 }
 
-static uint8_t *block_of(struct codec_cache *c, size_t len)
+static uint8_t *reserve_block_buffer(struct codec_cache *c, size_t len)
 {
     if (len > c->block_capacity) {
         heap_free(c->heap, c->block);
@@ -440,7 +443,7 @@ static uint8_t *block_of(struct codec_cache *c, size_t len)
     return c->block;
 }
 
-static uint8_t *chunk_of(struct codec_cache *c)
+static uint8_t *get_chunk_buffer(struct codec_cache *c)
 {
     if (!c->chunk)
         c->chunk = heap_resize(c->heap, NULL, CHUNK_BYTES);
@@ -448,7 +451,7 @@ static uint8_t *chunk_of(struct codec_cache *c)
 }
 
 /* Several gzip members may follow one another. Other bytes after them are ignored, as in Java. */
-static enum err gzip_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
+static enum err gzip_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
     struct inflate_state *z = c->inflate;
 
@@ -461,13 +464,13 @@ static enum err gzip_next(struct codec_cache *c, struct codec_stream *s, struct 
     }
     z->next_in = s->in.p;
     z->avail_in = s->in.len < GZIP_PORTION_BYTES ? (uint32_t)s->in.len : GZIP_PORTION_BYTES;
-    z->next_out = chunk_of(c);
+    z->next_out = get_chunk_buffer(c);
     z->avail_out = CHUNK_BYTES;
     if (isal_inflate(z) != ISAL_DECOMP_OK)
         return E_CORRUPT_MESSAGE;
     *out = slice_of(c->chunk, CHUNK_BYTES - z->avail_out);
     bool moved = z->next_in > s->in.p || out->len > 0;
-    s->in = skip(s->in, (size_t)(z->next_in - s->in.p));
+    s->in = skip_bytes(s->in, (size_t)(z->next_in - s->in.p));
     if (z->block_state == ISAL_BLOCK_FINISH) {
         s->ended = s->in.len < 2 || s->in.p[0] != 0x1f || s->in.p[1] != 0x8b;
         s->begun = false;
@@ -477,7 +480,7 @@ static enum err gzip_next(struct codec_cache *c, struct codec_stream *s, struct 
 }
 
 /* Decompresses one raw snappy block. */
-static enum err snappy_block(struct codec_cache *c, struct slice in, struct slice *out)
+static enum err snappy_decompress_block(struct codec_cache *c, struct slice in, struct slice *out)
 {
     size_t len;
 
@@ -486,37 +489,37 @@ static enum err snappy_block(struct codec_cache *c, struct slice in, struct slic
         return E_CORRUPT_MESSAGE;
     if (exceeds_byte_limit(c, len))
         return E_BUSY;
-    uint8_t *to = block_of(c, len ? len : 1);
+    uint8_t *to = reserve_block_buffer(c, len ? len : 1);
     if (snappy_uncompress((const char *)in.p, in.len, (char *)to, &len) != SNAPPY_OK)
         return E_CORRUPT_MESSAGE;
     *out = slice_of(to, len);
     return E_OK;
 }
 
-static bool is_xerial_head(struct slice s)
+static bool has_xerial_header(struct slice s)
 {
     return s.len >= SNAPPY_HEAD_BYTES && memcmp(s.p, xerial_magic, sizeof(xerial_magic)) == 0;
 }
 
-static enum err snappy_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
+static enum err snappy_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
     if (!s->begun)
-        s->xerial = is_xerial_head(s->in);
+        s->xerial = has_xerial_header(s->in);
     s->begun = true;
     if (!s->xerial) {
         s->ended = true;
-        return snappy_block(c, s->in, out);
+        return snappy_decompress_block(c, s->in, out);
     }
-    while (is_xerial_head(s->in)) /* streams may be concatenated */
-        s->in = skip(s->in, SNAPPY_HEAD_BYTES);
+    while (has_xerial_header(s->in)) /* streams may be concatenated */
+        s->in = skip_bytes(s->in, SNAPPY_HEAD_BYTES);
     s->ended = s->in.len == 0;
     if (s->ended)
         return E_OK;
     if (s->in.len < 4 || get_be32(s->in.p) > s->in.len - 4)
         return E_CORRUPT_MESSAGE;
     struct slice block = slice_of(s->in.p + 4, get_be32(s->in.p));
-    s->in = skip(s->in, 4 + block.len);
-    return snappy_block(c, block, out);
+    s->in = skip_bytes(s->in, 4 + block.len);
+    return snappy_decompress_block(c, block, out);
 }
 
 /* Blocks that depend on earlier ones, and dictionaries, are refused: Java's readers can't read them. */
@@ -533,12 +536,12 @@ static enum err lz4_read_header(struct codec_stream *s)
     s->block_checksums = flags & LZ4_BLOCK_SUM;
     s->content_checksum = flags & LZ4_SUM;
     s->block_max = (size_t)LZ4_BLOCK_BYTES << (2 * (size_class - 4));
-    s->in = skip(s->in, 4 + head + 1);
+    s->in = skip_bytes(s->in, 4 + head + 1);
     return E_OK;
 }
 
 /* Skips the content checksum, as Java does: the record batch has a stronger one. */
-static enum err lz4_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
+static enum err lz4_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
     if (!s->begun && lz4_read_header(s))
         return E_CORRUPT_MESSAGE;
@@ -546,7 +549,7 @@ static enum err lz4_next(struct codec_cache *c, struct codec_stream *s, struct s
     if (s->in.len < 4)
         return E_CORRUPT_MESSAGE;
     uint32_t word = get_le32(s->in.p), len = word & ~LZ4_STORED, sum = s->block_checksums ? 4 : 0;
-    s->in = skip(s->in, 4);
+    s->in = skip_bytes(s->in, 4);
     if (word == 0) {
         s->ended = true;
         return s->content_checksum && s->in.len < 4 ? E_CORRUPT_MESSAGE : E_OK;
@@ -556,20 +559,20 @@ static enum err lz4_next(struct codec_cache *c, struct codec_stream *s, struct s
     struct slice block = slice_of(s->in.p, len);
     if (sum && get_le32(block.p + len) != xxh32(block))
         return E_CORRUPT_MESSAGE;
-    s->in = skip(s->in, len + sum);
+    s->in = skip_bytes(s->in, len + sum);
     *out = block;
     if (word & LZ4_STORED)
         return E_OK;
-    uint8_t *to = block_of(c, s->block_max);
+    uint8_t *to = reserve_block_buffer(c, s->block_max);
     int n = LZ4_decompress_safe((const char *)block.p, (char *)to, (int)len, (int)s->block_max);
     *out = slice_of(to, n > 0 ? (size_t)n : 0);
     return n >= 0 ? E_OK : E_CORRUPT_MESSAGE;
 }
 
-static enum err zstd_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
+static enum err zstd_decompress_next(struct codec_cache *c, struct codec_stream *s, struct slice *out)
 {
     if (!c->zstd_in) {
-        c->zstd_in = ZSTD_createDCtx_advanced(zstd_memory(c->heap));
+        c->zstd_in = ZSTD_createDCtx_advanced(zstd_allocator(c->heap));
         ASSERT(c->zstd_in != NULL);
     }
     if (!s->begun) {
@@ -581,14 +584,14 @@ static enum err zstd_next(struct codec_cache *c, struct codec_stream *s, struct 
     s->begun = true;
     ZSTD_inBuffer from = {.src = s->in.p,
                           .size = s->in.len < ZSTD_PORTION_BYTES ? s->in.len : ZSTD_PORTION_BYTES};
-    ZSTD_outBuffer to = {.dst = chunk_of(c), .size = CHUNK_BYTES};
+    ZSTD_outBuffer to = {.dst = get_chunk_buffer(c), .size = CHUNK_BYTES};
     size_t more = ZSTD_decompressStream(c->zstd_in, &to, &from);
     if (c->short_loop && ZSTD_getErrorCode(more) == ZSTD_error_frameParameter_windowTooLarge)
         return E_BUSY;
     if (ZSTD_isError(more))
         return E_CORRUPT_MESSAGE;
     *out = slice_of(c->chunk, to.pos);
-    s->in = skip(s->in, from.pos);
+    s->in = skip_bytes(s->in, from.pos);
     s->ended = more == 0 && s->in.len == 0; /* frames may be concatenated */
     return from.pos > 0 || to.pos > 0 || s->ended ? E_OK : E_CORRUPT_MESSAGE;
 }
@@ -601,13 +604,13 @@ static enum err decode_next(struct codec_cache *c, struct codec_stream *s, struc
         s->ended = true;
         return E_OK;
     case CODEC_GZIP:
-        return gzip_next(c, s, out);
+        return gzip_decompress_next(c, s, out);
     case CODEC_SNAPPY:
-        return snappy_next(c, s, out);
+        return snappy_decompress_next(c, s, out);
     case CODEC_LZ4:
-        return lz4_next(c, s, out);
+        return lz4_decompress_next(c, s, out);
     case CODEC_ZSTD:
-        return zstd_next(c, s, out);
+        return zstd_decompress_next(c, s, out);
     }
     ASSERT(false);
     return E_CORRUPT_MESSAGE;
@@ -640,7 +643,7 @@ enum err codec_read(struct codec_stream *s, void *to, size_t len, size_t *got)
         size_t n = next.len < len - *got ? next.len : len - *got;
         memcpy((uint8_t *)to + *got, next.p, n);
         *got += n;
-        s->rest = skip(next, n);
+        s->rest = skip_bytes(next, n);
     }
     return E_OK;
 }

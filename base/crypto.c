@@ -3,7 +3,7 @@
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
 
-static const EVP_MD *method(enum digest d)
+static const EVP_MD *openssl_digest(enum digest d)
 {
     return d == DIGEST_SHA512 ? EVP_sha512() : EVP_sha256();
 }
@@ -15,18 +15,20 @@ size_t digest_len(enum digest d)
 
 void digest_make(enum digest d, struct slice in, uint8_t *to)
 {
-    ASSERT(EVP_Digest(in.p, in.len, to, NULL, method(d), NULL));
+    ASSERT(EVP_Digest(in.p, in.len, to, NULL, openssl_digest(d), NULL));
 }
 
 void hmac_make(enum digest d, struct slice key, struct slice in, uint8_t *to)
 {
-    ASSERT(HMAC(method(d), key.len ? key.p : (const uint8_t *)"", (int)key.len, in.p, in.len, to, NULL));
+    ASSERT(
+        HMAC(openssl_digest(d), key.len ? key.p : (const uint8_t *)"", (int)key.len, in.p, in.len, to, NULL));
 }
 
 void password_stretch(enum digest d, struct slice password, struct slice salt, int iterations, uint8_t *to)
 {
-    ASSERT(iterations > 0 && PKCS5_PBKDF2_HMAC((const char *)password.p, (int)password.len, salt.p,
-                                               (int)salt.len, iterations, method(d), (int)digest_len(d), to));
+    ASSERT(iterations > 0 &&
+           PKCS5_PBKDF2_HMAC((const char *)password.p, (int)password.len, salt.p, (int)salt.len, iterations,
+                             openssl_digest(d), (int)digest_len(d), to));
 }
 
 void scram_keys_make(enum digest d, struct slice stretched, uint8_t *stored, uint8_t *server)
@@ -62,7 +64,7 @@ void base64_add(struct bytes *to, struct slice in)
     }
 }
 
-static int digit_of(uint8_t c)
+static int base64_digit_value(uint8_t c)
 {
     const char *at = c ? strchr(digits, c) : NULL;
 
@@ -81,7 +83,7 @@ struct slice base64_read(struct arena *a, struct slice text)
         return SLICE_NULL;
     out = slice_of(arena_alloc(a, text.len * 3 / 4 + 1), 0);
     for (size_t i = 0; i < text.len && out.p; i++) {
-        int d = digit_of(text.p[i]);
+        int d = base64_digit_value(text.p[i]);
 
         if (d < 0)
             return SLICE_NULL;

@@ -42,4 +42,4 @@ bool authority_issue(struct slice authority, const char *name, const char *hosts
 /* Extracts the authority's public certificate. False: the authority isn't valid. */
 bool authority_certificate(struct slice authority, struct bytes *certificate);
 /* Derives a secret of digest_len(DIGEST_SHA256) bytes from the authority's private key. False: the authority isn't valid. */
-bool authority_secret(struct slice authority, const char *purpose, uint8_t to[DIGEST_MAX]);
+bool authority_derive_secret(struct slice authority, const char *purpose, uint8_t to[DIGEST_MAX]);

@@ -13,7 +13,7 @@ struct issuer {
 };
 
 /* Refuses encrypted keys: there is no terminal to type their password. */
-static int no_password(char *to, int capacity, int writing, void *arg)
+static int refuse_password_prompt(char *to, int capacity, int writing, void *arg)
 {
     (void)to, (void)capacity, (void)writing, (void)arg;
     return 0;
@@ -30,15 +30,15 @@ static bool issuer_read(struct slice pem, struct issuer *out)
 {
     BIO *in = BIO_new_mem_buf(pem.p, (int)pem.len);
 
-    out->key = PEM_read_bio_PrivateKey(in, NULL, no_password, NULL);
+    out->key = PEM_read_bio_PrivateKey(in, NULL, refuse_password_prompt, NULL);
     BIO_free(in);
     in = BIO_new_mem_buf(pem.p, (int)pem.len);
-    out->certificate = PEM_read_bio_X509(in, NULL, no_password, NULL);
+    out->certificate = PEM_read_bio_X509(in, NULL, refuse_password_prompt, NULL);
     BIO_free(in);
     return out->key && out->certificate && X509_check_private_key(out->certificate, out->key) == 1;
 }
 
-static void bio_take(BIO *from, struct bytes *to)
+static void copy_and_free_bio(BIO *from, struct bytes *to)
 {
     char *text;
     long len = BIO_get_mem_data(from, &text);
@@ -75,7 +75,7 @@ static bool extensions_add(X509 *x, X509 *issuer, const char *hosts)
 }
 
 /* Derives the serial number from the new key, which makes it unique within the authority. */
-static void serial_set(X509 *x)
+static void set_serial_number(X509 *x)
 {
     uint8_t digest[EVP_MAX_MD_SIZE];
     uint64_t serial = 0;
@@ -87,8 +87,8 @@ static void serial_set(X509 *x)
     ASSERT(ASN1_INTEGER_set_uint64(X509_get_serialNumber(x), serial >> 1 | 1));
 }
 
-static bool issue(const char *name, const char *hosts, int64_t now_s, const struct issuer *by,
-                  struct bytes *key_to, struct bytes *certificate_to)
+static bool issue_certificate(const char *name, const char *hosts, int64_t now_s, const struct issuer *by,
+                              struct bytes *key_to, struct bytes *certificate_to)
 {
     EVP_PKEY *key = EVP_EC_gen("P-256");
     X509 *x = X509_new(), *issuer = by ? by->certificate : x;
@@ -96,7 +96,7 @@ static bool issue(const char *name, const char *hosts, int64_t now_s, const stru
     bool ok;
 
     ASSERT(key && x && X509_set_version(x, X509_VERSION_3) && X509_set_pubkey(x, key));
-    serial_set(x);
+    set_serial_number(x);
     ASN1_TIME_set(X509_getm_notBefore(x), (time_t)(now_s - DAY_S)); /* allows for clock skew */
     ASN1_TIME_set(X509_getm_notAfter(x), (time_t)(now_s + (int64_t)VALID_DAYS * DAY_S));
     ok = X509_NAME_add_entry_by_txt(X509_get_subject_name(x), "CN", MBSTRING_UTF8, (const uint8_t *)name, -1,
@@ -106,10 +106,10 @@ static bool issue(const char *name, const char *hosts, int64_t now_s, const stru
     if (ok) {
         out = BIO_new(BIO_s_mem());
         ASSERT(PEM_write_bio_PrivateKey(out, key, NULL, NULL, 0, NULL, NULL));
-        bio_take(out, key_to);
+        copy_and_free_bio(out, key_to);
         out = BIO_new(BIO_s_mem());
         ASSERT(PEM_write_bio_X509(out, x));
-        bio_take(out, certificate_to);
+        copy_and_free_bio(out, certificate_to);
     }
     X509_free(x);
     EVP_PKEY_free(key);
@@ -122,7 +122,7 @@ void authority_create(const char *name, int64_t now_s, struct bytes *pem)
     struct bytes certificate;
 
     bytes_init(&certificate, pem->heap);
-    ASSERT(issue(name, NULL, now_s, NULL, pem, &certificate));
+    ASSERT(issue_certificate(name, NULL, now_s, NULL, pem, &certificate));
     bytes_add(pem, certificate.p, certificate.len);
     bytes_drop(&certificate);
 }
@@ -131,7 +131,7 @@ bool authority_issue(struct slice authority, const char *name, const char *hosts
                      struct bytes *key, struct bytes *certificate)
 {
     struct issuer by;
-    bool ok = issuer_read(authority, &by) && issue(name, hosts, now_s, &by, key, certificate);
+    bool ok = issuer_read(authority, &by) && issue_certificate(name, hosts, now_s, &by, key, certificate);
 
     issuer_drop(&by);
     return ok;
@@ -144,12 +144,12 @@ bool authority_certificate(struct slice authority, struct bytes *certificate)
     BIO *out = BIO_new(BIO_s_mem());
 
     ASSERT(!ok || PEM_write_bio_X509(out, by.certificate));
-    bio_take(out, certificate);
+    copy_and_free_bio(out, certificate);
     issuer_drop(&by);
     return ok;
 }
 
-bool authority_secret(struct slice authority, const char *purpose, uint8_t to[DIGEST_MAX])
+bool authority_derive_secret(struct slice authority, const char *purpose, uint8_t to[DIGEST_MAX])
 {
     struct issuer by;
     uint8_t *key = NULL;

@@ -86,7 +86,7 @@ void public_key_drop(struct public_key *k)
 
 /* A token has the two numbers of an elliptic-curve signature
  * one after the other. OpenSSL expects them in DER. */
-static size_t der_of(const struct public_key *k, struct slice signature, uint8_t to[SIGNATURE_MAX])
+static size_t signature_to_der(const struct public_key *k, struct slice signature, uint8_t to[SIGNATURE_MAX])
 {
     ECDSA_SIG *s = ECDSA_SIG_new();
     uint8_t *at = to;
@@ -117,7 +117,7 @@ bool signature_is_valid(const struct public_key *k, struct slice algorithm, stru
         if (slice_eq(algorithm, SLICE(known[i].name)) && known[i].half == k->half)
             digest = known[i].digest();
     if (digest && k->half)
-        signature = slice_of(der, der_of(k, signature, der));
+        signature = slice_of(der, signature_to_der(k, signature, der));
     if (!digest || signature.len == 0)
         return false;
     ctx = EVP_MD_CTX_new();

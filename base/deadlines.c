@@ -10,26 +10,26 @@ void deadlines_drop(struct deadlines *ds)
     vector_drop(ds->heap, ds);
 }
 
-static void put(struct deadlines *ds, int at, struct deadline *d)
+static void put_in_slot(struct deadlines *ds, int at, struct deadline *d)
 {
     ds->v[at] = d;
     d->at = at + 1;
 }
 
 /* Stores d in the free slot `at` of the binary heap, and sifts it up or down to its place. */
-static void sift(struct deadlines *ds, int at, struct deadline *d)
+static void sift_into_place(struct deadlines *ds, int at, struct deadline *d)
 {
     for (; at > 0 && ds->v[(at - 1) / 2]->ms > d->ms; at = (at - 1) / 2)
-        put(ds, at, ds->v[(at - 1) / 2]);
+        put_in_slot(ds, at, ds->v[(at - 1) / 2]);
     for (int next = 2 * at + 1; next < ds->n; next = 2 * at + 1) {
         if (next + 1 < ds->n && ds->v[next + 1]->ms < ds->v[next]->ms)
             next++;
         if (ds->v[next]->ms >= d->ms)
             break;
-        put(ds, at, ds->v[next]);
+        put_in_slot(ds, at, ds->v[next]);
         at = next;
     }
-    put(ds, at, d);
+    put_in_slot(ds, at, d);
 }
 
 static void remove_deadline(struct deadlines *ds, struct deadline *d)
@@ -39,7 +39,7 @@ static void remove_deadline(struct deadlines *ds, struct deadline *d)
 
     d->at = 0;
     if (last != d)
-        sift(ds, at, last);
+        sift_into_place(ds, at, last);
 }
 
 void deadline_set(struct deadlines *ds, struct deadline *d, int64_t ms)
@@ -51,11 +51,11 @@ void deadline_set(struct deadlines *ds, struct deadline *d, int64_t ms)
     }
     d->ms = ms;
     if (d->at) {
-        sift(ds, d->at - 1, d);
+        sift_into_place(ds, d->at - 1, d);
         return;
     }
     *vector_add(ds->heap, ds) = d;
-    sift(ds, ds->n - 1, d);
+    sift_into_place(ds, ds->n - 1, d);
 }
 
 void deadline_set_earlier(struct deadlines *ds, struct deadline *d, int64_t ms)

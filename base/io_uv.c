@@ -38,7 +38,7 @@ static sigset_t stop_signals(void)
 }
 
 /* Raises the soft limit of open files to the hard limit, and returns it. */
-static int files_max_raise(void)
+static int raise_open_files_limit(void)
 {
     struct rlimit r;
 
@@ -100,7 +100,7 @@ int64_t io_memory_max(struct io *io)
 
 /* NOTIFY_SOCKET is a path, or the name of an abstract socket. The name begins with @, which stands for a zero
  * byte. */
-static int notify_socket(void)
+static int connect_notify_socket(void)
 {
     const char *path = getenv("NOTIFY_SOCKET");
     struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -144,12 +144,12 @@ struct io *io_uv_new(void)
     struct heap *heap = heap_new(false);
     struct io *io = heap_alloc(heap, sizeof(*io));
     io->heap = heap;
-    io->files_max = files_max_raise();
+    io->files_max = raise_open_files_limit();
     io->memory_max = memory_max_read();
     io->trace = trace_new(heap);
     ASSERT(pthread_mutex_init(&io->lock, NULL) == 0);
     list_init(&io->loops);
-    io->notify_fd = notify_socket();
+    io->notify_fd = connect_notify_socket();
     io->all_stopped_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     io->signal_fd = io->all_stopped_fd < 0 ? -1 : signalfd(-1, &stop, SFD_CLOEXEC);
     if (io->signal_fd < 0)
@@ -159,7 +159,7 @@ struct io *io_uv_new(void)
 }
 
 /* From now on, signals end the process as usual. */
-static void signals_default(const sigset_t *set)
+static void unblock_signals(const sigset_t *set)
 {
     ASSERT(pthread_sigmask(SIG_UNBLOCK, set, NULL) == 0);
 }
@@ -170,7 +170,7 @@ static void on_signal(struct io *io, const struct signalfd_siginfo *info, const 
     struct loop *loop = io->stop_loop;
     struct msg *stop = io->stop;
     io->stop = NULL;
-    signals_default(set);
+    unblock_signals(set);
     if (stop)
         loop_post(loop, stop, stop->run); /* under the lock, so that io_on_stop() can't return first */
     pthread_mutex_unlock(&io->lock);
@@ -178,7 +178,7 @@ static void on_signal(struct io *io, const struct signalfd_siginfo *info, const 
         ASSERT(raise((int)info->ssi_signo) == 0);
 }
 
-static bool any_running(struct io *io)
+static bool is_any_loop_running(struct io *io)
 {
     pthread_mutex_lock(&io->lock);
     bool any = io->running > 0;
@@ -194,7 +194,7 @@ void io_uv_run(struct io *io)
                           {.fd = io->signal_fd, .events = POLLIN}};
     uint64_t count;
 
-    while (any_running(io)) {
+    while (is_any_loop_running(io)) {
         int n = poll(v, 2, -1);
         ASSERT(n > 0 || errno == EINTR);
         if (n > 0 && v[1].revents && read(io->signal_fd, &info, sizeof(info)) == sizeof(info))
@@ -316,7 +316,7 @@ static bool log_writer_is_ending(struct log_writer *log)
 }
 
 /* If the pipe is full, waits for its reader. If the disk is full, retries until the process ends. */
-static void write_all(struct log_writer *log, struct slice text)
+static void write_all_to_stderr(struct log_writer *log, struct slice text)
 {
     while (text.len > 0) {
         ssize_t n = write(STDERR_FILENO, text.p, text.len);
@@ -333,7 +333,7 @@ static void write_all(struct log_writer *log, struct slice text)
     }
 }
 
-static void *log_writer_run(void *arg)
+static void *log_writer_thread_main(void *arg)
 {
     struct io *io = arg;
     struct log_writer *log = &io->log;
@@ -352,7 +352,7 @@ static void *log_writer_run(void *arg)
             bytes_printf(&taken, "(%llu lines were dropped here)\n", (unsigned long long)log->dropped);
         log->dropped = log->droppable = 0;
         pthread_mutex_unlock(&log->lock);
-        write_all(log, bytes_slice(&taken));
+        write_all_to_stderr(log, bytes_slice(&taken));
         if (taken.capacity > 2 * LOG_DROPPABLE_MAX)
             bytes_drop(&taken);
         text = taken;
@@ -384,7 +384,7 @@ void log_writer_end(struct io *io)
     if (log->started)
         ASSERT(pthread_join(log->thread, NULL) == 0);
     else
-        log_writer_run(io);
+        log_writer_thread_main(io);
     bytes_drop(&log->waiting);
     bytes_drop(&log->newest);
     pthread_cond_destroy(&log->has_lines);
@@ -397,7 +397,7 @@ static void log_writer_add(struct io *io, int priority, struct slice line, bool 
 
     pthread_mutex_lock(&log->lock); /* never held during a write */
     if (!log->started)              /* if pthread_create() fails, the next line tries again */
-        log->started = pthread_create(&log->thread, NULL, log_writer_run, io) == 0;
+        log->started = pthread_create(&log->thread, NULL, log_writer_thread_main, io) == 0;
     bytes_add_line(&log->newest, line, RECENT_LOG_BYTES);
     if (droppable && log->droppable + line.len + 1 > LOG_DROPPABLE_MAX) {
         log->dropped++;

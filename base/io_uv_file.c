@@ -63,7 +63,7 @@ static void assert_may_block(void)
     ASSERT(!loop_current() || loop_current()->kind == LOOP_DISK);
 }
 
-static enum err of_result(int result)
+static enum err err_of_syscall(int result)
 {
     return result == 0 ? E_OK : err_of_errno(errno);
 }
@@ -117,7 +117,7 @@ void file_unref(struct file *f)
 enum err file_size(const struct file *f, int64_t *size)
 {
     struct stat st;
-    enum err err = of_result(fstat(f->fd, &st));
+    enum err err = err_of_syscall(fstat(f->fd, &st));
 
     *size = err ? 0 : st.st_size;
     return err;
@@ -162,7 +162,7 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
 }
 
 /* Fills iov with the next pieces of v, skipping the first `skip` bytes. Returns their number. */
-static int gather(const struct slice *v, int n, size_t skip, struct iovec *iov)
+static int fill_iovecs(const struct slice *v, int n, size_t skip, struct iovec *iov)
 {
     int k = 0;
 
@@ -184,7 +184,7 @@ enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
     int k;
 
     assert_may_block();
-    while ((k = gather(v, n, written, iov)) > 0) {
+    while ((k = fill_iovecs(v, n, written, iov)) > 0) {
         ssize_t w = pwritev(f->fd, iov, k, at);
         if (w < 0 && errno == EINTR)
             continue;
@@ -200,11 +200,11 @@ enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
 enum err file_resize(struct file *f, int64_t size)
 {
     assert_may_block();
-    return of_result(ftruncate(f->fd, size));
+    return err_of_syscall(ftruncate(f->fd, size));
 }
 
 /* Returns true if every page is in memory. mincore() reports that for many pages at once, but needs a mapping. */
-static bool is_warm(struct file *f, int64_t at, size_t len)
+static bool is_in_page_cache(struct file *f, int64_t at, size_t len)
 {
     const int64_t page = sysconf(_SC_PAGESIZE), end = at + (int64_t)len;
     uint8_t in[PAGES_AT_ONCE];
@@ -231,7 +231,7 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     enum err err = E_OK;
 
     assert_may_block();
-    if (is_warm(f, at, len))
+    if (is_in_page_cache(f, at, len))
         return E_OK;
     (void)!readahead(f->fd, at, len); /* only a hint */
     for (size_t done = 0; done < len && got == sizeof(scratch) && !err; done += got)
@@ -239,9 +239,9 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     return err;
 }
 
-static enum err sync_result(struct file *f, int result)
+static enum err record_sync_result(struct file *f, int result)
 {
-    enum err err = of_result(result);
+    enum err err = err_of_syscall(result);
 
     if (err)
         atomic_store(&f->sync_failed, true);
@@ -249,9 +249,9 @@ static enum err sync_result(struct file *f, int result)
 }
 
 /* Syncs the file system of v[at], and so all files on it. */
-static enum err sync_fs(struct file *const *v, int n, int at)
+static enum err sync_file_system(struct file *const *v, int n, int at)
 {
-    enum err err = of_result(syncfs(v[at]->fd));
+    enum err err = err_of_syscall(syncfs(v[at]->fd));
 
     for (int i = at; i < n && err; i++)
         if (v[i]->dev == v[at]->dev)
@@ -259,7 +259,7 @@ static enum err sync_fs(struct file *const *v, int n, int at)
     return err;
 }
 
-static int count_fs(struct file *const *v, int n, dev_t dev)
+static int count_files_on_device(struct file *const *v, int n, dev_t dev)
 {
     int count = 0;
 
@@ -280,12 +280,12 @@ enum err file_sync(struct file *const *v, int n)
             one = E_IO;
         } else if (any && v[i]->dev == whole) {
             continue;
-        } else if (n - i >= SYNCFS_FROM && count_fs(v + i, n - i, v[i]->dev) >= SYNCFS_FROM) {
-            one = sync_fs(v, n, i);
+        } else if (n - i >= SYNCFS_FROM && count_files_on_device(v + i, n - i, v[i]->dev) >= SYNCFS_FROM) {
+            one = sync_file_system(v, n, i);
             whole = v[i]->dev;
             any = true;
         } else {
-            one = sync_result(v[i], fdatasync(v[i]->fd));
+            one = record_sync_result(v[i], fdatasync(v[i]->fd));
         }
         err = err ? err : one;
     }
@@ -301,9 +301,9 @@ enum err file_write_back(struct file *f)
 
     assert_may_block();
     for (int64_t at = 0; at < end && !err; at += WRITE_BACK_BYTES)
-        err = sync_result(f, sync_file_range(f->fd, at, WRITE_BACK_BYTES,
-                                             SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
-                                                 SYNC_FILE_RANGE_WAIT_AFTER));
+        err = record_sync_result(f, sync_file_range(f->fd, at, WRITE_BACK_BYTES,
+                                                    SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
+                                                        SYNC_FILE_RANGE_WAIT_AFTER));
     return err;
 }
 
@@ -358,7 +358,7 @@ enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
 enum err dir_make(struct io *io, const char *path)
 {
     assert_may_block();
-    return of_result(mkdir(path, DIR_MODE));
+    return err_of_syscall(mkdir(path, DIR_MODE));
 }
 
 enum err dir_sync(struct io *io, const char *path)
@@ -367,7 +367,7 @@ enum err dir_sync(struct io *io, const char *path)
     int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return err_of_errno(errno);
-    enum err err = of_result(fsync(fd));
+    enum err err = err_of_syscall(fsync(fd));
     close(fd);
     return err;
 }
@@ -375,10 +375,10 @@ enum err dir_sync(struct io *io, const char *path)
 enum err path_move(struct io *io, const char *from, const char *to)
 {
     assert_may_block();
-    return of_result(rename(from, to));
+    return err_of_syscall(rename(from, to));
 }
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
+static int remove_visited_path(const char *path, const struct stat *st, int type, struct FTW *ftw)
 {
     return remove(path);
 }
@@ -386,7 +386,7 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
 enum err path_remove(struct io *io, const char *path)
 {
     assert_may_block();
-    return of_result(nftw(path, remove_one, FTW_FDS, FTW_DEPTH | FTW_PHYS));
+    return err_of_syscall(nftw(path, remove_visited_path, FTW_FDS, FTW_DEPTH | FTW_PHYS));
 }
 
 enum err path_space(struct io *io, const char *path, int64_t *bytes_free, int64_t *bytes)
@@ -419,7 +419,7 @@ enum err path_lock(struct io *io, const char *path, struct file **out)
     return err;
 }
 
-static struct addr addr_of(const struct sockaddr *sa, uint16_t port)
+static struct addr addr_from_sockaddr(const struct sockaddr *sa, uint16_t port)
 {
     struct addr a = {.port = port, .ip = {[10] = 0xff, [11] = 0xff}};
 
@@ -430,7 +430,7 @@ static struct addr addr_of(const struct sockaddr *sa, uint16_t port)
     return a;
 }
 
-enum err addr_find(struct io *io, const char *host, uint16_t port, struct addr *v, int max, int *n)
+enum err addr_resolve(struct io *io, const char *host, uint16_t port, struct addr *v, int max, int *n)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_family = AF_UNSPEC}, *found;
 
@@ -441,7 +441,7 @@ enum err addr_find(struct io *io, const char *host, uint16_t port, struct addr *
         return error == EAI_AGAIN ? E_TIMEOUT : error == EAI_SYSTEM ? err_of_errno(errno) : E_NOENT;
     for (struct addrinfo *it = found; it && *n < max; it = it->ai_next)
         if (it->ai_family == AF_INET || it->ai_family == AF_INET6)
-            v[(*n)++] = addr_of(it->ai_addr, port);
+            v[(*n)++] = addr_from_sockaddr(it->ai_addr, port);
     freeaddrinfo(found);
     return *n ? E_OK : E_NOENT;
 }

@@ -100,9 +100,10 @@ _Noreturn void start_failed(const char *what, int error);
 void net_start(struct loop *loop);
 void net_wait(struct loop *loop, int64_t until); /* handles socket events until then; INT64_MAX: no limit */
 void net_flush(struct loop *loop);
-bool net_busy(const struct loop *loop); /* true if the next turn has work, so the loop must not sleep */
+bool net_has_pending_work(
+    const struct loop *loop); /* true if the next turn has work, so the loop must not sleep */
 void net_close_all(struct loop *loop);
-bool net_empty(const struct loop *loop); /* no connection, no listener */
+bool net_has_no_sockets(const struct loop *loop); /* no connection, no listener */
 void net_end(struct loop *loop);
 
 void log_writer_init(struct io *io);

@@ -43,7 +43,7 @@ static gss_OID_desc krb5 = {9, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x02"},
                     host_service = {10, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x01\x04"},
                     principal_name = {10, "\x2a\x86\x48\x86\xf7\x12\x01\x02\x02\x01"};
 
-static void load(void)
+static void load_gssapi_library(void)
 {
     void *so = dlopen("libgssapi_krb5.so.2", RTLD_NOW | RTLD_LOCAL);
 
@@ -60,15 +60,16 @@ static void load(void)
     FUNCTIONS(FIND)
 }
 
-static bool loaded(struct bytes *why)
+/* Returns false, with the reason in `why`, if the Kerberos library can't be loaded. */
+static bool ensure_library_loaded(struct bytes *why)
 {
-    ASSERT(pthread_once(&lib.once, load) == 0);
+    ASSERT(pthread_once(&lib.once, load_gssapi_library) == 0);
     if (lib.why[0])
         bytes_printf(why, "%s", lib.why);
     return !lib.why[0];
 }
 
-static void reason_add(struct bytes *why, OM_uint32 code, int type)
+static void append_gss_status_text(struct bytes *why, OM_uint32 code, int type)
 {
     OM_uint32 minor, more = 0;
     gss_buffer_desc text;
@@ -81,31 +82,31 @@ static void reason_add(struct bytes *why, OM_uint32 code, int type)
     } while (more);
 }
 
-static enum err failed(struct bytes *why, OM_uint32 major, OM_uint32 minor)
+static enum err explain_gss_error(struct bytes *why, OM_uint32 major, OM_uint32 minor)
 {
     int32_t code = (int32_t)minor;
 
     if (minor) /* the minor code is more specific */
-        reason_add(why, minor, GSS_C_MECH_CODE);
+        append_gss_status_text(why, minor, GSS_C_MECH_CODE);
     else
-        reason_add(why, major, GSS_C_GSS_CODE);
+        append_gss_status_text(why, major, GSS_C_GSS_CODE);
     if (code == KRB5KRB_AP_ERR_SKEW)
         bytes_printf(why, "; synchronize the clocks of the machines");
     return code == KRB5KRB_AP_ERR_REPEAT || code == KRB5KRB_AP_ERR_TKT_NYV ? E_BUSY
                                                                            : E_SASL_AUTHENTICATION_FAILED;
 }
 
-static enum err name_read(const char *text, gss_OID type, gss_name_t *out, struct bytes *why)
+static enum err import_gss_name(const char *text, gss_OID type, gss_name_t *out, struct bytes *why)
 {
     gss_buffer_desc buffer = {.length = strlen(text), .value = (void *)(uintptr_t)text};
     OM_uint32 minor, major = lib.gss_import_name(&minor, &buffer, type, out);
 
-    return GSS_ERROR(major) ? failed(why, major, minor) : E_OK;
+    return GSS_ERROR(major) ? explain_gss_error(why, major, minor) : E_OK;
 }
 
 /* A client with a keytab uses it to get tickets on demand, and caches them in memory. */
-static enum err credential_take(const struct kerberos_login *l, bool server, gss_cred_id_t *out,
-                                struct bytes *why)
+static enum err acquire_credential(const struct kerberos_login *l, bool server, gss_cred_id_t *out,
+                                   struct bytes *why)
 {
     gss_key_value_element_desc v[2];
     gss_key_value_set_desc from = {.count = 0, .elements = v};
@@ -113,7 +114,7 @@ static enum err credential_take(const struct kerberos_login *l, bool server, gss
     gss_OID_set_desc mechanisms = {.count = 1, .elements = &krb5};
     gss_name_t name = GSS_C_NO_NAME;
     OM_uint32 major, minor, ignored;
-    enum err err = l->principal ? name_read(l->principal, &principal_name, &name, why) : E_OK;
+    enum err err = l->principal ? import_gss_name(l->principal, &principal_name, &name, why) : E_OK;
 
     if (err)
         return err;
@@ -131,7 +132,7 @@ static enum err credential_take(const struct kerberos_login *l, bool server, gss
     if (!GSS_ERROR(major))
         return E_OK;
     if (server || l->has_tickets || (int32_t)minor != KRB5_FCC_NOFILE)
-        return failed(why, major, minor);
+        return explain_gss_error(why, major, minor);
     bytes_printf(why, "the keytab %s has no key of %s", l->keytab, l->principal);
     return E_SASL_AUTHENTICATION_FAILED;
 }
@@ -151,9 +152,9 @@ enum err kerberos_check(struct io *io, const struct kerberos_login *login, struc
     enum err err;
 
     (void)io;
-    if (!loaded(why) || !keytab_is_readable(login, why))
+    if (!ensure_library_loaded(why) || !keytab_is_readable(login, why))
         return E_NOENT;
-    err = credential_take(login, true, &credential, why);
+    err = acquire_credential(login, true, &credential, why);
     if (credential)
         lib.gss_release_cred(&minor, &credential);
     return err;
@@ -164,17 +165,18 @@ static enum err context_new(struct kerberos *k, struct bytes *why)
     struct context *c;
     enum err err;
 
-    if (!loaded(why) || !keytab_is_readable(k->login, why))
+    if (!ensure_library_loaded(why) || !keytab_is_readable(k->login, why))
         return E_SASL_AUTHENTICATION_FAILED;
     k->impl = c = heap_alloc(k->io->heap, sizeof(*c));
-    err = credential_take(k->login, !k->service, &c->credential, why);
+    err = acquire_credential(k->login, !k->service, &c->credential, why);
     if (!err && k->service)
-        err = name_read(k->service, &host_service, &c->service, why);
+        err = import_gss_name(k->service, &host_service, &c->service, why);
     return err;
 }
 
-static enum err step(struct kerberos *k, struct slice token, struct bytes *out, bool *ready,
-                     struct bytes *why)
+/* Handles the peer's token and appends ours to `out`. Sets *ready when the GSSAPI handshake is complete. */
+static enum err exchange_token(struct kerberos *k, struct slice token, struct bytes *out, bool *ready,
+                               struct bytes *why)
 {
     enum err err = k->impl ? E_OK : context_new(k, why);
     gss_buffer_desc in = {.length = token.len, .value = token.p}, response = GSS_C_EMPTY_BUFFER;
@@ -194,7 +196,7 @@ static enum err step(struct kerberos *k, struct slice token, struct bytes *out, 
         bytes_add(out, response.value, response.length);
     lib.gss_release_buffer(&ignored, &response);
     *ready = major == GSS_S_COMPLETE;
-    return GSS_ERROR(major) ? failed(why, major, minor) : E_OK;
+    return GSS_ERROR(major) ? explain_gss_error(why, major, minor) : E_OK;
 }
 
 enum err kerberos_step(struct kerberos *k, struct slice token, struct bytes *out, bool *ready,
@@ -205,7 +207,7 @@ enum err kerberos_step(struct kerberos *k, struct slice token, struct bytes *out
 
     if (fetches)
         pthread_mutex_lock(&lib.tickets);
-    err = step(k, token, out, ready, why);
+    err = exchange_token(k, token, out, ready, why);
     if (fetches)
         pthread_mutex_unlock(&lib.tickets);
     return err;
@@ -219,7 +221,7 @@ enum err kerberos_seal(struct kerberos *k, struct slice message, struct bytes *o
 
     bytes_add(out, sealed.value, sealed.length);
     lib.gss_release_buffer(&ignored, &sealed);
-    return GSS_ERROR(major) ? failed(why, major, minor) : E_OK;
+    return GSS_ERROR(major) ? explain_gss_error(why, major, minor) : E_OK;
 }
 
 enum err kerberos_unseal(struct kerberos *k, struct slice sealed, struct bytes *out, struct bytes *why)
@@ -230,10 +232,10 @@ enum err kerberos_unseal(struct kerberos *k, struct slice sealed, struct bytes *
 
     bytes_add(out, message.value, message.length);
     lib.gss_release_buffer(&ignored, &message);
-    return GSS_ERROR(major) ? failed(why, major, minor) : E_OK;
+    return GSS_ERROR(major) ? explain_gss_error(why, major, minor) : E_OK;
 }
 
-static void name_add(gss_name_t name, struct bytes *out)
+static void append_gss_name(gss_name_t name, struct bytes *out)
 {
     gss_buffer_desc text = GSS_C_EMPTY_BUFFER;
     OM_uint32 minor;
@@ -251,13 +253,13 @@ void kerberos_client(struct kerberos *k, struct bytes *principal, struct bytes *
     OM_uint32 minor;
     uint8_t *at;
 
-    name_add(c->client, principal);
+    append_gss_name(c->client, principal);
     /* Find this machine's default realm by canonicalizing a principal that has no realm. */
     bytes_init(&ignored, k->io->heap);
     bytes_init(&text, k->io->heap);
-    if (!name_read("x", &principal_name, &any, &ignored) &&
+    if (!import_gss_name("x", &principal_name, &any, &ignored) &&
         !GSS_ERROR(lib.gss_canonicalize_name(&minor, any, &krb5, &full)))
-        name_add(full, &text);
+        append_gss_name(full, &text);
     at = text.len ? memchr(text.p, '@', text.len) : NULL;
     if (at)
         bytes_add(realm, at + 1, text.len - (size_t)(at + 1 - text.p));

@@ -53,7 +53,7 @@ static void futex_wait(_Atomic uint32_t *word, uint32_t value, int64_t until)
             FUTEX_BITSET_MATCH_ANY);
 }
 
-static void wake(struct loop *loop)
+static void wake_thread(struct loop *loop)
 {
     uint64_t one = 1;
 
@@ -82,7 +82,7 @@ void loop_post(struct loop *to, struct msg *msg, msg_fn run)
 {
     msg->run = run;
     if (mail_push(to, msg, true))
-        wake(to);
+        wake_thread(to);
 }
 
 void loop_post_quietly(struct loop *to, struct msg *msg, msg_fn run)
@@ -94,7 +94,7 @@ void loop_post_quietly(struct loop *to, struct msg *msg, msg_fn run)
 void loop_wake(struct loop *loop)
 {
     if (atomic_fetch_and_explicit(&loop->mail, ~(uintptr_t)ASLEEP, memory_order_acq_rel) & ASLEEP)
-        wake(loop);
+        wake_thread(loop);
 }
 
 /* Takes all messages out of the mailbox, in the order posted. */
@@ -113,7 +113,7 @@ static struct msg *mail_take(struct loop *loop)
 }
 
 /* Marks the loop as asleep. False: there is mail, so it mustn't sleep. */
-static bool mail_sleep(struct loop *loop)
+static bool try_mark_asleep(struct loop *loop)
 {
     uintptr_t none = 0;
 
@@ -122,7 +122,7 @@ static bool mail_sleep(struct loop *loop)
                                                    memory_order_relaxed);
 }
 
-static bool mail_none(struct loop *loop)
+static bool is_mailbox_empty(struct loop *loop)
 {
     return (atomic_load_explicit(&loop->mail, memory_order_relaxed) & ~(uintptr_t)ASLEEP) == 0;
 }
@@ -184,7 +184,7 @@ void timer_stop(struct timer *timer)
     timer_unlink(timer);
 }
 
-static struct timer *timer_first(struct loop *loop)
+static struct timer *earliest_timer(struct loop *loop)
 {
     struct timer *first = NULL;
 
@@ -201,13 +201,13 @@ static struct timer *timer_first(struct loop *loop)
 }
 
 /* Runs the timers that are due. A timer that they set runs in a later turn, even if it is due already. */
-static void timers_run(struct loop *loop)
+static void fire_due_timers(struct loop *loop)
 {
     struct list due;
     struct timer *t;
 
     list_init(&due);
-    while ((t = timer_first(loop)) && t->due <= loop->now) {
+    while ((t = earliest_timer(loop)) && t->due <= loop->now) {
         list_remove(&t->link);
         list_add(&due, &t->link);
     }
@@ -220,7 +220,7 @@ static void timers_run(struct loop *loop)
     }
 }
 
-static void mail_run(struct loop *loop)
+static void run_posted_messages(struct loop *loop)
 {
     for (struct msg *m = mail_take(loop), *next; m; m = next) {
         msg_fn run = m->run;
@@ -235,9 +235,10 @@ static void mail_run(struct loop *loop)
 
 static void wait_for_work(struct loop *loop)
 {
-    const struct timer *first = timer_first(loop);
+    const struct timer *first = earliest_timer(loop);
     int64_t until = first ? first->due : INT64_MAX;
-    bool busy = loop->stopping || (loop->kind == LOOP_NET && net_busy(loop)) || !mail_sleep(loop);
+    bool busy =
+        loop->stopping || (loop->kind == LOOP_NET && net_has_pending_work(loop)) || !try_mark_asleep(loop);
 
     if (loop->kind == LOOP_NET)
         net_wait(loop, busy ? 0 : until);
@@ -246,16 +247,17 @@ static void wait_for_work(struct loop *loop)
     step_begin(loop);
 }
 
-static void *loop_run(void *arg)
+static void *loop_thread_main(void *arg)
 {
     struct loop *loop = current = arg;
     struct io *io = loop->io;
 
     loop->now = clock_ns();
-    while (!loop->stopping || !mail_none(loop) || (loop->kind == LOOP_NET && !net_empty(loop))) {
+    while (!loop->stopping || !is_mailbox_empty(loop) ||
+           (loop->kind == LOOP_NET && !net_has_no_sockets(loop))) {
         wait_for_work(loop);
-        mail_run(loop);
-        timers_run(loop);
+        run_posted_messages(loop);
+        fire_due_timers(loop);
         if (loop->kind == LOOP_NET)
             net_flush(loop);
     }
@@ -298,7 +300,7 @@ static int thread_start(struct loop *loop)
 #endif
     ASSERT(pthread_attr_init(&attr) == 0 && pthread_attr_setstacksize(&attr, stack) == 0);
     ASSERT(pthread_attr_setguardsize(&attr, LOOP_GUARD_BYTES) == 0);
-    int error = pthread_create(&loop->thread, &attr, loop_run, loop);
+    int error = pthread_create(&loop->thread, &attr, loop_thread_main, loop);
     pthread_attr_destroy(&attr);
     if (error)
         return error;
@@ -330,7 +332,7 @@ struct loop *loop_try_start(struct io *io, const char *name)
     return NULL;
 }
 
-static void stop_run(struct msg *msg)
+static void on_stop_requested(struct msg *msg)
 {
     struct loop *loop = container_of(msg, struct loop, stop);
 
@@ -343,5 +345,5 @@ void loop_stop(struct loop *loop, struct msg *call)
 {
     ASSERT(!call || call->caller != loop);
     loop->stopped = call;
-    loop_post(loop, &loop->stop, stop_run);
+    loop_post(loop, &loop->stop, on_stop_requested);
 }

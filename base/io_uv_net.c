@@ -28,7 +28,7 @@ static void on_wake(uv_poll_t *poll, int status, int events)
     ASSERT(read(loop->wake_fd, &count, sizeof(count)) == sizeof(count) || errno == EAGAIN);
 }
 
-static void on_time(uv_timer_t *timer)
+static void on_wait_timeout(uv_timer_t *timer)
 {
     /* Only ends the wait. The loop runs its own timers afterwards. */
 }
@@ -60,13 +60,13 @@ void net_wait(struct loop *loop, int64_t until)
     }
     uv_update_time(&loop->uv);
     if (until != INT64_MAX)
-        ASSERT(uv_timer_start(&loop->wake_timer, on_time,
+        ASSERT(uv_timer_start(&loop->wake_timer, on_wait_timeout,
                               left > 0 ? (uint64_t)(left + NS_PER_MS - 1) / NS_PER_MS : 0, 0) == 0);
     (void)uv_run(&loop->uv, UV_RUN_ONCE);
     ASSERT(uv_timer_stop(&loop->wake_timer) == 0);
 }
 
-bool net_empty(const struct loop *loop)
+bool net_has_no_sockets(const struct loop *loop)
 {
     return list_empty(&loop->conns) && list_empty(&loop->listeners);
 }
@@ -128,7 +128,7 @@ static struct addr addr_from_native(const struct sockaddr_storage *ss)
 }
 
 /* connect() on a datagram socket chooses a route and sends nothing. */
-enum err addr_from(struct io *io, const struct addr *to, struct addr *from)
+enum err addr_local_for_peer(struct io *io, const struct addr *to, struct addr *from)
 {
     struct sockaddr_storage ss;
     socklen_t len = addr_to_native(to, &ss);
@@ -177,7 +177,7 @@ int ticket_take(struct io *io, int number)
     return fd;
 }
 
-static void tickets_refuse(struct io *io, const struct listener *from)
+static void close_unadopted_connections(struct io *io, const struct listener *from)
 {
     pthread_mutex_lock(&io->lock);
     for (int i = io->tickets.n - 1; i >= 0; i--) {
@@ -189,7 +189,7 @@ static void tickets_refuse(struct io *io, const struct listener *from)
     pthread_mutex_unlock(&io->lock);
 }
 
-static int spare_open(void)
+static int open_spare_fd(void)
 {
     return open("/dev/null", O_RDONLY | O_CLOEXEC);
 }
@@ -201,7 +201,7 @@ static void on_pause_end(uv_timer_t *timer)
     struct listening *g = container_of(timer, struct listening, pause);
 
     if (g->spare_fd < 0)
-        g->spare_fd = spare_open();
+        g->spare_fd = open_spare_fd();
     ASSERT(uv_poll_start(&g->poll, UV_READABLE, on_connection) == 0);
 }
 
@@ -225,7 +225,7 @@ static void accept_failed(struct listening *g, int error)
         int fd = accept4(g->fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
         if (fd >= 0)
             close(fd);
-        g->spare_fd = spare_open();
+        g->spare_fd = open_spare_fd();
         if (fd >= 0 && g->spare_fd >= 0)
             return;
     }
@@ -255,7 +255,7 @@ static void on_connection(uv_poll_t *poll, int status, int events)
 }
 
 /* Sets the buffer sizes. Accepted connections inherit them from the listening socket. */
-static bool buffers_set(int fd, const struct listener *l)
+static bool set_buffer_sizes(int fd, const struct listener *l)
 {
     return (l->send_bytes <= 0 ||
             setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &l->send_bytes, sizeof(l->send_bytes)) == 0) &&
@@ -264,7 +264,7 @@ static bool buffers_set(int fd, const struct listener *l)
 }
 
 /* Returns a socket that listens at `at`, or -1 with errno. Without IPv6, the wildcard address falls back to IPv4. */
-static int listen_fd(const struct listener *l, struct addr *at)
+static int open_listening_socket(const struct listener *l, struct addr *at)
 {
     struct sockaddr_storage ss;
     socklen_t len = addr_to_native(at, &ss);
@@ -272,12 +272,12 @@ static int listen_fd(const struct listener *l, struct addr *at)
 
     if (fd < 0 && errno == EAFNOSUPPORT && memcmp(at->ip, (uint8_t[16]){0}, 16) == 0) {
         at->ip[10] = at->ip[11] = 0xff;
-        return listen_fd(l, at);
+        return open_listening_socket(l, at);
     }
     if (fd < 0)
         return -1;
     if ((ss.ss_family == AF_INET6 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) != 0) ||
-        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 || !buffers_set(fd, l) ||
+        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) != 0 || !set_buffer_sizes(fd, l) ||
         bind(fd, (struct sockaddr *)&ss, len) != 0 || listen(fd, BACKLOG) != 0 ||
         getsockname(fd, (struct sockaddr *)&ss, &len) != 0) {
         int error = errno;
@@ -292,7 +292,7 @@ static int listen_fd(const struct listener *l, struct addr *at)
 enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
 {
     ASSERT(loop == loop_current() && loop->kind == LOOP_NET);
-    int fd = listen_fd(l, at);
+    int fd = open_listening_socket(l, at);
     if (fd < 0)
         return errno == EADDRINUSE ? E_BUSY : errno == EADDRNOTAVAIL ? E_NOENT : err_of_errno(errno);
     struct listening *g = heap_alloc(loop->io->heap, sizeof(*g));
@@ -305,7 +305,7 @@ enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
     g->owner = l;
     g->loop = loop;
     g->fd = fd;
-    g->spare_fd = spare_open();
+    g->spare_fd = open_spare_fd();
     ASSERT(uv_timer_init(&loop->uv, &g->pause) == 0);
     ASSERT(uv_poll_start(&g->poll, UV_READABLE, on_connection) == 0);
     list_add(&loop->listeners, &g->link);
@@ -313,7 +313,7 @@ enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
     return E_OK;
 }
 
-static void listening_free(struct listening *g)
+static void free_after_last_close(struct listening *g)
 {
     if (--g->closing == 0)
         heap_free(g->loop->io->heap, g);
@@ -321,12 +321,12 @@ static void listening_free(struct listening *g)
 
 static void on_poll_closed(uv_handle_t *handle)
 {
-    listening_free(container_of((uv_poll_t *)(void *)handle, struct listening, poll));
+    free_after_last_close(container_of((uv_poll_t *)(void *)handle, struct listening, poll));
 }
 
 static void on_pause_closed(uv_handle_t *handle)
 {
-    listening_free(container_of((uv_timer_t *)(void *)handle, struct listening, pause));
+    free_after_last_close(container_of((uv_timer_t *)(void *)handle, struct listening, pause));
 }
 
 void listener_close(struct listener *l)
@@ -342,5 +342,5 @@ void listener_close(struct listener *l)
     close(g->fd);
     if (g->spare_fd >= 0)
         close(g->spare_fd);
-    tickets_refuse(g->loop->io, l);
+    close_unadopted_connections(g->loop->io, l);
 }

@@ -4,7 +4,7 @@
  *   dialling ──connected──► open ──sock_close()──► closing ──all sent──► ending ──► closed()
  *       └────── refused, reset, ended by the peer, closed twice ───────────┘
  *
- * 1. A connection is polled for what it waits for and for nothing else (conn_poll).
+ * 1. A connection is polled for what it waits for and for nothing else (update_poll_events).
  * 2. It is on loop->unsent while it has something to write that the kernel hasn't refused (`blocked`).
  * 3. closed() and done() are called by net_flush() only, at the end of the loop's turn. */
 #include "io_uv_net.h"
@@ -43,7 +43,7 @@ struct conn {
 
 static void on_event(uv_poll_t *poll, int status, int events);
 
-static void conn_poll(struct conn *c)
+static void update_poll_events(struct conn *c)
 {
     int want = c->dialling ? UV_WRITABLE
                            : (c->paused || c->closing ? 0 : UV_READABLE) | (c->blocked ? UV_WRITABLE : 0);
@@ -55,7 +55,7 @@ static void conn_poll(struct conn *c)
 }
 
 /* The connection is finished at the end of this turn, or of the next one. */
-static void conn_end(struct conn *c, enum err why)
+static void schedule_conn_close(struct conn *c, enum err why)
 {
     if (c->ending)
         return;
@@ -72,7 +72,7 @@ static void on_closed(uv_handle_t *handle)
     heap_free(c->loop->io->heap, c);
 }
 
-static struct out *out_pop(struct conn *c)
+static struct out *pop_output(struct conn *c)
 {
     struct out *o = c->head;
 
@@ -99,12 +99,12 @@ static void close_gracefully(int fd)
     }
 }
 
-static void cancel_one(struct conn *c)
+static void cancel_next_output(struct conn *c)
 {
     struct out *o = c->head;
 
     if (o) {
-        o = out_pop(c);
+        o = pop_output(c);
     } else {
         o = c->late;
         c->late = o->next;
@@ -112,7 +112,7 @@ static void cancel_one(struct conn *c)
     o->done(o, E_CANCELED);
 }
 
-static void conn_finish(struct conn *c)
+static void close_conn_and_notify(struct conn *c)
 {
     struct sock *s = c->sock;
     bool gracefully = c->closing && !c->head && c->why == E_CANCELED;
@@ -121,7 +121,7 @@ static void conn_finish(struct conn *c)
     list_remove(&c->pending);
     list_remove(&c->link);
     while (c->head || c->late)
-        cancel_one(c);
+        cancel_next_output(c);
     enum err why = c->why;
     if (gracefully)
         close_gracefully(c->fd);
@@ -135,7 +135,7 @@ static void conn_finish(struct conn *c)
     s->ops->closed(s, why);
 }
 
-static enum err why_of_errno(int error)
+static enum err close_reason_of_errno(int error)
 {
     switch (error) {
     case ECONNREFUSED:
@@ -169,7 +169,7 @@ static void on_readable(struct conn *c)
         if (n < 0 && errno == EAGAIN)
             return;
         if (n <= 0) {
-            conn_end(c, n == 0 ? E_EOF : why_of_errno(errno));
+            schedule_conn_close(c, n == 0 ? E_EOF : close_reason_of_errno(errno));
             return;
         }
         s->ops->received(s, (size_t)n);
@@ -180,13 +180,13 @@ static void on_readable(struct conn *c)
     }
 }
 
-static void want_write(struct conn *c)
+static void schedule_write(struct conn *c)
 {
     if (c->head && !c->dialling && !c->blocked && !c->ending && list_empty(&c->pending))
         list_add(&c->loop->unsent, &c->pending);
 }
 
-static void conn_event(struct conn *c, int status, int events)
+static void handle_poll_events(struct conn *c, int status, int events)
 {
     int error = 0;
     socklen_t len = sizeof(error);
@@ -195,7 +195,7 @@ static void conn_event(struct conn *c, int status, int events)
         if (getsockopt(c->fd, SOL_SOCKET, SO_ERROR, &error, &len) != 0)
             error = errno;
         if (status < 0 || error) {
-            conn_end(c, why_of_errno(error));
+            schedule_conn_close(c, close_reason_of_errno(error));
             return;
         }
         c->dialling = false;
@@ -205,8 +205,8 @@ static void conn_event(struct conn *c, int status, int events)
         c->blocked = false;
     if (events & UV_READABLE)
         on_readable(c);
-    want_write(c);
-    conn_poll(c);
+    schedule_write(c);
+    update_poll_events(c);
 }
 
 static void on_event(uv_poll_t *poll, int status, int events)
@@ -216,8 +216,8 @@ static void on_event(uv_poll_t *poll, int status, int events)
     if (c->ending)
         return;
     step_begin(c->loop);
-    conn_event(c, status, events);
-    step_end(c->loop, (const void *)conn_event);
+    handle_poll_events(c, status, events);
+    step_end(c->loop, (const void *)handle_poll_events);
 }
 
 static size_t part_len(const struct part *p)
@@ -226,7 +226,7 @@ static size_t part_len(const struct part *p)
 }
 
 /* Removes completely sent outputs from the queue and calls their done(), which may send more or close the socket. */
-static void skip_done(struct conn *c)
+static void complete_sent_outputs(struct conn *c)
 {
     while (c->head) {
         while (c->part < c->head->n && c->off == part_len(&c->head->v[c->part])) {
@@ -235,24 +235,24 @@ static void skip_done(struct conn *c)
         }
         if (c->part < c->head->n)
             return;
-        struct out *o = out_pop(c);
+        struct out *o = pop_output(c);
         o->done(o, E_OK);
     }
 }
 
-static void advance(struct conn *c, size_t n)
+static void advance_send_position(struct conn *c, size_t n)
 {
     c->sock->sent += (int64_t)n;
     while (n > 0) {
         size_t left = part_len(&c->head->v[c->part]) - c->off, take = n < left ? n : left;
         c->off += take;
         n -= take;
-        skip_done(c);
+        complete_sent_outputs(c);
     }
 }
 
 /* Fills iov with the next memory parts to send, up to the next file part. *more: a file part follows. */
-static int gather(const struct conn *c, struct iovec *iov, size_t *len, bool *more)
+static int fill_iovecs(const struct conn *c, struct iovec *iov, size_t *len, bool *more)
 {
     size_t off = c->off;
     int k = 0, part = c->part;
@@ -293,7 +293,7 @@ static ssize_t write_next(struct conn *c, bool *all)
             errno = EIO; /* the file is shorter than the range to send */
         return n == 0 ? -1 : n;
     }
-    msg.msg_iovlen = (size_t)gather(c, iov, &len, &more);
+    msg.msg_iovlen = (size_t)fill_iovecs(c, iov, &len, &more);
     ssize_t n = sendmsg(c->fd, &msg, MSG_NOSIGNAL | (more ? MSG_MORE : 0));
     *all = n >= 0 && (size_t)n == len;
     return n;
@@ -309,9 +309,9 @@ static bool peer_is_dead(const struct conn *c)
            (info.tcpi_retransmits >= VANISHED_TRIES || info.tcpi_probes >= VANISHED_TRIES);
 }
 
-static void watch(struct loop *loop);
+static void schedule_dead_peer_check(struct loop *loop);
 
-static void watch_fired(struct timer *timer)
+static void close_conns_of_dead_peers(struct timer *timer)
 {
     struct loop *loop = container_of(timer, struct loop, watch);
 
@@ -322,18 +322,18 @@ static void watch_fired(struct timer *timer)
         if (!c->blocked || c->ending)
             continue;
         if (peer_is_dead(c))
-            conn_end(c, E_TIMEOUT);
+            schedule_conn_close(c, E_TIMEOUT);
         else
-            watch(loop);
+            schedule_dead_peer_check(loop);
     }
 }
 
-static void watch(struct loop *loop)
+static void schedule_dead_peer_check(struct loop *loop)
 {
     if (loop->watching)
         return;
     loop->watching = true;
-    loop->watch.fire = watch_fired;
+    loop->watch.fire = close_conns_of_dead_peers;
     timer_set(loop, &loop->watch, loop_now(loop) + WATCH_NS);
 }
 
@@ -341,27 +341,27 @@ static void conn_write(struct conn *c)
 {
     ssize_t budget = WRITE_BYTES_PER_TURN;
 
-    skip_done(c);
+    complete_sent_outputs(c);
     while (c->head && !c->ending && !c->blocked && budget > 0) {
         bool all;
         ssize_t n = write_next(c, &all);
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0 && errno != EAGAIN) {
-            conn_end(c, why_of_errno(errno));
+            schedule_conn_close(c, close_reason_of_errno(errno));
             return;
         }
         c->blocked = n < 0 || !all;
         budget -= n;
         if (n > 0)
-            advance(c, (size_t)n);
+            advance_send_position(c, (size_t)n);
     }
     if (c->closing && !c->head)
-        conn_end(c, E_CANCELED);
+        schedule_conn_close(c, E_CANCELED);
     if (c->blocked)
-        watch(c->loop);
-    want_write(c);
-    conn_poll(c);
+        schedule_dead_peer_check(c->loop);
+    schedule_write(c);
+    update_poll_events(c);
 }
 
 void net_flush(struct loop *loop)
@@ -378,12 +378,12 @@ void net_flush(struct loop *loop)
     }
     list_take(&now, &loop->ending);
     while ((c = list_first(&now, struct conn, pending))) {
-        conn_finish(c);
-        step_end(loop, (const void *)conn_finish);
+        close_conn_and_notify(c);
+        step_end(loop, (const void *)close_conn_and_notify);
     }
 }
 
-bool net_busy(const struct loop *loop)
+bool net_has_pending_work(const struct loop *loop)
 {
     return !list_empty(&loop->unsent) || !list_empty(&loop->ending);
 }
@@ -448,10 +448,10 @@ void sock_adopt(struct loop *loop, struct sock *s, const struct sock_ops *ops, i
     socklen_t len = sizeof(ss);
 
     if (c->fd < 0)
-        conn_end(c, fd < 0 ? E_CANCELED : E_RESET);
+        schedule_conn_close(c, fd < 0 ? E_CANCELED : E_RESET);
     else if (getpeername(fd, (struct sockaddr *)&ss, &len) == 0)
         disable_local_pacing(fd, &ss);
-    conn_poll(c);
+    update_poll_events(c);
 }
 
 void sock_dial(struct loop *loop, struct sock *s, const struct sock_ops *ops, const struct addr *to)
@@ -464,10 +464,10 @@ void sock_dial(struct loop *loop, struct sock *s, const struct sock_ops *ops, co
     if (c->fd >= 0)
         disable_local_pacing(fd, &ss);
     if (c->fd < 0)
-        conn_end(c, E_RESET);
+        schedule_conn_close(c, E_RESET);
     else if (connect(fd, (struct sockaddr *)&ss, len) != 0 && errno != EINPROGRESS)
-        conn_end(c, why_of_errno(errno));
-    conn_poll(c);
+        schedule_conn_close(c, close_reason_of_errno(errno));
+    update_poll_events(c);
 }
 
 static struct conn *conn_of(const struct sock *s)
@@ -504,15 +504,15 @@ void sock_send(struct sock *s, struct out *out)
     out->next = NULL;
     *c->tail = out;
     c->tail = &out->next;
-    want_write(c);
+    schedule_write(c);
 }
 
-void sock_more(struct sock *s)
+void sock_resume_reading(struct sock *s)
 {
     struct conn *c = conn_of(s);
 
     c->paused = false;
-    conn_poll(c);
+    update_poll_events(c);
 }
 
 void sock_close(struct sock *s)
@@ -520,13 +520,13 @@ void sock_close(struct sock *s)
     struct conn *c = conn_of(s);
 
     if (c->closing || !c->head || c->dialling)
-        conn_end(c, E_CANCELED);
+        schedule_conn_close(c, E_CANCELED);
     c->closing = true;
-    conn_poll(c);
+    update_poll_events(c);
 }
 
 void conns_close_all(struct loop *loop)
 {
     list_each (it, &loop->conns)
-        conn_end(container_of(it, struct conn, link), E_CANCELED);
+        schedule_conn_close(container_of(it, struct conn, link), E_CANCELED);
 }

@@ -18,7 +18,7 @@ void ip_text(const uint8_t ip[IP_BYTES], char to[IP_TEXT_MAX])
 }
 
 /* Reads a number of at most `digits` digits at *at, and moves *at past it. */
-static bool number(struct slice text, size_t *at, unsigned base, int digits, unsigned *out)
+static bool read_number(struct slice text, size_t *at, unsigned base, int digits, unsigned *out)
 {
     int n = 0;
 
@@ -45,7 +45,7 @@ static bool parse_v4(struct slice text, uint8_t to[4])
 
         if (i > 0 && (at >= text.len || text.p[at++] != '.'))
             return false;
-        if (!number(text, &at, 10, 3, &v) || v > UINT8_MAX)
+        if (!read_number(text, &at, 10, 3, &v) || v > UINT8_MAX)
             return false;
         to[i] = (uint8_t)v;
     }
@@ -72,7 +72,7 @@ static bool parse_v6(struct slice text, uint8_t ip[IP_BYTES])
         if (n <= GROUPS - 2 && parse_v4(slice_of(text.p + at, text.len - at), v + 2 * n)) {
             n += 2;
             at = text.len;
-        } else if (number(text, &at, 16, 4, &group)) {
+        } else if (read_number(text, &at, 16, 4, &group)) {
             v[2 * n] = (uint8_t)(group >> 8);
             v[2 * n + 1] = (uint8_t)group;
             n++;

@@ -31,7 +31,7 @@ void json_quote(struct bytes *out, struct slice text)
     bytes_add(out, "\"", 1);
 }
 
-static void begin(struct json *j, const char *name)
+static void write_comma_and_name(struct json *j, const char *name)
 {
     if (j->comma)
         bytes_add(j->out, ",", 1);
@@ -44,7 +44,7 @@ static void begin(struct json *j, const char *name)
 
 void json_open(struct json *j, const char *name, char bracket)
 {
-    begin(j, name);
+    write_comma_and_name(j, name);
     bytes_add(j->out, &bracket, 1);
     j->comma = false;
 }
@@ -57,7 +57,7 @@ void json_close(struct json *j, char bracket)
 
 void json_text(struct json *j, const char *name, struct slice text)
 {
-    begin(j, name);
+    write_comma_and_name(j, name);
     if (text.p)
         json_quote(j->out, text);
     else
@@ -71,24 +71,24 @@ void json_str(struct json *j, const char *name, const char *text)
 
 void json_int(struct json *j, const char *name, int64_t number)
 {
-    begin(j, name);
+    write_comma_and_name(j, name);
     bytes_printf(j->out, "%" PRId64, number);
 }
 
 void json_number(struct json *j, const char *name, double number, int digits)
 {
-    begin(j, name);
+    write_comma_and_name(j, name);
     bytes_printf(j->out, "%.*f", digits, number);
 }
 
 void json_raw(struct json *j, const char *name, struct slice value)
 {
-    begin(j, name);
+    write_comma_and_name(j, name);
     bytes_add(j->out, value.p, value.len);
 }
 
 void json_bool(struct json *j, const char *name, bool yes)
 {
-    begin(j, name);
+    write_comma_and_name(j, name);
     bytes_printf(j->out, "%s", yes ? "true" : "false");
 }

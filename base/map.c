@@ -75,7 +75,7 @@ static void index_add(struct map *m, uint32_t row)
 }
 
 /* Compacts the live rows, and leaves capacity for at least half as many more. */
-static void rebuild(struct map *m)
+static void compact_and_reindex(struct map *m)
 {
     uint32_t capacity = CAPACITY_MIN, n = 0;
 
@@ -107,7 +107,7 @@ static void rebuild(struct map *m)
 }
 
 /* Removed rows stay in the index, where they keep later ones reachable until the next rebuild. */
-static struct map_row *find(const struct map *m, struct slice key, uint32_t hash)
+static struct map_row *find_row(const struct map *m, struct slice key, uint32_t hash)
 {
     if (!m->index)
         return NULL;
@@ -123,14 +123,14 @@ void *map_get(const struct map *m, struct slice key)
 {
     if (m->count == 0)
         return NULL;
-    struct map_row *r = find(m, key, (uint32_t)map_hash(m->seed, key));
+    struct map_row *r = find_row(m, key, (uint32_t)map_hash(m->seed, key));
     return r ? r->value : NULL;
 }
 
 void *map_put(struct map *m, struct slice key, void *value)
 {
     uint32_t hash = (uint32_t)map_hash(m->seed, key);
-    struct map_row *r = find(m, key, hash);
+    struct map_row *r = find_row(m, key, hash);
 
     ASSERT(value != NULL);
     if (r) {
@@ -140,7 +140,7 @@ void *map_put(struct map *m, struct slice key, void *value)
         return old;
     }
     if (m->n_rows == m->rows_capacity)
-        rebuild(m);
+        compact_and_reindex(m);
     m->rows[m->n_rows] =
         (struct map_row){.key = key, .value = value, .hash = hash, .sequence = m->sequence++};
     index_add(m, m->n_rows++);
@@ -150,7 +150,7 @@ void *map_put(struct map *m, struct slice key, void *value)
 
 void *map_remove(struct map *m, struct slice key)
 {
-    struct map_row *r = m->count ? find(m, key, (uint32_t)map_hash(m->seed, key)) : NULL;
+    struct map_row *r = m->count ? find_row(m, key, (uint32_t)map_hash(m->seed, key)) : NULL;
 
     if (!r)
         return NULL;
@@ -164,7 +164,7 @@ void *map_remove(struct map *m, struct slice key)
 }
 
 /* Returns the first row whose sequence number is at least `sequence`. Until rows are compacted, the number gives the position directly. */
-static uint32_t row_at(const struct map *m, uint32_t sequence)
+static uint32_t first_row_from_sequence(const struct map *m, uint32_t sequence)
 {
     uint32_t low = 0, high = m->n_rows;
 
@@ -185,7 +185,7 @@ static uint32_t row_at(const struct map *m, uint32_t sequence)
 
 void *map_next(const struct map *m, uint32_t *at)
 {
-    for (uint32_t i = row_at(m, *at); i < m->n_rows; i++) {
+    for (uint32_t i = first_row_from_sequence(m, *at); i < m->n_rows; i++) {
         if (m->rows[i].value) {
             *at = m->rows[i].sequence + 1;
             return m->rows[i].value;

@@ -44,7 +44,7 @@ int slice_cmp(struct slice a, struct slice b)
     return c ? c : (a.len > b.len) - (a.len < b.len);
 }
 
-static struct whole_heap *whole_of(const struct heap *h)
+static struct whole_heap *root_heap(const struct heap *h)
 {
     while (h->parent)
         h = h->parent;
@@ -73,7 +73,7 @@ struct heap *heap_part(struct heap *h)
 
 void heap_drop(struct heap *h)
 {
-    struct whole_heap *w = whole_of(h);
+    struct whole_heap *w = root_heap(h);
 
     if (w->tracked && !h->parent) {
         list_each_safe (it, &w->blocks)
@@ -92,29 +92,29 @@ size_t heap_used(const struct heap *h)
     int64_t sum = atomic_load_explicit(&h->used, memory_order_relaxed);
 
     for (int i = 0; !h->parent && i < STRIPES; i++)
-        sum += atomic_load_explicit(&whole_of(h)->used[i].bytes, memory_order_relaxed);
+        sum += atomic_load_explicit(&root_heap(h)->used[i].bytes, memory_order_relaxed);
     return sum > 0 ? (size_t)sum : 0;
 }
 
 /* Each thread has its own stack, so the stack address selects a stripe without a thread-local variable. */
-static void count(struct heap *h, int64_t bytes)
+static void add_to_bytes_used(struct heap *h, int64_t bytes)
 {
     uintptr_t stack = (uintptr_t)__builtin_frame_address(0) >> STRIPE_SHIFT;
 
     for (; h->parent; h = h->parent)
         atomic_fetch_add_explicit(&h->used, bytes, memory_order_relaxed);
-    atomic_fetch_add_explicit(&whole_of(h)->used[stack % STRIPES].bytes, bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&root_heap(h)->used[stack % STRIPES].bytes, bytes, memory_order_relaxed);
 }
 
-static void lock(struct heap *h)
+static void lock_block_list(struct heap *h)
 {
-    while (atomic_flag_test_and_set_explicit(&whole_of(h)->lock, memory_order_acquire))
+    while (atomic_flag_test_and_set_explicit(&root_heap(h)->lock, memory_order_acquire))
         ;
 }
 
-static void unlock(struct heap *h)
+static void unlock_block_list(struct heap *h)
 {
-    atomic_flag_clear_explicit(&whole_of(h)->lock, memory_order_release);
+    atomic_flag_clear_explicit(&root_heap(h)->lock, memory_order_release);
 }
 
 static void *check_allocation(void *p)
@@ -124,47 +124,47 @@ static void *check_allocation(void *p)
     return p;
 }
 
-static void *track(struct heap *h, struct block *b, size_t len)
+static void *track_block(struct heap *h, struct block *b, size_t len)
 {
     b->len = len;
-    lock(h);
-    list_add(&whole_of(h)->blocks, &b->link);
-    unlock(h);
-    count(h, (int64_t)len);
+    lock_block_list(h);
+    list_add(&root_heap(h)->blocks, &b->link);
+    unlock_block_list(h);
+    add_to_bytes_used(h, (int64_t)len);
     return b + 1;
 }
 
-static struct block *untrack(struct heap *h, void *p)
+static struct block *untrack_block(struct heap *h, void *p)
 {
     struct block *b = (struct block *)p - 1;
 
-    lock(h);
+    lock_block_list(h);
     list_remove(&b->link);
-    unlock(h);
-    count(h, -(int64_t)b->len);
+    unlock_block_list(h);
+    add_to_bytes_used(h, -(int64_t)b->len);
     return b;
 }
 
 void *heap_alloc(struct heap *h, size_t len)
 {
     ASSERT(len < SIZE_MAX / 2);
-    if (whole_of(h)->tracked)
-        return track(h, check_allocation(calloc(1, sizeof(struct block) + len)), len);
+    if (root_heap(h)->tracked)
+        return track_block(h, check_allocation(calloc(1, sizeof(struct block) + len)), len);
     void *p = check_allocation(calloc(1, len ? len : 1));
-    count(h, (int64_t)malloc_usable_size(p));
+    add_to_bytes_used(h, (int64_t)malloc_usable_size(p));
     return p;
 }
 
 void *heap_resize(struct heap *h, void *p, size_t len)
 {
     ASSERT(len < SIZE_MAX / 2);
-    if (whole_of(h)->tracked) {
-        struct block *b = p ? untrack(h, p) : NULL;
-        return track(h, check_allocation(realloc(b, sizeof(*b) + len)), len);
+    if (root_heap(h)->tracked) {
+        struct block *b = p ? untrack_block(h, p) : NULL;
+        return track_block(h, check_allocation(realloc(b, sizeof(*b) + len)), len);
     }
     int64_t before = p ? (int64_t)malloc_usable_size(p) : 0;
     p = check_allocation(realloc(p, len ? len : 1));
-    count(h, (int64_t)malloc_usable_size(p) - before);
+    add_to_bytes_used(h, (int64_t)malloc_usable_size(p) - before);
     return p;
 }
 
@@ -172,11 +172,11 @@ void heap_free(struct heap *h, void *p)
 {
     if (!p)
         return;
-    if (whole_of(h)->tracked) {
-        free(untrack(h, p));
+    if (root_heap(h)->tracked) {
+        free(untrack_block(h, p));
         return;
     }
-    count(h, -(int64_t)malloc_usable_size(p));
+    add_to_bytes_used(h, -(int64_t)malloc_usable_size(p));
     free(p);
 }
 
@@ -272,7 +272,7 @@ void *arena_alloc(struct arena *a, size_t len)
 }
 
 /* Once the allowance is exceeded, long copies become empty. Short ones, such as names and ids, stay complete. */
-static size_t copied_len(const struct arena *a, size_t len)
+static size_t allowed_copy_len(const struct arena *a, size_t len)
 {
     enum { SHORT = 256 };
 
@@ -281,7 +281,7 @@ static size_t copied_len(const struct arena *a, size_t len)
 
 struct slice arena_copy(struct arena *a, struct slice s)
 {
-    s.len = copied_len(a, s.len);
+    s.len = allowed_copy_len(a, s.len);
     void *p = s.p ? arena_alloc(a, s.len) : NULL;
 
     if (!p)
@@ -293,7 +293,7 @@ struct slice arena_copy(struct arena *a, struct slice s)
 
 char *arena_str(struct arena *a, struct slice s)
 {
-    s.len = copied_len(a, s.len);
+    s.len = allowed_copy_len(a, s.len);
     char *p = arena_alloc(a, s.len + 1);
 
     if (p && s.len)
@@ -309,7 +309,7 @@ char *arena_printf(struct arena *a, const char *fmt, ...)
     int len = vsnprintf(NULL, 0, fmt, ap);
     va_end(ap);
     ASSERT(len >= 0);
-    size_t capacity = copied_len(a, (size_t)len) + 1;
+    size_t capacity = allowed_copy_len(a, (size_t)len) + 1;
     char *p = arena_alloc(a, capacity);
     if (p && capacity > 1) {
         va_start(ap, fmt);

@@ -25,7 +25,7 @@ static bool next_line(struct slice *rest, struct slice *line)
     return true;
 }
 
-static bool is_continued(struct slice line)
+static bool continues_on_next_line(struct slice line)
 {
     size_t n = 0;
 
@@ -34,7 +34,7 @@ static bool is_continued(struct slice line)
     return n % 2 == 1;
 }
 
-static int hex4(const uint8_t *p, size_t len)
+static int parse_4_hex_digits(const uint8_t *p, size_t len)
 {
     int n = 0;
 
@@ -62,13 +62,13 @@ static bool unescape(struct slice *s)
         }
         c = s->p[++i];
         if (c == 'u') {
-            int high = hex4(s->p + i + 1, s->len - i - 1), low = -1;
+            int high = parse_4_hex_digits(s->p + i + 1, s->len - i - 1), low = -1;
             if (high < 0)
                 return false;
             i += 4;
             if (high >= 0xd800 && high < 0xdc00 && s->len - i > 6 && s->p[i + 1] == '\\' &&
                 s->p[i + 2] == 'u')
-                low = hex4(s->p + i + 3, s->len - i - 3);
+                low = parse_4_hex_digits(s->p + i + 3, s->len - i - 3);
             if (low >= 0xdc00 && low < 0xe000)
                 i += 6;
             to += utf8_encode(s->p + to,
@@ -83,7 +83,7 @@ static bool unescape(struct slice *s)
     return true;
 }
 
-static void split(struct slice line, struct slice *name, struct slice *value)
+static void split_name_and_value(struct slice line, struct slice *name, struct slice *value)
 {
     size_t at = 0, from;
 
@@ -116,7 +116,7 @@ const char *properties_parse(struct arena *a, struct slice text, struct properti
         if (line.len == 0 || line.p[0] == '#' || line.p[0] == '!')
             continue;
         bytes_init(&whole, a->heap);
-        while (is_continued(line)) {
+        while (continues_on_next_line(line)) {
             bytes_add(&whole, line.p, line.len - 1);
             if (!next_line(&rest, &line)) {
                 line = SLICE("");
@@ -129,7 +129,7 @@ const char *properties_parse(struct arena *a, struct slice text, struct properti
         bytes_add(&whole, line.p, line.len);
         line = arena_copy(a, bytes_slice(&whole));
         bytes_drop(&whole);
-        split(line, &name, &value);
+        split_name_and_value(line, &name, &value);
         if (!unescape(&name) || !unescape(&value))
             return arena_printf(a, "line %d: \\u must be followed by four hexadecimal digits", first);
         *vector_add(a, out) = (struct property){arena_str(a, name), arena_str(a, value), first};

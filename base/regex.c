@@ -61,7 +61,7 @@ static uint8_t byte_at(const struct scan *c, size_t at)
     return at < c->s.len ? c->s.p[at] : 0;
 }
 
-static bool among(uint8_t c, const char *set)
+static bool is_one_of(uint8_t c, const char *set)
 {
     return c && strchr(set, c);
 }
@@ -76,11 +76,12 @@ static bool is_letter(uint8_t c)
 static size_t escape_end(const struct scan *c, size_t at)
 {
     uint8_t next = byte_at(c, at + 1);
-    bool special = is_letter(next) || among(next, "123456789");
+    bool special = is_letter(next) || is_one_of(next, "123456789");
 
     if (!special)
         return next ? at + 2 : 0;
-    return among(next, "aftnrvxAbBzdDsSwWpP") || (c->java && among(next, "ehHkRVZ123456789")) ? at + 2 : 0;
+    return is_one_of(next, "aftnrvxAbBzdDsSwWpP") || (c->java && is_one_of(next, "ehHkRVZ123456789")) ? at + 2
+                                                                                                      : 0;
 }
 
 /* \Q…\E, or \Q and all that follows. */
@@ -121,7 +122,7 @@ static size_t class_end(struct scan *c, size_t at)
 }
 
 /* Only the opening of the group: ( (?: (?<name> or flags, and in Java (?= (?! (?<= (?<! (?> */
-static size_t group_end(struct scan *c, size_t at)
+static size_t group_opening_end(struct scan *c, size_t at)
 {
     uint8_t kind = byte_at(c, at + 2), next = byte_at(c, at + 3);
     size_t i = at + 2;
@@ -130,11 +131,11 @@ static size_t group_end(struct scan *c, size_t at)
         return 0;
     if (byte_at(c, at + 1) != '?')
         return at + 1;
-    if (among(kind, "=!>") || (kind == '<' && among(next, "=!")))
+    if (is_one_of(kind, "=!>") || (kind == '<' && is_one_of(next, "=!")))
         return c->java ? at + 3 : 0;
     if ((kind == '<' && next != '*') || (kind == 'P' && next == '<'))
         return at + 3;
-    for (; among(byte_at(c, i), c->java ? "ims-" : "imsU-"); i++)
+    for (; is_one_of(byte_at(c, i), c->java ? "ims-" : "imsU-"); i++)
         c->caseless |= c->s.p[i] == 'i';
     return byte_at(c, i) == ':' || (byte_at(c, i) == ')' && i > at + 2) ? i + 1 : 0;
 }
@@ -146,11 +147,11 @@ static size_t quantifier_end(const struct scan *c, size_t at)
     uint32_t n = 0;
     int commas = 0;
 
-    if (among(byte_at(c, at), "*+?"))
+    if (is_one_of(byte_at(c, at), "*+?"))
         return at + 1;
-    if (byte_at(c, at) != '{' || !among(byte_at(c, i), "0123456789"))
+    if (byte_at(c, at) != '{' || !is_one_of(byte_at(c, i), "0123456789"))
         return at;
-    for (; among(byte_at(c, i), "0123456789") || (byte_at(c, i) == ',' && commas++ == 0); i++) {
+    for (; is_one_of(byte_at(c, i), "0123456789") || (byte_at(c, i) == ',' && commas++ == 0); i++) {
         n = c->s.p[i] == ',' ? 0 : 10 * n + (uint32_t)(c->s.p[i] - '0');
         if (n > REPEAT_MAX)
             return 0;
@@ -169,7 +170,7 @@ static size_t item_end(struct scan *c, size_t at)
 
     if (quantified <= end)
         return quantified;
-    end = quantified + among(byte_at(c, quantified), c->java ? "?+" : "?");
+    end = quantified + is_one_of(byte_at(c, quantified), c->java ? "?+" : "?");
     return quantifier_end(c, end) == end ? end : 0;
 }
 
@@ -178,7 +179,7 @@ static bool is_supported(struct slice text, enum regex_syntax syntax)
     struct scan c = {.s = text, .java = syntax == REGEX_JAVA};
 
     for (size_t at = 0; at < text.len;) {
-        at = text.p[at] == '(' ? group_end(&c, at) : item_end(&c, at);
+        at = text.p[at] == '(' ? group_opening_end(&c, at) : item_end(&c, at);
         if (at == 0)
             return false;
     }
@@ -198,7 +199,7 @@ static void memory_free(void *p, void *heap)
     heap_free(heap, p);
 }
 
-static pcre2_code *compile(struct heap *heap, struct slice text, enum regex_syntax syntax)
+static pcre2_code *compile_pattern(struct heap *heap, struct slice text, enum regex_syntax syntax)
 {
     /* The search for quantifiers that could be possessive takes quadratic time, and much of the stack. */
     const uint32_t options = PCRE2_UTF | PCRE2_NEVER_BACKSLASH_C | PCRE2_AUTO_CALLOUT | PCRE2_NO_AUTO_POSSESS;
@@ -219,7 +220,7 @@ static pcre2_code *compile(struct heap *heap, struct slice text, enum regex_synt
 enum err regex_new(struct heap *heap, struct slice text, enum regex_syntax syntax, struct regex **out)
 {
     pcre2_code *code =
-        text.len <= TEXT_MAX && is_supported(text, syntax) ? compile(heap, text, syntax) : NULL;
+        text.len <= TEXT_MAX && is_supported(text, syntax) ? compile_pattern(heap, text, syntax) : NULL;
     struct regex *r;
 
     *out = NULL;
@@ -303,8 +304,8 @@ void regex_matcher_drop(struct regex_matcher *m)
     heap_free(m->heap, m);
 }
 
-static bool match(struct regex_matcher *m, const struct regex *r, struct slice name, size_t from,
-                  uint32_t options)
+static bool match_within_work_limit(struct regex_matcher *m, const struct regex *r, struct slice name,
+                                    size_t from, uint32_t options)
 {
     int64_t granted = m->work_left < WORK_MAX - WORK_PER_NAME ? m->work_left + WORK_PER_NAME : WORK_MAX;
     int got;
@@ -326,12 +327,12 @@ static bool match(struct regex_matcher *m, const struct regex *r, struct slice n
 
 bool regex_matches(struct regex_matcher *m, const struct regex *r, struct slice name)
 {
-    return match(m, r, name, 0, PCRE2_ANCHORED | PCRE2_ENDANCHORED);
+    return match_within_work_limit(m, r, name, 0, PCRE2_ANCHORED | PCRE2_ENDANCHORED);
 }
 
 bool regex_find(struct regex_matcher *m, const struct regex *r, struct slice name, size_t from)
 {
-    return match(m, r, name, from, 0);
+    return match_within_work_limit(m, r, name, from, 0);
 }
 
 struct slice regex_group(const struct regex_matcher *m, unsigned group)

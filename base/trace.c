@@ -67,7 +67,7 @@ void trace_drop(struct trace *t, struct heap *h)
 
 /* Days since 1970 to a date of the Gregorian calendar. Years are counted from March, which puts the leap day
  * last; 400 of them have 146,097 days. (libc's functions would read the time zone from the environment.) */
-static void date_of(int64_t days, int *year, int *month, int *day)
+static void days_to_date(int64_t days, int *year, int *month, int *day)
 {
     int64_t z = days + 719468, era = z / 146097, doe = z - era * 146097;
     int64_t yoe = (doe - doe / 1460 + doe / 36524 - doe / 146096) / 365;
@@ -88,12 +88,12 @@ static char *put_digits(char *to, int number, int digits, char behind)
 }
 
 /* Doesn't use snprintf(), which is slow: one request may need thousands of lines in the audit log. */
-static size_t put_prefix(char *line, int64_t wall_ms, const struct row *row)
+static size_t write_line_prefix(char *line, int64_t wall_ms, const struct row *row)
 {
     int year, month, day, ms = (int)(wall_ms % 86400000);
     char *to = line;
 
-    date_of(wall_ms / 86400000, &year, &month, &day);
+    days_to_date(wall_ms / 86400000, &year, &month, &day);
     to = put_digits(to, year, 4, '-');
     to = put_digits(to, month, 2, '-');
     to = put_digits(to, day, 2, 'T');
@@ -118,8 +118,9 @@ void trace_count_only(struct io *io, enum trace_id id)
     atomic_fetch_add_explicit(&io_trace(io)->counts[id], 1, memory_order_relaxed);
 }
 
-__attribute__((format(printf, 5, 0))) static void emit(struct io *io, enum trace_id id, bool always,
-                                                       const char *subject, const char *format, va_list ap)
+__attribute__((format(printf, 5, 0))) static void format_and_log(struct io *io, enum trace_id id, bool always,
+                                                                 const char *subject, const char *format,
+                                                                 va_list ap)
 {
     char line[LINE_MAX_BYTES];
 
@@ -127,7 +128,7 @@ __attribute__((format(printf, 5, 0))) static void emit(struct io *io, enum trace
     if (!always && !trace_is_enabled(io, id))
         return;
 
-    size_t len = put_prefix(line, io_wall_ms(io), &rows[id]);
+    size_t len = write_line_prefix(line, io_wall_ms(io), &rows[id]);
     if (subject)
         len += (size_t)snprintf(line + len, sizeof(line) - len, "%.100s: ", subject);
     len += (size_t)vsnprintf(line + len, sizeof(line) - len, format, ap);
@@ -136,7 +137,7 @@ __attribute__((format(printf, 5, 0))) static void emit(struct io *io, enum trace
         memcpy(line + len - 3, "...", 3);
     }
     /* Names from clients may have any bytes, but an event is one line of text. */
-    for (size_t i = 0; (i += utf8_printable(slice_of(line + i, len - i))) < len;)
+    for (size_t i = 0; (i += utf8_printable_len(slice_of(line + i, len - i))) < len;)
         line[i] = '?';
     (always ? io_log_always : io_log)(io, syslog_priorities[rows[id].level], slice_of(line, len));
 }
@@ -146,7 +147,7 @@ void trace_emit(struct io *io, enum trace_id id, const char *format, ...)
     va_list ap;
 
     va_start(ap, format);
-    emit(io, id, false, NULL, format, ap);
+    format_and_log(io, id, false, NULL, format, ap);
     va_end(ap);
 }
 
@@ -155,7 +156,7 @@ void trace_about(struct io *io, enum trace_id id, const char *subject, const cha
     va_list ap;
 
     va_start(ap, format);
-    emit(io, id, false, subject, format, ap);
+    format_and_log(io, id, false, subject, format, ap);
     va_end(ap);
 }
 
@@ -164,7 +165,7 @@ void trace_always(struct io *io, enum trace_id id, const char *format, ...)
     va_list ap;
 
     va_start(ap, format);
-    emit(io, id, true, NULL, format, ap);
+    format_and_log(io, id, true, NULL, format, ap);
     va_end(ap);
 }
 

@@ -17,7 +17,7 @@ struct unpacker {
     _Atomic int64_t results_bytes;
 };
 
-static void run_next(struct msg *msg)
+static void run_next_job(struct msg *msg)
 {
     struct unpacker *u = container_of(msg, struct unpacker, next);
 
@@ -36,29 +36,29 @@ static void run_next(struct msg *msg)
     job->took_ns = unpack_job_spent(job);
     loop_return(&job->call);
     if (--u->waiting > 0)
-        loop_post(u->loop, &u->next, run_next); /* runs after the jobs that have arrived meanwhile */
+        loop_post(u->loop, &u->next, run_next_job); /* runs after the jobs that have arrived meanwhile */
 }
 
-static void retry_fired(struct timer *timer)
+static void on_retry_timer(struct timer *timer)
 {
-    run_next(&container_of(timer, struct unpacker, retry)->next);
+    run_next_job(&container_of(timer, struct unpacker, retry)->next);
 }
 
-static void job_arrived(struct msg *call)
+static void enqueue_job(struct msg *call)
 {
     struct unpack_job *job = container_of(call, struct unpack_job, call);
     struct unpacker *u = job->unpacker;
 
     list_add(&u->queues[job->user % QUEUES], &job->link);
     if (u->waiting++ == 0)
-        loop_post(u->loop, &u->next, run_next);
+        loop_post(u->loop, &u->next, run_next_job);
 }
 
 void unpacker_call(struct loop *here, struct unpacker *u, struct unpack_job *job, unpack_fn work, msg_fn done)
 {
     job->unpacker = u;
     job->work = work;
-    loop_call(here, u->loop, &job->call, job_arrived, done);
+    loop_call(here, u->loop, &job->call, enqueue_job, done);
 }
 
 int64_t unpack_job_spent(const struct unpack_job *job)
@@ -84,7 +84,7 @@ struct unpacker *unpacker_start(struct io *io)
     u->codecs = codec_cache_new(u->heap);
     for (int i = 0; i < QUEUES; i++)
         list_init(&u->queues[i]);
-    u->retry.fire = retry_fired;
+    u->retry.fire = on_retry_timer;
     list_init(&u->retry.link);
     u->loop = loop_start(io, LOOP_DISK, "unpacker");
     return u;

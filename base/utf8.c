@@ -2,7 +2,7 @@
 
 #define REPLACEMENT "\xef\xbf\xbd"
 
-static bool continues(const uint8_t *p, const uint8_t *end, uint8_t min, uint8_t max)
+static bool is_byte_in_range(const uint8_t *p, const uint8_t *end, uint8_t min, uint8_t max)
 {
     return p < end && *p >= min && *p <= max;
 }
@@ -26,7 +26,7 @@ static size_t scan_sequence(const uint8_t *p, const uint8_t *end, bool *ok)
         min = 0x90;
     else if (first == 0xf4)
         max = 0x8f;
-    for (; n < want && continues(p + n, end, min, max); n++) {
+    for (; n < want && is_byte_in_range(p + n, end, min, max); n++) {
         min = 0x80;
         max = 0xbf;
     }
@@ -69,7 +69,7 @@ size_t utf8_encode(uint8_t *to, uint32_t c)
 }
 
 /* Returns the code point of a valid sequence of n bytes. */
-static uint32_t decode(const uint8_t *p, size_t n)
+static uint32_t decode_code_point(const uint8_t *p, size_t n)
 {
     uint32_t c = n == 1 ? *p : *p & (0xffu >> (n + 1));
 
@@ -84,7 +84,7 @@ static bool is_printable(uint32_t c)
            !(c >= 0x2066 && c <= 0x2069);
 }
 
-size_t utf8_printable(struct slice text)
+size_t utf8_printable_len(struct slice text)
 {
     size_t at = 0;
 
@@ -94,7 +94,7 @@ size_t utf8_printable(struct slice text)
         bool ok;
         size_t n = scan_sequence(text.p + at, text.p + text.len, &ok);
 
-        if (!ok || !is_printable(decode(text.p + at, n)))
+        if (!ok || !is_printable(decode_code_point(text.p + at, n)))
             break;
         at += n;
     }
@@ -102,13 +102,13 @@ size_t utf8_printable(struct slice text)
 }
 
 /* Returns how many bytes of `text` it has used. */
-static size_t escape_first(struct bytes *out, struct slice text)
+static size_t escape_first_character(struct bytes *out, struct slice text)
 {
     bool ok;
     size_t n = scan_sequence(text.p, text.p + text.len, &ok);
 
     if (ok)
-        bytes_printf(out, "\\u%04x", decode(text.p, n));
+        bytes_printf(out, "\\u%04x", decode_code_point(text.p, n));
     else
         bytes_printf(out, "\\x%02x", *text.p);
     return ok ? n : 1;
@@ -117,12 +117,12 @@ static size_t escape_first(struct bytes *out, struct slice text)
 void utf8_escape(struct bytes *out, struct slice text, const char *keep)
 {
     while (text.len > 0) {
-        size_t n = *text.p && strchr(keep, *text.p) ? 1 : utf8_printable(text);
+        size_t n = *text.p && strchr(keep, *text.p) ? 1 : utf8_printable_len(text);
 
         if (n > 0)
             bytes_add(out, text.p, n);
         else
-            n = escape_first(out, text);
+            n = escape_first_character(out, text);
         text = slice_of(text.p + n, text.len - n);
     }
 }

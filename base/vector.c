@@ -3,7 +3,7 @@
 #include <limits.h>
 
 /* The capacity begins at one element and doubles, because each of many partitions has vectors that stay short. */
-static size_t capacity_double(int *capacity)
+static size_t double_capacity(int *capacity)
 {
     ASSERT(*capacity <= INT_MAX / 2);
     *capacity = *capacity ? 2 * *capacity : 1;
@@ -12,13 +12,13 @@ static size_t capacity_double(int *capacity)
 
 void *vector_grow_in_heap(struct heap *heap, void *v, size_t size, int *capacity)
 {
-    return heap_resize(heap, v, capacity_double(capacity) * size);
+    return heap_resize(heap, v, double_capacity(capacity) * size);
 }
 
 void *vector_grow_in_arena(struct arena *arena, void *v, size_t size, int *capacity)
 {
     size_t used = (size_t)*capacity * size;
-    void *grown = arena_alloc(arena, capacity_double(capacity) * size);
+    void *grown = arena_alloc(arena, double_capacity(capacity) * size);
 
     return used ? memcpy(grown, v, used) : grown;
 }

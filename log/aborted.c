@@ -24,7 +24,7 @@ static bool row_decode(const uint8_t row[ABORTED_ROW], struct aborted *a)
     return row[0] == 0 && row[1] == 0 && a->producer_id >= 0 && a->first >= 0 && a->first <= a->last;
 }
 
-static enum err rows_load(struct segment *s)
+static enum err load_row_count(struct segment *s)
 {
     int64_t size;
     enum err err;
@@ -56,7 +56,7 @@ enum err aborted_add(struct segment *s, const struct aborted *a)
     uint8_t row[ABORTED_ROW];
     struct slice bytes = slice_of(row, sizeof(row));
     struct file *file;
-    enum err err = rows_load(s);
+    enum err err = load_row_count(s);
 
     aborted_encode(a, row);
     if (!err)
@@ -99,7 +99,7 @@ static enum err rows_read(struct segment *s, uint32_t i, uint32_t n, struct rows
 }
 
 /* Finds the index of the first row whose marker is at or after `offset`. */
-static enum err row_from(struct segment *s, int64_t offset, uint32_t *out)
+static enum err find_first_row_from(struct segment *s, int64_t offset, uint32_t *out)
 {
     uint32_t low = 0, high = s->aborted_n;
     struct rows one;
@@ -122,11 +122,11 @@ static enum err row_from(struct segment *s, int64_t offset, uint32_t *out)
 enum err aborted_truncate(struct segment *s, int64_t offset)
 {
     uint32_t n;
-    enum err err = rows_load(s);
+    enum err err = load_row_count(s);
 
     if (err || s->aborted_n == 0)
         return err;
-    err = offset <= s->base ? E_OK : row_from(s, offset, &n);
+    err = offset <= s->base ? E_OK : find_first_row_from(s, offset, &n);
     if (offset <= s->base)
         n = 0;
     return err || n == s->aborted_n ? err : rows_truncate(s, n);
@@ -145,7 +145,7 @@ enum err aborted_check(struct segment *s, int64_t end)
     if (!err && size % ABORTED_ROW != 0)
         err = E_MALFORMED;
     if (!err)
-        err = rows_load(s);
+        err = load_row_count(s);
     for (uint32_t i = 0; !err && i < s->aborted_n; i += rows.n) {
         err = rows_read(s, i, PAGE_ROWS, &rows);
         for (uint32_t j = 0; !err && j < rows.n; last = rows.v[j++].last)
@@ -159,11 +159,11 @@ enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct abor
 {
     struct rows rows;
     uint32_t i = 0;
-    enum err err = rows_load(s);
+    enum err err = load_row_count(s);
 
     *more = true;
     if (!err && s->aborted_n > 0)
-        err = row_from(s, from, &i);
+        err = find_first_row_from(s, from, &i);
     for (; !err && *more && i < s->aborted_n; i += rows.n) {
         err = rows_read(s, i, PAGE_ROWS, &rows);
         for (uint32_t j = 0; !err && *more && j < rows.n; j++) {

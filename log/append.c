@@ -22,7 +22,7 @@ struct group {
     uint8_t heads[GROUP_MAX][BATCH_HEAD];
 };
 
-void producer_batch_of(const struct batch_view *v, struct producer_batch *b)
+void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b)
 {
     struct marker m;
 
@@ -43,7 +43,7 @@ void producer_batch_of(const struct batch_view *v, struct producer_batch *b)
 }
 
 /* Rate-limits a warning: returns true at most once a minute. */
-static bool warning_due(const struct log_env *env, int64_t *warned_ms)
+static bool claim_warning_slot(const struct log_env *env, int64_t *warned_ms)
 {
     enum { QUIET_MS = 60000 };
 
@@ -63,7 +63,7 @@ enum { STEP_BYTES = 1 << 20, STEP_MS = 60000, CROWDED_STEPS = 60 };
 enum { DEFAULT_SEGMENT_BYTES = 1 << 30, DEFAULT_SEGMENT_MS = 7 * 24 * 3600 * 1000 };
 
 /* Returns a segment's minimum size and age, in STEP_BYTES and STEP_MS. 0: the topic's settings apply unchanged. */
-static int64_t roll_steps(const struct log *log)
+static int64_t min_segment_steps(const struct log *log)
 {
     const struct log_env *env = log->env;
     bool crowded = env->config.segments_max > 0 && env->segments_n >= env->config.segments_max;
@@ -78,19 +78,19 @@ static int64_t roll_steps(const struct log *log)
 /* Called when the settings require a roll before the active segment grows to `bytes`. Returns false if the roll must be delayed. */
 static bool may_roll(const struct log *log, int64_t bytes, int64_t now_ms)
 {
-    int64_t steps = roll_steps(log), age_ms = now_ms - log->active_ms;
+    int64_t steps = min_segment_steps(log), age_ms = now_ms - log->active_ms;
 
     if (steps == 0 || bytes > steps * STEP_BYTES || bytes > DEFAULT_SEGMENT_BYTES ||
         age_ms >= steps * STEP_MS || age_ms >= DEFAULT_SEGMENT_MS)
         return true;
-    if (warning_due(log->env, &log->env->rolls_warned_ms))
+    if (claim_warning_slot(log->env, &log->env->rolls_warned_ms))
         TRACE(log->env->io, log_roll_delayed, log->name, log->segments_n, log->producers.n);
     return false;
 }
 
 /* Returns the age at which the active segment rolls. It is never compacted, so on a compacted topic max.compaction.lag.ms limits its age
  * too. A jitter of that length or more is ignored, or each append would roll. */
-static int64_t active_ms_max(const struct log *log)
+static int64_t max_active_segment_age_ms(const struct log *log)
 {
     const struct log_config *c = log->config;
     int64_t ms =
@@ -101,15 +101,16 @@ static int64_t active_ms_max(const struct log *log)
     return log->jitter_ms < ms ? ms - log->jitter_ms : ms;
 }
 
-static bool roll_by_time(const struct log *log, const struct segment *s, int64_t timestamp, int64_t now_ms)
+static bool is_roll_due_by_time(const struct log *log, const struct segment *s, int64_t timestamp,
+                                int64_t now_ms)
 {
     int64_t waited =
         s->first_timestamp >= 0 && timestamp >= 0 ? timestamp - s->first_timestamp : now_ms - log->active_ms;
 
-    return s->size > 0 && waited > active_ms_max(log);
+    return s->size > 0 && waited > max_active_segment_age_ms(log);
 }
 
-static bool indexes_full(const struct log *log, const struct segment *s)
+static bool are_indexes_full(const struct log *log, const struct segment *s)
 {
     uint32_t bytes = (uint32_t)log->config->segment_index_bytes;
 
@@ -118,7 +119,7 @@ static bool indexes_full(const struct log *log, const struct segment *s)
 }
 
 /* True if `len` more bytes would exceed segment.bytes and a roll is allowed. */
-static bool roll_by_size(const struct log *log, size_t len, int64_t now_ms)
+static bool is_roll_due_by_size(const struct log *log, size_t len, int64_t now_ms)
 {
     int64_t bytes = log_active(log)->size + (int64_t)len;
 
@@ -126,7 +127,7 @@ static bool roll_by_size(const struct log *log, size_t len, int64_t now_ms)
 }
 
 /* Compaction keeps the aborted transactions of a whole segment in memory. */
-static bool aborted_full(const struct segment *s)
+static bool is_txn_index_full(const struct segment *s)
 {
     return s->aborted_n != INDEX_UNKNOWN && s->aborted_n >= SEGMENT_ABORTED_MAX;
 }
@@ -141,12 +142,12 @@ static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t
                                      : log_restart_at(log, v->base_offset, now_ms);
     if (!s)
         return log_roll(log, log->end, now_ms);
-    err = segment_times(s);
+    err = segment_load_timestamps(s);
     if (err)
-        return log_failed(log, err, "reading timestamps");
-    if ((s->size > 0 && roll_by_size(log, v->len, now_ms)) || last_offset - s->base > INT32_MAX ||
-        aborted_full(s) ||
-        ((indexes_full(log, s) || roll_by_time(log, s, v->max_timestamp, now_ms)) &&
+        return log_handle_error(log, err, "reading timestamps");
+    if ((s->size > 0 && is_roll_due_by_size(log, v->len, now_ms)) || last_offset - s->base > INT32_MAX ||
+        is_txn_index_full(s) ||
+        ((are_indexes_full(log, s) || is_roll_due_by_time(log, s, v->max_timestamp, now_ms)) &&
          may_roll(log, s->size + (int64_t)v->len, now_ms)))
         return log_roll(log, log->end, now_ms);
     return E_OK;
@@ -180,7 +181,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         err = segment_file(fresh, SEGMENT_LOG, &file);
     if (err) {
         segment_free(fresh);
-        return log_failed(log, err, "rolling a segment");
+        return log_handle_error(log, err, "rolling a segment");
     }
     if (old)
         segment_files_close(old);
@@ -201,8 +202,9 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
 
 /* ---- groups ---- */
 
-static enum err group_view(struct log *log, const struct log_append *a, struct slice *rest, int64_t next,
-                           struct batch_view *v)
+/* Takes the next batch from `rest`. A batch from the leader is validated; any other gets offsets from `next` on. */
+static enum err read_next_batch(struct log *log, const struct log_append *a, struct slice *rest, int64_t next,
+                                struct batch_view *v)
 {
     enum err err = batch_next(rest, v);
 
@@ -220,7 +222,7 @@ static enum err group_view(struct log *log, const struct log_append *a, struct s
     return v->base_offset < next || v->base_offset > OFFSET_MAX ? E_OFFSET_OUT_OF_RANGE : E_OK;
 }
 
-static void group_add(struct group *g, const struct batch_view *v)
+static void add_batch_to_group(struct group *g, const struct batch_view *v)
 {
     uint8_t *head = g->heads[g->n];
 
@@ -236,7 +238,7 @@ static void group_add(struct group *g, const struct batch_view *v)
     g->next = v->last_offset + 1;
 }
 
-static bool is_abort(const struct batch_view *v)
+static bool is_abort_marker(const struct batch_view *v)
 {
     struct marker m;
 
@@ -245,7 +247,8 @@ static bool is_abort(const struct batch_view *v)
 
 /* Takes batches from `rest` while they fit into the active segment, which is rolled first if the first batch needs
  * that. An error after some good batches is returned with the next group. */
-static enum err group_take(struct log *log, const struct log_append *a, struct slice *rest, struct group *g)
+static enum err fill_batch_group(struct log *log, const struct log_append *a, struct slice *rest,
+                                 struct group *g)
 {
     struct batch_view v;
     enum err err = E_OK;
@@ -259,11 +262,11 @@ static enum err group_take(struct log *log, const struct log_append *a, struct s
         struct slice ahead = *rest;
         struct segment *s = log_active(log);
 
-        err = group_view(log, a, &ahead, g->next, &v);
+        err = read_next_batch(log, a, &ahead, g->next, &v);
         if (err)
             break;
-        aborts = is_abort(&v);
-        if (g->n > 0 && (aborts || roll_by_size(log, g->len + v.len, a->now_ms) ||
+        aborts = is_abort_marker(&v);
+        if (g->n > 0 && (aborts || is_roll_due_by_size(log, g->len + v.len, a->now_ms) ||
                          v.last_offset - s->base > INT32_MAX || v.leader_epoch != g->views[0].leader_epoch))
             break;
         if (g->n == 0) {
@@ -271,7 +274,7 @@ static enum err group_take(struct log *log, const struct log_append *a, struct s
             if (err)
                 return err;
         }
-        group_add(g, &v);
+        add_batch_to_group(g, &v);
         g->aborts = aborts;
         *rest = ahead;
     }
@@ -279,7 +282,7 @@ static enum err group_take(struct log *log, const struct log_append *a, struct s
 }
 
 /* Writes the row of .txnindex before the marker. If a crash lost the row, consumers would read aborted records. */
-static enum err abort_write(struct log *log, const struct group *g, bool *added)
+static enum err write_txn_index_row(struct log *log, const struct group *g, bool *added)
 {
     struct producer_batch b;
     struct aborted a;
@@ -288,12 +291,12 @@ static enum err abort_write(struct log *log, const struct group *g, bool *added)
     *added = false;
     if (!g->aborts)
         return E_OK;
-    producer_batch_of(&g->views[0], &b);
-    if (!producers_abort(&log->producers, &b, &a))
+    producer_batch_from_view(&g->views[0], &b);
+    if (!producers_describe_abort(&log->producers, &b, &a))
         return E_OK;
     err = aborted_add(log_active(log), &a);
     *added = !err;
-    return err ? log_failed(log, err, "noting an aborted transaction") : E_OK;
+    return err ? log_handle_error(log, err, "noting an aborted transaction") : E_OK;
 }
 
 /* Returns a table size such that halving all larger producer tables evicts at least `excess` producers, if that is possible. */
@@ -321,7 +324,7 @@ static int64_t producers_max(const struct log_env *env)
 }
 
 /* Called for each new producer. Periodically counts the producers of all logs, and halves the largest tables if there are too many. */
-static void producers_limit(struct log_env *env)
+static void evict_excess_producers(struct log_env *env)
 {
     enum { ADDED_MAX = 16384 };
     int64_t max = producers_max(env), all = 0;
@@ -346,7 +349,7 @@ static void producers_limit(struct log_env *env)
     TRACE(env->io, log_producers_forgotten, (long long)kept);
 }
 
-static enum err group_write(struct log *log, struct group *g)
+static enum err write_batch_group(struct log *log, struct group *g)
 {
     bool aborted;
     enum err err;
@@ -356,16 +359,16 @@ static enum err group_write(struct log *log, struct group *g)
         err = log_epochs_save(log);
         if (err) {
             (void)epochs_truncate_end(&log->epochs, log->end);
-            return log_failed(log, err, "saving a leader epoch");
+            return log_handle_error(log, err, "saving a leader epoch");
         }
     }
-    err = abort_write(log, g, &aborted);
+    err = write_txn_index_row(log, g, &aborted);
     if (!err)
         err = segment_append(log_active(log), g->slices, 2 * g->n, g->index_info, g->n);
     if (err && aborted) {
         enum err undo_err = aborted_truncate(log_active(log), g->views[0].base_offset);
 
-        err = undo_err ? log_failed(log, undo_err, "appending") : err;
+        err = undo_err ? log_handle_error(log, undo_err, "appending") : err;
     }
     if (err) {
         (void)epochs_truncate_end(&log->epochs, log->end);
@@ -377,10 +380,10 @@ static enum err group_write(struct log *log, struct group *g)
         if (g->views[i].producer_id < 0)
             continue;
         uint32_t had = log->producers.n;
-        producer_batch_of(&g->views[i], &b);
+        producer_batch_from_view(&g->views[i], &b);
         producers_apply(&log->producers, &b);
         if (log->producers.n > had)
-            producers_limit(log->env);
+            evict_excess_producers(log->env);
     }
     producers_advance(&log->producers, g->next);
     return E_OK;
@@ -390,7 +393,7 @@ static enum err group_write(struct log *log, struct group *g)
 
 /* Limits the number of open transactions, because their producers can't be evicted. Each log may always have a few, even if the shared
  * limit is reached. */
-static enum err transaction_admit(struct log *log, const struct producer_batch *b)
+static enum err check_open_transaction_limit(struct log *log, const struct producer_batch *b)
 {
     struct log_env *env = log->env;
     const struct producer *r = producers_get(&log->producers, b->producer_id);
@@ -400,13 +403,13 @@ static enum err transaction_admit(struct log *log, const struct producer_batch *
     if (log->producers.open_n < (crowded ? LOG_TRANSACTIONS_FEW : LOG_TRANSACTIONS_MAX) ||
         (r && r->txn_first >= 0))
         return E_OK;
-    if (warning_due(env, &env->transactions_warned_ms))
+    if (claim_warning_slot(env, &env->transactions_warned_ms))
         TRACE(env->io, log_transactions_full, log->name, log->producers.open_n);
     return E_NOT_ENOUGH_REPLICAS;
 }
 
 /* Validates an append before anything is changed. For a duplicate, *past receives the original batch. */
-static enum err append_admit(struct log *log, const struct log_append *a, struct producer_past *past)
+static enum err validate_append(struct log *log, const struct log_append *a, struct producer_past *past)
 {
     struct slice rest = a->bytes;
     struct batch_view v;
@@ -414,7 +417,7 @@ static enum err append_admit(struct log *log, const struct log_append *a, struct
 
     if (log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
-    if (log_still_full(log, a->now_ms))
+    if (log_is_still_full(log, a->now_ms))
         return E_FULL;
     err = log_check_space(log, a->bytes.len, a->now_ms);
     if (err)
@@ -432,17 +435,17 @@ static enum err append_admit(struct log *log, const struct log_append *a, struct
             return E_CORRUPT_MESSAGE;
         if (v.producer_id < 0)
             continue;
-        producer_batch_of(&v, &b);
+        producer_batch_from_view(&v, &b);
         b.transaction_version = a->transaction_version;
         err = producers_check(&log->producers, &b,
                               a->origin == LOG_FROM_CLIENT ? FROM_CLIENT : FROM_COORDINATOR, past);
         if (!err && b.transactional && a->origin == LOG_FROM_CLIENT)
-            err = transaction_admit(log, &b);
+            err = check_open_transaction_limit(log, &b);
     }
     return err;
 }
 
-static void append_account(struct log *log, struct log_append *a, const struct group *g)
+static void record_appended_group(struct log *log, struct log_append *a, const struct group *g)
 {
     if (!log_unsynced(log))
         log->unsynced_ms = a->now_ms;
@@ -471,7 +474,7 @@ enum err log_append(struct log *log, struct log_append *a)
     a->max_timestamp = -1;
     a->duplicate = false;
     a->flush_due = false;
-    err = append_admit(log, a, &past);
+    err = validate_append(log, a, &past);
     if (err == E_DUPLICATE_SEQUENCE_NUMBER && a->origin == LOG_FROM_CLIENT) {
         a->duplicate = true;
         a->base_offset = past.last_offset - past.offset_delta;
@@ -481,22 +484,22 @@ enum err log_append(struct log *log, struct log_append *a)
         return E_OK;
     }
     if (!err)
-        err = recovery_limit(log);
+        err = log_limit_recovery_point(log);
     while (!err) {
-        err = group_take(log, a, &rest, &g);
+        err = fill_batch_group(log, a, &rest, &g);
         if (!err)
-            err = group_write(log, &g);
+            err = write_batch_group(log, &g);
         if (err)
             break;
         if (a->base_offset < 0)
             a->base_offset = g.views[0].base_offset;
-        append_account(log, a, &g);
+        record_appended_group(log, a, &g);
     }
     if (err == E_EOF)
         err = a->base_offset < 0 ? E_CORRUPT_MESSAGE : E_OK;
     log->env->counters.appends++;
     a->flush_due =
         log_unsynced(log) && (log->config->durable || log->end - log->synced >= log->config->flush_messages);
-    log_check(log);
+    log_assert_valid(log);
     return err;
 }

@@ -31,7 +31,7 @@ void checkpoint_drop(struct checkpoint *c)
     map_drop(&c->rows);
 }
 
-static struct slice row_key(char *to, struct slice topic, int32_t partition)
+static struct slice format_row_key(char *to, struct slice topic, int32_t partition)
 {
     int n = snprintf(to, KEY_MAX, "%.*s-%d", (int)topic.len, (char *)topic.p, partition);
 
@@ -41,7 +41,7 @@ static struct slice row_key(char *to, struct slice topic, int32_t partition)
 void checkpoint_set(struct checkpoint *c, struct slice topic, int32_t partition, int64_t offset)
 {
     char buf[KEY_MAX];
-    struct slice key = row_key(buf, topic, partition);
+    struct slice key = format_row_key(buf, topic, partition);
     struct checkpoint_row *row = map_get(&c->rows, key);
 
     if (!row) {
@@ -58,19 +58,19 @@ void checkpoint_remove(struct checkpoint *c, struct slice topic, int32_t partiti
 {
     char buf[KEY_MAX];
 
-    heap_free(c->heap, map_remove(&c->rows, row_key(buf, topic, partition)));
+    heap_free(c->heap, map_remove(&c->rows, format_row_key(buf, topic, partition)));
 }
 
 int64_t checkpoint_get(const struct checkpoint *c, struct slice topic, int32_t partition)
 {
     char buf[KEY_MAX];
-    const struct checkpoint_row *row = map_get(&c->rows, row_key(buf, topic, partition));
+    const struct checkpoint_row *row = map_get(&c->rows, format_row_key(buf, topic, partition));
 
     return row ? row->offset : -1;
 }
 
 /* Returns the next line, NUL-terminated in place, or false at the end of the text. */
-static bool line_next(char **at, char *end, char **line)
+static bool take_line(char **at, char *end, char **line)
 {
     char *stop;
 
@@ -111,13 +111,13 @@ static enum err checkpoint_parse(struct checkpoint *c, char *text, size_t len)
     char *at = text, *line, *end;
     long count;
 
-    if (!line_next(&at, text + len, &line) || strcmp(line, "0") != 0 || !line_next(&at, text + len, &line))
+    if (!take_line(&at, text + len, &line) || strcmp(line, "0") != 0 || !take_line(&at, text + len, &line))
         return E_MALFORMED;
     count = strtol(line, &end, 10);
     if (*end || end == line || count < 0)
         return E_MALFORMED;
     for (; count > 0; count--)
-        if (!line_next(&at, text + len, &line) || !row_parse(c, line))
+        if (!take_line(&at, text + len, &line) || !row_parse(c, line))
             return E_MALFORMED;
     return at < text + len ? E_MALFORMED : E_OK;
 }

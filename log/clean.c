@@ -55,10 +55,10 @@ struct clean {
 /* ---- choosing the range ---- */
 
 /* Estimates the size of the index from index.interval.bytes, because counting its rows would need a file descriptor. */
-static enum err segment_of(struct segment *s, bool times, struct clean_segment *out)
+static enum err summarize_segment(struct segment *s, bool times, struct clean_segment *out)
 {
     int64_t interval = segment_index_interval(s);
-    enum err err = times ? segment_times(s) : E_OK;
+    enum err err = times ? segment_load_timestamps(s) : E_OK;
 
     *out = (struct clean_segment){
         .base = s->base,
@@ -71,7 +71,7 @@ static enum err segment_of(struct segment *s, bool times, struct clean_segment *
 }
 
 /* Builds the summary of the log for clean_choose.h. Free it with view_drop(). */
-static enum err view_of(struct log *log, bool times, struct clean_view *view)
+static enum err build_log_view(struct log *log, bool times, struct clean_view *view)
 {
     struct clean_segment *v = heap_alloc(log->env->heap, (log->segments_n + 1) * sizeof(*v));
     enum err err = E_OK;
@@ -79,7 +79,7 @@ static enum err view_of(struct log *log, bool times, struct clean_view *view)
     *view = (struct clean_view){
         .segments = v, .n = log->segments_n, .log_start = log->start, .log_end = log->end};
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
-        err = segment_of(log->segments[i], times, &v[i]);
+        err = summarize_segment(log->segments[i], times, &v[i]);
     return err;
 }
 
@@ -90,12 +90,12 @@ static void view_drop(struct log *log, struct clean_view *view)
 
 /* Returns the offset at which compaction must stop. If much of the log is unsynced, that is the synced part, because rule 4 would otherwise
  * need a long sync that blocks the loop. The next checkpoint syncs the rest anyway. */
-static int64_t settled_end(struct log *log, int64_t stable_end)
+static int64_t compactable_end(struct log *log, int64_t stable_end)
 {
     int64_t settled = log->synced_stable < log->synced ? log->synced_stable : log->synced;
     struct file *large;
 
-    if (!log_unsynced(log) || log_large_unsynced(log, &large, 1) == 0)
+    if (!log_unsynced(log) || log_find_large_unsynced(log, &large, 1) == 0)
         return stable_end;
     file_unref(large);
     return stable_end < settled ? stable_end : settled;
@@ -110,17 +110,18 @@ enum err clean_find_range(struct log *log, int64_t checkpoint, int64_t stable_en
     *out = (struct clean_range){.from = log->start, .upto = log->start};
     if (log->segments_n < 2)
         return E_OK;
-    enum err err = view_of(log, c->min_compaction_lag_ms > 0 || c->max_compaction_lag_ms < now_ms, &view);
+    enum err err =
+        build_log_view(log, c->min_compaction_lag_ms > 0 || c->max_compaction_lag_ms < now_ms, &view);
     view.checkpoint = checkpoint;
     view.stable_end = stable_end;
     if (!err)
         *out = clean_range_of(&view, c, now_ms);
     if (!err && out->due) {
-        view.stable_end = settled_end(log, stable_end);
+        view.stable_end = compactable_end(log, stable_end);
         *out = clean_range_of(&view, c, now_ms);
     }
     view_drop(log, &view);
-    return err ? log_failed(log, err, "looking for what to compact") : E_OK;
+    return err ? log_handle_error(log, err, "looking for what to compact") : E_OK;
 }
 
 struct clean *clean_new(struct log *log, const struct clean_range *range, uint64_t map_bytes, int64_t now_ms)
@@ -151,7 +152,7 @@ struct clean *clean_new(struct log *log, const struct clean_range *range, uint64
     return c;
 }
 
-void clean_tune(struct clean *c, double map_load, int64_t step_bytes)
+void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes)
 {
     double most = map_load * (double)c->map.n_slots;
 
@@ -160,7 +161,7 @@ void clean_tune(struct clean *c, double map_load, int64_t step_bytes)
     c->step_bytes = step_bytes < STEP_BYTES_MIN ? STEP_BYTES_MIN : step_bytes;
 }
 
-void clean_short_steps(struct clean *c, struct loop *loop)
+void clean_use_short_steps(struct clean *c, struct loop *loop)
 {
     c->short_on = loop;
 }
@@ -168,7 +169,7 @@ void clean_short_steps(struct clean *c, struct loop *loop)
 /* ---- both passes ---- */
 
 /* E_NOMEM: the map is full. The mapped range ends inside a batch only if that is its first batch. */
-static enum err map_records(struct clean *c, struct codec_cache *codecs, const struct batch_view *v)
+static enum err add_keys_to_map(struct clean *c, struct codec_cache *codecs, const struct batch_view *v)
 {
     int64_t end;
     enum err err = clean_batch_map(&c->map, c->heap, codecs, v, c->range.from, RECORD_MAX, &end);
@@ -180,6 +181,7 @@ static enum err map_records(struct clean *c, struct codec_cache *codecs, const s
     return end > v->last_offset ? E_OK : E_NOMEM;
 }
 
+/* Appends the records that compaction keeps to c->out. */
 static enum err copy_records(struct clean *c, struct codec_cache *codecs, const struct batch_view *v,
                              struct clean_facts facts)
 {
@@ -198,10 +200,10 @@ static enum err copy_records(struct clean *c, struct codec_cache *codecs, const 
 static enum err process_batch(struct clean *c, struct codec_cache *codecs, const struct batch_view *v,
                               struct clean_facts facts)
 {
-    return c->phase == MAP ? map_records(c, codecs, v) : copy_records(c, codecs, v, facts);
+    return c->phase == MAP ? add_keys_to_map(c, codecs, v) : copy_records(c, codecs, v, facts);
 }
 
-/* Processes the batch, or copies it for clean_long_batch() if it is too slow for this step. */
+/* Processes the batch, or copies it for clean_process_long_batch() if it is too slow for this step. */
 static enum err process_or_defer(struct clean *c, const struct batch_view *v, struct clean_facts facts)
 {
     enum err err = process_batch(c, c->rules.codecs, v, facts);
@@ -218,7 +220,7 @@ bool clean_has_long_batch(const struct clean *c)
     return c->long_batch.view.p;
 }
 
-void clean_long_batch(struct clean *c, struct codec_cache *codecs)
+void clean_process_long_batch(struct clean *c, struct codec_cache *codecs)
 {
     struct long_batch *b = &c->long_batch;
 
@@ -234,7 +236,7 @@ static struct segment *segment_with_base(const struct clean *c, int64_t base)
     return s && s->base == base ? s : NULL;
 }
 
-static int64_t next_base(const struct clean *c, const struct segment *s)
+static int64_t next_segment_base(const struct clean *c, const struct segment *s)
 {
     return log_segment_end(c->log, log_segment_number(c->log, s));
 }
@@ -245,14 +247,14 @@ static enum err load_aborted(struct clean *c, const struct segment *s)
     enum err err;
 
     c->txns.aborted.n = 0;
-    err = log_aborted(c->log, s->base, next_base(c, s), &c->txns.aborted);
+    err = log_collect_aborted(c->log, s->base, next_segment_base(c, s), &c->txns.aborted);
     clean_txns_sort(&c->txns);
     return err;
 }
 
 /* Calls `each` for the segment's batches from c->at on, until it fails or about step_bytes are read. Returns E_EOF at the segment's end. */
-static enum err walk(struct clean *c, struct segment *s,
-                     enum err (*each)(struct clean *c, const struct batch_view *v))
+static enum err visit_next_batches(struct clean *c, struct segment *s,
+                                   enum err (*each)(struct clean *c, const struct batch_view *v))
 {
     struct segment_walk w;
     struct batch_view v;
@@ -288,13 +290,13 @@ static enum err walk(struct clean *c, struct segment *s,
 
 /* ---- first pass ---- */
 
-static enum err sync_step(struct clean *c)
+static enum err sync_before_mapping(struct clean *c)
 {
     c->phase = MAP;
     return log_sync(&c->log, 1, LOG_SYNC_DATA);
 }
 
-static void copy_begin(struct clean *c)
+static void begin_copy_phase(struct clean *c)
 {
     c->phase = COPY;
     c->rules.map_end = c->map_end;
@@ -306,45 +308,45 @@ static enum err map_batch(struct clean *c, const struct batch_view *v)
 {
     if (v->last_offset < c->range.from)
         return E_OK;
-    if (!clean_txns_aborted(&c->txns, v))
+    if (!clean_txns_is_aborted(&c->txns, v))
         return process_or_defer(c, v, (struct clean_facts){0});
     c->map_end = v->last_offset + 1;
     return E_OK;
 }
 
-static enum err map_step(struct clean *c)
+static enum err map_next_batches(struct clean *c)
 {
     struct segment *s = segment_with_base(c, c->base);
 
     if (!s)
         return E_CANCELED;
-    enum err err = walk(c, s, map_batch);
+    enum err err = visit_next_batches(c, s, map_batch);
     if (err == E_NOMEM && c->map_end > c->range.from) {
-        copy_begin(c);
+        begin_copy_phase(c);
         return E_OK;
     }
     if (err != E_EOF)
         return err;
-    c->base = next_base(c, s);
+    c->base = next_segment_base(c, s);
     c->at = 0;
     c->map_end = c->base;
     if (c->base >= c->range.upto)
-        copy_begin(c);
+        begin_copy_phase(c);
     return E_OK;
 }
 
 /* ---- second pass ---- */
 
-static enum err group_begin(struct clean *c)
+static enum err begin_output_segment(struct clean *c)
 {
     struct clean_view view;
-    enum err err = view_of(c->log, false, &view);
+    enum err err = build_log_view(c->log, false, &view);
     uint32_t first = log_segment_number(c->log, segment_with_base(c, c->base));
 
     if (!err)
         err = clean_swap_begin(c->log, c->base, &c->fresh);
     if (!err) {
-        uint32_t n = clean_group(&view, c->log->config, first, c->map_end);
+        uint32_t n = clean_count_mergeable(&view, c->log->config, first, c->map_end);
         c->group_base = c->base;
         c->group_end = c->rules.upto = log_segment_end(c->log, first + n - 1);
         c->progress.segments_before += n;
@@ -357,12 +359,12 @@ static enum err group_begin(struct clean *c)
 static enum err copy_batch(struct clean *c, const struct batch_view *v)
 {
     struct clean_facts facts = {.obsolete = clean_txns_visit(&c->txns, v),
-                                .header_stays = clean_header_stays(&c->rules, v)};
+                                .header_stays = clean_must_keep_header(&c->rules, v)};
 
     return process_or_defer(c, v, facts);
 }
 
-static enum err append_out(struct clean *c)
+static enum err flush_output_batches(struct clean *c)
 {
     struct slice rest = bytes_slice(&c->out), all = rest;
     struct segment_batch *v;
@@ -383,7 +385,7 @@ static enum err append_out(struct clean *c)
     return err;
 }
 
-static enum err group_end(struct clean *c, int64_t now_ms)
+static enum err swap_in_output_segment(struct clean *c, int64_t now_ms)
 {
     struct segment *first = segment_with_base(c, c->group_base), *after = segment_with_base(c, c->group_end);
 
@@ -395,7 +397,7 @@ static enum err group_end(struct clean *c, int64_t now_ms)
     return clean_swap(c->log, at, log_segment_number(c->log, after) - at, fresh, now_ms);
 }
 
-static enum err copy_step(struct clean *c, int64_t now_ms)
+static enum err copy_next_batches(struct clean *c, int64_t now_ms)
 {
     struct segment *s = segment_with_base(c, c->base);
     enum err err = E_OK;
@@ -403,18 +405,18 @@ static enum err copy_step(struct clean *c, int64_t now_ms)
     if (!s)
         return E_CANCELED;
     if (!c->fresh)
-        err = group_begin(c);
+        err = begin_output_segment(c);
     if (!err)
-        err = walk(c, s, copy_batch);
+        err = visit_next_batches(c, s, copy_batch);
     if (err && err != E_EOF)
         return err;
-    enum err appended = append_out(c);
+    enum err appended = flush_output_batches(c);
     if (appended || err != E_EOF)
         return appended;
-    c->base = next_base(c, s);
+    c->base = next_segment_base(c, s);
     c->at = 0;
     if (c->base >= c->group_end)
-        err = group_end(c, now_ms);
+        err = swap_in_output_segment(c, now_ms);
     else
         err = E_OK;
     if (!err && c->base >= c->map_end)
@@ -422,15 +424,15 @@ static enum err copy_step(struct clean *c, int64_t now_ms)
     return err;
 }
 
-/* Returns errors that concern only this compaction unchanged. Passes disk errors to log_failed(). */
-static enum err step_failed(struct clean *c, enum err err)
+/* Returns errors that concern only this compaction unchanged. Passes disk errors to log_handle_error(). */
+static enum err handle_step_error(struct clean *c, enum err err)
 {
     switch (err) {
     case E_CANCELED:
     case E_NOMEM:
         return err;
     default:
-        return log_failed(c->log, err, "compacting");
+        return log_handle_error(c->log, err, "compacting");
     }
 }
 
@@ -448,11 +450,13 @@ enum err clean_step(struct clean *c, int64_t now_ms)
     if (c->truncations != c->log->truncations)
         err = E_CANCELED;
     else
-        err = c->phase == SYNC ? sync_step(c) : c->phase == MAP ? map_step(c) : copy_step(c, now_ms);
+        err = c->phase == SYNC  ? sync_before_mapping(c)
+              : c->phase == MAP ? map_next_batches(c)
+                                : copy_next_batches(c, now_ms);
     if (c->short_on)
         codec_short_end(c->rules.codecs);
     if (err)
-        return step_failed(c, err);
+        return handle_step_error(c, err);
     if (c->phase != DONE)
         return E_BUSY;
     TRACE(c->log->env->io, log_compacted, c->log->name, (long long)c->map_end,
@@ -460,7 +464,7 @@ enum err clean_step(struct clean *c, int64_t now_ms)
     return E_OK;
 }
 
-int64_t clean_reached(const struct clean *c)
+int64_t clean_reached_offset(const struct clean *c)
 {
     return c->map_end;
 }

@@ -8,7 +8,7 @@
  *
  * Loop:   the log's. A log has one compaction at a time, which must end before the log is closed or deleted.
  * Memory: the map (24 bytes a key, at most `map_bytes`), one step's bytes, one batch uncompressed.
- * Order:  clean_new(), clean_step() until it isn't E_BUSY, checkpoint clean_reached(), clean_drop(). */
+ * Order:  clean_new(), clean_step() until it isn't E_BUSY, checkpoint clean_reached_offset(), clean_drop(). */
 #pragma once
 #include "log/clean_choose.h"
 
@@ -32,8 +32,8 @@ enum err clean_find_range(struct log *log, int64_t checkpoint, int64_t stable_en
 
 struct clean *clean_new(struct log *log, const struct clean_range *range, uint64_t map_bytes, int64_t now_ms);
 /* Sets the maximum load factor of the offset map (capped at 0.9) and the bytes that one step reads. */
-void clean_tune(struct clean *c, double map_load, int64_t step_bytes);
-/* Runs one step, which reads about CLEAN_STEP_BYTES, or the amount set by clean_tune().
+void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes);
+/* Runs one step, which reads about CLEAN_STEP_BYTES, or the amount set by clean_set_limits().
  * E_BUSY         there is more to do
  * E_OK           done
  * E_CANCELED     retention or a truncation removed segments: start again. Segments already replaced stay compacted
@@ -43,14 +43,14 @@ void clean_tune(struct clean *c, double map_load, int64_t step_bytes);
  * else           the directory is offline */
 enum err clean_step(struct clean *c, int64_t now_ms);
 /* Limits the time that each further step may take on this loop (codec.h). A step then stops at a batch that is too slow to process, and
- * clean_has_long_batch() returns true. In that case call clean_long_batch() before the next step. It may run on any thread, and doesn't
+ * clean_has_long_batch() returns true. In that case call clean_process_long_batch() before the next step. It may run on any thread, and doesn't
  * touch the log. */
-void clean_short_steps(struct clean *c, struct loop *loop);
+void clean_use_short_steps(struct clean *c, struct loop *loop);
 bool clean_has_long_batch(const struct clean *c);
-void clean_long_batch(struct clean *c, struct codec_cache *codecs);
-/* Detaches the compaction from its log, so that the log may be closed while clean_long_batch() still runs. Only clean_drop() may follow. */
+void clean_process_long_batch(struct clean *c, struct codec_cache *codecs);
+/* Detaches the compaction from its log, so that the log may be closed while clean_process_long_batch() still runs. Only clean_drop() may follow. */
 void clean_leave_log(struct clean *c);
 /* The offset below which the log is compacted. Valid once clean_step() has returned E_OK. */
-int64_t clean_reached(const struct clean *c);
+int64_t clean_reached_offset(const struct clean *c);
 const struct clean_progress *clean_progress(const struct clean *c);
 void clean_drop(struct clean *c); /* allowed at any time; deletes an unfinished copy */

@@ -22,7 +22,7 @@ enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache
     return err == E_EOF ? E_OK : err;
 }
 
-static bool horizon_passed(const struct clean_rules *rules, const struct batch_view *v)
+static bool has_delete_horizon_passed(const struct clean_rules *rules, const struct batch_view *v)
 {
     return v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
 }
@@ -34,7 +34,7 @@ static bool record_is_kept(const struct clean_rules *rules, const struct batch_v
         return true;
     if (!r->key.p || r->offset < clean_map_get(rules->map, r->key))
         return false;
-    return r->value.p || !horizon_passed(rules, v);
+    return r->value.p || !has_delete_horizon_passed(rules, v);
 }
 
 struct survey {
@@ -42,7 +42,8 @@ struct survey {
     bool tombstones; /* a kept record is a tombstone, and the map covers the whole batch */
 };
 
-static enum err survey_records(const struct clean_rules *rules, const struct batch_view *v, struct survey *s)
+static enum err count_kept_records(const struct clean_rules *rules, const struct batch_view *v,
+                                   struct survey *s)
 {
     struct record_iter it;
     struct record r;
@@ -62,7 +63,7 @@ static enum err survey_records(const struct clean_rules *rules, const struct bat
 }
 
 /* Copies the header fields that compaction never changes into a batch spec. */
-static void spec_of(const struct batch_view *v, struct batch_spec *s)
+static void copy_header_to_spec(const struct batch_view *v, struct batch_spec *s)
 {
     batch_spec_init(s);
     s->base_offset = v->base_offset;
@@ -76,8 +77,8 @@ static void spec_of(const struct batch_view *v, struct batch_spec *s)
     s->max_timestamp = v->max_timestamp;
 }
 
-static enum err rewrite(const struct clean_rules *rules, const struct batch_view *v, const struct survey *s,
-                        struct bytes *out)
+static enum err write_kept_records(const struct clean_rules *rules, const struct batch_view *v,
+                                   const struct survey *s, struct bytes *out)
 {
     struct batch_spec spec;
     struct batch_builder builder;
@@ -85,7 +86,7 @@ static enum err rewrite(const struct clean_rules *rules, const struct batch_view
     struct record r;
     enum err err;
 
-    spec_of(v, &spec);
+    copy_header_to_spec(v, &spec);
     spec.codec = batch_codec(v);
     if (v->attributes & BATCH_DELETE_HORIZON)
         spec.delete_horizon = v->base_timestamp;
@@ -108,23 +109,24 @@ static enum err rewrite(const struct clean_rules *rules, const struct batch_view
     return E_OK;
 }
 
-bool clean_header_stays(const struct clean_rules *rules, const struct batch_view *v)
+bool clean_must_keep_header(const struct clean_rules *rules, const struct batch_view *v)
 {
     if (v->last_offset + 1 >= rules->upto)
         return true;
-    return v->producer_id >= 0 && producers_need(rules->producers, v->producer_id, v->producer_epoch,
-                                                 v->last_offset, v->attributes & BATCH_CONTROL);
+    return v->producer_id >= 0 && producers_need_batch(rules->producers, v->producer_id, v->producer_epoch,
+                                                       v->last_offset, v->attributes & BATCH_CONTROL);
 }
 
 /* Compacts a transaction marker. If the producer state depends on the marker, its record is kept, so that its epochs stay known. */
-static enum err clean_marker(const struct clean_rules *rules, const struct batch_view *v,
-                             struct clean_facts facts, struct bytes *out, int32_t *records)
+static enum err compact_marker(const struct clean_rules *rules, const struct batch_view *v,
+                               struct clean_facts facts, struct bytes *out, int32_t *records)
 {
     const struct survey horizon = {.stay = v->count, .tombstones = true};
-    bool removed = facts.obsolete && (v->count == 0 || horizon_passed(rules, v)) && !facts.header_stays;
+    bool removed =
+        facts.obsolete && (v->count == 0 || has_delete_horizon_passed(rules, v)) && !facts.header_stays;
 
     if (facts.obsolete && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
-        return rewrite(rules, v, &horizon, out);
+        return write_kept_records(rules, v, &horizon, out);
     if (removed)
         *records = 0;
     else
@@ -140,19 +142,19 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
 
     *records = v->count;
     if (v->attributes & BATCH_CONTROL)
-        return clean_marker(rules, v, facts, out, records);
+        return compact_marker(rules, v, facts, out, records);
     if (!facts.obsolete && v->base_offset >= rules->map_end) {
         bytes_add(out, v->p, v->len);
         return E_OK;
     }
     if (!facts.obsolete)
-        err = survey_records(rules, v, &s);
+        err = count_kept_records(rules, v, &s);
     if (err)
         return err;
     *records = s.stay;
     if (s.stay == 0) {
         struct batch_spec empty;
-        spec_of(v, &empty);
+        copy_header_to_spec(v, &empty);
         if (facts.header_stays)
             batch_build(NULL, &empty, out);
         return E_OK;
@@ -161,5 +163,5 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
         bytes_add(out, v->p, v->len);
         return E_OK;
     }
-    return rewrite(rules, v, &s, out);
+    return write_kept_records(rules, v, &s, out);
 }

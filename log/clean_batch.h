@@ -38,7 +38,7 @@ struct clean_facts {
     bool obsolete; /* from clean_txns_visit(): aborted data, or a marker that is no longer needed */
     bool header_stays;
 };
-bool clean_header_stays(const struct clean_rules *rules, const struct batch_view *v);
+bool clean_must_keep_header(const struct clean_rules *rules, const struct batch_view *v);
 
 /* Appends the compacted batch to `out`, and sets *records to the number kept. E_BUSY: the batch exceeds the step's time limit (codec.h),
  * and nothing was added. */

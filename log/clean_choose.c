@@ -2,7 +2,7 @@
 #include "base/check.h"
 
 /* Returns the first dirty offset. A checkpoint outside the log is ignored, and the whole log counts as dirty. */
-static int64_t dirty_from(const struct clean_view *v)
+static int64_t first_dirty_offset(const struct clean_view *v)
 {
     return v->checkpoint < v->log_start || v->checkpoint > v->log_end ? v->log_start : v->checkpoint;
 }
@@ -13,8 +13,8 @@ static int64_t segment_end(const struct clean_view *v, uint32_t i)
 }
 
 /* The base of the first segment that must not be cleaned. */
-static int64_t uncleanable(const struct clean_view *v, const struct log_config *c, int64_t from,
-                           int64_t now_ms)
+static int64_t first_uncleanable_offset(const struct clean_view *v, const struct log_config *c, int64_t from,
+                                        int64_t now_ms)
 {
     for (uint32_t i = 0; i + 1 < v->n; i++) {
         const struct clean_segment *s = &v->segments[i];
@@ -30,10 +30,10 @@ static int64_t uncleanable(const struct clean_view *v, const struct log_config *
 struct clean_range clean_range_of(const struct clean_view *v, const struct log_config *c, int64_t now_ms)
 {
     ASSERT(v->n > 0);
-    struct clean_range r = {.from = dirty_from(v)};
+    struct clean_range r = {.from = first_dirty_offset(v)};
     bool overdue = false;
 
-    r.upto = uncleanable(v, c, r.from, now_ms);
+    r.upto = first_uncleanable_offset(v, c, r.from, now_ms);
     if (r.upto < r.from)
         r.upto = r.from;
     for (uint32_t i = 0; i + 1 < v->n; i++) {
@@ -53,7 +53,8 @@ struct clean_range clean_range_of(const struct clean_view *v, const struct log_c
     return r;
 }
 
-uint32_t clean_group(const struct clean_view *v, const struct log_config *c, uint32_t first, int64_t upto)
+uint32_t clean_count_mergeable(const struct clean_view *v, const struct log_config *c, uint32_t first,
+                               int64_t upto)
 {
     int64_t bytes = v->segments[first].bytes, index_bytes = v->segments[first].index_bytes;
     uint32_t n = 1;

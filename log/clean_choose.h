@@ -41,4 +41,5 @@ struct clean_range clean_range_of(const struct clean_view *v, const struct log_c
  * offsets, and none may begin at `upto` or later. The result is at least 1, and at most CLEAN_GROUP_MAX because one step renames all their
  * files. */
 enum { CLEAN_GROUP_MAX = 64 };
-uint32_t clean_group(const struct clean_view *v, const struct log_config *c, uint32_t first, int64_t upto);
+uint32_t clean_count_mergeable(const struct clean_view *v, const struct log_config *c, uint32_t first,
+                               int64_t upto);

@@ -72,7 +72,7 @@ void clean_map_drop(struct clean_map *m)
 }
 
 /* Returns the key's slot, or the free slot where it belongs. The map always has a free slot. */
-static struct clean_slot *slot_of(const struct clean_map *m, const uint64_t hash[2])
+static struct clean_slot *find_slot(const struct clean_map *m, const uint64_t hash[2])
 {
     uint64_t at = (uint64_t)((unsigned __int128)hash[0] * m->n_slots >> 64);
 
@@ -86,7 +86,7 @@ bool clean_map_put(struct clean_map *m, struct slice key, int64_t offset)
     uint64_t hash[2];
 
     siphash_128(m->key, key, hash);
-    struct clean_slot *s = slot_of(m, hash);
+    struct clean_slot *s = find_slot(m, hash);
     if (!s->next) {
         if (m->n == m->n_max)
             return false;
@@ -103,5 +103,5 @@ int64_t clean_map_get(const struct clean_map *m, struct slice key)
     uint64_t hash[2];
 
     siphash_128(m->key, key, hash);
-    return slot_of(m, hash)->next - 1;
+    return find_slot(m, hash)->next - 1;
 }

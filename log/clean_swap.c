@@ -7,7 +7,7 @@
 
 enum { NAME_MAX_ = 64 };
 
-static enum err remove_files(const struct segment *s)
+static enum err remove_temporary_files(const struct segment *s)
 {
     struct io *io = s->log->env->io;
     struct heap *h = s->log->env->heap;
@@ -27,7 +27,7 @@ static enum err remove_files(const struct segment *s)
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh)
 {
     *fresh = segment_new(log, base, ".cleaned");
-    enum err err = remove_files(*fresh);
+    enum err err = remove_temporary_files(*fresh);
     if (err) {
         segment_free(*fresh);
         *fresh = NULL;
@@ -38,7 +38,7 @@ enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh)
 enum err clean_swap_discard(struct segment *fresh)
 {
     segment_files_close(fresh);
-    enum err err = remove_files(fresh);
+    enum err err = remove_temporary_files(fresh);
     segment_free(fresh);
     return err;
 }
@@ -61,7 +61,7 @@ static enum err sync_files(struct segment *s)
 }
 
 /* Steps 1 and 2. The .log file is created even if it is empty, because recovery looks for it. */
-static enum err prepare(struct log *log, struct segment *fresh)
+static enum err sync_and_rename_to_swap(struct log *log, struct segment *fresh)
 {
     struct file *f;
     enum err err = segment_file(fresh, SEGMENT_LOG, &f);
@@ -78,7 +78,8 @@ static enum err prepare(struct log *log, struct segment *fresh)
 }
 
 /* Drops the old segments, and the producer snapshots that were taken at their bases. */
-static enum err drop_old(struct log *log, struct segment **old, uint32_t n, int64_t base, int64_t now_ms)
+static enum err drop_replaced_segments(struct log *log, struct segment **old, uint32_t n, int64_t base,
+                                       int64_t now_ms)
 {
     char *path = log_path(log);
     enum err err = E_OK;
@@ -98,7 +99,7 @@ static enum err drop_old(struct log *log, struct segment **old, uint32_t n, int6
 enum err clean_swap(struct log *log, uint32_t first, uint32_t n, struct segment *fresh, int64_t now_ms)
 {
     struct heap *h = log->env->heap;
-    enum err err = prepare(log, fresh);
+    enum err err = sync_and_rename_to_swap(log, fresh);
 
     ASSERT(n > 0 && first + n < log->segments_n && log->segments[first]->base == fresh->base);
     if (err) {
@@ -110,7 +111,7 @@ enum err clean_swap(struct log *log, uint32_t first, uint32_t n, struct segment 
     struct segment **old = heap_alloc(h, n * sizeof(struct segment *));
     memcpy(old, log->segments + first, n * sizeof(struct segment *));
     log_segments_splice(log, first, n, &fresh, 1);
-    err = drop_old(log, old, n, fresh->base, now_ms);
+    err = drop_replaced_segments(log, old, n, fresh->base, now_ms);
     heap_free(h, old);
     if (!err)
         err = log_names_sync(log);
@@ -130,7 +131,7 @@ struct names {
     VECTOR(char *);
 };
 
-static bool base_of(const char *name, int64_t *base)
+static bool parse_base_offset(const char *name, int64_t *base)
 {
     uint64_t v = 0;
 
@@ -149,17 +150,17 @@ static bool ends_with(const char *name, const char *end)
     return len >= end_len && strcmp(name + len - end_len, end) == 0;
 }
 
-static void collect(void *arg, const char *name, bool is_dir)
+static void collect_file_name(void *arg, const char *name, bool is_dir)
 {
     struct names *l = arg;
     int64_t base;
 
-    if (is_dir || !base_of(name, &base) || strlen(name) >= NAME_MAX_)
+    if (is_dir || !parse_base_offset(name, &base) || strlen(name) >= NAME_MAX_)
         return;
     *vector_add(&l->arena, l) = arena_str(&l->arena, SLICE(name));
 }
 
-static enum err remove_name(struct io *io, const char *dir, const char *name)
+static enum err remove_file_if_exists(struct io *io, const char *dir, const char *name)
 {
     char *path = path_join(io_heap(io), dir, name);
     enum err err = path_remove(io, path);
@@ -169,7 +170,7 @@ static enum err remove_name(struct io *io, const char *dir, const char *name)
 }
 
 /* Removes ".swap" from a file's name. A missing file is no error. */
-static enum err unswap(struct io *io, const char *dir, const char *name)
+static enum err remove_swap_suffix(struct io *io, const char *dir, const char *name)
 {
     struct heap *h = io_heap(io);
     char plain[NAME_MAX_];
@@ -183,7 +184,8 @@ static enum err unswap(struct io *io, const char *dir, const char *name)
 }
 
 /* The offset after the segment's last batch, or after the last valid one if it was damaged since. */
-static enum err swap_end(struct io *io, const char *dir, const char *name, int64_t base, int64_t *end)
+static enum err read_swap_end_offset(struct io *io, const char *dir, const char *name, int64_t base,
+                                     int64_t *end)
 {
     uint8_t head[BATCH_HEAD];
     struct batch_view v;
@@ -220,18 +222,19 @@ static enum err finish_swap(struct io *io, const char *dir, const struct names *
     int64_t base, end, at;
     enum err err = E_OK;
 
-    if (!base_of(swap, &base))
+    if (!parse_base_offset(swap, &base))
         return E_MALFORMED;
-    err = swap_end(io, dir, swap, base, &end);
+    err = read_swap_end_offset(io, dir, swap, base, &end);
     for (int i = 0; i < l->n && !err; i++)
-        if (is_segment_file(l->v[i]) && base_of(l->v[i], &at) && (at == base || (at > base && at < end)))
-            err = remove_name(io, dir, l->v[i]);
+        if (is_segment_file(l->v[i]) && parse_base_offset(l->v[i], &at) &&
+            (at == base || (at > base && at < end)))
+            err = remove_file_if_exists(io, dir, l->v[i]);
     if (!err)
         err = dir_sync(io, dir);
     for (int i = 0; i < l->n && !err; i++)
-        if (ends_with(l->v[i], "index.swap") && base_of(l->v[i], &at) && at == base)
-            err = unswap(io, dir, l->v[i]);
-    return err ? err : unswap(io, dir, swap);
+        if (ends_with(l->v[i], "index.swap") && parse_base_offset(l->v[i], &at) && at == base)
+            err = remove_swap_suffix(io, dir, l->v[i]);
+    return err ? err : remove_swap_suffix(io, dir, swap);
 }
 
 /* Removes indexes that still end in ".swap" though their .log doesn't, because of a crash in between. They are
@@ -242,7 +245,7 @@ static enum err remove_orphan_indexes(struct io *io, const char *dir, const stru
 
     for (int i = 0; i < l->n && !err; i++)
         if (ends_with(l->v[i], "index.swap"))
-            err = remove_name(io, dir, l->v[i]);
+            err = remove_file_if_exists(io, dir, l->v[i]);
     return err;
 }
 
@@ -253,10 +256,10 @@ enum err clean_swap_recover(struct io *io, const char *path)
     enum err err;
 
     arena_init(&l.arena, io_heap(io), SIZE_MAX);
-    err = dir_list(io, path, collect, &l);
+    err = dir_list(io, path, collect_file_name, &l);
     for (int i = 0; i < l.n && !err; i++)
         if (ends_with(l.v[i], ".cleaned")) {
-            err = remove_name(io, path, l.v[i]);
+            err = remove_file_if_exists(io, path, l.v[i]);
             found = true;
         }
     for (int i = 0; i < l.n && !err; i++)

@@ -12,7 +12,7 @@ void clean_txns_drop(struct clean_txns *t)
     vector_drop(t->aborted.heap, &t->open);
 }
 
-static int by_producer(const void *a, const void *b)
+static int compare_producer_and_offset(const void *a, const void *b)
 {
     const struct aborted *x = a, *y = b;
 
@@ -24,10 +24,10 @@ static int by_producer(const void *a, const void *b)
 void clean_txns_sort(struct clean_txns *t)
 {
     if (t->aborted.n > 1)
-        qsort(t->aborted.v, (size_t)t->aborted.n, sizeof(*t->aborted.v), by_producer);
+        qsort(t->aborted.v, (size_t)t->aborted.n, sizeof(*t->aborted.v), compare_producer_and_offset);
 }
 
-bool clean_txns_aborted(const struct clean_txns *t, const struct batch_view *v)
+bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *v)
 {
     const struct aborted batch = {.producer_id = v->producer_id, .first = v->base_offset};
     int low = 0, high = t->aborted.n;
@@ -37,7 +37,7 @@ bool clean_txns_aborted(const struct clean_txns *t, const struct batch_view *v)
     while (low < high) { /* find the last transaction that begins at or before the batch */
         int mid = low + (high - low) / 2;
 
-        if (by_producer(&t->aborted.v[mid], &batch) <= 0)
+        if (compare_producer_and_offset(&t->aborted.v[mid], &batch) <= 0)
             low = mid + 1;
         else
             high = mid;
@@ -46,7 +46,7 @@ bool clean_txns_aborted(const struct clean_txns *t, const struct batch_view *v)
            t->aborted.v[low - 1].last > v->base_offset;
 }
 
-static int open_index(const struct clean_txns *t, int64_t producer_id)
+static int find_open_transaction(const struct clean_txns *t, int64_t producer_id)
 {
     int i = 0;
 
@@ -61,7 +61,7 @@ bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v)
 
     if (!(v->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) || v->producer_id < 0)
         return false;
-    at = open_index(t, v->producer_id);
+    at = find_open_transaction(t, v->producer_id);
     if (v->attributes & BATCH_CONTROL) {
         if (at == t->open.n)
             return true;
@@ -70,5 +70,5 @@ bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v)
     }
     if (at == t->open.n)
         *vector_add(t->aborted.heap, &t->open) = v->producer_id;
-    return clean_txns_aborted(t, v);
+    return clean_txns_is_aborted(t, v);
 }

@@ -21,7 +21,7 @@ struct clean_txns {
 void clean_txns_init(struct clean_txns *t, struct heap *h);
 void clean_txns_drop(struct clean_txns *t);
 void clean_txns_sort(struct clean_txns *t); /* call after filling t->aborted for the next segment */
-bool clean_txns_aborted(const struct clean_txns *t,
-                        const struct batch_view *v); /* true: an aborted data batch */
+bool clean_txns_is_aborted(const struct clean_txns *t,
+                           const struct batch_view *v); /* true: an aborted data batch */
 /* Call for each batch in order. Returns true for a batch of an aborted transaction, and for an obsolete marker. */
 bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v);

@@ -5,7 +5,7 @@
 
 enum { READ_BYTES = 65536 };
 
-const struct damage *damage_at(const struct segment *s, int64_t at)
+const struct damage *damage_at_position(const struct segment *s, int64_t at)
 {
     const struct damage *d = s->damage;
 
@@ -14,7 +14,7 @@ const struct damage *damage_at(const struct segment *s, int64_t at)
     return d;
 }
 
-const struct damage *damage_of(const struct segment *s, int64_t offset)
+const struct damage *damage_with_offset(const struct segment *s, int64_t offset)
 {
     const struct damage *d = s->damage;
 
@@ -64,7 +64,8 @@ enum err segment_batch_check_crc(const struct segment_walk *w, int64_t at, const
 }
 
 /* True if these bytes could be the header of a later batch of this segment. */
-static bool could_follow(const struct segment_walk *w, struct slice bytes, int64_t at, struct batch_view *v)
+static bool is_plausible_later_header(const struct segment_walk *w, struct slice bytes, int64_t at,
+                                      struct batch_view *v)
 {
     return bytes.len >= BATCH_HEAD && bytes.p[BATCH_MAGIC_AT] == 2 && !batch_head(bytes, v) &&
            v->base_offset >= w->next && v->last_offset < w->end && (int64_t)v->len <= w->s->size - at;
@@ -83,7 +84,7 @@ static enum err find_valid_batch(const struct segment_walk *w, int64_t *at, stru
         err = file_read(w->file, from, buf, READ_BYTES, &got);
         for (size_t i = 0; !err && !*found && i + BATCH_HEAD <= got; i++) {
             *at = from + (int64_t)i;
-            if (could_follow(w, slice_of(buf + i, got - i), *at, v))
+            if (is_plausible_later_header(w, slice_of(buf + i, got - i), *at, v))
                 err = segment_batch_check_crc(w, *at, v, found);
         }
     }
@@ -94,7 +95,7 @@ static enum err find_valid_batch(const struct segment_walk *w, int64_t *at, stru
 }
 
 /* Returns the end offset of a damaged part that extends to the end of the segment. */
-static int64_t offsets_end(const struct segment_walk *w)
+static int64_t damaged_tail_end_offset(const struct segment_walk *w)
 {
     int64_t end = w->next_base >= 0 ? w->next_base : w->s->log->opening->recovery_point;
 
@@ -111,7 +112,7 @@ enum err damage_find(const struct segment_walk *w, const struct damage **out)
     char *path;
     enum err err;
 
-    *out = damage_at(s, w->at);
+    *out = damage_at_position(s, w->at);
     if (*out)
         return E_OK;
     err = find_valid_batch(w, &end, &v, &found);
@@ -122,7 +123,7 @@ enum err damage_find(const struct segment_walk *w, const struct damage **out)
                          .at = w->at,
                          .end = end,
                          .first = w->next,
-                         .last = (found ? v.base_offset : offsets_end(w)) - 1};
+                         .last = (found ? v.base_offset : damaged_tail_end_offset(w)) - 1};
     s->damage = d;
     *out = d;
     path = segment_path(s, SEGMENT_LOG, s->suffix);

@@ -14,9 +14,10 @@ struct damage {
     int64_t first, last; /* offset range; last < first: the damage lies between two batches */
 };
 
-const struct damage *damage_at(const struct segment *s, int64_t at); /* the part that begins there; or NULL */
+const struct damage *damage_at_position(const struct segment *s,
+                                        int64_t at); /* the part that begins there; or NULL */
 /* Returns the damaged part that contains `offset`, or NULL. */
-const struct damage *damage_of(const struct segment *s, int64_t offset);
+const struct damage *damage_with_offset(const struct segment *s, int64_t offset);
 int64_t damage_next(const struct segment *s,
                     int64_t at); /* start of the next damaged part, or the segment's size */
 /* Returns the damaged part at w->at. If it is new, finds its end, logs it and remembers it. */

@@ -12,7 +12,7 @@
 #define BOOT_FILE  "weir-boot-id"
 enum { SMALL_MAX = 65536 };
 
-static enum err small_read(struct io *io, const char *dir, const char *name, struct bytes *out)
+static enum err read_small_file(struct io *io, const char *dir, const char *name, struct bytes *out)
 {
     char *path = path_join(io_heap(io), dir, name);
     enum err err;
@@ -30,7 +30,7 @@ static enum err properties_read(struct io *io, const char *dir, const char *name
                                 struct arena *a, struct properties *out)
 {
     struct bytes text;
-    enum err err = small_read(io, dir, name, &text);
+    enum err err = read_small_file(io, dir, name, &text);
 
     if (!err && properties_parse(a, SLICE((char *)text.p), out))
         err = E_MALFORMED;
@@ -116,7 +116,7 @@ enum err log_dir_lock(struct io *io, const char *dir, struct file **out)
 
 /* ---- clean-shutdown marker and boot id ---- */
 
-static void boot_text(struct io *io, char out[33])
+static void format_boot_id(struct io *io, char out[33])
 {
     uint8_t id[16];
 
@@ -130,7 +130,7 @@ enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_la
     struct bytes text;
     char boot[33];
     const char *epoch, *id;
-    enum err err = small_read(io, dir, CLEAN_FILE, &text);
+    enum err err = read_small_file(io, dir, CLEAN_FILE, &text);
 
     *out = (struct log_dir_last_run){.clean = !err, .broker_epoch = -1};
     if (!err) {
@@ -146,8 +146,8 @@ enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_la
     bytes_drop(&text);
     if (err && err != E_NOENT)
         return err;
-    err = small_read(io, dir, BOOT_FILE, &text);
-    boot_text(io, boot);
+    err = read_small_file(io, dir, BOOT_FILE, &text);
+    format_boot_id(io, boot);
     out->same_boot = !err && slice_eq(slice_of(text.p, strlen((char *)text.p)), SLICE(boot));
     bytes_drop(&text);
     return err == E_NOENT ? E_OK : err;
@@ -160,7 +160,7 @@ enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_d
     enum err err = path_remove(io, path);
 
     heap_free(io_heap(io), path);
-    boot_text(io, boot);
+    format_boot_id(io, boot);
     if (err && err != E_NOENT)
         return err;
     if (!past->same_boot) {
@@ -183,7 +183,7 @@ enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch
 
 /* ---- partitions ---- */
 
-static bool digits(const char *p, const char *end, int32_t *out)
+static bool parse_decimal(const char *p, const char *end, int32_t *out)
 {
     int64_t n = 0;
 
@@ -198,7 +198,7 @@ static bool digits(const char *p, const char *end, int32_t *out)
     return n <= INT32_MAX;
 }
 
-static bool hex(const char *p, size_t n)
+static bool is_32_hex_digits(const char *p, size_t n)
 {
     return n == 32 && strspn(p, "0123456789abcdef") >= 32;
 }
@@ -217,8 +217,8 @@ bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topi
         size_t n = strlen(kinds[i].end);
 
         /* <topic>-<n>.<32 hexadecimal digits><end> */
-        if ((size_t)(end - name) <= n + 33 || strcmp(end - n, kinds[i].end) != 0 || !hex(end - n - 32, 32) ||
-            end[-(ptrdiff_t)n - 33] != '.')
+        if ((size_t)(end - name) <= n + 33 || strcmp(end - n, kinds[i].end) != 0 ||
+            !is_32_hex_digits(end - n - 32, 32) || end[-(ptrdiff_t)n - 33] != '.')
             continue;
         *kind = kinds[i].kind;
         end -= n + 33;
@@ -228,7 +228,7 @@ bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topi
     if (!dash || dash == name || dash - name > 249)
         return false;
     *topic = slice_of(name, (size_t)(dash - name));
-    return digits(dash + 1, end, partition);
+    return parse_decimal(dash + 1, end, partition);
 }
 
 struct dir_listing {
@@ -236,7 +236,7 @@ struct dir_listing {
     void *arg;
 };
 
-static void dir_listed(void *arg, const char *name, bool is_dir)
+static void on_dir_entry(void *arg, const char *name, bool is_dir)
 {
     const struct dir_listing *l = arg;
     enum log_dir_kind kind;
@@ -251,12 +251,12 @@ enum err log_dir_list(struct io *io, const char *dir, log_dir_cb each, void *arg
 {
     struct dir_listing l = {.each = each, .arg = arg};
 
-    return dir_list(io, dir, dir_listed, &l);
+    return dir_list(io, dir, on_dir_entry, &l);
 }
 
 /* If the result is too long for a file name, the topic is shortened, as in Kafka. */
 enum { NAME_BYTES_MAX = 255 };
-char *log_dir_name(struct io *io, const char *name, const char *ending)
+char *log_dir_unique_name(struct io *io, const char *name, const char *ending)
 {
     const char *partition = strrchr(name, '-');
     size_t topic = (size_t)(partition - name);
@@ -274,9 +274,9 @@ char *log_dir_name(struct io *io, const char *name, const char *ending)
     return (char *)to.p;
 }
 
-enum err log_dir_stray(struct io *io, const char *dir, const char *name)
+enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name)
 {
-    char *stray = log_dir_name(io, name, "-stray");
+    char *stray = log_dir_unique_name(io, name, "-stray");
     char *from = path_join(io_heap(io), dir, name), *to = path_join(io_heap(io), dir, stray);
     enum err err = path_move(io, from, to);
 

@@ -74,7 +74,8 @@ enum err log_dir_list(struct io *io, const char *dir, log_dir_cb each, void *arg
 bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topic, int32_t *partition);
 /* Turns "t-0" into "t-0.<hex>-delete", -stray or -future. The topic is shortened if the name would exceed 255 bytes. The caller frees the
  * result. */
-char *log_dir_name(struct io *io, const char *name, const char *ending);
-enum err log_dir_stray(struct io *io, const char *dir, const char *name); /* renames to <name>.<uuid>-stray */
+char *log_dir_unique_name(struct io *io, const char *name, const char *ending);
+enum err log_dir_mark_stray(struct io *io, const char *dir,
+                            const char *name); /* renames to <name>.<uuid>-stray */
 enum err log_dir_topic_id(struct io *io, const char *dir, const char *name,
                           struct uuid *out); /* reads partition.metadata */

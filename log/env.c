@@ -70,7 +70,7 @@ void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const 
         env->config.failed(env->config.arg, dir);
 }
 
-enum err log_failed(struct log *log, enum err err, const char *doing)
+enum err log_handle_error(struct log *log, enum err err, const char *doing)
 {
     struct log_dir *dir = log->dir;
 
@@ -94,14 +94,14 @@ enum err log_failed(struct log *log, enum err err, const char *doing)
 enum { SPACE_CHECK_MS = 1000, BUDGET_DIVISOR = 16 };
 
 /* True if `until_ms` is still in the future. If it is more than wait_ms away, the wall clock was set back, and the wait counts as over. */
-static bool still_waiting(int64_t now_ms, int64_t until_ms, int64_t wait_ms)
+static bool is_still_waiting(int64_t now_ms, int64_t until_ms, int64_t wait_ms)
 {
     return now_ms < until_ms && until_ms - now_ms <= wait_ms;
 }
 
-bool log_still_full(const struct log *log, int64_t now_ms)
+bool log_is_still_full(const struct log *log, int64_t now_ms)
 {
-    return log->dir->full && still_waiting(now_ms, log->dir->full_retry_ms, FULL_RETRY_MS);
+    return log->dir->full && is_still_waiting(now_ms, log->dir->full_retry_ms, FULL_RETRY_MS);
 }
 
 /* Other loops and processes write to the disk too. So a loop uses only a small part of the free space before it checks again. */
@@ -113,14 +113,14 @@ enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms)
     if (keep == 0)
         return E_OK;
     if (!dir->full && (int64_t)bytes <= dir->budget &&
-        still_waiting(now_ms, dir->budget_until_ms, SPACE_CHECK_MS)) {
+        is_still_waiting(now_ms, dir->budget_until_ms, SPACE_CHECK_MS)) {
         dir->budget -= (int64_t)bytes;
         return E_OK;
     }
     if (path_space(log->env->io, dir->path, &bytes_free, &all))
         return E_OK; /* free space unknown: the write itself will fail if the disk is full */
     if (bytes_free - keep < (int64_t)bytes)
-        return log_failed(log, E_FULL, "appending");
+        return log_handle_error(log, E_FULL, "appending");
     dir->budget = (bytes_free - keep - (int64_t)bytes) / BUDGET_DIVISOR;
     dir->budget_until_ms = now_ms + SPACE_CHECK_MS;
     return E_OK;
@@ -170,7 +170,7 @@ struct emptying {
     struct log_removal *dir;
 };
 
-static void file_found(void *arg, const char *name, bool is_dir)
+static void queue_file_removal(void *arg, const char *name, bool is_dir)
 {
     const struct emptying *e = arg;
     char *path = path_join(e->env->heap, e->dir->path, name);
@@ -179,13 +179,13 @@ static void file_found(void *arg, const char *name, bool is_dir)
 }
 
 /* Deletes a file. For a directory, first queues its files ahead of it. The next startup retries any removal that fails. */
-static void removal_run(struct log_env *env, struct log_removal *r)
+static void remove_path_or_queue_files(struct log_env *env, struct log_removal *r)
 {
     enum err err;
 
     if (r->has_files) {
         r->has_files = false;
-        (void)!dir_list(env->io, r->path, file_found, &(struct emptying){env, r});
+        (void)!dir_list(env->io, r->path, queue_file_removal, &(struct emptying){env, r});
         return;
     }
     err = path_remove(env->io, r->path);
@@ -205,7 +205,7 @@ int64_t log_env_run_due(struct log_env *env, int64_t now_ms)
            (left > 0 || !env->config.in_steps)) {
         int64_t had = env->removals_n;
 
-        removal_run(env, r);
+        remove_path_or_queue_files(env, r);
         left -= 1 + (env->removals_n - had) / LISTED_PER_REMOVAL;
     }
     files_close_idle(env, now_ms - FILE_IDLE_MS);

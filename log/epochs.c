@@ -14,7 +14,7 @@ void epochs_drop(struct epochs *e)
     vector_drop(e->heap, e);
 }
 
-static void invariant(const struct epochs *e)
+static void assert_epochs_valid(const struct epochs *e)
 {
     if (e->n)
         ASSERT(e->v[0].epoch >= 0 && e->v[0].start >= 0);
@@ -35,7 +35,7 @@ bool epochs_assign(struct epochs *e, int32_t epoch, int64_t start)
     while (e->n && (e->v[e->n - 1].epoch >= epoch || e->v[e->n - 1].start >= start))
         e->n--;
     *vector_add(e->heap, e) = (struct epoch_row){.epoch = epoch, .start = start};
-    invariant(e);
+    assert_epochs_valid(e);
     return true;
 }
 
@@ -45,7 +45,7 @@ bool epochs_truncate_end(struct epochs *e, int64_t end)
 
     while (e->n && e->v[e->n - 1].start >= end)
         e->n--;
-    invariant(e);
+    assert_epochs_valid(e);
     return e->n != had;
 }
 
@@ -59,7 +59,7 @@ bool epochs_truncate_start(struct epochs *e, int64_t start)
         return false;
     e->v[n_before - 1].start = start;
     vector_remove(e, 0, n_before - 1);
-    invariant(e);
+    assert_epochs_valid(e);
     return true;
 }
 
@@ -119,7 +119,7 @@ static bool take_number(struct slice *s, char after, int64_t max, int64_t *out)
     return true;
 }
 
-static bool parse(struct epochs *e, struct slice s)
+static bool parse_epochs_file(struct epochs *e, struct slice s)
 {
     int64_t version, n, epoch, start;
 
@@ -141,7 +141,7 @@ enum err epochs_load(struct epochs *e, struct io *io, const char *dir)
     e->n = 0;
     bytes_init(&text, e->heap);
     enum err err = whole_file_read(io, path, EPOCHS_FILE_MAX, &text);
-    if (!err && !parse(e, bytes_slice(&text)))
+    if (!err && !parse_epochs_file(e, bytes_slice(&text)))
         err = E_MALFORMED;
     if (err)
         e->n = 0;

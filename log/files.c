@@ -35,14 +35,14 @@ void segment_files_close(struct segment *s)
             files_close(s->files[i]);
 }
 
-static bool files_closable(const struct log_file *f)
+static bool is_file_closable(const struct log_file *f)
 {
     return !(f->segment->log->config->durable && f->segment->unsynced & 1 << f->kind);
 }
 
 /* Closes files until at most files_max are open, except those of `keep`, which is in use. Flushing buffered index rows opens files, and
  * must not re-enter this function. */
-static void files_trim(struct log_env *env, const struct segment *keep)
+static void close_excess_files(struct log_env *env, const struct segment *keep)
 {
     if (env->trimming)
         return;
@@ -51,7 +51,7 @@ static void files_trim(struct log_env *env, const struct segment *keep)
         struct log_file *f = container_of(it, struct log_file, link);
 
         it = it->next;
-        if (f->segment == keep || !files_closable(f))
+        if (f->segment == keep || !is_file_closable(f))
             continue;
         if (f->segment->tail) {
             segment_release_files(f->segment);
@@ -71,7 +71,7 @@ void files_close_idle(struct log_env *env, int64_t unused_since_ms)
         if (f->used_ms > unused_since_ms)
             break;
         it = it->next;
-        if (!files_closable(f))
+        if (!is_file_closable(f))
             continue;
         segment_release_files(f->segment);
         it = env->files.next;
@@ -104,7 +104,7 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
     /* The process has run out of descriptors: lower files_max and retry. */
     if (err == E_FILES && env->files_n > SEGMENT_FILES && !env->trimming) {
         env->config.files_max = env->files_n / 2 > SEGMENT_FILES ? env->files_n / 2 : SEGMENT_FILES;
-        files_trim(env, s);
+        close_excess_files(env, s);
         err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, &file);
     }
     heap_free(env->heap, path);
@@ -116,7 +116,7 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
     s->files[kind] = f;
     env->files_n++;
     env->counters.files_opened++;
-    files_trim(env, s);
+    close_excess_files(env, s);
     *out = file;
     return E_OK;
 }

@@ -9,7 +9,7 @@ static uint32_t row_size(enum segment_file kind)
     return kind == SEGMENT_INDEX ? INDEX_ROW : TIME_ROW;
 }
 
-static uint32_t page_rows(enum segment_file kind)
+static uint32_t rows_per_page(enum segment_file kind)
 {
     return (uint32_t)sizeof((struct index_page *)0)->bytes / row_size(kind);
 }
@@ -64,8 +64,8 @@ static enum err page_load(struct segment *s, enum segment_file kind, uint32_t nu
     page->segment = s;
     page->kind = kind;
     page->number = number;
-    err = file_read(file, (int64_t)number * page_rows(kind) * row_size(kind), page->bytes,
-                    (size_t)page_rows(kind) * row_size(kind), &got);
+    err = file_read(file, (int64_t)number * rows_per_page(kind) * row_size(kind), page->bytes,
+                    (size_t)rows_per_page(kind) * row_size(kind), &got);
     if (err) {
         heap_free(env->heap, page);
         return err;
@@ -85,7 +85,7 @@ static enum err page_load(struct segment *s, enum segment_file kind, uint32_t nu
 /* Returns the bytes of row i, which must be in the file and not in the tail. */
 static enum err row_find(struct segment *s, enum segment_file kind, uint32_t i, const uint8_t **out)
 {
-    uint32_t number = i / page_rows(kind);
+    uint32_t number = i / rows_per_page(kind);
     struct index_page *page = s->pages;
     enum err err;
 
@@ -98,14 +98,14 @@ static enum err row_find(struct segment *s, enum segment_file kind, uint32_t i, 
         if (err)
             return err;
     }
-    i %= page_rows(kind);
+    i %= rows_per_page(kind);
     if (i >= page->rows)
         return E_MALFORMED;
     *out = page->bytes + (size_t)i * row_size(kind);
     return E_OK;
 }
 
-enum err index_rows_load(struct segment *s)
+enum err index_load_row_counts(struct segment *s)
 {
     int64_t index_bytes, time_bytes;
     enum err err;
@@ -157,7 +157,7 @@ enum err time_get(struct segment *s, uint32_t i, struct time_row *out)
 }
 
 /* Narrows the binary search to the tail or to the most recently used page, if `offset` lies in one of them. */
-static void floor_guess(const struct segment *s, int64_t offset, uint32_t *low, uint32_t *high)
+static void narrow_search_range(const struct segment *s, int64_t offset, uint32_t *low, uint32_t *high)
 {
     const struct index_page *page = s->pages;
     uint32_t first;
@@ -168,7 +168,7 @@ static void floor_guess(const struct segment *s, int64_t offset, uint32_t *low, 
     }
     if (!page || page->kind != SEGMENT_INDEX || page->rows == 0)
         return;
-    first = page->number * page_rows(SEGMENT_INDEX);
+    first = page->number * rows_per_page(SEGMENT_INDEX);
     if (first + page->rows <= *high && s->base + get_be32(page->bytes) <= offset &&
         offset < s->base + get_be32(page->bytes + (size_t)(page->rows - 1) * INDEX_ROW)) {
         *low = first;
@@ -180,13 +180,13 @@ enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
 {
     uint32_t low = 0, high;
     struct index_row row;
-    enum err err = index_rows_load(s);
+    enum err err = index_load_row_counts(s);
 
     *out = (struct index_row){.offset = s->base};
     if (err)
         return err;
     high = s->index_n;
-    floor_guess(s, offset, &low, &high);
+    narrow_search_range(s, offset, &low, &high);
     while (low < high) {
         uint32_t mid = low + (high - low) / 2;
 
@@ -203,11 +203,11 @@ enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
     return E_OK;
 }
 
-enum err index_bound(struct segment *s, int64_t at, int64_t *offset)
+enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset)
 {
     uint32_t low = 0, high;
     struct index_row row;
-    enum err err = index_rows_load(s);
+    enum err err = index_load_row_counts(s);
 
     *offset = INT64_MAX;
     for (high = err ? 0 : s->index_n; low < high;) {
@@ -230,7 +230,7 @@ enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out)
 {
     uint32_t low = 0, high;
     struct time_row row;
-    enum err err = index_rows_load(s);
+    enum err err = index_load_row_counts(s);
 
     *out = (struct time_row){.timestamp = -1, .offset = s->base};
     if (err)
@@ -253,7 +253,7 @@ enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out)
 }
 
 /* Counts the leading rows whose offset is below `offset`. The time index is sorted by offset too. */
-static enum err rows_below(struct segment *s, enum segment_file kind, int64_t offset, uint32_t *n)
+static enum err count_rows_below(struct segment *s, enum segment_file kind, int64_t offset, uint32_t *n)
 {
     uint32_t low = 0, high = kind == SEGMENT_INDEX ? s->index_n : s->time_n;
 
@@ -281,11 +281,11 @@ enum err index_truncate(struct segment *s, int64_t offset)
     enum err err = segment_tail_write(s);
 
     if (!err)
-        err = index_rows_load(s);
+        err = index_load_row_counts(s);
     if (!err)
-        err = rows_below(s, SEGMENT_INDEX, offset, &index_n);
+        err = count_rows_below(s, SEGMENT_INDEX, offset, &index_n);
     if (!err)
-        err = rows_below(s, SEGMENT_TIME, offset, &time_n);
+        err = count_rows_below(s, SEGMENT_TIME, offset, &time_n);
     index_pages_drop(s);
     if (!err)
         err = segment_file(s, SEGMENT_INDEX, &file);

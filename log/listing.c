@@ -16,7 +16,7 @@ static bool ends_with(const char *name, const char *end)
     return n >= m && strcmp(name + n - m, end) == 0;
 }
 
-static struct segment *segment_of(struct log *log, int64_t base)
+static struct segment *find_segment_with_base(struct log *log, int64_t base)
 {
     struct segment *s = log_segment_at(log, base);
 
@@ -24,7 +24,7 @@ static struct segment *segment_of(struct log *log, int64_t base)
 }
 
 /* Handles a .recovery file, which lowers a recovery point that is too high. After a clean shutdown the checkpoint is correct. */
-static void limit_listed(struct listing *l, const char *name, int64_t offset)
+static void on_recovery_file_listed(struct listing *l, const char *name, int64_t offset)
 {
     struct log_start *from = l->log->opening;
 
@@ -38,7 +38,7 @@ static void limit_listed(struct listing *l, const char *name, int64_t offset)
 }
 
 /* Handles one directory entry. Names are sorted, so segments are added in order of base offset. */
-static void segment_listed(void *arg, const char *name, bool is_dir)
+static void add_listed_segment(void *arg, const char *name, bool is_dir)
 {
     struct listing *l = arg;
     struct segment *s;
@@ -53,7 +53,7 @@ static void segment_listed(void *arg, const char *name, bool is_dir)
     }
     base = strtoll(name, &end, 10);
     if (end == name + BASE_DIGITS && strcmp(end, LIMIT_SUFFIX) == 0) {
-        limit_listed(l, name, base);
+        on_recovery_file_listed(l, name, base);
         return;
     }
     if (end != name + BASE_DIGITS || base < 0 || strcmp(end, ".log") != 0)
@@ -90,7 +90,7 @@ static void report_missing_log(struct index_listing *x, const char *name, int64_
     TRACE(log->env->io, log_segment_missing, log->name, BASE_DIGITS, name);
 }
 
-static void index_listed(void *arg, const char *name, bool is_dir)
+static void match_index_to_segment(void *arg, const char *name, bool is_dir)
 {
     struct index_listing *x = arg;
     struct segment *s;
@@ -100,7 +100,7 @@ static void index_listed(void *arg, const char *name, bool is_dir)
 
     if (is_dir || end != name + BASE_DIGITS || (!time && !aborted && strcmp(end, ".index") != 0))
         return;
-    s = segment_of(x->l->log, base);
+    s = find_segment_with_base(x->l->log, base);
     if (s && aborted) {
         s->aborted_n = INDEX_UNKNOWN;
         return;
@@ -113,7 +113,7 @@ static void index_listed(void *arg, const char *name, bool is_dir)
     bytes_add(&x->l->remove, name, strlen(name) + 1);
 }
 
-static enum err names_remove(struct log *log, const char *path, const struct bytes *names)
+static enum err remove_named_files(struct log *log, const char *path, const struct bytes *names)
 {
     enum err err = E_OK;
 
@@ -137,17 +137,17 @@ enum err log_directory_load(struct log *log, const char *path, bool *missing)
     enum err err;
 
     bytes_init(&l.remove, log->env->heap);
-    err = dir_list(log->env->io, path, segment_listed, &l);
+    err = dir_list(log->env->io, path, add_listed_segment, &l);
     if (!err) {
         x.seen = heap_alloc(log->env->heap, log->segments_n + 1);
-        err = dir_list(log->env->io, path, index_listed, &x);
+        err = dir_list(log->env->io, path, match_index_to_segment, &x);
         for (uint32_t i = 0; i < log->segments_n; i++)
             log->segments[i]->no_index = x.seen[i] != 3;
         heap_free(log->env->heap, x.seen);
     }
     *missing = x.missing >= 0;
     if (!err)
-        err = names_remove(log, path, &l.remove);
+        err = remove_named_files(log, path, &l.remove);
     bytes_drop(&l.remove);
     for (uint32_t i = 0; i < log->segments_n && !err; i++) {
         struct file *file;

@@ -1,7 +1,7 @@
 /* One partition's log: opens and closes it, and has the accessors for its offsets and settings. append.c,
  * sync.c, read.c, truncate.c and recover.c do the rest.
  *
- * What holds after every call, unless the log's directory has failed (log_check):
+ * What holds after every call, unless the log's directory has failed (log_assert_valid):
  *  1. start <= end.
  *  2. recovered <= synced <= end.
  *  3. Each segment has a higher base offset than the one before. The first segment begins at or before
@@ -42,7 +42,7 @@ void log_config_init(struct log_config *c)
     };
 }
 
-void log_check(const struct log *log)
+void log_assert_valid(const struct log *log)
 {
     const struct segment *s = log_active(log);
 
@@ -139,7 +139,7 @@ int64_t log_segment_end(const struct log *log, uint32_t i)
 /* ---- open and close ---- */
 
 /* Writes partition.metadata without syncing. The log's first sync includes it, and nothing has to be durable before that. */
-static enum err metadata_write(struct log *log, const char *path)
+static enum err write_partition_metadata(struct log *log, const char *path)
 {
     char *name = path_join(log->env->heap, path, METADATA_FILE);
     char id[UUID_TEXT_LEN + 1];
@@ -164,7 +164,7 @@ enum err log_create_dir(struct log *log)
     if (err == E_EXISTS)
         err = E_OK;
     if (!err && !uuid_is_zero(log->topic_id))
-        err = metadata_write(log, path);
+        err = write_partition_metadata(log, path);
     heap_free(log->env->heap, path);
     log->dir_exists = !err;
     log->names_dirty = true;
@@ -173,7 +173,7 @@ enum err log_create_dir(struct log *log)
 }
 
 /* Two random topic ids have almost nothing in common, so an id that differs in a single character is a damaged copy. */
-static bool id_damaged(struct uuid a, struct uuid b)
+static bool is_damaged_topic_id(struct uuid a, struct uuid b)
 {
     char one[UUID_TEXT_LEN + 1], other[UUID_TEXT_LEN + 1];
     int differ = 0;
@@ -187,20 +187,20 @@ static bool id_damaged(struct uuid a, struct uuid b)
 
 /* Checks partition.metadata. E_MALFORMED: it names another topic. A damaged, incomplete or missing file is written
  * again. */
-static enum err metadata_verify(struct log *log)
+static enum err verify_partition_metadata(struct log *log)
 {
     struct uuid found;
     char *path;
     enum err err = log_dir_topic_id(log->env->io, log->dir->path, log->name, &found);
 
-    if (!err && id_damaged(found, log->topic_id))
+    if (!err && is_damaged_topic_id(found, log->topic_id))
         err = E_NOENT;
     if (!err)
         return uuid_is_zero(log->topic_id) || uuid_eq(found, log->topic_id) ? E_OK : E_MALFORMED;
     if ((err != E_NOENT && err != E_MALFORMED) || uuid_is_zero(log->topic_id))
         return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
     path = log_path(log);
-    err = metadata_write(log, path);
+    err = write_partition_metadata(log, path);
     heap_free(log->env->heap, path);
     log->names_dirty = true;
     return err;
@@ -260,15 +260,15 @@ enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, co
     producers_init(&log->producers, env->heap, env->seed);
     log->producers.open_sum = &env->transactions_n;
     log->active_ms = io_wall_ms(env->io);
-    err = log_recover(log, &start, metadata_verify);
+    err = log_recover(log, &start, verify_partition_metadata);
     if (err) {
         if (err != E_MALFORMED && err != E_OFFSET_OUT_OF_RANGE)
-            err = log_failed(log, err, "opening a log");
+            err = log_handle_error(log, err, "opening a log");
         log_abandon(log);
         return err;
     }
     log->opening = NULL;
-    log_check(log);
+    log_assert_valid(log);
     *out = log;
     return E_OK;
 }
@@ -287,7 +287,7 @@ enum err log_close(struct log *log)
             err = snapshot_write(&log->producers, log->env->io, path, true);
         heap_free(log->env->heap, path);
         if (err)
-            err = log_failed(log, err, "closing a log");
+            err = log_handle_error(log, err, "closing a log");
         else
             err = log_sync(&log, 1, LOG_SYNC_ALL);
     }
@@ -333,7 +333,7 @@ int64_t log_recovery_point(const struct log *log)
 
 /* ---- the .recovery file, which overrides a recovery point that is too high ---- */
 
-static char *limit_path(const struct log *log)
+static char *recovery_file_path(const struct log *log)
 {
     char *dir = log_path(log), *path, name[BASE_DIGITS + sizeof(LIMIT_SUFFIX)];
 
@@ -343,9 +343,9 @@ static char *limit_path(const struct log *log)
     return path;
 }
 
-static enum err limit_remove(struct log *log)
+static enum err remove_recovery_file(struct log *log)
 {
-    char *path = log->limit < INT64_MAX ? limit_path(log) : NULL;
+    char *path = log->limit < INT64_MAX ? recovery_file_path(log) : NULL;
     enum err err = path ? path_remove(log->env->io, path) : E_OK;
 
     heap_free(log->env->heap, path);
@@ -353,18 +353,18 @@ static enum err limit_remove(struct log *log)
     return err == E_NOENT ? E_OK : err;
 }
 
-static enum err limit_write(struct log *log)
+static enum err write_recovery_file(struct log *log)
 {
     struct file *file;
     char *path;
     enum err err = log->dir_exists ? E_OK : log_create_dir(log);
 
     if (!err)
-        err = limit_remove(log);
+        err = remove_recovery_file(log);
     if (err)
         return err;
     log->limit = log->end;
-    path = limit_path(log);
+    path = recovery_file_path(log);
     err = file_open(log->env->io, path, FILE_WRITE | FILE_CREATE, &file);
     heap_free(log->env->heap, path);
     if (!err) {
@@ -376,21 +376,21 @@ static enum err limit_write(struct log *log)
     return err;
 }
 
-enum err recovery_limit(struct log *log)
+enum err log_limit_recovery_point(struct log *log)
 {
-    enum err err = log->checkpointed > log->end && log->limit > log->end ? limit_write(log) : E_OK;
+    enum err err = log->checkpointed > log->end && log->limit > log->end ? write_recovery_file(log) : E_OK;
 
-    return err ? log_failed(log, err, "limiting the recovery point") : E_OK;
+    return err ? log_handle_error(log, err, "limiting the recovery point") : E_OK;
 }
 
 void log_checkpointed(struct log *log, int64_t recovery_point)
 {
-    enum err err = log->dir->offline ? E_OK : limit_remove(log);
+    enum err err = log->dir->offline ? E_OK : remove_recovery_file(log);
 
     ASSERT(recovery_point <= log->recovered);
     log->checkpointed = recovery_point;
     if (err)
-        (void)log_failed(log, err, "removing the limit of the recovery point");
+        (void)log_handle_error(log, err, "removing the limit of the recovery point");
 }
 
 uint32_t log_truncations(const struct log *log)
@@ -409,7 +409,7 @@ int64_t log_size(const struct log *log)
 
 int64_t log_last_stable(struct log *log, int64_t hw)
 {
-    int64_t stable = producers_stable(&log->producers, hw);
+    int64_t stable = producers_last_stable_offset(&log->producers, hw);
 
     return stable > log->start ? stable : log->start;
 }

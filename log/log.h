@@ -29,8 +29,8 @@ struct log_env_config {
     int64_t producers_bytes_max;
     /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
     int64_t segments_max;
-    bool in_steps;     /* log_retain() and log_env_run_due() do only a short step's work in one call */
-    bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
+    bool in_steps; /* log_apply_retention() and log_env_run_due() do only a short step's work in one call */
+    bool silent;   /* failed directories aren't logged here; the owner does it (log_dir.why) */
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
@@ -190,7 +190,7 @@ enum log_sync_how {
 enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
 /* Returns up to `max` large unsynced files, which would make log_sync() slow. Call file_write_back() for them on another loop first. The
  * caller unrefs them. */
-int log_large_unsynced(struct log *log, struct file **v, int max);
+int log_find_large_unsynced(struct log *log, struct file **v, int max);
 /* When flush.ms requires a sync; INT64_MAX: never. */
 int64_t log_sync_due(const struct log *log);
 
@@ -256,15 +256,15 @@ enum err log_truncate(struct log *log, int64_t offset);
 enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms);
 /* Call it before batches are appended FROM_LEADER. After DeleteRecords the leader's log may start within its first batch; an empty log
  * then begins where that batch does. */
-enum err log_begin_with(struct log *log, struct slice batches, int64_t now_ms);
+enum err log_align_start_to_batch(struct log *log, struct slice batches, int64_t now_ms);
 /* Advances the end offset to `offset` without appending. Used when copying a log whose last offsets no longer have records. */
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);
-/* DeleteRecords: hides everything before `offset`; log_retain() later deletes whole segments. E_OFFSET_OUT_OF_RANGE: past up_to. An
+/* DeleteRecords: hides everything before `offset`; log_apply_retention() later deletes whole segments. E_OFFSET_OUT_OF_RANGE: past up_to. An
  * offset before the log's start changes nothing. */
 enum err log_start_set(struct log *log, int64_t offset, int64_t up_to);
 /* Deletes segments by time, size and log start offset, but none that reaches past up_to. Sets *removed to their number. With `in_steps`,
  * one call deletes at most RETAIN_STEP; if it deleted that many, call it again. */
 enum { RETAIN_STEP = 16 };
-enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed);
+enum err log_apply_retention(struct log *log, int64_t now_ms, int64_t up_to, int *removed);
 /* Forgets producers that expired (producer.id.expiration.ms). */
 void log_producers_expire(struct log *log, int64_t now_ms);

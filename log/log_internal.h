@@ -121,7 +121,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms);
 /* Call it before an append. After a truncation, or if the replica is a new copy, the checkpoint may have a recovery
  * point after the log's end. Then a start would assume that new records before that point had been synced. The
  * .recovery file prevents that. E_FULL: try again. */
-enum err recovery_limit(struct log *log);
+enum err log_limit_recovery_point(struct log *log);
 /* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
 void log_remove_later(struct log_env *env, char *path, bool is_dir, int64_t due_ms); /* takes the path */
@@ -130,13 +130,13 @@ void log_remove_later(struct log_env *env, char *path, bool is_dir, int64_t due_
 enum { REMOVALS_MAX = 8192 };
 int64_t log_removal_ms(const struct log *log, int64_t now_ms);
 /* Returns true if the directory was full a moment ago. Then no append is tried. */
-bool log_still_full(const struct log *log, int64_t now_ms);
+bool log_is_still_full(const struct log *log, int64_t now_ms);
 /* Returns E_FULL if appending `bytes` would leave less than keep_free on the disk. */
 enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms);
 /* Handles the error of a file operation, and returns the error for the caller of log.h. A full disk marks the directory as full. Damaged
  * data gives E_CORRUPT_MESSAGE. Any other error takes the directory offline. */
-enum err log_failed(struct log *log, enum err err, const char *doing);
-void log_check(const struct log *log); /* the invariants of log.c */
+enum err log_handle_error(struct log *log, enum err err, const char *doing);
+void log_assert_valid(const struct log *log); /* the invariants of log.c */
 /* Saves the epochs after a change, before the first batch of a new epoch is written. */
 enum err log_epochs_save(struct log *log);
 enum { BASE_DIGITS = 20 }; /* of the offset in a file's name */
@@ -153,9 +153,9 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
  * `rewrite_from` on. */
 enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);
 /* Adds the aborted transactions that have records in [from, upto) to `out`. */
-enum err log_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out);
+enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out);
 /* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
-void producer_batch_of(const struct batch_view *v, struct producer_batch *b);
+void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);
 
 /* ---- files.c ---- */
 void files_close(struct log_file *f);
@@ -163,7 +163,7 @@ void files_close(struct log_file *f);
 void files_close_idle(struct log_env *env, int64_t unused_since_ms);
 
 /* ---- index.c: rows of a segment's two indexes ---- */
-enum err index_rows_load(struct segment *s); /* computes the row counts from the file sizes */
+enum err index_load_row_counts(struct segment *s); /* computes the row counts from the file sizes */
 struct index_row {
     int64_t offset;
     int64_t at;
@@ -185,7 +185,7 @@ enum err index_floor(struct segment *s, int64_t offset, struct index_row *out);
 enum err index_get(struct segment *s, uint32_t i, struct index_row *out);
 /* Sets *offset to an upper bound for the offsets of all batches that begin before position `at`. The bound comes from the index, so it may
  * be higher than necessary. INT64_MAX: no index row follows. */
-enum err index_bound(struct segment *s, int64_t at, int64_t *offset);
+enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset);
 enum err time_get(struct segment *s, uint32_t i, struct time_row *out);
 /* Finds the last time index row whose timestamp is <= `timestamp`. Returns {-1, base} if there is none. */
 enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out);

@@ -22,7 +22,7 @@ void producers_init(struct producers *p, struct heap *h, uint64_t seed)
     *p = (struct producers){.heap = h, .seed = seed};
 }
 
-static void open_count(struct producers *p, int64_t more)
+static void adjust_open_transaction_count(struct producers *p, int64_t more)
 {
     p->open_n = (uint32_t)(p->open_n + more);
     if (p->open_sum)
@@ -31,7 +31,7 @@ static void open_count(struct producers *p, int64_t more)
 
 void producers_clear(struct producers *p, int64_t end)
 {
-    open_count(p, -(int64_t)p->open_n);
+    adjust_open_transaction_count(p, -(int64_t)p->open_n);
     heap_free(p->heap, p->rows);
     heap_free(p->heap, p->index);
     heap_free(p->heap, p->unstable);
@@ -44,7 +44,7 @@ void producers_drop(struct producers *p)
 }
 
 /* Returns the index slot of `id`, or the free slot where it belongs. The index is never full. */
-static uint32_t slot_of(const struct producers *p, int64_t id)
+static uint32_t find_index_slot(const struct producers *p, int64_t id)
 {
     uint32_t at = (uint32_t)map_hash(p->seed, slice_of(&id, sizeof(id))) & p->index_mask;
 
@@ -57,11 +57,11 @@ static void index_rebuild(struct producers *p)
 {
     memset(p->index, 0, ((size_t)p->index_mask + 1) * sizeof(*p->index));
     for (uint32_t i = 0; i < p->n; i++)
-        p->index[slot_of(p, p->rows[i].id)] = i + 1;
+        p->index[find_index_slot(p, p->rows[i].id)] = i + 1;
 }
 
 /* Most partitions have one producer or none, so the table begins small. A large one grows by half. */
-static void grow(struct producers *p)
+static void grow_table(struct producers *p)
 {
     uint32_t slots = 2;
 
@@ -77,15 +77,15 @@ static void grow(struct producers *p)
     }
 }
 
-static struct producer *find(const struct producers *p, int64_t id)
+static struct producer *find_producer(const struct producers *p, int64_t id)
 {
     if (p->n == 0)
         return NULL;
-    uint32_t row = p->index[slot_of(p, id)];
+    uint32_t row = p->index[find_index_slot(p, id)];
     return row ? &p->rows[row - 1] : NULL;
 }
 
-static int by_offset(const void *a, const void *b)
+static int compare_offsets(const void *a, const void *b)
 {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
 
@@ -93,12 +93,12 @@ static int by_offset(const void *a, const void *b)
 }
 
 /* Shrinks the table to its first `left` rows, and rebuilds the index. */
-static void shrink(struct producers *p, uint32_t left)
+static void shrink_table(struct producers *p, uint32_t left)
 {
     p->n = p->capacity = left;
     heap_free(p->heap, p->index);
     p->index = NULL;
-    grow(p);
+    grow_table(p);
 }
 
 /* Age is measured by offset, because clients choose the timestamps. The median is estimated from a sample. */
@@ -113,16 +113,16 @@ void producers_evict_older_half(struct producers *p)
     for (uint32_t i = 0; i < SAMPLE; i++)
         sample[i] = producer_last_offset(
             &p->rows[map_hash(p->seed + (uint64_t)p->end, slice_of(&i, sizeof(i))) % p->n]);
-    qsort(sample, SAMPLE, sizeof(*sample), by_offset);
+    qsort(sample, SAMPLE, sizeof(*sample), compare_offsets);
     for (uint32_t i = 0; i < p->n; i++)
         if (p->rows[i].txn_first >= 0 || producer_last_offset(&p->rows[i]) > sample[SAMPLE / 2])
             p->rows[left++] = p->rows[i];
-    shrink(p, left);
+    shrink_table(p, left);
 }
 
 static struct producer *find_or_add(struct producers *p, int64_t id)
 {
-    struct producer *r = find(p, id);
+    struct producer *r = find_producer(p, id);
 
     ASSERT(id >= 0);
     if (r)
@@ -130,21 +130,22 @@ static struct producer *find_or_add(struct producers *p, int64_t id)
     if (p->n == p->capacity && p->n >= PRODUCERS_MAX)
         producers_evict_older_half(p);
     if (p->n == p->capacity)
-        grow(p);
+        grow_table(p);
     r = &p->rows[p->n];
     *r = (struct producer){
         .id = id, .epoch = -1, .coordinator_epoch = -1, .last_timestamp = -1, .txn_first = -1};
-    p->index[slot_of(p, id)] = p->n + 1;
+    p->index[find_index_slot(p, id)] = p->n + 1;
     p->n++;
     return r;
 }
 
 const struct producer *producers_get(const struct producers *p, int64_t id)
 {
-    return find(p, id);
+    return find_producer(p, id);
 }
 
-static const struct producer_past *duplicate_of(const struct producer *r, const struct producer_batch *b)
+static const struct producer_past *find_duplicate_batch(const struct producer *r,
+                                                        const struct producer_batch *b)
 {
     int32_t delta = (int32_t)(b->last_offset - b->base_offset);
     int32_t last = producer_sequence_add(b->base_sequence, delta);
@@ -177,7 +178,7 @@ static bool is_stale_marker(const struct producer *r, const struct producer_batc
 enum err producers_check(const struct producers *p, const struct producer_batch *b,
                          enum producer_origin origin, struct producer_past *past)
 {
-    const struct producer *r = find(p, b->producer_id);
+    const struct producer *r = find_producer(p, b->producer_id);
     const struct producer_past *duplicate;
     enum err err = E_OK;
 
@@ -190,7 +191,7 @@ enum err producers_check(const struct producers *p, const struct producer_batch 
             origin == FROM_CLIENT && b->transactional && b->transaction_version >= 2 && b->base_sequence != 0;
         return nonzero_start ? E_OUT_OF_ORDER_SEQUENCE_NUMBER : E_OK;
     }
-    if (origin == FROM_CLIENT && !b->control && (duplicate = duplicate_of(r, b))) {
+    if (origin == FROM_CLIENT && !b->control && (duplicate = find_duplicate_batch(r, b))) {
         *past = *duplicate;
         return E_DUPLICATE_SEQUENCE_NUMBER;
     }
@@ -205,7 +206,7 @@ enum err producers_check(const struct producers *p, const struct producer_batch 
     return err;
 }
 
-static void invariant(const struct producer *r)
+static void assert_producer_valid(const struct producer *r)
 {
     ASSERT(r->id >= 0 && r->n <= PRODUCER_BATCHES_MAX && r->txn_first >= -1);
     if (r->n > 1)
@@ -215,7 +216,7 @@ static void invariant(const struct producer *r)
 /* ---- the last stable offset ---- */
 
 /* Returns the index of the first unstable transaction that begins at or after offset `first`. */
-static uint32_t unstable_at(const struct producers *p, int64_t first)
+static uint32_t first_unstable_from(const struct producers *p, int64_t first)
 {
     uint32_t low = p->unstable_from, high = p->unstable_n;
 
@@ -230,9 +231,9 @@ static uint32_t unstable_at(const struct producers *p, int64_t first)
     return low;
 }
 
-static struct unstable *unstable_get(const struct producers *p, int64_t first)
+static struct unstable *find_unstable_transaction(const struct producers *p, int64_t first)
 {
-    uint32_t at = unstable_at(p, first);
+    uint32_t at = first_unstable_from(p, first);
 
     return at < p->unstable_n && p->unstable[at].first == first ? &p->unstable[at] : NULL;
 }
@@ -258,17 +259,17 @@ void producers_unstable_put(struct producers *p, int64_t first, int64_t marker)
 {
     uint32_t at;
 
-    if (unstable_get(p, first))
+    if (find_unstable_transaction(p, first))
         return;
     if (p->unstable_n == p->unstable_capacity)
         unstable_grow(p);
-    at = unstable_at(p, first);
+    at = first_unstable_from(p, first);
     memmove(p->unstable + at + 1, p->unstable + at, (p->unstable_n - at) * sizeof(*p->unstable));
     p->unstable[at] = (struct unstable){.first = first, .marker = marker};
     p->unstable_n++;
 }
 
-int64_t producers_stable(struct producers *p, int64_t hw)
+int64_t producers_last_stable_offset(struct producers *p, int64_t hw)
 {
     const struct unstable *u = p->unstable + p->unstable_from;
 
@@ -280,9 +281,9 @@ int64_t producers_stable(struct producers *p, int64_t hw)
     return hw;
 }
 
-bool producers_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out)
+bool producers_describe_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out)
 {
-    const struct producer *r = b->control && b->aborts ? find(p, b->producer_id) : NULL;
+    const struct producer *r = b->control && b->aborts ? find_producer(p, b->producer_id) : NULL;
 
     if (!r || r->txn_first < 0)
         return false;
@@ -302,13 +303,13 @@ bool producers_abort(const struct producers *p, const struct producer_batch *b, 
 
 static void apply_marker(struct producers *p, struct producer *r, const struct producer_batch *b)
 {
-    struct unstable *u = r->txn_first >= 0 ? unstable_get(p, r->txn_first) : NULL;
+    struct unstable *u = r->txn_first >= 0 ? find_unstable_transaction(p, r->txn_first) : NULL;
 
     if (u)
         u->marker = b->last_offset;
     if (b->coordinator_epoch >= 0) /* else compaction has emptied the marker */
         r->coordinator_epoch = b->coordinator_epoch;
-    open_count(p, -(r->txn_first >= 0));
+    adjust_open_transaction_count(p, -(r->txn_first >= 0));
     r->txn_first = -1;
     r->last_timestamp = b->max_timestamp;
 }
@@ -328,7 +329,7 @@ static void apply_data(struct producers *p, struct producer *r, const struct pro
     r->last_timestamp = b->max_timestamp;
     if (b->transactional && r->txn_first == -1) {
         r->txn_first = b->base_offset;
-        open_count(p, 1);
+        adjust_open_transaction_count(p, 1);
         producers_unstable_put(p, r->txn_first, -1);
     }
 }
@@ -347,7 +348,7 @@ void producers_apply(struct producers *p, const struct producer_batch *b)
     else
         apply_data(p, r, b);
     p->end = b->last_offset + 1;
-    invariant(r);
+    assert_producer_valid(r);
 }
 
 void producers_advance(struct producers *p, int64_t end)
@@ -360,11 +361,11 @@ void producers_put(struct producers *p, const struct producer *row)
 {
     struct producer *r = find_or_add(p, row->id);
 
-    open_count(p, (row->txn_first >= 0) - (r->txn_first >= 0));
+    adjust_open_transaction_count(p, (row->txn_first >= 0) - (r->txn_first >= 0));
     *r = *row;
     if (r->txn_first >= 0)
         producers_unstable_put(p, r->txn_first, -1);
-    invariant(r);
+    assert_producer_valid(r);
 }
 
 uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiration_ms)
@@ -381,15 +382,15 @@ uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiratio
         producers_clear(p, p->end);
         p->snapshot = snapshot;
     } else if (left < had) {
-        shrink(p, left);
+        shrink_table(p, left);
     }
     return had - left;
 }
 
-bool producers_need(const struct producers *p, int64_t producer_id, int16_t epoch, int64_t last_offset,
-                    bool control)
+bool producers_need_batch(const struct producers *p, int64_t producer_id, int16_t epoch, int64_t last_offset,
+                          bool control)
 {
-    const struct producer *r = find(p, producer_id);
+    const struct producer *r = find_producer(p, producer_id);
 
     if (!r)
         return false;

@@ -130,10 +130,10 @@ void producers_advance(struct producers *p, int64_t end);
 void producers_put(struct producers *p, const struct producer *row);
 /* Returns the last stable offset for the high watermark `hw`: the first offset of the oldest transaction that is open or has its marker at
  * or above `hw`, or else `hw`. Once `hw` has passed a marker, later calls must not pass a lower one. */
-int64_t producers_stable(struct producers *p, int64_t hw);
+int64_t producers_last_stable_offset(struct producers *p, int64_t hw);
 /* Call this before producers_apply(). True if the batch aborts a transaction that has records in this
  * partition, which *out describes. */
-bool producers_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out);
+bool producers_describe_abort(const struct producers *p, const struct producer_batch *b, struct aborted *out);
 /* Records a transaction whose marker may not be replicated. Does nothing if a transaction with the same first offset is known. */
 void producers_unstable_put(struct producers *p, int64_t first, int64_t marker);
 /* Removes the producers whose last batch is at least `expiration_ms` old and that have no open transaction. Returns their number. */
@@ -142,5 +142,5 @@ uint32_t producers_expire(struct producers *p, int64_t now_ms, int64_t expiratio
 void producers_evict_older_half(struct producers *p);
 /* Returns true if compaction must keep this batch, even without records: only this batch has a live producer's last
  * sequence or epoch. */
-bool producers_need(const struct producers *p, int64_t producer_id, int16_t epoch, int64_t last_offset,
-                    bool control);
+bool producers_need_batch(const struct producers *p, int64_t producer_id, int16_t epoch, int64_t last_offset,
+                          bool control);

@@ -16,7 +16,7 @@ void log_range_drop(struct log_range *r)
 }
 
 /* Finds the file position at which a read from `at` must stop: after the last batch below up_to, or at the next damaged part. */
-static enum err range_end(struct log *log, uint32_t i, int64_t at, int64_t up_to, int64_t *end)
+static enum err find_read_end_position(struct log *log, uint32_t i, int64_t at, int64_t up_to, int64_t *end)
 {
     struct segment *s = log->segments[i];
     struct batch_view head;
@@ -31,7 +31,7 @@ static enum err range_end(struct log *log, uint32_t i, int64_t at, int64_t up_to
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
 }
 
-enum err log_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out)
+enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out)
 {
     const struct segment *first = log_segment_at(log, from);
     bool more = true, rebuilt = false;
@@ -56,21 +56,21 @@ enum err log_aborted(struct log *log, int64_t from, int64_t upto, struct aborted
 }
 
 /* Collects the aborted transactions that have records in the range. The index maps the range's end position to an offset. */
-static enum err range_aborted(struct log *log, uint32_t i, int64_t offset, const struct log_limits *limits,
-                              const struct log_range *r)
+static enum err collect_aborted_in_range(struct log *log, uint32_t i, int64_t offset,
+                                         const struct log_limits *limits, const struct log_range *r)
 {
     int64_t upto;
-    enum err err = index_bound(log->segments[i], r->at + (int64_t)r->len, &upto);
+    enum err err = index_offset_at_position(log->segments[i], r->at + (int64_t)r->len, &upto);
 
     if (upto > log_segment_end(log, i))
         upto = log_segment_end(log, i);
     if (upto > limits->up_to)
         upto = limits->up_to;
-    return err ? err : log_aborted(log, offset, upto, limits->aborted);
+    return err ? err : log_collect_aborted(log, offset, upto, limits->aborted);
 }
 
-static enum err read_in(struct log *log, uint32_t i, int64_t offset, const struct log_limits *limits,
-                        struct log_range *out)
+static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
+                                  const struct log_limits *limits, struct log_range *out)
 {
     struct segment *s = log->segments[i];
     struct batch_view head;
@@ -83,7 +83,7 @@ static enum err read_in(struct log *log, uint32_t i, int64_t offset, const struc
         return err;
     if (head.last_offset >= limits->up_to)
         return E_OK;
-    err = range_end(log, i, at, limits->up_to, &end);
+    err = find_read_end_position(log, i, at, limits->up_to, &end);
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (err)
@@ -97,7 +97,7 @@ static enum err read_in(struct log *log, uint32_t i, int64_t offset, const struc
         return E_OK;
     out->file = file_ref(file);
     if (limits->aborted)
-        err = range_aborted(log, i, offset, limits, out);
+        err = collect_aborted_in_range(log, i, offset, limits, out);
     if (err)
         log_range_drop(out);
     return err;
@@ -119,10 +119,10 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     ASSERT(s);
     for (uint32_t i = log_segment_number(log, s); err == E_EOF && i < log->segments_n; i++)
         /* E_EOF: compaction removed those offsets; read on in the next segment */
-        err = read_in(log, i, offset, limits, out);
+        err = read_from_segment(log, i, offset, limits, out);
     if (err == E_EOF)
         return E_OK;
-    return err ? log_failed(log, err, "reading") : E_OK;
+    return err ? log_handle_error(log, err, "reading") : E_OK;
 }
 
 /* ---- search by timestamp ---- */
@@ -162,7 +162,7 @@ enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_
 }
 
 /* Charges `bytes` to the step's budget. A search without steps has no budget, and needs no codec cache here. */
-static enum err spend(struct log *log, const struct log_search *s, size_t bytes)
+static enum err charge_search_budget(struct log *log, const struct log_search *s, size_t bytes)
 {
     return s->short_on ? codec_spend(log->env->config.codecs, bytes) : E_OK;
 }
@@ -172,7 +172,7 @@ static enum err search_batch(struct log *log, struct log_search *s, struct segme
                              struct batch_view *v)
 {
     struct log_range range = {.at = w->at - (int64_t)v->len, .len = v->len, .base_offset = v->base_offset};
-    enum err err = spend(log, s, v->len);
+    enum err err = charge_search_budget(log, s, v->len);
 
     if (!err) {
         segment_walk_back(w, v);
@@ -217,7 +217,7 @@ static enum err search_headers(struct log *log, struct log_search *s, struct seg
             s->largest_from = s->from;
         }
         s->from = v.last_offset + 1;
-        err = spend(log, s, v.len < TIME_AHEAD ? v.len : TIME_AHEAD);
+        err = charge_search_budget(log, s, v.len < TIME_AHEAD ? v.len : TIME_AHEAD);
     }
     segment_walk_close(&w);
     return err == E_EOF ? E_OK : err;
@@ -229,7 +229,7 @@ static enum err search_segment(struct log *log, struct log_search *s, struct seg
 
     if (s->phase == SEARCH_LARGEST && (segment->base < s->from || end > s->up_to))
         return search_headers(log, s, segment); /* only part of the segment is in the searched range */
-    err = segment_times(segment);
+    err = segment_load_timestamps(segment);
     if (err || segment->size == 0)
         return err;
     if (s->phase == SEARCH_RECORD)
@@ -260,13 +260,13 @@ static enum err search_segments(struct log *log, struct log_search *s)
         err = search_segment(log, s, segment, end);
         if (!err) {
             s->from = end;
-            err = loaded || s->found.offset >= 0 ? E_OK : spend(log, s, TIME_AHEAD);
+            err = loaded || s->found.offset >= 0 ? E_OK : charge_search_budget(log, s, TIME_AHEAD);
         }
     }
     return err;
 }
 
-static enum err search(struct log *log, struct log_search *s)
+static enum err continue_search(struct log *log, struct log_search *s)
 {
     enum err err;
 
@@ -288,7 +288,7 @@ static enum err search(struct log *log, struct log_search *s)
     if (err || !s->largest || s->found.offset >= 0 || !s->damaged)
         return err;
     s->phase = SEARCH_NEW; /* search again, now skipping the damaged batch */
-    return search(log, s);
+    return continue_search(log, s);
 }
 
 enum err log_search(struct log *log, struct log_search *s)
@@ -298,8 +298,8 @@ enum err log_search(struct log *log, struct log_search *s)
     ASSERT(!s->batch.file);
     if (s->short_on)
         codec_short_begin(log->env->config.codecs, s->short_on, SEARCH_STEP_BYTES);
-    err = search(log, s);
+    err = continue_search(log, s);
     if (s->short_on)
         codec_short_end(log->env->config.codecs);
-    return err && err != E_BUSY ? log_failed(log, err, "searching by timestamp") : err;
+    return err && err != E_BUSY ? log_handle_error(log, err, "searching by timestamp") : err;
 }

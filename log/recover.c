@@ -32,7 +32,7 @@ static enum err count_valid_rows(struct segment *s, int64_t limit, uint32_t *ind
 {
     struct index_row row, last = {.offset = s->base - 1, .at = 0};
     struct time_row time, before = {.timestamp = -1, .offset = s->base - 1};
-    enum err err = index_rows_load(s);
+    enum err err = index_load_row_counts(s);
 
     for (*index_n = 0; !err && *index_n < s->index_n; ++*index_n, last = row) {
         err = index_get(s, *index_n, &row);
@@ -59,7 +59,7 @@ static enum err index_resize(struct segment *s, enum segment_file part, int64_t 
     return err || size == bytes ? err : file_resize(file, bytes);
 }
 
-static enum err rows_truncate(struct segment *s, uint32_t index_n, uint32_t time_n)
+static enum err truncate_indexes(struct segment *s, uint32_t index_n, uint32_t time_n)
 {
     enum err err = index_resize(s, SEGMENT_INDEX, (int64_t)index_n * INDEX_ROW);
 
@@ -73,18 +73,18 @@ static enum err rows_truncate(struct segment *s, uint32_t index_n, uint32_t time
 
 /* Begins a scan at the last index row below `from`, and loads the times before it. If a row doesn't match its batch,
  * both indexes are cleared and the scan begins at the segment's start. */
-static enum err scan_open(struct segment *s, int64_t from, struct segment_walk *w)
+static enum err begin_segment_scan(struct segment *s, int64_t from, struct segment_walk *w)
 {
     bool keep = !s->no_index && from > s->base;
     uint32_t index_n, time_n;
     enum err err = keep ? count_valid_rows(s, from, &index_n, &time_n) : E_MALFORMED;
 
     if (!err)
-        err = rows_truncate(s, index_n, time_n);
+        err = truncate_indexes(s, index_n, time_n);
     if (!err)
         err = segment_walk_row(w, s, INT64_MAX, SCAN_AHEAD);
     if (!err) {
-        err = segment_times_below(s, w->at);
+        err = segment_load_timestamps_below(s, w->at);
         if (err)
             segment_walk_close(w);
     }
@@ -115,7 +115,7 @@ static int64_t min_end_offset(const struct log *log)
 
 /* Handles an invalid batch. If a crash left it incomplete, the log ends there; that can't happen to a batch that was
  * synced. A damaged batch is skipped, or the log isn't opened if other nodes rely on it. */
-static enum err scan_damage(struct segment_walk *w, bool *torn)
+static enum err handle_invalid_batch(struct segment_walk *w, bool *torn)
 {
     struct segment *s = w->s;
     const struct log *log = s->log;
@@ -123,7 +123,7 @@ static enum err scan_damage(struct segment_walk *w, bool *torn)
     bool on_disk =
         !from || from->past.clean || s->rebuilding || (w->next < from->recovery_point && !log->promised);
     char *path;
-    enum err err = on_disk ? E_OK : tail_torn(log->env->heap, w->file, w->at, s->size, w->next, torn);
+    enum err err = on_disk ? E_OK : tail_check_torn(log->env->heap, w->file, w->at, s->size, w->next, torn);
 
     if (!err && *torn && w->next < min_end_offset(log))
         return E_OFFSET_OUT_OF_RANGE;
@@ -138,7 +138,7 @@ static enum err scan_damage(struct segment_walk *w, bool *torn)
 }
 
 /* *good: the end of the valid batches in the segment; *next: the offset after them. */
-static enum err segment_scan(struct segment_walk *w, int64_t *good, int64_t *next)
+static enum err validate_and_index_batches(struct segment_walk *w, int64_t *good, int64_t *next)
 {
     struct segment *s = w->s;
     int64_t began = w->at;
@@ -149,7 +149,7 @@ static enum err segment_scan(struct segment_walk *w, int64_t *good, int64_t *nex
     while (!err && !torn && w->at < s->size) {
         err = segment_walk_batch(w, &v);
         if (err == E_CORRUPT_MESSAGE) {
-            err = scan_damage(w, &torn);
+            err = handle_invalid_batch(w, &torn);
         } else if (!err) {
             struct segment_batch note = {v.last_offset, v.max_timestamp, v.len};
 
@@ -182,15 +182,16 @@ static enum err truncate_torn_tail(struct segment *s, int64_t good, int64_t next
     return err;
 }
 
-static enum err scan_one(struct segment *s, int64_t from, int64_t *next, bool *whole)
+/* Validates and indexes a segment from offset `from` on. *next is its end offset; *whole is false if a torn tail was truncated. */
+static enum err recover_segment(struct segment *s, int64_t from, int64_t *next, bool *whole)
 {
     struct segment_walk w;
     int64_t good;
-    enum err err = scan_open(s, from, &w);
+    enum err err = begin_segment_scan(s, from, &w);
 
     if (err)
         return err;
-    err = segment_scan(&w, &good, next);
+    err = validate_and_index_batches(&w, &good, next);
     segment_walk_close(&w);
     *whole = good == s->size;
     if (!err)
@@ -214,7 +215,7 @@ static enum err rebuild_indexes(struct segment *s)
     TRACE(s->log->env->io, log_index_rebuilt, s->log->name, (long long)s->base);
     segment_indexes_close(s);
     s->rebuilding = true;
-    err = scan_one(s, s->base, &next, &whole);
+    err = recover_segment(s, s->base, &next, &whole);
     if (!err)
         err = segment_finish(s);
     if (!err)
@@ -264,7 +265,7 @@ static enum err delete_segments_from(struct log *log, uint32_t i)
     return err ? err : log_names_sync(log);
 }
 
-static enum err scan(struct log *log, int64_t from)
+static enum err recover_segments_from(struct log *log, int64_t from)
 {
     struct segment *first = log_segment_at(log, from);
     uint32_t i = first ? log_segment_number(log, first) : 0;
@@ -280,7 +281,7 @@ static enum err scan(struct log *log, int64_t from)
             (s->base > next && s != first && s->base > from && !log->opening->past.same_boot))
             break;
         next = s->base;
-        err = scan_one(s, from, &next, &whole);
+        err = recover_segment(s, from, &next, &whole);
         if (!err && i + 1 < log->segments_n)
             err = whole ? segment_finish(s) : delete_segments_from(log, i + 1);
     }
@@ -295,7 +296,7 @@ static enum err scan(struct log *log, int64_t from)
 }
 
 /* Returns the offset of the last valid index row. After a process crash, the scan may begin there. */
-static int64_t last_row(struct segment *s)
+static int64_t last_indexed_offset(struct segment *s)
 {
     struct index_row row;
     uint32_t index_n, time_n;
@@ -308,7 +309,7 @@ static int64_t last_row(struct segment *s)
 
 /* ---- a clean stop ---- */
 
-static enum err end_find(struct segment *s)
+static enum err find_segment_end_offset(struct segment *s)
 {
     struct segment_walk w;
     struct batch_view v;
@@ -329,9 +330,9 @@ static enum err end_find(struct segment *s)
 
 /* Calls `each` for the batches from offset `from` on. Only headers are checked, so a batch with damaged records
  * counts. */
-static enum err heads_walk(struct log *log, int64_t from,
-                           enum err (*each)(struct log *log, const struct batch_view *v, void *arg),
-                           void *arg)
+static enum err visit_batch_headers(struct log *log, int64_t from,
+                                    enum err (*each)(struct log *log, const struct batch_view *v, void *arg),
+                                    void *arg)
 {
     struct segment *s = log_segment_at(log, from);
     enum err err = E_OK;
@@ -379,8 +380,8 @@ static enum err replay_producer_batch(struct log *log, const struct batch_view *
 
     if (v->producer_id < 0)
         return E_OK;
-    producer_batch_of(v, &b);
-    if (b.last_offset >= *rewrite_from && producers_abort(&log->producers, &b, &a))
+    producer_batch_from_view(v, &b);
+    if (b.last_offset >= *rewrite_from && producers_describe_abort(&log->producers, &b, &a))
         err = aborted_add(log_segment_at(log, b.last_offset), &a);
     producers_apply(&log->producers, &b);
     return err;
@@ -398,7 +399,7 @@ static enum err record_last_marker(struct log *log, const struct batch_view *v, 
 
 /* A snapshot has no first offset of a transaction that has ended. If its marker may not be replicated yet,
  * the whole log counts as unstable until the high watermark passes the marker, which is soon. */
-static enum err unreplicated_find(struct log *log, int64_t hw)
+static enum err find_unreplicated_markers(struct log *log, int64_t hw)
 {
     const struct producers *p = &log->producers;
     int64_t last = -1;
@@ -409,15 +410,15 @@ static enum err unreplicated_find(struct log *log, int64_t hw)
         markers = p->rows[i].coordinator_epoch >= 0;
     if (!markers || p->snapshot <= hw)
         return E_OK;
-    err = heads_walk(log, hw > log->start ? hw : log->start, record_last_marker, &last);
+    err = visit_batch_headers(log, hw > log->start ? hw : log->start, record_last_marker, &last);
     if (last >= 0)
         producers_unstable_put(&log->producers, log->start, last);
     return err;
 }
 
-/* Restores the unreplicated markers after a truncation. A truncated marker may have stood for earlier ones too (unreplicated_find()), so
+/* Restores the unreplicated markers after a truncation. A truncated marker may have stood for earlier ones too (find_unreplicated_markers()), so
  * the log's last offset takes its place. */
-static void unreplicated_keep(struct log *log, const struct unstable *v, uint32_t n)
+static void restore_unreplicated_markers(struct log *log, const struct unstable *v, uint32_t n)
 {
     for (uint32_t i = 0; i < n; i++)
         if (v[i].marker >= 0 && v[i].first < log->end)
@@ -455,17 +456,17 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
         p->snapshot_dirty = false;
     no_producers = from && from->past.clean && p->snapshot == 0 && rewrite_from >= log->end;
     if (!err && p->end < log->end && !no_producers)
-        err = heads_walk(log, p->end, replay_producer_batch, &rewrite_from);
+        err = visit_batch_headers(log, p->end, replay_producer_batch, &rewrite_from);
     if (!err && from)
-        err = unreplicated_find(log, from->hw);
-    unreplicated_keep(log, (const void *)kept.p, (uint32_t)(kept.len / sizeof(struct unstable)));
+        err = find_unreplicated_markers(log, from->hw);
+    restore_unreplicated_markers(log, (const void *)kept.p, (uint32_t)(kept.len / sizeof(struct unstable)));
     heap_free(log->env->heap, kept.p);
     if (!err)
         producers_advance(p, log->end);
     return err;
 }
 
-static bool epochs_same(const struct epochs *a, const struct epochs *b)
+static bool are_epochs_equal(const struct epochs *a, const struct epochs *b)
 {
     bool same = a->n == b->n;
 
@@ -484,7 +485,7 @@ static enum err epochs_rebuild(struct log *log, const char *path)
     epochs_init(&saved, log->env->heap);
     err = epochs_load(&saved, log->env->io, path);
     if (err == E_NOENT || err == E_MALFORMED)
-        err = heads_walk(log, 0, record_epoch_cb, NULL);
+        err = visit_batch_headers(log, 0, record_epoch_cb, NULL);
     for (int i = 0; i < saved.n; i++)
         (void)epochs_assign(&log->epochs, saved.v[i].epoch, saved.v[i].start);
     if (scanned.n > 0)
@@ -493,7 +494,7 @@ static enum err epochs_rebuild(struct log *log, const char *path)
         (void)epochs_assign(&log->epochs, scanned.v[i].epoch, scanned.v[i].start);
     (void)epochs_truncate_end(&log->epochs, log->end);
     (void)epochs_truncate_start(&log->epochs, log->start);
-    if (!err && !epochs_same(&log->epochs, &saved))
+    if (!err && !are_epochs_equal(&log->epochs, &saved))
         err = log_epochs_save(log);
     epochs_drop(&scanned);
     epochs_drop(&saved);
@@ -521,18 +522,18 @@ static enum err segments_recover(struct log *log, const struct log_start *from)
     if (from->past.clean) {
         err = rebuild_missing_indexes(log, log->segments_n);
         if (!err)
-            err = end_find(active);
+            err = find_segment_end_offset(active);
         log->end = log->synced = log->recovered = active->last_end;
         active->finished = true;
         return err;
     }
     if (point < log->segments[0]->base)
         point = log->segments[0]->base;
-    if (from->past.same_boot && last_row(active) < point)
-        point = last_row(active);
+    if (from->past.same_boot && last_indexed_offset(active) < point)
+        point = last_indexed_offset(active);
     err = rebuild_missing_indexes(log, log_segment_number(log, log_segment_at(log, point)));
     if (!err)
-        err = scan(log, point);
+        err = recover_segments_from(log, point);
     log->recovered = from->recovery_point < log->end ? from->recovery_point : log->end;
     if (log->recovered < 0)
         log->recovered = 0;
@@ -570,7 +571,7 @@ static enum err roll_if_damaged(struct log *log)
 }
 
 /* Returns the base offset of the first segment without indexes. After a crash the active one doesn't count: it may not have had any yet. */
-static int64_t indexes_missing(const struct log *log, const struct log_start *from)
+static int64_t first_unindexed_offset(const struct log *log, const struct log_start *from)
 {
     for (uint32_t i = 0; i + !from->past.clean < log->segments_n; i++)
         if (log->segments[i]->no_index)
@@ -599,7 +600,7 @@ static enum err find_suspect_aborted(struct log *log, const struct log_start *fr
 }
 
 /* Syncs rows of .txnindex that were written again before the recovery point, because later syncs begin there. */
-static enum err aborted_sync(struct log *log)
+static enum err sync_rewritten_txn_indexes(struct log *log)
 {
     enum err err = E_OK;
 
@@ -633,7 +634,7 @@ static enum err state_recover(struct log *log, const struct log_start *from, con
         err = find_suspect_aborted(log, from, &rewrite_from);
     if (!err)
         err = log_producers_rebuild(log, rewrite_from);
-    return err ? err : aborted_sync(log);
+    return err ? err : sync_rewritten_txn_indexes(log);
 }
 
 enum err log_recover(struct log *log, const struct log_start *from, enum err (*verify)(struct log *log))
@@ -646,7 +647,7 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
     if (!err)
         err = log_directory_load(log, path, &missing);
     log->dir_exists = err != E_NOENT;
-    rewrite_from = indexes_missing(log, from);
+    rewrite_from = first_unindexed_offset(log, from);
     if (log->segments_n == 0)
         log->end = 0;
     if (err == E_NOENT) {

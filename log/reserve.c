@@ -27,7 +27,7 @@ static enum err write_reserve(struct io *io, const char *dir, const char *path)
     return err;
 }
 
-static enum err is_whole(struct io *io, const char *path, bool *whole)
+static enum err check_reserve_complete(struct io *io, const char *path, bool *whole)
 {
     struct file *f;
     int64_t size;
@@ -64,7 +64,7 @@ enum err log_reserve_update(struct io *io, const char *dir, bool *on_reserve)
     if (path_space(io, dir, &bytes_free, &bytes))
         return E_OK;
     path = path_join(io_heap(io), dir, LOG_RESERVE_FILE);
-    err = is_whole(io, path, &whole);
+    err = check_reserve_complete(io, path, &whole);
     *on_reserve = bytes_free < LOG_RESERVE_BYTES || (!whole && bytes_free < (int64_t)3 * LOG_RESERVE_BYTES);
     if (!err && *on_reserve)
         err = release_reserve(io, dir, path);

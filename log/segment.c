@@ -39,14 +39,14 @@ void segment_free(struct segment *s)
 
 /* ---- the tail: index rows buffered in memory ---- */
 
-enum err segment_tail(struct segment *s)
+enum err segment_tail_ensure(struct segment *s)
 {
     struct time_row last = {.timestamp = -1};
     enum err err;
 
     if (s->tail)
         return E_OK;
-    err = index_rows_load(s);
+    err = index_load_row_counts(s);
     if (!err && s->time_n > 0)
         err = time_get(s, s->time_n - 1, &last);
     if (err)
@@ -128,7 +128,7 @@ int32_t segment_index_interval(const struct segment *s)
 enum err segment_index_batch(struct segment *s, const struct segment_batch *b, int64_t at)
 {
     struct segment_tail *t;
-    enum err err = segment_tail(s);
+    enum err err = segment_tail_ensure(s);
 
     if (err)
         return err;
@@ -182,14 +182,14 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n,
 {
     int64_t at = s->size;
     struct file *file;
-    enum err err = segment_tail(s);
+    enum err err = segment_tail_ensure(s);
 
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (!err)
         err = preallocate(s, file);
     if (err)
-        return log_failed(s->log, err, "appending");
+        return log_handle_error(s->log, err, "appending");
     err = file_write(file, at, bytes, n);
     s->unsynced |= 1 << SEGMENT_LOG;
     if (err) {
@@ -199,14 +199,14 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n,
         if (!undo_err)
             undo_err = file_sync(&file, 1);
         s->preallocated = false;
-        return log_failed(s->log, undo_err ? undo_err : err, "appending");
+        return log_handle_error(s->log, undo_err ? undo_err : err, "appending");
     }
     s->size += (int64_t)slices_len(bytes, n);
     for (int i = 0; i < batches_n; i++) {
         /* The records are already written. A missing index row only makes searches longer, so the append still succeeds. */
         err = segment_index_batch(s, &batches[i], at);
         if (err) {
-            err = log_failed(s->log, err, "indexing");
+            err = log_handle_error(s->log, err, "indexing");
             tail_drop(s);
             s->index_n = INDEX_UNKNOWN;
         }
@@ -219,7 +219,7 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n,
 enum err segment_finish(struct segment *s)
 {
     struct file *file;
-    enum err err = segment_tail(s);
+    enum err err = segment_tail_ensure(s);
 
     if (!err)
         err = time_row_add(s);

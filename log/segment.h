@@ -5,7 +5,7 @@
  *     <base>.timeindex  12 bytes a row: the largest timestamp so far, last offset of its batch - base
  *     <base>.txnindex   aborted transactions whose markers are in .log (aborted.h); none where nothing was aborted
  *     <offset>.snapshot producers at that offset (snapshot_files.h)
- *     <offset>.recovery empty: recovery scans from this offset on, overriding the checkpoint (recovery_limit())
+ *     <offset>.recovery empty: recovery scans from this offset on, overriding the checkpoint (log_limit_recovery_point())
  *
  * The indexes get a row for the first batch after each index.interval.bytes. Rows wait in memory (the tail) until
  * there are INDEX_TAIL_MAX, a sync, a roll or an idle time. Losing them makes a search longer, never wrong.
@@ -71,10 +71,10 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n,
 int32_t segment_index_interval(const struct segment *s);
 /* Updates the indexes and timestamps for the batch at position `at` of the .log file. Called by segment_append() and by recovery. */
 enum err segment_index_batch(struct segment *s, const struct segment_batch *b, int64_t at);
-enum err segment_tail(struct segment *s);       /* creates s->tail if there is none */
-enum err segment_tail_write(struct segment *s); /* writes the buffered index rows */
+enum err segment_tail_ensure(struct segment *s); /* creates s->tail if there is none */
+enum err segment_tail_write(struct segment *s);  /* writes the buffered index rows */
 enum err segment_finish(struct segment *s); /* on roll or close: completes the indexes, trims preallocation */
-/* Truncates the segment at the start of the batch that contains `offset`. Call segment_times() after updating the log's end. */
+/* Truncates the segment at the start of the batch that contains `offset`. Call segment_load_timestamps() after updating the log's end. */
 enum err segment_truncate(struct segment *s, int64_t offset);
 void segment_release_files(struct segment *s); /* tries to write the buffered index rows; closes all files */
 void segment_indexes_close(struct segment *s); /* closes the indexes and drops their cached state */
@@ -125,5 +125,5 @@ void segment_walk_close(struct segment_walk *w);
 /* Sets max_timestamp for the batches that begin before `at`: from the last time row and the headers after it, because
  * a crash may keep an index row and lose its time row. The walk is long only if timestamps don't rise. E_MALFORMED:
  * no batch matches that time row. */
-enum err segment_times_below(struct segment *s, int64_t at);
-enum err segment_times(struct segment *s); /* fills max_timestamp, first_timestamp */
+enum err segment_load_timestamps_below(struct segment *s, int64_t at);
+enum err segment_load_timestamps(struct segment *s); /* fills max_timestamp, first_timestamp */

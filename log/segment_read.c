@@ -39,7 +39,7 @@ void segment_walk_close(struct segment_walk *w)
 }
 
 /* Ensures that the buffer holds `len` bytes from position `at`, or as many as the segment has. */
-static enum err walk_fill(struct segment_walk *w, int64_t at, size_t len, struct slice *out)
+static enum err fill_walk_buffer(struct segment_walk *w, int64_t at, size_t len, struct slice *out)
 {
     int64_t left = w->s->size - at;
     size_t want;
@@ -65,10 +65,10 @@ static enum err walk_fill(struct segment_walk *w, int64_t at, size_t len, struct
 }
 
 /* Reads the header at `at`. E_CORRUPT_MESSAGE: it doesn't fit after the last batch, or into the segment. */
-static enum err head_at(struct segment_walk *w, int64_t at, struct batch_view *v)
+static enum err read_header_at(struct segment_walk *w, int64_t at, struct batch_view *v)
 {
     struct slice in;
-    enum err err = at < w->s->size ? walk_fill(w, at, BATCH_HEAD, &in) : E_EOF;
+    enum err err = at < w->s->size ? fill_walk_buffer(w, at, BATCH_HEAD, &in) : E_EOF;
 
     if (!err)
         err = batch_head(in, v);
@@ -79,24 +79,24 @@ static enum err head_at(struct segment_walk *w, int64_t at, struct batch_view *v
 }
 
 /* Reads the header at w->at, and compares it with the next one. */
-static enum err head_verify(struct segment_walk *w, struct batch_view *v)
+static enum err read_and_verify_header(struct segment_walk *w, struct batch_view *v)
 {
     struct batch_view after;
     int64_t end;
     bool whole;
-    enum err err = damage_at(w->s, w->at) ? E_CORRUPT_MESSAGE : head_at(w, w->at, v);
+    enum err err = damage_at_position(w->s, w->at) ? E_CORRUPT_MESSAGE : read_header_at(w, w->at, v);
 
     if (err)
         return err;
     end = w->at + (int64_t)v->len;
-    err = head_at(w, end, &after);
+    err = read_header_at(w, end, &after);
     if (err == E_EOF) {
         after.base_offset = w->next_base;
         err = E_OK;
     }
     if (err && err != E_CORRUPT_MESSAGE)
         return err;
-    if (damage_at(w->s, end) || (!err && after.base_offset == v->last_offset + 1))
+    if (damage_at_position(w->s, end) || (!err && after.base_offset == v->last_offset + 1))
         return E_OK;
     if (!err && after.base_offset > v->last_offset && w->s->log->config->cleanup_compact)
         return E_OK; /* compaction leaves gaps */
@@ -117,7 +117,7 @@ enum err segment_walk_head(struct segment_walk *w, struct batch_view *v)
 {
     enum err err;
 
-    while ((err = head_verify(w, v)) == E_CORRUPT_MESSAGE)
+    while ((err = read_and_verify_header(w, v)) == E_CORRUPT_MESSAGE)
         if ((err = segment_walk_skip_damage(w)))
             return err;
     if (err)
@@ -150,14 +150,14 @@ enum err segment_walk_batch(struct segment_walk *w, struct batch_view *v)
 {
     struct slice in;
     bool whole = true;
-    enum err err = damage_at(w->s, w->at) ? E_CORRUPT_MESSAGE : head_at(w, w->at, v);
+    enum err err = damage_at_position(w->s, w->at) ? E_CORRUPT_MESSAGE : read_header_at(w, w->at, v);
 
     if (!err && v->base_offset != w->next)
-        err = head_verify(w, v);
+        err = read_and_verify_header(w, v);
     if (!err && v->len > LARGE_BATCH)
         err = segment_batch_check_crc(w, w->at, v, &whole);
     if (!err && whole)
-        err = walk_fill(w, w->at, v->len, &in);
+        err = fill_walk_buffer(w, w->at, v->len, &in);
     if (err)
         return err;
     if (!whole || batch_view(in, v) || !batch_crc_ok(v))
@@ -178,7 +178,7 @@ enum err segment_walk_row(struct segment_walk *w, struct segment *s, int64_t off
         err = segment_walk_open(w, s, ahead);
     if (err || row.at == 0)
         return err;
-    err = head_at(w, row.at, &v);
+    err = read_header_at(w, row.at, &v);
     if (!err && v.last_offset == row.offset) {
         w->at = row.at;
         w->next = v.base_offset;
@@ -212,7 +212,7 @@ enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct bat
         ;
     *at = w.at - (err ? 0 : (int64_t)head->len);
     segment_walk_close(&w);
-    d = damage_of(s, offset);
+    d = damage_with_offset(s, offset);
     if (!d || (err && err != E_EOF))
         return err;
     *at = d->at;
@@ -270,13 +270,13 @@ static enum err update_max_timestamp(struct segment_walk *w, struct batch_view *
     return err;
 }
 
-enum err segment_times_below(struct segment *s, int64_t at)
+enum err segment_load_timestamps_below(struct segment *s, int64_t at)
 {
     struct time_row last = {.timestamp = -1, .offset = s->base};
     struct segment_walk w;
     struct batch_view v;
     bool agrees;
-    enum err err = index_rows_load(s);
+    enum err err = index_load_row_counts(s);
 
     if (!err && s->time_n > 0)
         err = time_get(s, s->time_n - 1, &last);
@@ -299,14 +299,14 @@ enum err segment_times_below(struct segment *s, int64_t at)
     return agrees ? E_OK : E_MALFORMED;
 }
 
-enum err segment_times(struct segment *s)
+enum err segment_load_timestamps(struct segment *s)
 {
     struct segment_walk w;
     struct batch_view v;
     enum err err = E_OK;
 
     if (s->max_timestamp == INT64_MIN)
-        err = segment_times_below(s, s->size);
+        err = segment_load_timestamps_below(s, s->size);
     if (err == E_MALFORMED)
         err = segment_rebuild_indexes(s); /* also sets max_timestamp */
     if (err || s->first_timestamp != INT64_MIN || s->size == 0)

@@ -13,7 +13,7 @@ enum {
     SNAPSHOT_FILE_MAX = 1 << 30,
 };
 
-static void put(uint8_t **to, uint64_t v, int size)
+static void put_big_endian(uint8_t **to, uint64_t v, int size)
 {
     for (int i = size - 1; i >= 0; i--, v >>= 8)
         (*to)[i] = (uint8_t)v;
@@ -21,7 +21,7 @@ static void put(uint8_t **to, uint64_t v, int size)
 }
 
 /* Reads a signed big-endian integer of `size` bytes. */
-static int64_t take(const uint8_t **from, int size)
+static int64_t take_big_endian(const uint8_t **from, int size)
 {
     uint64_t v = (*from)[0] & 0x80 ? UINT64_MAX : 0;
 
@@ -33,14 +33,14 @@ static int64_t take(const uint8_t **from, int size)
 
 static void encode_row(const struct producer *r, uint8_t **to)
 {
-    put(to, (uint64_t)r->id, 8);
-    put(to, (uint64_t)r->epoch, 2);
-    put(to, (uint64_t)producer_last_sequence(r), 4);
-    put(to, (uint64_t)producer_last_offset(r), 8);
-    put(to, r->n ? (uint64_t)r->past[r->n - 1].offset_delta : 0, 4);
-    put(to, (uint64_t)r->last_timestamp, 8);
-    put(to, (uint64_t)r->coordinator_epoch, 4);
-    put(to, (uint64_t)r->txn_first, 8);
+    put_big_endian(to, (uint64_t)r->id, 8);
+    put_big_endian(to, (uint64_t)r->epoch, 2);
+    put_big_endian(to, (uint64_t)producer_last_sequence(r), 4);
+    put_big_endian(to, (uint64_t)producer_last_offset(r), 8);
+    put_big_endian(to, r->n ? (uint64_t)r->past[r->n - 1].offset_delta : 0, 4);
+    put_big_endian(to, (uint64_t)r->last_timestamp, 8);
+    put_big_endian(to, (uint64_t)r->coordinator_epoch, 4);
+    put_big_endian(to, (uint64_t)r->txn_first, 8);
 }
 
 void snapshot_encode(const struct producers *p, struct bytes *out)
@@ -48,27 +48,27 @@ void snapshot_encode(const struct producers *p, struct bytes *out)
     size_t len = SNAPSHOT_HEAD + (size_t)p->n * SNAPSHOT_ROW;
     uint8_t *head = bytes_more(out, len), *to = head + SNAPSHOT_CRC_FROM;
 
-    put(&to, p->n, 4);
+    put_big_endian(&to, p->n, 4);
     for (uint32_t i = 0; i < p->n; i++)
         encode_row(&p->rows[i], &to);
     ASSERT(to == head + len);
     to = head;
-    put(&to, SNAPSHOT_VERSION, 2);
-    put(&to, crc32c(0, head + SNAPSHOT_CRC_FROM, len - SNAPSHOT_CRC_FROM), 4);
+    put_big_endian(&to, SNAPSHOT_VERSION, 2);
+    put_big_endian(&to, crc32c(0, head + SNAPSHOT_CRC_FROM, len - SNAPSHOT_CRC_FROM), 4);
 }
 
 static bool decode_row(const uint8_t *from, struct producer *r)
 {
     struct producer_past past;
 
-    *r = (struct producer){.id = take(&from, 8)};
-    r->epoch = (int16_t)take(&from, 2);
-    past.last_sequence = (int32_t)take(&from, 4);
-    past.last_offset = take(&from, 8);
-    past.offset_delta = (int32_t)take(&from, 4);
-    past.timestamp = r->last_timestamp = take(&from, 8);
-    r->coordinator_epoch = (int32_t)take(&from, 4);
-    r->txn_first = take(&from, 8);
+    *r = (struct producer){.id = take_big_endian(&from, 8)};
+    r->epoch = (int16_t)take_big_endian(&from, 2);
+    past.last_sequence = (int32_t)take_big_endian(&from, 4);
+    past.last_offset = take_big_endian(&from, 8);
+    past.offset_delta = (int32_t)take_big_endian(&from, 4);
+    past.timestamp = r->last_timestamp = take_big_endian(&from, 8);
+    r->coordinator_epoch = (int32_t)take_big_endian(&from, 4);
+    r->txn_first = take_big_endian(&from, 8);
     if (r->txn_first < 0)
         r->txn_first = -1;
     if (past.last_offset >= 0)
@@ -81,12 +81,12 @@ enum err snapshot_decode(struct producers *p, struct slice s)
     struct producer row;
     const uint8_t *at = s.p;
 
-    if (s.len < SNAPSHOT_HEAD || take(&at, 2) != SNAPSHOT_VERSION)
+    if (s.len < SNAPSHOT_HEAD || take_big_endian(&at, 2) != SNAPSHOT_VERSION)
         return E_MALFORMED;
-    uint32_t crc = (uint32_t)take(&at, 4);
+    uint32_t crc = (uint32_t)take_big_endian(&at, 4);
     if (crc != crc32c(0, at, s.len - SNAPSHOT_CRC_FROM))
         return E_CORRUPT_MESSAGE;
-    int64_t n = take(&at, 4);
+    int64_t n = take_big_endian(&at, 4);
     if (n < 0 || (uint64_t)n * SNAPSHOT_ROW != s.len - SNAPSHOT_HEAD)
         return E_MALFORMED;
     for (int64_t i = 0; i < n; i++)
@@ -100,7 +100,7 @@ enum err snapshot_decode(struct producers *p, struct slice s)
 }
 
 /* Returns the path of the snapshot at `offset`. The caller frees it. */
-static char *path_of(struct heap *h, const char *dir, int64_t offset)
+static char *snapshot_path(struct heap *h, const char *dir, int64_t offset)
 {
     char name[SNAPSHOT_NAME_DIGITS + sizeof(".snapshot") + 1];
 
@@ -108,7 +108,7 @@ static char *path_of(struct heap *h, const char *dir, int64_t offset)
     return path_join(h, dir, name);
 }
 
-static bool offset_of(const char *name, int64_t *out)
+static bool parse_snapshot_offset(const char *name, int64_t *out)
 {
     uint64_t v = 0;
 
@@ -121,19 +121,19 @@ static bool offset_of(const char *name, int64_t *out)
     return strcmp(name + SNAPSHOT_NAME_DIGITS, ".snapshot") == 0;
 }
 
-static void list_one(void *arg, const char *name, bool is_dir)
+static void add_listed_snapshot(void *arg, const char *name, bool is_dir)
 {
     struct snapshot_list *l = arg;
     int64_t offset;
 
-    if (!is_dir && offset_of(name, &offset))
+    if (!is_dir && parse_snapshot_offset(name, &offset))
         *vector_add(l->heap, l) = offset;
 }
 
 enum err snapshot_list_read(struct snapshot_list *out, struct io *io, const char *dir)
 {
     *out = (struct snapshot_list){.heap = io_heap(io)};
-    enum err err = dir_list(io, dir, list_one, out);
+    enum err err = dir_list(io, dir, add_listed_snapshot, out);
     if (err)
         snapshot_list_drop(out);
     return err;
@@ -150,7 +150,7 @@ enum err snapshot_write(struct producers *p, struct io *io, const char *dir, boo
 
     if (p->end <= p->snapshot && !(sync && p->snapshot_dirty))
         return E_OK;
-    char *path = path_of(p->heap, dir, p->end);
+    char *path = snapshot_path(p->heap, dir, p->end);
     bytes_init(&out, p->heap);
     snapshot_encode(p, &out);
     enum err err = whole_file_write(io, path, bytes_slice(&out), sync);
@@ -168,7 +168,7 @@ enum err snapshot_write(struct producers *p, struct io *io, const char *dir, boo
 enum err snapshot_remove(struct io *io, const char *dir, int64_t offset)
 {
     struct heap *h = io_heap(io);
-    char *path = path_of(h, dir, offset);
+    char *path = snapshot_path(h, dir, offset);
     enum err err = path_remove(io, path);
 
     heap_free(h, path);
@@ -190,8 +190,8 @@ enum err snapshot_remove_before(struct io *io, const char *dir, int64_t offset)
 }
 
 /* Durably deletes the snapshots outside the log's range. After a truncation they would describe records that no longer exist. */
-static enum err remove_outside(struct io *io, const char *dir, const struct snapshot_list *l,
-                               int64_t log_start, int64_t log_end)
+static enum err remove_snapshots_outside_log(struct io *io, const char *dir, const struct snapshot_list *l,
+                                             int64_t log_start, int64_t log_end)
 {
     bool removed = false;
     enum err err = E_OK;
@@ -205,10 +205,10 @@ static enum err remove_outside(struct io *io, const char *dir, const struct snap
     return !err && removed ? dir_sync(io, dir) : err;
 }
 
-static enum err load_one(struct producers *p, struct io *io, const char *dir, int64_t offset)
+static enum err load_snapshot_file(struct producers *p, struct io *io, const char *dir, int64_t offset)
 {
     struct bytes text;
-    char *path = path_of(p->heap, dir, offset);
+    char *path = snapshot_path(p->heap, dir, offset);
 
     bytes_init(&text, p->heap);
     enum err err = whole_file_read(io, path, SNAPSHOT_FILE_MAX, &text);
@@ -228,12 +228,12 @@ enum err snapshot_reload(struct producers *p, struct io *io, const char *dir, in
     enum err err = snapshot_list_read(&l, io, dir);
     if (err)
         return err;
-    err = remove_outside(io, dir, &l, log_start, log_end);
+    err = remove_snapshots_outside_log(io, dir, &l, log_start, log_end);
     for (int i = l.n; i-- > 0 && !err;) {
         int64_t at = l.v[i];
         if (at <= log_start || at > log_end)
             continue;
-        err = load_one(p, io, dir, at);
+        err = load_snapshot_file(p, io, dir, at);
         if (!err) {
             p->end = p->snapshot = at;
             p->snapshot_dirty = true;

@@ -17,14 +17,14 @@ struct sync_batch {
     struct log *owners[SYNC_FILES_MAX];
 };
 
-static uint8_t sync_mask(enum log_sync_how how)
+static uint8_t file_kinds_to_sync(enum log_sync_how how)
 {
     return how == LOG_SYNC_ALL ? (1 << SEGMENT_FILES) - 1 : 1 << SEGMENT_LOG;
 }
 
 /* Unsynced indexes also require a sync: a clean shutdown writes the last time index row after the records were synced, and the next startup
  * relies on that row. */
-static bool sync_needed(const struct log *log, enum log_sync_how how)
+static bool is_sync_needed(const struct log *log, enum log_sync_how how)
 {
     const struct segment *s = log_active(log);
 
@@ -55,7 +55,7 @@ static void sync_files(struct sync_batch *b)
 }
 
 /* Adds a file to the batch, which takes over the reference. */
-static void sync_add(struct sync_batch *b, struct log *log, struct file *file)
+static void add_to_sync_batch(struct sync_batch *b, struct log *log, struct file *file)
 {
     b->files[b->n] = file;
     b->owners[b->n++] = log;
@@ -63,10 +63,10 @@ static void sync_add(struct sync_batch *b, struct log *log, struct file *file)
         sync_files(b);
 }
 
-static enum err segment_gather(struct segment *s, struct sync_batch *b)
+static enum err add_unsynced_segment_files(struct segment *s, struct sync_batch *b)
 {
     enum err err = b->how == LOG_SYNC_ALL ? segment_tail_write(s) : E_OK;
-    uint8_t mask = sync_mask(b->how);
+    uint8_t mask = file_kinds_to_sync(b->how);
 
     for (int kind = 0; kind < SEGMENT_FILES && !err; kind++) {
         struct file *file;
@@ -75,12 +75,12 @@ static enum err segment_gather(struct segment *s, struct sync_batch *b)
             continue;
         err = segment_file(s, (enum segment_file)kind, &file);
         if (!err)
-            sync_add(b, s->log, file_ref(file));
+            add_to_sync_batch(b, s->log, file_ref(file));
     }
     return err;
 }
 
-static enum err small_file_gather(struct log *log, const char *name, struct sync_batch *b)
+static enum err add_named_file_to_batch(struct log *log, const char *name, struct sync_batch *b)
 {
     struct heap *h = log->env->heap;
     char *dir = log_path(log), *path = path_join(h, dir, name);
@@ -88,29 +88,29 @@ static enum err small_file_gather(struct log *log, const char *name, struct sync
     enum err err = file_open(log->env->io, path, FILE_WRITE, &file);
 
     if (!err)
-        sync_add(b, log, file);
+        add_to_sync_batch(b, log, file);
     heap_free(h, path);
     heap_free(h, dir);
     return err == E_NOENT ? E_OK : err;
 }
 
-static void log_gather(struct log *log, struct sync_batch *b)
+static void add_unsynced_log_files(struct log *log, struct sync_batch *b)
 {
     enum err err = E_OK;
 
     for (uint32_t i = log->segments_n; i-- > 0 && !err;) {
-        err = segment_gather(log->segments[i], b);
+        err = add_unsynced_segment_files(log->segments[i], b);
         if (log->segments[i]->base <= log->recovered)
             break;
     }
     if (!err && log->id_dirty)
-        err = small_file_gather(log, METADATA_FILE, b);
+        err = add_named_file_to_batch(log, METADATA_FILE, b);
     if (!err && log->epochs_dirty)
-        err = small_file_gather(log, EPOCHS_FILE, b);
+        err = add_named_file_to_batch(log, EPOCHS_FILE, b);
     record_sync_error(log, err);
 }
 
-static enum err names_sync(struct log *log)
+static enum err sync_changed_directories(struct log *log)
 {
     char *path;
     enum err err = E_OK;
@@ -131,27 +131,27 @@ static enum err names_sync(struct log *log)
 static void mark_synced(struct log *log, enum log_sync_how how)
 {
     for (uint32_t i = log->segments_n; i-- > 0;) {
-        log->segments[i]->unsynced &= (uint8_t)~sync_mask(how);
+        log->segments[i]->unsynced &= (uint8_t)~file_kinds_to_sync(how);
         if (log->segments[i]->base <= log->recovered)
             break;
     }
     log->id_dirty = log->epochs_dirty = false;
     log->synced = log->end;
-    log->synced_stable = producers_stable(&log->producers, log->producers.replicated);
+    log->synced_stable = producers_last_stable_offset(&log->producers, log->producers.replicated);
     if (how == LOG_SYNC_ALL)
         log->recovered = log->end;
 }
 
 /* Completes a log's sync after its files: reports their error, or syncs the directories and advances the synced offsets. */
-static enum err sync_end(struct log *log, enum log_sync_how how)
+static enum err finish_log_sync(struct log *log, enum log_sync_how how)
 {
     enum err err = log->sync_err;
 
     if (err)
-        return log_failed(log, err, "syncing");
-    err = names_sync(log);
+        return log_handle_error(log, err, "syncing");
+    err = sync_changed_directories(log);
     if (err)
-        return log_failed(log, err, "syncing names");
+        return log_handle_error(log, err, "syncing names");
     mark_synced(log, how);
     return E_OK;
 }
@@ -163,8 +163,8 @@ enum err log_sync(struct log *const *v, int n, enum log_sync_how how)
 
     for (int i = 0; i < n; i++) {
         v[i]->sync_err = E_OK;
-        if (!v[i]->dir->offline && sync_needed(v[i], how))
-            log_gather(v[i], &b);
+        if (!v[i]->dir->offline && is_sync_needed(v[i], how))
+            add_unsynced_log_files(v[i], &b);
     }
     sync_files(&b);
     for (int i = 0; i < n; i++) {
@@ -172,19 +172,19 @@ enum err log_sync(struct log *const *v, int n, enum log_sync_how how)
 
         if (v[i]->dir->offline)
             one = E_KAFKA_STORAGE_ERROR;
-        else if (!sync_needed(v[i], how))
+        else if (!is_sync_needed(v[i], how))
             continue;
         else
-            one = sync_end(v[i], how);
+            one = finish_log_sync(v[i], how);
         if (!first)
             first = one;
         v[i]->env->counters.syncs++;
-        log_check(v[i]);
+        log_assert_valid(v[i]);
     }
     return first;
 }
 
-int log_large_unsynced(struct log *log, struct file **v, int max)
+int log_find_large_unsynced(struct log *log, struct file **v, int max)
 {
     int n = 0;
 

@@ -4,7 +4,7 @@
 
 enum { SECTOR = 512, AHEAD_MAX = INT32_MAX };
 
-static bool all_zero(struct slice s)
+static bool is_all_zero(struct slice s)
 {
     for (size_t i = 0; i < s.len; i++)
         if (s.p[i])
@@ -14,25 +14,25 @@ static bool all_zero(struct slice s)
 
 /* Returns true if the part of `bytes` in one of the file's sectors is all zeros. `at` is where `bytes` begin in the
  * file. */
-static bool sector_lost(struct slice bytes, int64_t at)
+static bool has_zeroed_sector(struct slice bytes, int64_t at)
 {
     for (size_t i = 0; i < bytes.len;) {
         size_t n = SECTOR - (size_t)((at + (int64_t)i) % SECTOR);
 
         if (n > bytes.len - i)
             n = bytes.len - i;
-        if (all_zero(slice_of(bytes.p + i, n)))
+        if (is_all_zero(slice_of(bytes.p + i, n)))
             return true;
         i += n;
     }
     return false;
 }
 
-/* Applies sector_lost() to the header and the records separately, because they are written from two different buffers. */
-static bool part_lost(struct slice batch, int64_t at)
+/* Applies has_zeroed_sector() to the header and the records separately, because they are written from two different buffers. */
+static bool batch_has_zeroed_sector(struct slice batch, int64_t at)
 {
-    return sector_lost(slice_of(batch.p, BATCH_HEAD), at) ||
-           sector_lost(slice_of(batch.p + BATCH_HEAD, batch.len - BATCH_HEAD), at + BATCH_HEAD);
+    return has_zeroed_sector(slice_of(batch.p, BATCH_HEAD), at) ||
+           has_zeroed_sector(slice_of(batch.p + BATCH_HEAD, batch.len - BATCH_HEAD), at + BATCH_HEAD);
 }
 
 /* Returns true if a valid batch that could follow begins somewhere after the first byte. */
@@ -50,7 +50,7 @@ static bool valid_batch_follows(struct slice bytes, int64_t next)
     return false;
 }
 
-static bool looks_torn(struct slice rest, int64_t at, int64_t next)
+static bool looks_partly_written(struct slice rest, int64_t at, int64_t next)
 {
     struct batch_view v;
     enum err err = batch_head(rest, &v);
@@ -58,14 +58,15 @@ static bool looks_torn(struct slice rest, int64_t at, int64_t next)
     if (rest.len < BATCH_HEAD)
         return true;
     if (err)
-        return sector_lost(slice_of(rest.p, BATCH_HEAD), at);
+        return has_zeroed_sector(slice_of(rest.p, BATCH_HEAD), at);
     if (v.len <= rest.len)
-        return part_lost(slice_of(rest.p, v.len), at);
-    return part_lost(rest, at) || !valid_batch_follows(rest, next);
+        return batch_has_zeroed_sector(slice_of(rest.p, v.len), at);
+    return batch_has_zeroed_sector(rest, at) || !valid_batch_follows(rest, next);
 }
 
 /* Reads the header, and more only if that is valid: a preallocated file has only zeros here. */
-enum err tail_torn(struct heap *h, struct file *file, int64_t at, int64_t size, int64_t next, bool *torn)
+enum err tail_check_torn(struct heap *h, struct file *file, int64_t at, int64_t size, int64_t next,
+                         bool *torn)
 {
     size_t len = size - at < TORN_READ_BYTES ? (size_t)(size - at) : TORN_READ_BYTES, got;
     uint8_t *buf = heap_alloc(h, BATCH_HEAD);
@@ -79,7 +80,7 @@ enum err tail_torn(struct heap *h, struct file *file, int64_t at, int64_t size, 
         err = file_read(file, at, buf, len, &got);
     }
     if (!err)
-        *torn = looks_torn(slice_of(buf, got), at, next);
+        *torn = looks_partly_written(slice_of(buf, got), at, next);
     heap_free(h, buf);
     return err;
 }

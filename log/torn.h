@@ -16,4 +16,5 @@
 enum { TORN_READ_BYTES = 8 << 20 };
 
 /* Sets *torn if the invalid batch at position `at` of a file of `size` bytes is a torn write. `next` is its expected base offset. */
-enum err tail_torn(struct heap *h, struct file *file, int64_t at, int64_t size, int64_t next, bool *torn);
+enum err tail_check_torn(struct heap *h, struct file *file, int64_t at, int64_t size, int64_t next,
+                         bool *torn);

@@ -67,7 +67,7 @@ static enum err segments_drop(struct log *log, uint32_t first, uint32_t n, bool 
 }
 
 /* After a truncation, adjusts the synced offsets, the leader epochs and the producer state to the new end. */
-static enum err state_truncate(struct log *log)
+static enum err adjust_state_to_new_end(struct log *log)
 {
     enum err err, saved = E_OK;
 
@@ -105,20 +105,20 @@ enum err log_truncate(struct log *log, int64_t offset)
     if (!err)
         err = segment_truncate(s, offset);
     if (err)
-        return log_failed(log, err, "truncating");
+        return log_handle_error(log, err, "truncating");
     if (s->size == 0) /* also if a broken disk has shortened the file */
         s->last_end = s->base;
     log->end = s->last_end >= log->start && s->last_end <= offset ? s->last_end : offset;
-    err = segment_times(s); /* may find a damaged part that extends to the log's end */
+    err = segment_load_timestamps(s); /* may find a damaged part that extends to the log's end */
     if (!err)
-        err = state_truncate(log);
+        err = adjust_state_to_new_end(log);
     if (err)
-        return log_failed(log, err, "truncating");
+        return log_handle_error(log, err, "truncating");
     s->unsynced |= 1 << SEGMENT_LOG;
     log->env->counters.truncations++;
     TRACE(log->env->io, log_truncated, log->name, (long long)log->end);
     err = truncation_sync(log);
-    log_check(log);
+    log_assert_valid(log);
     return err;
 }
 
@@ -144,7 +144,7 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     log->truncations++;
     err = segments_drop(log, 0, log->segments_n, true, now_ms);
     if (err)
-        return log_failed(log, err, "resetting a log");
+        return log_handle_error(log, err, "resetting a log");
     log->start = log->end = log->synced = log->recovered = offset;
     if (epochs_truncate_end(&log->epochs, 0) && log->dir_exists)
         err = log_epochs_save(log);
@@ -154,13 +154,13 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     if (!err)
         err = log_roll(log, offset, now_ms);
     if (err)
-        return log_failed(log, err, "resetting a log");
+        return log_handle_error(log, err, "resetting a log");
     err = truncation_sync(log);
-    log_check(log);
+    log_assert_valid(log);
     return err;
 }
 
-enum err log_begin_with(struct log *log, struct slice batches, int64_t now_ms)
+enum err log_align_start_to_batch(struct log *log, struct slice batches, int64_t now_ms)
 {
     struct batch_view v;
 
@@ -183,7 +183,7 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
         return err;
     log->end = offset;
     producers_advance(&log->producers, offset);
-    log_check(log);
+    log_assert_valid(log);
     return E_OK;
 }
 
@@ -200,34 +200,36 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
         enum err err = log_epochs_save(log);
 
         if (err)
-            return log_failed(log, err, "moving the log's start");
+            return log_handle_error(log, err, "moving the log's start");
     }
-    log_check(log);
+    log_assert_valid(log);
     return E_OK;
 }
 
 /* ---- retention ---- */
 
 /* Returns the largest timestamp of segment i, or of the next segment if this one is completely unreadable. */
-static enum err time_of(struct log *log, uint32_t i, int64_t *ms)
+static enum err find_largest_timestamp(struct log *log, uint32_t i, int64_t *ms)
 {
     const struct segment *s;
     enum err err;
 
     do {
         s = log->segments[i];
-        err = segment_times(log->segments[i]);
+        err = segment_load_timestamps(log->segments[i]);
         *ms = s->max_timestamp;
     } while (!err && *ms < 0 && s->damage && ++i < log->segments_n);
     return err;
 }
 
-static enum err expired(struct log *log, uint32_t i, int64_t now_ms, int64_t *size, const char **why)
+/* If retention should delete segment i, sets *why and subtracts the segment from *size. Otherwise *why is NULL. */
+static enum err find_deletion_reason(struct log *log, uint32_t i, int64_t now_ms, int64_t *size,
+                                     const char **why)
 {
     const struct log_config *c = log->config;
     struct segment *s = log->segments[i];
     int64_t largest_ms;
-    enum err err = time_of(log, i, &largest_ms);
+    enum err err = find_largest_timestamp(log, i, &largest_ms);
 
     *why = NULL;
     if (err)
@@ -259,7 +261,7 @@ static enum err snapshots_delete(struct log *log, const int64_t *bases, bool las
     return err;
 }
 
-enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed)
+enum err log_apply_retention(struct log *log, int64_t now_ms, int64_t up_to, int *removed)
 {
     int64_t size = log_size(log), bases[RETAIN_STEP];
     uint32_t n = 0, max_n = log->env->config.in_steps ? RETAIN_STEP : UINT32_MAX;
@@ -271,9 +273,9 @@ enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed
         return E_KAFKA_STORAGE_ERROR;
     log->env->now_ms = now_ms;
     while (n < log->segments_n && n < max_n && log_segment_end(log, n) <= up_to) {
-        err = expired(log, n, now_ms, &size, &why);
+        err = find_deletion_reason(log, n, now_ms, &size, &why);
         if (err)
-            return log_failed(log, err, "retention");
+            return log_handle_error(log, err, "retention");
         if (!why)
             break;
         TRACE(log->env->io, log_segment_retired, log->name, (long long)log->segments[n]->base, why);
@@ -294,15 +296,15 @@ enum err log_retain(struct log *log, int64_t now_ms, int64_t up_to, int *removed
     if (!err)
         err = snapshots_delete(log, bases, n < max_n);
     if (err)
-        return log_failed(log, err, "retention");
+        return log_handle_error(log, err, "retention");
     *removed = (int)n;
-    log_check(log);
+    log_assert_valid(log);
     return E_OK;
 }
 
 /* ---- deleting and renaming a log ---- */
 
-static enum err directory_delete(struct log *log, int64_t now_ms, bool sync)
+static enum err delete_log_directory(struct log *log, int64_t now_ms, bool sync)
 {
     struct log_env *env = log->env;
     char *name, *from, *to;
@@ -315,7 +317,7 @@ static enum err directory_delete(struct log *log, int64_t now_ms, bool sync)
     }
     for (uint32_t i = 0; i < log->segments_n; i++)
         segment_files_close(log->segments[i]);
-    name = log_dir_name(env->io, log->name, "-delete");
+    name = log_dir_unique_name(env->io, log->name, "-delete");
     from = log_path(log);
     to = path_join(env->heap, log->dir->path, name);
     err = path_move(env->io, from, to);
@@ -326,7 +328,7 @@ static enum err directory_delete(struct log *log, int64_t now_ms, bool sync)
     heap_free(env->heap, from);
     if (err) {
         heap_free(env->heap, to);
-        err = log_failed(log, err, "deleting a log");
+        err = log_handle_error(log, err, "deleting a log");
     } else {
         TRACE(env->io, log_deleted, log->name, to);
         log_remove_later(env, to, true, log_removal_ms(log, now_ms));
@@ -337,12 +339,12 @@ static enum err directory_delete(struct log *log, int64_t now_ms, bool sync)
 
 enum err log_delete(struct log *log, int64_t now_ms)
 {
-    return directory_delete(log, now_ms, true);
+    return delete_log_directory(log, now_ms, true);
 }
 
 enum err log_delete_unsynced(struct log *log, int64_t now_ms)
 {
-    return directory_delete(log, now_ms, false);
+    return delete_log_directory(log, now_ms, false);
 }
 
 void log_deletions_sync(struct log_env *env)
@@ -376,5 +378,5 @@ enum err log_rename(struct log *log, const char *name)
     }
     heap_free(env->heap, from);
     heap_free(env->heap, to);
-    return err && err != E_EXISTS ? log_failed(log, err, "renaming a log") : err;
+    return err && err != E_EXISTS ? log_handle_error(log, err, "renaming a log") : err;
 }

@@ -30,7 +30,7 @@ out:
     return err;
 }
 
-static enum err write_as(struct io *io, const char *path, int how, struct slice what, bool sync)
+static enum err write_with_flags(struct io *io, const char *path, int how, struct slice what, bool sync)
 {
     struct file *f;
     enum err err = file_open(io, path, FILE_WRITE | FILE_CREATE | how, &f);
@@ -48,10 +48,11 @@ static enum err write_as(struct io *io, const char *path, int how, struct slice 
 
 enum err whole_file_write(struct io *io, const char *path, struct slice what, bool sync)
 {
-    return write_as(io, path, 0, what, sync);
+    return write_with_flags(io, path, 0, what, sync);
 }
 
-static enum err swap(struct io *io, const char *dir, const char *name, int how, struct slice what, bool sync)
+static enum err write_temporary_and_rename(struct io *io, const char *dir, const char *name, int how,
+                                           struct slice what, bool sync)
 {
     struct heap *h = io_heap(io);
     char *to = path_join(h, dir, name);
@@ -59,7 +60,7 @@ static enum err swap(struct io *io, const char *dir, const char *name, int how, 
     char *tmp = heap_alloc(h, len);
 
     (void)snprintf(tmp, len, "%s.tmp", to);
-    enum err err = write_as(io, tmp, how, what, sync);
+    enum err err = write_with_flags(io, tmp, how, what, sync);
     if (!err)
         err = path_move(io, tmp, to);
     if (!err && sync)
@@ -71,15 +72,15 @@ static enum err swap(struct io *io, const char *dir, const char *name, int how, 
 
 enum err whole_file_replace(struct io *io, const char *dir, const char *name, struct slice what)
 {
-    return swap(io, dir, name, 0, what, true);
+    return write_temporary_and_rename(io, dir, name, 0, what, true);
 }
 
 enum err whole_file_swap(struct io *io, const char *dir, const char *name, struct slice what)
 {
-    return swap(io, dir, name, 0, what, false);
+    return write_temporary_and_rename(io, dir, name, 0, what, false);
 }
 
 enum err whole_file_replace_private(struct io *io, const char *dir, const char *name, struct slice what)
 {
-    return swap(io, dir, name, FILE_PRIVATE, what, true);
+    return write_temporary_and_rename(io, dir, name, FILE_PRIVATE, what, true);
 }

@@ -63,7 +63,7 @@ enum err batch_next(struct slice *rest, struct batch_view *v)
     return err;
 }
 
-struct slice batches_whole(struct slice records)
+struct slice batches_trim_partial(struct slice records)
 {
     struct slice rest = records;
     struct batch_view v;
@@ -142,7 +142,7 @@ void record_iter_close(struct record_iter *it)
 }
 
 /* Appends `len` more bytes of the stream to `joined`. E_EOF: the stream is too short. */
-static enum err iter_join(struct record_iter *it, size_t len)
+static enum err join_stream_bytes(struct record_iter *it, size_t len)
 {
     while (len > 0) {
         size_t n;
@@ -164,7 +164,7 @@ static enum err iter_join(struct record_iter *it, size_t len)
 }
 
 /* Returns the next record's bytes as one contiguous slice, and in *size its length including the length field. */
-static enum err iter_whole(struct record_iter *it, struct slice *out, size_t *size)
+static enum err take_record_bytes(struct record_iter *it, struct slice *out, size_t *size)
 {
     const uint8_t *p = it->rest.p;
     const uint8_t *end = it->rest.len > 0 ? p + it->rest.len : p;
@@ -182,7 +182,7 @@ static enum err iter_whole(struct record_iter *it, struct slice *out, size_t *si
         return E_INVALID_RECORD;
     it->joined.len = 0;
     do {
-        err = iter_join(it, 1);
+        err = join_stream_bytes(it, 1);
         if (err)
             return err == E_EOF ? E_INVALID_RECORD : err;
         if (it->joined.len > VARINT32_MAX)
@@ -194,7 +194,7 @@ static enum err iter_whole(struct record_iter *it, struct slice *out, size_t *si
         return E_INVALID_RECORD;
     if ((size_t)len > it->record_max)
         return E_NOMEM;
-    err = iter_join(it, (size_t)len);
+    err = join_stream_bytes(it, (size_t)len);
     if (err)
         return err == E_EOF ? E_INVALID_RECORD : err;
     *out = slice_of(it->joined.p + head, (size_t)len);
@@ -265,7 +265,7 @@ enum err record_next(struct record_iter *it, struct record *r)
         }
         return it->rest.len > 0 ? E_INVALID_RECORD : E_EOF;
     }
-    err = iter_whole(it, &whole, &r->size);
+    err = take_record_bytes(it, &whole, &r->size);
     if (err)
         return err;
     if (!record_parse(&it->batch, whole, r))

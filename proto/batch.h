@@ -74,7 +74,7 @@ enum err batch_view(struct slice bytes, struct batch_view *v);
 /* Takes the next batch off the front of `rest`. E_EOF: `rest` was empty. */
 enum err batch_next(struct slice *rest, struct batch_view *v);
 /* Returns `records` without the last batch if that batch is incomplete. */
-struct slice batches_whole(struct slice records);
+struct slice batches_trim_partial(struct slice records);
 bool batch_crc_ok(const struct batch_view *v);
 
 /* These setters update both the bytes and the view. The first two don't affect the CRC; the others recompute it. */

@@ -87,7 +87,7 @@ static void record_add(struct batch_builder *b, const struct batch_record *from)
     }
 }
 
-static void head_write(const struct batch_builder *b)
+static void write_batch_header(const struct batch_builder *b)
 {
     const struct batch_spec *s = b->spec;
     uint8_t *p = b->out->p + b->at;
@@ -115,7 +115,7 @@ void batch_builder_close(struct batch_builder *b, struct codec_cache *cache)
 {
     if (b->spec->codec != CODEC_NONE)
         codec_compress(cache, b->spec->codec, b->spec->level, bytes_slice(&b->plain), b->out);
-    head_write(b);
+    write_batch_header(b);
     bytes_drop(&b->plain);
 }
 

@@ -65,7 +65,8 @@ static inline bool skip_field(const uint8_t **p, const uint8_t *end, int32_t min
     return true;
 }
 
-static inline bool general_parse(const uint8_t *p, const uint8_t *end, struct record_info *w)
+/* Returns true and fills *w if the record from p to `end` is valid. */
+static inline bool parse_any_record(const uint8_t *p, const uint8_t *end, struct record_info *w)
 {
     int32_t headers_n;
     bool present;
@@ -89,7 +90,7 @@ static inline bool general_parse(const uint8_t *p, const uint8_t *end, struct re
 enum { FAST_OVERREAD = 16 /* the fast path may read this far past a record's end */ };
 
 /* Reads the varint at p and returns the position after it; NULL: it has more than three bytes. */
-static inline const uint8_t *fast_zigzag(const uint8_t *p, int32_t *out)
+static inline const uint8_t *read_short_zigzag(const uint8_t *p, int32_t *out)
 {
     uint32_t v = *p++;
 
@@ -106,26 +107,26 @@ static inline const uint8_t *fast_zigzag(const uint8_t *p, int32_t *out)
 }
 
 /* Returns true and fills *w if the record from p to `end` is valid. At least FAST_OVERREAD bytes must follow it. */
-static inline bool fast_parse(const uint8_t *p, const uint8_t *end, struct record_info *w)
+static inline bool parse_simple_record(const uint8_t *p, const uint8_t *end, struct record_info *w)
 {
     int32_t time_delta, key, value, headers_n = -1;
 
     p++;
-    if (!(p = fast_zigzag(p, &time_delta)) || !(p = fast_zigzag(p, &w->offset_delta)) ||
-        !(p = fast_zigzag(p, &key)) || key < -1 || key > end - p)
+    if (!(p = read_short_zigzag(p, &time_delta)) || !(p = read_short_zigzag(p, &w->offset_delta)) ||
+        !(p = read_short_zigzag(p, &key)) || key < -1 || key > end - p)
         return false;
     p += key < 0 ? 0 : key;
-    if (!(p = fast_zigzag(p, &value)) || value < -1 || value > end - p)
+    if (!(p = read_short_zigzag(p, &value)) || value < -1 || value > end - p)
         return false;
     p += value < 0 ? 0 : value;
     w->time_delta = time_delta;
     w->has_key = key >= 0;
-    return p < end && fast_zigzag(p, &headers_n) == end && headers_n == 0;
+    return p < end && read_short_zigzag(p, &headers_n) == end && headers_n == 0;
 }
 
 /* ---- the streaming path: `left` counts the record's remaining bytes ---- */
 
-static enum err walk_refill(struct walk *k)
+static enum err decompress_next_piece(struct walk *k)
 {
     struct slice next = SLICE_NULL;
     enum err err;
@@ -141,12 +142,12 @@ static enum err walk_refill(struct walk *k)
     return k->bytes_left < 0 ? E_MESSAGE_TOO_LARGE : E_OK;
 }
 
-static enum err stream_byte(struct walk *k, int64_t *left, uint8_t *out)
+static enum err stream_read_byte(struct walk *k, int64_t *left, uint8_t *out)
 {
     if (*left < 1)
         return E_INVALID_RECORD;
     if (k->p == k->end) {
-        enum err err = walk_refill(k);
+        enum err err = decompress_next_piece(k);
 
         if (err)
             return err == E_EOF ? E_INVALID_RECORD : err;
@@ -156,7 +157,7 @@ static enum err stream_byte(struct walk *k, int64_t *left, uint8_t *out)
     return E_OK;
 }
 
-static enum err stream_zigzag(struct walk *k, int64_t *left, size_t max, int64_t *out)
+static enum err stream_read_zigzag(struct walk *k, int64_t *left, size_t max, int64_t *out)
 {
     uint8_t b[VARINT64_MAX];
     size_t n = 0;
@@ -164,7 +165,7 @@ static enum err stream_zigzag(struct walk *k, int64_t *left, size_t max, int64_t
     int32_t v32;
 
     do {
-        enum err err = n < max ? stream_byte(k, left, &b[n]) : E_INVALID_RECORD;
+        enum err err = n < max ? stream_read_byte(k, left, &b[n]) : E_INVALID_RECORD;
 
         if (err)
             return err;
@@ -177,10 +178,10 @@ static enum err stream_zigzag(struct walk *k, int64_t *left, size_t max, int64_t
     return E_OK;
 }
 
-static enum err stream_skip(struct walk *k, int64_t *left, int64_t min_len, bool *present)
+static enum err stream_skip_field(struct walk *k, int64_t *left, int64_t min_len, bool *present)
 {
     int64_t len;
-    enum err err = stream_zigzag(k, left, VARINT32_MAX, &len);
+    enum err err = stream_read_zigzag(k, left, VARINT32_MAX, &len);
 
     if (err)
         return err;
@@ -190,7 +191,7 @@ static enum err stream_skip(struct walk *k, int64_t *left, int64_t min_len, bool
     *left -= len < 0 ? 0 : len;
     while (len > 0) {
         if (k->p == k->end) {
-            err = walk_refill(k);
+            err = decompress_next_piece(k);
             if (err)
                 return err == E_EOF ? E_INVALID_RECORD : err;
         }
@@ -216,28 +217,28 @@ static int64_t headers_skip(struct walk *k, int64_t *left, int64_t n)
     return i;
 }
 
-static enum err stream_parse(struct walk *k, struct record_info *w)
+static enum err stream_parse_record(struct walk *k, struct record_info *w)
 {
     int64_t left = VARINT32_MAX;
     int64_t headers_n, delta;
     uint8_t attributes;
     bool present;
-    enum err err = stream_zigzag(k, &left, VARINT32_MAX, &left);
+    enum err err = stream_read_zigzag(k, &left, VARINT32_MAX, &left);
 
     if (!err && left < 0)
         err = E_INVALID_RECORD;
     if (!err)
-        err = stream_byte(k, &left, &attributes);
+        err = stream_read_byte(k, &left, &attributes);
     if (!err)
-        err = stream_zigzag(k, &left, VARINT64_MAX, &w->time_delta);
+        err = stream_read_zigzag(k, &left, VARINT64_MAX, &w->time_delta);
     if (!err)
-        err = stream_zigzag(k, &left, VARINT32_MAX, &delta);
+        err = stream_read_zigzag(k, &left, VARINT32_MAX, &delta);
     if (!err)
-        err = stream_skip(k, &left, -1, &w->has_key);
+        err = stream_skip_field(k, &left, -1, &w->has_key);
     if (!err)
-        err = stream_skip(k, &left, -1, &present);
+        err = stream_skip_field(k, &left, -1, &present);
     if (!err)
-        err = stream_zigzag(k, &left, VARINT32_MAX, &headers_n);
+        err = stream_read_zigzag(k, &left, VARINT32_MAX, &headers_n);
     if (!err)
         w->offset_delta = (int32_t)delta;
     if (!err && headers_n < 0)
@@ -246,29 +247,29 @@ static enum err stream_parse(struct walk *k, struct record_info *w)
         i += headers_skip(k, &left, headers_n - i);
         if (i == headers_n)
             break;
-        err = stream_skip(k, &left, 0, &present);
+        err = stream_skip_field(k, &left, 0, &present);
         if (!err)
-            err = stream_skip(k, &left, -1, &present);
+            err = stream_skip_field(k, &left, -1, &present);
     }
     return !err && left != 0 ? E_INVALID_RECORD : err;
 }
 
-static inline enum err walk_record(struct walk *k, struct record_info *w)
+static inline enum err parse_next_record(struct walk *k, struct record_info *w)
 {
     const uint8_t *p = k->p;
     int32_t len;
 
-    if (k->end - p >= FAST_OVERREAD && (p = fast_zigzag(p, &len)) && len >= 0 &&
-        len <= k->end - p - FAST_OVERREAD && fast_parse(p, p + len, w)) {
+    if (k->end - p >= FAST_OVERREAD && (p = read_short_zigzag(p, &len)) && len >= 0 &&
+        len <= k->end - p - FAST_OVERREAD && parse_simple_record(p, p + len, w)) {
         k->p = p + len;
         return E_OK;
     }
     p = k->p;
     if (read_zigzag32(&p, k->end, &len) && len >= 0 && len <= k->end - p) {
         k->p = p + len;
-        return general_parse(p, p + len, w) ? E_OK : E_INVALID_RECORD;
+        return parse_any_record(p, p + len, w) ? E_OK : E_INVALID_RECORD;
     }
-    return k->stream ? stream_parse(k, w) : E_INVALID_RECORD;
+    return k->stream ? stream_parse_record(k, w) : E_INVALID_RECORD;
 }
 
 /* ---- the rules ---- */
@@ -280,7 +281,7 @@ static void fault_add(struct batch_checked *out, int32_t index, int what, int64_
     out->faults_n++;
 }
 
-static bool timestamp_ok(const struct batch_rules *r, int64_t timestamp)
+static bool is_timestamp_in_range(const struct batch_rules *r, int64_t timestamp)
 {
     int64_t age;
 
@@ -299,7 +300,7 @@ static inline void record_check(const struct batch_rules *r, struct batch_checke
     else if (r->compacted && !w->has_key)
         fault_add(out, index, FAULT_KEY, 0);
     else if (!r->append_time && timestamp != -1) {
-        if (timestamp_ok(r, timestamp))
+        if (is_timestamp_in_range(r, timestamp))
             return;
         fault_add(out, index, FAULT_TIMESTAMP, timestamp);
         *wrong_time = true;
@@ -320,7 +321,7 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
     for (int32_t i = 0; i < v->count; i++) {
         int64_t timestamp;
 
-        err = walk_record(k, &w);
+        err = parse_next_record(k, &w);
         if (err)
             return err;
         timestamp =
@@ -331,7 +332,7 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
             out->max_timestamp_index = i;
         }
     }
-    err = k->p == k->end ? walk_refill(k) : E_OK;
+    err = k->p == k->end ? decompress_next_piece(k) : E_OK;
     if (err && err != E_EOF)
         return err;
     if (!err) {
@@ -346,7 +347,7 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
     return E_OK;
 }
 
-static enum err invalid(struct batch_checked *out, const char *why)
+static enum err reject_as_invalid(struct batch_checked *out, const char *why)
 {
     out->why = why;
     return E_INVALID_RECORD;
@@ -360,18 +361,18 @@ static bool has_v2_header(struct slice bytes)
 }
 
 /* Checks that the partition's data in the request is exactly one batch of magic 2, with a supported codec. */
-static enum err request_check(const struct batch_rules *r, struct slice bytes, struct batch_checked *out)
+static enum err check_single_batch(const struct batch_rules *r, struct slice bytes, struct batch_checked *out)
 {
     struct slice rest = bytes;
     struct batch_view second;
     enum err err = batch_next(&rest, &out->batch);
 
     if (err == E_EOF || err == E_TRUNCATED)
-        return invalid(out, "a produce request must have a record batch per partition");
+        return reject_as_invalid(out, "a produce request must have a record batch per partition");
     if (err == E_UNSUPPORTED_FOR_MESSAGE_FORMAT)
-        return invalid(out, "a produce request may only hold record batches of magic 2");
+        return reject_as_invalid(out, "a produce request may only hold record batches of magic 2");
     if (err && has_v2_header(bytes))
-        return invalid(out, "a batch from a client must begin at offset 0 and hold a record");
+        return reject_as_invalid(out, "a batch from a client must begin at offset 0 and hold a record");
     if (err)
         return err;
     if (batch_codec(&out->batch) == CODEC_ZSTD && r->produce_version < 7) {
@@ -384,7 +385,7 @@ static enum err request_check(const struct batch_rules *r, struct slice bytes, s
     }
     err = batch_next(&rest, &second);
     if (!err || err == E_UNSUPPORTED_FOR_MESSAGE_FORMAT)
-        return invalid(out, "a produce request may only hold one record batch per partition");
+        return reject_as_invalid(out, "a produce request may only hold one record batch per partition");
     return err == E_EOF || err == E_TRUNCATED ? E_OK : E_CORRUPT_MESSAGE;
 }
 
@@ -393,25 +394,25 @@ static enum err header_check(const struct batch_rules *r, struct batch_checked *
     const struct batch_view *v = &out->batch;
 
     if (v->base_offset != 0)
-        return invalid(out, "the base offset of a batch from a client must be 0");
+        return reject_as_invalid(out, "the base offset of a batch from a client must be 0");
     if (v->len > (size_t)(r->max_message_bytes < 0 ? 0 : r->max_message_bytes))
         return E_MESSAGE_TOO_LARGE;
     if (!batch_crc_ok(v))
         return E_CORRUPT_MESSAGE;
     if (v->count <= 0)
-        return invalid(out, "a batch must hold a record");
+        return reject_as_invalid(out, "a batch must hold a record");
     if (v->count - 1 != v->last_offset_delta)
-        return invalid(out, "the batch's offset range and its count of records disagree");
+        return reject_as_invalid(out, "the batch's offset range and its count of records disagree");
     if (v->attributes & BATCH_CONTROL)
-        return invalid(out, "clients may not write control records");
+        return reject_as_invalid(out, "clients may not write control records");
     if (v->producer_id > -1 && v->base_sequence < 0)
-        return invalid(out, "a batch with a producer id needs a sequence number");
+        return reject_as_invalid(out, "a batch with a producer id needs a sequence number");
     if (v->producer_id <= -1 && v->attributes & BATCH_TRANSACTIONAL)
-        return invalid(out, "a transactional batch needs a producer id");
+        return reject_as_invalid(out, "a transactional batch needs a producer id");
     return E_OK;
 }
 
-static int64_t unpacked_max(const struct batch_rules *r, const struct batch_view *v)
+static int64_t max_decompressed_bytes(const struct batch_rules *r, const struct batch_view *v)
 {
     int64_t max = UNPACKED_ANY + UNPACKED_PER_BYTE * (int64_t)v->len;
 
@@ -429,7 +430,7 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
     out->faults_n = 0;
     out->max_timestamp = -1;
     out->max_timestamp_index = 0;
-    err = request_check(rules, bytes, out);
+    err = check_single_batch(rules, bytes, out);
     if (!err)
         err = codec_spend(cache, v->len);
     if (!err)
@@ -437,7 +438,8 @@ enum err batch_check(const struct batch_rules *rules, struct codec_cache *cache,
     if (err)
         return err;
     out->recompress = rules->recompress && rules->codec != batch_codec(v);
-    k = (struct walk){.p = v->p + BATCH_HEAD, .end = v->p + v->len, .bytes_left = unpacked_max(rules, v)};
+    k = (struct walk){
+        .p = v->p + BATCH_HEAD, .end = v->p + v->len, .bytes_left = max_decompressed_bytes(rules, v)};
     if (batch_codec(v) != CODEC_NONE) {
         k.stream = codec_open(cache, batch_codec(v), slice_of(k.p, (size_t)(k.end - k.p)));
         k.end = k.p;

@@ -15,34 +15,34 @@ struct dec {
 
 static void decode_struct(struct dec *d, const struct proto_type *t, void *msg);
 
-static void fail(struct dec *d, enum err err)
+static void fail_decoding(struct dec *d, enum err err)
 {
     if (!d->err)
         d->err = err;
     d->p = d->end;
 }
 
-static size_t left(const struct dec *d)
+static size_t bytes_left(const struct dec *d)
 {
     return (size_t)(d->end - d->p);
 }
 
 /* Charges n elements to the budget. Returns false if decoding has failed. */
-static bool count_elements(struct dec *d, int64_t n)
+static bool charge_elements(struct dec *d, int64_t n)
 {
     d->elements -= n;
     if (d->elements < 0)
-        fail(d, E_NOMEM);
+        fail_decoding(d, E_NOMEM);
     return !d->err;
 }
 
 /* Consumes len bytes and returns them, or NULL if the input is too short. */
-static const uint8_t *take(struct dec *d, size_t len)
+static const uint8_t *take_bytes(struct dec *d, size_t len)
 {
     const uint8_t *p = d->p;
 
-    if (left(d) < len) {
-        fail(d, E_TRUNCATED);
+    if (bytes_left(d) < len) {
+        fail_decoding(d, E_TRUNCATED);
         return NULL;
     }
     d->p += len;
@@ -54,13 +54,13 @@ static uint32_t take_varint(struct dec *d)
     uint32_t v = 0;
 
     if (!varint32_read(&d->p, d->end, &v))
-        fail(d, left(d) < VARINT32_MAX ? E_TRUNCATED : E_MALFORMED);
+        fail_decoding(d, bytes_left(d) < VARINT32_MAX ? E_TRUNCATED : E_MALFORMED);
     return v;
 }
 
 static uint64_t take_number(struct dec *d, size_t len)
 {
-    const uint8_t *p = take(d, len);
+    const uint8_t *p = take_bytes(d, len);
 
     if (!p)
         return 0;
@@ -84,10 +84,10 @@ static int64_t take_length(struct dec *d, bool compact, size_t width)
     return width == 2 ? (int16_t)take_number(d, 2) : (int32_t)take_number(d, 4);
 }
 
-static void decode_null(struct dec *d, const struct proto_field *f)
+static void fail_unless_nullable(struct dec *d, const struct proto_field *f)
 {
     if (!proto_in(f->nullable, d->version))
-        fail(d, E_MALFORMED);
+        fail_decoding(d, E_MALFORMED);
 }
 
 /* `nullable` is false for the elements of an array. */
@@ -100,15 +100,15 @@ static void decode_slice(struct dec *d, const struct proto_field *f, bool nullab
     if (d->err)
         return;
     if (f->kind == PROTO_STRING && len > PROTO_STRING_MAX)
-        fail(d, E_MALFORMED); /* the compact form could be longer, but Kafka's strings are not */
+        fail_decoding(d, E_MALFORMED); /* the compact form could be longer, but Kafka's strings are not */
     else if (len >= 0)
-        *out = slice_of(take(d, (size_t)len), (size_t)len);
+        *out = slice_of(take_bytes(d, (size_t)len), (size_t)len);
     else if (nullable)
-        decode_null(d, f);
+        fail_unless_nullable(d, f);
     else
-        fail(d, E_MALFORMED);
+        fail_decoding(d, E_MALFORMED);
     if (f->kind != PROTO_RECORDS && len >= PROTO_ELEMENT_BYTES)
-        (void)count_elements(d, len / PROTO_ELEMENT_BYTES);
+        (void)charge_elements(d, len / PROTO_ELEMENT_BYTES);
 }
 
 static void decode_value(struct dec *d, const struct proto_field *f, bool nullable, void *at)
@@ -140,7 +140,7 @@ static void decode_value(struct dec *d, const struct proto_field *f, bool nullab
         break;
     }
     case PROTO_UUID:
-        p = take(d, 16);
+        p = take_bytes(d, 16);
         if (p)
             memcpy(at, p, 16);
         break;
@@ -156,7 +156,7 @@ static void decode_value(struct dec *d, const struct proto_field *f, bool nullab
 }
 
 /* The minimum encoded size of an array element, used to validate a count before allocating the array. */
-static size_t item_min(const struct dec *d, const struct proto_field *f)
+static size_t min_element_size(const struct dec *d, const struct proto_field *f)
 {
     switch ((enum proto_kind)f->kind) {
     case PROTO_STRING:
@@ -180,18 +180,18 @@ static void decode_array(struct dec *d, const struct proto_field *f, struct prot
     if (d->err || n == 0)
         return;
     if (n < 0) {
-        decode_null(d, f);
+        fail_unless_nullable(d, f);
         return;
     }
-    if ((uint64_t)n > left(d) / item_min(d, f)) {
-        fail(d, E_TRUNCATED);
+    if ((uint64_t)n > bytes_left(d) / min_element_size(d, f)) {
+        fail_decoding(d, E_TRUNCATED);
         return;
     }
-    if (!count_elements(d, n))
+    if (!charge_elements(d, n))
         return;
     out->v = arena_alloc(d->arena, (size_t)n * size);
     if (!out->v) {
-        fail(d, E_NOMEM);
+        fail_decoding(d, E_NOMEM);
         return;
     }
     out->n = (int32_t)n;
@@ -200,7 +200,7 @@ static void decode_array(struct dec *d, const struct proto_field *f, struct prot
 }
 
 /* Reads the marker before a nullable struct: -1 for null or 1, but in a tagged field a varint, 0 or 1. */
-static bool take_present(struct dec *d, const struct proto_field *f)
+static bool take_presence_marker(struct dec *d, const struct proto_field *f)
 {
     if (proto_in(f->tagged, d->version))
         return take_varint(d) > 0;
@@ -210,8 +210,8 @@ static bool take_present(struct dec *d, const struct proto_field *f)
 static void decode_pointer(struct dec *d, const struct proto_field *f, proto_pointer *out)
 {
     *out = NULL;
-    if (!take_present(d, f)) {
-        decode_null(d, f);
+    if (!take_presence_marker(d, f)) {
+        fail_unless_nullable(d, f);
         return;
     }
     if (d->err)
@@ -220,7 +220,7 @@ static void decode_pointer(struct dec *d, const struct proto_field *f, proto_poi
     if (*out)
         decode_struct(d, f->sub, *out);
     else
-        fail(d, E_NOMEM);
+        fail_decoding(d, E_NOMEM);
 }
 
 static void decode_field(struct dec *d, const struct proto_field *f, void *at)
@@ -233,7 +233,8 @@ static void decode_field(struct dec *d, const struct proto_field *f, void *at)
         decode_value(d, f, true, at);
 }
 
-static const struct proto_field *tagged_field(const struct dec *d, const struct proto_type *t, uint32_t tag)
+static const struct proto_field *find_tagged_field(const struct dec *d, const struct proto_type *t,
+                                                   uint32_t tag)
 {
     for (int i = 0; t->n_tags && i < t->n_fields; i++) {
         if (t->fields[i].tag == tag && proto_in(t->fields[i].tagged, d->version))
@@ -247,38 +248,38 @@ static void decode_tags(struct dec *d, const struct proto_type *t, void *msg)
 {
     const uint8_t *outer_end = d->end;
 
-    for (uint32_t n = take_varint(d); n > 0 && count_elements(d, 1); n--) {
+    for (uint32_t n = take_varint(d); n > 0 && charge_elements(d, 1); n--) {
         uint32_t tag = take_varint(d), len = take_varint(d);
-        const struct proto_field *f = tagged_field(d, t, tag);
+        const struct proto_field *f = find_tagged_field(d, t, tag);
 
         if (!f) {
-            (void)take(d, len);
+            (void)take_bytes(d, len);
             continue;
         }
-        if (len > left(d)) {
-            fail(d, E_TRUNCATED);
+        if (len > bytes_left(d)) {
+            fail_decoding(d, E_TRUNCATED);
             return;
         }
         d->end = d->p + len;
         decode_field(d, f, (char *)msg + f->offset);
         if (d->p != d->end)
-            fail(d, E_MALFORMED);
+            fail_decoding(d, E_MALFORMED);
         d->end = outer_end;
         if (d->err)
-            fail(d, d->err);
+            fail_decoding(d, d->err);
     }
 }
 
 /* Sets a field that the input doesn't have to its default. If that is a nullable struct, but not null, it is
  * allocated here, which proto_defaults() can't do. */
-static void decode_absent(struct dec *d, const struct proto_field *f, void *at)
+static void default_absent_field(struct dec *d, const struct proto_field *f, void *at)
 {
     proto_field_default(f, at);
     if ((f->flags & (PROTO_POINTER | PROTO_NULL_DEFAULT)) != PROTO_POINTER)
         return;
     *(proto_pointer *)at = proto_new(f->sub, d->arena, 1);
     if (!*(proto_pointer *)at)
-        fail(d, E_NOMEM);
+        fail_decoding(d, E_NOMEM);
 }
 
 static void decode_struct(struct dec *d, const struct proto_type *t, void *msg)
@@ -290,7 +291,7 @@ static void decode_struct(struct dec *d, const struct proto_type *t, void *msg)
         if (proto_in(f->versions, d->version) && !proto_in(f->tagged, d->version))
             decode_field(d, f, at);
         else
-            decode_absent(d, f, at);
+            default_absent_field(d, f, at);
     }
     if (d->flexible)
         decode_tags(d, t, msg);

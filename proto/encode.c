@@ -21,14 +21,14 @@ struct enc {
 
 static void encode_struct(struct enc *e, const struct proto_type *t, const void *msg);
 
-static void fail(struct enc *e, enum err err)
+static void fail_encoding(struct enc *e, enum err err)
 {
     if (!e->err)
         e->err = err;
 }
 
 /* Ensures that len bytes can be written at e->p. */
-static inline void reserve(struct enc *e, size_t len)
+static inline void reserve_output(struct enc *e, size_t len)
 {
     if ((size_t)(e->end - e->p) >= len)
         return;
@@ -39,7 +39,7 @@ static inline void reserve(struct enc *e, size_t len)
 
 static inline void put_number(struct enc *e, size_t len, uint64_t v)
 {
-    reserve(e, 8);
+    reserve_output(e, 8);
     switch (len) {
     case 1:
         e->p[0] = (uint8_t)v;
@@ -58,13 +58,13 @@ static inline void put_number(struct enc *e, size_t len, uint64_t v)
 
 static void put_varint(struct enc *e, uint32_t v)
 {
-    reserve(e, VARINT32_MAX);
+    reserve_output(e, VARINT32_MAX);
     e->p = varint_write(e->p, v);
 }
 
 static void put_bytes(struct enc *e, const void *p, size_t len)
 {
-    reserve(e, len);
+    reserve_output(e, len);
     if (len)
         memcpy(e->p, p, len);
     e->p += len;
@@ -82,10 +82,11 @@ static void put_length(struct enc *e, bool compact, size_t width, int64_t len)
 static bool check_nullable(struct enc *e, const struct proto_field *f)
 {
     if (!proto_in(f->nullable, e->version))
-        fail(e, E_UNSUPPORTED_VERSION);
+        fail_encoding(e, E_UNSUPPORTED_VERSION);
     return !e->err;
 }
 
+/* Leaves `records` out of the output and notes where they belong, so that they can be sent without a copy. */
 static void add_cut(struct enc *e, struct slice records)
 {
     struct proto_cuts *c = e->cuts;
@@ -95,7 +96,7 @@ static void add_cut(struct enc *e, struct slice records)
         struct proto_cut *v = arena_alloc(c->arena, (size_t)capacity * sizeof *v);
 
         if (!v) {
-            fail(e, E_NOMEM);
+            fail_encoding(e, E_NOMEM);
             return;
         }
         if (c->n)
@@ -114,13 +115,13 @@ static void encode_slice(struct enc *e, const struct proto_field *f, bool nullab
 
     if (!s->p) {
         if (!nullable)
-            fail(e, E_UNSUPPORTED_VERSION);
+            fail_encoding(e, E_UNSUPPORTED_VERSION);
         else if (check_nullable(e, f))
             put_length(e, compact, width, -1);
         return;
     }
     if (s->len > (f->kind == PROTO_STRING ? PROTO_STRING_MAX : INT32_MAX)) {
-        fail(e, E_MESSAGE_TOO_LARGE);
+        fail_encoding(e, E_MESSAGE_TOO_LARGE);
         return;
     }
     put_length(e, compact, width, (int64_t)s->len);
@@ -131,7 +132,7 @@ static void encode_slice(struct enc *e, const struct proto_field *f, bool nullab
     }
     ASSERT(s->p != PROTO_ELSEWHERE);
     if (e->cuts && e->cuts->max && (size_t)(e->p - e->out->p) - e->begin + s->len > e->cuts->max)
-        fail(e, E_NOMEM);
+        fail_encoding(e, E_NOMEM);
     if (!e->err)
         put_bytes(e, s->p, s->len);
 }
@@ -212,7 +213,7 @@ static void encode_field(struct enc *e, const struct proto_field *f, const void 
     }
 }
 
-static bool tag_is_written(const struct enc *e, const struct proto_field *f, const void *msg)
+static bool should_write_tag(const struct enc *e, const struct proto_field *f, const void *msg)
 {
     return proto_in(f->tagged, e->version) && !proto_field_is_default(f, (const char *)msg + f->offset);
 }
@@ -229,7 +230,7 @@ static void encode_tag(struct enc *e, const struct proto_field *f, const void *m
     len = (size_t)(e->p - e->out->p) - at - 1;
     width = varint_size(len);
     if (width > 1) {
-        reserve(e, width);
+        reserve_output(e, width);
         memmove(e->out->p + at + width, e->out->p + at + 1, len);
         e->p += width - 1;
     }
@@ -237,15 +238,15 @@ static void encode_tag(struct enc *e, const struct proto_field *f, const void *m
 }
 
 /* The field with the next higher tag, because tagged fields are written in the order of their tags. */
-static const struct proto_field *tag_after(const struct enc *e, const struct proto_type *t, const void *msg,
-                                           int last)
+static const struct proto_field *next_tagged_field(const struct enc *e, const struct proto_type *t,
+                                                   const void *msg, int last)
 {
     const struct proto_field *next = NULL;
 
     for (int i = 0; i < t->n_fields; i++) {
         const struct proto_field *f = &t->fields[i];
 
-        if (f->tag > last && (!next || f->tag < next->tag) && tag_is_written(e, f, msg))
+        if (f->tag > last && (!next || f->tag < next->tag) && should_write_tag(e, f, msg))
             next = f;
     }
     return next;
@@ -258,10 +259,10 @@ static void encode_tags(struct enc *e, const struct proto_type *t, const void *m
     int last = -1;
 
     for (int i = 0; t->n_tags && i < t->n_fields; i++)
-        n += tag_is_written(e, &t->fields[i], msg);
+        n += should_write_tag(e, &t->fields[i], msg);
     put_varint(e, n);
     for (; n > 0; n--) {
-        f = tag_after(e, t, msg, last);
+        f = next_tagged_field(e, t, msg, last);
         encode_tag(e, f, msg);
         last = f->tag;
     }
@@ -275,7 +276,7 @@ static void encode_struct(struct enc *e, const struct proto_type *t, const void 
 
         if (!proto_in(f->versions, e->version)) {
             if (!(f->flags & PROTO_IGNORABLE) && !proto_field_is_default(f, at))
-                fail(e, E_UNSUPPORTED_VERSION);
+                fail_encoding(e, E_UNSUPPORTED_VERSION);
         } else if (!proto_in(f->tagged, e->version)) {
             encode_field(e, f, at);
         }

@@ -6,9 +6,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void json_struct(const struct proto_type *t, int version, const void *msg, struct bytes *out);
+static void write_struct(const struct proto_type *t, int version, const void *msg, struct bytes *out);
 
-static void json_base64(struct slice s, struct bytes *out)
+static void write_base64(struct slice s, struct bytes *out)
 {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
@@ -25,7 +25,7 @@ static void json_base64(struct slice s, struct bytes *out)
     bytes_add(out, "\"", 1);
 }
 
-static void json_uuid(const struct uuid *u, struct bytes *out)
+static void write_uuid(const struct uuid *u, struct bytes *out)
 {
     char text[UUID_TEXT_LEN + 1];
 
@@ -34,7 +34,7 @@ static void json_uuid(const struct uuid *u, struct bytes *out)
 }
 
 /* Prints the fewest digits that parse back to the same number, always with a decimal point or an exponent. */
-static void json_finite(double v, struct bytes *out)
+static void write_finite_double(double v, struct bytes *out)
 {
     char text[40];
 
@@ -47,17 +47,17 @@ static void json_finite(double v, struct bytes *out)
 }
 
 /* JSON has no NaN or infinity, so these are printed as strings, as Kafka's converter does. */
-static void json_double(double v, struct bytes *out)
+static void write_double(double v, struct bytes *out)
 {
     if (isnan(v))
         bytes_printf(out, "\"NaN\"");
     else if (isinf(v))
         bytes_printf(out, "\"%sInfinity\"", v < 0 ? "-" : "");
     else
-        json_finite(v, out);
+        write_finite_double(v, out);
 }
 
-static void json_value(const struct proto_field *f, int version, const void *at, struct bytes *out)
+static void write_value(const struct proto_field *f, int version, const void *at, struct bytes *out)
 {
     const struct slice *s = at;
 
@@ -84,27 +84,27 @@ static void json_value(const struct proto_field *f, int version, const void *at,
         bytes_printf(out, "%" PRId64, *(const int64_t *)at);
         break;
     case PROTO_FLOAT64:
-        json_double(*(const double *)at, out);
+        write_double(*(const double *)at, out);
         break;
     case PROTO_UUID:
-        json_uuid(at, out);
+        write_uuid(at, out);
         break;
     case PROTO_STRING:
         s->p ? json_quote(out, *s) : bytes_add(out, "null", 4);
         break;
     case PROTO_BYTES:
-        s->p ? json_base64(*s, out) : bytes_add(out, "null", 4);
+        s->p ? write_base64(*s, out) : bytes_add(out, "null", 4);
         break;
     case PROTO_RECORDS:
         s->p ? bytes_printf(out, "%zu", s->len) : bytes_add(out, "null", 4);
         break;
     case PROTO_STRUCT:
-        json_struct(f->sub, version, at, out);
+        write_struct(f->sub, version, at, out);
         break;
     }
 }
 
-static void json_field(const struct proto_field *f, int version, const void *at, struct bytes *out)
+static void write_field(const struct proto_field *f, int version, const void *at, struct bytes *out)
 {
     const struct proto_array *a = at;
     size_t size = proto_item_size(f);
@@ -118,17 +118,17 @@ static void json_field(const struct proto_field *f, int version, const void *at,
         for (int32_t i = 0; i < a->n; i++) {
             if (i > 0)
                 bytes_add(out, ",", 1);
-            json_value(f, version, (char *)a->v + (size_t)i * size, out);
+            write_value(f, version, (char *)a->v + (size_t)i * size, out);
         }
         bytes_add(out, "]", 1);
     } else if (f->flags & PROTO_POINTER && !*(const proto_pointer *)at) {
         bytes_add(out, "null", 4);
     } else {
-        json_value(f, version, f->flags & PROTO_POINTER ? *(const proto_pointer *)at : at, out);
+        write_value(f, version, f->flags & PROTO_POINTER ? *(const proto_pointer *)at : at, out);
     }
 }
 
-static void json_struct(const struct proto_type *t, int version, const void *msg, struct bytes *out)
+static void write_struct(const struct proto_type *t, int version, const void *msg, struct bytes *out)
 {
     const char *comma = "";
 
@@ -142,7 +142,7 @@ static void json_struct(const struct proto_type *t, int version, const void *msg
             (proto_in(f->tagged, version) && proto_field_is_default(f, at)))
             continue;
         bytes_printf(out, "%s\"%s%s\":", comma, f->name, sized ? "SizeInBytes" : "");
-        json_field(f, version, at, out);
+        write_field(f, version, at, out);
         comma = ",";
     }
     bytes_add(out, "}", 1);
@@ -150,5 +150,5 @@ static void json_struct(const struct proto_type *t, int version, const void *msg
 
 void proto_json(const struct proto_type *t, int version, const void *msg, struct bytes *out)
 {
-    json_struct(t, version, msg, out);
+    write_struct(t, version, msg, out);
 }

@@ -23,8 +23,8 @@ static enum err decompress(struct codec_cache *cache, enum codec codec, struct s
 }
 
 /* Appends the batch's records to `out`, converted to `codec`. Either codec may be CODEC_NONE. */
-static enum err convert(struct codec_cache *cache, const struct batch_view *v, enum codec codec, int level,
-                        size_t max_bytes, struct bytes *out)
+static enum err transcode_records(struct codec_cache *cache, const struct batch_view *v, enum codec codec,
+                                  int level, size_t max_bytes, struct bytes *out)
 {
     struct slice in = slice_of(v->p + BATCH_HEAD, v->len - BATCH_HEAD);
     struct bytes plain;
@@ -55,7 +55,7 @@ enum err batch_recompress(struct codec_cache *cache, const struct batch_view *v,
     if (batch_codec(v) == codec)
         return E_OK;
     bytes_add(out, v->p, BATCH_HEAD);
-    enum err err = convert(cache, v, codec, level, max_bytes, out);
+    enum err err = transcode_records(cache, v, codec, level, max_bytes, out);
     if (err) {
         out->len = had;
         return err;

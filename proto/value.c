@@ -119,7 +119,7 @@ bool proto_equal(const struct proto_type *t, const void *a, const void *b)
     return true;
 }
 
-static bool all_default(const struct proto_type *t, const void *msg)
+static bool are_all_fields_default(const struct proto_type *t, const void *msg)
 {
     for (int i = 0; i < t->n_fields; i++) {
         if (!proto_field_is_default(&t->fields[i], (const char *)msg + t->fields[i].offset))
@@ -137,7 +137,7 @@ bool proto_field_is_default(const struct proto_field *f, const void *at)
     if (f->flags & PROTO_POINTER) {
         const void *sub = *(const proto_pointer *)at;
 
-        return null ? !sub : sub && all_default(f->sub, sub);
+        return null ? !sub : sub && are_all_fields_default(f->sub, sub);
     }
     switch ((enum proto_kind)f->kind) {
     case PROTO_STRING:
@@ -145,7 +145,7 @@ bool proto_field_is_default(const struct proto_field *f, const void *at)
     case PROTO_RECORDS:
         return ((const struct slice *)at)->len == 0 && !((const struct slice *)at)->p == null;
     case PROTO_STRUCT:
-        return all_default(f->sub, at);
+        return are_all_fields_default(f->sub, at);
     case PROTO_UUID:
         return uuid_is_zero(*(const struct uuid *)at);
     default:
@@ -161,14 +161,14 @@ const struct proto_field *proto_field_find(const struct proto_type *t, const cha
     return NULL;
 }
 
-static int by_key(const void *key, const void *api)
+static int compare_api_key(const void *key, const void *api)
 {
     return *(const int16_t *)key - ((const struct proto_api *)api)->key;
 }
 
 const struct proto_api *proto_api(int16_t key)
 {
-    return bsearch(&key, proto_apis, (size_t)proto_apis_n, sizeof proto_apis[0], by_key);
+    return bsearch(&key, proto_apis, (size_t)proto_apis_n, sizeof proto_apis[0], compare_api_key);
 }
 
 const struct proto_type *proto_type_find(struct slice name)

@@ -61,7 +61,7 @@ static void *heap_realloc(void *data, void *p, size_t size)
 
 /* ---- the current state ---- */
 
-static enum raft_state state(const struct core *c)
+static enum raft_state current_raft_state(const struct core *c)
 {
     return raft_state((struct raft *)&c->raft);
 }
@@ -83,7 +83,7 @@ int32_t core_voted(const struct core *c)
 
 bool core_leads(const struct core *c)
 {
-    return state(c) == RAFT_LEADER;
+    return current_raft_state(c) == RAFT_LEADER;
 }
 
 int32_t core_leader(const struct core *c)
@@ -91,12 +91,12 @@ int32_t core_leader(const struct core *c)
     raft_id id = 0;
     const char *address;
 
-    if (state(c) == RAFT_FOLLOWER)
+    if (current_raft_state(c) == RAFT_FOLLOWER)
         raft_leader((struct raft *)&c->raft, &id, &address);
     return (int32_t)id;
 }
 
-uint64_t core_last(const struct core *c)
+uint64_t core_last_index(const struct core *c)
 {
     return entries_next(&c->log) - 1;
 }
@@ -118,19 +118,19 @@ uint64_t core_match(const struct core *c, int32_t server)
     return raft_match_index(&c->raft, (raft_id)server, &index) ? 0 : index;
 }
 
-bool core_transfers(const struct core *c)
+bool core_is_transferring(const struct core *c)
 {
     return raft_transferee(&c->raft) != 0;
 }
 
-int core_catch_up(const struct core *c, int32_t server)
+int core_catch_up_status(const struct core *c, int32_t server)
 {
     int status;
 
     return raft_catch_up(&c->raft, (raft_id)server, &status) ? RAFT_CATCH_UP_ABORTED : status;
 }
 
-struct snapshot_id core_place(const struct core *c, uint64_t index)
+struct snapshot_id core_position_after(const struct core *c, uint64_t index)
 {
     const struct entry *e = entries_at(&c->log, index);
 
@@ -139,7 +139,7 @@ struct snapshot_id core_place(const struct core *c, uint64_t index)
     return index > 0 && index == c->snapshot_index ? c->snapshot : (struct snapshot_id){-1, 0};
 }
 
-static bool votes(const struct core *c)
+static bool is_voting_member(const struct core *c)
 {
     int at = voters_of_server(&c->voters.now, c->server_id);
 
@@ -150,12 +150,12 @@ bool core_may_configure(const struct core *c)
 {
     uint64_t barrier = core_barrier(c), committed = core_committed(c);
 
-    return barrier > 0 && barrier <= committed && c->voters.index <= committed && !core_transfers(c);
+    return barrier > 0 && barrier <= committed && c->voters.index <= committed && !core_is_transferring(c);
 }
 
 /* ---- configurations ---- */
 
-static struct raft_configuration configuration(const struct core *c, const struct voters *v)
+static struct raft_configuration make_raft_configuration(const struct core *c, const struct voters *v)
 {
     static const int roles[] = {
         [VOTER_VOTES] = RAFT_VOTER, [VOTER_STANDBY] = RAFT_STANDBY, [VOTER_SPARE] = RAFT_SPARE};
@@ -177,7 +177,7 @@ static struct raft_configuration configuration(const struct core *c, const struc
 
 /* ---- control batches that the leader adds to the log ---- */
 
-static struct entry control_entry(struct core *c, const struct voters *next)
+static struct entry make_control_entry(struct core *c, const struct voters *next)
 {
     struct batch_place at = {
         .base_offset = entries_end(&c->log), .epoch = core_epoch(c), .now_ms = c->now.wall_ms};
@@ -214,7 +214,8 @@ struct call {
     bool old;       /* the append is from an older epoch (rule 1) */
 };
 
-static void entries_give(struct core *c, struct call *call, struct entry *entries, unsigned n, uint64_t first)
+static void attach_entries_to_call(struct core *c, struct call *call, struct entry *entries, unsigned n,
+                                   uint64_t first)
 {
     void *batch =
         n > 0
@@ -233,7 +234,7 @@ static void entries_give(struct core *c, struct call *call, struct entry *entrie
             call->v[i].type = RAFT_BARRIER;
         if (e->kind == ENTRY_VOTERS) {
             struct voters voters = entry_voters(e, c->heap);
-            struct raft_configuration conf = configuration(c, &voters);
+            struct raft_configuration conf = make_raft_configuration(c, &voters);
             int rv = raft_configuration_encode(&conf, &call->v[i].buf);
 
             ASSERT(rv == 0);
@@ -252,39 +253,43 @@ static void call_free(struct core *c, struct call *call)
 
 /* ---- events ---- */
 
-static bool submit(struct core *c, struct call *call, const struct entry *e)
+/* Fills `call` so that the Raft library appends `e` to the log. Always returns true: there is a call to make. */
+static bool prepare_submit_call(struct core *c, struct call *call, const struct entry *e)
 {
-    ASSERT(core_leads(c) && !core_transfers(c));
+    ASSERT(core_leads(c) && !core_is_transferring(c));
     call->own = *e;
     call->event.type = RAFT_SUBMIT;
-    entries_give(c, call, &call->own, 1, core_last(c) + 1);
+    attach_entries_to_call(c, call, &call->own, 1, core_last_index(c) + 1);
     call->event.submit.entries = call->v;
     call->event.submit.n = 1;
     return true;
 }
 
-static bool submit_batch(struct core *c, struct call *call, struct slice batch)
+/* Fills `call` so that the Raft library appends a copy of the batch. Always returns true: there is a call to make. */
+static bool prepare_submit_batch_call(struct core *c, struct call *call, struct slice batch)
 {
     struct batch_view v;
     enum err err = batch_view(batch, &v);
 
     ASSERT(!err && v.base_offset == entries_end(&c->log) && v.leader_epoch == core_epoch(c));
-    return submit(c, call,
-                  &(struct entry){.last_offset = v.last_offset,
-                                  .epoch = v.leader_epoch,
-                                  .batch = heap_copy(c->heap, batch)});
+    return prepare_submit_call(c, call,
+                               &(struct entry){.last_offset = v.last_offset,
+                                               .epoch = v.leader_epoch,
+                                               .batch = heap_copy(c->heap, batch)});
 }
 
-static bool submit_voters(struct core *c, struct call *call, const struct voters *next)
+/* Fills `call` so that the Raft library appends a new set of voters. Always returns true: there is a call to make. */
+static bool prepare_submit_voters_call(struct core *c, struct call *call, const struct voters *next)
 {
-    struct entry e = control_entry(c, next);
+    struct entry e = make_control_entry(c, next);
 
     ASSERT(core_may_configure(c));
     ASSERT(voters_of_server(next, c->server_id) >= 0); /* rule 6c */
-    return submit(c, call, &e);
+    return prepare_submit_call(c, call, &e);
 }
 
-static bool stored(struct core *c, struct call *call, uint64_t write)
+/* Fills `call` to report the entries that this write has put on disk. Returns false if there are none. */
+static bool prepare_persisted_call(struct core *c, struct call *call, uint64_t write)
 {
     const struct entry *e;
     uint64_t index = c->stored;
@@ -299,21 +304,23 @@ static bool stored(struct core *c, struct call *call, uint64_t write)
     return true;
 }
 
-static void metadata(struct core *c, const struct core_snapshot *s, struct raft_snapshot_metadata *out)
+static void fill_snapshot_metadata(struct core *c, const struct core_snapshot *s,
+                                   struct raft_snapshot_metadata *out)
 {
     *out = (struct raft_snapshot_metadata){.index = (raft_index)s->voters.index,
                                            .term = (raft_term)s->id.epoch,
                                            .configuration_index = (raft_index)s->voters.configuration_index,
-                                           .configuration = configuration(c, &s->voters)};
+                                           .configuration = make_raft_configuration(c, &s->voters)};
 }
 
-static void snapshot_take(struct core *c, const struct core_snapshot *s)
+static void record_newest_snapshot(struct core *c, const struct core_snapshot *s)
 {
     c->snapshot = s->id;
     c->snapshot_index = (uint64_t)s->voters.index;
 }
 
-static bool snapshot(struct core *c, struct call *call, const struct core_event *e)
+/* Fills `call` to report a new snapshot, and frees the entries that it replaces. Returns false if it isn't newer than the last one. */
+static bool prepare_snapshot_call(struct core *c, struct call *call, const struct core_event *e)
 {
     uint64_t index = (uint64_t)e->snapshot->voters.index;
 
@@ -322,8 +329,8 @@ static bool snapshot(struct core *c, struct call *call, const struct core_event 
     ASSERT(index <= core_committed(c));
     call->event.type = RAFT_SNAPSHOT;
     call->event.snapshot.trailing = e->trailing;
-    metadata(c, e->snapshot, &call->event.snapshot.metadata);
-    snapshot_take(c, e->snapshot);
+    fill_snapshot_metadata(c, e->snapshot, &call->event.snapshot.metadata);
+    record_newest_snapshot(c, e->snapshot);
     if (index > e->trailing && index - e->trailing >= c->log.first)
         entries_forget(&c->log, index - e->trailing);
     return true;
@@ -333,12 +340,12 @@ static bool snapshot(struct core *c, struct call *call, const struct core_event 
 
 static bool has_entry(const struct core *c, uint64_t index, int32_t epoch)
 {
-    return index == 0 || core_place(c, index).epoch == epoch;
+    return index == 0 || core_position_after(c, index).epoch == epoch;
 }
 
 /* Gives the library the next part of an append (rule 6b). The first part ends before the first configuration and may be empty. Each
  * further part begins with a configuration. If a part doesn't fit the log, the rest of the append is ignored. */
-static bool append(struct core *c, struct call *call, bool first)
+static bool prepare_append_call(struct core *c, struct call *call, bool first)
 {
     struct raft_append_entries *a = &call->message.append_entries;
     struct entry *v = c->event->entries;
@@ -362,7 +369,7 @@ static bool append(struct core *c, struct call *call, bool first)
         return false;
     while (c->at + n < all && v[c->at + n].kind != ENTRY_VOTERS) /* rule 6b */
         n++;
-    entries_give(c, call, v + c->at, n, a->prev_log_index + 1);
+    attach_entries_to_call(c, call, v + c->at, n, a->prev_log_index + 1);
     a->entries = call->v;
     a->n_entries = n;
     c->at += n;
@@ -382,7 +389,8 @@ static bool accept_append_result(const struct core *c, const struct raft_message
     return r->rejected > match;
 }
 
-static bool message(struct core *c, struct call *call, bool first)
+/* Fills `call` with the received message, or with its next part unless `first`. Returns false if there is nothing to pass on. */
+static bool prepare_receive_call(struct core *c, struct call *call, bool first)
 {
     struct raft_message *m = &call->message;
 
@@ -394,11 +402,12 @@ static bool message(struct core *c, struct call *call, bool first)
         if (core_leads(c) && (int32_t)m->append_entries.term == core_epoch(c)) /* rule 12 */
             return false;
         call->old = (int32_t)m->append_entries.term < core_epoch(c);
-        return append(c, call, first);
+        return prepare_append_call(c, call, first);
     }
     if (m->type == RAFT_APPEND_ENTRIES_RESULT)
         return first && accept_append_result(c, m, &m->append_entries_result);
-    return first && (m->type != RAFT_REQUEST_VOTE_RESULT || state(c) == RAFT_CANDIDATE); /* rule 7 */
+    return first &&
+           (m->type != RAFT_REQUEST_VOTE_RESULT || current_raft_state(c) == RAFT_CANDIDATE); /* rule 7 */
 }
 
 /* The library has no calls to step down or to stand for election, so it gets a message that makes it do so. */
@@ -418,15 +427,17 @@ static bool synthesize_message(struct core *c, struct call *call)
     }
     m->type = RAFT_TIMEOUT_NOW; /* as if the leader transferred its leadership to this server */
     m->server_id = (raft_id)core_leader(c);
-    m->timeout_now = (struct raft_timeout_now){.term = raft_current_term(&c->raft),
-                                               .last_log_index = core_last(c),
-                                               .last_log_term = (raft_term)core_place(c, core_last(c)).epoch};
-    return m->server_id > 0 && votes(c);
+    m->timeout_now = (struct raft_timeout_now){
+        .term = raft_current_term(&c->raft),
+        .last_log_index = core_last_index(c),
+        .last_log_term = (raft_term)core_position_after(c, core_last_index(c)).epoch};
+    return m->server_id > 0 && is_voting_member(c);
 }
 
 /* ---- steps ---- */
 
-static bool event_call(struct core *c, struct call *call)
+/* Fills `call` with the next call of the Raft library that the pending event needs. Returns false if it needs no more. */
+static bool prepare_call_for_event(struct core *c, struct call *call)
 {
     const struct core_event *e = c->event;
     bool first = !c->begun;
@@ -439,15 +450,15 @@ static bool event_call(struct core *c, struct call *call)
         call->event.type = RAFT_TIMEOUT;
         return true;
     case CORE_MESSAGE:
-        return message(c, call, first);
+        return prepare_receive_call(c, call, first);
     case CORE_SUBMIT:
-        return submit_batch(c, call, e->batch);
+        return prepare_submit_batch_call(c, call, e->batch);
     case CORE_CONFIGURE:
-        return submit_voters(c, call, e->voters);
+        return prepare_submit_voters_call(c, call, e->voters);
     case CORE_STORED:
-        return stored(c, call, e->write);
+        return prepare_persisted_call(c, call, e->write);
     case CORE_SNAPSHOT:
-        return snapshot(c, call, e);
+        return prepare_snapshot_call(c, call, e);
     case CORE_CATCH_UP:
         call->event.type = RAFT_CATCH_UP;
         call->event.catch_up.server_id = (raft_id)e->server;
@@ -455,7 +466,7 @@ static bool event_call(struct core *c, struct call *call)
     case CORE_TRANSFER:
         call->event.type = RAFT_TRANSFER;
         call->event.transfer.server_id = (raft_id)e->server;
-        return core_leads(c) && !core_transfers(c);
+        return core_leads(c) && !core_is_transferring(c);
     case CORE_STEP_DOWN:
     case CORE_STAND:
         return synthesize_message(c, call);
@@ -464,22 +475,22 @@ static bool event_call(struct core *c, struct call *call)
 }
 
 /* Finds the next call of the library. Returns false if there is nothing left to do. */
-static bool next_call(struct core *c, struct call *call)
+static bool prepare_next_raft_call(struct core *c, struct call *call)
 {
     if (c->voters.index <= c->commit && c->voters.index > c->settled) {
         c->settled = c->voters.index;
         call->event.type = RAFT_CONFIGURATION;
         call->event.configuration.index = c->voters.index;
-        call->event.configuration.conf = configuration(c, &c->voters.now);
+        call->event.configuration.conf = make_raft_configuration(c, &c->voters.now);
         return true;
     }
-    if (c->event && event_call(c, call))
+    if (c->event && prepare_call_for_event(c, call))
         return true;
     c->event = NULL;
     if (core_leads(c) && c->led != core_epoch(c)) {
-        struct entry barrier = control_entry(c, NULL);
+        struct entry barrier = make_control_entry(c, NULL);
 
-        return submit(c, call, &barrier);
+        return prepare_submit_call(c, call, &barrier);
     }
     return false;
 }
@@ -493,14 +504,14 @@ static bool offsets_match(const struct core *c, const struct call *call, uint64_
                               v.base_offset == entries_offset(&c->log, first));
 }
 
-static void entries_take(struct core *c, const struct call *call, const struct raft_update *u,
-                         struct core_effects *out)
+static void add_accepted_entries_to_log(struct core *c, const struct call *call, const struct raft_update *u,
+                                        struct core_effects *out)
 {
     uint64_t first = u->entries.index;
 
     out->first = first;
     out->n = u->entries.n;
-    out->cut = first <= core_last(c);
+    out->cut = first <= core_last_index(c);
     if (!offsets_match(c, call, first) || (out->cut && !voters_log_truncate(&c->voters, first))) {
         out->failed = true;
         return;
@@ -513,7 +524,7 @@ static void entries_take(struct core *c, const struct call *call, const struct r
         struct entry e;
 
         if (!call->entries) { /* the library's own barrier */
-            e = control_entry(c, NULL);
+            e = make_control_entry(c, NULL);
         } else {
             e = call->entries[first - call->first + i];
             call->entries[first - call->first + i].batch = SLICE_NULL;
@@ -523,7 +534,7 @@ static void entries_take(struct core *c, const struct call *call, const struct r
         if (e.kind == ENTRY_VOTERS) {
             struct voters voters = entry_voters(&e, c->heap);
 
-            voters_log_take(&c->voters, &voters, first + i);
+            voters_log_add(&c->voters, &voters, first + i);
         }
         if (e.kind == ENTRY_BARRIER && core_leads(c)) {
             c->led = core_epoch(c);
@@ -534,14 +545,14 @@ static void entries_take(struct core *c, const struct call *call, const struct r
 }
 
 /* Takes over the messages that the library wants to send, corrected according to the rules. */
-static void messages_take(const struct core *c, const struct call *call, const struct raft_update *u,
-                          struct core_effects *out)
+static void collect_outgoing_messages(const struct core *c, const struct call *call,
+                                      const struct raft_update *u, struct core_effects *out)
 {
     for (unsigned i = 0; i < u->messages.n; i++) {
         struct raft_message *m = &u->messages.batch[i];
         struct raft_request_vote_result *v = &m->request_vote_result;
 
-        if (m->type == RAFT_REQUEST_VOTE && !votes(c)) /* rule 8 */
+        if (m->type == RAFT_REQUEST_VOTE && !is_voting_member(c)) /* rule 8 */
             m->request_vote.last_log_index = m->request_vote.last_log_term = 0;
         if (m->type == RAFT_APPEND_ENTRIES_RESULT && call->old)
             m->append_entries_result.last_log_index = 0; /* rule 1 */
@@ -562,7 +573,7 @@ bool core_step(struct core *c, struct core_effects *out)
 
     *out = (struct core_effects){0};
     raft_heap_set(&c->raft_heap);
-    if (!next_call(c, &call))
+    if (!prepare_next_raft_call(c, &call))
         return false;
     rv = raft_step(&c->raft, &call.event, &u);
     ASSERT(rv == 0 || call.event.type == RAFT_RECEIVE || call.event.type == RAFT_TRANSFER);
@@ -570,18 +581,18 @@ bool core_step(struct core *c, struct core_effects *out)
     if (rv == 0) {
         out->vote = (u.flags & (RAFT_UPDATE_CURRENT_TERM | RAFT_UPDATE_VOTED_FOR)) != 0;
         if (u.flags & RAFT_UPDATE_ENTRIES)
-            entries_take(c, &call, &u, out);
+            add_accepted_entries_to_log(c, &call, &u, out);
         if (u.flags & RAFT_UPDATE_MESSAGES)
-            messages_take(c, &call, &u, out);
+            collect_outgoing_messages(c, &call, &u, out);
         if (raft_commit_index(&c->raft) > c->commit) /* rule 5 */
             c->commit = raft_commit_index(&c->raft);
-        ASSERT(out->failed || raft_last_index(&c->raft) == core_last(c));
+        ASSERT(out->failed || raft_last_index(&c->raft) == core_last_index(c));
     }
     call_free(c, &call);
     return true;
 }
 
-void core_give(struct core *c, const struct core_event *e, struct core_now now)
+void core_set_event(struct core *c, const struct core_event *e, struct core_now now)
 {
     ASSERT(!c->event);
     c->event = e;
@@ -625,12 +636,12 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
     raft_set_max_inflight_entries(&c->raft, IN_FLIGHT_MAX);
     raft_set_pre_vote(&c->raft, true);
     if (from->id.offset > 0) {
-        snapshot_take(c, from);
-        metadata(c, from, &call.metadata);
+        record_newest_snapshot(c, from);
+        fill_snapshot_metadata(c, from, &call.metadata);
         call.event.start.metadata = &call.metadata;
     }
-    c->stored = core_last(c);
-    entries_give(c, &call, c->log.v, (unsigned)c->log.n, c->log.first);
+    c->stored = core_last_index(c);
+    attach_entries_to_call(c, &call, c->log.v, (unsigned)c->log.n, c->log.first);
     call.event.start.term = (raft_term)disk->epoch;
     call.event.start.voted_for = (raft_id)disk->voted;
     call.event.start.start_index = c->log.first;

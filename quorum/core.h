@@ -1,7 +1,7 @@
 /* The Raft algorithm for one server: events go in, effects come out. It uses raft_step() of the raft library. Only core.c calls that
  * library, and lists the rules that it needs.
  *
- *     core_give(core, &event, now);
+ *     core_set_event(core, &event, now);
  *     while (core_step(core, &effects))
  *         carry them out, in the order of struct core_effects
  *
@@ -38,8 +38,8 @@ enum core_event_type {
     CORE_CONFIGURE, /* this leader appends the new configuration `voters` */
     CORE_STORED,    /* `write` is on disk */
     CORE_SNAPSHOT,  /* this server has written a snapshot; `trailing` entries before its end stay in memory */
-    CORE_CATCH_UP, /* this leader starts replicating to `server`, which doesn't vote yet; see core_catch_up() */
-    CORE_TRANSFER,  /* this leader transfers leadership to `server`; see core_transfers() */
+    CORE_CATCH_UP, /* this leader starts replicating to `server`, which doesn't vote yet; see core_catch_up_status() */
+    CORE_TRANSFER,  /* this leader transfers leadership to `server`; see core_is_transferring() */
     CORE_STEP_DOWN, /* this leader becomes a follower */
     CORE_STAND      /* this follower stands for election at once, because its leader is dead */
 };
@@ -112,15 +112,15 @@ void core_start(struct core *c, const struct core_settings *s, const struct core
                 struct core_now now);
 void core_close(struct core *c); /* the caller must free `log` */
 
-void core_give(struct core *c, const struct core_event *e, struct core_now now);
+void core_set_event(struct core *c, const struct core_event *e, struct core_now now);
 bool core_step(struct core *c, struct core_effects *out); /* false: nothing is left to do */
 
 int64_t core_deadline(const struct core *c); /* ms: when CORE_TIMEOUT is due */
 int32_t core_epoch(const struct core *c);
 int32_t core_voted(const struct core *c); /* server id; 0: nobody */
 bool core_leads(const struct core *c);
-int32_t core_leader(const struct core *c); /* the server id of this follower's leader; 0: unknown */
-uint64_t core_last(const struct core *c);  /* index of the last entry */
+int32_t core_leader(const struct core *c);      /* the server id of this follower's leader; 0: unknown */
+uint64_t core_last_index(const struct core *c); /* index of the last entry */
 uint64_t core_committed(const struct core *c);
 bool core_may_configure(const struct core *c); /* this leader may begin a new configuration now (rule 6a) */
 /* Index of the barrier, the first entry of this leader's epoch. When it
@@ -128,7 +128,7 @@ bool core_may_configure(const struct core *c); /* this leader may begin a new co
 uint64_t core_barrier(const struct core *c);
 uint64_t core_match(const struct core *c,
                     int32_t server); /* the last entry that the server has stored; 0: unknown */
-bool core_transfers(const struct core *c);
-int core_catch_up(const struct core *c, int32_t server); /* RAFT_CATCH_UP_… */
+bool core_is_transferring(const struct core *c);
+int core_catch_up_status(const struct core *c, int32_t server); /* RAFT_CATCH_UP_… */
 /* The offset at which the entry ends, and its epoch. An offset of -1 means that the entry isn't in memory. */
-struct snapshot_id core_place(const struct core *c, uint64_t index);
+struct snapshot_id core_position_after(const struct core *c, uint64_t index);

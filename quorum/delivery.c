@@ -24,7 +24,7 @@ void delivery_await_entry(struct delivery *d, struct quorum_entry *e)
     d->submitted_end = &e->msg.next;
 }
 
-static void end_first_entry(struct delivery *d, enum err err)
+static void complete_oldest_submission(struct delivery *d, enum err err)
 {
     struct quorum_entry *e = container_of(d->submitted, struct quorum_entry, msg);
 
@@ -38,7 +38,7 @@ void delivery_end_entries(struct delivery *d, enum err err)
 {
     ASSERT(!d->leads); /* so no entry is added meanwhile */
     while (d->submitted)
-        end_first_entry(d, err);
+        complete_oldest_submission(d, err);
 }
 
 void delivery_await_confirm(struct delivery *d, struct quorum_confirm *c)
@@ -95,8 +95,8 @@ static enum err replay_into_draft(struct delivery *d, struct slice batch, char w
     return err;
 }
 
-enum err delivery_next(struct delivery *d, const struct entry *e, size_t *replayed,
-                       char why[REFUSAL_TEXT_MAX])
+enum err delivery_deliver_entry(struct delivery *d, const struct entry *e, size_t *replayed,
+                                char why[REFUSAL_TEXT_MAX])
 {
     d->index++;
     d->reached = (struct snapshot_id){e->last_offset + 1, e->epoch};
@@ -104,7 +104,7 @@ enum err delivery_next(struct delivery *d, const struct entry *e, size_t *replay
     if (e->kind == ENTRY_BARRIER)
         d->barrier_epoch = e->epoch;
     if (d->submitted && container_of(d->submitted, struct quorum_entry, msg)->last_offset == e->last_offset) {
-        end_first_entry(d, E_OK);
+        complete_oldest_submission(d, E_OK);
         return E_OK;
     }
     *replayed += e->batch.len;

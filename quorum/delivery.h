@@ -31,8 +31,8 @@ void delivery_drop(struct delivery *d);
  * snapshot is ahead of what was delivered, it replaces the broker's image. Takes over the reference to `image`. */
 void delivery_resume(struct delivery *d, const struct entries *log, struct image *image, int32_t epoch);
 /* Delivers the next committed entry, the one after `index`. Adds the number of bytes that it replayed to *replayed. */
-enum err delivery_next(struct delivery *d, const struct entry *e, size_t *replayed,
-                       char why[REFUSAL_TEXT_MAX]);
+enum err delivery_deliver_entry(struct delivery *d, const struct entry *e, size_t *replayed,
+                                char why[REFUSAL_TEXT_MAX]);
 /* Call this when this node has caught up with its leader. Gives the broker its first image, unless it has one. */
 void delivery_caught_up(struct delivery *d);
 /* Reports the leader to the broker if it has changed. next_offset is the next record's offset if this node leads, else -1. */

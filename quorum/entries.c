@@ -27,7 +27,7 @@ void entries_add(struct entries *b, const struct entry *e)
     *vector_add(b->heap, b) = *e;
 }
 
-static enum err kind_read(struct slice batch, struct heap *h, enum entry_kind *kind)
+static enum err read_control_entry_kind(struct slice batch, struct heap *h, enum entry_kind *kind)
 {
     struct batch_content c;
     struct voters voters;
@@ -56,7 +56,7 @@ enum err entries_read(struct entries *b, struct slice batches, int32_t epoch)
         if (!batch_crc_ok(&v) || v.base_offset != entries_end(b) || e.epoch < epoch || e.epoch < 1)
             return E_CORRUPT_MESSAGE;
         if (v.attributes & BATCH_CONTROL)
-            err = kind_read(e.batch, b->heap, &e.kind);
+            err = read_control_entry_kind(e.batch, b->heap, &e.kind);
         if (err)
             return err;
         epoch = e.epoch;
@@ -115,11 +115,11 @@ struct voters entry_voters(const struct entry *e, struct heap *h)
     struct voters voters;
     enum err err = voters_of_batch(e->batch, h, &voters);
 
-    ASSERT(!err); /* kind_read() has validated it */
+    ASSERT(!err); /* read_control_entry_kind() has validated it */
     return voters;
 }
 
-void voters_log_take(struct voters_log *l, const struct voters *v, uint64_t index)
+void voters_log_add(struct voters_log *l, const struct voters *v, uint64_t index)
 {
     ASSERT(index > l->index);
     l->before = l->index > 0 ? l->now : *v;

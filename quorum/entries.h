@@ -51,7 +51,7 @@ struct voters_log {
     struct voters now, before;
     uint64_t index, before_index;
 };
-void voters_log_take(struct voters_log *l, const struct voters *v, uint64_t index);
+void voters_log_add(struct voters_log *l, const struct voters *v, uint64_t index);
 /* Replaces both configurations with one that is known to be committed, such as a snapshot's. */
 void voters_log_restart(struct voters_log *l, const struct voters *v, uint64_t index);
 /* Truncates the log from this entry on. Returns false if that would remove two configurations, because one of them has committed. */

@@ -6,13 +6,13 @@ enum { HAND_OVER_AGAIN_MS = 30000, REPLACE_AGAIN_MS = 5000 };
 /* ---- the state of the voters ---- */
 
 /* True if this node leads, the broker knows it, and no configuration is uncommitted or undelivered. */
-static bool is_settled(const struct membership *m)
+static bool is_configuration_settled(const struct membership *m)
 {
     return m->delivery->leads && core_may_configure(m->core) && m->core->voters.index <= m->delivery->index;
 }
 
 /* Returns the index of the voter that is being added, or -1. */
-static int joining_voter(const struct voters *v)
+static int find_joining_voter(const struct voters *v)
 {
     for (int i = 0; i < v->n; i++)
         if (v->v[i].role != VOTER_VOTES)
@@ -21,7 +21,7 @@ static int joining_voter(const struct voters *v)
 }
 
 /* Counts the voters, including a fixed voter whose disk is being replaced. */
-static int all_voters(const struct voters *v)
+static int count_all_voters(const struct voters *v)
 {
     return v->n + (v->awaited > 0);
 }
@@ -42,12 +42,13 @@ bool membership_is_removed(const struct membership *m, int32_t epoch, uint64_t i
     const uint64_t ours = m->core->voters.index;
 
     return !core_leads(m->core) &&
-           (ours <= index || (ours > m->delivery->index && core_place(m->core, ours).epoch < epoch));
+           (ours <= index || (ours > m->delivery->index && core_position_after(m->core, ours).epoch < epoch));
 }
 
 /* ---- decisions ---- */
 
-static const struct core_event *decide(struct membership *m, enum core_event_type type, int32_t server)
+static const struct core_event *make_core_event(struct membership *m, enum core_event_type type,
+                                                int32_t server)
 {
     m->decision = (struct core_event){.type = type, .server = server};
     m->transfers |= type == CORE_TRANSFER;
@@ -71,7 +72,7 @@ static bool update_endpoints(const struct membership *m, struct voters *v)
     return changed;
 }
 
-static const struct core_event *configure(struct membership *m, struct voters next)
+static const struct core_event *propose_voters(struct membership *m, struct voters next)
 {
     m->next = next;
     m->next.index = 0; /* only configurations of snapshots have an index */
@@ -89,7 +90,7 @@ static const struct core_event *add_voter(struct membership *m, int32_t node, co
                                       .node = node,
                                       .directory_id = *directory_id,
                                       .role = VOTER_STANDBY};
-    return configure(m, next);
+    return propose_voters(m, next);
 }
 
 static const struct core_event *remove_voter(struct membership *m, int at)
@@ -98,7 +99,7 @@ static const struct core_event *remove_voter(struct membership *m, int at)
 
     next.awaited = next.kraft_version == 0 ? next.v[at].node + 1 : 0;
     memmove(next.v + at, next.v + at + 1, (size_t)(--next.n - at) * sizeof(next.v[0]));
-    return configure(m, next);
+    return propose_voters(m, next);
 }
 
 /* ---- handing over ---- */
@@ -138,14 +139,14 @@ const struct core_event *membership_hand_over(struct membership *m, bool fails)
         return NULL;
     m->handed_over_ns = now;
     TRACE(m->env->io, quorum_hands_over, peers_node(m->peers, to));
-    return decide(m, CORE_TRANSFER, to);
+    return make_core_event(m, CORE_TRANSFER, to);
 }
 
 /* ---- changes that clients request ---- */
 
 #define REFUSE(c, err, ...) (snprintf((c)->why, sizeof((c)->why), __VA_ARGS__), err)
 
-static enum err check_add(const struct voters *voters, struct quorum_change *c)
+static enum err check_add_voter(const struct voters *voters, struct quorum_change *c)
 {
     int32_t server = voter_server_added(&c->directory_id);
 
@@ -160,7 +161,7 @@ static enum err check_add(const struct voters *voters, struct quorum_change *c)
     return E_OK;
 }
 
-static enum err check_remove(const struct membership *m, struct quorum_change *c, int at)
+static enum err check_remove_voter(const struct membership *m, struct quorum_change *c, int at)
 {
     int left = voters_voting(&m->core->voters.now) - 1, responsive = count_responsive(m, at);
 
@@ -178,7 +179,7 @@ static enum err check_remove(const struct membership *m, struct quorum_change *c
 static enum err check_change(const struct membership *m, struct quorum_change *c, int at)
 {
     const struct voters *v = &m->core->voters.now;
-    bool busy = m->change || m->transfers || joining_voter(v) >= 0 || !is_settled(m);
+    bool busy = m->change || m->transfers || find_joining_voter(v) >= 0 || !is_configuration_settled(m);
     bool raise = c->kind == QUORUM_UPGRADE;
 
     if (!m->delivery->leads)
@@ -187,7 +188,7 @@ static enum err check_change(const struct membership *m, struct quorum_change *c
         return REFUSE(c, E_UNSUPPORTED_VERSION, "kraft.version is %d", v->kraft_version);
     if (busy)
         return REFUSE(c, E_REQUEST_TIMED_OUT, "another change of the voters is under way");
-    return c->kind == QUORUM_ADD ? check_add(v, c) : raise ? E_OK : check_remove(m, c, at);
+    return c->kind == QUORUM_ADD ? check_add_voter(v, c) : raise ? E_OK : check_remove_voter(m, c, at);
 }
 
 const struct core_event *membership_change(struct membership *m, struct quorum_change *c)
@@ -196,7 +197,7 @@ const struct core_event *membership_change(struct membership *m, struct quorum_c
     enum err err = check_change(m, c, at);
 
     /* A leader that is to be removed transfers leadership. So the next leader may get the request before any voter has responded. */
-    if (err == E_INVALID_REQUEST && c->kind == QUORUM_REMOVE && peers_await_first_response(m->peers)) {
+    if (err == E_INVALID_REQUEST && c->kind == QUORUM_REMOVE && peers_is_first_response_pending(m->peers)) {
         c->why[0] = '\0';
         m->change = c;
         m->postponed = true;
@@ -215,8 +216,9 @@ const struct core_event *membership_change(struct membership *m, struct quorum_c
     }
     if (m->core->voters.now.v[at].server_id != m->core->server_id)
         return remove_voter(m, at);
-    return decide(m, CORE_TRANSFER,
-                  choose_successor(m, 0, false)); /* a successor exists, because a majority responds */
+    return make_core_event(
+        m, CORE_TRANSFER,
+        choose_successor(m, 0, false)); /* a successor exists, because a majority responds */
 }
 
 void membership_raise_version(struct membership *m)
@@ -252,8 +254,8 @@ void membership_directory_reported(struct membership *m, int32_t node)
     TRACE(m->env->io, quorum_other_disk, node);
     for (int i = 0; i < v->n; i++)
         lost += v->v[i].role != VOTER_VOTES || peers_directory_differs(m->peers, i);
-    if (v->kraft_version == 0 && all_voters(v) - lost <= all_voters(v) / 2)
-        TRACE(m->env->io, voter_disks_lost, lost, all_voters(v));
+    if (v->kraft_version == 0 && count_all_voters(v) - lost <= count_all_voters(v) / 2)
+        TRACE(m->env->io, voter_disks_lost, lost, count_all_voters(v));
 }
 
 /* A fixed voter (kraft.version 0) that has come back with another directory, because its disk was emptied or replaced, is a new server
@@ -264,14 +266,14 @@ void membership_directory_reported(struct membership *m, int32_t node)
  *  2. A voter is removed or added only while a majority of all voters responds, because a configuration that can't commit would leave
  *     the leader stuck. The awaited voter is counted in "all voters".
  *  3. Nothing is replaced right after a node has reported a new directory, because another voter may have failed unnoticed. */
-static const struct core_event *replace_disk(struct membership *m)
+static const struct core_event *continue_disk_replacement(struct membership *m)
 {
     const struct voters *v = &m->core->voters.now;
     char was[UUID_TEXT_LEN + 1], is[UUID_TEXT_LEN + 1];
     int at = 0;
 
     if (v->kraft_version > 0 || loop_now(m->env->control) < m->disk_replace_ns ||
-        count_responsive(m, -1) <= all_voters(v) / 2)
+        count_responsive(m, -1) <= count_all_voters(v) / 2)
         return NULL;
     if (v->awaited > 0) {
         struct uuid directory = peers_directory(m->peers, v->awaited - 1); /* zero: it hasn't come back yet */
@@ -294,13 +296,13 @@ const struct core_event *membership_record_endpoints(struct membership *m)
 {
     struct voters next = m->core->voters.now;
 
-    if (!is_settled(m) || m->change || m->transfers || joining_voter(&next) >= 0)
+    if (!is_configuration_settled(m) || m->change || m->transfers || find_joining_voter(&next) >= 0)
         return NULL;
-    return update_endpoints(m, &next) ? configure(m, next) : NULL;
+    return update_endpoints(m, &next) ? propose_voters(m, next) : NULL;
 }
 
 /* Returns true if a voter has reported a directory id that isn't recorded yet, or kraft.version is to be raised. */
-static bool is_outdated(const struct membership *m)
+static bool is_configuration_outdated(const struct membership *m)
 {
     const struct voters *v = &m->core->voters.now;
 
@@ -321,20 +323,20 @@ static const struct core_event *update_configuration(struct membership *m)
     for (int i = 0; i < next.n; i++)
         if (uuid_is_zero(next.v[i].directory_id))
             next.v[i].directory_id = peers_directory(m->peers, next.v[i].node);
-    return configure(m, next);
+    return propose_voters(m, next);
 }
 
 /* Lets the new voter catch up, and then promotes it. Removes it if it is too slow. */
-static const struct core_event *await_voter(struct membership *m, struct voters next, int at)
+static const struct core_event *promote_or_drop_new_voter(struct membership *m, struct voters next, int at)
 {
     const struct voter *v = &next.v[at];
-    int state = core_catch_up(m->core, v->server_id);
+    int state = core_catch_up_status(m->core, v->server_id);
 
     if (state == RAFT_CATCH_UP_RUNNING)
         return NULL;
     /* It may have caught up while another node led. The library would then wait for the next entry. */
-    if (state == RAFT_CATCH_UP_NONE && core_match(m->core, v->server_id) < core_last(m->core))
-        return decide(m, CORE_CATCH_UP, v->server_id);
+    if (state == RAFT_CATCH_UP_NONE && core_match(m->core, v->server_id) < core_last_index(m->core))
+        return make_core_event(m, CORE_CATCH_UP, v->server_id);
     if (state == RAFT_CATCH_UP_ABORTED) {
         if (m->change)
             snprintf(m->change->why, sizeof(m->change->why), "node %d didn't catch up in time", v->node);
@@ -345,7 +347,7 @@ static const struct core_event *await_voter(struct membership *m, struct voters 
     next.v[at].role = VOTER_VOTES;
     if (next.kraft_version == 0)
         TRACE(m->env->io, voter_disk_replaced, v->node, voters_voting(&next));
-    return configure(m, next);
+    return propose_voters(m, next);
 }
 
 const struct core_event *membership_continue(struct membership *m)
@@ -355,9 +357,9 @@ const struct core_event *membership_continue(struct membership *m)
 
     if (!core_leads(m->core))
         membership_end_change(m, E_NOT_CONTROLLER);
-    if (m->transfers && !core_transfers(m->core)) /* refused, or the successor wasn't elected in time */
-        return decide(m, CORE_STEP_DOWN, 0);
-    if (!is_settled(m))
+    if (m->transfers && !core_is_transferring(m->core)) /* refused, or the successor wasn't elected in time */
+        return make_core_event(m, CORE_STEP_DOWN, 0);
+    if (!is_configuration_settled(m))
         return NULL;
     if (m->postponed) {
         struct quorum_change *postponed = m->change;
@@ -366,13 +368,13 @@ const struct core_event *membership_continue(struct membership *m)
         m->change = NULL;
         return membership_change(m, postponed);
     }
-    if (joining_voter(v) >= 0)
-        return await_voter(m, *v, joining_voter(v));
-    if (is_outdated(m))
+    if (find_joining_voter(v) >= 0)
+        return promote_or_drop_new_voter(m, *v, find_joining_voter(v));
+    if (is_configuration_outdated(m))
         return update_configuration(m);
     if (c && c->kind == QUORUM_ADD && voters_of_directory(v, c->node, &c->directory_id) < 0)
         membership_end_change(m, E_REQUEST_TIMED_OUT);
     else
         membership_end_change(m, E_OK);
-    return replace_disk(m);
+    return continue_disk_replacement(m);
 }

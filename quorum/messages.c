@@ -61,7 +61,7 @@ static void send_append(struct messages *m, struct envelope to, const struct raf
         out.append->n_entries = n;
         if (!send_message(m, to, out) || at >= end)
             return;
-        out.append->previous_epoch = core_place(m->core, at - 1).epoch;
+        out.append->previous_epoch = core_position_after(m->core, at - 1).epoch;
     }
 }
 
@@ -128,7 +128,7 @@ void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least)
 {
     const struct core *c = m->core;
     const Quorum__Message out =
-        MESSAGE_APPEND(.previous_index = (int64_t)at, .previous_epoch = core_place(c, at).epoch,
+        MESSAGE_APPEND(.previous_index = (int64_t)at, .previous_epoch = core_position_after(c, at).epoch,
                        .commit_index = (int64_t)(core_committed(c) < at ? core_committed(c) : at),
                        .round = m->peers->round);
 
@@ -160,7 +160,7 @@ static bool is_possible_entry(const Quorum__Message *in, int64_t index, int32_t 
     return index >= 0 && epoch >= 0 && epoch <= in->epoch;
 }
 
-static bool is_valid(const Quorum__Message *in, int64_t our_epoch)
+static bool is_valid_message(const Quorum__Message *in, int64_t our_epoch)
 {
     if (in->kind_case == QUORUM__MESSAGE__KIND__NOT_SET) /* a newer kind looks like an unknown field */
         return in->base.n_unknown_fields > 0;
@@ -195,7 +195,7 @@ const Quorum__Message *message_decode(struct slice bytes, int32_t our_epoch, str
     const Quorum__Message *in = protobuf_decode(&quorum__message__descriptor, bytes, a);
 
     a->max = max;
-    return in && is_valid(in, our_epoch) ? in : NULL;
+    return in && is_valid_message(in, our_epoch) ? in : NULL;
 }
 
 bool message_read_entries(const Quorum__Message *in, struct entries *out)
@@ -233,7 +233,7 @@ static void notify_if_removed(struct messages *m, int32_t node, int32_t server)
 
 /* Returns true if the message is of a known kind, for this server, and from a server that may send it. An observer accepts only
  * EmptyDisk. */
-static bool is_accepted(struct messages *m, int32_t node, const Quorum__Message *in)
+static bool should_accept_message(struct messages *m, int32_t node, const Quorum__Message *in)
 {
     if (in->kind_case == QUORUM__MESSAGE__KIND__NOT_SET || !peers_check_sender(m->peers, node, in->sender))
         return false;
@@ -248,7 +248,7 @@ static bool is_accepted(struct messages *m, int32_t node, const Quorum__Message 
 /* Checks that the append's entries begin at the offset where the preceding entry ends, if this node has that entry. */
 static bool continues_log(const struct core *c, const Quorum__Append *append, const struct entries *entries)
 {
-    const struct snapshot_id previous = core_place(c, (uint64_t)append->previous_index);
+    const struct snapshot_id previous = core_position_after(c, (uint64_t)append->previous_index);
 
     if (append->n_entries == 0)
         return true;
@@ -259,7 +259,8 @@ static bool continues_log(const struct core *c, const Quorum__Append *append, co
 }
 
 /* Converts a message to the library's form, the reverse of messages_send(). Also updates what is known about the sender. */
-static void translate(struct messages *m, int32_t node, const Quorum__Message *in, struct raft_message *r)
+static void convert_to_raft_message(struct messages *m, int32_t node, const Quorum__Message *in,
+                                    struct raft_message *r)
 {
     const int voter = voters_of_server(&m->core->voters.now, in->sender);
 
@@ -307,6 +308,7 @@ static void translate(struct messages *m, int32_t node, const Quorum__Message *i
     }
 }
 
+/* Logs that the node has sent an invalid message. Always returns false. */
 static bool report_invalid(struct messages *m, int32_t node)
 {
     TRACE(m->env->io, quorum_message_bad, node);
@@ -324,12 +326,12 @@ bool messages_receive(struct messages *m, int32_t node, struct slice bytes, stru
     in = message_decode(bytes, our_epoch, &out->arena);
     if (!in || node == m->env->settings.node_id)
         return report_invalid(m, node);
-    if (!is_accepted(m, node, in))
+    if (!should_accept_message(m, node, in))
         return true;
     if (in->kind_case == QUORUM__MESSAGE__KIND_APPEND &&
         !(message_read_entries(in, &out->entries) && continues_log(m->core, in->append, &out->entries)))
         return report_invalid(m, node);
-    translate(m, node, in, &out->raft);
+    convert_to_raft_message(m, node, in, &out->raft);
     out->message = in;
     return true;
 }

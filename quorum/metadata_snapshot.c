@@ -46,8 +46,8 @@ static char *metadata_snapshot_path(struct heap *h, const char *dir, struct snap
     return path;
 }
 
-static enum err open_as(struct io *io, const char *dir, struct snapshot_id id, const char *suffix, int how,
-                        struct file **out)
+static enum err open_with_suffix(struct io *io, const char *dir, struct snapshot_id id, const char *suffix,
+                                 int how, struct file **out)
 {
     char *path = metadata_snapshot_path(io_heap(io), dir, id, suffix);
     enum err err = file_open(io, path, how, out);
@@ -78,7 +78,7 @@ enum err metadata_snapshot_list_read(struct io *io, const char *dir, struct meta
     return dir_list(io, dir, list_add_snapshot, out);
 }
 
-enum err metadata_snapshot_keep(struct io *io, const char *dir, int keep, int64_t *oldest)
+enum err metadata_snapshot_prune(struct io *io, const char *dir, int keep, int64_t *oldest)
 {
     struct metadata_snapshot_list l;
     enum err err = metadata_snapshot_list_read(io, dir, &l);
@@ -133,7 +133,7 @@ enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_
 {
     struct snapshot_reader s;
     struct file *file;
-    enum err err = open_as(io, dir, id, part ? PART : "", 0, &file), end;
+    enum err err = open_with_suffix(io, dir, id, part ? PART : "", 0, &file), end;
 
     *image = NULL;
     if (err)
@@ -156,7 +156,7 @@ enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_
 
 enum err metadata_snapshot_open(struct io *io, const char *dir, struct snapshot_id id, struct file **out)
 {
-    enum err err = open_as(io, dir, id, "", 0, out);
+    enum err err = open_with_suffix(io, dir, id, "", 0, out);
 
     return err == E_NOENT ? E_SNAPSHOT_NOT_FOUND : err;
 }
@@ -168,7 +168,7 @@ enum err metadata_snapshot_part_write(struct io *io, const char *dir, struct sna
 {
     struct file *file;
     int64_t size;
-    enum err err = open_as(io, dir, id, PART, FILE_WRITE | FILE_CREATE, &file);
+    enum err err = open_with_suffix(io, dir, id, PART, FILE_WRITE | FILE_CREATE, &file);
 
     if (err)
         return err;
@@ -196,10 +196,10 @@ enum err metadata_snapshot_rename(struct io *io, const char *dir, struct snapsho
     return err;
 }
 
-enum err metadata_snapshot_part_name(struct io *io, const char *dir, struct snapshot_id id)
+enum err metadata_snapshot_part_finish(struct io *io, const char *dir, struct snapshot_id id)
 {
     struct file *file;
-    enum err err = open_as(io, dir, id, PART, FILE_WRITE, &file);
+    enum err err = open_with_suffix(io, dir, id, PART, FILE_WRITE, &file);
 
     if (err)
         return err;
@@ -219,13 +219,13 @@ void metadata_snapshot_start(struct metadata_snapshot_writer *w, struct io *io, 
     bytes_init(&w->out, io_heap(io));
 }
 
-enum err metadata_snapshot_step(struct metadata_snapshot_writer *w, bool *more)
+enum err metadata_snapshot_write_next(struct metadata_snapshot_writer *w, bool *more)
 {
     enum err err = E_OK;
     struct slice s;
 
     if (!w->file) {
-        err = open_as(w->io, w->dir, w->id, ".tmp", FILE_WRITE | FILE_CREATE, &w->file);
+        err = open_with_suffix(w->io, w->dir, w->id, ".tmp", FILE_WRITE | FILE_CREATE, &w->file);
         if (!err)
             err = file_resize(w->file, 0);
     }

@@ -25,7 +25,7 @@ struct metadata_snapshot_list {
 };
 enum err metadata_snapshot_list_read(struct io *io, const char *dir, struct metadata_snapshot_list *out);
 /* Deletes all but the newest `keep`. *oldest: the offset of the oldest one that is left; -1: there are fewer than `keep`. */
-enum err metadata_snapshot_keep(struct io *io, const char *dir, int keep, int64_t *oldest);
+enum err metadata_snapshot_prune(struct io *io, const char *dir, int keep, int64_t *oldest);
 
 /* Reads the sealed image and the voters. part: read the temporary file of a fetch. A format error means that the file is damaged. */
 enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_id id, bool part,
@@ -39,10 +39,10 @@ enum err metadata_snapshot_rename(struct io *io, const char *dir, struct snapsho
 enum err metadata_snapshot_open(struct io *io, const char *dir, struct snapshot_id id, struct file **out);
 
 /* Writes a piece of a snapshot that is being fetched. The temporary file always has the same name, and a piece at position 0 truncates
- * it. The caller validates the complete file by loading it; metadata_snapshot_part_name() then renames it durably. */
+ * it. The caller validates the complete file by loading it; metadata_snapshot_part_finish() then renames it durably. */
 enum err metadata_snapshot_part_write(struct io *io, const char *dir, struct snapshot_id id, int64_t at,
                                       struct slice bytes);
-enum err metadata_snapshot_part_name(struct io *io, const char *dir, struct snapshot_id id);
+enum err metadata_snapshot_part_finish(struct io *io, const char *dir, struct snapshot_id id);
 
 struct metadata_snapshot_writer {
     struct io *io;
@@ -57,6 +57,6 @@ struct metadata_snapshot_writer {
 void metadata_snapshot_start(struct metadata_snapshot_writer *w, struct io *io, const char *dir,
                              struct snapshot_id id, const struct image *image, const struct voters *voters);
 /* Writes the next batch. When it sets *more to false without an error, the file is synced and has its final name. */
-enum err metadata_snapshot_step(struct metadata_snapshot_writer *w, bool *more);
+enum err metadata_snapshot_write_next(struct metadata_snapshot_writer *w, bool *more);
 /* May be called at any time. Deletes an incomplete file, if the disk allows it. */
 void metadata_snapshot_end(struct metadata_snapshot_writer *w);

@@ -24,7 +24,7 @@ void observer_fetch(struct observer *o)
     o->env->ops.fetch(o->env->ops.arg, o->delivery->reached.offset, last_epoch(o));
 }
 
-static void pause_ended(struct timer *timer)
+static void on_fetch_pause_ended(struct timer *timer)
 {
     observer_fetch(container_of(timer, struct observer, pause));
 }
@@ -39,7 +39,7 @@ void observer_fetch_later(struct observer *o)
 void observer_start(struct observer *o, bool again)
 {
     o->running = true;
-    o->pause.fire = pause_ended;
+    o->pause.fire = on_fetch_pause_ended;
     if (again)
         return;
     o->leader = o->delivery->leader;
@@ -69,7 +69,7 @@ static void learn_leader(struct observer *o, const struct quorum_fetched *f)
     o->leader = f->leader;
 }
 
-static bool is_stale(const struct observer *o, const struct quorum_fetched *f)
+static bool is_stale_response(const struct observer *o, const struct quorum_fetched *f)
 {
     if (f->offset != o->delivery->reached.offset)
         return true;
@@ -78,14 +78,15 @@ static bool is_stale(const struct observer *o, const struct quorum_fetched *f)
     return f->snapshot.offset >= 0 && (f->snapshot.offset <= f->offset || f->snapshot.epoch < last_epoch(o));
 }
 
-enum observer_step observer_fetched(struct observer *o, const struct quorum_fetched *f, enum err *err)
+enum observer_step observer_on_fetch_response(struct observer *o, const struct quorum_fetched *f,
+                                              enum err *err)
 {
     bool was_pending = o->fetch_pending;
 
     o->fetch_pending = false;
     if (!was_pending || !o->running)
         return OBSERVER_WAIT;
-    if (is_stale(o, f)) {
+    if (is_stale_response(o, f)) {
         observer_fetch_later(o);
         return OBSERVER_WAIT;
     }

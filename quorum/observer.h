@@ -42,4 +42,5 @@ enum observer_step {
     OBSERVER_DIVERGED,
     OBSERVER_UNREADABLE /* an intact batch can't be read, and *err says why */
 };
-enum observer_step observer_fetched(struct observer *o, const struct quorum_fetched *f, enum err *err);
+enum observer_step observer_on_fetch_response(struct observer *o, const struct quorum_fetched *f,
+                                              enum err *err);

@@ -16,13 +16,13 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
     o->disk.snapshot = (struct core_snapshot){d->newest, *v};
     voters_log_restart(&o->disk.voters, v, (uint64_t)v->configuration_index);
     entries_restart(log, (uint64_t)v->index + 1, d->newest.offset);
-    if (quorum_files_entries(d, d->newest.epoch, log))
+    if (quorum_files_read_entries(d, d->newest.epoch, log))
         return d->err;
     for (int i = 0; i < log->n; i++) {
         if (log->v[i].kind == ENTRY_VOTERS) {
             struct voters voters = entry_voters(&log->v[i], log->heap);
 
-            voters_log_take(&o->disk.voters, &voters, log->first + i);
+            voters_log_add(&o->disk.voters, &voters, log->first + i);
         }
     }
     d->voters = o->disk.voters.now;
@@ -46,8 +46,8 @@ void opened_drop(struct opened *o, struct free_list *g)
 
 /* The index in `v` of the voter with this node's directory; -1: there is none. If the directory of a fixed voter isn't recorded yet,
  * the voter counts only if this disk began the log, because the disk may have been emptied since. */
-static int own_voter(const struct quorum_settings *s, const struct quorum_state *state,
-                     const struct voters *v)
+static int find_own_voter(const struct quorum_settings *s, const struct quorum_state *state,
+                          const struct voters *v)
 {
     int at = voters_of_directory(v, s->node_id, &s->directory_id);
     bool any = s->fixed || s->joins || v->kraft_version == 0;
@@ -60,12 +60,12 @@ static int own_voter(const struct quorum_settings *s, const struct quorum_state 
 bool opening_names_this_node(const struct quorum_settings *s, const struct quorum_state *state,
                              const struct voters_log *l)
 {
-    return !s->observes && own_voter(s, state, &l->now) >= 0 && (int64_t)l->index > state->removed_index;
+    return !s->observes && find_own_voter(s, state, &l->now) >= 0 && (int64_t)l->index > state->removed_index;
 }
 
 static enum err fail_inconsistent_voters(struct quorum_files *d, const char *what)
 {
-    return quorum_files_failed(d, E_INCONSISTENT_VOTER_SET, what);
+    return quorum_files_record_error(d, E_INCONSISTENT_VOTER_SET, what);
 }
 
 /* With kraft.version 0, controller.quorum.voters must have exactly the voters of the log, and the one whose disk is being replaced. */
@@ -81,7 +81,7 @@ static bool setting_matches_log(const struct quorum_settings *s, const struct vo
 
 /* Returns true if this node is one of several fixed voters that don't know each
  * other's directories. They begin a log only when all agree (initial_voters.h). */
-static bool waits_for_all(const struct quorum_settings *s)
+static bool must_wait_for_all_voters(const struct quorum_settings *s)
 {
     bool named = false, known = false;
 
@@ -94,11 +94,11 @@ static bool waits_for_all(const struct quorum_settings *s)
 
 /* Finds out whether this node votes. A voter writes weir-quorum-state before its log gets uncommitted entries. So if that file is
  * missing, or says that this server was removed, the whole log has committed. */
-static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o)
+static enum err determine_role(struct quorum_files *d, bool fetches, struct opened *o)
 {
     const struct quorum_settings *s = d->settings;
     const struct voters *v = &o->disk.voters.now;
-    int at = own_voter(s, &o->state, v);
+    int at = find_own_voter(s, &o->state, v);
     bool clean = o->state.epoch == 0 || o->state.removed_index > 0;
     bool named = opening_names_this_node(s, &o->state, &o->disk.voters);
     bool elsewhere = at < 0 && voters_of_node(v, s->node_id) >= 0;
@@ -113,8 +113,8 @@ static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o
         TRACE(d->io, quorum_other_disk, s->node_id);
     if (!o->disk.observes && !setting_matches_log(s, v))
         return fail_inconsistent_voters(d, "looking for the voters of the configuration");
-    o->empty =
-        o->disk.observes && o->state.epoch == 0 && waits_for_all(s) && o->last <= 1 && d->newest.offset == 0;
+    o->empty = o->disk.observes && o->state.epoch == 0 && must_wait_for_all_voters(s) && o->last <= 1 &&
+               d->newest.offset == 0;
     /* If this node isn't among the voters, it was removed, or the batch that added it was truncated. A leader will resolve that. */
     o->disk.server_id = at >= 0 ? v->v[at].server_id : voter_server_added(&s->directory_id);
     if (o->empty)
@@ -124,7 +124,7 @@ static enum err role_find(struct quorum_files *d, bool fetches, struct opened *o
 
 /* Writes weir-quorum-state before a voter's log gets entries that may be truncated. A single voter begins a new epoch. For a single
  * voter, and for an observer that becomes a voter, the whole log counts as committed. */
-static enum err state_begin(struct quorum_files *d, struct opened *o)
+static enum err write_initial_voter_state(struct quorum_files *d, struct opened *o)
 {
     struct quorum_state *now = &o->state;
 
@@ -138,13 +138,13 @@ static enum err state_begin(struct quorum_files *d, struct opened *o)
         *now = (struct quorum_state){.epoch = o->epoch, .voted_id = -1, .founder = now->founder};
     o->committed = o->last;
     now->removed_index = 0;
-    return quorum_files_state(d, now);
+    return quorum_files_write_state(d, now);
 }
 
 /* ---- a new log ---- */
 
 /* Adds a voter in the order of ids, so that all voters write the same first configuration, whatever order the setting has. */
-static void first_add(struct voters *first, const struct voter *v)
+static void insert_voter_sorted(struct voters *first, const struct voter *v)
 {
     int n = first->n++;
 
@@ -154,37 +154,37 @@ static void first_add(struct voters *first, const struct voter *v)
 }
 
 /* Finds the voters of a new log. If there are none, this node is an observer. */
-static void first_voters(const struct quorum_settings *s, bool begins, struct voters *first)
+static void choose_initial_voters(const struct quorum_settings *s, bool begins, struct voters *first)
 {
     *first = (struct voters){.kraft_version = s->fixed ? 0 : 1};
-    if (s->observes || s->joins || (waits_for_all(s) && !begins))
+    if (s->observes || s->joins || (must_wait_for_all_voters(s) && !begins))
         return;
     for (int i = 0; i < s->n_voters; i++)
-        first_add(first, &(struct voter){.server_id = voter_server_first(s->voters[i]),
-                                         .node = s->voters[i],
-                                         .directory_id = s->voter_directories[i],
-                                         .endpoint = s->voter_endpoints[i]});
+        insert_voter_sorted(first, &(struct voter){.server_id = voter_server_first(s->voters[i]),
+                                                   .node = s->voters[i],
+                                                   .directory_id = s->voter_directories[i],
+                                                   .endpoint = s->voter_endpoints[i]});
     if (first->n == 1) /* a single voter is this node, whose directory id is known */
         first->v[0].directory_id = s->directory_id;
     if (voters_of_directory(first, s->node_id, &s->directory_id) < 0)
         first->n = 0;
 }
 
-enum err opening_run(struct quorum_files *d, bool fetches, bool begins, struct opened *o)
+enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool begins, struct opened *o)
 {
     struct voters first;
     enum err err;
 
-    first_voters(d->settings, begins, &first);
+    choose_initial_voters(d->settings, begins, &first);
     err = opening_read(d, &first, o);
     if (!err && begins) {
         o->state = (struct quorum_state){.epoch = 1, .voted_id = -1, .founder = true};
-        err = quorum_files_state(d, &o->state);
+        err = quorum_files_write_state(d, &o->state);
     }
     if (!err)
-        err = role_find(d, fetches, o);
+        err = determine_role(d, fetches, o);
     if (!err && !o->disk.observes)
-        err = state_begin(d, o);
+        err = write_initial_voter_state(d, o);
     o->disk.epoch = o->state.epoch;
     o->disk.voted = o->state.voted_id > 0 ? o->state.voted_id : 0;
     if (err)

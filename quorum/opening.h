@@ -21,7 +21,7 @@ enum err opening_read(struct quorum_files *d, const struct voters *first, struct
 
 /* Opens the log and determines this node's role. fetches: this node may be an observer. begins: the fixed voters have agreed to begin
  * the log, which has at most its first batch. After an error, which is also in d->err, `out` needs no freeing. */
-enum err opening_run(struct quorum_files *d, bool fetches, bool begins, struct opened *out);
+enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool begins, struct opened *out);
 /* Frees everything in `o` that hasn't been taken over. */
 void opened_drop(struct opened *o, struct free_list *g);
 /* True if the newest configuration makes an observer a voter. */

@@ -132,7 +132,7 @@ bool peers_is_trusted(const struct peers *p, int32_t server)
     const struct voters_log *l = &p->core->voters;
 
     return voters_of_server(&l->now, server) >= 0 || voters_of_server(&l->before, server) >= 0 ||
-           core_leader(p->core) == server || peers_long_leaderless(p);
+           core_leader(p->core) == server || peers_is_long_leaderless(p);
 }
 
 /* ---- the leader ---- */
@@ -160,7 +160,7 @@ int32_t peers_leader(const struct peers *p)
     return core_leader(p->core) > 0 && p->leader.epoch == core_epoch(p->core) ? p->leader.node : -1;
 }
 
-bool peers_long_leaderless(const struct peers *p)
+bool peers_is_long_leaderless(const struct peers *p)
 {
     return !core_leads(p->core) && p->leader_ns > 0 &&
            loop_now(p->env->control) - p->leader_ns >= peers_timeout_ns(p);
@@ -173,7 +173,7 @@ bool peers_should_replace_leader(const struct peers *p)
     const struct voters *v = &p->core->voters.now;
     int leader = voters_of_node(v, peers_leader(p));
 
-    if (leader < 0 || !p->v[leader].dead || p->core->stored < core_last(p->core))
+    if (leader < 0 || !p->v[leader].dead || p->core->stored < core_last_index(p->core))
         return false;
     for (int i = 0; i < v->n; i++)
         if (!p->v[i].dead && v->v[i].role == VOTER_VOTES && v->v[i].server_id < p->core->server_id)
@@ -187,9 +187,9 @@ bool peers_should_replace_candidate(const struct peers *p, const struct raft_req
 {
     const struct core *c = p->core;
     const struct voters *v = &c->voters.now;
-    raft_term last_epoch = (raft_term)core_place(c, core_last(c)).epoch;
+    raft_term last_epoch = (raft_term)core_position_after(c, core_last_index(c)).epoch;
     bool shorter = request->last_log_term < last_epoch ||
-                   (request->last_log_term == last_epoch && request->last_log_index < core_last(c));
+                   (request->last_log_term == last_epoch && request->last_log_index < core_last_index(c));
     int others = 0;
 
     if (!shorter || request->pre_vote || !request->disrupt_leader ||
@@ -237,7 +237,7 @@ bool peers_is_responsive(const struct peers *p, int voter)
             loop_now(p->env->control) - peer->responded_ns <= peers_timeout_ns(p));
 }
 
-bool peers_await_first_response(const struct peers *p)
+bool peers_is_first_response_pending(const struct peers *p)
 {
     bool awaited = false;
 

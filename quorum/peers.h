@@ -56,7 +56,7 @@ bool peers_directory_differs(const struct peers *p,
 bool peers_is_responsive(const struct peers *p,
                          int voter); /* it has responded recently, or it is this node */
 /* True if this node was elected less than an election timeout ago, and a voter that may be alive hasn't responded yet. */
-bool peers_await_first_response(const struct peers *p);
+bool peers_is_first_response_pending(const struct peers *p);
 
 /* Checks the sender of a message. Returns false if the server id doesn't match that node and its directory. */
 bool peers_check_sender(struct peers *p, int32_t node, int32_t server);
@@ -65,8 +65,8 @@ bool peers_is_trusted(const struct peers *p, int32_t server);
 
 /* ---- while this node follows ---- */
 void peers_note_append(struct peers *p, int32_t node, int32_t epoch, uint64_t commit, int64_t round);
-int32_t peers_leader(const struct peers *p);       /* the node that this one follows; -1: none */
-bool peers_long_leaderless(const struct peers *p); /* no append has arrived for peers_timeout_ns() */
+int32_t peers_leader(const struct peers *p);          /* the node that this one follows; -1: none */
+bool peers_is_long_leaderless(const struct peers *p); /* no append has arrived for peers_timeout_ns() */
 /* Two reasons to stand for election without waiting for the timeout. That is safe, because a candidate that lacks committed entries isn't
  * elected. Only one voter stands at a time, so votes aren't split. If it fails, the election timeout follows as usual. */
 bool peers_should_replace_leader(const struct peers *p);

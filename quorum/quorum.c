@@ -1,9 +1,9 @@
-/* Implements quorum.h by connecting the modules. It gives events to the core and carries out the effects; after each event, advance() lets
+/* Implements quorum.h by connecting the modules. It gives events to the core and carries out the effects; after each event, deliver_and_advance() lets
  * the other modules react. It also opens and closes the files:
  *
- *     OPENING ── opened() ──► RUNNING ── halt() ──► CLOSED ── continue_closing() ──► gone
+ *     OPENING ── on_storage_opened() ──► RUNNING ── halt_quorum() ──► CLOSED ── continue_closing() ──► gone
  *        ▲                                             │
- *        └────────────── after reopen() ───────────────┘
+ *        └────────────── after reopen_storage() ───────────────┘
  *
  *  1. No entry is delivered before it has certainly committed.
  *  2. The broker is notified that this node leads only after the barrier of its epoch has been delivered. When this node stops leading,
@@ -41,8 +41,8 @@ struct quorum {
     struct timer core_timer, ticker, commit_timer;
     struct msg later, gone;
     bool later_posted;
-    bool delivery_paused;   /* later_run() continues the delivery */
-    bool confirm_requested; /* later_run() begins a round of confirmations */
+    bool delivery_paused;   /* do_deferred_work() continues the delivery */
+    bool confirm_requested; /* do_deferred_work() begins a round of confirmations */
     int posted;             /* requests of the broker that were posted to this loop and haven't run yet */
     bool reopens;           /* reopen the files with `changes` as soon as all writes have ended */
     struct storage_changes changes;
@@ -50,15 +50,15 @@ struct quorum {
     bool storage_stopping;
 };
 
-static void advance(struct quorum *q);
+static void deliver_and_advance(struct quorum *q);
 
-static void later_run(struct msg *msg);
+static void do_deferred_work(struct msg *msg);
 
-/* Lets later_run() continue a long delivery, begin a round of confirmations, or go on with a stop. */
-static void post_later(struct quorum *q)
+/* Lets do_deferred_work() continue a long delivery, begin a round of confirmations, or go on with a stop. */
+static void schedule_deferred_work(struct quorum *q)
 {
     if (!q->later_posted)
-        loop_post(q->env.control, &q->later, later_run);
+        loop_post(q->env.control, &q->later, do_deferred_work);
     q->later_posted = true;
 }
 
@@ -69,7 +69,7 @@ static enum err refusal_error(const struct quorum *q)
     return q->view.failed ? q->view.failed : E_NOT_CONTROLLER;
 }
 
-static void halt(struct quorum *q)
+static void halt_quorum(struct quorum *q)
 {
     timer_stop(&q->core_timer);
     timer_stop(&q->ticker);
@@ -102,7 +102,7 @@ static void continue_closing(struct quorum *q)
 {
     if (q->stopped && q->phase == RUNNING &&
         (!voters_alone(&q->core.voters.now, q->core.server_id) || !q->delivery.submitted))
-        halt(q);
+        halt_quorum(q);
     if (q->phase == CLOSED)
         delivery_end_entries(&q->delivery, refusal_error(q));
     if (q->storage_stopping || q->phase != CLOSED || q->storage.writes > 0 || q->later_posted ||
@@ -121,32 +121,32 @@ static void continue_closing(struct quorum *q)
 
 /* Closes the files and opens them again, as at a start: this node is to be a voter or an observer from now on, or the leader's snapshot
  * replaces the log. */
-static void reopen(struct quorum *q, struct storage_changes changes)
+static void reopen_storage(struct quorum *q, struct storage_changes changes)
 {
-    halt(q);
+    halt_quorum(q);
     q->reopens = true;
     q->changes = changes;
     continue_closing(q);
 }
 
-static void storage_failed(struct storage *s, enum err err, const char *what)
+static void on_storage_failed(struct storage *s, enum err err, const char *what)
 {
     struct quorum *q = container_of(s, struct quorum, storage);
 
     if (q->view.failed)
         return;
     q->view.failed = err;
-    halt(q);
+    halt_quorum(q);
     q->env.ops.failed(q->env.ops.arg, err, what);
     continue_closing(q);
 }
 
-static void fail(struct quorum *q, enum err err, const char *what)
+static void fail_quorum(struct quorum *q, enum err err, const char *what)
 {
     char text[600];
 
     snprintf(text, sizeof(text), "%s: %s", q->env.settings.dir, what);
-    storage_failed(&q->storage, err, text);
+    on_storage_failed(&q->storage, err, text);
 }
 
 void quorum_stop(struct quorum *q, struct msg *stopped)
@@ -156,12 +156,12 @@ void quorum_stop(struct quorum *q, struct msg *stopped)
     observer_stop(&q->observer);
     snapshots_cancel_fetch(&q->snapshots);
     storage_end_waits(&q->storage);
-    post_later(q);
+    schedule_deferred_work(q);
 }
 
 /* ---- events and their effects ---- */
 
-static void entries_stored(struct storage_write *w);
+static void on_entries_stored(struct storage_write *w);
 
 static void apply_effects(struct quorum *q, const struct core_effects *fx)
 {
@@ -172,18 +172,18 @@ static void apply_effects(struct quorum *q, const struct core_effects *fx)
         q->effect_what = "following the leader's log";
     }
     if (fx->vote && !q->effect_err) {
-        q->effect_err = storage_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core));
+        q->effect_err = storage_write_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core));
         q->effect_what = "writing weir-quorum-state";
     }
-    if (q->effect_err) /* advance() stops the quorum */
+    if (q->effect_err) /* deliver_and_advance() stops the quorum */
         return;
     /* A new leader sends a heartbeat at once, because followers respond to its first entry only after they have stored it. */
     if (peers_update(&q->peers))
-        messages_send_heartbeats(&q->messages, core_last(&q->core) - (core_barrier(&q->core) > 0), 0);
+        messages_send_heartbeats(&q->messages, core_last_index(&q->core) - (core_barrier(&q->core) > 0), 0);
     if (fx->n > 0) {
         if (fx->cut)
             TRACE(q->env.io, quorum_truncated, (long long)entries_offset(log, fx->first));
-        storage_write(&q->storage, log, fx->first, entries_stored);
+        storage_write(&q->storage, log, fx->first, on_entries_stored);
         if (entries_at(log, fx->first)->kind != ENTRY_DATA && q->delivery.leads && core_leads(&q->core))
             q->env.ops.skipped(q->env.ops.arg, entries_end(log));
     }
@@ -191,23 +191,23 @@ static void apply_effects(struct quorum *q, const struct core_effects *fx)
         messages_send(&q->messages, &fx->messages[i]);
 }
 
-static void run_core(struct quorum *q, const struct core_event *e)
+static void feed_event_to_core(struct quorum *q, const struct core_event *e)
 {
     int64_t now = loop_now(q->env.control), due;
     struct core_effects fx;
 
     ASSERT(q->phase == RUNNING);
-    core_give(&q->core, e, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
+    core_set_event(&q->core, e, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
     while (core_step(&q->core, &fx))
         apply_effects(q, &fx);
     due = core_deadline(&q->core) * NS_PER_MS;
     timer_set(q->env.control, &q->core_timer, due > now ? due : now + NS_PER_MS);
 }
 
-static void handle(struct quorum *q, const struct core_event *e)
+static void handle_core_event(struct quorum *q, const struct core_event *e)
 {
-    run_core(q, e);
-    advance(q);
+    feed_event_to_core(q, e);
+    deliver_and_advance(q);
 }
 
 /* caught_up: this node has everything that the leader had committed. */
@@ -226,7 +226,7 @@ static void handle_decision(struct quorum *q, const struct core_event *e)
     if (e && e->type == CORE_TRANSFER) /* submitted entries fail */
         report_leader(q, -1, core_epoch(&q->core), false, false);
     if (e)
-        handle(q, e);
+        handle_core_event(q, e);
 }
 
 static void replace_dead_leader(struct quorum *q)
@@ -234,17 +234,17 @@ static void replace_dead_leader(struct quorum *q)
     if (q->phase != RUNNING || !peers_should_replace_leader(&q->peers))
         return;
     TRACE(q->env.io, quorum_leader_dead, peers_leader(&q->peers));
-    handle(q, &(struct core_event){.type = CORE_STAND});
+    handle_core_event(q, &(struct core_event){.type = CORE_STAND});
 }
 
-static void entries_stored(struct storage_write *w)
+static void on_entries_stored(struct storage_write *w)
 {
     struct quorum *q = container_of(w->storage, struct quorum, storage);
 
-    if (!w->err && q->phase == RUNNING) { /* after an error, storage_failed() follows */
+    if (!w->err && q->phase == RUNNING) { /* after an error, on_storage_failed() follows */
         if (!q->core.observes)
-            run_core(q, &(struct core_event){.type = CORE_STORED, .write = w->id});
-        advance(q);
+            feed_event_to_core(q, &(struct core_event){.type = CORE_STORED, .write = w->id});
+        deliver_and_advance(q);
         replace_dead_leader(q);
     }
     continue_closing(q);
@@ -262,21 +262,21 @@ static void report_voters(struct quorum *q)
 }
 
 /* Returns the last entry that may be delivered. Everything that an observer has stored is committed. */
-static uint64_t deliverable(const struct quorum *q)
+static uint64_t last_deliverable_index(const struct quorum *q)
 {
     if (!q->core.observes)
         return core_committed(&q->core);
-    return q->storage.writes > 0 ? q->delivery.index : core_last(&q->core);
+    return q->storage.writes > 0 ? q->delivery.index : core_last_index(&q->core);
 }
 
 /* Delivers committed entries in steps, so that no callback takes long. Many may have committed at once: the whole log after a start, or
  * 1 MB from a leader. */
-static void deliver(struct quorum *q)
+static void deliver_committed_entries(struct quorum *q)
 {
     size_t replayed = 0, most = q->delivery.loaded ? QUORUM_STEP_BYTES : DRAFT_STEP_BYTES;
 
-    ASSERT(q->delivery.index <= deliverable(q) || q->delivery.index <= q->committed_at_open);
-    while (!q->delivery_paused && q->phase == RUNNING && q->delivery.index < deliverable(q)) {
+    ASSERT(q->delivery.index <= last_deliverable_index(q) || q->delivery.index <= q->committed_at_open);
+    while (!q->delivery_paused && q->phase == RUNNING && q->delivery.index < last_deliverable_index(q)) {
         uint64_t index = q->delivery.index + 1;
         const struct entry *e = entries_at(&q->core.log, index);
         char why[REFUSAL_TEXT_MAX];
@@ -284,7 +284,7 @@ static void deliver(struct quorum *q)
 
         if (replayed >= most) {
             q->delivery_paused = true;
-            post_later(q);
+            schedule_deferred_work(q);
             return;
         }
         if (q->core.observes && e->kind == ENTRY_VOTERS && index > q->core.voters.index) {
@@ -294,9 +294,9 @@ static void deliver(struct quorum *q)
             peers_update(&q->peers);
             report_voters(q);
         }
-        err = delivery_next(&q->delivery, e, &replayed, why);
+        err = delivery_deliver_entry(&q->delivery, e, &replayed, why);
         if (err)
-            fail(q, err, why);
+            fail_quorum(q, err, why);
     }
 }
 
@@ -304,7 +304,7 @@ static void advance_observer(struct quorum *q)
 {
     if (opening_names_this_node(&q->env.settings, &q->storage.state, &q->core.voters)) {
         TRACE(q->env.io, quorum_became_voter);
-        reopen(q, (struct storage_changes){0});
+        reopen_storage(q, (struct storage_changes){0});
         return;
     }
     entries_forget(&q->core.log, q->delivery.index);
@@ -327,7 +327,7 @@ static void advance_voter(struct quorum *q)
     report_leader(q, leader, epoch, leads, caught_up);
     /* The library sends a new commit index with the next append or heartbeat. Without appends that takes long, while brokers wait for it.
      * So when everything has committed for a moment, voters that have the whole log get an extra heartbeat. */
-    if (committed < core_last(&q->core)) {
+    if (committed < core_last_index(&q->core)) {
         timer_stop(&q->commit_timer);
     } else if (committed > q->commit_sent) {
         q->commit_sent = committed;
@@ -339,22 +339,22 @@ static void advance_voter(struct quorum *q)
     handle_decision(q, membership_continue(&q->membership));
 }
 
-static void advance(struct quorum *q)
+static void deliver_and_advance(struct quorum *q)
 {
     if (q->phase == RUNNING && q->effect_err)
-        fail(q, q->effect_err, q->effect_what);
+        fail_quorum(q, q->effect_err, q->effect_what);
     if (q->phase != RUNNING)
         return;
     if (q->delivery.leads && !core_leads(&q->core))
         report_leader(q, -1, core_epoch(&q->core), false, false);
-    deliver(q);
+    deliver_committed_entries(q);
     if (q->phase == RUNNING && !q->core.observes)
         advance_voter(q);
     else if (q->phase == RUNNING && !q->delivery_paused)
         advance_observer(q);
 }
 
-static void later_run(struct msg *msg)
+static void do_deferred_work(struct msg *msg)
 {
     struct quorum *q = container_of(msg, struct quorum, later);
     bool requested = q->confirm_requested, paused = q->delivery_paused;
@@ -365,23 +365,24 @@ static void later_run(struct msg *msg)
         delivery_end_confirms(&q->delivery, INT64_MAX, E_NOT_CONTROLLER);
     } else if (requested) {
         peers_begin_round(&q->peers);
-        messages_send_heartbeats(&q->messages, core_last(&q->core), 0);
+        messages_send_heartbeats(&q->messages, core_last_index(&q->core), 0);
         delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers),
                               E_OK); /* if this is the only voter */
     }
     if (paused)
-        advance(q);
+        deliver_and_advance(q);
     continue_closing(q);
 }
 
 /* ---- timers ---- */
 
-static void core_timer_fired(struct timer *timer)
+static void on_raft_timeout(struct timer *timer)
 {
-    handle(container_of(timer, struct quorum, core_timer), &(struct core_event){.type = CORE_TIMEOUT});
+    handle_core_event(container_of(timer, struct quorum, core_timer),
+                      &(struct core_event){.type = CORE_TIMEOUT});
 }
 
-static void commit_timer_fired(struct timer *timer)
+static void send_commit_heartbeats(struct timer *timer)
 {
     struct quorum *q = container_of(timer, struct quorum, commit_timer);
 
@@ -392,26 +393,27 @@ static void commit_timer_fired(struct timer *timer)
 /* The first batch doesn't count as a log: every fixed voter writes it by itself. */
 static bool is_fixed_voter_without_log(const struct quorum *q)
 {
-    return (q->core.observes ? q->storage.found.empty : q->storage.state.founder) && core_last(&q->core) <= 1;
+    return (q->core.observes ? q->storage.found.empty : q->storage.state.founder) &&
+           core_last_index(&q->core) <= 1;
 }
 
-static void tick_voter(struct quorum *q)
+static void do_periodic_voter_checks(struct quorum *q)
 {
     bool fails = storage_hangs(&q->storage, HANG_ELECTIONS * NS_PER_MS * q->env.settings.election_ms) ||
                  q->storage.space.is_full;
 
     peers_tick(&q->peers);
     /* The library requests no votes if this server isn't in the newest configuration, so it would never learn of its removal. */
-    if (voters_of_server(&q->core.voters.now, q->core.server_id) < 0 && peers_long_leaderless(&q->peers))
+    if (voters_of_server(&q->core.voters.now, q->core.server_id) < 0 && peers_is_long_leaderless(&q->peers))
         messages_ask_if_removed(&q->messages);
     if (fails || q->storage.space.on_reserve)
         handle_decision(q, membership_hand_over(&q->membership, fails));
     else
         handle_decision(q, membership_record_endpoints(&q->membership));
-    advance(q);
+    deliver_and_advance(q);
 }
 
-static void ticker_fired(struct timer *timer)
+static void on_periodic_tick(struct timer *timer)
 {
     struct quorum *q = container_of(timer, struct quorum, ticker);
 
@@ -419,10 +421,10 @@ static void ticker_fired(struct timer *timer)
         return;
     timer_set(q->env.control, timer, loop_now(q->env.control) + q->env.settings.heartbeat_ms * NS_PER_MS);
     if (!q->core.observes) {
-        tick_voter(q);
+        do_periodic_voter_checks(q);
     } else if (initial_voters_agree(&q->initial_voters) && !snapshots_busy(&q->snapshots) && !q->stopped) {
         TRACE(q->env.io, initial_voters_agreed, q->env.settings.n_voters);
-        reopen(q, (struct storage_changes){.begin_log = true});
+        reopen_storage(q, (struct storage_changes){.begin_log = true});
     }
 }
 
@@ -441,8 +443,8 @@ static void handle_message(struct quorum *q, int32_t node, struct received *in)
     case QUORUM__MESSAGE__KIND_REMOVED:
         if (membership_is_removed(&q->membership, m->epoch, (uint64_t)m->removed->voters_index)) {
             TRACE(q->env.io, quorum_removed);
-            reopen(q, (struct storage_changes){.removed_by = m->removed->voters_index,
-                                               .truncate_to = q->delivery.reached.offset});
+            reopen_storage(q, (struct storage_changes){.removed_by = m->removed->voters_index,
+                                                       .truncate_to = q->delivery.reached.offset});
         }
         break;
     case QUORUM__MESSAGE__KIND_INSTALL_SNAPSHOT:
@@ -454,17 +456,17 @@ static void handle_message(struct quorum *q, int32_t node, struct received *in)
     case QUORUM__MESSAGE__KIND_APPEND_RESULT:
         if (!list_empty(&q->delivery.confirms))
             delivery_end_confirms(&q->delivery, peers_confirmed_round(&q->peers), E_OK);
-        handle(q, &event);
+        handle_core_event(q, &event);
         break;
     case QUORUM__MESSAGE__KIND_VOTE:
-        handle(q, &event);
+        handle_core_event(q, &event);
         if (q->phase == RUNNING && peers_should_replace_candidate(&q->peers, &in->raft.request_vote)) {
             TRACE(q->env.io, candidate_lags);
-            handle(q, &(struct core_event){.type = CORE_STAND});
+            handle_core_event(q, &(struct core_event){.type = CORE_STAND});
         }
         break;
     default:
-        handle(q, &event);
+        handle_core_event(q, &event);
     }
 }
 
@@ -505,17 +507,17 @@ void quorum_fetched(struct quorum *q, const struct quorum_fetched *f)
 {
     uint64_t first = entries_next(&q->core.log);
     enum err err;
-    enum observer_step step = observer_fetched(&q->observer, f, &err);
+    enum observer_step step = observer_on_fetch_response(&q->observer, f, &err);
 
     if (step == OBSERVER_DIVERGED)
-        fail(q, E_OFFSET_OUT_OF_RANGE,
-             "following the metadata log: this node's copy diverges from the voters' log");
+        fail_quorum(q, E_OFFSET_OUT_OF_RANGE,
+                    "following the metadata log: this node's copy diverges from the voters' log");
     else if (step == OBSERVER_UNREADABLE)
-        fail(q, err, "reading a batch of the metadata log that a voter sent");
+        fail_quorum(q, err, "reading a batch of the metadata log that a voter sent");
     else if (entries_at(&q->core.log, first))
-        storage_write(&q->storage, &q->core.log, first, entries_stored);
+        storage_write(&q->storage, &q->core.log, first, on_entries_stored);
     else if (step == OBSERVER_CONTINUE)
-        advance(q);
+        deliver_and_advance(q);
 }
 
 /* ---- snapshots ---- */
@@ -526,43 +528,44 @@ void quorum_snapshot(struct quorum *q)
         snapshots_take_if_due(&q->snapshots, true);
 }
 
-static void snapshot_written(struct storage *s, bool good)
+static void on_snapshot_written(struct storage *s, bool good)
 {
     struct quorum *q = container_of(s, struct quorum, storage);
 
     if (good && !q->core.observes && q->phase == RUNNING)
-        run_core(q, &(struct core_event){.type = CORE_SNAPSHOT,
-                                         .snapshot = &s->newest,
-                                         .trailing = snapshots_trailing(&q->snapshots)});
-    snapshots_written(&q->snapshots, good);
+        feed_event_to_core(q,
+                           &(struct core_event){.type = CORE_SNAPSHOT,
+                                                .snapshot = &s->newest,
+                                                .trailing = snapshots_count_trailing_entries(&q->snapshots)});
+    snapshots_on_written(&q->snapshots, good);
     continue_closing(q);
 }
 
 void quorum_snapshot_piece(struct quorum *q, struct snapshot_id id, int64_t at, int64_t size,
                            struct slice bytes, enum err err)
 {
-    snapshots_piece(&q->snapshots, id, at, size, bytes, err);
+    snapshots_on_piece(&q->snapshots, id, at, size, bytes, err);
 }
 
-static void snapshot_fetched(struct snapshots *s, struct snapshot_id id)
+static void on_snapshot_fetched(struct snapshots *s, struct snapshot_id id)
 {
     struct quorum *q = container_of(s, struct quorum, snapshots);
 
     if (id.offset > 0)
-        reopen(q, (struct storage_changes){.install = id});
+        reopen_storage(q, (struct storage_changes){.install = id});
     observer_fetch_later(&q->observer); /* a voter gets another offer instead */
     continue_closing(q);
 }
 
 /* ---- requests of the broker ---- */
 
-static void post(struct quorum *q, struct msg *msg, msg_fn run)
+static void post_to_control_loop(struct quorum *q, struct msg *msg, msg_fn run)
 {
     q->posted++;
     loop_post(q->env.control, msg, run);
 }
 
-static void refuse_run(struct msg *msg)
+static void refuse_submitted_entry(struct msg *msg)
 {
     struct quorum_entry *e = container_of(msg, struct quorum_entry, msg);
     struct quorum *q = e->owner;
@@ -577,11 +580,11 @@ void quorum_submit(struct quorum *q, struct quorum_entry *e)
     ASSERT(!q->stopped);
     e->owner = q;
     if (!q->delivery.leads) {
-        post(q, &e->msg, refuse_run);
+        post_to_control_loop(q, &e->msg, refuse_submitted_entry);
         return;
     }
     delivery_await_entry(&q->delivery, e);
-    run_core(q, &(struct core_event){.type = CORE_SUBMIT, .batch = e->bytes});
+    feed_event_to_core(q, &(struct core_event){.type = CORE_SUBMIT, .batch = e->bytes});
 }
 
 void quorum_confirm(struct quorum *q, struct quorum_confirm *c)
@@ -589,17 +592,17 @@ void quorum_confirm(struct quorum *q, struct quorum_confirm *c)
     c->round = q->peers.round + 1;
     delivery_await_confirm(&q->delivery, c);
     q->confirm_requested = true;
-    post_later(q);
+    schedule_deferred_work(q);
 }
 
 void quorum_end_waits(struct quorum *q)
 {
     ASSERT(!q->stopped);
     storage_end_waits(&q->storage);
-    post_later(q);
+    schedule_deferred_work(q);
 }
 
-static void change_run(struct msg *msg)
+static void begin_voter_change(struct msg *msg)
 {
     struct quorum_change *c = container_of(msg, struct quorum_change, msg);
     struct quorum *q = c->owner;
@@ -614,7 +617,7 @@ void quorum_change(struct quorum *q, struct quorum_change *c)
     ASSERT(!q->stopped);
     c->owner = q;
     c->why[0] = 0;
-    post(q, &c->msg, change_run);
+    post_to_control_loop(q, &c->msg, begin_voter_change);
 }
 
 void quorum_upgrade_kraft_version(struct quorum *q)
@@ -654,7 +657,7 @@ struct quorum_view quorum_view(const struct quorum *q)
 
 /* ---- opening ---- */
 
-static void opened(struct storage *s)
+static void on_storage_opened(struct storage *s)
 {
     struct quorum *q = container_of(s, struct quorum, storage);
     struct opened *o = &s->found;
@@ -678,7 +681,7 @@ static void opened(struct storage *s)
     q->phase = RUNNING;
     if (q->core.observes) {
         observer_start(&q->observer, observed);
-        advance(q);
+        deliver_and_advance(q);
         if (q->phase == RUNNING && is_fixed_voter_without_log(q))
             timer_set(q->env.control, &q->ticker, now);
         return;
@@ -686,7 +689,7 @@ static void opened(struct storage *s)
     io_random(q->env.io, &settings.seed, sizeof(settings.seed));
     core_start(&q->core, &settings, &o->disk, (struct core_now){now / NS_PER_MS, io_wall_ms(q->env.io)});
     timer_set(q->env.control, &q->ticker, now + settings.heartbeat_ms * NS_PER_MS);
-    handle(q, NULL);
+    handle_core_event(q, NULL);
 }
 
 struct quorum *quorum_start(struct io *io, struct loop *control, struct free_list *free_list,
@@ -697,19 +700,21 @@ struct quorum *quorum_start(struct io *io, struct loop *control, struct free_lis
 
     ASSERT(free_list->heap == io_heap(io) && settings->n_voters <= QUORUM_VOTERS_MAX);
     ASSERT(settings->heartbeat_ms > 0 && settings->heartbeat_ms < settings->election_ms);
-    *q = (struct quorum){
-        .env = {io, io_heap(io), control, free_list, *settings, *ops},
-        .storage = {.env = env, .opened = opened, .failed = storage_failed, .written = snapshot_written},
-        .peers = {env, &q->core},
-        .messages = {env, &q->core, &q->storage, &q->delivery, &q->peers},
-        .membership = {env, &q->core, &q->peers, &q->delivery},
-        .initial_voters = {env, &q->messages},
-        .snapshots = {env, &q->core, &q->delivery, &q->storage, snapshot_fetched},
-        .observer = {env, &q->delivery, &q->core.log, &q->snapshots},
-        .view.leader = -1,
-        .core_timer.fire = core_timer_fired,
-        .ticker.fire = ticker_fired,
-        .commit_timer.fire = commit_timer_fired};
+    *q = (struct quorum){.env = {io, io_heap(io), control, free_list, *settings, *ops},
+                         .storage = {.env = env,
+                                     .opened = on_storage_opened,
+                                     .failed = on_storage_failed,
+                                     .written = on_snapshot_written},
+                         .peers = {env, &q->core},
+                         .messages = {env, &q->core, &q->storage, &q->delivery, &q->peers},
+                         .membership = {env, &q->core, &q->peers, &q->delivery},
+                         .initial_voters = {env, &q->messages},
+                         .snapshots = {env, &q->core, &q->delivery, &q->storage, on_snapshot_fetched},
+                         .observer = {env, &q->delivery, &q->core.log, &q->snapshots},
+                         .view.leader = -1,
+                         .core_timer.fire = on_raft_timeout,
+                         .ticker.fire = on_periodic_tick,
+                         .commit_timer.fire = send_commit_heartbeats};
     q->env.settings.dir = heap_str(env->heap, SLICE(settings->dir));
     if (settings->n_voters == 0) {
         q->env.settings.voters[0] = settings->node_id;

@@ -41,14 +41,14 @@ enum { FILES_MAX = 8, INDEX_PAGES_MAX = 8, METADATA_SNAPSHOT_KEPT = 2, FIRST_EPO
 #define END_FILE "weir-log-end"
 enum { DIGITS = 20, LINE_LEN = DIGITS + 1 + 8 + 1 };
 
-static struct slice line_make(char line[LINE_LEN + 1], int64_t at)
+static struct slice format_end_offset_line(char line[LINE_LEN + 1], int64_t at)
 {
     (void)snprintf(line, LINE_LEN + 1, "%0*" PRId64, DIGITS, at);
     (void)snprintf(line + DIGITS, LINE_LEN + 1 - DIGITS, " %08" PRIx32 "\n", crc32c(0, line, DIGITS));
     return slice_of(line, LINE_LEN);
 }
 
-static int64_t line_read(struct slice text)
+static int64_t parse_end_offset_line(struct slice text)
 {
     char line[LINE_LEN + 1];
     int64_t at;
@@ -58,7 +58,7 @@ static int64_t line_read(struct slice text)
     memcpy(line, text.p, LINE_LEN);
     line[LINE_LEN] = 0;
     at = strtoll(line, NULL, 10);
-    return at >= 0 && slice_eq(line_make(line, at), text) ? at : -1;
+    return at >= 0 && slice_eq(format_end_offset_line(line, at), text) ? at : -1;
 }
 
 static enum err end_file_read(struct quorum_files *d)
@@ -69,16 +69,17 @@ static enum err end_file_read(struct quorum_files *d)
 
     bytes_init(&text, io_heap(d->io));
     err = whole_file_read(d->io, path, LINE_LEN, &text);
-    d->reached = err ? -1 : line_read(bytes_slice(&text));
+    d->reached = err ? -1 : parse_end_offset_line(bytes_slice(&text));
     bytes_drop(&text);
     heap_free(io_heap(d->io), path);
-    return quorum_files_failed(d, err == E_NOENT || err == E_MALFORMED ? E_OK : err, "reading " END_FILE);
+    return quorum_files_record_error(d, err == E_NOENT || err == E_MALFORMED ? E_OK : err,
+                                     "reading " END_FILE);
 }
 
 static enum err end_file_write(struct quorum_files *d, int64_t at, bool sync)
 {
     char line[LINE_LEN + 1], *path;
-    struct slice text = line_make(line, at);
+    struct slice text = format_end_offset_line(line, at);
     enum err err = E_OK;
 
     if (!d->end_file) {
@@ -93,7 +94,7 @@ static enum err end_file_write(struct quorum_files *d, int64_t at, bool sync)
     return !err && sync ? dir_sync(d->io, d->path) : err; /* the file may be new */
 }
 
-static enum err end_set(struct quorum_files *d, int64_t at)
+static enum err save_log_end_offset(struct quorum_files *d, int64_t at)
 {
     bool down = at < d->reached || at == 0;
     enum err err = d->err || at == d->reached ? E_OK : end_file_write(d, at, down);
@@ -102,7 +103,7 @@ static enum err end_set(struct quorum_files *d, int64_t at)
         return d->err;
     if (!err)
         d->reached = at;
-    return quorum_files_failed(d, err, "writing " END_FILE);
+    return quorum_files_record_error(d, err, "writing " END_FILE);
 }
 
 /* ---- the entries of the log ---- */
@@ -130,7 +131,7 @@ static enum err read_more_entries(struct quorum_files *d, struct entries *out, s
     return err == E_EOF || err == E_TRUNCATED ? E_OK : err; /* the last batch may continue after the range */
 }
 
-enum err quorum_files_entries(struct quorum_files *d, int32_t epoch, struct entries *out)
+enum err quorum_files_read_entries(struct quorum_files *d, int32_t epoch, struct entries *out)
 {
     enum err err = E_OK;
     struct bytes buf;
@@ -142,12 +143,12 @@ enum err quorum_files_entries(struct quorum_files *d, int32_t epoch, struct entr
             epoch = out->v[out->n - 1].epoch;
     }
     bytes_drop(&buf);
-    return quorum_files_failed(d, err, "reading the metadata log");
+    return quorum_files_record_error(d, err, "reading the metadata log");
 }
 
 /* ---- errors, and what opening needs ---- */
 
-enum err quorum_files_failed(struct quorum_files *d, enum err err, const char *what)
+enum err quorum_files_record_error(struct quorum_files *d, enum err err, const char *what)
 {
     const struct log_dir *dir = log_env_dir(d->env, d->settings->dir);
     char *file = NULL;
@@ -210,10 +211,11 @@ static enum err avoid_kafka_files(struct quorum_files *d)
 
     heap_free(io_heap(d->io), path);
     if (err)
-        return quorum_files_failed(d, err == E_NOENT ? E_OK : err, "looking for Kafka's " KAFKA_STATE_FILE);
+        return quorum_files_record_error(d, err == E_NOENT ? E_OK : err,
+                                         "looking for Kafka's " KAFKA_STATE_FILE);
     file_unref(file);
     if (!d->settings->observes)
-        return quorum_files_failed(
+        return quorum_files_record_error(
             d, E_UNSUPPORTED_VERSION,
             "opening a metadata log that belongs to Apache Kafka (it has a file " KAFKA_STATE_FILE ")");
     heap_free(io_heap(d->io), d->path);
@@ -267,7 +269,7 @@ static bool log_predates_snapshot(const struct quorum_files *d)
 
 /* Returns the offset that a voter's log must reach, because the voter has acknowledged everything before it. Returns 0 for an observer,
  * which can fetch missing batches again. */
-static int64_t required_end(const struct quorum_files *d, const struct quorum_state *state)
+static int64_t required_end_offset(const struct quorum_files *d, const struct quorum_state *state)
 {
     bool follows =
         d->settings->observes || state->removed_index > 0 || (d->settings->joins && state->epoch == 0);
@@ -283,7 +285,7 @@ static enum err open_log(struct quorum_files *d, const struct quorum_state *stat
     struct log_start from = {.recovery_point = d->newest.offset, .start = -1, .promised = true};
     enum err err;
 
-    d->least = required_end(d, state);
+    d->least = required_end_offset(d, state);
     from.synced = d->gives_up ? 0 : d->least;
     err = log_open(d->env, log_env_dir(d->env, d->settings->dir), d->name, &topic_id, &d->config, &from,
                    &d->log);
@@ -294,13 +296,13 @@ static enum err open_log(struct quorum_files *d, const struct quorum_state *stat
         err = E_OFFSET_OUT_OF_RANGE;
     if (!err)
         err = log_sync(&d->log, 1, LOG_SYNC_DATA); /* a snapshot syncs the indexes below it */
-    if (quorum_files_failed(d, err,
-                            d->lacks ? "looking for all of the metadata log" : "opening the metadata log"))
+    if (quorum_files_record_error(
+            d, err, d->lacks ? "looking for all of the metadata log" : "opening the metadata log"))
         return d->err;
     if (d->lacks ||
         (log_end(d->log) == 0 && d->reached <= 0)) /* if the end is missing, recover.c still has to finish */
         return E_OK;
-    return end_set(d, log_end(d->log));
+    return save_log_end_offset(d, log_end(d->log));
 }
 
 /* ---- the configuration ---- */
@@ -331,15 +333,16 @@ static enum err begin_log(struct quorum_files *d, const struct voters *first)
     int64_t now_ms = first->n > 1 ? 0 : io_wall_ms(d->io);
 
     d->voters = *first;
-    return quorum_files_failed(d, quorum_files_append_voters(d, first, FIRST_EPOCH, now_ms),
-                               "writing the first configuration");
+    return quorum_files_record_error(d, quorum_files_append_voters(d, first, FIRST_EPOCH, now_ms),
+                                     "writing the first configuration");
 }
 
 /* ---- loading ---- */
 
-enum err quorum_files_state(struct quorum_files *d, const struct quorum_state *state)
+enum err quorum_files_write_state(struct quorum_files *d, const struct quorum_state *state)
 {
-    return quorum_files_failed(d, quorum_state_write(d->io, d->path, state), "writing weir-quorum-state");
+    return quorum_files_record_error(d, quorum_state_write(d->io, d->path, state),
+                                     "writing weir-quorum-state");
 }
 
 /* Reads weir-quorum-state and writes it again. After a killed process or a failed sync, the file may be only in the page cache, and this
@@ -350,10 +353,10 @@ static enum err state_load(struct quorum_files *d, struct quorum_state *state, b
 
     *exists = err == E_OK;
     if (*exists)
-        return quorum_files_state(d, state);
+        return quorum_files_write_state(d, state);
     if (err != E_NOENT)
-        return quorum_files_failed(d, err, "reading weir-quorum-state");
-    return quorum_files_failed(d, make_directory(d), "making the metadata log's directory");
+        return quorum_files_record_error(d, err, "reading weir-quorum-state");
+    return quorum_files_record_error(d, make_directory(d), "making the metadata log's directory");
 }
 
 enum err quorum_files_load(struct quorum_files *d, const struct voters *first, struct image **image,
@@ -365,14 +368,14 @@ enum err quorum_files_load(struct quorum_files *d, const struct voters *first, s
     *state = (struct quorum_state){.voted_id = -1};
     quorum_files_check_reserve(d);
     if (d->err || avoid_kafka_files(d) || state_load(d, state, &exists) ||
-        quorum_files_failed(d, load_checkpoint(d, image), "loading a checkpoint") || end_file_read(d) ||
+        quorum_files_record_error(d, load_checkpoint(d, image), "loading a checkpoint") || end_file_read(d) ||
         open_log(d, state))
         return d->err;
     if (log_end(d->log) > 0)
         return E_OK;
     if (exists)
-        return quorum_files_failed(d, E_CORRUPT_MESSAGE,
-                                   "looking for the metadata log that belongs to weir-quorum-state");
+        return quorum_files_record_error(d, E_CORRUPT_MESSAGE,
+                                         "looking for the metadata log that belongs to weir-quorum-state");
     return first->n > 0 ? begin_log(d, first) : E_OK;
 }
 
@@ -391,50 +394,51 @@ enum err quorum_files_append(struct quorum_files *d, struct slice bytes)
         log_directory(d->log)->full_retry_ms = a.now_ms;
         err = log_append(d->log, &a);
     }
-    return err == E_FULL ? err : quorum_files_failed(d, err, "appending to the metadata log");
+    return err == E_FULL ? err : quorum_files_record_error(d, err, "appending to the metadata log");
 }
 
 void quorum_files_check_reserve(struct quorum_files *d)
 {
     if (!d->err)
-        (void)quorum_files_failed(d, log_reserve_update(d->io, d->settings->dir, &d->on_reserve),
-                                  "checking the reserved disk space");
+        (void)quorum_files_record_error(d, log_reserve_update(d->io, d->settings->dir, &d->on_reserve),
+                                        "checking the reserved disk space");
 }
 
 enum err quorum_files_sync(struct quorum_files *d)
 {
-    if (!d->err && quorum_files_failed(d, log_sync(&d->log, 1, LOG_SYNC_DATA), "syncing the metadata log"))
+    if (!d->err &&
+        quorum_files_record_error(d, log_sync(&d->log, 1, LOG_SYNC_DATA), "syncing the metadata log"))
         log_truncate_unsynced(d->log);
-    return d->err ? d->err : end_set(d, log_end(d->log));
+    return d->err ? d->err : save_log_end_offset(d, log_end(d->log));
 }
 
 enum err quorum_files_truncate(struct quorum_files *d, int64_t offset)
 {
     if (d->err || offset >= log_end(d->log))
         return d->err;
-    if (offset < d->reached && end_set(d, offset))
+    if (offset < d->reached && save_log_end_offset(d, offset))
         return d->err;
-    return quorum_files_failed(d, log_truncate(d->log, offset), "truncating the metadata log");
+    return quorum_files_record_error(d, log_truncate(d->log, offset), "truncating the metadata log");
 }
 
 /* The next start can continue after a crash at any step: weir-log-end is 0 until the log has been restarted, so any log end is accepted. */
 enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id)
 {
-    if (d->err || end_set(d, 0) ||
-        quorum_files_failed(d, metadata_snapshot_part_name(d->io, d->path, id),
-                            "renaming the leader's snapshot"))
+    if (d->err || save_log_end_offset(d, 0) ||
+        quorum_files_record_error(d, metadata_snapshot_part_finish(d->io, d->path, id),
+                                  "renaming the leader's snapshot"))
         return d->err;
     d->newest = id;
-    if (quorum_files_failed(d, log_restart_at(d->log, id.offset, io_wall_ms(d->io)),
-                            "restarting the metadata log after the leader's snapshot"))
+    if (quorum_files_record_error(d, log_restart_at(d->log, id.offset, io_wall_ms(d->io)),
+                                  "restarting the metadata log after the leader's snapshot"))
         return d->err;
-    return end_set(d, id.offset);
+    return save_log_end_offset(d, id.offset);
 }
 
 /* ---- snapshots ---- */
 
 /* Deletes old snapshots, and the part of the log that only they needed. */
-static enum err snapshot_written(struct quorum_files *d)
+static enum err prune_after_snapshot(struct quorum_files *d)
 {
     int64_t oldest, now_ms = io_wall_ms(d->io);
     int removed;
@@ -442,9 +446,9 @@ static enum err snapshot_written(struct quorum_files *d)
 
     d->newest = d->writer.id;
     TRACE(d->io, metadata_snapshot_written, (long long)d->newest.offset, d->newest.epoch);
-    err = metadata_snapshot_keep(d->io, d->path, METADATA_SNAPSHOT_KEPT, &oldest);
+    err = metadata_snapshot_prune(d->io, d->path, METADATA_SNAPSHOT_KEPT, &oldest);
     if (!err && oldest > 0)
-        err = log_retain(d->log, now_ms, oldest, &removed);
+        err = log_apply_retention(d->log, now_ms, oldest, &removed);
     (void)log_env_run_due(d->env, now_ms);
     return err;
 }
@@ -464,9 +468,9 @@ enum err quorum_files_snapshot_step(struct quorum_files *d, struct snapshot_id i
         err = log_sync(&d->log, 1, LOG_SYNC_ALL);
     }
     if (!err)
-        err = metadata_snapshot_step(&d->writer, more);
+        err = metadata_snapshot_write_next(&d->writer, more);
     if (!err && !*more)
-        err = snapshot_written(d);
+        err = prune_after_snapshot(d);
     if (!err && *more)
         return E_OK;
     *more = false;
@@ -477,14 +481,14 @@ enum err quorum_files_snapshot_step(struct quorum_files *d, struct snapshot_id i
         TRACE(d->io, metadata_snapshot_postponed, err_text(err));
         return E_OK;
     }
-    return quorum_files_failed(d, err, "writing a checkpoint");
+    return quorum_files_record_error(d, err, "writing a checkpoint");
 }
 
 /* ---- reads, for observers and for tools ---- */
 
 /* Returns true if the reader has another batch before its offset. That is known only of committed batches, because later ones may still be
  * replaced. */
-static bool diverges(const struct log *log, struct quorum_read *r)
+static bool has_reader_diverged(const struct log *log, struct quorum_read *r)
 {
     struct epoch_end ours;
 
@@ -502,7 +506,7 @@ static enum err read_log(struct log *log, struct quorum_read *r)
 
     r->log_start = log_start(log);
     r->end = log_end(log);
-    r->diverges = diverges(log, r);
+    r->diverges = has_reader_diverged(log, r);
     if (r->diverges || (r->offset > r->committed && r->offset <= r->end))
         return E_OK;
     return log_read(log, r->offset, &limits, &r->range);
@@ -542,7 +546,7 @@ void quorum_files_read(struct quorum_files *d, struct quorum_read *r)
     if (r->err)
         log_range_drop(&r->range);
     if (r->err == E_KAFKA_STORAGE_ERROR || r->err == E_CORRUPT_MESSAGE)
-        (void)!quorum_files_failed(d, r->err, "reading the metadata log");
+        (void)!quorum_files_record_error(d, r->err, "reading the metadata log");
 }
 
 /* ---- closing ---- */
@@ -554,15 +558,15 @@ enum err quorum_files_close(struct quorum_files *d)
     ASSERT(!d->writing);
     if (!d->env) /* it was closed before */
         return d->err;
-    d->log = NULL; /* quorum_files_failed() must not use it any more */
+    d->log = NULL; /* quorum_files_record_error() must not use it any more */
     if (log && d->err)
         log_abandon(log);
     else if (log) {
         int64_t end = log_end(log);
 
-        if (!quorum_files_failed(d, log_close(log), "closing the metadata log") &&
+        if (!quorum_files_record_error(d, log_close(log), "closing the metadata log") &&
             (end > 0 || d->reached > 0))
-            (void)!end_set(d, end); /* an error is in d->err */
+            (void)!save_log_end_offset(d, end); /* an error is in d->err */
     }
     if (d->end_file)
         file_unref(d->end_file);

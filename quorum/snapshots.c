@@ -36,7 +36,7 @@ static void take_snapshot(struct snapshots *s)
     s->covered_bytes = s->delivery->bytes;
     place.voters.index = (int64_t)index;
     place.voters.configuration_index = (int64_t)at;
-    storage_snapshot(s->storage, s->held, &place);
+    storage_write_snapshot(s->storage, s->held, &place);
 }
 
 void snapshots_take_if_due(struct snapshots *s, bool due_now)
@@ -65,7 +65,7 @@ bool snapshots_take_last(struct snapshots *s)
     return s->held;
 }
 
-void snapshots_written(struct snapshots *s, bool good)
+void snapshots_on_written(struct snapshots *s, bool good)
 {
     struct image *image = s->held;
 
@@ -77,7 +77,7 @@ void snapshots_written(struct snapshots *s, bool good)
     s->env->ops.released(s->env->ops.arg, image);
 }
 
-unsigned snapshots_trailing(const struct snapshots *s)
+unsigned snapshots_count_trailing_entries(const struct snapshots *s)
 {
     int32_t n = 0, max = s->env->settings.trailing_entries > 0 ? s->env->settings.trailing_entries
                                                                : ENTRIES_TRAILING;
@@ -109,22 +109,22 @@ static void abandon_fetch(struct snapshots *s, enum err err)
 }
 
 /* Returns false if this node has meanwhile received the snapshot's entries by appends. It may have acknowledged later ones. */
-static bool is_needed(const struct snapshots *s, uint64_t index, struct snapshot_id id)
+static bool is_snapshot_needed(const struct snapshots *s, uint64_t index, struct snapshot_id id)
 {
-    struct snapshot_id have = core_place(s->core, index);
+    struct snapshot_id have = core_position_after(s->core, index);
 
     return s->core->observes ||
            (index > s->delivery->index && (have.offset != id.offset || have.epoch != id.epoch));
 }
 
-static void piece_written(struct msg *call)
+static void on_piece_written(struct msg *call)
 {
     struct storage_piece *p = container_of(call, struct storage_piece, call);
     struct snapshots *s = container_of(p, struct snapshots, fetch.piece);
 
     p->at += (int64_t)p->bytes.len;
     heap_free(s->env->heap, p->bytes.p);
-    if (s->fetch.state == FETCH_CANCELLED || (p->last && !is_needed(s, s->fetch.index, p->id))) {
+    if (s->fetch.state == FETCH_CANCELLED || (p->last && !is_snapshot_needed(s, s->fetch.index, p->id))) {
         abandon_fetch(s, E_OK);
     } else if (p->err) {
         abandon_fetch(s, p->err);
@@ -137,8 +137,8 @@ static void piece_written(struct msg *call)
     }
 }
 
-void snapshots_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int64_t size, struct slice bytes,
-                     enum err err)
+void snapshots_on_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int64_t size,
+                        struct slice bytes, enum err err)
 {
     struct snapshot_fetch *f = &s->fetch;
 
@@ -154,14 +154,14 @@ void snapshots_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int
     f->size = size;
     f->piece.bytes = heap_copy(s->env->heap, bytes);
     f->piece.last = at + (int64_t)bytes.len == size;
-    storage_piece(s->storage, &f->piece, piece_written);
+    storage_write_piece(s->storage, &f->piece, on_piece_written);
 }
 
 bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct snapshot_id id)
 {
     bool can_continue = id.offset <= INT64_MAX / 2 && id.epoch >= 0 && id.epoch < INT32_MAX;
 
-    if (!can_continue || snapshots_busy(s) || !is_needed(s, index, id))
+    if (!can_continue || snapshots_busy(s) || !is_snapshot_needed(s, index, id))
         return false;
     s->fetch = (struct snapshot_fetch){.node = node, .index = index, .piece.id = id};
     TRACE(s->env->io, quorum_install, (long long)id.offset, id.epoch, node);

@@ -30,9 +30,9 @@ struct snapshots {
 };
 
 void snapshots_take_if_due(struct snapshots *s, bool due_now);
-bool snapshots_take_last(struct snapshots *s);          /* before a stop; false: no snapshot was begun */
-void snapshots_written(struct snapshots *s, bool good); /* from storage.written() */
-unsigned snapshots_trailing(
+bool snapshots_take_last(struct snapshots *s);             /* before a stop; false: no snapshot was begun */
+void snapshots_on_written(struct snapshots *s, bool good); /* from storage.written() */
+unsigned snapshots_count_trailing_entries(
     const struct snapshots *s); /* how many entries covered by the newest snapshot stay in memory */
 bool snapshots_busy(const struct snapshots *s);
 
@@ -40,6 +40,6 @@ bool snapshots_busy(const struct snapshots *s);
  * written or fetched. */
 bool snapshots_fetch(struct snapshots *s, int32_t node, uint64_t index, struct snapshot_id id);
 /* Implements quorum_snapshot_piece(). */
-void snapshots_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int64_t size, struct slice bytes,
-                     enum err err);
+void snapshots_on_piece(struct snapshots *s, struct snapshot_id id, int64_t at, int64_t size,
+                        struct slice bytes, enum err err);
 void snapshots_cancel_fetch(struct snapshots *s); /* fetched() follows only if a piece is being written */

@@ -4,7 +4,7 @@ enum { FULL_RETRY_MS = 500 };
 
 /* ---- errors ---- */
 
-static void fail_run(struct msg *msg)
+static void call_failure_handler(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, fail);
 
@@ -16,12 +16,12 @@ static void report_failure(struct storage *s)
     if (!s->files.err || s->failure_reported)
         return;
     s->failure_reported = true;
-    loop_post(s->env->control, &s->fail, fail_run);
+    loop_post(s->env->control, &s->fail, call_failure_handler);
 }
 
 /* ---- whether the disk responds and has space ---- */
 
-static void disk_responded(struct storage *s, struct disk_space space)
+static void note_disk_response(struct storage *s, struct disk_space space)
 {
     int64_t now = loop_now(s->env->control);
     bool changed = space.on_reserve != s->space.on_reserve;
@@ -35,7 +35,7 @@ static void disk_responded(struct storage *s, struct disk_space space)
         s->env->ops.on_reserve(s->env->ops.arg, space.on_reserve);
 }
 
-static struct disk_space space_now(const struct storage *s)
+static struct disk_space current_disk_space(const struct storage *s)
 {
     return (struct disk_space){s->files.on_reserve, s->is_full};
 }
@@ -49,7 +49,7 @@ static void schedule_retry(struct storage *s)
     timer_set(s->loop, &s->retry, loop_now(s->loop) + FULL_RETRY_MS * NS_PER_MS);
 }
 
-static void report_done(struct msg *msg)
+static void on_space_report_returned(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, report);
 
@@ -57,11 +57,11 @@ static void report_done(struct msg *msg)
     schedule_retry(s);
 }
 
-static void report_run(struct msg *msg)
+static void on_space_report(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, report);
 
-    disk_responded(s, s->space_seen);
+    note_disk_response(s, s->space_seen);
     loop_return(msg);
 }
 
@@ -80,20 +80,20 @@ bool storage_hangs(struct storage *s, int64_t least_ns)
 
 /* ---- writes, in order ---- */
 
-static void write_done(struct msg *msg)
+static void on_write_done(struct msg *msg)
 {
     struct storage_write *w = container_of(msg, struct storage_write, call);
     struct storage *s = w->storage;
 
     s->writes--;
-    disk_responded(s, w->space);
+    note_disk_response(s, w->space);
     w->done(w);
     heap_free(s->env->heap, w->bytes.p);
     heap_free(s->env->heap, w);
 }
 
 /* After a full disk, some of the batches may be in the log already. They are truncated and written again. */
-static enum err write_run(struct storage *s, const struct storage_write *w)
+static enum err truncate_and_append(struct storage *s, const struct storage_write *w)
 {
     enum err err = quorum_files_truncate(&s->files, w->offset);
 
@@ -108,12 +108,12 @@ static void return_writes(struct storage *s, const struct list *end, enum err er
 
         list_remove(&w->link);
         w->err = err;
-        w->space = space_now(s);
+        w->space = current_disk_space(s);
         loop_return(&w->call);
     }
 }
 
-static void full_set(struct storage *s, bool is_full)
+static void set_disk_full(struct storage *s, bool is_full)
 {
     if (is_full && !s->is_full)
         TRACE(s->env->io, metadata_disk_full);
@@ -123,28 +123,29 @@ static void full_set(struct storage *s, bool is_full)
     schedule_retry(s);
 }
 
-static void work(struct storage *s)
+static void write_and_sync_queue(struct storage *s)
 {
     struct list *unwritten = s->queue.next;
 
-    while (unwritten != &s->queue && !write_run(s, container_of(unwritten, struct storage_write, link)))
+    while (unwritten != &s->queue &&
+           !truncate_and_append(s, container_of(unwritten, struct storage_write, link)))
         unwritten = unwritten->next;
     if (unwritten != s->queue.next && !quorum_files_sync(&s->files))
         return_writes(s, unwritten, E_OK);
     if (unwritten != &s->queue && s->ending)
-        (void)!quorum_files_failed(&s->files, E_FULL, "waiting for disk space for the metadata log");
+        (void)!quorum_files_record_error(&s->files, E_FULL, "waiting for disk space for the metadata log");
     s->working = unwritten != &s->queue && !s->files.err;
     if (s->files.err) {
         return_writes(s, &s->queue, s->files.err);
         report_failure(s);
     } else {
-        full_set(s, s->working);
+        set_disk_full(s, s->working);
     }
 }
 
-static void work_run(struct msg *msg)
+static void on_writes_queued(struct msg *msg)
 {
-    work(container_of(msg, struct storage, work));
+    write_and_sync_queue(container_of(msg, struct storage, work));
 }
 
 static void write_enqueue(struct msg *call)
@@ -156,7 +157,7 @@ static void write_enqueue(struct msg *call)
     if (s->working)
         return;
     s->working = true;
-    loop_post(s->loop, &s->work, work_run);
+    loop_post(s->loop, &s->work, on_writes_queued);
 }
 
 void storage_write(struct storage *s, const struct entries *log, uint64_t first,
@@ -175,12 +176,12 @@ void storage_write(struct storage *s, const struct entries *log, uint64_t first,
     if (s->writes == 0) /* the time without a response begins now */
         s->responded_ns = loop_now(s->env->control);
     s->writes++;
-    loop_call(s->env->control, s->loop, &w->call, write_enqueue, write_done);
+    loop_call(s->env->control, s->loop, &w->call, write_enqueue, on_write_done);
 }
 
 /* ---- epoch and vote ---- */
 
-enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted)
+enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted)
 {
     struct quorum_state now = {
         .epoch = epoch, .voted_id = voted > 0 ? voted : -1, .founder = s->state.founder};
@@ -193,7 +194,7 @@ enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted)
 
 /* ---- snapshots ---- */
 
-static void snapshot_done(struct msg *msg)
+static void on_snapshot_done(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, snapshot_call);
 
@@ -203,14 +204,14 @@ static void snapshot_done(struct msg *msg)
     s->written(s, s->snapshot_good);
 }
 
-static void snapshot_run(struct msg *msg)
+static void write_next_snapshot_part(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, snapshot_call);
     bool more;
 
     if (!quorum_files_snapshot_step(&s->files, s->snapshot.id, s->image, &s->snapshot.voters, &more) &&
         more) {
-        loop_post(s->loop, msg, snapshot_run);
+        loop_post(s->loop, msg, write_next_snapshot_part);
         return;
     }
     s->snapshot_good = !s->files.err && s->files.newest.offset == s->snapshot.id.offset;
@@ -219,14 +220,14 @@ static void snapshot_run(struct msg *msg)
     loop_return(msg);
 }
 
-void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place)
+void storage_write_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place)
 {
     s->image = image;
     s->snapshot = *place;
-    loop_call(s->env->control, s->loop, &s->snapshot_call, snapshot_run, snapshot_done);
+    loop_call(s->env->control, s->loop, &s->snapshot_call, write_next_snapshot_part, on_snapshot_done);
 }
 
-static void piece_run(struct msg *msg)
+static void write_fetched_snapshot_piece(struct msg *msg)
 {
     struct storage_piece *p = container_of(msg, struct storage_piece, call);
     struct storage *s = p->storage;
@@ -243,15 +244,15 @@ static void piece_run(struct msg *msg)
     loop_return(msg);
 }
 
-void storage_piece(struct storage *s, struct storage_piece *p, msg_fn done)
+void storage_write_piece(struct storage *s, struct storage_piece *p, msg_fn done)
 {
     p->storage = s;
-    loop_call(s->env->control, s->loop, &p->call, piece_run, done);
+    loop_call(s->env->control, s->loop, &p->call, write_fetched_snapshot_piece, done);
 }
 
 /* ---- reads ---- */
 
-static void read_run(struct msg *msg)
+static void serve_read(struct msg *msg)
 {
     struct quorum_read *r = container_of(msg, struct quorum_read, call);
     struct storage *s = r->owner;
@@ -266,30 +267,30 @@ void storage_read(struct storage *s, struct quorum_read *r)
     r->owner = s;
     r->diverges = false;
     r->range = (struct log_range){0};
-    loop_post(s->loop, &r->call, read_run);
+    loop_post(s->loop, &r->call, serve_read);
 }
 
 /* ---- opening ---- */
 
-static void open_done(struct msg *msg)
+static void on_open_done(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, open);
 
     if (!s->open_succeeded) /* failed() has been called */
         return;
-    disk_responded(s, s->space_opened);
+    note_disk_response(s, s->space_opened);
     s->state = s->found.state;
     s->log_start = s->found.log_start;
     s->newest = s->found.disk.snapshot;
     s->opened(s);
 }
 
-static void open_return(struct storage *s, enum err err)
+static void return_open_result(struct storage *s, enum err err)
 {
     if (err)
         report_failure(s);
     s->open_succeeded = !err;
-    s->space_opened = space_now(s);
+    s->space_opened = current_disk_space(s);
     loop_return(&s->open);
 }
 
@@ -298,24 +299,24 @@ static void open_log_dir(struct storage *s)
     enum err err;
 
     quorum_files_init(&s->files, s->env->io, &s->env->settings);
-    err = opening_run(&s->files, s->env->ops.fetch != NULL, s->changes.begin_log, &s->found);
+    err = opening_load_and_choose_role(&s->files, s->env->ops.fetch != NULL, s->changes.begin_log, &s->found);
     s->unopened = err == E_FULL && !s->ending;
     if (s->unopened) { /* tries again when there may be space, so this isn't a failure */
         (void)!quorum_files_close(&s->files);
         s->files.err = E_OK;
-        full_set(s, true);
+        set_disk_full(s, true);
         return;
     }
     if (err && s->files.lacks && s->files.least > 0)
         TRACE(s->env->io, quorum_log_short, s->env->settings.dir, (long long)s->files.least - 1);
     if (err) {
-        open_return(s, err);
+        return_open_result(s, err);
         return;
     }
-    full_set(s, false);
+    set_disk_full(s, false);
     TRACE(s->env->io, quorum_loaded, (long long)log_end(s->files.log), s->found.epoch,
           (long long)s->files.newest.offset);
-    open_return(s, E_OK);
+    return_open_result(s, E_OK);
 }
 
 /* This server was removed from the voters. First the uncommitted end of the log is truncated. Then
@@ -329,10 +330,10 @@ static void record_removal(struct storage *s)
     now.removed_index = s->changes.removed_by;
     now.founder = false;
     if (!quorum_files_truncate(&s->files, at))
-        (void)!quorum_files_state(&s->files, &now); /* an error is in files.err */
+        (void)!quorum_files_write_state(&s->files, &now); /* an error is in files.err */
 }
 
-static void open_run(struct msg *msg)
+static void apply_changes_and_reopen(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, open);
 
@@ -341,7 +342,7 @@ static void open_run(struct msg *msg)
     if (s->changes.install.offset > 0 && !quorum_files_install(&s->files, s->changes.install))
         TRACE(s->env->io, quorum_installed, (long long)s->changes.install.offset, s->changes.install.epoch);
     if (quorum_files_close(&s->files))
-        open_return(s, s->files.err);
+        return_open_result(s, s->files.err);
     else
         open_log_dir(s);
 }
@@ -350,12 +351,12 @@ void storage_open(struct storage *s, struct storage_changes changes)
 {
     ASSERT(s->writes == 0);
     s->changes = changes;
-    loop_call(s->env->control, s->loop, &s->open, open_run, open_done);
+    loop_call(s->env->control, s->loop, &s->open, apply_changes_and_reopen, on_open_done);
 }
 
 /* ---- waiting for disk space ---- */
 
-static void retry_fired(struct timer *timer)
+static void recheck_disk_space(struct timer *timer)
 {
     struct storage *s = container_of(timer, struct storage, retry);
 
@@ -367,13 +368,13 @@ static void retry_fired(struct timer *timer)
     quorum_files_check_reserve(&s->files);
     report_failure(s);
     if (s->is_full)
-        work(s);
-    s->space_seen = space_now(s);
-    loop_call(s->loop, s->env->control, &s->report, report_run, report_done);
+        write_and_sync_queue(s);
+    s->space_seen = current_disk_space(s);
+    loop_call(s->loop, s->env->control, &s->report, on_space_report, on_space_report_returned);
 }
 
 /* Tries writes that wait for space once more, at once. */
-static void end_waits_run(struct msg *msg)
+static void stop_waiting_for_space(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, end_waits);
 
@@ -382,26 +383,26 @@ static void end_waits_run(struct msg *msg)
     if (s->unopened)
         open_log_dir(s);
     else if (s->is_full)
-        work(s);
+        write_and_sync_queue(s);
 }
 
 void storage_end_waits(struct storage *s)
 {
     if (!s->waits_ended)
-        loop_post(s->loop, &s->end_waits, end_waits_run);
+        loop_post(s->loop, &s->end_waits, stop_waiting_for_space);
     s->waits_ended = true;
 }
 
 /* ---- closing ---- */
 
-static void close_done(struct msg *msg)
+static void on_files_closed(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, stop);
 
     loop_stop(s->loop, s->stopped);
 }
 
-static void close_run(struct msg *msg)
+static void close_files(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, stop);
 
@@ -414,13 +415,13 @@ void storage_stop(struct storage *s, struct msg *stopped)
 {
     ASSERT(s->waits_ended && s->writes == 0);
     s->stopped = stopped;
-    loop_call(s->env->control, s->loop, &s->stop, close_run, close_done);
+    loop_call(s->env->control, s->loop, &s->stop, close_files, on_files_closed);
 }
 
 void storage_start(struct storage *s)
 {
     list_init(&s->queue);
-    s->retry.fire = retry_fired;
+    s->retry.fire = recheck_disk_space;
     s->loop = loop_start(s->env->io, LOOP_DISK, "quorum");
     storage_open(s, (struct storage_changes){0});
 }

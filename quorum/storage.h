@@ -1,7 +1,7 @@
 /* The quorum's DISK loop. It opens the log, and then writes batches in the order requested. Writes that arrive during a sync share the
  * next one. This node's own snapshots are written between them, step by step.
  *
- * Loop:   calls and callbacks on the control loop. Only storage_vote() waits for the disk.
+ * Loop:   calls and callbacks on the control loop. Only storage_write_vote() waits for the disk.
  * Order:  writes end in the order requested. One that ends without an error is on disk.
  * Errors: the first one is reported once, by `failed`, and ends all writes.
  * Full:   on a full disk, writes and the opening wait and keep their order. After storage_end_waits() a full disk is an error. */
@@ -96,11 +96,11 @@ void storage_write(struct storage *s, const struct entries *log, uint64_t first,
 bool storage_hangs(struct storage *s, int64_t least_ns);
 
 /* Stores epoch and vote before it returns. The control loop waits for the disk here, and nowhere else. */
-enum err storage_vote(struct storage *s, int32_t epoch, int32_t voted);
+enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted);
 /* Writes a snapshot of the image, which must stay valid until written(). Only one snapshot is written at a time. */
-void storage_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
+void storage_write_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
 /* Writes a piece of a fetched snapshot. `p` must stay valid until `done` is called. */
-void storage_piece(struct storage *s, struct storage_piece *p, msg_fn done);
+void storage_write_piece(struct storage *s, struct storage_piece *p, msg_fn done);
 /* Carries out quorum_read(); the caller has set what this node knows of the log and its leader. */
 void storage_read(struct storage *s, struct quorum_read *r);
 

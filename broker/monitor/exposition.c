@@ -86,7 +86,7 @@ static void label(struct bytes *to, const char *name, struct slice value)
         uint8_t c = value.p[i];
 
         if (i >= printable)
-            printable = i + utf8_printable(slice_of(value.p + i, value.len - i));
+            printable = i + utf8_printable_len(slice_of(value.p + i, value.len - i));
         if (c == '\\' || c == '"' || c == '\n')
             bytes_printf(to, "\\%c", c == '\n' ? 'n' : c);
         else if (i < printable)

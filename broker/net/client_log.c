@@ -79,7 +79,7 @@ const char *client_name_text(char to[CLIENT_NAME_MAX], struct slice name)
     to[len++] = '"';
     for (size_t printable = 0; i < name.len && len + sizeof("\\xff\"...") <= CLIENT_NAME_MAX; i++) {
         if (i >= printable)
-            printable = i + utf8_printable(slice_of(name.p + i, name.len - i));
+            printable = i + utf8_printable_len(slice_of(name.p + i, name.len - i));
         if (i < printable && name.p[i] != '"' && name.p[i] != '\\')
             to[len++] = (char)name.p[i];
         else

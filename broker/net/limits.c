@@ -33,7 +33,7 @@ static void override_add(struct io *io, struct heap *h, struct slice text, struc
         if (*c < '0' || *c > '9' || (max = max * 10 + (*c - '0')) > INT32_MAX)
             goto out;
     }
-    err = addr_find(io, one, 0, addrs, IP_ADDRS_MAX, &n);
+    err = addr_resolve(io, one, 0, addrs, IP_ADDRS_MAX, &n);
     for (int i = 0; i < n && !err; i++)
         per_ip_add(h, l, &addrs[i], (int32_t)max);
 out:

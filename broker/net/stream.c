@@ -336,7 +336,7 @@ static void read_again(struct timer *timer)
         l->unread_at = l->unread_len = 0;
     }
     if (!l->stalled && !l->closing && !l->failed)
-        sock_more(&l->stream->sock);
+        sock_resume_reading(&l->stream->sock);
 }
 
 /* ---- Start and end ---- */
@@ -471,7 +471,7 @@ void stream_more(struct stream *s)
     struct tls_link *l = s->tls;
 
     if (!l) {
-        sock_more(&s->sock);
+        sock_resume_reading(&s->sock);
         return;
     }
     if (l->reading || l->closing || !l->stalled)
@@ -480,7 +480,7 @@ void stream_more(struct stream *s)
     if (l->unread || tls_has_read(l->tls))
         timer_set(s->sock.loop, &l->again, loop_now(s->sock.loop));
     else
-        sock_more(&s->sock);
+        sock_resume_reading(&s->sock);
 }
 
 void stream_close(struct stream *s)

@@ -104,7 +104,7 @@ static void lookup_run(struct slow_work *w)
 {
     struct lookup *l = container_of(w, struct lookup, work);
 
-    l->err = addr_find(w->threads->io, l->host, l->port, l->v, l->max, &l->n);
+    l->err = addr_resolve(w->threads->io, l->host, l->port, l->v, l->max, &l->n);
 }
 
 void host_lookup_start(struct host_lookups *lookups, struct lookup *l)

@@ -331,7 +331,7 @@ static enum err restart_log_at(struct partitions *ps, struct partition *p, int64
 
 static enum err append_records(struct partitions *ps, struct partition *p, struct slice records)
 {
-    struct log_append a = {.bytes = batches_whole(records),
+    struct log_append a = {.bytes = batches_trim_partial(records),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(ps->io),
                            .base_offset = -1};
@@ -341,7 +341,7 @@ static enum err append_records(struct partitions *ps, struct partition *p, struc
         return E_OK;
     if (a.bytes.len == 0)
         return E_CORRUPT_MESSAGE;
-    err = log_begin_with(p->log, a.bytes, a.now_ms);
+    err = log_align_start_to_batch(p->log, a.bytes, a.now_ms);
     if (!err)
         err = log_append(p->log, &a);
     if (err && a.base_offset < 0) {

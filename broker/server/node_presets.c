@@ -148,7 +148,7 @@ static bool is_own(struct io *io, const struct addr *at)
 {
     struct addr from;
 
-    if (addr_from(io, at, &from) != E_OK)
+    if (addr_local_for_peer(io, at, &from) != E_OK)
         return false;
     return memcmp(from.ip, at->ip, sizeof(from.ip)) == 0 || ip_is_loopback(from.ip);
 }
@@ -178,7 +178,7 @@ static int place_by_address(const struct presets_builder *f, const char **unknow
         bool own = false;
         int n;
 
-        if (addr_find(f->io, f->v[i].host, f->v[i].port, v, ADDRESSES_MAX, &n))
+        if (addr_resolve(f->io, f->v[i].host, f->v[i].port, v, ADDRESSES_MAX, &n))
             *unknown = f->v[i].host;
         for (int j = 0; j < n; j++)
             own |= is_own(f->io, &v[j]);
@@ -284,7 +284,7 @@ static const char *public_address(struct presets_builder *f)
     for (int i = 0; i < 2; i++) {
         struct addr to = {.port = CONTROLLER_PORT}, from;
 
-        if (ip_parse(SLICE(outside[i]), to.ip) && addr_from(f->io, &to, &from) == E_OK)
+        if (ip_parse(SLICE(outside[i]), to.ip) && addr_local_for_peer(f->io, &to, &from) == E_OK)
             return ip_string(f, &from);
     }
     return "localhost";
@@ -349,8 +349,8 @@ static const char *own_address(struct presets_builder *f)
         struct addr to, from;
         int n;
 
-        if (addr_find(f->io, f->v[i].host, f->v[i].port, &to, 1, &n) == E_OK &&
-            addr_from(f->io, &to, &from) == E_OK)
+        if (addr_resolve(f->io, f->v[i].host, f->v[i].port, &to, 1, &n) == E_OK &&
+            addr_local_for_peer(f->io, &to, &from) == E_OK)
             return ip_string(f, &from);
     }
     fail(f, "cluster.join: %s can't be resolved", f->v[0].host);

@@ -74,7 +74,7 @@ static const char *password_of(struct arena *a, struct slice authority, const ch
     uint8_t secret[DIGEST_MAX];
     char *text = arena_alloc(a, 2 * PASSWORD_BYTES + 1);
 
-    if (!authority_secret(authority, user, secret))
+    if (!authority_derive_secret(authority, user, secret))
         return NULL;
     for (int i = 0; i < PASSWORD_BYTES; i++)
         (void)snprintf(text + 2 * i, 3, "%02x", secret[i]);

@@ -96,7 +96,7 @@ enum err listener_prepare(struct io *io, const struct config *c, const struct co
                                   .send_bytes = buffer_bytes(c, C_socket_send_buffer_bytes),
                                   .receive_bytes = buffer_bytes(c, C_socket_receive_buffer_bytes)};
     if (l->host[0])
-        err = addr_find(io, l->host, l->port, &out->at, 1, &found);
+        err = addr_resolve(io, l->host, l->port, &out->at, 1, &found);
     out->at.port = l->port;
     if (err || !found) {
         snprintf(why, why_size, "listener %s: no address for %s", l->name, l->host);
@@ -127,7 +127,7 @@ static const char *monitor_resolve(struct server *s)
     if (!config_metrics_listener(s->node.config, &s->arena, &host, &s->monitor_at.port))
         return NULL;
     if (host[0])
-        err = addr_find(s->node.io, host, s->monitor_at.port, &s->monitor_at, 1, &found);
+        err = addr_resolve(s->node.io, host, s->monitor_at.port, &s->monitor_at, 1, &found);
     if (!err && found)
         return host;
     monitor_failed(s, err ? err : E_NOENT);

@@ -77,7 +77,7 @@ static void find_large_files(struct msg *call)
     for (int i = 0; i < SEARCH_STEP && c->n_files < WRITE_BACK_FILES && !atomic_load(&c->stopping) &&
                     (o = store_next_open(c->disk->store, &c->at));
          i++)
-        c->n_files += log_large_unsynced(o->log, c->files + c->n_files, WRITE_BACK_FILES - c->n_files);
+        c->n_files += log_find_large_unsynced(o->log, c->files + c->n_files, WRITE_BACK_FILES - c->n_files);
     if (c->n_files > 0) {
         loop_post(c->flusher, call, write_back);
     } else if (o) {

@@ -156,7 +156,8 @@ static void cleaner_tick(struct timer *t)
     c->busy = o;
     c->task.bytes_per_second = rate > 0 ? rate : DBL_MAX;
     cleaning = clean_new(o->log, &range, map_bytes(c->store->disk), io_wall_ms(c->store->io));
-    clean_tune(cleaning, config_double(config, C_log_cleaner_io_buffer_load_factor), step_bytes(config));
+    clean_set_limits(cleaning, config_double(config, C_log_cleaner_io_buffer_load_factor),
+                     step_bytes(config));
     clean_task_start(&c->task, cleaning);
 }
 

@@ -151,8 +151,8 @@ static enum err piece_copy(struct store *st, struct directory_move *m)
     if (!err && bytes.len == 0)
         return log_skip_to(m->log, log_end(m->source->log), a.now_ms);
     if (!err) {
-        a.bytes = batches_whole(bytes_slice(&bytes));
-        err = log_begin_with(m->log, a.bytes, a.now_ms);
+        a.bytes = batches_trim_partial(bytes_slice(&bytes));
+        err = log_align_start_to_batch(m->log, a.bytes, a.now_ms);
     }
     if (!err) {
         err = log_append(m->log, &a);
@@ -175,7 +175,7 @@ static enum err placeholder_make(struct store *st, struct directory_move *m)
     enum err err;
 
     if (!m->placeholder) {
-        char *name = log_dir_name(st->io, log_name(m->source->log), "-future");
+        char *name = log_dir_unique_name(st->io, log_name(m->source->log), "-future");
 
         m->placeholder = path_join(st->heap, dir_path(st, m->dir), name);
         heap_free(st->heap, name);
@@ -308,7 +308,7 @@ static enum err move_begin(struct store *st, struct open_log *o, int dir)
     directory_move_cancel(st->moves, o);
     if (o->stored->dir == dir)
         return E_OK;
-    name = log_dir_name(st->io, log_name(o->log), "-future");
+    name = log_dir_unique_name(st->io, log_name(o->log), "-future");
     err = move_open(st, o, dir, name);
     heap_free(st->heap, name);
     if (!err)

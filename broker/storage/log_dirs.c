@@ -271,7 +271,7 @@ static void adopt_misplaced(const struct search *s, const struct misplaced *e)
         if (ids_has(partition_replicas(image_partition(e->topic, e->index)), s->node->id))
             report_directory_chosen(s->node, partition_id_of(e->topic, e->index), dir->meta.directory_id);
     } else if (!directory_move_take_back(st->moves, e->dir, e->name)) {
-        enum err err = log_dir_stray(st->io, dir->path, e->name);
+        enum err err = log_dir_mark_stray(st->io, dir->path, e->name);
 
         TRACE(st->io, partition_duplicate, dir->path, e->name, err_text(err));
     }

@@ -158,8 +158,8 @@ static void walk_begin(struct maintenance *m, const struct walk *walk)
 enum err maintenance_retain(struct maintenance *m, struct open_log *o)
 {
     int removed;
-    enum err err =
-        log_retain(o->log, io_wall_ms(m->store->io), m->store->ops->high_watermark(o->user), &removed);
+    enum err err = log_apply_retention(o->log, io_wall_ms(m->store->io),
+                                       m->store->ops->high_watermark(o->user), &removed);
 
     list_remove(&o->maintenance.to_retain);
     if (removed == RETAIN_STEP)

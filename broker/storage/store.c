@@ -268,7 +268,7 @@ static enum err files_open(struct store *st, struct open_log *o, bool new_copy,
 /* The directory belongs to another topic of the same name. It is renamed and left to the operator. This partition begins empty. */
 static enum err stray_set_aside(struct store *st, struct stored_partition *s)
 {
-    enum err err = log_dir_stray(st->io, path_of(st, s), name_of(s));
+    enum err err = log_dir_mark_stray(st->io, path_of(st, s), name_of(s));
 
     TRACE(st->io, partition_stray, path_of(st, s), name_of(s), err_text(err));
     s->recovery_point = 0;
@@ -514,7 +514,7 @@ void store_set_aside(struct store *st, const struct image_topic *topic, int32_t 
         log_abandon(s->open->log);
         open_log_free(st, s->open);
     }
-    err = log_dir_stray(st->io, path_of(st, s), name_of(s));
+    err = log_dir_mark_stray(st->io, path_of(st, s), name_of(s));
     if (err)
         TRACE(st->io, partition_not_set_aside, path_of(st, s), name_of(s), err_text(err));
     else

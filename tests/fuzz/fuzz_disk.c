@@ -98,7 +98,7 @@ static void use(struct log *log, struct heap *h)
     (void)(log_sync(&log, 1, LOG_SYNC_ALL) == E_OK);
     read_all(log);
     (void)(log_truncate(log, (log_start(log) + log_end(log)) / 2) == E_OK);
-    (void)(log_retain(log, 3000, log_end(log), &removed) == E_OK);
+    (void)(log_apply_retention(log, 3000, log_end(log), &removed) == E_OK);
     ASSERT(log_start(log) <= log_end(log));
     ASSERT(!log_directory(log)->offline);
 }

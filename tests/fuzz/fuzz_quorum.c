@@ -107,7 +107,7 @@ static enum err replay(struct quorum_files *d, struct image **image)
 
     entries_init(&log, io_heap(d->io));
     entries_restart(&log, 1, d->newest.offset);
-    err = quorum_files_entries(d, d->newest.epoch, &log);
+    err = quorum_files_read_entries(d, d->newest.epoch, &log);
     for (int i = 0; i < log.n && !err; i++)
         err = replay_batch(d, draft, log.v[i].batch);
     entries_drop(&log);

@@ -92,7 +92,7 @@ bool sim_call(struct sim *s, struct io *io, enum loop_kind kind, void (*fn)(stru
  * event and at the end. If it is NULL, the whole time passes. */
 bool sim_run(struct sim *s, bool (*until)(void *arg), void *arg, int64_t bound_ns);
 
-/* Disk faults. A "file call" is any function that io.h lists for DISK loops, except addr_find(). */
+/* Disk faults. A "file call" is any function that io.h lists for DISK loops, except addr_resolve(). */
 enum sim_fault { SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL };
 void sim_fail_at(struct sim *s, int node, int64_t nth,
                  enum sim_fault fault);                /* nth file call from now; 0: never */

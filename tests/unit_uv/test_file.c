@@ -300,7 +300,7 @@ TEST(file, kill_keeps_what_was_written)
     }
 }
 
-/* addr_find() resolves IPv4 and IPv6 loopback addresses, and fails for an invalid host name. */
+/* addr_resolve() resolves IPv4 and IPv6 loopback addresses, and fails for an invalid host name. */
 TEST(file, addresses)
 {
     static const uint8_t local[16] = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1};
@@ -308,11 +308,11 @@ TEST(file, addresses)
     int n;
 
     io = io_uv_new();
-    CHECK_OK(addr_find(io, "127.0.0.1", 9092, v, 4, &n));
+    CHECK_OK(addr_resolve(io, "127.0.0.1", 9092, v, 4, &n));
     CHECK(n == 1 && v[0].port == 9092 && memcmp(v[0].ip, local, 16) == 0);
-    CHECK_OK(addr_find(io, "::1", 9092, v, 4, &n));
+    CHECK_OK(addr_resolve(io, "::1", 9092, v, 4, &n));
     CHECK(n == 1 && v[0].ip[15] == 1 && v[0].ip[10] == 0);
-    CHECK(addr_find(io, "no-such-host.invalid", 1, v, 4, &n) != E_OK && n == 0);
+    CHECK(addr_resolve(io, "no-such-host.invalid", 1, v, 4, &n) != E_OK && n == 0);
     io_uv_drop(io);
 }
 

@@ -312,7 +312,7 @@ static void resume_reading(struct timer *t)
     client.buffers_left = -1;
     client.piece = 1 << 20;
     client.in_call = true;
-    sock_more(&client.s);
+    sock_resume_reading(&client.s);
     client.in_call = false;
 }
 
@@ -326,7 +326,7 @@ static void read_three(struct peer *p)
         p->got = 300; /* reuses the same buffer */
 }
 
-/* Reading pauses while get_buffer() returns an empty buffer, which blocks the sender. sock_more() resumes it without loss. */
+/* Reading pauses while get_buffer() returns an empty buffer, which blocks the sender. sock_resume_reading() resumes it without loss. */
 TEST(sock, empty_buffer_pauses_reading)
 {
     whole.mem = slice_of(pattern, sizeof(pattern));

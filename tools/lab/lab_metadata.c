@@ -110,7 +110,7 @@ static bool snapshot_write(struct lab *lab, const struct lab_node *n, const stru
     metadata_snapshot_start(&w, t->io, dir, (struct snapshot_id){image->offset + 1, image->epoch}, image,
                             &voters);
     while (!err && more)
-        err = metadata_snapshot_step(&w, &more);
+        err = metadata_snapshot_write_next(&w, &more);
     metadata_snapshot_end(&w);
     if (err)
         tool_fail(t, "%s: the metadata can't be written: %s", dir, err_text(err));

@@ -40,7 +40,7 @@ static int addr_node(const struct addr *a, int self)
                : -1;
 }
 
-enum err addr_from(struct io *io, const struct addr *to, struct addr *from)
+enum err addr_local_for_peer(struct io *io, const struct addr *to, struct addr *from)
 {
     *from = sim_addr(io->node, 0);
     return addr_node(to, io->node) < 0 ? E_NOENT : E_OK;
@@ -52,7 +52,7 @@ void host_name(struct io *io, char *to, size_t capacity)
 }
 
 /* Resolves IP addresses, "localhost" and "node<n>". */
-enum err addr_find(struct io *io, const char *host, uint16_t port, struct addr *v, int max, int *n)
+enum err addr_resolve(struct io *io, const char *host, uint16_t port, struct addr *v, int max, int *n)
 {
     struct in_addr a4;
     struct in6_addr a6;

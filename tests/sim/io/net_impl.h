@@ -97,7 +97,7 @@ void end_wake(struct end *e);
 void end_gone(struct end *e);
 void end_over(struct end *e, enum err why); /* cancels unsent outputs; `closed` follows */
 void end_kill(struct end *e, enum sim_crash how);
-void end_more(struct end *e); /* sock_more() */
+void end_more(struct end *e); /* sock_resume_reading() */
 void fill_kernel_buffer(
     struct end *e); /* copies queued outputs into the kernel buffer, unless the process is paused */
 

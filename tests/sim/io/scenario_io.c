@@ -101,7 +101,7 @@ static void peer_sent(struct out *out, enum err err)
     p->busy = false;
     if (err == E_OK && !p->closed) {
         p->got = 0;
-        sock_more(&p->sock);
+        sock_resume_reading(&p->sock);
     }
 }
 

@@ -34,7 +34,7 @@ void sock_send(struct sock *sock, struct out *out)
     fill_kernel_buffer(e);
 }
 
-void sock_more(struct sock *sock)
+void sock_resume_reading(struct sock *sock)
 {
     end_more(end_of(sock));
 }

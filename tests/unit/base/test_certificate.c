@@ -57,7 +57,7 @@ TEST(certificate, invalid_input_is_rejected)
     CHECK(!authority_issue(bytes_slice(&a.pem), "node", "IP:300.0.0.1", NOW_S, &a.key, &a.certificate));
     CHECK(!authority_issue(SLICE("nonsense"), "node", "DNS:a", NOW_S, &a.key, &a.certificate));
     CHECK(!authority_certificate(slice_of(a.pem.p, a.pem.len / 2), &a.trusted));
-    CHECK(!authority_secret(SLICE(""), "admin", secret));
+    CHECK(!authority_derive_secret(SLICE(""), "admin", secret));
     authority_drop(&a);
 }
 
@@ -68,11 +68,11 @@ TEST(certificate, secrets_derive_from_the_authority)
     uint8_t one[DIGEST_MAX], same[DIGEST_MAX], other[DIGEST_MAX], foreign[DIGEST_MAX];
     const size_t len = digest_len(DIGEST_SHA256);
 
-    CHECK(authority_secret(bytes_slice(&a.pem), "admin", one));
+    CHECK(authority_derive_secret(bytes_slice(&a.pem), "admin", one));
     bytes_add(&a.pem, "\n", 1); /* an editor may add a newline */
-    CHECK(authority_secret(bytes_slice(&a.pem), "admin", same));
-    CHECK(authority_secret(bytes_slice(&a.pem), "node", other));
-    CHECK(authority_secret(bytes_slice(&b.pem), "admin", foreign));
+    CHECK(authority_derive_secret(bytes_slice(&a.pem), "admin", same));
+    CHECK(authority_derive_secret(bytes_slice(&a.pem), "node", other));
+    CHECK(authority_derive_secret(bytes_slice(&b.pem), "admin", foreign));
     CHECK(memcmp(one, same, len) == 0);
     CHECK(memcmp(one, other, len) != 0 && memcmp(one, foreign, len) != 0);
     authority_drop(&a);

@@ -153,7 +153,7 @@ enum err clean_world_clean(struct clean_world *w, uint64_t map_bytes)
         err = clean_step(c, w->now_ms);
     while (err == E_BUSY);
     if (!err)
-        w->checkpoint = clean_reached(c);
+        w->checkpoint = clean_reached_offset(c);
     clean_drop(c);
     return err;
 }

@@ -59,7 +59,7 @@ static void expire_tombstones(struct loop *loop, void *arg)
             ;
         CHECK_OK(err);
         p[i] = *clean_progress(c);
-        w->checkpoint = clean_reached(c);
+        w->checkpoint = clean_reached_offset(c);
         clean_drop(c);
         clean_world_check(w, w->checkpoint, w->checkpoint);
     }
@@ -174,7 +174,7 @@ static void retention_during_compaction(struct loop *loop, void *arg)
     struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
     CHECK_EQ(clean_step(c, w->now_ms), E_BUSY);
     CHECK_OK(log_start_set(w->log, w->n - 1, w->n));
-    CHECK_OK(log_retain(w->log, w->now_ms, w->n, &removed));
+    CHECK_OK(log_apply_retention(w->log, w->now_ms, w->n, &removed));
     CHECK(removed > 0);
     enum err err;
     while ((err = clean_step(c, w->now_ms)) == E_BUSY)
@@ -463,7 +463,7 @@ static void retention_after_cleaning(struct loop *loop, void *arg)
     CHECK_OK(clean_world_clean(w, MAP_BYTES));
     w->config.cleanup_delete = true;
     w->config.retention_ms = 1000;
-    CHECK_OK(log_retain(w->log, w->now_ms + 2000, w->n, &removed));
+    CHECK_OK(log_apply_retention(w->log, w->now_ms + 2000, w->n, &removed));
     CHECK_EQ(log_start(w->log), w->n);
     CHECK_OK(clean_world_close(w));
 }

@@ -90,7 +90,8 @@ static void map_put(struct fixture *b, const char *key, int64_t offset)
 /* Compacts `in` into `out`. Returns false if the whole batch was removed. */
 static bool compact_batch(struct fixture *b, const struct batch_view *in, struct batch_view *out)
 {
-    struct clean_facts facts = {.obsolete = b->obsolete, .header_stays = clean_header_stays(&b->rules, in)};
+    struct clean_facts facts = {.obsolete = b->obsolete,
+                                .header_stays = clean_must_keep_header(&b->rules, in)};
     int32_t kept;
 
     b->out.len = 0;

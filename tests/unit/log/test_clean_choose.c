@@ -119,19 +119,19 @@ TEST(clean_choose, merged_segments_stay_within_the_limits)
     struct clean_segment far[] = {
         {.base = 0}, {.base = 10}, {.base = 1 + (int64_t)INT32_MAX}, {.base = 1LL << 40}};
 
-    CHECK_EQ(clean_group(&v, &c, 0, 40), 4);
-    CHECK_EQ(clean_group(&v, &c, 0, 25), 3);
+    CHECK_EQ(clean_count_mergeable(&v, &c, 0, 40), 4);
+    CHECK_EQ(clean_count_mergeable(&v, &c, 0, 25), 3);
     c.segment_bytes = 250;
-    CHECK_EQ(clean_group(&v, &c, 0, 40), 2);
-    CHECK_EQ(clean_group(&v, &c, 3, 40), 1);
+    CHECK_EQ(clean_count_mergeable(&v, &c, 0, 40), 2);
+    CHECK_EQ(clean_count_mergeable(&v, &c, 3, 40), 1);
     c.segment_bytes = 50;
-    CHECK_EQ(clean_group(&v, &c, 1, 40), 1);
+    CHECK_EQ(clean_count_mergeable(&v, &c, 1, 40), 1);
     c.segment_bytes = 1000;
     c.segment_index_bytes = 72;
-    CHECK_EQ(clean_group(&v, &c, 0, 40), 3);
+    CHECK_EQ(clean_count_mergeable(&v, &c, 0, 40), 3);
     c.segment_index_bytes = 1000;
     v = (struct clean_view){.segments = far, .n = 4, .log_end = 1LL << 40};
-    CHECK_EQ(clean_group(&v, &c, 0, 1LL << 40), 2);
+    CHECK_EQ(clean_count_mergeable(&v, &c, 0, 1LL << 40), 2);
 }
 
 /* At most CLEAN_GROUP_MAX segments are merged into one, however small they are, because a single step replaces them all. */
@@ -143,5 +143,5 @@ TEST(clean_choose, number_of_merged_segments_is_limited)
 
     for (uint32_t i = 0; i < v.n; i++)
         tiny[i].base = i;
-    CHECK_EQ(clean_group(&v, &c, 0, v.log_end), CLEAN_GROUP_MAX);
+    CHECK_EQ(clean_count_mergeable(&v, &c, 0, v.log_end), CLEAN_GROUP_MAX);
 }

@@ -197,12 +197,12 @@ static void clean(struct history *h, uint64_t steps)
     if (!range.due)
         return;
     c = clean_new(w->log, &range, test_random_below(&w->random, 2) ? SMALL_MAP : MAP_BYTES, w->now_ms);
-    clean_tune(c, 0.9, 1);
+    clean_set_limits(c, 0.9, 1);
     for (; steps > 0 && err == E_BUSY; steps--)
         err = clean_step(c, w->now_ms);
     if (err)
         return;
-    w->checkpoint = clean_reached(c);
+    w->checkpoint = clean_reached_offset(c);
     clean_drop(c);
     h->cleanings++;
     check(h);

@@ -457,7 +457,7 @@ static void start_retain_and_read(struct run *r)
     int removed;
 
     CHECK_OK(world_start(&r->w, r->io));
-    CHECK_OK(log_retain(r->w.log, world_time(BATCHES), log_end(r->w.log), &removed));
+    CHECK_OK(log_apply_retention(r->w.log, world_time(BATCHES), log_end(r->w.log), &removed));
     CHECK_EQ(removed, 0);
     check_readable(r);
     CHECK_OK(world_stop(&r->w));
@@ -577,7 +577,7 @@ static void retain_all(struct run *r)
 
     w->config.retention_ms = 1;
     CHECK_OK(world_start(w, r->io));
-    CHECK_OK(log_retain(w->log, world_time(BATCHES), log_end(w->log), &removed));
+    CHECK_OK(log_apply_retention(w->log, world_time(BATCHES), log_end(w->log), &removed));
     CHECK(removed > 2);
     CHECK_EQ(log_start(w->log), log_end(w->log));
     CHECK_OK(world_stop(w));

@@ -133,7 +133,7 @@ static void long_name(struct loop *loop, void *arg)
     (void)loop;
     memset(live, 't', 249);
     memcpy(live + 249, "-7", 3);
-    name = log_dir_name(io, live, "-delete");
+    name = log_dir_unique_name(io, live, "-delete");
     CHECK_EQ(strlen(name), 255);
     CHECK(log_dir_parse(name, &kind, &cut, &partition));
     CHECK(kind == LOG_DIR_DELETE && partition == 7);

@@ -148,18 +148,18 @@ static void retains(struct run *r)
 
     CHECK_OK(world_start(w, r->io));
     append_n(w, 100);
-    CHECK_OK(log_retain(w->log, 5000, log_end(w->log), &removed));
+    CHECK_OK(log_apply_retention(w->log, 5000, log_end(w->log), &removed));
     CHECK(removed > 2);
     CHECK(log_size(w->log) >= 4000 && log_size(w->log) < 6000);
     CHECK(log_start(w->log) > 0);
     world_verify(w);
     CHECK_OK(log_start_set(w->log, log_end(w->log), log_end(w->log)));
-    CHECK_OK(log_retain(w->log, 5000, log_end(w->log), &removed));
+    CHECK_OK(log_apply_retention(w->log, 5000, log_end(w->log), &removed));
     world_verify(w);
     w->config.retention_bytes = -1;
     w->config.retention_ms = 1000;
     append_n(w, 20);
-    CHECK_OK(log_retain(w->log, world_time(w->n) + 5000, log_end(w->log), &removed));
+    CHECK_OK(log_apply_retention(w->log, world_time(w->n) + 5000, log_end(w->log), &removed));
     CHECK_EQ(log_start(w->log), log_end(w->log));
     CHECK_EQ(log_size(w->log), 0);
     (void)log_env_run_due(w->env, INT64_MAX - 100000);

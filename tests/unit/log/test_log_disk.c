@@ -601,7 +601,7 @@ static void retain_on_full_disk(struct run *r)
         CHECK_OK(world_append(w));
     CHECK_OK(log_start_set(w->log, w->base[KEPT], log_end(w->log)));
     sim_fail_at(r->sim, 1, r->more, SIM_FULL);
-    err = log_retain(w->log, io_wall_ms(r->io), log_end(w->log), &removed);
+    err = log_apply_retention(w->log, io_wall_ms(r->io), log_end(w->log), &removed);
     sim_fail_at(r->sim, 1, 0, SIM_FULL);
     CHECK(err == E_OK || err == E_FULL || err == E_KAFKA_STORAGE_ERROR);
     CHECK_OK(log_sync(&w->log, 1, LOG_SYNC_ALL));

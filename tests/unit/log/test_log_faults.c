@@ -94,7 +94,7 @@ static enum err act_one(struct fault_run *r, struct io *io)
         return log_truncate(w->log, r->truncated_to);
     case OP_RETAIN:
         w->config.retention_bytes = 3000;
-        return log_retain(w->log, 5000, log_end(w->log), &removed);
+        return log_apply_retention(w->log, 5000, log_end(w->log), &removed);
     case OP_RESTART_AT:
         r->restart_offset = 1000;
         return log_restart_at(w->log, 1000, 5000);

@@ -190,7 +190,7 @@ static void roll_by_age_and_size(struct loop *loop, void *arg)
     CHECK_EQ(w->log->segments_n, LOG_SEGMENTS_MANY + 4);
 
     w->config.retention_ms = 0;
-    CHECK_OK(log_retain(w->log, log_end(w->log) * 10, log_end(w->log), &removed));
+    CHECK_OK(log_apply_retention(w->log, log_end(w->log) * 10, log_end(w->log), &removed));
     CHECK_EQ(log_size(w->log), 0);
     append_jumping(w->log, 5, (struct one){.now_ms = 6 * MINUTE_MS});
     CHECK_EQ(w->log->segments_n, 5);
@@ -276,7 +276,7 @@ static void delete_with_a_long_delay(struct loop *loop, void *arg)
     for (int round = 0; round < REMOVALS_MAX / SEGMENT_FILES / 100 + 3; round++) {
         append_jumping(w->log, 100, (struct one){0});
         CHECK_OK(log_start_set(w->log, log_end(w->log), log_end(w->log)));
-        CHECK_OK(log_retain(w->log, 0, log_end(w->log), &removed));
+        CHECK_OK(log_apply_retention(w->log, 0, log_end(w->log), &removed));
         (void)log_env_run_due(w->env, 0);
         CHECK(round > 0 || w->env->removals_n == removed * SEGMENT_FILES);
     }

@@ -60,7 +60,7 @@ static void do_step(struct history *h)
         break;
     case 4:
         w->config.retention_bytes = 8000;
-        CHECK_OK(log_retain(w->log, 5000, log_end(w->log), &removed));
+        CHECK_OK(log_apply_retention(w->log, 5000, log_end(w->log), &removed));
         break;
     case 12:
         world_replicated(w, w->hw +

@@ -247,14 +247,14 @@ TEST(producers, compaction_needs_the_last_batch_of_a_live_producer)
     fixture_open(&b);
     CHECK_OK(produce(&b, 5, 1, 0, 4));
     CHECK_OK(produce(&b, 5, 1, 4, 4));
-    CHECK(!producers_need(&b.p, 5, 1, 3, false));
-    CHECK(producers_need(&b.p, 5, 1, 7, false));
-    CHECK(!producers_need(&b.p, 6, 1, 7, false));
+    CHECK(!producers_need_batch(&b.p, 5, 1, 3, false));
+    CHECK(producers_need_batch(&b.p, 5, 1, 7, false));
+    CHECK(!producers_need_batch(&b.p, 6, 1, 7, false));
     struct producer_batch marker = batch_of(&b, 5, 2, -1, 1);
     marker.control = true;
     write_batch(&b, &marker);
-    CHECK(producers_need(&b.p, 5, 2, 8, true));
-    CHECK(!producers_need(&b.p, 5, 1, 7, false));
+    CHECK(producers_need_batch(&b.p, 5, 2, 8, true));
+    CHECK(!producers_need_batch(&b.p, 5, 1, 7, false));
     fixture_close(&b);
 }
 

@@ -1,4 +1,4 @@
-/* Checks that tail_torn() distinguishes a torn write from corruption, at every position in a batch. */
+/* Checks that tail_check_torn() distinguishes a torn write from corruption, at every position in a batch. */
 #include "log/torn.h"
 #include "metadata/batches.h"
 #include "tests/check.h"
@@ -24,11 +24,11 @@ static void run_tail_torn(struct loop *loop, void *arg)
     CHECK_OK(file_open(w->io, "log", 0, &f));
     int64_t size;
     CHECK_OK(file_size(f, &size));
-    CHECK_OK(tail_torn(io_heap(w->io), f, (int64_t)w->at[w->from], size, (int64_t)w->from, &w->torn));
+    CHECK_OK(tail_check_torn(io_heap(w->io), f, (int64_t)w->at[w->from], size, (int64_t)w->from, &w->torn));
     file_unref(f);
 }
 
-/* Writes these bytes to the file, and returns whether tail_torn() considers the batch torn. */
+/* Writes these bytes to the file, and returns whether tail_check_torn() considers the batch torn. */
 static bool torn(struct torn_world *w, const uint8_t *p, size_t len)
 {
     CHECK_OK(sim_file_put(w->sim, 1, "log", p, len));

@@ -20,7 +20,7 @@ static void run_event(struct core_world *w, const struct core_event *e)
     struct core_event stored = {.type = CORE_STORED};
     struct core_effects fx;
 
-    core_give(&w->core, e, w->now);
+    core_set_event(&w->core, e, w->now);
     while (core_step(&w->core, &fx)) {
         w->called = true;
         if (fx.n > 0)
@@ -59,7 +59,7 @@ static void begin(struct core_world *w)
     voters_batch(&at, &v, &a, &batch);
     entries_init(&disk.log, w->heap);
     CHECK_EQ(entries_read(&disk.log, bytes_slice(&batch), 0), E_EOF);
-    voters_log_take(&disk.voters, &v, 1);
+    voters_log_add(&disk.voters, &v, 1);
     arena_drop(&a);
     bytes_drop(&batch);
     core_load(&w->core, &disk);

@@ -217,7 +217,7 @@ static int checkpoints(struct observer_world *w, char newest[256])
     return c.n;
 }
 
-static void snapshots_written(struct observer_world *w)
+static void snapshots_on_written(struct observer_world *w)
 {
     w->settings.snapshot_bytes = 4000;
     CHECK(oworld_start(w));
@@ -235,7 +235,7 @@ TEST(observer, it_makes_its_own_snapshots)
     char newest[256];
 
     oworld_init(&w, 8);
-    snapshots_written(&w);
+    snapshots_on_written(&w);
     CHECK_EQ(checkpoints(&w, newest), 2);
     CHECK(quorum_view(w.quorum).log_start > 0);
     oworld_restart(&w);
@@ -250,7 +250,7 @@ TEST(observer, a_damaged_snapshot_is_skipped)
     char newest[256];
 
     oworld_init(&w, 9);
-    snapshots_written(&w);
+    snapshots_on_written(&w);
     CHECK(oworld_stop(&w));
     CHECK_EQ(checkpoints(&w, newest), 2);
     CHECK_OK(sim_file_flip(w.voter.sim, OBSERVER_NODE, newest, 300, 4));

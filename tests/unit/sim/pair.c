@@ -94,7 +94,7 @@ void pair_dial_now(struct loop *loop, void *arg)
 static void resume_reading(struct loop *loop, void *arg)
 {
     current_pair->read_max = BYTES + 1; /* one extra byte, so that the reader sees EOF */
-    sock_more(&current_pair->reader);
+    sock_resume_reading(&current_pair->reader);
 }
 
 void pair_begin(struct pair *p, uint64_t seed)

@@ -15,7 +15,7 @@ TEST(sim, bytes_arrive_in_order_then_eof)
         CHECK(p.sender_closed && p.sender_why == E_CANCELED);
         CHECK_EQ(p.n_got, BYTES);
         CHECK(p.n_got == BYTES && memcmp(p.bytes, p.got, BYTES) == 0);
-        CHECK(!p.reader_closed); /* its buffer was full, so it reads nothing until sock_more() */
+        CHECK(!p.reader_closed); /* its buffer was full, so it reads nothing until sock_resume_reading() */
         pair_resume_reading(&p);
         pair_run_ms(&p, 1000);
         CHECK(p.reader_closed && p.reader_why == E_EOF);

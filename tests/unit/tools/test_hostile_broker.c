@@ -65,7 +65,7 @@ static void yield(void *arg)
     int n;
 
     check_progress(r);
-    CHECK_OK(addr_find(r->tool.io, "node3", 1, &found, 1, &n));
+    CHECK_OK(addr_resolve(r->tool.io, "node3", 1, &found, 1, &n));
 }
 
 static void command_start(struct loop *loop, void *arg)

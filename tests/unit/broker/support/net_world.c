@@ -361,7 +361,7 @@ static void resume_run(struct loop *loop, void *arg)
     (void)loop;
     r->reads_nothing = false;
     if (!r->closed)
-        sock_more(&r->sock);
+        sock_resume_reading(&r->sock);
 }
 
 void raw_resume_reading(struct raw *r)

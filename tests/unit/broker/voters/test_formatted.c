@@ -41,7 +41,7 @@ static void write_voters(struct loop *loop, void *arg)
     CHECK_OK(formatted_write(k->io, DIR, "CONTROLLER", &f));
     CHECK_OK(metadata_snapshot_list_read(k->io, LOG, &list));
     CHECK_EQ(list.n, 0);
-    CHECK_OK(metadata_snapshot_keep(k->io, LOG, 1, &oldest));
+    CHECK_OK(metadata_snapshot_prune(k->io, LOG, 1, &oldest));
 }
 
 static void read_voters(struct loop *loop, void *arg)

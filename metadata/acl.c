@@ -240,18 +240,19 @@ static bool principal_eq(struct principal a, struct principal b)
     return slice_eq(a.name, b.name) && slice_eq(a.type, b.type);
 }
 
-static bool host_is(const struct image_acl *a, const uint8_t *ip)
+static bool host_matches(const struct image_acl *a, const uint8_t *ip)
 {
     return a->any_host || (a->host_known && memcmp(a->host, ip, sizeof(a->host)) == 0);
 }
 
 static bool acl_applies(const struct image_acl *a, const struct acl_question *q)
 {
-    return operation_covers(&a->acl, q->operation) && principal_eq(a->who, q->who) && host_is(a, q->ip);
+    return operation_covers(&a->acl, q->operation) && principal_eq(a->who, q->who) && host_matches(a, q->ip);
 }
 
 /* Checks the ACLs of one principal. Returns `result` unchanged if none of them applies. */
-static enum acl_result decide_for(const struct image *i, const struct acl_question *q, enum acl_result result)
+static enum acl_result decide_for_principal(const struct image *i, const struct acl_question *q,
+                                            enum acl_result result)
 {
     uint64_t hash = map_hash(SEED, q->who.name);
     const struct image_acl *a;
@@ -274,10 +275,10 @@ static const struct principal everybody = {.type = {.p = (uint8_t *)"User", .len
 enum acl_result acl_decide(const struct image *i, const struct acl_question *q)
 {
     struct acl_question all = *q;
-    enum acl_result result = decide_for(i, q, ACL_NO_MATCH);
+    enum acl_result result = decide_for_principal(i, q, ACL_NO_MATCH);
 
     all.who = everybody;
-    return result == ACL_DENIED ? result : decide_for(i, &all, result);
+    return result == ACL_DENIED ? result : decide_for_principal(i, &all, result);
 }
 
 bool acl_exists(const struct image *i, enum acl_resource type, struct slice name)
@@ -308,7 +309,7 @@ static bool is_denied(const struct image *i, const struct acl_question *q, struc
     return false;
 }
 
-static bool some_allowed(const struct image *i, const struct acl_question *q, struct principal who)
+static bool allows_some_resource(const struct image *i, const struct acl_question *q, struct principal who)
 {
     uint8_t head[HASH_BYTES + 1];
     struct acl_question asked = *q;
@@ -333,7 +334,7 @@ bool acl_allows_some(const struct image *i, const struct acl_question *q)
 
     if (is_denied(i, q, q->who, &all) || is_denied(i, q, everybody, &all))
         return false;
-    return some_allowed(i, q, q->who) || some_allowed(i, q, everybody);
+    return allows_some_resource(i, q, q->who) || allows_some_resource(i, q, everybody);
 }
 
 /* ---- filters ---- */
@@ -365,7 +366,7 @@ bool acl_matches(const struct acl_filter *f, const struct AccessControlEntryReco
            (f->permission == ACL_ANY_PERMISSION || f->permission == a->permission_type);
 }
 
-bool acl_known(const struct image *i, const struct AccessControlEntryRecord *r)
+bool acl_has_duplicate(const struct image *i, const struct AccessControlEntryRecord *r)
 {
     uint64_t hash = map_hash(SEED, principal_split(r->principal).name);
     const struct image_acl *a;

@@ -92,4 +92,4 @@ struct acl_filter {
 };
 bool acl_matches(const struct acl_filter *f, const struct AccessControlEntryRecord *a);
 /* Returns true if the image has an equal ACL. */
-bool acl_known(const struct image *i, const struct AccessControlEntryRecord *a);
+bool acl_has_duplicate(const struct image *i, const struct AccessControlEntryRecord *a);

@@ -8,8 +8,8 @@ enum {
     RECORD_OVERHEAD_MAX = 32    /* what a record without key and headers has beside its value */
 };
 
-static void build(const struct batch_place *at, const struct batch_record *v, int n, uint16_t attributes,
-                  struct codec_cache *codecs, struct bytes *out)
+static void build_batch(const struct batch_place *at, const struct batch_record *v, int n,
+                        uint16_t attributes, struct codec_cache *codecs, struct bytes *out)
 {
     struct batch_spec spec;
 
@@ -23,8 +23,8 @@ static void build(const struct batch_place *at, const struct batch_record *v, in
     batch_build(codecs, &spec, out);
 }
 
-void batches_data_packed(const struct batch_place *at, struct slice values, const size_t *ends, int n,
-                         struct codec_cache *codecs, struct arena *a, struct bytes *out)
+void batches_write_data_packed(const struct batch_place *at, struct slice values, const size_t *ends, int n,
+                               struct codec_cache *codecs, struct arena *a, struct bytes *out)
 {
     struct batch_record *v = arena_alloc(a, (size_t)n * sizeof(*v));
     size_t from = 0, longest = 0, start = out->len;
@@ -35,17 +35,17 @@ void batches_data_packed(const struct batch_place *at, struct slice values, cons
         if (v[i].value.len > longest)
             longest = v[i].value.len;
     }
-    build(at, v, n, 0, codecs, out);
+    build_batch(at, v, n, 0, codecs, out);
     if (codecs && out->len - start < longest + RECORD_OVERHEAD_MAX) {
         out->len = start;
-        build(at, v, n, 0, NULL, out);
+        build_batch(at, v, n, 0, NULL, out);
     }
 }
 
-void batches_data(const struct batch_place *at, struct slice values, const size_t *ends, int n,
-                  struct arena *a, struct bytes *out)
+void batches_write_data(const struct batch_place *at, struct slice values, const size_t *ends, int n,
+                        struct arena *a, struct bytes *out)
 {
-    batches_data_packed(at, values, ends, n, NULL, a, out);
+    batches_write_data_packed(at, values, ends, n, NULL, a, out);
 }
 
 struct control_record control_record_of(enum control_type type, const struct proto_type *t, int version,
@@ -63,8 +63,8 @@ struct control_record control_record_of(enum control_type type, const struct pro
     return r;
 }
 
-void batches_control(const struct batch_place *at, const struct control_record *v, int n, struct arena *a,
-                     struct bytes *out)
+void batches_write_control(const struct batch_place *at, const struct control_record *v, int n,
+                           struct arena *a, struct bytes *out)
 {
     struct batch_record *r = arena_alloc(a, (size_t)n * sizeof(*r));
 
@@ -76,7 +76,7 @@ void batches_control(const struct batch_place *at, const struct control_record *
         r[i].key = slice_of(key, 4);
         r[i].value = v[i].value;
     }
-    build(at, r, n, BATCH_CONTROL, NULL, out);
+    build_batch(at, r, n, BATCH_CONTROL, NULL, out);
 }
 
 static enum err read_control(const struct record *r, struct control_record *out)
@@ -123,7 +123,7 @@ static enum err read_records(struct record_iter *it, struct arena *a, struct bat
 }
 
 /* An uncompressed batch can't have more records than bytes. */
-static bool count_ok(const struct batch_view *v, bool packed)
+static bool is_record_count_valid(const struct batch_view *v, bool packed)
 {
     return v->count >= 0 && (packed ? v->count <= BATCHES_PACKED_MAX : (size_t)v->count <= v->len);
 }
@@ -148,7 +148,7 @@ enum err batches_read_packed(struct slice in, struct codec_cache *codecs, struct
     if (!batch_crc_ok(&v))
         return E_CORRUPT_MESSAGE;
     packed = batch_codec(&v) != CODEC_NONE;
-    if ((packed && (!codecs || v.attributes & BATCH_CONTROL)) || !count_ok(&v, packed))
+    if ((packed && (!codecs || v.attributes & BATCH_CONTROL)) || !is_record_count_valid(&v, packed))
         return E_MALFORMED;
     *out = (struct batch_content){.base_offset = v.base_offset,
                                   .last_offset = v.last_offset,

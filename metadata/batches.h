@@ -21,11 +21,11 @@ struct batch_place {
 };
 
 /* values: encoded records, one after the other; ends[i] is where the i-th ends. */
-void batches_data(const struct batch_place *at, struct slice values, const size_t *ends, int n,
-                  struct arena *a, struct bytes *out);
+void batches_write_data(const struct batch_place *at, struct slice values, const size_t *ends, int n,
+                        struct arena *a, struct bytes *out);
 /* The same, compressed with zstd, unless the batch would then be shorter than one of its records: Kafka refuses such a batch. */
-void batches_data_packed(const struct batch_place *at, struct slice values, const size_t *ends, int n,
-                         struct codec_cache *codecs, struct arena *a, struct bytes *out);
+void batches_write_data_packed(const struct batch_place *at, struct slice values, const size_t *ends, int n,
+                               struct codec_cache *codecs, struct arena *a, struct bytes *out);
 struct control_record {
     enum control_type type;
     struct slice value; /* the message, whose first field is its version */
@@ -33,8 +33,8 @@ struct control_record {
 /* Encodes a message as a control record. The value has no frame, because the message's first field is its version. */
 struct control_record control_record_of(enum control_type type, const struct proto_type *t, int version,
                                         const void *msg, struct arena *a);
-void batches_control(const struct batch_place *at, const struct control_record *v, int n, struct arena *a,
-                     struct bytes *out);
+void batches_write_control(const struct batch_place *at, const struct control_record *v, int n,
+                           struct arena *a, struct bytes *out);
 
 /* A decoded batch whose CRC has been checked. */
 struct batch_content {

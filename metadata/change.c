@@ -37,7 +37,7 @@ static struct ids single_id(struct ctl_out *o, int32_t id)
     return ids_copy(o->work, (struct ids){&id, 1});
 }
 
-static bool all_in(struct ids small, struct ids large)
+static bool is_subset(struct ids small, struct ids large)
 {
     for (int i = 0; i < small.n; i++)
         if (!ids_has(large, small.v[i]))
@@ -56,7 +56,7 @@ bool directories_recorded(const struct image *i)
     return image_feature(i, FEATURE_METADATA) >= METADATA_VERSION_DIRECTORIES;
 }
 
-struct uuid directory_for(const struct image *tip, int32_t broker)
+struct uuid directory_for_new_replica(const struct image *tip, int32_t broker)
 {
     const struct image_broker *b = image_broker(tip, broker);
 
@@ -65,9 +65,9 @@ struct uuid directory_for(const struct image *tip, int32_t broker)
     return directories_recorded(tip) ? DIR_UNASSIGNED : (struct uuid){{0}};
 }
 
-bool directory_online(const struct image_broker *b, struct uuid dir)
+bool directory_is_online(const struct image_broker *b, struct uuid dir)
 {
-    if (directory_reserved(&dir))
+    if (directory_is_reserved(&dir))
         return dir.b[15] != DIR_LOST;
     for (int i = 0; i < b->reg.dirs.n; i++)
         if (uuid_eq(b->reg.dirs.v[i], dir))
@@ -104,27 +104,27 @@ static const char *const throttles[] = {"leader.replication.throttled.replicas",
                                         "follower.replication.throttled.replicas"};
 
 /* Returns true if the setting is a list of replicas, as tools set it for a reassignment. "*" was set by an operator, and stays. */
-static bool names_replicas(const struct changer *c, const char *setting)
+static bool is_replica_list(const struct changer *c, const char *setting)
 {
     struct slice v = slice_trim(image_config(c->tip, CONFIG_TOPIC, c->topic->name, setting));
 
     return v.len > 0 && !slice_eq(v, SLICE("*"));
 }
 
-static int count_moving(const struct changer *c)
+static int count_throttled_reassignments(const struct changer *c)
 {
     struct image_partitions w = image_partitions_from(c->topic, 0);
     const struct image_partition *p;
     int n = 0;
 
-    if (!names_replicas(c, throttles[0]) && !names_replicas(c, throttles[1]))
+    if (!is_replica_list(c, throttles[0]) && !is_replica_list(c, throttles[1]))
         return 0;
     while ((p = image_partitions_next(&w)))
         n += p->n_adding + p->n_removing > 0;
     return n;
 }
 
-static bool is_moving(const struct record_partition *p)
+static bool is_reassigning(const struct record_partition *p)
 {
     return p->adding.n + p->removing.n > 0;
 }
@@ -132,11 +132,11 @@ static bool is_moving(const struct record_partition *p)
 /* When the topic's last reassignment ends, the controller removes the throttles, because the tool that set them may have exited. */
 static void remove_finished_throttles(struct changer *c, const struct change *ch)
 {
-    if (is_moving(&ch->old) == is_moving(&ch->now))
+    if (is_reassigning(&ch->old) == is_reassigning(&ch->now))
         return;
-    c->moving += is_moving(&ch->now) ? 1 : -1;
+    c->moving += is_reassigning(&ch->now) ? 1 : -1;
     for (int i = 0; i < 2 && c->moving == 0; i++)
-        if (names_replicas(c, throttles[i]))
+        if (is_replica_list(c, throttles[i]))
             ctl_emit(c->out, RECORD_CONFIG, false)->config =
                 (struct ConfigRecord){.resource_type = CONFIG_TOPIC,
                                       .resource_name = c->topic->name,
@@ -146,7 +146,7 @@ static void remove_finished_throttles(struct changer *c, const struct change *ch
 
 /* ---- the topic ---- */
 
-void changer_topic(struct changer *c, const struct image_topic *t)
+void changer_set_topic(struct changer *c, const struct image_topic *t)
 {
     const struct image_partition *first = image_partition(t, 0);
     int factor = first ? first->n_replicas : 1;
@@ -159,7 +159,7 @@ void changer_topic(struct changer *c, const struct image_topic *t)
         c->min_isr = factor;
     c->unclean_allowed =
         slice_is_true(topic_setting(c->tip, c->out->rules, t->name, "unclean.leader.election.enable"));
-    c->moving = count_moving(c);
+    c->moving = count_throttled_reassignments(c);
     c->durable = slice_is_true(topic_setting(c->tip, c->out->rules, t->name, "log.durable"));
 }
 
@@ -220,7 +220,7 @@ static void change_begin(struct changer *c, const struct image_partition *p, str
     ch->recovering = ch->old.recovering;
 }
 
-bool changer_open(struct changer *c, int32_t index, struct change *ch)
+bool changer_begin_change(struct changer *c, int32_t index, struct change *ch)
 {
     const struct image_partition *p = index < 0 ? NULL : image_partition(c->topic, index);
 
@@ -241,7 +241,7 @@ static void complete_reassignment(struct changer *c, struct change *ch)
         return;
     isr = ids_without(c->out, ch->isr, ch->removing);
     replicas = ids_without(c->out, ch->replicas, ch->removing);
-    if (isr.n == 0 || !all_in(ch->adding.n < ch->removing.n ? replicas : ch->adding, isr))
+    if (isr.n == 0 || !is_subset(ch->adding.n < ch->removing.n ? replicas : ch->adding, isr))
         return;
     ch->isr = isr;
     ch->replicas = replicas;
@@ -284,10 +284,10 @@ static bool replica_available(const struct changer *c, const struct change *ch, 
     if (id != c->added && (b->reg.fenced || b->reg.in_controlled_shutdown))
         return false;
     if (id == ch->dir_broker)
-        return directory_online(b, ch->dir);
+        return directory_is_online(b, ch->dir);
     for (int i = 0; i < ch->old.replicas.n; i++)
         if (ch->old.replicas.v[i] == id)
-            return directory_online(b, ch->old.dirs.v[i]);
+            return directory_is_online(b, ch->old.dirs.v[i]);
     return true; /* a new replica: its broker hasn't reported the directory yet */
 }
 
@@ -303,7 +303,7 @@ static bool last_leader_can_lead(const struct changer *c, const struct change *c
            ids_has(ch->replicas, ch->old.last_elr.v[0]) && replica_available(c, ch, ch->old.last_elr.v[0]);
 }
 
-static int32_t elect(const struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
+static int32_t elect_leader(const struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
 {
     *unclean = false;
     if (ch->election == ELECT_PREFERRED && ch->replicas.n && may_lead(c, ch, elr, ch->replicas.v[0]))
@@ -329,7 +329,7 @@ static void put_leader(struct changer *c, struct change *ch, struct record_parti
                        struct ids *elr)
 {
     bool unclean;
-    int32_t leader = elect(c, ch, *elr, &unclean);
+    int32_t leader = elect_leader(c, ch, *elr, &unclean);
 
     if (leader != ch->old.leader) {
         r->leader = leader;
@@ -343,12 +343,12 @@ static void put_leader(struct changer *c, struct change *ch, struct record_parti
         }
     }
     /* If a replica was removed, a new leader epoch notifies its broker. */
-    if (r->leader == LEADER_SAME && !all_in(ch->old.replicas, ch->replicas))
+    if (r->leader == LEADER_SAME && !is_subset(ch->old.replicas, ch->replicas))
         r->leader = ch->old.leader;
 }
 
 /* Sets *field if `want` differs from `old`. */
-static void put_ids(struct ids *field, struct ids want, struct ids old)
+static void put_ids_if_changed(struct ids *field, struct ids want, struct ids old)
 {
     if (!ids_equal(want, old))
         *field = want;
@@ -359,24 +359,24 @@ static void put_isr_and_elr(struct changer *c, struct change *ch, struct record_
 {
     if (r->isr.n >= 0 || (!c->elr && ch->isr.n > 0))
         elr = (struct ids){0};
-    put_ids(&r->elr, elr, ch->old.elr);
+    put_ids_if_changed(&r->elr, elr, ch->old.elr);
     /* Without ELR, the last in-sync replica stays in the ISR when its broker is fenced, so that only it may lead again. */
     if (r->isr.n < 0 && (ch->isr.n > 0 || c->elr))
-        put_ids(&r->isr, ch->isr, ch->old.isr);
+        put_ids_if_changed(&r->isr, ch->isr, ch->old.isr);
     if (c->elr && r->leader == NOBODY && ch->old.last_elr.n == 0 && ch->old.leader >= 0)
         r->last_elr = single_id(c->out, ch->old.leader);
     else if (r->leader >= 0 && ch->old.last_elr.n > 0)
         r->last_elr = (struct ids){0};
 }
 
-static struct uuid dir_of(const struct changer *c, const struct change *ch, int32_t id)
+static struct uuid replica_directory(const struct changer *c, const struct change *ch, int32_t id)
 {
     if (id == ch->dir_broker)
         return ch->dir;
     for (int i = 0; i < ch->old.replicas.n; i++)
         if (ch->old.replicas.v[i] == id)
             return ch->old.dirs.v[i];
-    return directory_for(c->tip, id);
+    return directory_for_new_replica(c->tip, id);
 }
 
 static void put_replicas_and_dirs(struct changer *c, struct change *ch, struct record_partition_change *r)
@@ -385,15 +385,15 @@ static void put_replicas_and_dirs(struct changer *c, struct change *ch, struct r
     bool same = ch->replicas.n == ch->old.dirs.n;
 
     for (int i = 0; i < ch->replicas.n; i++) {
-        dirs[i] = dir_of(c, ch, ch->replicas.v[i]);
+        dirs[i] = replica_directory(c, ch, ch->replicas.v[i]);
         same = same && uuid_eq(dirs[i], ch->old.dirs.v[i]);
     }
-    put_ids(&r->replicas, ch->replicas, ch->old.replicas);
+    put_ids_if_changed(&r->replicas, ch->replicas, ch->old.replicas);
     /* List the directories of new replicas, or Kafka treats them as unknown. */
     if (!same || r->replicas.n >= 0)
         r->dirs = (struct uuids){dirs, ch->replicas.n};
-    put_ids(&r->removing, ch->removing, ch->old.removing);
-    put_ids(&r->adding, ch->adding, ch->old.adding);
+    put_ids_if_changed(&r->removing, ch->removing, ch->old.removing);
+    put_ids_if_changed(&r->adding, ch->adding, ch->old.adding);
     if (ch->recovering != ch->old.recovering)
         r->recovering = ch->recovering;
 }
@@ -404,7 +404,7 @@ static bool changes_nothing(const struct record_partition_change *r)
            r->removing.n < 0 && r->adding.n < 0 && r->elr.n < 0 && r->last_elr.n < 0 && r->dirs.n < 0;
 }
 
-static void remember(struct changer *c, const struct change *ch)
+static void remember_new_state(struct changer *c, const struct change *ch)
 {
     struct seen *s = arena_alloc(c->out->work, sizeof(*s));
 
@@ -412,7 +412,7 @@ static void remember(struct changer *c, const struct change *ch)
     (void)map_put(&c->seen, seen_key(s->key, ch->now.topic, ch->now.index), s);
 }
 
-bool changer_put(struct changer *c, struct change *ch)
+bool changer_emit_change(struct changer *c, struct change *ch)
 {
     struct record_partition_change r = partition_unchanged(ch->old.topic, ch->old.index);
     struct ids elr;
@@ -426,11 +426,11 @@ bool changer_put(struct changer *c, struct change *ch)
     if (changes_nothing(&r))
         return false;
     partition_merge(&ch->now, &r);
-    ASSERT(partition_sound(&ch->now));
+    ASSERT(partition_is_valid(&ch->now));
     ctl_emit(c->out, RECORD_PARTITION_CHANGE, false)->partition_change = r;
     remove_finished_throttles(c, ch);
     if (c->remembers)
-        remember(c, ch);
+        remember_new_state(c, ch);
     return true;
 }
 
@@ -492,18 +492,19 @@ static void remove_from_isr(struct changer *c, const struct image_partition *p, 
         return;
     }
     ch.isr = ids_without(c->out, ch.isr, (struct ids){gone, 2});
-    (void)changer_put(c, &ch);
+    (void)changer_emit_change(c, &ch);
 }
 
-static bool walk(struct changer *c, struct walk *w, enum change_walk what, struct uuids dirs)
+static bool change_matching_partitions(struct changer *c, struct walk *w, enum change_walk what,
+                                       struct uuids dirs)
 {
     const struct image_partition *p;
 
-    walk_step(w, c->tip, c->out);
+    walk_resume(w, c->tip, c->out);
     while ((p = walk_next(w))) {
         if (!may_match_walk(c, p, what, dirs))
             continue;
-        changer_topic(c, w->topic);
+        changer_set_topic(c, w->topic);
         remove_from_isr(c, p, what, dirs);
     }
     return w->over;
@@ -511,10 +512,10 @@ static bool walk(struct changer *c, struct walk *w, enum change_walk what, struc
 
 bool changer_walk(struct changer *c, struct walk *w, enum change_walk what)
 {
-    return walk(c, w, what, (struct uuids){0});
+    return change_matching_partitions(c, w, what, (struct uuids){0});
 }
 
 bool changer_walk_dirs(struct changer *c, struct walk *w, struct uuids dirs)
 {
-    return dirs.n == 0 || walk(c, w, WALK_ISR, dirs);
+    return dirs.n == 0 || change_matching_partitions(c, w, WALK_ISR, dirs);
 }

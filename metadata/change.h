@@ -1,9 +1,9 @@
 /* Changes one partition: its ISR, ELR, leader, replicas and directories. Every decision that changes a partition
  * uses this, so the rules of leader election are in one place (KIP-966 and KIP-455).
  *
- *   changer_init ─► changer_topic ─► changer_open ─► set the new values in `struct change` ─► changer_put
+ *   changer_init ─► changer_set_topic ─► changer_begin_change ─► set the new values in `struct change` ─► changer_emit_change
  *
- * changer_put() writes one record, or none if nothing has changed.
+ * changer_emit_change() writes one record, or none if nothing has changed.
  *
  * A replica may lead if it is in the ISR (or in the ELR, if the ISR is empty), its broker is active and its
  * directory is online. A leader stays as long as it may lead, except in a preferred election.
@@ -14,7 +14,7 @@
  *
  * Memory: the lists in a record aren't copies. They belong to the tip, the request or the decision's work
  *         arena.
- * Always: after changer_put(), ISR and ELR are subsets of the replicas and don't overlap; the leader is in the
+ * Always: after changer_emit_change(), ISR and ELR are subsets of the replicas and don't overlap; the leader is in the
  *         ISR, or -1. */
 #pragma once
 #include "base/map.h"
@@ -62,16 +62,16 @@ struct change {
     struct uuid dir;
     int32_t
         emptied; /* this broker copies its replica again, so the replica isn't eligible any more; or NOBODY */
-    struct record_partition now; /* the result of changer_put() */
+    struct record_partition now; /* the result of changer_emit_change() */
 };
 
 /* remembers: set it if the decision may change a partition twice. */
 void changer_init(struct changer *c, const struct image *tip, struct ctl_out *o, bool remembers);
 void changer_end(struct changer *c);
-void changer_topic(struct changer *c, const struct image_topic *t);
-bool changer_open(struct changer *c, int32_t index, struct change *ch); /* false: no such partition */
+void changer_set_topic(struct changer *c, const struct image_topic *t);
+bool changer_begin_change(struct changer *c, int32_t index, struct change *ch); /* false: no such partition */
 /* Completes a reassignment if possible, elects a leader, and writes the record. false: nothing has changed. */
-bool changer_put(struct changer *c, struct change *ch);
+bool changer_emit_change(struct changer *c, struct change *ch);
 
 /* Selects the partitions that changer_walk() changes. The walk removes the brokers c->removed and c->unclean from their ISR and ELR,
  * and elects leaders. */
@@ -92,8 +92,8 @@ struct ids ids_copy(struct arena *a, struct ids v);
 bool directories_recorded(const struct image *i);
 /* The directory of a new replica: known if the broker has only one; else DIR_UNASSIGNED until the broker reports it. */
 extern const struct uuid DIR_UNASSIGNED;
-struct uuid directory_for(const struct image *tip, int32_t broker);
-bool directory_online(const struct image_broker *b, struct uuid dir);
+struct uuid directory_for_new_replica(const struct image *tip, int32_t broker);
+bool directory_is_online(const struct image_broker *b, struct uuid dir);
 
 /* Returns a topic's setting from the first source that has it: the topic, this node's dynamic settings, the default of all brokers,
  * this node's static settings, Kafka's default. */

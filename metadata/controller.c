@@ -79,7 +79,7 @@ struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const 
 
 void ctl_drop(struct controller *c)
 {
-    ASSERT(ctl_idle(c));
+    ASSERT(ctl_is_idle(c));
     image_unref(c->tip, &c->free_list);
     image_unref(c->image, &c->free_list);
     free_list_drain(&c->free_list);
@@ -110,23 +110,23 @@ const struct image *ctl_tip(const struct controller *c)
     return c->tip;
 }
 
-bool ctl_idle(const struct controller *c)
+bool ctl_is_idle(const struct controller *c)
 {
     return list_empty(&c->waiting) && list_empty(&c->held) && !c->current && c->n_flight == 0;
 }
 
-static bool invariant(const struct controller *c)
+static bool invariant_holds(const struct controller *c)
 {
     const struct image *last =
         c->n_flight ? c->flight[(c->first + c->n_flight - 1) % CTL_FLIGHT_MAX].image : c->image;
 
-    if (!c->leads && !ctl_idle(c))
+    if (!c->leads && !ctl_is_idle(c))
         return false;
     return c->tip == last && c->tip->sealed &&
            (c->n_flight || !c->leads || c->committed == c->next_offset - 1);
 }
 
-static void replace(struct controller *c, struct image **at, struct image *by)
+static void replace_image(struct controller *c, struct image **at, struct image *by)
 {
     image_unref(*at, &c->free_list);
     *at = by;
@@ -134,24 +134,24 @@ static void replace(struct controller *c, struct image **at, struct image *by)
 
 /* ---- the committed log ---- */
 
-void ctl_load(struct controller *c, struct image *image)
+void ctl_load_image(struct controller *c, struct image *image)
 {
-    ASSERT(ctl_idle(c) && !c->leads);
+    ASSERT(ctl_is_idle(c) && !c->leads);
     c->committed = image->offset;
-    replace(c, &c->image, image);
-    replace(c, &c->tip, image_ref(image));
+    replace_image(c, &c->image, image);
+    replace_image(c, &c->tip, image_ref(image));
 }
 
-void ctl_lead(struct controller *c, int32_t epoch, int64_t next_offset)
+void ctl_become_leader(struct controller *c, int32_t epoch, int64_t next_offset)
 {
-    ASSERT(ctl_idle(c));
+    ASSERT(ctl_is_idle(c));
     c->leads = true;
     c->epoch = epoch;
     c->next_offset = next_offset;
     c->committed = next_offset - 1;
 }
 
-void ctl_skip(struct controller *c, int64_t next_offset)
+void ctl_skip_control_batch(struct controller *c, int64_t next_offset)
 {
     int64_t skipped = next_offset - c->next_offset;
 
@@ -167,10 +167,10 @@ void ctl_skip(struct controller *c, int64_t next_offset)
     c->next_offset = next_offset;
     if (c->n_flight == 0)
         c->committed = next_offset - 1;
-    ASSERT(invariant(c));
+    ASSERT(invariant_holds(c));
 }
 
-static void fail_all(struct list *requests)
+static void fail_all_requests(struct list *requests)
 {
     while (!list_empty(requests)) {
         struct ctl_request *r = list_first(requests, struct ctl_request, link);
@@ -187,7 +187,7 @@ static void open_batch_clear(struct open_batch *f)
     f->n = 0;
 }
 
-void ctl_lost(struct controller *c)
+void ctl_on_leadership_lost(struct controller *c)
 {
     struct list failed;
 
@@ -206,26 +206,26 @@ void ctl_lost(struct controller *c)
         c->flight[c->first].busy = false;
         c->first = (c->first + 1) % CTL_FLIGHT_MAX;
     }
-    replace(c, &c->tip, image_ref(c->image));
+    replace_image(c, &c->tip, image_ref(c->image));
     arena_reset(&c->work);
-    fail_all(&failed);
-    ASSERT(invariant(c));
+    fail_all_requests(&failed);
+    ASSERT(invariant_holds(c));
 }
 
-enum err ctl_follow(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX])
+enum err ctl_replay_batch(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX])
 {
     struct image *draft = image_draft(c->image, &c->free_list);
     enum err err;
 
     ASSERT(!c->leads);
-    err = image_follow(draft, &c->free_list, batch, &c->work, why);
+    err = image_replay_batch(draft, &c->free_list, batch, &c->work, why);
     image_seal(draft);
     if (err) {
         image_unref(draft, &c->free_list);
     } else {
         c->committed = draft->offset;
-        replace(c, &c->image, draft);
-        replace(c, &c->tip, image_ref(draft));
+        replace_image(c, &c->image, draft);
+        replace_image(c, &c->tip, image_ref(draft));
     }
     arena_reset(&c->work);
     return err;
@@ -279,7 +279,7 @@ static const struct image *newest_image(const struct controller *c)
 }
 
 /* Runs the next step of the current decision on the newest state. Its records wait in c->out. */
-static void decide_step(struct controller *c)
+static void continue_decision(struct controller *c)
 {
     struct ctl_request *r = c->current;
 
@@ -301,7 +301,8 @@ static void decide_step(struct controller *c)
 }
 
 /* The client's quota controller_mutation_rate. NULL: it has none. */
-static struct quota_spending *spending_of(struct controller *c, const struct ctl_request *r, int64_t now_ms)
+static struct quota_spending *client_mutation_quota(struct controller *c, const struct ctl_request *r,
+                                                    int64_t now_ms)
 {
     struct quota_limit limit;
 
@@ -314,7 +315,7 @@ static struct quota_spending *spending_of(struct controller *c, const struct ctl
     return &c->spending;
 }
 
-static void decide_next(struct controller *c, int64_t now_ms)
+static void begin_next_decision(struct controller *c, int64_t now_ms)
 {
     struct ctl_request *r = list_first(&c->waiting, struct ctl_request, link);
 
@@ -325,15 +326,15 @@ static void decide_next(struct controller *c, int64_t now_ms)
                               .work = &c->work,
                               .now_ms = now_ms,
                               .version = r->version,
-                              .quota = spending_of(c, r, now_ms)};
+                              .quota = client_mutation_quota(c, r, now_ms)};
     c->at = c->written = 0;
     r->err = E_OK;
     c->ops->random(c->arg, c->out.seed);
-    decide_step(c);
+    continue_decision(c);
 }
 
 /* A transaction shows all of its records at once, so they may be in different batches. */
-static bool glued(const struct controller *c, int i)
+static bool is_glued_to_previous(const struct controller *c, int i)
 {
     return c->out.records.v[i].glued && !c->begun;
 }
@@ -344,12 +345,12 @@ static int records_that_fit(const struct controller *c, int max)
     int left = c->out.records.n - c->at;
     int n = left < max ? left : max;
 
-    while (n > 0 && n < left && glued(c, c->at + n))
+    while (n > 0 && n < left && is_glued_to_previous(c, c->at + n))
         n--;
     return n;
 }
 
-static void fill_record(struct controller *c, const struct meta_record *r, int64_t now_ms)
+static void add_record_to_batch(struct controller *c, const struct meta_record *r, int64_t now_ms)
 {
     struct open_batch *f = &c->open_batch;
 
@@ -358,7 +359,8 @@ static void fill_record(struct controller *c, const struct meta_record *r, int64
         f->draft = image_draft(c->tip, &c->free_list);
     f->draft->epoch = c->epoch;
     f->draft->append_ms = now_ms;
-    ASSERT(!image_refuses(f->draft, r, &c->work)); /* such a record would stop every node at every start */
+    ASSERT(
+        !image_check_record(f->draft, r, &c->work)); /* such a record would stop every node at every start */
     image_replay(f->draft, &c->free_list, r);
     record_encode(r, &f->values);
     f->ends[f->n] = f->values.len;
@@ -367,20 +369,20 @@ static void fill_record(struct controller *c, const struct meta_record *r, int64
 
 /* Returns true if the batch is full. Its size is limited because voters receive nothing else from the leader while it is sent. During a
  * very large batch they would consider the leader dead. */
-static bool batch_full(const struct controller *c)
+static bool is_batch_full(const struct controller *c)
 {
     return c->open_batch.n == CTL_BATCH_MAX || c->open_batch.values.len >= CTL_BATCH_BYTES;
 }
 
 /* Puts up to n records into the batch until it is full, and returns how many. Glued records stay together. So do all
  * records of a decision that must apply as a whole and isn't a transaction. */
-static int fill(struct controller *c, int n, int64_t now_ms)
+static int fill_batch(struct controller *c, int n, int64_t now_ms)
 {
     bool whole = c->out.together && !c->begun;
     int i = 0;
 
-    while (i < n && (whole || !batch_full(c) || glued(c, c->at + i)))
-        fill_record(c, &c->out.records.v[c->at + i++].record, now_ms);
+    while (i < n && (whole || !is_batch_full(c) || is_glued_to_previous(c, c->at + i)))
+        add_record_to_batch(c, &c->out.records.v[c->at + i++].record, now_ms);
     c->at += i;
     c->written += i;
     return i;
@@ -395,11 +397,11 @@ static void abort_inherited_transaction(struct controller *c, int64_t now_ms)
                             .abort_transaction.reason = SLICE("its controller doesn't lead any more")};
 
     if (!c->current && newest_image(c)->before)
-        fill_record(c, &r, now_ms);
+        add_record_to_batch(c, &r, now_ms);
 }
 
 /* Returns true if the records of the current step don't fit into the batch. */
-static bool too_large(struct controller *c)
+static bool exceeds_batch(struct controller *c)
 {
     struct bytes b;
     bool over = c->out.records.n > CTL_BATCH_MAX - c->open_batch.n;
@@ -415,30 +417,31 @@ static bool too_large(struct controller *c)
 
 /* Before a decision's first record: begins a transaction if all its records must apply together and don't fit into
  * the batch. */
-static void begin_if_large(struct controller *c, int64_t now_ms)
+static void begin_transaction_if_large(struct controller *c, int64_t now_ms)
 {
     struct meta_record r = {.type = RECORD_BEGIN_TRANSACTION};
 
-    if (!c->out.together || c->begun || c->written || !c->out.records.n || (!c->out.more && !too_large(c)) ||
+    if (!c->out.together || c->begun || c->written || !c->out.records.n ||
+        (!c->out.more && !exceeds_batch(c)) ||
         image_feature(newest_image(c), FEATURE_METADATA) < METADATA_VERSION_BEGIN_END)
         return;
     r.begin_transaction.name = SLICE(c->out.together);
-    fill_record(c, &r, now_ms);
+    add_record_to_batch(c, &r, now_ms);
     c->begun = true;
 }
 
-static void end_if_begun(struct controller *c, int64_t now_ms)
+static void end_transaction_if_begun(struct controller *c, int64_t now_ms)
 {
     struct meta_record end = {.type = RECORD_END_TRANSACTION};
     struct meta_record abort = {.type = RECORD_ABORT_TRANSACTION,
                                 .abort_transaction.reason = SLICE("its request needs too much memory")};
 
     if (c->begun)
-        fill_record(c, c->current->err ? &abort : &end, now_ms);
+        add_record_to_batch(c, c->current->err ? &abort : &end, now_ms);
     c->begun = false;
 }
 
-static void propose(struct controller *c, int64_t now_ms)
+static void propose_batch(struct controller *c, int64_t now_ms)
 {
     struct open_batch *f = &c->open_batch;
     struct ctl_batch *b = &c->flight[(c->first + c->n_flight) % CTL_FLIGHT_MAX];
@@ -454,9 +457,9 @@ static void propose(struct controller *c, int64_t now_ms)
     b->image = f->draft;
     b->bytes.len = 0;
     arena_init(&a, c->heap, SIZE_MAX);
-    batches_data(&at, bytes_slice(&f->values), f->ends, f->n, &a, &b->bytes);
+    batches_write_data(&at, bytes_slice(&f->values), f->ends, f->n, &a, &b->bytes);
     arena_drop(&a);
-    replace(c, &c->tip, image_ref(f->draft));
+    replace_image(c, &c->tip, image_ref(f->draft));
     c->next_offset += f->n;
     open_batch_clear(f);
     c->n_flight++;
@@ -464,24 +467,24 @@ static void propose(struct controller *c, int64_t now_ms)
 }
 
 /* Decides requests and fills the batch, up to the work limit of one turn. Returns true if the batch is full. */
-static bool decide_turn(struct controller *c, int64_t now_ms)
+static bool decide_and_fill_batch(struct controller *c, int64_t now_ms)
 {
     int work = 0;
 
     for (int i = 0; i < DECISIONS_MAX && work < CTL_STEP_MAX; i++) {
         int n;
 
-        if (batch_full(c))
+        if (is_batch_full(c))
             return true;
         if (!c->current) {
             if (list_empty(&c->waiting))
                 return false;
-            decide_next(c, now_ms);
+            begin_next_decision(c, now_ms);
             work += c->current->cost;
         } else if (c->at == c->out.records.n && c->out.more) {
-            decide_step(c);
+            continue_decision(c);
         }
-        begin_if_large(c, now_ms);
+        begin_transaction_if_large(c, now_ms);
         n = records_that_fit(c, c->open_batch.n + CTL_STEP_MAX < CTL_BATCH_MAX
                                     ? CTL_STEP_MAX
                                     : CTL_BATCH_MAX - c->open_batch.n);
@@ -489,35 +492,35 @@ static bool decide_turn(struct controller *c, int64_t now_ms)
             n = records_that_fit(c, CTL_BATCH_MAX - c->open_batch.n);
         ASSERT(n > 0 || c->open_batch.n > 0 ||
                c->out.records.n == c->at); /* otherwise the glued records fit into no batch */
-        n = fill(c, n, now_ms);
+        n = fill_batch(c, n, now_ms);
         if (n == 0 && c->at < c->out.records.n)
             return true;
         work += n + c->out.cost;
         if (c->at < c->out.records.n || c->out.more || (c->begun && c->open_batch.n == CTL_BATCH_MAX))
             continue;
-        end_if_begun(c, now_ms);
+        end_transaction_if_begun(c, now_ms);
         hold_response(c, c->current, c->next_offset + c->open_batch.n - 1);
         c->current = NULL;
     }
-    return batch_full(c);
+    return is_batch_full(c);
 }
 
-bool ctl_turn(struct controller *c, int64_t now_ms)
+bool ctl_decide_waiting(struct controller *c, int64_t now_ms)
 {
     bool full;
 
     if (!c->leads || c->n_flight == CTL_FLIGHT_MAX)
         return false;
     abort_inherited_transaction(c, now_ms);
-    full = decide_turn(c, now_ms);
+    full = decide_and_fill_batch(c, now_ms);
     if (c->open_batch.draft && (full || !c->current))
-        propose(c, now_ms);
+        propose_batch(c, now_ms);
     release_responses(c);
-    ASSERT(invariant(c));
+    ASSERT(invariant_holds(c));
     return c->n_flight < CTL_FLIGHT_MAX && (c->current || !list_empty(&c->waiting));
 }
 
-bool ctl_committed(struct controller *c, int64_t offset)
+bool ctl_on_committed(struct controller *c, int64_t offset)
 {
     struct image *before = image_ref(ctl_image(c));
     bool moved;
@@ -526,7 +529,7 @@ bool ctl_committed(struct controller *c, int64_t offset)
         struct ctl_batch *b = &c->flight[c->first];
 
         c->committed = b->last_offset;
-        replace(c, &c->image, b->image);
+        replace_image(c, &c->image, b->image);
         b->busy = false;
         c->first = (c->first + 1) % CTL_FLIGHT_MAX;
         c->n_flight--;
@@ -536,6 +539,6 @@ bool ctl_committed(struct controller *c, int64_t offset)
     if (c->n_flight == 0 && c->leads)
         c->committed = c->next_offset - 1; /* only control batches can follow our last batch */
     release_responses(c);
-    ASSERT(invariant(c));
+    ASSERT(invariant_holds(c));
     return moved;
 }

@@ -1,6 +1,6 @@
 /* The controller as a pure state machine: requests go in, record batches and responses come out.
  *
- *   ctl_submit ─► waiting ─► ctl_turn: decide, replay on the tip, ─► in flight ─► ctl_committed:
+ *   ctl_submit ─► waiting ─► ctl_decide_waiting: decide, replay on the tip, ─► in flight ─► ctl_on_committed:
  *                            propose at most 1,000 records                        move the image, send responses
  *
  * 1. `image` is the committed metadata. `tip` is `image` plus all batches in flight plus the draft being written.
@@ -19,7 +19,7 @@
  * 7. When leadership is lost, the tip falls back to `image`, and all waiting requests end with E_NOT_CONTROLLER.
  * 8. The requests of nodes are decided before those of clients, each kind in the order of its arrival.
  *
- * Loop:   the control loop. Callbacks run inside ctl_turn(), ctl_committed() and ctl_lost(). They may call
+ * Loop:   the control loop. Callbacks run inside ctl_decide_waiting(), ctl_on_committed() and ctl_on_leadership_lost(). They may call
  *         ctl_submit(), nothing else of this file.
  * Memory: requests are embedded in their owners and lent, with in, out and arena, until `done`. */
 #pragma once
@@ -106,7 +106,7 @@ static inline bool ctl_pause(struct ctl_out *o)
 /* Appends a zeroed record, valid until the next call. glued: it must be in the same batch as the previous record. */
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued);
 uint64_t ctl_random(struct ctl_out *o);
-struct uuid ctl_uuid(struct ctl_out *o);
+struct uuid ctl_random_uuid(struct ctl_out *o);
 
 /* Reads `tip` and `in` (a generated request), writes `out` (its response, with defaults) and records. Pure. */
 typedef void (*ctl_decide_fn)(const struct image *tip, const void *in, void *out, struct ctl_out *o);
@@ -141,7 +141,7 @@ struct ctl_batch {
 };
 
 struct ctl_ops {
-    /* Starts making the batch durable; its bytes are lent until ctl_committed() or ctl_lost(). */
+    /* Starts making the batch durable; its bytes are lent until ctl_on_committed() or ctl_on_leadership_lost(). */
     void (*propose)(void *arg, struct ctl_batch *b);
     void (*random)(void *arg, uint8_t seed[16]);
     void (*no_memory)(void *arg); /* a request was refused for lack of memory; may be NULL */
@@ -150,20 +150,20 @@ struct ctl_ops {
 struct controller;
 struct controller *ctl_new(struct heap *h, const struct ctl_rules *rules, const struct ctl_ops *ops,
                            void *arg);
-void ctl_drop(struct controller *c);                   /* only while ctl_idle() */
-struct free_list *ctl_free_list(struct controller *c); /* step it when idle: free_list_step(…, 1000) */
+void ctl_drop(struct controller *c);                   /* only while ctl_is_idle() */
+struct free_list *ctl_free_list(struct controller *c); /* step it when idle: free_list_free_some(…, 1000) */
 
-/* The committed image, without an open transaction; held by the controller until the next commit. Empty before ctl_load(). */
+/* The committed image, without an open transaction; held by the controller until the next commit. Empty before ctl_load_image(). */
 struct image *ctl_image(const struct controller *c);
 const struct image *ctl_tip(const struct controller *c);
 
 /* Sets the image when the node starts; takes over the reference. */
-void ctl_load(struct controller *c, struct image *image);
+void ctl_load_image(struct controller *c, struct image *image);
 /* This node leads now, and the next record gets `next_offset`. */
-void ctl_lead(struct controller *c, int32_t epoch, int64_t next_offset);
+void ctl_become_leader(struct controller *c, int32_t epoch, int64_t next_offset);
 /* The quorum has appended a control batch: the next record gets this offset. Not inside a callback. */
-void ctl_skip(struct controller *c, int64_t next_offset);
-void ctl_lost(struct controller *c);
+void ctl_skip_control_batch(struct controller *c, int64_t next_offset);
+void ctl_on_leadership_lost(struct controller *c);
 
 void ctl_submit(struct controller *c,
                 struct ctl_request *r); /* done may run inside if this node doesn't lead */
@@ -171,14 +171,14 @@ void ctl_submit(struct controller *c,
  * decision is still in progress, and `done` will run. */
 bool ctl_cancel(struct controller *c, struct ctl_request *r);
 /* Decides waiting requests and proposes at most one batch. true: call again in another turn of the loop. */
-bool ctl_turn(struct controller *c, int64_t now_ms);
+bool ctl_decide_waiting(struct controller *c, int64_t now_ms);
 /* Everything up to `offset` has committed; responses are sent. true: ctl_image() has changed, publish it. */
-bool ctl_committed(struct controller *c, int64_t offset);
+bool ctl_on_committed(struct controller *c, int64_t offset);
 /* A transaction is open, so ctl_image() lacks some of what has committed. */
 bool ctl_in_transaction(const struct controller *c);
 /* A batch of another leader has committed; ctl_image() may have changed. After an error it hasn't. */
-enum err ctl_follow(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX]);
-bool ctl_idle(const struct controller *c); /* no request waits, no batch is in flight */
+enum err ctl_replay_batch(struct controller *c, struct slice batch, char why[REFUSAL_TEXT_MAX]);
+bool ctl_is_idle(const struct controller *c); /* no request waits, no batch is in flight */
 
 /* ---- Decisions (decide_*.c): `in` and `out` are the generated structs of that API ----
  * The caller has authorized every resource, and responds itself for those that aren't allowed. */
@@ -196,7 +196,8 @@ struct UpdateFeaturesRequest;
 struct UpdateFeaturesResponse;
 /* Returns true if the request has set kraft.version. It isn't complete before the quorum has raised its own
  * level too. */
-bool features_kraft(const struct UpdateFeaturesRequest *req, const struct UpdateFeaturesResponse *resp);
+bool features_raised_kraft_version(const struct UpdateFeaturesRequest *req,
+                                   const struct UpdateFeaturesResponse *resp);
 void decide_allocate_producer_ids(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_unregister_broker(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_controller_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o);
@@ -210,14 +211,14 @@ void decide_list_reassignments(const struct image *tip, const void *in, void *ou
 /* A registration with what the active controller knows of the broker from its connections; this isn't in the image. */
 struct broker_registration {
     const struct BrokerRegistrationRequest *request;
-    /* The registered process still has a liveness connection and a session. If broker_returns() is true, that process was asked to
+    /* The registered process still has a liveness connection and a session. If broker_is_restarted() is true, that process was asked to
      * reconnect, and this field shows whether it did. */
     bool connected;
     bool session; /* it has a session, with or without a connection */
 };
 void decide_broker_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 /* Returns true if a new process registers with a log directory of the registered one. */
-bool broker_returns(const struct image_broker *old, const struct BrokerRegistrationRequest *req);
+bool broker_is_restarted(const struct image_broker *old, const struct BrokerRegistrationRequest *req);
 
 /* A heartbeat. A broker may shut down once all active brokers have the records that moved its leaders, which
  * end at offset `leaves_at`. The caller keeps `leaves_at`: it is ctl_request.after of the first heartbeat

@@ -113,7 +113,7 @@ uint64_t ctl_random(struct ctl_out *o)
 }
 
 /* A random UUID (version 4). As in Kafka its text doesn't begin with '-', which tools would take for a flag. */
-struct uuid ctl_uuid(struct ctl_out *o)
+struct uuid ctl_random_uuid(struct ctl_out *o)
 {
     struct uuid u;
     char text[UUID_TEXT_LEN + 1];

@@ -53,7 +53,7 @@ size_t configs_growth(const struct image *tip, enum config_resource type, struct
     "The metadata has reached its memory limit. Delete what isn't needed, or give the nodes more memory."
 
 /* Writes the records that ELR needs before it is enabled: one min.insync.replicas for all brokers. */
-void elr_begins(const struct image *tip, struct ctl_out *o);
+void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o);
 
 /* ---- placement.c ---- */
 
@@ -62,10 +62,11 @@ struct placer;
 struct api_error placer_new(const struct image *tip, struct ctl_out *o, int replicas, struct placer **out);
 /* Chooses the replicas of the next partition, the leader first. */
 void placer_next(struct placer *p, int32_t *replicas);
-struct placer *placer_keep(const struct placer *p, struct arena *a); /* a copy that is kept between steps */
-bool broker_active(const struct image *tip, int32_t id); /* registered, unfenced, not shutting down */
+struct placer *placer_copy(const struct placer *p, struct arena *a); /* a copy that is kept between steps */
+bool broker_is_active(const struct image *tip, int32_t id); /* registered, unfenced, not shutting down */
 /* Writes the record of a new partition. Its ISR has the replicas on active brokers. false: there are none. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
                     struct ids replicas, bool glued);
 /* Checks a manual assignment of replicas. factor -1: any number of them. */
-struct api_error check_manual(const struct image *tip, struct ctl_out *o, struct ids replicas, int factor);
+struct api_error check_manual_assignment(const struct image *tip, struct ctl_out *o, struct ids replicas,
+                                         int factor);

@@ -50,12 +50,12 @@ static struct uuid unused_acl_id(const struct image *tip, struct ctl_out *o)
     struct uuid id;
 
     do {
-        id = ctl_uuid(o);
+        id = ctl_random_uuid(o);
     } while (image_acl(tip, id));
     return id;
 }
 
-static struct AccessControlEntryRecord acl_of(const struct CreateAclsRequest_AclCreation *c)
+static struct AccessControlEntryRecord acl_from_creation(const struct CreateAclsRequest_AclCreation *c)
 {
     return (struct AccessControlEntryRecord){.resource_type = c->resource_type,
                                              .resource_name = c->resource_name,
@@ -75,12 +75,13 @@ static bool acl_equal(const struct AccessControlEntryRecord *a, const struct Acc
 }
 
 /* Returns false if the ACL exists already. Creating it again succeeds and changes nothing. */
-static bool is_new(const struct image *tip, const struct ctl_out *o, const struct AccessControlEntryRecord *a)
+static bool is_new_acl(const struct image *tip, const struct ctl_out *o,
+                       const struct AccessControlEntryRecord *a)
 {
     for (int i = 0; i < o->records.n; i++) /* of this step, at most CTL_STEP_MAX */
         if (acl_equal(&o->records.v[i].record.acl, a))
             return false;
-    return !acl_known(tip, a);
+    return !acl_has_duplicate(tip, a);
 }
 
 void decide_create_acls(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -96,9 +97,9 @@ void decide_create_acls(const struct image *tip, const void *in, void *out, stru
     }
     for (; *at < req->creations.n && !ctl_pause(o); ++*at) {
         struct CreateAclsResponse_AclCreationResult *r = &resp->results.v[*at];
-        struct AccessControlEntryRecord acl = acl_of(&req->creations.v[*at]);
+        struct AccessControlEntryRecord acl = acl_from_creation(&req->creations.v[*at]);
         struct api_error e = check_acl(o, &acl);
-        bool adds = !e.err && is_new(tip, o, &acl);
+        bool adds = !e.err && is_new_acl(tip, o, &acl);
 
         if (adds)
             e = reserve_memory(tip, o,
@@ -163,7 +164,7 @@ static struct deletion *deletion_begin(const struct DeleteAclsRequest *req, stru
     return d;
 }
 
-static matching matching_of(struct ctl_out *o, const struct AccessControlEntryRecord *a)
+static matching copy_matching_acl(struct ctl_out *o, const struct AccessControlEntryRecord *a)
 {
     return (matching){.resource_type = a->resource_type,
                       .resource_name = arena_copy(o->arena, a->resource_name),
@@ -192,7 +193,7 @@ void decide_delete_acls(const struct image *tip, const void *in, void *out, stru
         for (int i = 0; i < req->filters.n; i++) {
             if (resp->filter_results.v[i].error_code || !acl_matches(&d->filters[i], &a->acl))
                 continue;
-            *vector_add(o->arena, &d->matches[i]) = matching_of(o, &a->acl);
+            *vector_add(o->arena, &d->matches[i]) = copy_matching_acl(o, &a->acl);
             resp->filter_results.v[i].matching_acls.v = d->matches[i].v;
             resp->filter_results.v[i].matching_acls.n = d->matches[i].n;
             matched = true;

@@ -25,7 +25,7 @@ void decide_bootstrap(const struct image *tip, const void *in, void *out, struct
     emit_feature(o, FEATURE_TRANSACTION, b->features.transaction);
     emit_feature(o, FEATURE_KRAFT, b->features.kraft);
     if (b->features.elr > 0)
-        elr_begins(tip, o);
+        emit_elr_prerequisites(tip, o);
     emit_feature(o, FEATURE_ELR, b->features.elr);
     for (int i = 0; i < b->users.n; i++)
         ctl_emit(o, RECORD_SCRAM, true)->scram = b->users.v[i];
@@ -45,7 +45,7 @@ static enum err check_dirs(const struct image *tip, const struct BrokerRegistrat
     if (dirs.n <= 0 || dirs.n > DIRS_MAX)
         return E_INVALID_REGISTRATION;
     for (int i = 0; i < dirs.n; i++)
-        if (directory_reserved(&dirs.v[i]) || uuids_have((struct uuids){dirs.v, i}, dirs.v[i]))
+        if (directory_is_reserved(&dirs.v[i]) || uuids_have((struct uuids){dirs.v, i}, dirs.v[i]))
             return E_INVALID_REGISTRATION;
     while ((b = image_brokers_next(&w)))
         for (int i = 0; b->reg.id != req->broker_id && i < dirs.n; i++)
@@ -54,8 +54,8 @@ static enum err check_dirs(const struct image *tip, const struct BrokerRegistrat
     return E_OK;
 }
 
-static const struct BrokerRegistrationRequest_Feature *feature_of(const struct BrokerRegistrationRequest *req,
-                                                                  struct slice name)
+static const struct BrokerRegistrationRequest_Feature *find_feature(
+    const struct BrokerRegistrationRequest *req, struct slice name)
 {
     for (int i = 0; i < req->features.n; i++)
         if (slice_eq(req->features.v[i].name, name))
@@ -69,7 +69,7 @@ static enum err check_features(const struct image *tip, const struct BrokerRegis
     struct image_features w = image_features_all(tip);
     const struct image_feature *f;
 
-    if (req->features.n > FEATURES_MAX || !feature_of(req, SLICE(FEATURE_METADATA)))
+    if (req->features.n > FEATURES_MAX || !find_feature(req, SLICE(FEATURE_METADATA)))
         return E_INVALID_REGISTRATION;
     for (int i = 0; i < req->features.n; i++) {
         const struct BrokerRegistrationRequest_Feature *b = &req->features.v[i];
@@ -79,12 +79,12 @@ static enum err check_features(const struct image *tip, const struct BrokerRegis
             return E_UNSUPPORTED_VERSION;
     }
     while ((f = image_features_next(&w))) /* kraft.version concerns only voters */
-        if (!feature_of(req, f->name) && !slice_eq(f->name, SLICE(FEATURE_KRAFT)))
+        if (!find_feature(req, f->name) && !slice_eq(f->name, SLICE(FEATURE_KRAFT)))
             return E_UNSUPPORTED_VERSION;
     return E_OK;
 }
 
-static bool same_disks(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
+static bool shares_directory(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
 {
     for (int i = 0; i < old->reg.dirs.n; i++)
         if (uuids_have((struct uuids){req->log_dirs.v, req->log_dirs.n}, old->reg.dirs.v[i]))
@@ -92,9 +92,9 @@ static bool same_disks(const struct image_broker *old, const struct BrokerRegist
     return false;
 }
 
-bool broker_returns(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
+bool broker_is_restarted(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
 {
-    return !uuid_eq(old->reg.incarnation, req->incarnation_id) && same_disks(old, req);
+    return !uuid_eq(old->reg.incarnation, req->incarnation_id) && shares_directory(old, req);
 }
 
 /* Returns true if another process holds this broker id and may still be running. If the new process has a disk of the
@@ -103,7 +103,7 @@ static bool id_in_use(const struct image_broker *old, const struct broker_regist
 {
     if (!old || uuid_eq(old->reg.incarnation, in->request->incarnation_id))
         return false;
-    return in->connected || (in->session && !same_disks(old, in->request));
+    return in->connected || (in->session && !shares_directory(old, in->request));
 }
 
 /* Directories that the old incarnation had and the new one doesn't. */
@@ -151,9 +151,10 @@ static bool begin_incarnation(const struct image *tip, const struct image_broker
 }
 
 /* Builds the record without the broker's epoch, which the caller sets. */
-static struct meta_record registration_of(const struct image *tip,
-                                          const struct BrokerRegistrationRequest *req,
-                                          const struct image_broker *old, bool same, struct ctl_out *o)
+static struct meta_record build_registration_record(const struct image *tip,
+                                                    const struct BrokerRegistrationRequest *req,
+                                                    const struct image_broker *old, bool same,
+                                                    struct ctl_out *o)
 {
     struct endpoint *e = arena_alloc(o->work, ((size_t)req->listeners.n + 1) * sizeof(*e));
     struct feature_range *f = arena_alloc(o->work, ((size_t)req->features.n + 1) * sizeof(*f));
@@ -204,7 +205,7 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
     struct BrokerRegistrationResponse *resp = out;
     const struct image_broker *old = image_broker(tip, req->broker_id);
     bool same = old && uuid_eq(old->reg.incarnation, req->incarnation_id);
-    struct meta_record r = registration_of(tip, req, old, same, o);
+    struct meta_record r = build_registration_record(tip, req, old, same, o);
     enum err err = record_fits(o, &r) ? check_registration(tip, old, in, o->rules) : E_INVALID_REGISTRATION;
 
     resp->error_code = err_wire(err);
@@ -238,7 +239,7 @@ void decide_unregister_broker(const struct image *tip, const void *in, void *out
     }
     changer_init(&c, tip, o, false);
     c.removed = c.unclean = req->broker_id;
-    over = changer_walk(&c, walk_of(o), WALK_ISR);
+    over = changer_walk(&c, walk_get_state(o), WALK_ISR);
     changer_end(&c);
     if (!over)
         return;

@@ -19,7 +19,7 @@ struct target {
     int n;
 };
 
-static bool is_number(struct slice s, int32_t *out)
+static bool parse_int32(struct slice s, int32_t *out)
 {
     char text[16], *end;
     long v;
@@ -45,7 +45,7 @@ static struct api_error check_resource_name(struct ctl_out *o, const struct targ
             return api_error(o, E_INVALID_REQUEST, "Default topic resources are not allowed.");
         return check_topic_name(o, t->name);
     case CONFIG_BROKER:
-        if (t->name.len && !is_number(t->name, &id))
+        if (t->name.len && !parse_int32(t->name, &id))
             return api_error(o, E_INVALID_REQUEST, "Unable to parse broker name as a base 10 number.");
         return API_OK;
     case CONFIG_CLIENT_METRICS:
@@ -66,7 +66,7 @@ static struct api_error check_exists(const struct image *tip, struct ctl_out *o,
     if (t->type == CONFIG_TOPIC && !image_topic_by_name(tip, t->name))
         return api_error(o, E_UNKNOWN_TOPIC_OR_PARTITION, "The topic '%.*s' does not exist.",
                          SLICE_ARG(t->name));
-    if (t->type == CONFIG_BROKER && is_number(t->name, &id) && !image_broker(tip, id))
+    if (t->type == CONFIG_BROKER && parse_int32(t->name, &id) && !image_broker(tip, id))
         return api_error(o, E_BROKER_ID_NOT_REGISTERED, "No node with id %d found.", id);
     return API_OK;
 }
@@ -77,7 +77,7 @@ static struct api_error rule_error(struct ctl_out *o, enum err err, const char *
 }
 
 /* The names of all changes, as a map: a request may have too many to compare each with all others. */
-static void names_of(struct ctl_out *o, const struct config_change *v, int n, struct map *out)
+static void map_changes_by_name(struct ctl_out *o, const struct config_change *v, int n, struct map *out)
 {
     map_init(out, o->work->heap, ctl_random(o));
     for (int i = 0; i < n; i++)
@@ -85,8 +85,9 @@ static void names_of(struct ctl_out *o, const struct config_change *v, int n, st
 }
 
 /* Checks all settings of the resource together, as they will be after the change. */
-static struct api_error check_together(const struct image *tip, struct ctl_out *o, enum config_resource type,
-                                       struct slice resource, const struct config_change *v, int n)
+static struct api_error check_resulting_settings(const struct image *tip, struct ctl_out *o,
+                                                 enum config_resource type, struct slice resource,
+                                                 const struct config_change *v, int n)
 {
     struct image_configs w = image_configs_of(tip, type, resource);
     const struct image_config *c;
@@ -96,7 +97,7 @@ static struct api_error check_together(const struct image *tip, struct ctl_out *
     int count = 0;
     enum err err;
 
-    names_of(o, v, n, &changed);
+    map_changes_by_name(o, v, n, &changed);
     for (; (c = image_configs_next(&w)); count++)
         ;
     names = arena_alloc(o->work, (size_t)(count + n + 1) * sizeof(*names));
@@ -135,7 +136,7 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
         if (err)
             return rule_error(o, err, why);
     }
-    return o->rules->check_all ? check_together(tip, o, type, resource, v, n) : API_OK;
+    return o->rules->check_all ? check_resulting_settings(tip, o, type, resource, v, n) : API_OK;
 }
 
 size_t configs_growth(const struct image *tip, enum config_resource type, struct slice resource,
@@ -153,8 +154,8 @@ size_t configs_growth(const struct image *tip, enum config_resource type, struct
     return growth_between(before, after);
 }
 
-static struct api_error apply_op(const struct image *tip, struct ctl_out *o, const struct target *t, int op,
-                                 struct config_change *c)
+static struct api_error apply_config_operation(const struct image *tip, struct ctl_out *o,
+                                               const struct target *t, int op, struct config_change *c)
 {
     struct slice now = image_config_slice(tip, t->type, t->name, c->name);
 
@@ -243,7 +244,7 @@ static struct api_error check_resource(const struct image *tip, struct ctl_out *
 
 /* ---- shared by AlterConfigs and IncrementalAlterConfigs ---- */
 
-static bool type_known(int8_t type)
+static bool is_known_resource_type(int8_t type)
 {
     return type == CONFIG_TOPIC || type == CONFIG_BROKER || type == CONFIG_BROKER_LOGGER ||
            type == CONFIG_CLIENT_METRICS || type == CONFIG_GROUP;
@@ -259,7 +260,7 @@ struct alter_state {
     int next;
 };
 
-static struct alter_state *altering_new(struct ctl_out *o, int n)
+static struct alter_state *alter_state_new(struct ctl_out *o, int n)
 {
     struct alter_state *s = o->state = arena_alloc(o->arena, sizeof(*s));
 
@@ -278,7 +279,7 @@ static struct slice resource_key(struct arena *a, int8_t type, struct slice name
 }
 
 /* Counts one resource. false: this step has done enough work. */
-static bool altering_count(struct alter_state *s, struct ctl_out *o, int8_t type, struct slice name)
+static bool count_resource_mention(struct alter_state *s, struct ctl_out *o, int8_t type, struct slice name)
 {
     if (ctl_pause(o))
         return false;
@@ -289,11 +290,11 @@ static bool altering_count(struct alter_state *s, struct ctl_out *o, int8_t type
 
 static int times_named(const struct alter_state *s, struct ctl_out *o, int8_t type, struct slice name)
 {
-    return *mentions_of(&s->seen, resource_key(o->work, type, name));
+    return *mentions_find_count(&s->seen, resource_key(o->work, type, name));
 }
 
 /* After the checks of a resource: begins to write its changes, or goes on to the next resource if there was an error. */
-static void altering_checked(struct alter_state *s, struct ctl_out *o, struct target t, enum err err)
+static void finish_resource_check(struct alter_state *s, struct ctl_out *o, struct target t, enum err err)
 {
     o->cost += 1 + t.n / 8;
     if (t.type == CONFIG_CLIENT_METRICS) /* the check has compiled its regular expressions */
@@ -305,7 +306,7 @@ static void altering_checked(struct alter_state *s, struct ctl_out *o, struct ta
 }
 
 /* Writes changes of the current resource. true: none are left. */
-static bool altering_emit(const struct image *tip, struct alter_state *s, struct ctl_out *o)
+static bool emit_resource_changes(const struct image *tip, struct alter_state *s, struct ctl_out *o)
 {
     for (; s->emits && s->next < s->target.n; s->next++) {
         if (ctl_pause(o))
@@ -317,7 +318,7 @@ static bool altering_emit(const struct image *tip, struct alter_state *s, struct
     return true;
 }
 
-static int order_changes(const void *a, const void *b)
+static int compare_change_names(const void *a, const void *b)
 {
     return slice_cmp(((const struct config_change *)a)->name, ((const struct config_change *)b)->name);
 }
@@ -330,7 +331,7 @@ static struct api_error check_keys(struct ctl_out *o, const struct target *t, co
 
     if (t->n)
         memcpy(sorted, t->v, (size_t)t->n * sizeof(*sorted));
-    qsort(sorted, (size_t)t->n, sizeof(*sorted), order_changes);
+    qsort(sorted, (size_t)t->n, sizeof(*sorted), compare_change_names);
     for (int i = 1; i < t->n; i++)
         if (slice_eq(sorted[i].name, sorted[i - 1].name))
             return api_error(o, E_INVALID_REQUEST, "Error due to duplicate config keys");
@@ -350,7 +351,7 @@ static struct api_error check_target(struct ctl_out *o, const struct target *t, 
 {
     if (count > 1)
         return api_error(o, E_INVALID_REQUEST, "Each resource must appear at most once.");
-    if (!type_known(raw_type))
+    if (!is_known_resource_type(raw_type))
         return api_error(o, E_UNSUPPORTED_VERSION, "Unknown resource type %d.", raw_type);
     return check_keys(o, t, ops);
 }
@@ -375,7 +376,7 @@ static struct api_error check_changes(const struct image *tip, const inc_resourc
     }
     e = check_target(o, t, r->resource_type, count, ops);
     for (int i = 0; i < t->n && !e.err; i++)
-        e = apply_op(tip, o, t, ops[i], &t->v[i]);
+        e = apply_config_operation(tip, o, t, ops[i], &t->v[i]);
     return e.err ? e : check_resource(tip, o, t);
 }
 
@@ -385,7 +386,7 @@ static struct alter_state *incremental_begin(const struct IncrementalAlterConfig
     PROTO_ARRAY_NEW(o->arena, IncrementalAlterConfigsResponse_AlterConfigsResourceResponse, resp->responses,
                     req->resources.n);
     resp->responses.n = 0;
-    return altering_new(o, req->resources.n);
+    return alter_state_new(o, req->resources.n);
 }
 
 void decide_incremental_alter_configs(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -396,9 +397,9 @@ void decide_incremental_alter_configs(const struct image *tip, const void *in, v
     const inc_resource *r = req->resources.v;
 
     while (s->counted < req->resources.n)
-        if (!altering_count(s, o, r[s->counted].resource_type, r[s->counted].resource_name))
+        if (!count_resource_mention(s, o, r[s->counted].resource_type, r[s->counted].resource_name))
             return;
-    while (altering_emit(tip, s, o) && s->at < req->resources.n && !ctl_pause(o)) {
+    while (emit_resource_changes(tip, s, o) && s->at < req->resources.n && !ctl_pause(o)) {
         struct IncrementalAlterConfigsResponse_AlterConfigsResourceResponse *a;
         struct api_error e;
         struct target t;
@@ -413,7 +414,7 @@ void decide_incremental_alter_configs(const struct image *tip, const void *in, v
         a->resource_type = r->resource_type;
         a->resource_name = r->resource_name;
         api_error_set(e, &a->error_code, &a->error_message);
-        altering_checked(s, o, t, e.err);
+        finish_resource_check(s, o, t, e.err);
     }
     if (req->validate_only)
         o->records.n = 0;
@@ -443,7 +444,7 @@ static struct api_error check_legacy_resource(const struct image *tip, const leg
     e = check_target(o, t, r->resource_type, count, NULL);
     if (e.err)
         return e;
-    names_of(o, t->v, t->n, &named);
+    map_changes_by_name(o, t->v, t->n, &named);
     w = image_configs_of(tip, t->type, t->name);
     while ((c = image_configs_next(&w)))
         if (!map_get(&named, c->name))
@@ -457,7 +458,7 @@ static struct alter_state *legacy_begin(const struct AlterConfigsRequest *req,
 {
     PROTO_ARRAY_NEW(o->arena, AlterConfigsResponse_AlterConfigsResourceResponse, resp->responses,
                     req->resources.n);
-    return altering_new(o, req->resources.n);
+    return alter_state_new(o, req->resources.n);
 }
 
 void decide_alter_configs(const struct image *tip, const void *in, void *out, struct ctl_out *o)
@@ -468,9 +469,9 @@ void decide_alter_configs(const struct image *tip, const void *in, void *out, st
     const legacy_resource *r = req->resources.v;
 
     while (s->counted < req->resources.n)
-        if (!altering_count(s, o, r[s->counted].resource_type, r[s->counted].resource_name))
+        if (!count_resource_mention(s, o, r[s->counted].resource_type, r[s->counted].resource_name))
             return;
-    while (altering_emit(tip, s, o) && s->at < req->resources.n && !ctl_pause(o)) {
+    while (emit_resource_changes(tip, s, o) && s->at < req->resources.n && !ctl_pause(o)) {
         struct AlterConfigsResponse_AlterConfigsResourceResponse *a = &resp->responses.v[s->at];
         struct api_error e;
         struct target t;
@@ -480,7 +481,7 @@ void decide_alter_configs(const struct image *tip, const void *in, void *out, st
         a->resource_type = r->resource_type;
         a->resource_name = r->resource_name;
         api_error_set(e, &a->error_code, &a->error_message);
-        altering_checked(s, o, t, e.err);
+        finish_resource_check(s, o, t, e.err);
     }
     if (req->validate_only)
         o->records.n = 0;

@@ -6,8 +6,8 @@
 
 typedef struct DeleteTopicsResponse_DeletableTopicResult deleted;
 
-static deleted *delete_result(struct DeleteTopicsResponse *resp, struct slice name, struct uuid id,
-                              struct api_error e)
+static deleted *add_delete_result(struct DeleteTopicsResponse *resp, struct slice name, struct uuid id,
+                                  struct api_error e)
 {
     deleted *d = &resp->responses.v[resp->responses.n++];
 
@@ -33,30 +33,31 @@ static void delete_topic(const struct image_topic *t, struct DeleteTopicsRespons
     struct api_error e = spend_mutations(o, STRICT_SINCE, t->partitions.count);
 
     if (e.err) {
-        (void)delete_result(resp, arena_copy(o->arena, t->name), t->id, e);
+        (void)add_delete_result(resp, arena_copy(o->arena, t->name), t->id, e);
         return;
     }
     ctl_emit(o, RECORD_REMOVE_TOPIC, false)->remove_topic.topic_id = t->id;
     o->cost++; /* its names and settings are removed too */
-    (void)delete_result(resp, arena_copy(o->arena, t->name), t->id, API_OK);
+    (void)add_delete_result(resp, arena_copy(o->arena, t->name), t->id, API_OK);
 }
 
 /* A topic that is named by id and by name isn't deleted, and is reported once, by its name. */
 static void delete_by_id(const struct image *tip, const struct uuid *id, struct delete_state *s,
                          struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
-    int *count = mentions_of(&s->ids, slice_of(id->b, sizeof(id->b))), *named;
+    int *count = mentions_find_count(&s->ids, slice_of(id->b, sizeof(id->b))), *named;
     const struct image_topic *t = image_topic_by_id(tip, *id);
 
     if (*count == 1 && t) {
-        named = mentions_of(&s->names, t->name);
+        named = mentions_find_count(&s->names, t->name);
         if (!named || (*named != 1 && *named != -1))
             delete_topic(t, resp, o);
     } else if (*count > 1) {
-        (void)delete_result(resp, SLICE_NULL, *id, api_error(o, E_INVALID_REQUEST, "Duplicate topic id."));
+        (void)add_delete_result(resp, SLICE_NULL, *id,
+                                api_error(o, E_INVALID_REQUEST, "Duplicate topic id."));
     } else if (*count == 1) {
-        (void)delete_result(resp, SLICE_NULL, *id,
-                            api_error(o, E_UNKNOWN_TOPIC_ID, "This server does not host this topic ID."));
+        (void)add_delete_result(resp, SLICE_NULL, *id,
+                                api_error(o, E_UNKNOWN_TOPIC_ID, "This server does not host this topic ID."));
     }
     *count = *count < 0 ? *count : -*count;
 }
@@ -65,19 +66,20 @@ static void delete_by_name(const struct image *tip, struct slice name, struct de
                            struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
     const struct uuid zero = {{0}};
-    int *count = mentions_of(&s->names, name);
+    int *count = mentions_find_count(&s->names, name);
     const struct image_topic *t = image_topic_by_name(tip, name);
 
     if (*count > 1)
-        (void)delete_result(resp, name, zero, api_error(o, E_INVALID_REQUEST, "Duplicate topic name."));
+        (void)add_delete_result(resp, name, zero, api_error(o, E_INVALID_REQUEST, "Duplicate topic name."));
     else if (*count == 1 && !t)
-        (void)delete_result(
+        (void)add_delete_result(
             resp, name, zero,
             api_error(o, E_UNKNOWN_TOPIC_OR_PARTITION, "This server does not host this topic-partition."));
-    else if (*count == 1 && mentions_of(&s->ids, slice_of(t->id.b, sizeof(t->id.b))))
-        (void)delete_result(resp, name, t->id,
-                            api_error(o, E_INVALID_REQUEST,
-                                      "The provided topic name maps to an ID that was already supplied."));
+    else if (*count == 1 && mentions_find_count(&s->ids, slice_of(t->id.b, sizeof(t->id.b))))
+        (void)add_delete_result(
+            resp, name, t->id,
+            api_error(o, E_INVALID_REQUEST,
+                      "The provided topic name maps to an ID that was already supplied."));
     else if (*count == 1)
         delete_topic(t, resp, o);
     *count = *count < 0 ? *count : -*count;
@@ -87,9 +89,9 @@ static void refuse_all(const struct DeleteTopicsRequest *req, struct DeleteTopic
                        struct api_error e)
 {
     for (int i = 0; i < req->topics.n; i++)
-        (void)delete_result(resp, req->topics.v[i].name, req->topics.v[i].topic_id, e);
+        (void)add_delete_result(resp, req->topics.v[i].name, req->topics.v[i].topic_id, e);
     for (int i = 0; i < req->topic_names.n; i++)
-        (void)delete_result(resp, req->topic_names.v[i], (struct uuid){{0}}, e);
+        (void)add_delete_result(resp, req->topic_names.v[i], (struct uuid){{0}}, e);
 }
 
 /* NULL, or why this way of naming a topic is refused. */
@@ -102,13 +104,14 @@ static const char *naming_error(const struct DeleteTopicsRequest_DeleteTopicStat
     return t->name.p && has_id ? "You may not specify both topic name and topic id." : NULL;
 }
 
-static void delete_one(const struct image *tip, const struct DeleteTopicsRequest_DeleteTopicState *t,
-                       struct delete_state *s, struct DeleteTopicsResponse *resp, struct ctl_out *o)
+static void delete_by_name_or_id(const struct image *tip,
+                                 const struct DeleteTopicsRequest_DeleteTopicState *t, struct delete_state *s,
+                                 struct DeleteTopicsResponse *resp, struct ctl_out *o)
 {
     const char *why = naming_error(t);
 
     if (why)
-        (void)delete_result(resp, t->name, t->topic_id, api_error(o, E_INVALID_REQUEST, "%s", why));
+        (void)add_delete_result(resp, t->name, t->topic_id, api_error(o, E_INVALID_REQUEST, "%s", why));
     else if (t->name.p)
         delete_by_name(tip, t->name, s, resp, o);
     else
@@ -129,7 +132,8 @@ static struct delete_state *delete_begin(const struct DeleteTopicsRequest *req,
 }
 
 /* Continues to count the request's names and ids. Returns true when all are counted. */
-static bool delete_count(const struct DeleteTopicsRequest *req, struct delete_state *s, struct ctl_out *o)
+static bool count_topic_mentions(const struct DeleteTopicsRequest *req, struct delete_state *s,
+                                 struct ctl_out *o)
 {
     int n = req->topics.n + req->topic_names.n;
 
@@ -162,12 +166,12 @@ void decide_delete_topics(const struct image *tip, const void *in, void *out, st
                    api_error_plain(o->version < 3 ? E_INVALID_REQUEST : E_TOPIC_DELETION_DISABLED));
         return;
     }
-    if (!delete_count(req, s, o))
+    if (!count_topic_mentions(req, s, o))
         return;
     for (; s->at < n + req->topic_names.n && !ctl_pause(o); s->at++) {
         o->cost += s->at % 8 == 0;
         if (s->at < n)
-            delete_one(tip, &req->topics.v[s->at], s, resp, o);
+            delete_by_name_or_id(tip, &req->topics.v[s->at], s, resp, o);
         else
             delete_by_name(tip, req->topic_names.v[s->at - n], s, resp, o);
     }

@@ -9,21 +9,21 @@
 
 enum { PREFERRED = 0, UNCLEAN = 1 };
 
-static bool leads_preferred(const struct record_partition *p)
+static bool has_preferred_leader(const struct record_partition *p)
 {
     return p->leader == p->replicas.v[0];
 }
 
-static enum err elect_one(struct changer *c, int32_t index, int type)
+static enum err elect_partition_leader(struct changer *c, int32_t index, int type)
 {
     struct change ch;
 
-    if (!changer_open(c, index, &ch))
+    if (!changer_begin_change(c, index, &ch))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    if (type == PREFERRED ? leads_preferred(&ch.old) : ch.old.leader != NOBODY)
+    if (type == PREFERRED ? has_preferred_leader(&ch.old) : ch.old.leader != NOBODY)
         return E_ELECTION_NOT_NEEDED;
     ch.election = type == PREFERRED ? ELECT_PREFERRED : ELECT_UNCLEAN;
-    if (changer_put(c, &ch))
+    if (changer_emit_change(c, &ch))
         return E_OK;
     return type == PREFERRED ? E_PREFERRED_LEADER_NOT_AVAILABLE : E_ELIGIBLE_LEADERS_NOT_AVAILABLE;
 }
@@ -33,18 +33,18 @@ static enum err elect_one(struct changer *c, int32_t index, int type)
  * because it may have the records. */
 static enum err elect_on_request(struct changer *c, int32_t index, int type)
 {
-    enum err err = elect_one(c, index, type);
+    enum err err = elect_partition_leader(c, index, type);
     struct change ch;
 
-    if (err != E_ELIGIBLE_LEADERS_NOT_AVAILABLE || !changer_open(c, index, &ch))
+    if (err != E_ELIGIBLE_LEADERS_NOT_AVAILABLE || !changer_begin_change(c, index, &ch))
         return err;
     for (int i = 0; i < ch.old.replicas.n; i++)
-        if (!broker_active(c->tip, ch.old.replicas.v[i]))
+        if (!broker_is_active(c->tip, ch.old.replicas.v[i]))
             return err;
     ch.election = ELECT_UNCLEAN;
     ch.dir_broker = ch.old.replicas.v[0];
-    ch.dir = directory_for(c->tip, ch.dir_broker);
-    return changer_put(c, &ch) ? E_OK : err;
+    ch.dir = directory_for_new_replica(c->tip, ch.dir_broker);
+    return changer_emit_change(c, &ch) ? E_OK : err;
 }
 
 /* ---- ElectLeaders ---- */
@@ -52,8 +52,8 @@ static enum err elect_on_request(struct changer *c, int32_t index, int type)
 typedef struct ElectLeadersResponse_ReplicaElectionResult topic_result;
 typedef struct ElectLeadersResponse_PartitionResult partition_result;
 
-static void elect_topic(struct changer *c, const struct ElectLeadersRequest *req,
-                        const struct ElectLeadersRequest_TopicPartitions *requested, topic_result *entry)
+static void elect_in_topic(struct changer *c, const struct ElectLeadersRequest *req,
+                           const struct ElectLeadersRequest_TopicPartitions *requested, topic_result *entry)
 {
     const struct image_topic *t = image_topic_by_name(c->tip, requested->topic);
     struct ctl_out *o = c->out;
@@ -62,7 +62,7 @@ static void elect_topic(struct changer *c, const struct ElectLeadersRequest *req
     PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_PartitionResult, entry->partition_result,
                     requested->partitions.n);
     if (t)
-        changer_topic(c, t);
+        changer_set_topic(c, t);
     for (int i = 0; i < requested->partitions.n; i++) {
         int32_t index = requested->partitions.v[i];
         partition_result *p = &entry->partition_result.v[i];
@@ -84,8 +84,8 @@ struct all_elections {
 };
 
 /* Elects in all topics. The response leaves out partitions that need no election. */
-static void elect_all(struct changer *c, const struct ElectLeadersRequest *req,
-                      struct ElectLeadersResponse *resp)
+static void elect_in_all_topics(struct changer *c, const struct ElectLeadersRequest *req,
+                                struct ElectLeadersResponse *resp)
 {
     struct ctl_out *o = c->out;
     struct all_elections *s = o->state;
@@ -96,7 +96,7 @@ static void elect_all(struct changer *c, const struct ElectLeadersRequest *req,
         PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_ReplicaElectionResult, resp->replica_election_results,
                         (int32_t)c->tip->topics.count);
     }
-    walk_step(&s->walk, c->tip, o);
+    walk_resume(&s->walk, c->tip, o);
     while ((p = walk_next(&s->walk))) {
         topic_result *entry;
         enum err err;
@@ -109,7 +109,7 @@ static void elect_all(struct changer *c, const struct ElectLeadersRequest *req,
             entry->partition_result.n = 0;
         }
         entry = &resp->replica_election_results.v[s->topics - 1];
-        changer_topic(c, s->walk.topic);
+        changer_set_topic(c, s->walk.topic);
         err = elect_on_request(c, partition_index(p), req->election_type);
         if (err != E_ELECTION_NOT_NEEDED) {
             partition_result *result = &entry->partition_result.v[entry->partition_result.n++];
@@ -155,12 +155,12 @@ void decide_elect_leaders(const struct image *tip, const void *in, void *out, st
     }
     changer_init(&c, tip, o, true);
     if (req->topic_partitions.n < 0) {
-        elect_all(&c, req, resp);
+        elect_in_all_topics(&c, req, resp);
     } else {
         PROTO_ARRAY_NEW(o->arena, ElectLeadersResponse_ReplicaElectionResult, resp->replica_election_results,
                         req->topic_partitions.n);
         for (int i = 0; i < req->topic_partitions.n; i++)
-            elect_topic(&c, req, &req->topic_partitions.v[i], &resp->replica_election_results.v[i]);
+            elect_in_topic(&c, req, &req->topic_partitions.v[i], &resp->replica_election_results.v[i]);
     }
     changer_end(&c);
 }
@@ -182,7 +182,7 @@ struct elections {
     struct balance_done done;
 };
 
-static struct elections *elections_of(const struct image *tip, struct ctl_out *o)
+static struct elections *get_election_state(const struct image *tip, struct ctl_out *o)
 {
     struct image_brokers brokers = image_brokers_all(tip);
     const struct image_broker *b;
@@ -205,19 +205,19 @@ static int share_compare(const void *id, const void *share)
 }
 
 /* Returns the share of the partition's preferred leader. NULL: that broker isn't registered. */
-static struct share *share_of(const struct elections *s, const struct image_partition *p)
+static struct share *preferred_leader_share(const struct elections *s, const struct image_partition *p)
 {
     return bsearch(&partition_replicas(p).v[0], s->shares, s->n, sizeof(*s->shares), share_compare);
 }
 
 /* true: all partitions are counted. */
-static bool shares_count(struct elections *s, const struct image *tip, struct ctl_out *o)
+static bool count_leader_shares(struct elections *s, const struct image *tip, struct ctl_out *o)
 {
     const struct image_partition *p;
 
-    walk_step(&s->counting, tip, o);
+    walk_resume(&s->counting, tip, o);
     while ((p = walk_next(&s->counting))) {
-        struct share *share = share_of(s, p);
+        struct share *share = preferred_leader_share(s, p);
 
         if (share) {
             share->preferred++;
@@ -229,52 +229,52 @@ static bool shares_count(struct elections *s, const struct image *tip, struct ct
 
 static bool out_of_balance(const struct elections *s, const struct image_partition *p, int32_t percent)
 {
-    const struct share *share = share_of(s, p);
+    const struct share *share = preferred_leader_share(s, p);
 
     return share && p->leader != share->id &&
            (int64_t)share->missed * 100 > (int64_t)percent * share->preferred;
 }
 
 /* Elects at most b->max leaders: preferred leaders of unbalanced brokers, or unclean leaders. */
-static void elect_some(struct elections *s, struct changer *c, const struct balance *b, int type)
+static void elect_up_to_limit(struct elections *s, struct changer *c, const struct balance *b, int type)
 {
     const struct image_partition *p;
 
-    walk_step(&s->electing, c->tip, c->out);
+    walk_resume(&s->electing, c->tip, c->out);
     while ((p = walk_next(&s->electing))) {
         if (type == PREFERRED ? !out_of_balance(s, p, b->percent) : p->leader != NOBODY)
             continue;
-        changer_topic(c, s->electing.topic);
+        changer_set_topic(c, s->electing.topic);
         if (type == UNCLEAN && !c->unclean_allowed)
             continue;
         if (s->done.elected == b->max) {
             s->done.more = true;
             return;
         }
-        s->done.elected += !elect_one(c, partition_index(p), type);
+        s->done.elected += !elect_partition_leader(c, partition_index(p), type);
     }
 }
 
 void decide_balance_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
-    struct elections *s = elections_of(tip, o);
+    struct elections *s = get_election_state(tip, o);
     struct changer c;
 
-    if (!shares_count(s, tip, o))
+    if (!count_leader_shares(s, tip, o))
         return;
     changer_init(&c, tip, o, false);
-    elect_some(s, &c, in, PREFERRED);
+    elect_up_to_limit(s, &c, in, PREFERRED);
     changer_end(&c);
     *(struct balance_done *)out = s->done;
 }
 
 void decide_unclean_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
-    struct elections *s = elections_of(tip, o);
+    struct elections *s = get_election_state(tip, o);
     struct changer c;
 
     changer_init(&c, tip, o, false);
-    elect_some(s, &c, in, UNCLEAN);
+    elect_up_to_limit(s, &c, in, UNCLEAN);
     changer_end(&c);
     *(struct balance_done *)out = s->done;
 }
@@ -286,7 +286,7 @@ void decide_stranded_leaders(const struct image *tip, const void *in, void *out,
     struct changer c;
 
     changer_init(&c, tip, o, false);
-    (void)changer_walk(&c, walk_of(o), WALK_NO_LEADER); /* o->more says whether there is more to do */
+    (void)changer_walk(&c, walk_get_state(o), WALK_NO_LEADER); /* o->more says whether there is more to do */
     changer_end(&c);
     done->elected += o->records.n - before;
 }

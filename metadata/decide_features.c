@@ -10,14 +10,14 @@
 
 enum { UPGRADE = 1, SAFE_DOWNGRADE = 2, UNSAFE_DOWNGRADE = 3 };
 
-static struct api_error bad_level(struct ctl_out *o, struct slice name, int level, const char *why)
+static struct api_error invalid_level_error(struct ctl_out *o, struct slice name, int level, const char *why)
 {
     return api_error(o, E_INVALID_UPDATE_VERSION, "Invalid update version %d for feature %.*s. %s", level,
                      SLICE_ARG(name), why);
 }
 
-static struct api_error out_of_range(struct ctl_out *o, struct slice name, int level, const char *who,
-                                     int min, int max, const char *more)
+static struct api_error unsupported_level_error(struct ctl_out *o, struct slice name, int level,
+                                                const char *who, int min, int max, const char *more)
 {
     char why[320];
 
@@ -25,7 +25,7 @@ static struct api_error out_of_range(struct ctl_out *o, struct slice name, int l
         (void)snprintf(why, sizeof(why), "%s does not support this feature.%s", who, more);
     else
         (void)snprintf(why, sizeof(why), "%s only supports versions %d-%d", who, min, max);
-    return bad_level(o, name, level, why);
+    return invalid_level_error(o, name, level, why);
 }
 
 /* Kafka's features that weir doesn't have yet. kafka-features upgrade --release-version asks for all of them at once. */
@@ -64,7 +64,7 @@ static bool loses_metadata(int from, int to)
     return false;
 }
 
-static struct feature_range range_of(const struct feature_range *v, int n, struct slice name)
+static struct feature_range find_feature_range(const struct feature_range *v, int n, struct slice name)
 {
     for (int i = 0; i < n; i++)
         if (slice_eq(v[i].name, name))
@@ -87,18 +87,18 @@ static struct api_error check_supported(const struct image *tip, const struct Up
     (void)snprintf(who, sizeof(who), "Local controller %d", o->rules->node_id);
     list_later_features(req, name, later);
     if (level < (row ? row->min : 0) || level > (row ? row->max : 0))
-        return out_of_range(o, name, level, who, row ? row->min : 0, row ? row->max : 0, later);
+        return unsupported_level_error(o, name, level, who, row ? row->min : 0, row ? row->max : 0, later);
     while (level != 0 && (b = image_brokers_next(&brokers))) {
-        can = range_of(b->reg.features, b->reg.n_features, name);
+        can = find_feature_range(b->reg.features, b->reg.n_features, name);
         (void)snprintf(who, sizeof(who), "Broker %d", b->reg.id);
         if (level < can.min || level > can.max)
-            return out_of_range(o, name, level, who, can.min, can.max, "");
+            return unsupported_level_error(o, name, level, who, can.min, can.max, "");
     }
     while (level != 0 && (c = image_controllers_next(&controllers))) {
-        can = range_of(c->reg.features, c->reg.n_features, name);
+        can = find_feature_range(c->reg.features, c->reg.n_features, name);
         (void)snprintf(who, sizeof(who), "Controller %d", c->reg.id);
         if (level < can.min || level > can.max)
-            return out_of_range(o, name, level, who, can.min, can.max, "");
+            return unsupported_level_error(o, name, level, who, can.min, can.max, "");
     }
     return API_OK;
 }
@@ -126,7 +126,7 @@ static struct api_error check_dependencies(const struct image *tip, const struct
     (void)snprintf(why, sizeof(why),
                    FEATURE_ELR " could not be set to %d because it depends on " FEATURE_METADATA " level %d",
                    level, METADATA_VERSION_ELR);
-    return bad_level(o, name, level, why);
+    return invalid_level_error(o, name, level, why);
 }
 
 /* ---- what a downgrade would lose ---- */
@@ -167,8 +167,8 @@ static void list_elr_losses(const struct image *tip, struct losses *l)
     }
 }
 
-static struct api_error check_lost(const struct image *tip, struct slice name, int level, int type,
-                                   struct ctl_out *o)
+static struct api_error check_downgrade_losses(const struct image *tip, struct slice name, int level,
+                                               int type, struct ctl_out *o)
 {
     struct api_error e = API_OK;
     struct losses l = {0};
@@ -194,9 +194,9 @@ static struct api_error check_downgrade(const struct image *tip, struct slice na
     if (level >= now)
         return API_OK;
     if (slice_eq(name, SLICE(FEATURE_KRAFT)))
-        return bad_level(o, name, level, "Can't downgrade the version of this feature.");
+        return invalid_level_error(o, name, level, "Can't downgrade the version of this feature.");
     if (!slice_eq(name, SLICE(FEATURE_METADATA)))
-        return check_lost(tip, name, level, type, o);
+        return check_downgrade_losses(tip, name, level, type, o);
     if (!loses_metadata(now, level))
         return API_OK;
     return api_error(
@@ -218,7 +218,7 @@ static void emit_min_isr(struct ctl_out *o, struct slice broker, struct slice va
 
 /* ELR needs one min.insync.replicas for all brokers. So the common value is written down, and each broker's own is
  * removed, also that of a broker that isn't registered any more. */
-void elr_begins(const struct image *tip, struct ctl_out *o)
+void emit_elr_prerequisites(const struct image *tip, struct ctl_out *o)
 {
     struct image_configs w = image_configs_all(tip);
     const struct image_config *c;
@@ -236,7 +236,7 @@ static bool clear_elrs(const struct image *tip, struct walk *w, struct ctl_out *
 {
     const struct image_partition *p;
 
-    walk_step(w, tip, o);
+    walk_resume(w, tip, o);
     while ((p = walk_next(w))) {
         struct record_partition_change c = partition_unchanged(w->topic->id, partition_index(p));
 
@@ -249,7 +249,7 @@ static bool clear_elrs(const struct image *tip, struct walk *w, struct ctl_out *
 
 /* Returns a feature's current level. For kraft.version, the quorum's level counts if it is higher, because a quorum may start at a
  * level that no feature record has. */
-static int level_now(const struct image *tip, struct slice name, const struct ctl_out *o)
+static int current_level(const struct image *tip, struct slice name, const struct ctl_out *o)
 {
     int level = image_feature_slice(tip, name);
 
@@ -264,7 +264,7 @@ static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequ
     int now = image_feature(tip, FEATURE_ELR), then = level_after_request(tip, req, FEATURE_ELR), n = 0;
 
     if (now == 0 && then > 0)
-        elr_begins(tip, o);
+        emit_elr_prerequisites(tip, o);
     if (now > 0 && then == 0) {
         o->together = "UpdateFeatures";
         if (!clear_elrs(tip, w, o))
@@ -277,14 +277,15 @@ static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequ
             continue;
         /* The quorum has this level already. */
         if (slice_eq(u->feature, SLICE(FEATURE_KRAFT)) &&
-            u->max_version_level <= level_now(tip, u->feature, o))
+            u->max_version_level <= current_level(tip, u->feature, o))
             continue;
         ctl_emit(o, RECORD_FEATURE, n++ > 0)->feature =
             (struct FeatureLevelRecord){.name = u->feature, .feature_level = u->max_version_level};
     }
 }
 
-bool features_kraft(const struct UpdateFeaturesRequest *req, const struct UpdateFeaturesResponse *resp)
+bool features_raised_kraft_version(const struct UpdateFeaturesRequest *req,
+                                   const struct UpdateFeaturesResponse *resp)
 {
     if (req->validate_only || resp->error_code)
         return false;
@@ -323,23 +324,24 @@ static struct api_error check_update(const struct image *tip, const struct Updat
                                      const struct UpdateFeaturesRequest_FeatureUpdateKey *u, int type,
                                      struct ctl_out *o)
 {
-    int level = u->max_version_level, now = level_now(tip, u->feature, o);
+    int level = u->max_version_level, now = current_level(tip, u->feature, o);
     struct api_error e;
 
     if (type < UPGRADE || type > UNSAFE_DOWNGRADE)
-        return bad_level(o, u->feature, level, "The controller does not support the given upgrade type.");
+        return invalid_level_error(o, u->feature, level,
+                                   "The controller does not support the given upgrade type.");
     if (level < 0)
-        return bad_level(o, u->feature, level, "A feature version cannot be less than 0.");
+        return invalid_level_error(o, u->feature, level, "A feature version cannot be less than 0.");
     e = check_supported(tip, req, o, u->feature, level);
     if (e.err)
         return e;
     if (level < now && type == UPGRADE)
-        return bad_level(
+        return invalid_level_error(
             o, u->feature, level,
             "Can't downgrade the version of this feature without setting the upgrade type to either safe "
             "or unsafe downgrade.");
     if (level > now && type != UPGRADE)
-        return bad_level(o, u->feature, level, "Can't downgrade to a newer version.");
+        return invalid_level_error(o, u->feature, level, "Can't downgrade to a newer version.");
     e = check_dependencies(tip, req, u->feature, level, o);
     return e.err ? e : check_downgrade(tip, u->feature, now, level, type, o);
 }

@@ -13,16 +13,16 @@
 #include "metadata/change.h"
 #include "proto_gen.h"
 
-static struct record_broker_change change_of(const struct image_broker *b)
+static struct record_broker_change empty_broker_change(const struct image_broker *b)
 {
     return (struct record_broker_change){
         .id = b->reg.id, .epoch = b->reg.epoch, .dirs = UUIDS_SAME, .cordoned = UUIDS_SAME};
 }
 
 /* The next three functions return false if there is more to do: then the decision is called again. */
-static bool fence(struct changer *c, const struct image_broker *b, struct walk *w)
+static bool fence_broker(struct changer *c, const struct image_broker *b, struct walk *w)
 {
-    struct record_broker_change r = change_of(b);
+    struct record_broker_change r = empty_broker_change(b);
 
     c->removed = b->reg.id;
     if (!changer_walk(c, w, WALK_ISR))
@@ -33,9 +33,9 @@ static bool fence(struct changer *c, const struct image_broker *b, struct walk *
     return true;
 }
 
-static bool unfence(struct changer *c, const struct image_broker *b, struct walk *w)
+static bool unfence_broker(struct changer *c, const struct image_broker *b, struct walk *w)
 {
-    struct record_broker_change r = change_of(b);
+    struct record_broker_change r = empty_broker_change(b);
 
     r.fenced = -1;
     if (!w->begun)
@@ -46,7 +46,7 @@ static bool unfence(struct changer *c, const struct image_broker *b, struct walk
 
 static bool begin_shutdown(struct changer *c, const struct image_broker *b, struct walk *w)
 {
-    struct record_broker_change r = change_of(b);
+    struct record_broker_change r = empty_broker_change(b);
 
     r.in_controlled_shutdown = 1;
     if (!w->begun && !b->reg.in_controlled_shutdown)
@@ -78,7 +78,7 @@ static bool search_leaderships(struct beat *s, const struct image *tip, int32_t 
 {
     const struct image_partition *p;
 
-    walk_step(&s->search, tip, o);
+    walk_resume(&s->search, tip, o);
     while (!s->leads && (p = walk_next(&s->search)))
         s->leads = p->leader == id;
     return s->leads || s->search.over;
@@ -116,9 +116,9 @@ static bool run_transition(struct beat *s, struct changer *c, const struct image
 {
     switch (s->transition) {
     case FENCE:
-        return fence(c, b, &s->transition_walk);
+        return fence_broker(c, b, &s->transition_walk);
     case UNFENCE:
-        return unfence(c, b, &s->transition_walk);
+        return unfence_broker(c, b, &s->transition_walk);
     case SHUT_DOWN:
         return begin_shutdown(c, b, &s->transition_walk);
     case STAY:
@@ -129,11 +129,12 @@ static bool run_transition(struct beat *s, struct changer *c, const struct image
 
 /* Elects other leaders for partitions in failed directories. If none of its directories is left, the broker is about
  * to stop, and its registration isn't changed. */
-static bool dirs_failed(struct changer *c, const struct image_broker *b, struct walk *w, struct uuids offline)
+static bool handle_failed_dirs(struct changer *c, const struct image_broker *b, struct walk *w,
+                               struct uuids offline)
 {
     struct uuid *left = arena_alloc(c->out->work, ((size_t)b->reg.dirs.n + 1) * sizeof(*left));
     struct uuid *lost = arena_alloc(c->out->work, ((size_t)b->reg.dirs.n + 1) * sizeof(*lost));
-    struct record_broker_change r = change_of(b);
+    struct record_broker_change r = empty_broker_change(b);
     int n_left = 0, n_lost = 0;
 
     for (int i = 0; i < b->reg.dirs.n; i++) {
@@ -154,9 +155,9 @@ static bool dirs_failed(struct changer *c, const struct image_broker *b, struct 
     return true;
 }
 
-static void dirs_cordoned(struct ctl_out *o, const struct image_broker *b, struct uuids cordoned)
+static void emit_cordoned_dirs(struct ctl_out *o, const struct image_broker *b, struct uuids cordoned)
 {
-    struct record_broker_change r = change_of(b);
+    struct record_broker_change r = empty_broker_change(b);
     bool same = cordoned.n == b->reg.cordoned.n;
 
     for (int i = 0; i < cordoned.n && same; i++)
@@ -166,8 +167,8 @@ static void dirs_cordoned(struct ctl_out *o, const struct image_broker *b, struc
         ctl_emit(o, RECORD_BROKER_CHANGE, false)->broker_change = r;
 }
 
-static bool beat_step(struct beat *s, struct changer *c, const struct image_broker *b,
-                      const struct broker_heartbeat *in)
+static bool advance_heartbeat(struct beat *s, struct changer *c, const struct image_broker *b,
+                              const struct broker_heartbeat *in)
 {
     const struct BrokerHeartbeatRequest *req = in->request;
 
@@ -185,12 +186,13 @@ static bool beat_step(struct beat *s, struct changer *c, const struct image_brok
         s->stage = DIRS;
     }
     if (s->stage == DIRS) {
-        if (!dirs_failed(c, b, &s->dirs, (struct uuids){req->offline_log_dirs.v, req->offline_log_dirs.n}))
+        if (!handle_failed_dirs(c, b, &s->dirs,
+                                (struct uuids){req->offline_log_dirs.v, req->offline_log_dirs.n}))
             return false;
         s->stage = FINISH;
     }
     if (req->cordoned_log_dirs.n >= 0 && image_feature(c->tip, FEATURE_METADATA) >= METADATA_VERSION_CORDONED)
-        dirs_cordoned(c->out, b, (struct uuids){req->cordoned_log_dirs.v, req->cordoned_log_dirs.n});
+        emit_cordoned_dirs(c->out, b, (struct uuids){req->cordoned_log_dirs.v, req->cordoned_log_dirs.n});
     return true;
 }
 
@@ -217,7 +219,7 @@ void decide_broker_heartbeat(const struct image *tip, const void *in, void *out,
         o->state = arena_alloc(o->arena, sizeof(*s));
     s = o->state;
     changer_init(&c, tip, o, req->offline_log_dirs.n > 0);
-    over = beat_step(s, &c, b, beat);
+    over = advance_heartbeat(s, &c, b, beat);
     changer_end(&c);
     if (!over)
         return;
@@ -238,6 +240,6 @@ void decide_fence_broker(const struct image *tip, const void *in, void *out, str
     if (!b || b->reg.epoch != f->epoch)
         return; /* another incarnation has registered */
     changer_init(&c, tip, o, false);
-    (void)fence(&c, b, walk_of(o)); /* o->more says whether there is more to do */
+    (void)fence_broker(&c, b, walk_get_state(o)); /* o->more says whether there is more to do */
     changer_end(&c);
 }

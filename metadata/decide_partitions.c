@@ -4,7 +4,7 @@
 #include "metadata/change.h"
 #include "proto_gen.h"
 
-static bool epoch_current(const struct image *tip, int32_t broker, int64_t epoch)
+static bool is_current_epoch(const struct image *tip, int32_t broker, int64_t epoch)
 {
     const struct image_broker *b = image_broker(tip, broker);
 
@@ -36,7 +36,7 @@ static struct new_isr requested_isr(const alter *a, struct ctl_out *o)
     return (struct new_isr){.ids = {v, a->new_isr_with_epochs.n}, .states = a->new_isr_with_epochs.v};
 }
 
-static bool isr_valid(const struct record_partition *p, struct ids isr)
+static bool is_isr_valid(const struct record_partition *p, struct ids isr)
 {
     for (int i = 0; i < isr.n; i++)
         if (!ids_has(p->replicas, isr.v[i]) || ids_has((struct ids){isr.v, i}, isr.v[i]))
@@ -44,20 +44,21 @@ static bool isr_valid(const struct record_partition *p, struct ids isr)
     return ids_has(isr, p->leader);
 }
 
-static bool isr_eligible(const struct image *tip, const struct new_isr *isr)
+static bool is_isr_eligible(const struct image *tip, const struct new_isr *isr)
 {
     for (int i = 0; i < isr->ids.n; i++) {
         int64_t epoch = isr->states ? isr->states[i].broker_epoch : -1;
 
-        if (!broker_active(tip, isr->ids.v[i]) || (epoch != -1 && !epoch_current(tip, isr->ids.v[i], epoch)))
+        if (!broker_is_active(tip, isr->ids.v[i]) ||
+            (epoch != -1 && !is_current_epoch(tip, isr->ids.v[i], epoch)))
             return false;
     }
     return true;
 }
 
 /* If the request's epochs are higher than ours, another node has become the controller and this one hasn't noticed. */
-static enum err check_alter(const struct image *tip, const struct record_partition *p, int32_t broker,
-                            const alter *a, const struct new_isr *isr)
+static enum err check_isr_change(const struct image *tip, const struct record_partition *p, int32_t broker,
+                                 const alter *a, const struct new_isr *isr)
 {
     if (a->leader_epoch > p->leader_epoch || a->partition_epoch > p->partition_epoch)
         return E_NOT_CONTROLLER;
@@ -67,30 +68,30 @@ static enum err check_alter(const struct image *tip, const struct record_partiti
         return E_INVALID_REQUEST;
     if (a->partition_epoch < p->partition_epoch)
         return E_INVALID_UPDATE_VERSION;
-    if (!isr_valid(p, isr->ids) || a->leader_recovery_state < RECOVERED ||
+    if (!is_isr_valid(p, isr->ids) || a->leader_recovery_state < RECOVERED ||
         a->leader_recovery_state > RECOVERING)
         return E_INVALID_REQUEST;
     if (a->leader_recovery_state == RECOVERING && (isr->ids.n > 1 || !p->recovering))
         return E_INVALID_REQUEST;
-    return isr_eligible(tip, isr) ? E_OK : E_INELIGIBLE_REPLICA;
+    return is_isr_eligible(tip, isr) ? E_OK : E_INELIGIBLE_REPLICA;
 }
 
 /* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, the change is made and the broker
  * gets NEW_LEADER_ELECTED. */
-static enum err alter_one(struct changer *c, int32_t broker, const alter *a, altered *out)
+static enum err alter_partition_isr(struct changer *c, int32_t broker, const alter *a, altered *out)
 {
     struct new_isr isr = requested_isr(a, c->out);
     struct change ch;
     enum err err;
 
-    if (!changer_open(c, a->partition_index, &ch))
+    if (!changer_begin_change(c, a->partition_index, &ch))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    err = check_alter(c->tip, &ch.old, broker, a, &isr);
+    err = check_isr_change(c->tip, &ch.old, broker, a, &isr);
     if (err)
         return err;
     ch.isr = isr.ids;
     ch.recovering = a->leader_recovery_state == RECOVERING;
-    if (changer_put(c, &ch) && ch.now.leader != broker)
+    if (changer_emit_change(c, &ch) && ch.now.leader != broker)
         return E_NEW_LEADER_ELECTED;
     out->leader_id = ch.now.leader;
     out->leader_epoch = ch.now.leader_epoch;
@@ -108,7 +109,7 @@ void decide_alter_partition(const struct image *tip, const void *in, void *out, 
     struct AlterPartitionResponse *resp = out;
     struct changer c;
 
-    if (!epoch_current(tip, req->broker_id, req->broker_epoch)) {
+    if (!is_current_epoch(tip, req->broker_id, req->broker_epoch)) {
         resp->error_code = err_wire(E_STALE_BROKER_EPOCH);
         return;
     }
@@ -123,13 +124,14 @@ void decide_alter_partition(const struct image *tip, const void *in, void *out, 
         PROTO_ARRAY_NEW(o->arena, AlterPartitionResponse_PartitionData, entry->partitions,
                         requested->partitions.n);
         if (t)
-            changer_topic(&c, t);
+            changer_set_topic(&c, t);
         for (int j = 0; j < requested->partitions.n; j++) {
             altered *p = &entry->partitions.v[j];
 
             p->partition_index = requested->partitions.v[j].partition_index;
-            p->error_code = err_wire(t ? alter_one(&c, req->broker_id, &requested->partitions.v[j], p)
-                                       : E_UNKNOWN_TOPIC_ID);
+            p->error_code =
+                err_wire(t ? alter_partition_isr(&c, req->broker_id, &requested->partitions.v[j], p)
+                           : E_UNKNOWN_TOPIC_ID);
         }
     }
     changer_end(&c);
@@ -145,7 +147,7 @@ struct assignment {
 
 /* Returns true if the broker copies this replica from the leader, because the directory that had it is gone. Without a leader, the broker
  * looks for the replica in its other directories. */
-static bool copies_anew(const struct assignment *a, const struct change *ch)
+static bool must_copy_from_leader(const struct assignment *a, const struct change *ch)
 {
     const int32_t self = a->broker->reg.id;
 
@@ -153,12 +155,12 @@ static bool copies_anew(const struct assignment *a, const struct change *ch)
         return false;
     for (int i = 0; i < ch->old.replicas.n; i++)
         if (ch->old.replicas.v[i] == self)
-            return !directory_online(a->broker, ch->old.dirs.v[i]);
+            return !directory_is_online(a->broker, ch->old.dirs.v[i]);
     return false;
 }
 
 /* If the directory isn't online, the replica leaves the ISR, and another one becomes leader if possible. */
-static enum err assign_one(struct assignment *a, const struct image_topic *t, int32_t index)
+static enum err assign_replica_dir(struct assignment *a, const struct image_topic *t, int32_t index)
 {
     struct ids self = {&a->broker->reg.id, 1};
     struct change ch;
@@ -166,22 +168,22 @@ static enum err assign_one(struct assignment *a, const struct image_topic *t, in
     if (!t)
         return E_UNKNOWN_TOPIC_ID;
     a->c.removed = NOBODY;
-    changer_topic(&a->c, t);
-    if (!changer_open(&a->c, index, &ch))
+    changer_set_topic(&a->c, t);
+    if (!changer_begin_change(&a->c, index, &ch))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     if (!ids_has(ch.old.replicas, a->broker->reg.id))
         return E_NOT_LEADER_OR_FOLLOWER;
     ch.dir_broker = a->broker->reg.id;
     ch.dir = a->dir;
-    if (copies_anew(a, &ch)) {
+    if (must_copy_from_leader(a, &ch)) {
         ch.emptied = a->broker->reg.id;
         ch.isr = ids_without(a->c.out, ch.isr, self);
     }
-    if (!directory_online(a->broker, a->dir)) {
+    if (!directory_is_online(a->broker, a->dir)) {
         a->c.removed = a->broker->reg.id;
         ch.isr = ids_without(a->c.out, ch.isr, self);
     }
-    (void)changer_put(&a->c, &ch);
+    (void)changer_emit_change(&a->c, &ch);
     return E_OK;
 }
 
@@ -195,7 +197,7 @@ void decide_assign_replicas(const struct image *tip, const void *in, void *out, 
         resp->error_code = err_wire(E_UNSUPPORTED_VERSION);
         return;
     }
-    if (!epoch_current(tip, req->broker_id, req->broker_epoch)) {
+    if (!is_current_epoch(tip, req->broker_id, req->broker_epoch)) {
         resp->error_code = err_wire(E_STALE_BROKER_EPOCH);
         return;
     }
@@ -219,7 +221,7 @@ void decide_assign_replicas(const struct image *tip, const void *in, void *out, 
                 struct AssignReplicasToDirsResponse_PartitionData *p = &entry->topics.v[j].partitions.v[k];
 
                 p->partition_index = topic->partitions.v[k].partition_index;
-                p->error_code = err_wire(assign_one(&a, t, p->partition_index));
+                p->error_code = err_wire(assign_replica_dir(&a, t, p->partition_index));
             }
         }
     }

@@ -112,8 +112,8 @@ static struct growth entry_growth(const struct image *tip, const entry *e,
     return (struct growth){.bytes = bytes};
 }
 
-static void emit(const struct image *tip, struct ctl_out *o, const entry *e,
-                 const struct quota_part of[QUOTA_ENTITIES])
+static void emit_quota_changes(const struct image *tip, struct ctl_out *o, const entry *e,
+                               const struct quota_part of[QUOTA_ENTITIES])
 {
     for (int i = 0; i < e->ops.n; i++) {
         const struct image_quota *now = image_quota(tip, of, e->ops.v[i].key);
@@ -153,7 +153,7 @@ static bool is_repeated(struct altering *s, struct ctl_out *o, const struct quot
             memcpy(at, of[i].name.p, of[i].name.len);
         at += of[i].name.len;
     }
-    if (mentions_of(&s->seen, key))
+    if (mentions_find_count(&s->seen, key))
         return true;
     mentions_add(&s->seen, key);
     return false;
@@ -187,7 +187,7 @@ void decide_alter_client_quotas(const struct image *tip, const void *in, void *o
             r->entity.v[i] = (struct AlterClientQuotasResponse_EntityData){
                 .entity_type = e->entity.v[i].entity_type, .entity_name = e->entity.v[i].entity_name};
         if (!err.err && !req->validate_only)
-            emit(tip, o, e, of);
+            emit_quota_changes(tip, o, e, of);
         o->cost += 1 + e->ops.n / 8;
     }
 }

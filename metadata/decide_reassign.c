@@ -12,7 +12,7 @@ static bool is_reassigning(const struct record_partition *p)
 }
 
 /* `from` without `gone`, sorted. */
-static struct ids difference(struct ctl_out *o, struct ids from, struct ids gone)
+static struct ids sorted_difference(struct ctl_out *o, struct ids from, struct ids gone)
 {
     struct ids d = ids_without(o, from, gone);
     int32_t *v = (int32_t *)d.v;
@@ -27,7 +27,7 @@ static struct ids difference(struct ctl_out *o, struct ids from, struct ids gone
     return d;
 }
 
-static struct ids join(struct ctl_out *o, struct ids a, struct ids b)
+static struct ids concat_ids(struct ctl_out *o, struct ids a, struct ids b)
 {
     int32_t *v = arena_alloc(o->work, (size_t)(a.n + b.n + 1) * sizeof(*v));
 
@@ -39,7 +39,7 @@ static struct ids join(struct ctl_out *o, struct ids a, struct ids b)
 }
 
 /* How many replicas the partition has without a reassignment. */
-static int factor_of(const struct record_partition *p, struct ctl_out *o)
+static int replication_factor(const struct record_partition *p, struct ctl_out *o)
 {
     if (!is_reassigning(p))
         return p->replicas.n;
@@ -48,7 +48,7 @@ static int factor_of(const struct record_partition *p, struct ctl_out *o)
 
 /* The replicas from which a reassignment to `target` begins. If an earlier reassignment is still in progress, replicas that it was
  * adding and that aren't in `target` are removed at once. They stay for now if no other replica is in sync. */
-static struct ids replicas_before(struct changer *c, struct change *ch, struct ids target)
+static struct ids drop_unwanted_new_replicas(struct changer *c, struct change *ch, struct ids target)
 {
     struct ids unwanted = ids_without(c->out, ch->old.adding, target);
     struct ids isr = ids_without(c->out, ch->isr, unwanted);
@@ -63,21 +63,21 @@ static struct api_error start_reassignment(struct changer *c, struct change *ch,
                                            bool any_factor)
 {
     struct ids had, removing;
-    struct api_error e = check_manual(c->tip, c->out, target, -1);
-    int factor = factor_of(&ch->old, c->out);
+    struct api_error e = check_manual_assignment(c->tip, c->out, target, -1);
+    int factor = replication_factor(&ch->old, c->out);
 
     if (e.err)
         return e;
     if (!any_factor && factor != target.n)
         return api_error(c->out, E_INVALID_REPLICATION_FACTOR,
                          "The replication factor is changed from %d to %d", factor, target.n);
-    had = replicas_before(c, ch, target);
-    removing = difference(c->out, had, target);
-    ch->replicas = join(c->out, target, removing);
+    had = drop_unwanted_new_replicas(c, ch, target);
+    removing = sorted_difference(c->out, had, target);
+    ch->replicas = concat_ids(c->out, target, removing);
     ch->removing = removing;
-    ch->adding = difference(c->out, target, ids_without(c->out, had, ch->old.adding));
+    ch->adding = sorted_difference(c->out, target, ids_without(c->out, had, ch->old.adding));
     ch->election = ELECT_ONLINE;
-    (void)changer_put(c, ch);
+    (void)changer_emit_change(c, ch);
     return API_OK;
 }
 
@@ -102,19 +102,19 @@ static struct api_error cancel_reassignment(struct changer *c, struct change *ch
         ch->isr = (struct ids){ch->replicas.v, 1};
     }
     ch->removing = ch->adding = (struct ids){0};
-    (void)changer_put(c, ch);
+    (void)changer_emit_change(c, ch);
     return API_OK;
 }
 
-static struct api_error move_one(struct changer *c, const struct image_topic *t, struct slice name,
-                                 const move *m, bool any_factor)
+static struct api_error reassign_partition(struct changer *c, const struct image_topic *t, struct slice name,
+                                           const move *m, bool any_factor)
 {
     struct change ch;
 
     if (!t)
         return api_error(c->out, E_UNKNOWN_TOPIC_OR_PARTITION, "Unable to find a topic named %.*s.",
                          SLICE_ARG(name));
-    if (!changer_open(c, m->partition_index, &ch))
+    if (!changer_begin_change(c, m->partition_index, &ch))
         return api_error(c->out, E_UNKNOWN_TOPIC_OR_PARTITION, "Unable to find partition %.*s:%d.",
                          SLICE_ARG(name), m->partition_index);
     if (m->replicas.n < 0)
@@ -140,12 +140,12 @@ void decide_alter_reassignments(const struct image *tip, const void *in, void *o
 
         entry->name = requested->name;
         if (t)
-            changer_topic(&c, t);
+            changer_set_topic(&c, t);
         PROTO_ARRAY_NEW(o->arena, AlterPartitionReassignmentsResponse_ReassignablePartitionResponse,
                         entry->partitions, requested->partitions.n);
         for (int j = 0; j < requested->partitions.n; j++) {
-            struct api_error e = move_one(&c, t, requested->name, &requested->partitions.v[j],
-                                          req->allow_replication_factor_change);
+            struct api_error e = reassign_partition(&c, t, requested->name, &requested->partitions.v[j],
+                                                    req->allow_replication_factor_change);
 
             entry->partitions.v[j].partition_index = requested->partitions.v[j].partition_index;
             api_error_set(e, &entry->partitions.v[j].error_code, &entry->partitions.v[j].error_message);

@@ -23,7 +23,7 @@ struct altering {
     size_t reserved;
 };
 
-static void refuse(struct user_change *u, enum err err, const char *why)
+static void refuse_user(struct user_change *u, enum err err, const char *why)
 {
     if (u->err)
         return;
@@ -31,33 +31,33 @@ static void refuse(struct user_change *u, enum err err, const char *why)
     u->why = why;
 }
 
-static struct user_change *user_of(const struct altering *s, struct slice name)
+static struct user_change *find_user_change(const struct altering *s, struct slice name)
 {
-    return &s->users[*mentions_of(&s->names, name)];
+    return &s->users[*mentions_find_count(&s->names, name)];
 }
 
-static struct user_change *change_note(const struct image *tip, struct altering *s, struct slice name,
-                                       int8_t mechanism)
+static struct user_change *add_user_change(const struct image *tip, struct altering *s, struct slice name,
+                                           int8_t mechanism)
 {
     struct user_change *u;
 
-    if (mentions_of(&s->names, name)) {
-        u = user_of(s, name);
-        refuse(u, E_DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request");
+    if (mentions_find_count(&s->names, name)) {
+        u = find_user_change(s, name);
+        refuse_user(u, E_DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request");
         return u;
     }
     mentions_add(&s->names, name);
-    *mentions_of(&s->names, name) = s->n_users;
+    *mentions_find_count(&s->names, name) = s->n_users;
     u = &s->users[s->n_users++];
     u->name = name;
     if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_SCRAM)
-        refuse(u, E_UNSUPPORTED_VERSION, "The current metadata.version does not support SCRAM");
+        refuse_user(u, E_UNSUPPORTED_VERSION, "The current metadata.version does not support SCRAM");
     else if (name.len == 0)
-        refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
+        refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
     else if (name.len > USER_MAX)
-        refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Username is too long");
+        refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Username is too long");
     else if (mechanism != SCRAM_SHA_256 && mechanism != SCRAM_SHA_512)
-        refuse(u, E_UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism");
+        refuse_user(u, E_UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism");
     return u;
 }
 
@@ -78,9 +78,9 @@ static void credential_emit(const struct AlterUserScramCredentialsRequest_ScramC
 }
 
 /* All users are checked before the first is written, so the memory stays reserved from step to step. */
-static bool fits_in_memory(const struct image *tip, struct altering *s,
-                           const struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *set,
-                           struct ctl_out *o)
+static bool reserve_credential_memory(
+    const struct image *tip, struct altering *s,
+    const struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *set, struct ctl_out *o)
 {
     const struct image_scram *old = image_scram(tip, set->name, set->mechanism);
     struct growth growth = {.bytes = old ? growth_between(old->scram.salt.len, set->salt.len)
@@ -102,22 +102,22 @@ static void change_check(const struct image *tip, const struct AlterUserScramCre
         struct slice name = req->deletions.v[i].name;
         int8_t mechanism = req->deletions.v[i].mechanism;
 
-        u = change_note(tip, s, name, mechanism);
+        u = add_user_change(tip, s, name, mechanism);
         if (!u->err && !image_scram(tip, name, mechanism))
-            refuse(u, E_RESOURCE_NOT_FOUND, "Attempt to delete a user credential that does not exist");
+            refuse_user(u, E_RESOURCE_NOT_FOUND, "Attempt to delete a user credential that does not exist");
     } else {
         const struct AlterUserScramCredentialsRequest_ScramCredentialUpsertion *set =
             &req->upsertions.v[i - req->deletions.n];
 
-        u = change_note(tip, s, set->name, set->mechanism);
+        u = add_user_change(tip, s, set->name, set->mechanism);
         if (set->iterations < ITERATIONS_MIN)
-            refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Too few iterations");
+            refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Too few iterations");
         if (set->iterations > ITERATIONS_MAX)
-            refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Too many iterations");
+            refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Too many iterations");
         if (set->salt.len > SALT_MAX)
-            refuse(u, E_UNACCEPTABLE_CREDENTIAL, "Salt is too long");
-        if (!u->err && !fits_in_memory(tip, s, set, o))
-            refuse(u, E_POLICY_VIOLATION, NO_MEMORY_TEXT);
+            refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Salt is too long");
+        if (!u->err && !reserve_credential_memory(tip, s, set, o))
+            refuse_user(u, E_POLICY_VIOLATION, NO_MEMORY_TEXT);
     }
 }
 
@@ -127,7 +127,7 @@ static void change_write(const struct AlterUserScramCredentialsRequest *req, con
     bool deletes = i < req->deletions.n;
     int at = deletes ? i : i - req->deletions.n;
 
-    if (user_of(s, deletes ? req->deletions.v[at].name : req->upsertions.v[at].name)->err)
+    if (find_user_change(s, deletes ? req->deletions.v[at].name : req->upsertions.v[at].name)->err)
         o->cost++;
     else if (deletes)
         ctl_emit(o, RECORD_REMOVE_SCRAM, false)->remove_scram = (struct RemoveUserScramCredentialRecord){

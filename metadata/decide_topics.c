@@ -61,7 +61,7 @@ static bool write_partitions(const struct image *tip, struct new_partitions *s, 
         struct ids replicas;
 
         if (s->next > 0 && ctl_pause(o)) {
-            s->placer = s->manual || s->kept ? s->placer : placer_keep(s->placer, o->arena);
+            s->placer = s->manual || s->kept ? s->placer : placer_copy(s->placer, o->arena);
             s->kept = true;
             return false;
         }
@@ -89,14 +89,15 @@ struct manual_assignment {
     struct api_error e;
 };
 
-static void manual_begin(struct manual_assignment *h, struct ctl_out *o, int n, int first, int factor)
+static void manual_assignment_init(struct manual_assignment *h, struct ctl_out *o, int n, int first,
+                                   int factor)
 {
     *h = (struct manual_assignment){.n = n, .first = first, .factor = factor};
     h->v = arena_alloc(o->arena, ((size_t)n + 1) * sizeof(*h->v));
 }
 
-static struct api_error manual_check(const struct image *tip, struct ctl_out *o, struct manual_assignment *h,
-                                     int index, struct ids replicas)
+static struct api_error check_manual_partition(const struct image *tip, struct ctl_out *o,
+                                               struct manual_assignment *h, int index, struct ids replicas)
 {
     bool known = index >= 0 && index < h->n;
     struct api_error e;
@@ -104,14 +105,14 @@ static struct api_error manual_check(const struct image *tip, struct ctl_out *o,
     if (known && h->v[index].n)
         return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                          "Found multiple manual partition assignments for partition %d", index);
-    e = check_manual(tip, o, replicas, h->factor);
+    e = check_manual_assignment(tip, o, replicas, h->factor);
     if (e.err)
         return e;
     h->factor = replicas.n;
     if (known)
         h->v[index] = replicas;
     for (int i = 0; i < replicas.n; i++)
-        if (broker_active(tip, replicas.v[i]))
+        if (broker_is_active(tip, replicas.v[i]))
             return API_OK;
     return api_error(
         o, E_INVALID_REPLICA_ASSIGNMENT,
@@ -121,8 +122,8 @@ static struct api_error manual_check(const struct image *tip, struct ctl_out *o,
 }
 
 /* Continues to check a manual assignment. Returns true when all partitions are checked, or when h->e has an error. */
-static bool manual_step(const struct image *tip, struct ctl_out *o, struct manual_assignment *h,
-                        struct ids (*of)(const void *topic, int i, int *index), const void *topic)
+static bool continue_manual_check(const struct image *tip, struct ctl_out *o, struct manual_assignment *h,
+                                  struct ids (*of)(const void *topic, int i, int *index), const void *topic)
 {
     for (; h->checked < h->n && !h->e.err; h->checked++) {
         struct ids replicas;
@@ -132,7 +133,7 @@ static bool manual_step(const struct image *tip, struct ctl_out *o, struct manua
             return false;
         o->cost += h->checked % 8 == 0;
         replicas = of(topic, h->checked, &index);
-        h->e = manual_check(tip, o, h, index, replicas);
+        h->e = check_manual_partition(tip, o, h, index, replicas);
     }
     for (int i = 0; i < h->n && !h->e.err; i++)
         if (h->v[i].n == 0)
@@ -217,8 +218,8 @@ static struct ids new_topic_replicas(const void *topic, int i, int *index)
     return (struct ids){a->broker_ids.v, a->broker_ids.n};
 }
 
-static struct api_error place_new(const struct image *tip, const new_topic *t, struct ctl_out *o,
-                                  const struct manual_assignment *h, struct new_partitions *s)
+static struct api_error plan_new_partitions(const struct image *tip, const new_topic *t, struct ctl_out *o,
+                                            const struct manual_assignment *h, struct new_partitions *s)
 {
     struct api_error e;
 
@@ -249,7 +250,7 @@ static struct api_error place_new(const struct image *tip, const new_topic *t, s
 
 /* Copies a new topic's settings to v, which is large enough for all, and returns how many they are. If one is named twice,
  * the last counts. */
-static int new_configs(const new_topic *t, struct ctl_out *o, struct config_change *v)
+static int collect_topic_configs(const new_topic *t, struct ctl_out *o, struct config_change *v)
 {
     struct map seen; /* name → its place in v */
     int n = 0;
@@ -312,19 +313,19 @@ static struct api_error create_topic(const struct image *tip, const new_topic *t
     struct config_change *configs = arena_alloc(o->work, ((size_t)t->configs.n + 1) * sizeof(*configs));
     struct api_error e = check_new_name(tip, o, t->name);
     struct new_partitions s;
-    int n = new_configs(t, o, configs);
+    int n = collect_topic_configs(t, o, configs);
 
     if (!e.err)
         e = check_new_configs(tip, t, o, configs, n);
     if (!e.err)
-        e = place_new(tip, t, o, h, &s);
+        e = plan_new_partitions(tip, t, o, h, &s);
     if (!e.err)
         e = reserve_memory(tip, o, topic_growth(tip, t->name, s.end, configs, n));
     if (!e.err)
         e = spend_mutations(o, CREATE_STRICT_SINCE, requested_partitions(t, o));
     if (e.err)
         return e;
-    s.topic = ctl_uuid(o);
+    s.topic = ctl_random_uuid(o);
     ctl_emit(o, RECORD_TOPIC, false)->topic = (struct TopicRecord){.name = t->name, .topic_id = s.topic};
     for (int i = 0; i < n; i++)
         ctl_emit(o, RECORD_CONFIG, true)->config = (struct ConfigRecord){.resource_type = CONFIG_TOPIC,
@@ -394,8 +395,8 @@ static struct by_topic *by_topic_new(struct ctl_out *o, int n)
 }
 
 /* Continues to count the request's topic names. Returns true when all are counted. */
-static bool by_topic_count(struct by_topic *s, struct slice (*name)(const void *req, int i), const void *req,
-                           int n, struct ctl_out *o)
+static bool count_topic_mentions(struct by_topic *s, struct slice (*name)(const void *req, int i),
+                                 const void *req, int n, struct ctl_out *o)
 {
     for (; s->counted < n && !ctl_pause(o); s->counted++) {
         mentions_add(&s->names, name(req, s->counted));
@@ -404,13 +405,13 @@ static bool by_topic_count(struct by_topic *s, struct slice (*name)(const void *
     return s->counted == n;
 }
 
-static struct slice new_name(const void *req, int i)
+static struct slice create_topics_name_at(const void *req, int i)
 {
     return ((const struct CreateTopicsRequest *)req)->topics.v[i].name;
 }
 
-static struct by_topic *create_begin(const struct CreateTopicsRequest *req, struct CreateTopicsResponse *resp,
-                                     struct ctl_out *o)
+static struct by_topic *begin_create_topics(const struct CreateTopicsRequest *req,
+                                            struct CreateTopicsResponse *resp, struct ctl_out *o)
 {
     struct by_topic *s = by_topic_new(o, req->topics.n);
 
@@ -424,8 +425,8 @@ static struct by_topic *create_begin(const struct CreateTopicsRequest *req, stru
     return s;
 }
 
-static void create_one(const struct image *tip, const struct CreateTopicsRequest *req, int i, int times,
-                       struct by_topic *s, struct ctl_out *o, new_topic_result *result)
+static void create_topic_or_refuse(const struct image *tip, const struct CreateTopicsRequest *req, int i,
+                                   int times, struct by_topic *s, struct ctl_out *o, new_topic_result *result)
 {
     const new_topic *t = &req->topics.v[i];
     struct api_error e;
@@ -449,22 +450,22 @@ void decide_create_topics(const struct image *tip, const void *in, void *out, st
 {
     const struct CreateTopicsRequest *req = in;
     struct CreateTopicsResponse *resp = out;
-    struct by_topic *s = o->state ? o->state : create_begin(req, resp, o);
+    struct by_topic *s = o->state ? o->state : begin_create_topics(req, resp, o);
 
-    if (!by_topic_count(s, new_name, req, req->topics.n, o))
+    if (!count_topic_mentions(s, create_topics_name_at, req, req->topics.n, o))
         return;
     while (write_partitions(tip, &s->new_partitions, o) && s->at < req->topics.n && !ctl_pause(o)) {
         const new_topic *t = &req->topics.v[s->at];
-        int *times = mentions_of(&s->names, t->name);
+        int *times = mentions_find_count(&s->names, t->name);
 
         if (*times == 1 && !s->excessive && t->assignments.n > 0) {
             if (!s->manual.v)
-                manual_begin(&s->manual, o, t->assignments.n, 0, -1);
-            if (!manual_step(tip, o, &s->manual, new_topic_replicas, t))
+                manual_assignment_init(&s->manual, o, t->assignments.n, 0, -1);
+            if (!continue_manual_check(tip, o, &s->manual, new_topic_replicas, t))
                 break;
         }
         if (*times > 0)
-            create_one(tip, req, s->at, *times, s, o, &resp->topics.v[resp->topics.n++]);
+            create_topic_or_refuse(tip, req, s->at, *times, s, o, &resp->topics.v[resp->topics.n++]);
         s->at++;
         *times = 0;
         s->manual = (struct manual_assignment){0};
@@ -500,9 +501,9 @@ static bool check_added_replicas(const struct image *tip, const grown *g, struct
         g->assignments.n > PARTITIONS_PER_REQUEST_MAX)
         return true; /* grow_topic() refuses it */
     if (!s->manual.v)
-        manual_begin(&s->manual, o, g->assignments.n, (int)t->partitions.count,
-                     image_partition(t, 0)->n_replicas);
-    return manual_step(tip, o, &s->manual, added_replicas, g);
+        manual_assignment_init(&s->manual, o, g->assignments.n, (int)t->partitions.count,
+                               image_partition(t, 0)->n_replicas);
+    return continue_manual_check(tip, o, &s->manual, added_replicas, g);
 }
 
 static struct api_error grow_topic(const struct image *tip, const grown *g, struct by_topic *all,
@@ -549,13 +550,13 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
     return API_OK;
 }
 
-static struct slice grown_name(const void *req, int i)
+static struct slice create_partitions_name_at(const void *req, int i)
 {
     return ((const struct CreatePartitionsRequest *)req)->topics.v[i].name;
 }
 
-static struct by_topic *grow_begin(const struct CreatePartitionsRequest *req,
-                                   struct CreatePartitionsResponse *resp, struct ctl_out *o)
+static struct by_topic *begin_create_partitions(const struct CreatePartitionsRequest *req,
+                                                struct CreatePartitionsResponse *resp, struct ctl_out *o)
 {
     struct by_topic *s = by_topic_new(o, req->topics.n);
 
@@ -585,17 +586,17 @@ void decide_create_partitions(const struct image *tip, const void *in, void *out
     struct by_topic *s = o->state;
 
     if (!s) {
-        s = grow_begin(req, resp, o);
+        s = begin_create_partitions(req, resp, o);
         if (req->validate_only)
             o->quota = NULL;
         else if (has_large_growth(tip, req))
             o->together = "CreatePartitions";
     }
-    if (!by_topic_count(s, grown_name, req, req->topics.n, o))
+    if (!count_topic_mentions(s, create_partitions_name_at, req, req->topics.n, o))
         return;
     while (write_partitions(tip, &s->new_partitions, o) && s->at < req->topics.n && !ctl_pause(o)) {
         const grown *g = &req->topics.v[s->at];
-        int *times = mentions_of(&s->names, g->name);
+        int *times = mentions_find_count(&s->names, g->name);
         struct CreatePartitionsResponse_CreatePartitionsTopicResult *result;
         struct api_error e;
 

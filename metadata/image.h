@@ -7,7 +7,7 @@
  * Memory: what an accessor returns lives as long as the image that it came from.
  * Order:  topics are walked by name, partitions by number, brokers by id, configs by resource.
  *
- * The records may come from a broken or hostile leader. image_refuses() lets a reader rely on these guarantees:
+ * The records may come from a broken or hostile leader. image_check_record() lets a reader rely on these guarantees:
  *  1. Topic names and ids match one to one. A name is valid (topic_name.h), so it is no path, and it isn't that of the metadata
  *     log. A topic's configs are removed with it.
  *  2. The partitions of a topic are 0 .. n-1.
@@ -194,7 +194,8 @@ IMAGE_WALK(controller, controllers)
 IMAGE_WALK(scram, scrams) /* those of one user follow each other */
 IMAGE_WALK(acl, acls)
 IMAGE_WALK(quota, quotas) /* those of the same entities follow each other */
-bool image_quota_same(const struct image_quota *a, const struct image_quota *b); /* of the same entities? */
+bool image_quota_same_entity(const struct image_quota *a,
+                             const struct image_quota *b); /* of the same entities? */
 /* Configs of one resource; type 0 walks all resources, one after the other. */
 struct image_configs {
     struct pmap_iter it;
@@ -226,7 +227,7 @@ static inline struct ids partition_elr(const struct image_partition *p)
 struct uuids partition_dirs(const struct image_partition *p);
 struct uuid partition_dir_of(const struct image_partition *p, int32_t broker); /* zero: it has no replica */
 /* Returns true for the first hundred ids, which Kafka reserves. They name no directory. */
-bool directory_reserved(const struct uuid *u);
+bool directory_is_reserved(const struct uuid *u);
 /* The partition as a record; its lists are lent by the image. */
 void partition_record(const struct image_topic *t, const struct image_partition *p, struct meta_record *out);
 bool ids_has(struct ids ids, int32_t id);
@@ -240,7 +241,8 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
 
 struct image *image_new(struct free_list *fl); /* an empty draft */
 struct image *image_ref(struct image *i);
-void image_unref(struct image *i, struct free_list *fl); /* the last one frees it in steps (free_list_step) */
+void image_unref(struct image *i,
+                 struct free_list *fl); /* the last one frees it in steps (free_list_free_some) */
 
 /* ---- Changing ---- */
 

@@ -9,7 +9,7 @@
 
 /* ---- does a record fit the image? ---- */
 
-const char *image_refuses(const struct image *i, const struct meta_record *r, struct arena *a)
+const char *image_check_record(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     switch (r->type) {
 #define RECORD(NAME, name, message, number)                                                                  \
@@ -24,7 +24,7 @@ const char *image_refuses(const struct image *i, const struct meta_record *r, st
 enum err image_replay_checked(struct image *draft, struct free_list *fl, const struct meta_record *r,
                               int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX])
 {
-    const char *reason = image_refuses(draft, r, a);
+    const char *reason = image_check_record(draft, r, a);
 
     if (!reason) {
         image_replay(draft, fl, r);
@@ -35,8 +35,8 @@ enum err image_replay_checked(struct image *draft, struct free_list *fl, const s
     return E_MALFORMED;
 }
 
-enum err image_follow(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
-                      char why[REFUSAL_TEXT_MAX])
+enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
+                            char why[REFUSAL_TEXT_MAX])
 {
     struct batch_content c;
     size_t used;
@@ -62,8 +62,8 @@ enum err image_follow(struct image *draft, struct free_list *fl, struct slice ba
 
 /* ---- epochs and levels that decrease ---- */
 
-static const char *partition_backwards(const struct image *i, const struct record_partition *r,
-                                       struct arena *a)
+static const char *partition_epoch_regression(const struct image *i, const struct record_partition *r,
+                                              struct arena *a)
 {
     const struct image_topic *t = image_topic_by_id(i, r->topic);
     const struct image_partition *p = t ? image_partition(t, r->index) : NULL;
@@ -77,7 +77,7 @@ static const char *partition_backwards(const struct image *i, const struct recor
     return NULL;
 }
 
-const char *image_backwards(const struct image *i, const struct meta_record *r, struct arena *a)
+const char *image_check_regression(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     const struct image_broker *b;
 
@@ -88,7 +88,7 @@ const char *image_backwards(const struct image *i, const struct meta_record *r, 
                                 b->reg.epoch, r->register_broker.epoch);
     }
     if (r->type == RECORD_PARTITION)
-        return partition_backwards(i, &r->partition, a);
+        return partition_epoch_regression(i, &r->partition, a);
     if (r->type == RECORD_FEATURE && r->feature.feature_level < 0)
         return arena_printf(a, "feature %.*s gets level %d", TEXT(r->feature.name), r->feature.feature_level);
     return NULL;
@@ -106,10 +106,10 @@ struct faults {
     int64_t stranded, leaving; /* numbers of partitions, for the notes */
 };
 
-#define FAULT(f, fmt, ...) report(f, false, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
-#define NOTE(f, fmt, ...)  report(f, true, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
+#define FAULT(f, fmt, ...) report_partition_fault(f, false, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
+#define NOTE(f, fmt, ...)  report_partition_fault(f, true, arena_printf(&(f)->arena, fmt, __VA_ARGS__))
 
-static void report(struct faults *f, bool note, const char *what)
+static void report_partition_fault(struct faults *f, bool note, const char *what)
 {
     f->each(f->arg, arena_printf(&f->arena, "%.*s-%d: %s", TEXT(f->topic->name), f->index, what), note);
 }
@@ -141,7 +141,7 @@ static bool could_lead(const struct image *i, const struct record_partition *p, 
         return false;
     for (int n = 0; n < p->replicas.n && n < p->dirs.n; n++)
         if (p->replicas.v[n] == id)
-            return directory_online(b, p->dirs.v[n]);
+            return directory_is_online(b, p->dirs.v[n]);
     return true;
 }
 
@@ -240,7 +240,7 @@ static void report_notes(struct faults *f)
             true);
 }
 
-void image_faults(const struct image *i, struct heap *h, image_fault_fn each, void *arg)
+void image_report_faults(const struct image *i, struct heap *h, image_fault_fn each, void *arg)
 {
     struct faults f = {.image = i, .each = each, .arg = arg};
     struct image_topics topics = image_topics_from(i, SLICE_NULL);

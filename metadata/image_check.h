@@ -6,18 +6,18 @@
 #include "metadata/image.h"
 
 /* Returns why the record doesn't fit the image, or NULL if image_replay() can apply it and keep the guarantees of image.h. */
-const char *image_refuses(const struct image *i, const struct meta_record *r, struct arena *a);
+const char *image_check_record(const struct image *i, const struct meta_record *r, struct arena *a);
 
 /* Replays the record, or returns E_MALFORMED with a text that names it and its fault. */
 enum err image_replay_checked(struct image *draft, struct free_list *fl, const struct meta_record *r,
                               int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX]);
 /* Applies a batch of the log to the draft, which takes over its offset, epoch and time. After an error the draft is useless. */
-enum err image_follow(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
-                      char why[REFUSAL_TEXT_MAX]);
+enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
+                            char why[REFUSAL_TEXT_MAX]);
 
-/* Finds records that image_refuses() accepts but no controller writes: an epoch of a broker or partition goes
+/* Finds records that image_check_record() accepts but no controller writes: an epoch of a broker or partition goes
  * back, or a feature has a negative level. NULL: nothing is wrong. */
-const char *image_backwards(const struct image *i, const struct meta_record *r, struct arena *a);
+const char *image_check_regression(const struct image *i, const struct meta_record *r, struct arena *a);
 
 /* Reports each thing in the image that contradicts one of these rules. The text is lent for the call.
  *  1. ELR and last known ELR name no broker twice; ISR and ELR share no broker
@@ -32,4 +32,4 @@ const char *image_backwards(const struct image *i, const struct meta_record *r, 
  * them. So two things are only notes, one for all partitions together: a single broker could lead a partition without a
  * leader, and the ISR names no other; a leader is about to shut down while another broker of the ISR could lead. */
 typedef void (*image_fault_fn)(void *arg, const char *sentence, bool note);
-void image_faults(const struct image *i, struct heap *h, image_fault_fn each, void *arg);
+void image_report_faults(const struct image *i, struct heap *h, image_fault_fn each, void *arg);

@@ -147,7 +147,7 @@ struct hash_walk {
     uint64_t sum;
 };
 
-static uint64_t hash_of(struct hash_walk *w, struct meta_record r)
+static uint64_t record_hash(struct hash_walk *w, struct meta_record r)
 {
     w->b.len = 0;
     record_encode(&r, &w->b);
@@ -160,8 +160,8 @@ static uint64_t hash_of(struct hash_walk *w, struct meta_record r)
     {                                                                                                        \
         struct hash_walk *w = arg;                                                                           \
                                                                                                              \
-        w->sum -= before ? hash_of(w, name##_kind.record(&before->ref)) : 0;                                 \
-        w->sum += after ? hash_of(w, name##_kind.record(&after->ref)) : 0;                                   \
+        w->sum -= before ? record_hash(w, name##_kind.record(&before->ref)) : 0;                             \
+        w->sum += after ? record_hash(w, name##_kind.record(&after->ref)) : 0;                               \
     }
 #define INDEX(name, map)
 #include "metadata/kinds/kinds.def"
@@ -174,11 +174,11 @@ static void hash_partition(void *arg, const struct image_topic *topic, const str
 
     if (before) {
         partition_record(topic, before, &r);
-        w->sum -= hash_of(w, r);
+        w->sum -= record_hash(w, r);
     }
     if (after) {
         partition_record(topic, after, &r);
-        w->sum += hash_of(w, r);
+        w->sum += record_hash(w, r);
     }
 }
 
@@ -197,9 +197,9 @@ uint64_t image_hash_after(uint64_t hash, const struct image *before, const struc
     bytes_init(&w.b, h);
     image_diff(before, after, &ops);
     if (before && before->next_producer_id > 0)
-        w.sum -= hash_of(&w, producer_ids_record(before));
+        w.sum -= record_hash(&w, producer_ids_record(before));
     if (after->next_producer_id > 0)
-        w.sum += hash_of(&w, producer_ids_record(after));
+        w.sum += record_hash(&w, producer_ids_record(after));
     bytes_drop(&w.b);
     return w.sum;
 }

@@ -4,7 +4,7 @@
 
 /* The numbers in the messages refer to the invariants in invariant.h. */
 
-static bool distinct(struct ids v)
+static bool are_distinct(struct ids v)
 {
     for (int i = 0; i < v.n; i++)
         if (ids_has((struct ids){v.v, i}, v.v[i]))
@@ -28,7 +28,7 @@ static bool none_negative(struct ids v)
     return true;
 }
 
-static bool disjoint(struct ids a, struct ids b)
+static bool are_disjoint(struct ids a, struct ids b)
 {
     for (int i = 0; i < a.n; i++)
         if (ids_has(b, a.v[i]))
@@ -38,12 +38,12 @@ static bool disjoint(struct ids a, struct ids b)
 
 const char *partition_fault(const struct record_partition *p)
 {
-    if (p->replicas.n == 0 || !none_negative(p->replicas) || !distinct(p->replicas) ||
+    if (p->replicas.n == 0 || !none_negative(p->replicas) || !are_distinct(p->replicas) ||
         p->dirs.n != p->replicas.n)
         return "1: there are replicas, each on another broker and with a directory";
-    if (!is_subset(p->isr, p->replicas) || !distinct(p->isr))
+    if (!is_subset(p->isr, p->replicas) || !are_distinct(p->isr))
         return "2: the ISR names only replicas, and none twice";
-    if (!is_subset(p->elr, p->replicas) || !distinct(p->elr) || !disjoint(p->elr, p->isr))
+    if (!is_subset(p->elr, p->replicas) || !are_distinct(p->elr) || !are_disjoint(p->elr, p->isr))
         return "3: the ELR lies within the replicas and outside the ISR";
     if (p->leader != LEADER_NONE && !ids_has(p->isr, p->leader))
         return "4: the leader is in the ISR";
@@ -56,14 +56,14 @@ const char *partition_fault(const struct record_partition *p)
     return NULL;
 }
 
-bool partition_sound(const struct record_partition *p)
+bool partition_is_valid(const struct record_partition *p)
 {
     return partition_fault(p) == NULL;
 }
 
 /* ---- invariants of the cluster ---- */
 
-static bool unfenced(const struct image *i, int32_t id)
+static bool is_unfenced(const struct image *i, int32_t id)
 {
     const struct image_broker *b = image_broker(i, id);
 
@@ -72,10 +72,10 @@ static bool unfenced(const struct image *i, int32_t id)
 
 static const char *check_liveness(const struct image *i, const struct record_partition *p)
 {
-    if (p->replicas.n > 1 && p->leader != LEADER_NONE && !unfenced(i, p->leader))
+    if (p->replicas.n > 1 && p->leader != LEADER_NONE && !is_unfenced(i, p->leader))
         return "10: no leader is fenced";
     for (int n = 0; n < p->isr.n; n++)
-        if (p->isr.n > 1 && !unfenced(i, p->isr.v[n]))
+        if (p->isr.n > 1 && !is_unfenced(i, p->isr.v[n]))
             return "10: no broker in the ISR is fenced";
     return NULL;
 }
@@ -208,7 +208,7 @@ static void check_broker_epoch(void *arg, const struct image_broker *before, con
         l->fault = "15: epochs of brokers only rise";
 }
 
-const char *image_invariant(const struct image *before, const struct image *after, struct heap *h)
+const char *image_check_invariants(const struct image *before, const struct image *after, struct heap *h)
 {
     struct successor_check l = {0};
     struct image_diff ops = {.partition = check_partition_epochs,

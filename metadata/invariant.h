@@ -28,7 +28,7 @@
 #include "metadata/image.h"
 
 /* Returns the violated invariant, or NULL. `before` is only needed for invariant 15, and may be NULL. */
-const char *image_invariant(const struct image *before, const struct image *after, struct heap *h);
+const char *image_check_invariants(const struct image *before, const struct image *after, struct heap *h);
 /* Check invariants 1 to 7. partition_fault() returns the violated one, or NULL. */
-bool partition_sound(const struct record_partition *p);
+bool partition_is_valid(const struct record_partition *p);
 const char *partition_fault(const struct record_partition *p);

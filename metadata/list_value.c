@@ -11,7 +11,7 @@ struct slice list_value_next(struct slice *rest)
 }
 
 /* Removes empty elements from the end of a list. An empty text counts as one empty element. */
-static struct slice without_tail(struct slice s)
+static struct slice trim_trailing_commas(struct slice s)
 {
     size_t len = s.len;
 
@@ -20,7 +20,7 @@ static struct slice without_tail(struct slice s)
     return len == 0 && s.len > 0 ? SLICE_NULL : slice_of(s.p, len);
 }
 
-static void put(struct slice *out, struct slice one)
+static void append_element(struct slice *out, struct slice one)
 {
     if (out->len)
         out->p[out->len++] = ',';
@@ -35,7 +35,7 @@ struct slice list_value_change(struct arena *a, uint64_t seed, struct slice list
     struct slice out = {.p = arena_alloc(a, list.len + items.len + 2)};
     struct map known; /* add: the list's elements; otherwise those to remove */
 
-    items = without_tail(items);
+    items = trim_trailing_commas(items);
     map_init(&known, a->heap, seed);
     for (struct slice rest = add ? SLICE_NULL : items; rest.p;)
         (void)map_put(&known, list_value_next(&rest), a);
@@ -44,7 +44,7 @@ struct slice list_value_change(struct arena *a, uint64_t seed, struct slice list
 
         if (one.len == 0 || (!add && map_get(&known, one)))
             continue;
-        put(&out, one);
+        append_element(&out, one);
         if (add)
             (void)map_put(&known, one, a);
     }
@@ -52,7 +52,7 @@ struct slice list_value_change(struct arena *a, uint64_t seed, struct slice list
         struct slice one = list_value_next(&rest);
 
         if (!map_put(&known, one, a))
-            put(&out, one);
+            append_element(&out, one);
     }
     map_drop(&known);
     return out;

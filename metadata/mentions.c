@@ -12,7 +12,7 @@ void mentions_init(struct mentions *t, struct arena *a, uint64_t seed, int max)
 }
 
 /* The key's row, or the free row for it. */
-static struct mention *row_of(const struct mentions *t, struct slice key)
+static struct mention *find_row(const struct mentions *t, struct slice key)
 {
     uint32_t at = (uint32_t)map_hash(t->seed, key) & t->mask;
 
@@ -23,16 +23,16 @@ static struct mention *row_of(const struct mentions *t, struct slice key)
 
 void mentions_add(struct mentions *t, struct slice key)
 {
-    struct mention *row = row_of(t, key);
+    struct mention *row = find_row(t, key);
 
     row->key = key;
     row->used = true;
     row->count++;
 }
 
-int *mentions_of(const struct mentions *t, struct slice key)
+int *mentions_find_count(const struct mentions *t, struct slice key)
 {
-    struct mention *row = row_of(t, key);
+    struct mention *row = find_row(t, key);
 
     return row->used ? &row->count : NULL;
 }

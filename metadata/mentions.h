@@ -17,4 +17,4 @@ struct mentions {
 
 void mentions_init(struct mentions *t, struct arena *a, uint64_t seed, int max); /* max: number of keys */
 void mentions_add(struct mentions *t, struct slice key);
-int *mentions_of(const struct mentions *t, struct slice key); /* NULL: it was never added */
+int *mentions_find_count(const struct mentions *t, struct slice key); /* NULL: it was never added */

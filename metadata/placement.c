@@ -51,7 +51,7 @@ static int compare_load(const struct broker_load *a, const struct broker_load *b
 }
 
 /* Takes the best broker that has no replica of this partition yet; -1: none. */
-static int32_t ring_take(struct ring *r, int partition, bool leads)
+static int32_t take_least_loaded_broker(struct ring *r, int partition, bool leads)
 {
     struct broker_load *best = NULL;
 
@@ -94,7 +94,7 @@ static void placer_shuffle(struct placer *p)
     p->offset = 0;
 }
 
-static struct rack *rack_of(struct placer *p, struct slice name, uint32_t capacity)
+static struct rack *find_or_add_rack(struct placer *p, struct slice name, uint32_t capacity)
 {
     struct rack *r;
 
@@ -134,7 +134,7 @@ struct api_error placer_new(const struct image *tip, struct ctl_out *o, int repl
 
         if (b->reg.in_controlled_shutdown || all_cordoned(b))
             continue;
-        r = rack_of(p, b->reg.rack, tip->brokers.count);
+        r = find_or_add_rack(p, b->reg.rack, tip->brokers.count);
         ring = b->reg.fenced ? &r->down : &r->up;
         ring->brokers[ring->n++] = (struct broker_load){.broker = b->reg.id, .last = -1};
         p->n_up += !b->reg.fenced;
@@ -163,7 +163,7 @@ void placer_next(struct placer *p, int32_t *replicas)
     if (p->placed > 0 && p->placed % p->n_up == 0 && p->n_up > 1)
         placer_shuffle(p);
     at = first = p->offset = p->offset % p->n_racks;
-    while ((replicas[0] = ring_take(&p->racks[first].up, p->placed, true)) < 0)
+    while ((replicas[0] = take_least_loaded_broker(&p->racks[first].up, p->placed, true)) < 0)
         first = (first + 1) % p->n_racks;
     for (int i = 1; i < p->replicas; i++) {
         int broker = -1;
@@ -175,9 +175,9 @@ void placer_next(struct placer *p, int32_t *replicas)
                 first = -1;
                 continue;
             }
-            broker = ring_take(&r->up, p->placed, false);
+            broker = take_least_loaded_broker(&r->up, p->placed, false);
             if (broker < 0)
-                broker = ring_take(&r->down, p->placed, false);
+                broker = take_least_loaded_broker(&r->down, p->placed, false);
         }
         replicas[i] = broker;
     }
@@ -185,7 +185,7 @@ void placer_next(struct placer *p, int32_t *replicas)
     p->offset++;
 }
 
-static void ring_keep(struct ring *r, struct arena *a)
+static void copy_ring_to_arena(struct ring *r, struct arena *a)
 {
     struct broker_load *to = arena_alloc(a, ((size_t)r->n + 1) * sizeof(*to));
 
@@ -194,7 +194,7 @@ static void ring_keep(struct ring *r, struct arena *a)
     r->brokers = to;
 }
 
-struct placer *placer_keep(const struct placer *p, struct arena *a)
+struct placer *placer_copy(const struct placer *p, struct arena *a)
 {
     struct placer *k = arena_alloc(a, sizeof(*k));
 
@@ -203,13 +203,13 @@ struct placer *placer_keep(const struct placer *p, struct arena *a)
     memcpy(k->racks, p->racks, (size_t)p->n_racks * sizeof(*k->racks));
     for (int i = 0; i < k->n_racks; i++) {
         k->racks[i].name = SLICE_NULL; /* was lent by the first step's tip, and isn't needed any more */
-        ring_keep(&k->racks[i].up, a);
-        ring_keep(&k->racks[i].down, a);
+        copy_ring_to_arena(&k->racks[i].up, a);
+        copy_ring_to_arena(&k->racks[i].down, a);
     }
     return k;
 }
 
-bool broker_active(const struct image *tip, int32_t id)
+bool broker_is_active(const struct image *tip, int32_t id)
 {
     const struct image_broker *b = image_broker(tip, id);
 
@@ -225,9 +225,9 @@ bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topi
     int n = 0;
 
     for (int i = 0; i < replicas.n; i++) {
-        if (broker_active(tip, replicas.v[i]))
+        if (broker_is_active(tip, replicas.v[i]))
             isr[n++] = replicas.v[i];
-        dirs[i] = directory_for(tip, replicas.v[i]);
+        dirs[i] = directory_for_new_replica(tip, replicas.v[i]);
     }
     if (n == 0)
         return false;
@@ -241,7 +241,7 @@ bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topi
     return true;
 }
 
-static int order_int(const void *a, const void *b)
+static int compare_int32(const void *a, const void *b)
 {
     int32_t x, y;
 
@@ -250,7 +250,8 @@ static int order_int(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-struct api_error check_manual(const struct image *tip, struct ctl_out *o, struct ids replicas, int factor)
+struct api_error check_manual_assignment(const struct image *tip, struct ctl_out *o, struct ids replicas,
+                                         int factor)
 {
     int32_t *v;
 
@@ -259,7 +260,7 @@ struct api_error check_manual(const struct image *tip, struct ctl_out *o, struct
                          "The manual partition assignment includes an empty replica list.");
     v = arena_alloc(o->work, (size_t)replicas.n * sizeof(*v));
     memcpy(v, replicas.v, (size_t)replicas.n * sizeof(*v));
-    qsort(v, (size_t)replicas.n, sizeof(*v), order_int);
+    qsort(v, (size_t)replicas.n, sizeof(*v), compare_int32);
     for (int i = 0; i < replicas.n; i++) {
         if (!image_broker(tip, v[i]))
             return api_error(

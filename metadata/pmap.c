@@ -109,7 +109,7 @@ static void consolidate_heap(struct heap *h)
     heap_free(h, heap_alloc(h, TIDY_BYTES));
 }
 
-bool free_list_step(struct free_list *fl, int max)
+bool free_list_free_some(struct free_list *fl, int max)
 {
     int since = 0;
 
@@ -134,7 +134,7 @@ bool free_list_step(struct free_list *fl, int max)
 
 void free_list_drain(struct free_list *fl)
 {
-    while (free_list_step(fl, EMPTY_STEP))
+    while (free_list_free_some(fl, EMPTY_STEP))
         ;
 }
 
@@ -165,7 +165,7 @@ static int key_cmp(struct slice a, struct slice b)
 }
 
 /* The index of the first value whose key isn't smaller; *found: it is equal. */
-static int find(const struct pnode *node, struct slice key, bool *found)
+static int search_node(const struct pnode *node, struct slice key, bool *found)
 {
     int low = 0, high = node->n;
 
@@ -192,7 +192,7 @@ const struct pval *pmap_get(const struct pmap *m, struct slice key)
 
     while (node) {
         bool found;
-        int i = find(node, key, &found);
+        int i = search_node(node, key, &found);
 
         if (found)
             return node->val[i];
@@ -223,7 +223,7 @@ static void close_slot(struct pnode *node, int i)
 
 /* Splits the full child i of `parent` (both owned). If the new key goes at its end, the child stays nearly full, so ascending keys fill
  * the nodes. */
-static void split(struct free_list *fl, struct pnode *parent, int i, bool at_end)
+static void split_child(struct free_list *fl, struct pnode *parent, int i, bool at_end)
 {
     struct pnode *left = pnode_children(parent)[i];
     int keep = at_end ? VALUES_MAX - 2 : VALUES_MAX / 2;
@@ -243,7 +243,7 @@ static void split(struct free_list *fl, struct pnode *parent, int i, bool at_end
 }
 
 /* Creates the root, or splits a full one, so that every later split finds a free slot in the parent. */
-static void grow(struct pmap *m, struct free_list *fl, struct slice key)
+static void make_root_insertable(struct pmap *m, struct free_list *fl, struct slice key)
 {
     struct pnode *top;
     bool found;
@@ -256,8 +256,8 @@ static void grow(struct pmap *m, struct free_list *fl, struct slice key)
     top = node_new(fl, m->kind, m->root->height + 1, 1);
     pnode_children(top)[0] = m->root;
     m->root = top;
-    i = find(make_exclusive(fl, &pnode_children(top)[0], 0), key, &found);
-    split(fl, top, 0, i == VALUES_MAX);
+    i = search_node(make_exclusive(fl, &pnode_children(top)[0], 0), key, &found);
+    split_child(fl, top, 0, i == VALUES_MAX);
 }
 
 static size_t value_size(const struct pmap *m, const struct pval *v)
@@ -271,17 +271,17 @@ void pmap_put(struct pmap *m, struct free_list *fl, struct pval *v)
     struct pnode **at = &m->root;
 
     m->bytes += value_size(m, v);
-    grow(m, fl, key);
+    make_root_insertable(m, fl, key);
     for (;;) {
         struct pnode *node = make_exclusive(fl, at, 1);
         bool found;
-        int i = find(node, key, &found);
+        int i = search_node(node, key, &found);
 
         if (!found && node->height && pnode_children(node)[i]->n == VALUES_MAX) {
             struct pnode *child = make_exclusive(fl, &pnode_children(node)[i], 0);
 
-            split(fl, node, i, find(child, key, &found) == VALUES_MAX);
-            i = find(node, key, &found); /* the value that moved up may be the one */
+            split_child(fl, node, i, search_node(child, key, &found) == VALUES_MAX);
+            i = search_node(node, key, &found); /* the value that moved up may be the one */
         }
         if (found) {
             m->bytes -= value_size(m, node->val[i]);
@@ -308,7 +308,7 @@ struct pval *pmap_edit(struct pmap *m, struct free_list *fl, struct slice key)
     for (;;) {
         struct pnode *node = make_exclusive(fl, at, 0);
         bool found;
-        int i = find(node, key, &found);
+        int i = search_node(node, key, &found);
 
         if (!found) {
             at = &pnode_children(node)[i];
@@ -327,7 +327,7 @@ struct pval *pmap_edit(struct pmap *m, struct free_list *fl, struct slice key)
 /* ---- remove ---- */
 
 /* Merges children i and i + 1 of `node` and the value between them. */
-static void merge(struct free_list *fl, struct pnode *node, int i)
+static void merge_children(struct free_list *fl, struct pnode *node, int i)
 {
     int total = pnode_children(node)[i]->n + 1 + pnode_children(node)[i + 1]->n;
     struct pnode *right = make_exclusive(fl, &pnode_children(node)[i + 1], 0);
@@ -383,9 +383,9 @@ static void rebalance(struct free_list *fl, struct pnode *node, int i)
     if (kids[i]->n >= VALUES_MIN)
         return;
     if (i > 0 && kids[i - 1]->n + 1 + kids[i]->n <= VALUES_MAX)
-        merge(fl, node, i - 1);
+        merge_children(fl, node, i - 1);
     else if (i < node->n && kids[i]->n + 1 + kids[i + 1]->n <= VALUES_MAX)
-        merge(fl, node, i);
+        merge_children(fl, node, i);
     else if (i > 0)
         rotate_right(fl, node, i - 1);
     else
@@ -405,11 +405,11 @@ static struct pval *take_last(struct free_list *fl, struct pnode **at)
     return v;
 }
 
-static void remove_in(struct free_list *fl, struct pnode **at, struct slice key)
+static void remove_from_subtree(struct free_list *fl, struct pnode **at, struct slice key)
 {
     struct pnode *node = make_exclusive(fl, at, 0);
     bool found;
-    int i = find(node, key, &found);
+    int i = search_node(node, key, &found);
 
     if (!node->height) {
         ASSERT(found);
@@ -421,7 +421,7 @@ static void remove_in(struct free_list *fl, struct pnode **at, struct slice key)
         pval_unref(node->kind, fl, node->val[i]);
         node->val[i] = take_last(fl, &pnode_children(node)[i]);
     } else {
-        remove_in(fl, &pnode_children(node)[i], key);
+        remove_from_subtree(fl, &pnode_children(node)[i], key);
     }
     rebalance(fl, node, i);
 }
@@ -434,10 +434,10 @@ bool pmap_remove(struct pmap *m, struct free_list *fl, struct slice key)
     if (!v)
         return false;
     m->bytes -= value_size(m, v);
-    remove_in(fl, &m->root, key);
+    remove_from_subtree(fl, &m->root, key);
     m->count--;
     root = m->root;
-    if (root->n == 0) { /* owned: remove_in() has changed it */
+    if (root->n == 0) { /* owned: remove_from_subtree() has changed it */
         m->root = root->height ? pnode_children(root)[0] : NULL;
         heap_free(fl->heap, root);
     }
@@ -446,35 +446,35 @@ bool pmap_remove(struct pmap *m, struct free_list *fl, struct slice key)
 
 /* ---- walk ---- */
 
-static void push(struct pmap_iter *it, const struct pnode *node, int at)
+static void iter_push(struct pmap_iter *it, const struct pnode *node, int at)
 {
     ASSERT(it->depth < PMAP_DEPTH_MAX);
     it->node[it->depth] = node;
     it->at[it->depth++] = (uint16_t)at;
 }
 
-static void descend(struct pmap_iter *it, const struct pnode *node)
+static void descend_leftmost(struct pmap_iter *it, const struct pnode *node)
 {
     for (; node; node = node->height ? pnode_children(node)[0] : NULL)
-        push(it, node, 0);
+        iter_push(it, node, 0);
 }
 
 struct pmap_iter pmap_first(const struct pmap *m)
 {
     struct pmap_iter it = {.depth = 0};
 
-    descend(&it, m->root);
+    descend_leftmost(&it, m->root);
     return it;
 }
 
 /* Goes down from `node` to the first key that isn't smaller. */
-static void seek(struct pmap_iter *it, const struct pnode *node, struct slice key)
+static void descend_to_key(struct pmap_iter *it, const struct pnode *node, struct slice key)
 {
     while (node) {
         bool found;
-        int i = find(node, key, &found);
+        int i = search_node(node, key, &found);
 
-        push(it, node, i);
+        iter_push(it, node, i);
         node = !found && node->height ? pnode_children(node)[i] : NULL;
     }
 }
@@ -484,7 +484,7 @@ struct pmap_iter pmap_from(const struct pmap *m, struct slice key)
     struct pmap_iter it;
 
     it.depth = 0; /* clearing all of it would take longer than most searches */
-    seek(&it, m->root, key);
+    descend_to_key(&it, m->root, key);
     return it;
 }
 
@@ -496,7 +496,7 @@ void pmap_skip_to(struct pmap_iter *it, struct slice key)
 
         if (i < node->n && slice_cmp(node->kind->key(node->val[i]), key) < 0) {
             it->depth = depth;
-            seek(it, node, key);
+            descend_to_key(it, node, key);
             return;
         }
     }
@@ -514,7 +514,7 @@ const struct pval *pmap_next(struct pmap_iter *it)
             continue;
         }
         if (node->height)
-            descend(it, pnode_children(node)[i + 1]);
+            descend_leftmost(it, pnode_children(node)[i + 1]);
         return node->val[i];
     }
     return NULL;
@@ -529,32 +529,32 @@ static size_t count_nodes(const struct pnode *node)
     return n;
 }
 
-size_t pmap_nodes(const struct pmap *m)
+size_t pmap_count_nodes(const struct pmap *m)
 {
     return m->root ? count_nodes(m->root) : 0;
 }
 
-static bool node_ok(const struct pnode *node)
+static bool is_subtree_valid(const struct pnode *node)
 {
     if (node->refs == 0 || node->n == 0 || node->n > node->capacity || node->capacity > VALUES_MAX)
         return false;
     for (int i = 0; node->height && i <= node->n; i++) {
         const struct pnode *child = pnode_children(node)[i];
 
-        if (child->height + 1 != node->height || !node_ok(child))
+        if (child->height + 1 != node->height || !is_subtree_valid(child))
             return false;
     }
     return true;
 }
 
-bool pmap_ok(const struct pmap *m)
+bool pmap_is_valid(const struct pmap *m)
 {
     struct pmap_iter it = pmap_first(m);
     struct slice before = SLICE_NULL;
     const struct pval *v;
     uint32_t n = 0;
 
-    if (m->root && !node_ok(m->root))
+    if (m->root && !is_subtree_valid(m->root))
         return false;
     for (; (v = pmap_next(&it)); n++) {
         if (n > 0 && slice_cmp(before, m->kind->key(v)) >= 0)

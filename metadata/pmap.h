@@ -50,7 +50,7 @@ struct free_list {
 void free_list_init(struct free_list *fl, struct heap *h);
 /* Frees at most `max` nodes with their values, fewer if they have many values: 1,000 take about 1 ms. true:
  * more are left. */
-bool free_list_step(struct free_list *fl, int max);
+bool free_list_free_some(struct free_list *fl, int max);
 void free_list_drain(struct free_list *fl); /* all at once, which may take long */
 
 /* A copy of the map. Each copy must be dropped. */
@@ -84,5 +84,5 @@ void pmap_skip_to(struct pmap_iter *it, struct slice key);
 typedef void (*pmap_diff_fn)(void *arg, const struct pval *before, const struct pval *after);
 void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn each, void *arg);
 
-size_t pmap_nodes(const struct pmap *m); /* counts the tree's nodes; for tests */
-bool pmap_ok(const struct pmap *m);      /* checks the invariants listed under "Always"; for tests */
+size_t pmap_count_nodes(const struct pmap *m); /* counts the tree's nodes; for tests */
+bool pmap_is_valid(const struct pmap *m);      /* checks the invariants listed under "Always"; for tests */

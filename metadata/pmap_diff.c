@@ -15,7 +15,7 @@ struct item {
     const struct pval *value; /* both NULL: the end */
 };
 
-static struct item item(struct walker *w)
+static struct item current_item(struct walker *w)
 {
     while (w->depth > 0) {
         const struct pnode *node = w->node[w->depth - 1];
@@ -36,12 +36,12 @@ static struct item item(struct walker *w)
     return (struct item){0};
 }
 
-static void skip(struct walker *w)
+static void skip_item(struct walker *w)
 {
     w->at[w->depth - 1]++;
 }
 
-static void enter(struct walker *w, const struct pnode *tree)
+static void enter_subtree(struct walker *w, const struct pnode *tree)
 {
     ASSERT(w->depth < PMAP_DEPTH_MAX);
     w->node[w->depth] = tree;
@@ -60,9 +60,9 @@ static void compare_values(const struct pmap_kind *kind, struct walker *a, struc
     if (x.value != y.value)
         each(arg, c <= 0 ? x.value : NULL, c >= 0 ? y.value : NULL);
     if (c <= 0)
-        skip(a);
+        skip_item(a);
     if (c >= 0)
-        skip(b);
+        skip_item(b);
 }
 
 void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn each, void *arg)
@@ -73,19 +73,19 @@ void pmap_diff(const struct pmap *before, const struct pmap *after, pmap_diff_fn
     if (before->root == after->root)
         return;
     if (before->root)
-        enter(&a, before->root);
+        enter_subtree(&a, before->root);
     if (after->root)
-        enter(&b, after->root);
+        enter_subtree(&b, after->root);
     for (;;) {
-        struct item x = item(&a), y = item(&b);
+        struct item x = current_item(&a), y = current_item(&b);
 
         if (x.tree && x.tree == y.tree) {
-            skip(&a);
-            skip(&b);
+            skip_item(&a);
+            skip_item(&b);
         } else if (x.tree && (!y.tree || x.tree->height >= y.tree->height)) {
-            enter(&a, x.tree);
+            enter_subtree(&a, x.tree);
         } else if (y.tree) {
-            enter(&b, y.tree);
+            enter_subtree(&b, y.tree);
         } else if (x.value || y.value) {
             compare_values(kind, &a, &b, x, y, each, arg);
         } else {

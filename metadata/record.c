@@ -139,7 +139,7 @@ static bool read_dirs(struct uuids dirs, int32_t replicas, struct arena *a, stru
     return out->v != NULL;
 }
 
-static bool names_dirs(struct uuids dirs)
+static bool has_nonzero_dir(struct uuids dirs)
 {
     for (int i = 0; i < dirs.n; i++)
         if (!uuid_is_zero(dirs.v[i]))
@@ -149,7 +149,7 @@ static bool names_dirs(struct uuids dirs)
 
 static int16_t write_partition(const struct record_partition *r, struct PartitionRecord *m, struct arena *a)
 {
-    int16_t version = r->elr.n > 0 || r->last_elr.n > 0 ? 2 : names_dirs(r->dirs) ? 1 : 0;
+    int16_t version = r->elr.n > 0 || r->last_elr.n > 0 ? 2 : has_nonzero_dir(r->dirs) ? 1 : 0;
 
     m->topic_id = r->topic;
     m->partition_id = r->index;
@@ -188,7 +188,7 @@ static bool read_partition(const struct PartitionRecord *m, struct record_partit
 static int16_t write_partition_change(const struct record_partition_change *r,
                                       struct PartitionChangeRecord *m, struct arena *a)
 {
-    bool dirs_implied = r->dirs.n < 0 || (r->dirs.n == r->replicas.n && !names_dirs(r->dirs));
+    bool dirs_implied = r->dirs.n < 0 || (r->dirs.n == r->replicas.n && !has_nonzero_dir(r->dirs));
     int16_t version = r->elr.n >= 0 || r->last_elr.n >= 0 ? 2 : dirs_implied ? 0 : 1;
 
     m->topic_id = r->topic;
@@ -298,8 +298,8 @@ union converted {
 };
 
 /* Returns the record as a Kafka message. `converted` holds the message if the record needs a conversion. */
-static struct record_message message_of(const struct meta_record *r, union converted *converted,
-                                        struct arena *a)
+static struct record_message record_to_message(const struct meta_record *r, union converted *converted,
+                                               struct arena *a)
 {
     struct record_message out = {.type = (int16_t)r->type};
 
@@ -331,7 +331,7 @@ void record_encode(const struct meta_record *r, struct bytes *out)
     struct arena a;
 
     arena_init(&a, out->heap, SIZE_MAX);
-    m = message_of(r, &converted, &a);
+    m = record_to_message(r, &converted, &a);
     end = varint_write(end, RECORD_FRAME);
     end = varint_write(end, (uint64_t)r->type);
     end = varint_write(end, (uint64_t)m.version);
@@ -361,7 +361,7 @@ enum err record_message_decode(struct slice value, struct arena *a, struct recor
 }
 
 /* Converts Kafka's older FenceBrokerRecord and UnfenceBrokerRecord to a broker change. */
-static enum err fencing(int32_t id, int64_t epoch, int8_t fenced, struct meta_record *r)
+static enum err convert_fence_record(int32_t id, int64_t epoch, int8_t fenced, struct meta_record *r)
 {
     r->type = RECORD_BROKER_CHANGE;
     r->broker_change = (struct record_broker_change){
@@ -385,11 +385,11 @@ enum err record_of_message(const struct record_message *m, struct arena *a, stru
 #include "metadata/record.def"
 #undef RECORD
     case METADATA_FenceBrokerRecord:
-        return fencing(((const struct FenceBrokerRecord *)m->v)->id,
-                       ((const struct FenceBrokerRecord *)m->v)->epoch, 1, out);
+        return convert_fence_record(((const struct FenceBrokerRecord *)m->v)->id,
+                                    ((const struct FenceBrokerRecord *)m->v)->epoch, 1, out);
     case METADATA_UnfenceBrokerRecord:
-        return fencing(((const struct UnfenceBrokerRecord *)m->v)->id,
-                       ((const struct UnfenceBrokerRecord *)m->v)->epoch, -1, out);
+        return convert_fence_record(((const struct UnfenceBrokerRecord *)m->v)->id,
+                                    ((const struct UnfenceBrokerRecord *)m->v)->epoch, -1, out);
     default:
         return E_UNSUPPORTED_VERSION;
     }

@@ -24,19 +24,19 @@ void snapshot_end(struct snapshot_writer *w)
     w->stage = SNAPSHOT_DONE;
 }
 
-static struct batch_place place(const struct snapshot_writer *w)
+static struct batch_place next_batch_place(const struct snapshot_writer *w)
 {
     return (struct batch_place){
         .base_offset = w->offset, .epoch = w->image->epoch, .now_ms = w->image->append_ms};
 }
 
-static void control_batch(struct snapshot_writer *w, enum control_type type, const struct proto_type *t,
-                          const void *msg, struct bytes *out)
+static void write_control_batch(struct snapshot_writer *w, enum control_type type, const struct proto_type *t,
+                                const void *msg, struct bytes *out)
 {
-    struct batch_place at = place(w);
+    struct batch_place at = next_batch_place(w);
     struct control_record r = control_record_of(type, t, 0, msg, &w->arena);
 
-    batches_control(&at, &r, 1, &w->arena, out);
+    batches_write_control(&at, &r, 1, &w->arena, out);
     w->offset++;
 }
 
@@ -48,12 +48,12 @@ static void write_header(struct snapshot_writer *w, struct bytes *out)
     head.last_contained_log_timestamp = w->image->append_ms;
     head.raft_index = w->voters.index;
     head.configuration_index = w->voters.configuration_index;
-    control_batch(w, CONTROL_SNAPSHOT_HEADER, &SnapshotHeaderRecord_type, &head, out);
+    write_control_batch(w, CONTROL_SNAPSHOT_HEADER, &SnapshotHeaderRecord_type, &head, out);
     if (w->voters.n > 0) {
-        struct batch_place at = place(w);
+        struct batch_place at = next_batch_place(w);
 
-        voters_batch(&at, &w->voters, &w->arena, out);
-        w->offset += voters_records(&w->voters);
+        voters_write_batch(&at, &w->voters, &w->arena, out);
+        w->offset += voters_record_count(&w->voters);
     }
 }
 
@@ -62,13 +62,13 @@ static void write_footer(struct snapshot_writer *w, struct bytes *out)
     struct SnapshotFooterRecord foot;
 
     proto_defaults(&SnapshotFooterRecord_type, &foot);
-    control_batch(w, CONTROL_SNAPSHOT_FOOTER, &SnapshotFooterRecord_type, &foot, out);
+    write_control_batch(w, CONTROL_SNAPSHOT_FOOTER, &SnapshotFooterRecord_type, &foot, out);
 }
 
 /* false: no record was left. */
 static bool write_data(struct snapshot_writer *w, int max, struct bytes *out)
 {
-    struct batch_place at = place(w);
+    struct batch_place at = next_batch_place(w);
     size_t ends[SNAPSHOT_BATCH_MAX];
     struct meta_record r;
     int n = 0;
@@ -80,12 +80,12 @@ static bool write_data(struct snapshot_writer *w, int max, struct bytes *out)
     }
     if (n == 0)
         return false;
-    batches_data_packed(&at, bytes_slice(&w->values), ends, n, w->codecs, &w->arena, out);
+    batches_write_data_packed(&at, bytes_slice(&w->values), ends, n, w->codecs, &w->arena, out);
     w->offset += n;
     return true;
 }
 
-bool snapshot_step(struct snapshot_writer *w, int max, struct bytes *out)
+bool snapshot_write_batch(struct snapshot_writer *w, int max, struct bytes *out)
 {
     ASSERT(max > 0 && max <= SNAPSHOT_BATCH_MAX && w->stage != SNAPSHOT_DONE);
     arena_reset(&w->arena);
@@ -138,7 +138,7 @@ static enum err read_voters(struct snapshot_reader *r, const struct batch_conten
 
 static enum err read_control_batch(struct snapshot_reader *r, const struct batch_content *c)
 {
-    if (r->header && r->voters.n == 0 && voters_in(c))
+    if (r->header && r->voters.n == 0 && is_voters_batch(c))
         return read_voters(r, c);
     if (c->n != 1)
         return E_MALFORMED;
@@ -151,7 +151,7 @@ static enum err read_control_batch(struct snapshot_reader *r, const struct batch
     return E_OK;
 }
 
-enum err snapshot_read_step(struct snapshot_reader *r, struct slice in, size_t *used)
+enum err snapshot_read_batch(struct snapshot_reader *r, struct slice in, size_t *used)
 {
     struct batch_content c;
     enum err err;

@@ -41,7 +41,7 @@ struct snapshot_writer {
 void snapshot_start(struct snapshot_writer *w, struct heap *h, const struct image *i,
                     const struct voters *voters);
 /* Appends one batch of at most `max` records (1 .. SNAPSHOT_BATCH_MAX), or the header with the voters. false: that was the last. */
-bool snapshot_step(struct snapshot_writer *w, int max, struct bytes *out);
+bool snapshot_write_batch(struct snapshot_writer *w, int max, struct bytes *out);
 void snapshot_end(struct snapshot_writer *w); /* at any time */
 
 /* Reads a checkpoint, batch by batch from the start of the file. */
@@ -59,6 +59,6 @@ struct snapshot_reader {
 void snapshot_read_start(struct snapshot_reader *r, struct free_list *fl);
 /* Takes the first batch of `in`. E_TRUNCATED: no whole batch is there; E_CORRUPT_MESSAGE, E_MALFORMED,
  * E_UNSUPPORTED_VERSION. */
-enum err snapshot_read_step(struct snapshot_reader *r, struct slice in, size_t *used);
+enum err snapshot_read_batch(struct snapshot_reader *r, struct slice in, size_t *used);
 /* The image, sealed, as of offset - 1; E_TRUNCATED: the footer is missing. Frees what the reader holds. */
 enum err snapshot_read_end(struct snapshot_reader *r, int64_t offset, int32_t epoch, struct image **out);

@@ -3,7 +3,7 @@
 
 static const struct uuid LOST = {{[15] = 2}}; /* Kafka's DirectoryId.LOST: that log directory has failed */
 
-static bool broker_unfenced(const struct image *i, int32_t id)
+static bool is_broker_unfenced(const struct image *i, int32_t id)
 {
     const struct image_broker *b = image_broker(i, id);
 
@@ -16,10 +16,10 @@ enum partition_state partition_state(const struct image *i, const struct image_p
         return PARTITION_NONEXISTENT;
     if (p->leader < 0)
         return p->leader_epoch == 0 ? PARTITION_NEW : PARTITION_OFFLINE;
-    return broker_unfenced(i, p->leader) ? PARTITION_ONLINE : PARTITION_OFFLINE;
+    return is_broker_unfenced(i, p->leader) ? PARTITION_ONLINE : PARTITION_OFFLINE;
 }
 
-static bool being_added(const struct image_partition *p, int32_t broker)
+static bool is_being_added(const struct image_partition *p, int32_t broker)
 {
     struct ids adding = {p->ids + p->n_replicas + p->n_isr + p->n_removing, p->n_adding};
 
@@ -36,9 +36,9 @@ enum replica_state replica_state(const struct image *i, const struct image_parti
         if (replicas.v[n] != broker)
             continue;
         memcpy(&dir, partition_dirs(p).v + n, sizeof(dir));
-        if (!broker_unfenced(i, broker) || uuid_eq(dir, LOST))
+        if (!is_broker_unfenced(i, broker) || uuid_eq(dir, LOST))
             return REPLICA_OFFLINE;
-        if (being_added(p, broker) || partition_state(i, p) == PARTITION_NEW)
+        if (is_being_added(p, broker) || partition_state(i, p) == PARTITION_NEW)
             return REPLICA_NEW;
         return REPLICA_ONLINE;
     }

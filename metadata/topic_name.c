@@ -1,6 +1,6 @@
 #include "metadata/topic_name.h"
 
-static bool char_ok(uint8_t c)
+static bool is_legal_char(uint8_t c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '.' ||
            c == '_' || c == '-';
@@ -15,7 +15,7 @@ enum topic_name_fault topic_name_fault(struct slice name)
     if (name.len > TOPIC_NAME_MAX)
         return TOPIC_NAME_LONG;
     for (size_t i = 0; i < name.len; i++)
-        if (!char_ok(name.p[i]))
+        if (!is_legal_char(name.p[i]))
             return TOPIC_NAME_CHARS;
     return TOPIC_NAME_FINE;
 }

@@ -5,7 +5,7 @@
 
 enum { KRAFT_VERSION_MAX = 1, ADDED_BIT = 1 << 30 };
 
-static bool name_fits(struct slice name)
+static bool is_valid_name(struct slice name)
 {
     return name.len > 0 && name.len <= VOTER_NAME_MAX && !memchr(name.p, 0, name.len);
 }
@@ -14,7 +14,7 @@ struct voter_endpoint voter_endpoint_of(struct slice listener, struct slice host
 {
     struct voter_endpoint e = {0};
 
-    if (port > 0 && name_fits(listener) && name_fits(host)) {
+    if (port > 0 && is_valid_name(listener) && is_valid_name(host)) {
         memcpy(e.listener, listener.p, listener.len);
         memcpy(e.host, host.p, host.len);
         e.port = port;
@@ -24,19 +24,19 @@ struct voter_endpoint voter_endpoint_of(struct slice listener, struct slice host
 
 /* ---- lookups ---- */
 
-int32_t voter_server_first(int32_t node)
+int32_t voter_initial_server_id(int32_t node)
 {
     return node < INT32_MAX ? node + 1 : 0;
 }
 
-int32_t voter_server_added(const struct uuid *directory_id)
+int32_t voter_added_server_id(const struct uuid *directory_id)
 {
     uint32_t hash = crc32c(0, directory_id->b, sizeof(directory_id->b));
 
     return (int32_t)(hash % ADDED_BIT) | ADDED_BIT;
 }
 
-int voters_of_server(const struct voters *voters, int32_t server_id)
+int voters_index_by_server(const struct voters *voters, int32_t server_id)
 {
     for (int i = 0; i < voters->n; i++)
         if (voters->v[i].server_id == server_id)
@@ -44,7 +44,7 @@ int voters_of_server(const struct voters *voters, int32_t server_id)
     return -1;
 }
 
-int voters_of_node(const struct voters *voters, int32_t node)
+int voters_index_by_node(const struct voters *voters, int32_t node)
 {
     for (int i = 0; i < voters->n; i++)
         if (voters->v[i].node == node)
@@ -52,9 +52,9 @@ int voters_of_node(const struct voters *voters, int32_t node)
     return -1;
 }
 
-int voters_of_directory(const struct voters *voters, int32_t node, const struct uuid *directory_id)
+int voters_index_by_directory(const struct voters *voters, int32_t node, const struct uuid *directory_id)
 {
-    int i = voters_of_node(voters, node);
+    int i = voters_index_by_node(voters, node);
 
     return i >= 0 && (uuid_is_zero(voters->v[i].directory_id) ||
                       uuid_eq(voters->v[i].directory_id, *directory_id))
@@ -62,7 +62,7 @@ int voters_of_directory(const struct voters *voters, int32_t node, const struct 
                : -1;
 }
 
-int voters_voting(const struct voters *voters)
+int voters_count_voting(const struct voters *voters)
 {
     int n = 0;
 
@@ -71,16 +71,16 @@ int voters_voting(const struct voters *voters)
     return n;
 }
 
-bool voters_alone(const struct voters *voters, int32_t server_id)
+bool voters_is_only_voter(const struct voters *voters, int32_t server_id)
 {
-    int at = voters_of_server(voters, server_id);
+    int at = voters_index_by_server(voters, server_id);
 
-    return at >= 0 && voters->v[at].role == VOTER_VOTES && voters_voting(voters) == 1;
+    return at >= 0 && voters->v[at].role == VOTER_VOTES && voters_count_voting(voters) == 1;
 }
 
 /* ---- writing ---- */
 
-int voters_records(const struct voters *voters)
+int voters_record_count(const struct voters *voters)
 {
     return voters->kraft_version > 0 ? 2 : 1;
 }
@@ -114,7 +114,7 @@ static struct control_record voters_record(const struct voters *voters, struct a
     struct VotersRecord_Voter *to;
 
     proto_defaults(&VotersRecord_type, &r);
-    PROTO_ARRAY_NEW(a, VotersRecord_Voter, r.voters, voters_voting(voters));
+    PROTO_ARRAY_NEW(a, VotersRecord_Voter, r.voters, voters_count_voting(voters));
     to = r.voters.v;
     for (const struct voter *from = voters->v; from < voters->v + voters->n; from++) {
         if (from->role != VOTER_VOTES)
@@ -133,8 +133,8 @@ static struct control_record voters_record(const struct voters *voters, struct a
     return control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0, &r, a);
 }
 
-void voters_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
-                  struct bytes *out)
+void voters_write_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
+                        struct bytes *out)
 {
     struct control_record v[2];
 
@@ -142,11 +142,11 @@ void voters_batch(const struct batch_place *at, const struct voters *voters, str
     v[0] = version_record(voters, a);
     if (voters->kraft_version > 0)
         v[1] = voters_record(voters, a);
-    batches_control(at, v, voters_records(voters), a, out);
+    batches_write_control(at, v, voters_record_count(voters), a, out);
 }
 
-void barrier_batch(const struct batch_place *at, int32_t leader, const struct voters *voters, struct arena *a,
-                   struct bytes *out)
+void barrier_write_batch(const struct batch_place *at, int32_t leader, const struct voters *voters,
+                         struct arena *a, struct bytes *out)
 {
     struct LeaderChangeMessage m;
     struct control_record v;
@@ -154,7 +154,7 @@ void barrier_batch(const struct batch_place *at, int32_t leader, const struct vo
 
     proto_defaults(&LeaderChangeMessage_type, &m);
     m.leader_id = -1;
-    PROTO_ARRAY_NEW(a, LeaderChangeMessage_Voter, m.voters, voters_voting(voters));
+    PROTO_ARRAY_NEW(a, LeaderChangeMessage_Voter, m.voters, voters_count_voting(voters));
     for (const struct voter *from = voters->v; from < voters->v + voters->n; from++) {
         if (from->server_id == leader)
             m.leader_id = from->node;
@@ -164,26 +164,26 @@ void barrier_batch(const struct batch_place *at, int32_t leader, const struct vo
     m.granting_voters.v = m.voters.v; /* the raft library doesn't report who voted */
     m.granting_voters.n = m.voters.n;
     v = control_record_of(CONTROL_LEADER_CHANGE, &LeaderChangeMessage_type, 0, &m, a);
-    batches_control(at, &v, 1, a, out);
+    batches_write_control(at, &v, 1, a, out);
 }
 
 /* ---- reading ---- */
 
-bool voters_in(const struct batch_content *c)
+bool is_voters_batch(const struct batch_content *c)
 {
     return c->is_control && c->n > 0 &&
            (c->control[0].type == CONTROL_KRAFT_VERSION || c->control[0].type == CONTROL_KRAFT_VOTERS);
 }
 
-bool barrier_in(const struct batch_content *c)
+bool is_barrier_batch(const struct batch_content *c)
 {
     return c->is_control && c->n > 0 && c->control[0].type == CONTROL_LEADER_CHANGE;
 }
 
 static enum err voter_read(const struct KRaftVersionRecord_Server *r, struct voters *out)
 {
-    if (r->server_id < 1 || r->node_id < 0 || voters_of_server(out, r->server_id) >= 0 ||
-        voters_of_node(out, r->node_id) >= 0)
+    if (r->server_id < 1 || r->node_id < 0 || voters_index_by_server(out, r->server_id) >= 0 ||
+        voters_index_by_node(out, r->node_id) >= 0)
         return E_MALFORMED;
     if (r->role < VOTER_VOTES || r->role > VOTER_SPARE)
         return E_UNSUPPORTED_VERSION;
@@ -211,14 +211,14 @@ enum err voters_read(const struct batch_content *c, struct arena *a, struct vote
     if (r.awaited_node_id < -1 || r.awaited_node_id == INT32_MAX)
         return E_MALFORMED;
     *out = (struct voters){.kraft_version = r.kraft_version, .awaited = r.awaited_node_id + 1};
-    if (c->n != voters_records(out) || (c->n > 1 && c->control[1].type != CONTROL_KRAFT_VOTERS))
+    if (c->n != voters_record_count(out) || (c->n > 1 && c->control[1].type != CONTROL_KRAFT_VOTERS))
         return E_MALFORMED;
     for (int i = 0; i < r.servers.n && !err; i++)
         err = voter_read(&r.servers.v[i], out);
-    return !err && voters_voting(out) == 0 ? E_MALFORMED : err;
+    return !err && voters_count_voting(out) == 0 ? E_MALFORMED : err;
 }
 
-enum err voters_of_batch(struct slice batch, struct heap *h, struct voters *out)
+enum err voters_parse_batch(struct slice batch, struct heap *h, struct voters *out)
 {
     struct batch_content c;
     struct arena a;
@@ -228,7 +228,7 @@ enum err voters_of_batch(struct slice batch, struct heap *h, struct voters *out)
     arena_init(&a, h, SIZE_MAX);
     err = batches_read(batch, &a, &c, &used);
     if (!err)
-        err = voters_in(&c) ? voters_read(&c, &a, out) : E_MALFORMED;
+        err = is_voters_batch(&c) ? voters_read(&c, &a, out) : E_MALFORMED;
     arena_drop(&a);
     return err;
 }

@@ -51,29 +51,29 @@ struct voters {
     int64_t configuration_index;
 };
 
-int32_t voter_server_first(int32_t node);                    /* the server id of an initial voter */
-int32_t voter_server_added(const struct uuid *directory_id); /* 31 bits, the highest one set */
+int32_t voter_initial_server_id(int32_t node);                  /* the server id of an initial voter */
+int32_t voter_added_server_id(const struct uuid *directory_id); /* 31 bits, the highest one set */
 /* Return the voter's index in voters->v, or -1. */
-int voters_of_server(const struct voters *voters, int32_t server_id);
-int voters_of_node(const struct voters *voters, int32_t node);
+int voters_index_by_server(const struct voters *voters, int32_t server_id);
+int voters_index_by_node(const struct voters *voters, int32_t node);
 /* The voter with this node id and this directory. A voter whose directory isn't recorded (zero) matches any. */
-int voters_of_directory(const struct voters *voters, int32_t node, const struct uuid *directory_id);
-int voters_voting(const struct voters *voters);                    /* how many vote */
-bool voters_alone(const struct voters *voters, int32_t server_id); /* true: only this one votes */
+int voters_index_by_directory(const struct voters *voters, int32_t node, const struct uuid *directory_id);
+int voters_count_voting(const struct voters *voters);                      /* how many vote */
+bool voters_is_only_voter(const struct voters *voters, int32_t server_id); /* true: only this one votes */
 
-/* voters_batch() appends a configuration, which takes voters_records() offsets. barrier_batch() appends a barrier, which takes one;
+/* voters_write_batch() appends a configuration, which takes voters_record_count() offsets. barrier_write_batch() appends a barrier, which takes one;
  * `leader` is a server id. */
-int voters_records(const struct voters *voters);
-void voters_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
-                  struct bytes *out);
-void barrier_batch(const struct batch_place *at, int32_t leader, const struct voters *voters, struct arena *a,
-                   struct bytes *out);
+int voters_record_count(const struct voters *voters);
+void voters_write_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
+                        struct bytes *out);
+void barrier_write_batch(const struct batch_place *at, int32_t leader, const struct voters *voters,
+                         struct arena *a, struct bytes *out);
 
 /* Returns true if the batch holds a configuration of voters, even a malformed one. */
-bool voters_in(const struct batch_content *c);
+bool is_voters_batch(const struct batch_content *c);
 /* Returns true if the batch is a barrier: the LeaderChange record that starts an epoch. */
-bool barrier_in(const struct batch_content *c);
+bool is_barrier_batch(const struct batch_content *c);
 /* E_MALFORMED; E_UNSUPPORTED_VERSION: of a newer version, written by Kafka, or with too many voters. */
 enum err voters_read(const struct batch_content *c, struct arena *a, struct voters *out);
 /* The same for an encoded batch. */
-enum err voters_of_batch(struct slice batch, struct heap *h, struct voters *out);
+enum err voters_parse_batch(struct slice batch, struct heap *h, struct voters *out);

@@ -3,14 +3,14 @@
 
 enum { SEEN_COST = 4 }; /* visiting this many uncached partitions costs as much as one record */
 
-struct walk *walk_of(struct ctl_out *o)
+struct walk *walk_get_state(struct ctl_out *o)
 {
     if (!o->state)
         o->state = arena_alloc(o->arena, sizeof(struct walk));
     return o->state;
 }
 
-static void topic_next(struct walk *w, int32_t from)
+static void advance_to_next_topic(struct walk *w, int32_t from)
 {
     w->topic = image_topics_next(&w->topics);
     w->over = !w->topic;
@@ -18,19 +18,19 @@ static void topic_next(struct walk *w, int32_t from)
         w->partitions = image_partitions_from(w->topic, from);
 }
 
-void walk_step(struct walk *w, const struct image *tip, struct ctl_out *o)
+void walk_resume(struct walk *w, const struct image *tip, struct ctl_out *o)
 {
     w->begun = true;
     w->out = o;
     if (w->over)
         return;
     w->topics = image_topics_from(tip, w->name);
-    topic_next(w, w->index);
+    advance_to_next_topic(w, w->index);
     ASSERT(!w->name.p || (w->topic && slice_eq(w->topic->name, w->name)));
 }
 
 /* Saves the position for the next step. The topic's name is copied only if it has changed. */
-static void pause(struct walk *w, int32_t index)
+static void save_position(struct walk *w, int32_t index)
 {
     if (!w->name.p || !slice_eq(w->name, w->topic->name))
         w->name = arena_copy(w->out->arena, w->topic->name);
@@ -44,7 +44,7 @@ const struct image_partition *walk_next(struct walk *w)
     while (!w->over) {
         p = image_partitions_next(&w->partitions);
         if (p && ctl_pause(w->out)) {
-            pause(w, partition_index(p));
+            save_position(w, partition_index(p));
             return NULL;
         }
         if (p) {
@@ -53,7 +53,7 @@ const struct image_partition *walk_next(struct walk *w)
             return p;
         }
         w->out->cost++;
-        topic_next(w, 0);
+        advance_to_next_topic(w, 0);
     }
     w->out->more = false;
     return NULL;

@@ -1,8 +1,8 @@
 /* Visits every partition of every topic, for decisions of the controller that run in short steps (ctl_pause() in controller.h). Between
  * two steps it remembers where it is. Partitions may change meanwhile, but no topic is created or deleted.
  *
- *     struct walk *w = walk_of(o);              uses o->state; a decision with more state embeds a struct walk in its own
- *     walk_step(w, tip, o);                     at the start of each step
+ *     struct walk *w = walk_get_state(o);              uses o->state; a decision with more state embeds a struct walk in its own
+ *     walk_resume(w, tip, o);                     at the start of each step
  *     while ((p = walk_next(w))) …              w->topic is the topic of p
  *     if (!w->over) return;                     there is more: the decision is called again
  *
@@ -22,7 +22,7 @@ struct walk {
     int seen; /* partitions visited so far, for the cost */
 };
 
-struct walk *walk_of(struct ctl_out *o);
-void walk_step(struct walk *w, const struct image *tip, struct ctl_out *o);
+struct walk *walk_get_state(struct ctl_out *o);
+void walk_resume(struct walk *w, const struct image *tip, struct ctl_out *o);
 /* NULL: all partitions were visited (w->over), or this step has done enough work. */
 const struct image_partition *walk_next(struct walk *w);

@@ -141,7 +141,7 @@ struct snapshot_id core_position_after(const struct core *c, uint64_t index)
 
 static bool is_voting_member(const struct core *c)
 {
-    int at = voters_of_server(&c->voters.now, c->server_id);
+    int at = voters_index_by_server(&c->voters.now, c->server_id);
 
     return at >= 0 && c->voters.now.v[at].role == VOTER_VOTES;
 }
@@ -189,10 +189,10 @@ static struct entry make_control_entry(struct core *c, const struct voters *next
     bytes_init(&out, c->heap);
     arena_init(&a, c->heap, SIZE_MAX);
     if (next) {
-        voters_batch(&at, next, &a, &out);
-        e.last_offset += voters_records(next) - 1;
+        voters_write_batch(&at, next, &a, &out);
+        e.last_offset += voters_record_count(next) - 1;
     } else {
-        barrier_batch(&at, c->server_id, &c->voters.now, &a, &out);
+        barrier_write_batch(&at, c->server_id, &c->voters.now, &a, &out);
     }
     e.batch = heap_copy(c->heap, bytes_slice(&out));
     arena_drop(&a);
@@ -284,7 +284,7 @@ static bool prepare_submit_voters_call(struct core *c, struct call *call, const 
     struct entry e = make_control_entry(c, next);
 
     ASSERT(core_may_configure(c));
-    ASSERT(voters_of_server(next, c->server_id) >= 0); /* rule 6c */
+    ASSERT(voters_index_by_server(next, c->server_id) >= 0); /* rule 6c */
     return prepare_submit_call(c, call, &e);
 }
 
@@ -462,7 +462,7 @@ static bool prepare_call_for_event(struct core *c, struct call *call)
     case CORE_CATCH_UP:
         call->event.type = RAFT_CATCH_UP;
         call->event.catch_up.server_id = (raft_id)e->server;
-        return core_leads(c) && voters_of_server(&c->voters.now, e->server) >= 0;
+        return core_leads(c) && voters_index_by_server(&c->voters.now, e->server) >= 0;
     case CORE_TRANSFER:
         call->event.type = RAFT_TRANSFER;
         call->event.transfer.server_id = (raft_id)e->server;

@@ -90,7 +90,7 @@ static enum err replay_into_draft(struct delivery *d, struct slice batch, char w
     enum err err;
 
     arena_init(&a, d->env->heap, SIZE_MAX);
-    err = image_follow(d->draft, d->env->free_list, batch, &a, why);
+    err = image_replay_batch(d->draft, d->env->free_list, batch, &a, why);
     arena_drop(&a);
     return err;
 }

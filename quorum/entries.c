@@ -37,7 +37,7 @@ static enum err read_control_entry_kind(struct slice batch, struct heap *h, enum
 
     arena_init(&a, h, SIZE_MAX);
     err = batches_read(batch, &a, &c, &used);
-    *kind = !err && barrier_in(&c) ? ENTRY_BARRIER : ENTRY_VOTERS;
+    *kind = !err && is_barrier_batch(&c) ? ENTRY_BARRIER : ENTRY_VOTERS;
     if (!err && *kind == ENTRY_VOTERS)
         err = voters_read(&c, &a, &voters);
     arena_drop(&a);
@@ -113,7 +113,7 @@ int64_t entries_offset(const struct entries *b, uint64_t index)
 struct voters entry_voters(const struct entry *e, struct heap *h)
 {
     struct voters voters;
-    enum err err = voters_of_batch(e->batch, h, &voters);
+    enum err err = voters_parse_batch(e->batch, h, &voters);
 
     ASSERT(!err); /* read_control_entry_kind() has validated it */
     return voters;

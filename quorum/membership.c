@@ -86,7 +86,7 @@ static const struct core_event *add_voter(struct membership *m, int32_t node, co
     struct voters next = m->core->voters.now;
 
     next.awaited = 0;
-    next.v[next.n++] = (struct voter){.server_id = voter_server_added(directory_id),
+    next.v[next.n++] = (struct voter){.server_id = voter_added_server_id(directory_id),
                                       .node = node,
                                       .directory_id = *directory_id,
                                       .role = VOTER_STANDBY};
@@ -148,7 +148,7 @@ const struct core_event *membership_hand_over(struct membership *m, bool fails)
 
 static enum err check_add_voter(const struct voters *voters, struct quorum_change *c)
 {
-    int32_t server = voter_server_added(&c->directory_id);
+    int32_t server = voter_added_server_id(&c->directory_id);
 
     if (c->node < 0 || uuid_is_zero(c->directory_id))
         return REFUSE(c, E_INVALID_REQUEST, "a voter needs a node id and a directory id");
@@ -163,7 +163,7 @@ static enum err check_add_voter(const struct voters *voters, struct quorum_chang
 
 static enum err check_remove_voter(const struct membership *m, struct quorum_change *c, int at)
 {
-    int left = voters_voting(&m->core->voters.now) - 1, responsive = count_responsive(m, at);
+    int left = voters_count_voting(&m->core->voters.now) - 1, responsive = count_responsive(m, at);
 
     if (at < 0)
         return E_VOTER_NOT_FOUND;
@@ -193,7 +193,7 @@ static enum err check_change(const struct membership *m, struct quorum_change *c
 
 const struct core_event *membership_change(struct membership *m, struct quorum_change *c)
 {
-    int at = voters_of_directory(&m->core->voters.now, c->node, &c->directory_id);
+    int at = voters_index_by_directory(&m->core->voters.now, c->node, &c->directory_id);
     enum err err = check_change(m, c, at);
 
     /* A leader that is to be removed transfers leadership. So the next leader may get the request before any voter has responded. */
@@ -237,7 +237,7 @@ void membership_end_change(struct membership *m, enum err err)
     if (err)
         TRACE(m->env->io, quorum_change_failed, c->node, err_text(err));
     else
-        TRACE(m->env->io, quorum_changed, voters_voting(&m->core->voters.now), c->node);
+        TRACE(m->env->io, quorum_changed, voters_count_voting(&m->core->voters.now), c->node);
     c->done(c, err); /* may free `c` */
 }
 
@@ -246,7 +246,7 @@ void membership_end_change(struct membership *m, enum err err)
 void membership_directory_reported(struct membership *m, int32_t node)
 {
     const struct voters *v = &m->core->voters.now;
-    int voter = voters_of_node(v, node), lost = v->awaited > 0;
+    int voter = voters_index_by_node(v, node), lost = v->awaited > 0;
 
     m->disk_replace_ns = loop_now(m->env->control) + 2 * peers_timeout_ns(m->peers);
     if (voter < 0 || !peers_directory_differs(m->peers, voter))
@@ -346,7 +346,7 @@ static const struct core_event *promote_or_drop_new_voter(struct membership *m, 
     }
     next.v[at].role = VOTER_VOTES;
     if (next.kraft_version == 0)
-        TRACE(m->env->io, voter_disk_replaced, v->node, voters_voting(&next));
+        TRACE(m->env->io, voter_disk_replaced, v->node, voters_count_voting(&next));
     return propose_voters(m, next);
 }
 
@@ -372,7 +372,7 @@ const struct core_event *membership_continue(struct membership *m)
         return promote_or_drop_new_voter(m, *v, find_joining_voter(v));
     if (is_configuration_outdated(m))
         return update_configuration(m);
-    if (c && c->kind == QUORUM_ADD && voters_of_directory(v, c->node, &c->directory_id) < 0)
+    if (c && c->kind == QUORUM_ADD && voters_index_by_directory(v, c->node, &c->directory_id) < 0)
         membership_end_change(m, E_REQUEST_TIMED_OUT);
     else
         membership_end_change(m, E_OK);

@@ -37,7 +37,7 @@ static bool send_message(struct messages *m, struct envelope to, Quorum__Message
  * the log. */
 static void send_append(struct messages *m, struct envelope to, const struct raft_append_entries *append)
 {
-    const int voter = voters_of_server(&m->core->voters.now, to.server);
+    const int voter = voters_index_by_server(&m->core->voters.now, to.server);
     uint64_t at = append->prev_log_index + 1, end = at + append->n_entries;
     ProtobufCBinaryData entries[APPEND_ENTRIES_MAX];
     const Quorum__Message out = MESSAGE_APPEND(.previous_epoch = (int32_t)append->prev_log_term,
@@ -139,7 +139,7 @@ void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least)
 
 void messages_send_empty_disk(struct messages *m, int32_t node, bool wants_response)
 {
-    send_message(m, (struct envelope){.node = node, .server = voter_server_first(node)},
+    send_message(m, (struct envelope){.node = node, .server = voter_initial_server_id(node)},
                  MESSAGE_EMPTY_DISK(.wants_response = wants_response));
 }
 
@@ -227,7 +227,7 @@ static void notify_if_removed(struct messages *m, int32_t node, int32_t server)
     const struct voters *v = voters_log_at(&m->core->voters, m->delivery->index, &at);
     const struct envelope to = {node, server, m->delivery->barrier_epoch};
 
-    if (to.epoch > 0 && at > 0 && v->n > 0 && voters_of_server(v, server) < 0)
+    if (to.epoch > 0 && at > 0 && v->n > 0 && voters_index_by_server(v, server) < 0)
         send_message(m, to, MESSAGE_REMOVED(.voters_index = (int64_t)at));
 }
 
@@ -237,7 +237,8 @@ static bool should_accept_message(struct messages *m, int32_t node, const Quorum
 {
     if (in->kind_case == QUORUM__MESSAGE__KIND__NOT_SET || !peers_check_sender(m->peers, node, in->sender))
         return false;
-    if (in->kind_case == QUORUM__MESSAGE__KIND_VOTE && voters_of_server(&m->core->voters.now, in->sender) < 0)
+    if (in->kind_case == QUORUM__MESSAGE__KIND_VOTE &&
+        voters_index_by_server(&m->core->voters.now, in->sender) < 0)
         notify_if_removed(m, node, in->sender);
     if (in->receiver != m->core->server_id)
         return false;
@@ -262,7 +263,7 @@ static bool continues_log(const struct core *c, const Quorum__Append *append, co
 static void convert_to_raft_message(struct messages *m, int32_t node, const Quorum__Message *in,
                                     struct raft_message *r)
 {
-    const int voter = voters_of_server(&m->core->voters.now, in->sender);
+    const int voter = voters_index_by_server(&m->core->voters.now, in->sender);
 
     r->server_id = (raft_id)in->sender;
     r->request_vote.version = LIBRARY_VERSION; /* every kind begins with these two */

@@ -112,7 +112,7 @@ static enum err load_batches(struct snapshot_reader *s, struct file *file, struc
         err = file_read(file, at, bytes_more(&buf, want), want, &buf.len);
         rest = bytes_slice(&buf);
         while (!err && rest.len > 0) {
-            err = snapshot_read_step(s, rest, &used);
+            err = snapshot_read_batch(s, rest, &used);
             if (!err)
                 rest = slice_of(rest.p + used, rest.len - used);
         }
@@ -232,7 +232,7 @@ enum err metadata_snapshot_write_next(struct metadata_snapshot_writer *w, bool *
     if (err)
         return err;
     w->out.len = 0;
-    *more = snapshot_step(&w->records, SNAPSHOT_BATCH_MAX, &w->out);
+    *more = snapshot_write_batch(&w->records, SNAPSHOT_BATCH_MAX, &w->out);
     s = bytes_slice(&w->out);
     err = file_write(w->file, w->at, &s, 1);
     w->at += (int64_t)s.len;

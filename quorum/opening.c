@@ -49,7 +49,7 @@ void opened_drop(struct opened *o, struct free_list *g)
 static int find_own_voter(const struct quorum_settings *s, const struct quorum_state *state,
                           const struct voters *v)
 {
-    int at = voters_of_directory(v, s->node_id, &s->directory_id);
+    int at = voters_index_by_directory(v, s->node_id, &s->directory_id);
     bool any = s->fixed || s->joins || v->kraft_version == 0;
 
     if (at >= 0 && any && v->n > 1 && uuid_is_zero(v->v[at].directory_id) && !state->founder)
@@ -74,7 +74,7 @@ static bool setting_matches_log(const struct quorum_settings *s, const struct vo
     if (v->kraft_version > 0)
         return true;
     for (int k = 0; k < s->n_voters; k++)
-        if (voters_of_node(v, s->voters[k]) < 0 && v->awaited != s->voters[k] + 1)
+        if (voters_index_by_node(v, s->voters[k]) < 0 && v->awaited != s->voters[k] + 1)
             return false;
     return v->n + (v->awaited > 0) == s->n_voters;
 }
@@ -101,7 +101,7 @@ static enum err determine_role(struct quorum_files *d, bool fetches, struct open
     int at = find_own_voter(s, &o->state, v);
     bool clean = o->state.epoch == 0 || o->state.removed_index > 0;
     bool named = opening_names_this_node(s, &o->state, &o->disk.voters);
-    bool elsewhere = at < 0 && voters_of_node(v, s->node_id) >= 0;
+    bool elsewhere = at < 0 && voters_index_by_node(v, s->node_id) >= 0;
 
     o->disk.observes = s->observes || (clean && !named);
     if (s->observes && !clean)
@@ -116,9 +116,9 @@ static enum err determine_role(struct quorum_files *d, bool fetches, struct open
     o->empty = o->disk.observes && o->state.epoch == 0 && must_wait_for_all_voters(s) && o->last <= 1 &&
                d->newest.offset == 0;
     /* If this node isn't among the voters, it was removed, or the batch that added it was truncated. A leader will resolve that. */
-    o->disk.server_id = at >= 0 ? v->v[at].server_id : voter_server_added(&s->directory_id);
+    o->disk.server_id = at >= 0 ? v->v[at].server_id : voter_added_server_id(&s->directory_id);
     if (o->empty)
-        o->disk.server_id = voter_server_first(s->node_id);
+        o->disk.server_id = voter_initial_server_id(s->node_id);
     return E_OK;
 }
 
@@ -128,7 +128,7 @@ static enum err write_initial_voter_state(struct quorum_files *d, struct opened 
 {
     struct quorum_state *now = &o->state;
 
-    if (voters_alone(&o->disk.voters.now, o->disk.server_id))
+    if (voters_is_only_voter(&o->disk.voters.now, o->disk.server_id))
         *now = (struct quorum_state){.epoch = o->epoch + 1, /* rule 11 of core.c */
                                      .voted_id = o->disk.server_id,
                                      .founder = now->founder};
@@ -160,13 +160,13 @@ static void choose_initial_voters(const struct quorum_settings *s, bool begins, 
     if (s->observes || s->joins || (must_wait_for_all_voters(s) && !begins))
         return;
     for (int i = 0; i < s->n_voters; i++)
-        insert_voter_sorted(first, &(struct voter){.server_id = voter_server_first(s->voters[i]),
+        insert_voter_sorted(first, &(struct voter){.server_id = voter_initial_server_id(s->voters[i]),
                                                    .node = s->voters[i],
                                                    .directory_id = s->voter_directories[i],
                                                    .endpoint = s->voter_endpoints[i]});
     if (first->n == 1) /* a single voter is this node, whose directory id is known */
         first->v[0].directory_id = s->directory_id;
-    if (voters_of_directory(first, s->node_id, &s->directory_id) < 0)
+    if (voters_index_by_directory(first, s->node_id, &s->directory_id) < 0)
         first->n = 0;
 }
 

@@ -57,7 +57,7 @@ int32_t peers_node(const struct peers *p, int32_t server)
     const struct voters *known[] = {&p->core->voters.now, &p->core->voters.before};
 
     for (int i = 0; i < 2; i++) {
-        int at = voters_of_server(known[i], server);
+        int at = voters_index_by_server(known[i], server);
 
         if (at >= 0)
             return known[i]->v[at].node;
@@ -98,7 +98,7 @@ bool peers_directory_differs(const struct peers *p, int voter)
 
 void peers_set_dead(struct peers *p, int32_t node, bool dead)
 {
-    int voter = voters_of_node(&p->core->voters.now, node);
+    int voter = voters_index_by_node(&p->core->voters.now, node);
 
     if (voter >= 0)
         p->v[voter].dead = dead;
@@ -113,7 +113,7 @@ int64_t peers_timeout_ns(const struct peers *p)
 
 bool peers_check_sender(struct peers *p, int32_t node, int32_t server)
 {
-    int voter = voters_of_server(&p->core->voters.now, server);
+    int voter = voters_index_by_server(&p->core->voters.now, server);
 
     if (voter < 0) {
         p->unknown = (struct voter){.server_id = server, .node = node};
@@ -131,7 +131,7 @@ bool peers_is_trusted(const struct peers *p, int32_t server)
 {
     const struct voters_log *l = &p->core->voters;
 
-    return voters_of_server(&l->now, server) >= 0 || voters_of_server(&l->before, server) >= 0 ||
+    return voters_index_by_server(&l->now, server) >= 0 || voters_index_by_server(&l->before, server) >= 0 ||
            core_leader(p->core) == server || peers_is_long_leaderless(p);
 }
 
@@ -171,7 +171,7 @@ bool peers_is_long_leaderless(const struct peers *p)
 bool peers_should_replace_leader(const struct peers *p)
 {
     const struct voters *v = &p->core->voters.now;
-    int leader = voters_of_node(v, peers_leader(p));
+    int leader = voters_index_by_node(v, peers_leader(p));
 
     if (leader < 0 || !p->v[leader].dead || p->core->stored < core_last_index(p->core))
         return false;
@@ -198,7 +198,7 @@ bool peers_should_replace_candidate(const struct peers *p, const struct raft_req
     for (int i = 0; i < v->n; i++)
         others += v->v[i].role == VOTER_VOTES && !p->v[i].dead && v->v[i].server_id != c->server_id &&
                   v->v[i].node != p->leader.node;
-    return others <= voters_voting(v) / 2;
+    return others <= voters_count_voting(v) / 2;
 }
 
 /* ---- the followers ---- */
@@ -270,7 +270,7 @@ uint64_t peers_limit_append(struct peers *p, int voter, uint64_t first, uint64_t
 void peers_begin_round(struct peers *p)
 {
     p->round++;
-    p->v[voters_of_server(&p->core->voters.now, p->core->server_id)].confirmed = p->round;
+    p->v[voters_index_by_server(&p->core->voters.now, p->core->server_id)].confirmed = p->round;
 }
 
 int64_t peers_confirmed_round(const struct peers *p)
@@ -283,7 +283,7 @@ int64_t peers_confirmed_round(const struct peers *p)
 
         for (int k = 0; k < v->n; k++)
             yes += v->v[k].role == VOTER_VOTES && p->v[k].confirmed >= p->v[i].confirmed;
-        if (yes > voters_voting(v) / 2 && p->v[i].confirmed > last)
+        if (yes > voters_count_voting(v) / 2 && p->v[i].confirmed > last)
             last = p->v[i].confirmed;
     }
     return last;

@@ -101,7 +101,7 @@ static void free_quorum(struct msg *msg)
 static void continue_closing(struct quorum *q)
 {
     if (q->stopped && q->phase == RUNNING &&
-        (!voters_alone(&q->core.voters.now, q->core.server_id) || !q->delivery.submitted))
+        (!voters_is_only_voter(&q->core.voters.now, q->core.server_id) || !q->delivery.submitted))
         halt_quorum(q);
     if (q->phase == CLOSED)
         delivery_end_entries(&q->delivery, refusal_error(q));
@@ -404,7 +404,8 @@ static void do_periodic_voter_checks(struct quorum *q)
 
     peers_tick(&q->peers);
     /* The library requests no votes if this server isn't in the newest configuration, so it would never learn of its removal. */
-    if (voters_of_server(&q->core.voters.now, q->core.server_id) < 0 && peers_is_long_leaderless(&q->peers))
+    if (voters_index_by_server(&q->core.voters.now, q->core.server_id) < 0 &&
+        peers_is_long_leaderless(&q->peers))
         messages_ask_if_removed(&q->messages);
     if (fails || q->storage.space.on_reserve)
         handle_decision(q, membership_hand_over(&q->membership, fails));

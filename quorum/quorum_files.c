@@ -317,7 +317,7 @@ enum err quorum_files_append_voters(struct quorum_files *d, const struct voters 
 
     bytes_init(&out, io_heap(d->io));
     arena_init(&a, io_heap(d->io), SIZE_MAX);
-    voters_batch(&at, voters, &a, &out);
+    voters_write_batch(&at, voters, &a, &out);
     err = quorum_files_append(d, bytes_slice(&out));
     if (!err)
         err = quorum_files_sync(d);

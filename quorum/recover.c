@@ -18,8 +18,8 @@ static enum err inspect_metadata_log(struct quorum_files *d, struct opened *o, s
                              .committed = d->newest.offset};
     if (out->epoch > RECOVER_EPOCH_MAX)
         return quorum_files_record_error(d, E_UNKNOWN_LEADER_EPOCH, "choosing a new epoch");
-    out->votes = voters_of_directory(&d->voters, d->settings->node_id, &d->settings->directory_id) >= 0;
-    out->alone = out->votes && voters_voting(&d->voters) == 1 && d->voters.n == 1;
+    out->votes = voters_index_by_directory(&d->voters, d->settings->node_id, &d->settings->directory_id) >= 0;
+    out->alone = out->votes && voters_count_voting(&d->voters) == 1 && d->voters.n == 1;
     if (out->alone && !d->lacks)
         return quorum_files_record_error(d, E_INVALID_REQUEST, "looking for other voters");
     return E_OK;
@@ -28,14 +28,14 @@ static enum err inspect_metadata_log(struct quorum_files *d, struct opened *o, s
 static struct voters single_voter_configuration(const struct quorum_files *d)
 {
     struct voters v = {.n = 1, .kraft_version = 1};
-    int before = voters_of_node(&d->voters, d->settings->node_id);
+    int before = voters_index_by_node(&d->voters, d->settings->node_id);
     struct uuid random;
     int32_t server;
 
     do {
         io_random(d->io, random.b, sizeof(random.b));
-        server = voter_server_added(&random);
-    } while (voters_of_server(&d->voters, server) >= 0);
+        server = voter_added_server_id(&random);
+    } while (voters_index_by_server(&d->voters, server) >= 0);
     v.v[0] = (struct voter){
         .server_id = server, .node = d->settings->node_id, .directory_id = d->settings->directory_id};
     if (before >= 0)

@@ -121,7 +121,7 @@ void create_acls(struct request *r)
     if (!cluster_allowed(r, OP_ALTER, create_failed))
         return;
     if (r->net->node->authorizer) {
-        control_request(r, decide_create_acls, create_failed);
+        control_decide(r, decide_create_acls, create_failed);
         return;
     }
     create_failed(r, E_SECURITY_DISABLED);
@@ -145,7 +145,7 @@ void delete_acls(struct request *r)
     if (!cluster_allowed(r, OP_ALTER, delete_failed))
         return;
     if (r->net->node->authorizer) {
-        control_request(r, decide_delete_acls, delete_failed);
+        control_decide(r, decide_delete_acls, delete_failed);
         return;
     }
     delete_failed(r, E_SECURITY_DISABLED);

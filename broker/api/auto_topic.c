@@ -136,7 +136,7 @@ void auto_topics_go(struct auto_topics *a, void (*done)(struct request *r))
         done(a->r);
         return;
     }
-    a->call = control_call_of(a->r, decide_create_topics, &a->create, on_decided, a);
+    a->call = control_call_for_request(a->r, decide_create_topics, &a->create, on_decided, a);
     a->call.api_key = API_CreateTopics;
     a->call.out = &a->response;
     a->call.version = CREATE_TOPICS_VERSION;
@@ -145,5 +145,5 @@ void auto_topics_go(struct auto_topics *a, void (*done)(struct request *r))
     a->call.timeout_ms = WAIT_MS; /* the client gets its response in any case */
     if (a->internal)
         a->call.request = NULL; /* sent as this broker, so the client needs no CREATE permission */
-    control_call(&a->call);
+    control_start_call(&a->call);
 }

@@ -56,7 +56,7 @@ void broker_registration(struct request *r)
 
     in->request = r->in;
     if (cluster_allowed(r, OP_CLUSTER_ACTION, registration_failed))
-        control_request_in(r, decide_broker_registration, in, registration_failed);
+        control_decide_with_input(r, decide_broker_registration, in, registration_failed);
 }
 
 void broker_heartbeat(struct request *r)
@@ -68,5 +68,5 @@ void broker_heartbeat(struct request *r)
         return;
     track_broker_connection(r, in->request->broker_id, in->request->broker_epoch,
                             in->request->current_metadata_offset < 0);
-    control_request_in(r, decide_broker_heartbeat, in, heartbeat_failed);
+    control_decide_with_input(r, decide_broker_heartbeat, in, heartbeat_failed);
 }

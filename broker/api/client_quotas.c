@@ -118,7 +118,7 @@ static void describe(struct request *r, const struct filter *f)
     while ((q = image_quotas_next(&w))) {
         if (!matches(f, &q->quota))
             continue;
-        if (!last || !image_quota_same(last, q)) {
+        if (!last || !image_quota_same_entity(last, q)) {
             e = &out->entries.v[out->entries.n++];
             entry_begin(r, e, &q->quota);
         }

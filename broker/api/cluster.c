@@ -322,7 +322,7 @@ void describe_cluster(struct request *r)
         endpoint_refuse(r, here, in->endpoint_type);
         request_respond(r);
     } else if (here == ENDPOINT_CONTROLLER) {
-        control_query(r, describe_controllers);
+        control_query_quorum(r, describe_controllers);
     } else {
         brokers_describe(r);
     }
@@ -340,5 +340,5 @@ bool cluster_allowed(struct request *r, enum acl_operation op, cluster_failed_fn
 void cluster_request(struct request *r, enum acl_operation op, ctl_decide_fn decide, cluster_failed_fn failed)
 {
     if (cluster_allowed(r, op, failed))
-        control_request(r, decide, failed);
+        control_decide(r, decide, failed);
 }

@@ -306,7 +306,7 @@ static void check_broker(struct altering *x, struct alter *a)
         config_check_all(x->r->net->config, CONFIG_BROKER, a->name, o.names, o.values, o.n, why, sizeof(why));
     for (int i = 0; i < o.n && !a->err && a->name.len > 0 && !x->r->listener->controller; i++)
         if (slice_eq(o.names[i], SLICE("cordoned.log.dirs")) &&
-            !config_cordons(x->r->net->config, o.values[i], why, sizeof(why)))
+            !config_check_cordoned_dirs(x->r->net->config, o.values[i], why, sizeof(why)))
             a->err = E_INVALID_REQUEST;
     a->why = a->err ? arena_str(&x->r->arena, SLICE(why)) : NULL;
 }
@@ -418,9 +418,9 @@ static void forward(struct altering *x, const struct proto_type *in, const struc
     else
         FILL_REQUEST(AlterConfigs);
 #undef FILL_REQUEST
-    x->call = control_call_of(x->r, decide, request, alter_done, x);
+    x->call = control_call_for_request(x->r, decide, request, alter_done, x);
     x->call.out = proto_new(out, &x->r->arena, 1);
-    control_call(&x->call);
+    control_start_call(&x->call);
 }
 
 static struct altering *begin(struct request *r, int n, bool validate_only, bool incremental)

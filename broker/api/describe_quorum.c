@@ -161,7 +161,7 @@ static void add_nodes(const struct image *tip, const struct node *node, const st
 void decide_describe_quorum(const struct image *tip, const void *in, void *response, struct ctl_out *o)
 {
     const struct describe *d = container_of(in, const struct describe, in);
-    const struct quorum_view v = control_quorum(d->call.node->control);
+    const struct quorum_view v = control_quorum_view(d->call.node->control);
     struct DescribeQuorumResponse *out = response;
     struct DescribeQuorumResponse_PartitionData *p;
 
@@ -208,6 +208,6 @@ void describe_quorum(struct request *r)
     }
     d = arena_alloc(&r->arena, sizeof(*d));
     d->in = *(const struct DescribeQuorumRequest *)r->in;
-    d->call = control_call_of(r, decide_describe_quorum, &d->in, described, r);
-    control_call(&d->call);
+    d->call = control_call_for_request(r, decide_describe_quorum, &d->in, described, r);
+    control_start_call(&d->call);
 }

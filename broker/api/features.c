@@ -57,7 +57,7 @@ static void upgraded(struct quorum_change *change, enum err err)
 
 static bool upgrade_wanted(const struct control_call *call)
 {
-    return features_kraft(call->in, call->out);
+    return features_raised_kraft_version(call->in, call->out);
 }
 
 /* True once this node's ApiVersions response has the new version. */
@@ -90,9 +90,9 @@ void update_features(struct request *r)
     if (!cluster_allowed(r, OP_ALTER, features_failed))
         return;
     f = arena_alloc(&r->arena, sizeof(*f));
-    f->call = control_call_of(r, decide_update_features, r->in, on_decided, r);
+    f->call = control_call_for_request(r, decide_update_features, r->in, on_decided, r);
     f->call.here = upgrade_here;
     f->call.wants = upgrade_wanted;
     f->call.is_visible = upgrade_is_visible;
-    control_call(&f->call);
+    control_start_call(&f->call);
 }

@@ -552,7 +552,7 @@ static enum err part_find(struct request *r, bool replica, struct fetch_part *p)
     scatter_aim(r, &p->item, topic);
     if (!replica && r->version >= FOLLOWERS_FROM && ids_has(partition_replicas(ip), r->net->node->id))
         return E_OK;
-    return partition_led(ip, r->net->node->id);
+    return partition_check_leader(ip, r->net->node->id);
 }
 
 /* Finds a partition's DISK loop. A follower's session caches the result until the topics change. */

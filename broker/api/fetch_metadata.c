@@ -58,7 +58,7 @@ static void add_leader_endpoint(struct request *r, int32_t leader)
     /* Only the cluster's loop may use the transport, and tools are served on another loop. */
     if (r->net->index == CLUSTER_LOOP
             ? !raft_transport_find_address(control_transport(node->control), leader, &host, &port)
-            : !dial_find(r->net, DIAL_CONTROLLERS, leader, &host, &port))
+            : !dial_find_address(r->net, DIAL_CONTROLLERS, leader, &host, &port))
         return;
     PROTO_ARRAY_NEW(&r->arena, FetchResponse_NodeEndpoint, out->node_endpoints, 1);
     out->node_endpoints.v[0].node_id = leader;

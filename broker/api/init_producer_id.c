@@ -79,7 +79,7 @@ static void allocate(struct producer_ids *ids)
                                       .arena = &ids->arena,
                                       .done = allocated,
                                       .arg = ids};
-    control_call(&ids->call);
+    control_start_call(&ids->call);
 }
 
 static void serve_waiting(struct producer_ids *ids)

@@ -375,7 +375,7 @@ static void poll_election(struct timer *t)
     struct request *r = container_of(t, struct election_wait, timer)->request;
     int64_t now = loop_now(r->net->loop);
 
-    if (lost_brokers_any(r->net->node->lost_brokers, r->net->image, now)) {
+    if (lost_brokers_any_unfenced(r->net->node->lost_brokers, r->net->image, now)) {
         timer_set(r->net->loop, t, now + POLL_NS);
         return;
     }
@@ -388,7 +388,7 @@ void metadata(struct request *r)
     struct election_wait *w;
     int64_t now = loop_now(r->net->loop);
 
-    if (!lost_brokers_any(r->net->node->lost_brokers, r->net->image, now)) {
+    if (!lost_brokers_any_unfenced(r->net->node->lost_brokers, r->net->image, now)) {
         metadata_respond(r);
         return;
     }

@@ -11,7 +11,7 @@ static struct slice endpoint_text(struct request *r, const struct endpoint *at)
 
     if (at->host.len > DIAL_HOST_MAX)
         return SLICE("another address");
-    dial_text(text, at->host, at->port);
+    dial_format_address(text, at->host, at->port);
     return arena_copy(&r->arena, SLICE(text));
 }
 

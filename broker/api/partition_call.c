@@ -18,7 +18,7 @@ enum err partition_resolve(const struct request *r, struct named_topic t, struct
     if (!p)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     scatter_aim(r, item, t.topic);
-    return partition_led(p, r->net->node->id);
+    return partition_check_leader(p, r->net->node->id);
 }
 
 void request_map_init(const struct request *r, struct map *m)

@@ -193,7 +193,7 @@ static enum err part_prepare(struct request *r, struct produce *s, struct named_
     if (s->acks < ACKS_ALL || s->acks > 1)
         return E_INVALID_REQUIRED_ACKS;
     scatter_aim(r, &p->item, topic);
-    err = partition_led(ip, s->node_id);
+    err = partition_check_leader(ip, s->node_id);
     if (!err)
         batch_add(r, s, p, topic, records);
     return err;

@@ -4,7 +4,7 @@
  * quorum. If the active controller itself is removed, it hands over leadership, and the request goes to the next
  * leader. On the controller listener, a node that isn't the leader returns NOT_LEADER_OR_FOLLOWER, as in Kafka.
  *
- *     handler ─► control_call ─► active controller: checks ─► quorum_change ─► response
+ *     handler ─► control_start_call ─► active controller: checks ─► quorum_change ─► response
  *                                AddRaftVoter first checks the new voter's identity (voters/raft_handshake.c)
  *
  * A new voter that can't be reached at the given address, or is another node, is refused before anything changes.
@@ -194,7 +194,7 @@ static void on_voter_checked(struct voter_check *probe, enum err err)
 static bool refused_anyway(const struct control_call *call)
 {
     const struct AddRaftVoterRequest *in = call->in;
-    const struct quorum_view view = control_quorum(call->node->control);
+    const struct quorum_view view = control_quorum_view(call->node->control);
 
     return quorum_view_voter(&view, in->voter_id) >= 0 || view.kraft_version == 0 ||
            view.leader != call->node->id;
@@ -210,10 +210,10 @@ static void probe_voter(struct control_call *call, const struct AddRaftVoterRequ
                                     .directory_id = in->voter_directory_id,
                                     .host = at->host,
                                     .port = at->port,
-                                    .kraft_version = control_quorum(call->node->control).kraft_version,
+                                    .kraft_version = control_quorum_view(call->node->control).kraft_version,
                                     .timeout_ms = left > 0 ? left : 1,
                                     .done = on_voter_checked};
-    voter_check(control_transport(call->node->control), &v->probe);
+    voter_check_start(control_transport(call->node->control), &v->probe);
 }
 
 static void add_here(struct control_call *call)
@@ -284,10 +284,10 @@ static void forward_change(struct request *r, struct slice cluster_id, int32_t t
         request_respond(r);
         return;
     }
-    v->call = control_call_of(r, decide, r->in, on_response, r);
+    v->call = control_call_for_request(r, decide, r->in, on_response, r);
     v->call.timeout_ms = timeout_ms;
     v->call.here = here;
-    control_call(&v->call);
+    control_start_call(&v->call);
 }
 
 static bool another_broker_is_alive(struct request *r)
@@ -383,7 +383,8 @@ static void update_with_quorum_view(struct msg *call)
     out->error_code = err_wire(err);
     out->current_leader.leader_id = query->view.leader;
     out->current_leader.leader_epoch = query->view.epoch;
-    if (query->view.leader >= 0 && dial_find(r->net, DIAL_CONTROLLERS, query->view.leader, &host, &port)) {
+    if (query->view.leader >= 0 &&
+        dial_find_address(r->net, DIAL_CONTROLLERS, query->view.leader, &host, &port)) {
         out->current_leader.host = host;
         out->current_leader.port = port;
     }
@@ -401,5 +402,5 @@ void update_raft_voter(struct request *r)
         request_respond(r);
         return;
     }
-    control_query(r, update_with_quorum_view);
+    control_query_quorum(r, update_with_quorum_view);
 }

@@ -40,7 +40,7 @@ static struct change *change_new(struct request *r, ctl_decide_fn decide,
 {
     struct change *c = arena_alloc(&r->arena, sizeof(*c));
 
-    c->call = control_call_of(r, decide, NULL, done, r);
+    c->call = control_call_for_request(r, decide, NULL, done, r);
     return c;
 }
 
@@ -50,7 +50,7 @@ static void change_go(struct change *c, const void *allowed, int32_t timeout_ms)
     c->call.in = allowed;
     c->call.timeout_ms = timeout_ms;
     if (timeout_ms > 0) {
-        control_call(&c->call);
+        control_start_call(&c->call);
         return;
     }
     c->call.err = E_REQUEST_TIMED_OUT;

@@ -139,7 +139,7 @@ static void topic_add(struct scatter *s, enum err refused, const marker_in *mark
         enum err err = refused;
 
         if (!err)
-            err = ip ? partition_led(ip, r->net->node->id) : E_UNKNOWN_TOPIC_OR_PARTITION;
+            err = ip ? partition_check_leader(ip, r->net->node->id) : E_UNKNOWN_TOPIC_OR_PARTITION;
         out->partitions.v[i].partition_index = index;
         out->partitions.v[i].error_code = err_wire(err);
         if (err)

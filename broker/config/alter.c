@@ -5,9 +5,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-static enum err invalid(enum err err, char *why, size_t why_size, const char *fmt, ...)
+static enum err fail_with_reason(enum err err, char *why, size_t why_size, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
-static enum err invalid(enum err err, char *why, size_t why_size, const char *fmt, ...)
+static enum err fail_with_reason(enum err err, char *why, size_t why_size, const char *fmt, ...)
 {
     va_list ap;
 
@@ -17,7 +17,7 @@ static enum err invalid(enum err err, char *why, size_t why_size, const char *fm
     return err;
 }
 
-static const char *title(enum config_resource type)
+static const char *resource_type_name(enum config_resource type)
 {
     return type == CONFIG_TOPIC    ? "topic"
            : type == CONFIG_GROUP  ? "group"
@@ -34,28 +34,28 @@ enum err config_check_resource(enum config_resource type, struct slice resource,
         return E_OK;
     case CONFIG_BROKER:
         if (resource.len > 0 && !slice_int(resource, 0, INT_MAX, &id))
-            return invalid(E_INVALID_REQUEST, why, why_size,
-                           "A broker's name must be its number, or empty for all brokers");
+            return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                                    "A broker's name must be its number, or empty for all brokers");
         return E_OK;
     case CONFIG_CLIENT_METRICS:
         if (resource.len == 0)
-            return invalid(E_INVALID_REQUEST, why, why_size,
-                           "A client metrics subscription must have a name");
+            return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                                    "A client metrics subscription must have a name");
         return E_OK;
     case CONFIG_GROUP:
         if (resource.len == 0)
-            return invalid(E_INVALID_REQUEST, why, why_size, "The group's name is missing");
+            return fail_with_reason(E_INVALID_REQUEST, why, why_size, "The group's name is missing");
         return E_OK;
     case CONFIG_BROKER_LOGGER:
     case CONFIG_UNKNOWN:
         break;
     }
-    return invalid(E_INVALID_REQUEST, why, why_size, "The controller has no settings of resource type %d",
-                   type);
+    return fail_with_reason(E_INVALID_REQUEST, why, why_size,
+                            "The controller has no settings of resource type %d", type);
 }
 
 /* As in Kafka, the number of threads may at most double or halve in one step. */
-static const char *thread_fault(const struct config *c, enum config_id id, int64_t n)
+static const char *thread_count_error(const struct config *c, enum config_id id, int64_t n)
 {
     static const enum config_id threads[] = {C_num_io_threads, C_num_network_threads, C_background_threads,
                                              C_num_recovery_threads_per_data_dir, C_log_cleaner_threads};
@@ -74,24 +74,24 @@ static const char *thread_fault(const struct config *c, enum config_id id, int64
 }
 
 /* Checks a change of listener.name.<listener>.<setting>. */
-static enum err check_own(const struct config *c, struct slice name, struct slice value, struct arena *a,
-                          char *why, size_t why_size)
+static enum err check_listener_setting(const struct config *c, struct slice name, struct slice value,
+                                       struct arena *a, char *why, size_t why_size)
 {
     struct slice listener;
-    enum config_own what = config_own(name, &listener);
+    enum config_own what = config_classify_override(name, &listener);
     char reason[256];
 
-    if (!config_own_check(what, name, value, a, reason, sizeof(reason)))
-        return invalid(E_INVALID_REQUEST, why, why_size, "%.*s: %s", (int)name.len, name.p, reason);
+    if (!config_check_override(what, name, value, a, reason, sizeof(reason)))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", (int)name.len, name.p, reason);
     for (int i = 0; i < c->n_listeners; i++)
         if (slice_is_caseless(listener, c->listeners[i].name))
             return E_OK;
-    return invalid(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener", (int)name.len,
-                   name.p);
+    return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener",
+                            (int)name.len, name.p);
 }
 
-static enum err check_broker(const struct config *c, struct slice resource, struct slice name,
-                             struct slice value, struct arena *a, char *why, size_t why_size)
+static enum err check_broker_setting(const struct config *c, struct slice resource, struct slice name,
+                                     struct slice value, struct arena *a, char *why, size_t why_size)
 {
     enum config_id id = config_find(CONFIG_BROKER, name);
     const struct config_row *row;
@@ -100,35 +100,35 @@ static enum err check_broker(const struct config *c, struct slice resource, stru
     struct slice listener;
     char reason[512];
 
-    if (config_own(name, &listener) != OWN_NONE)
-        return check_own(c, name, value, a, why, why_size);
+    if (config_classify_override(name, &listener) != OWN_NONE)
+        return check_listener_setting(c, name, value, a, why, why_size);
     if (id == CONFIG_COUNT)
         return E_OK; /* unknown settings are kept, as in Kafka */
     row = config_row(id);
     if (row->update == CONFIG_READ_ONLY || config_at_start_only(id))
-        return invalid(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs",
-                       row->name);
-    if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_rate(id))
-        return invalid(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
-                       row->name);
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can't be changed while the broker runs",
+                                row->name);
+    if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_throttle_rate(id))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
+                                row->name);
     if (!config_parse(row, value, a, &v, reason, sizeof(reason)))
         fault = reason;
-    else if (row->later && !config_is_preset(row, &v, a))
+    else if (row->later && !config_is_default_value(row, &v, a))
         fault = "it belongs to a feature that isn't supported yet";
     else if (row->type == CONFIG_INT)
-        fault = thread_fault(c, id, v.i);
+        fault = thread_count_error(c, id, v.i);
     if (!fault)
         return E_OK;
-    return invalid(E_INVALID_REQUEST, why, why_size, "Invalid value %s for %s: %s",
-                   config_is_sensitive(CONFIG_BROKER, name) ? "[hidden]" : arena_str(a, value), row->name,
-                   fault);
+    return fail_with_reason(E_INVALID_REQUEST, why, why_size, "Invalid value %s for %s: %s",
+                            config_is_sensitive(CONFIG_BROKER, name) ? "[hidden]" : arena_str(a, value),
+                            row->name, fault);
 }
 
 /* A topic's settings are parsed for each partition, and a group's for each heartbeat. Only padding makes a value longer than this. */
 enum { SHORT_VALUE_MAX = 128 };
 
-static enum err check_other(enum config_resource type, struct slice name, struct slice value, struct arena *a,
-                            char *why, size_t why_size)
+static enum err check_non_broker_setting(enum config_resource type, struct slice name, struct slice value,
+                                         struct arena *a, char *why, size_t why_size)
 {
     enum config_id id = config_find(type, name);
     enum err bad = type == CONFIG_CLIENT_METRICS ? E_INVALID_REQUEST : E_INVALID_CONFIG;
@@ -136,19 +136,21 @@ static enum err check_other(enum config_resource type, struct slice name, struct
     char reason[512];
 
     if (id == CONFIG_COUNT)
-        return invalid(bad, why, why_size, "There is no %s setting %s", title(type), arena_str(a, name));
+        return fail_with_reason(bad, why, why_size, "There is no %s setting %s", resource_type_name(type),
+                                arena_str(a, name));
     if (!value.p)
         return E_OK;
     if (type != CONFIG_CLIENT_METRICS && !(config_row(id)->rules & THROTTLED) && value.len > SHORT_VALUE_MAX)
-        return invalid(bad, why, why_size, "The value of %s is longer than %d bytes", config_row(id)->name,
-                       SHORT_VALUE_MAX);
+        return fail_with_reason(bad, why, why_size, "The value of %s is longer than %d bytes",
+                                config_row(id)->name, SHORT_VALUE_MAX);
     if (!config_parse(config_row(id), value, a, &v, reason, sizeof(reason)))
-        return invalid(
+        return fail_with_reason(
             id == M_interval_ms && slice_int(slice_trim(value), INT_MIN, INT_MAX, &v.i) ? bad
                                                                                         : E_INVALID_CONFIG,
             why, why_size, "Invalid value %s for %s: %s", arena_str(a, value), config_row(id)->name, reason);
     if (id == T_remote_storage_enable && v.i)
-        return invalid(E_INVALID_CONFIG, why, why_size, "Tiered storage is not enabled on this cluster");
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
+                                "Tiered storage is not enabled on this cluster");
     return E_OK;
 }
 
@@ -161,8 +163,8 @@ enum err config_check(const struct config *c, enum config_resource type, struct 
     if (err || (!value.p && type != CONFIG_CLIENT_METRICS && type != CONFIG_GROUP))
         return err; /* deleting an unknown or read-only setting changes nothing and is allowed */
     arena_init(&a, c->heap, SIZE_MAX);
-    err = type == CONFIG_BROKER ? check_broker(c, resource, name, value, &a, why, why_size)
-                                : check_other(type, name, value, &a, why, why_size);
+    err = type == CONFIG_BROKER ? check_broker_setting(c, resource, name, value, &a, why, why_size)
+                                : check_non_broker_setting(type, name, value, &a, why, why_size);
     arena_drop(&a);
     return err;
 }
@@ -208,38 +210,40 @@ static enum err check_group(const struct config *c, const struct config_entry *n
 
     for (size_t i = 0; i < sizeof(group_bounds) / sizeof(group_bounds[0]); i++) {
         enum config_id min = group_bounds[i].min, max = group_bounds[i].max;
-        int64_t v = config_topic(c, now, n, group_bounds[i].id, a).i;
+        int64_t v = config_resource_value(c, now, n, group_bounds[i].id, a).i;
         const char *name = config_row(group_bounds[i].id)->name;
         if (min != CONFIG_COUNT && v < config_int(c, min))
-            return invalid(E_INVALID_CONFIG, why, why_size, "%s must be at least %s", name,
-                           config_row(min)->name);
+            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at least %s", name,
+                                    config_row(min)->name);
         if (v > config_int(c, max))
-            return invalid(E_INVALID_CONFIG, why, why_size, "%s must be at most %s", name,
-                           config_row(max)->name);
+            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at most %s", name,
+                                    config_row(max)->name);
     }
     for (size_t i = 0; i < sizeof(beats) / sizeof(beats[0]); i++)
-        if (config_topic(c, now, n, beats[i][0], a).i <= config_topic(c, now, n, beats[i][1], a).i)
-            return invalid(E_INVALID_CONFIG, why, why_size, "%s must be larger than %s",
-                           config_row(beats[i][0])->name, config_row(beats[i][1])->name);
+        if (config_resource_value(c, now, n, beats[i][0], a).i <=
+            config_resource_value(c, now, n, beats[i][1], a).i)
+            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be larger than %s",
+                                    config_row(beats[i][0])->name, config_row(beats[i][1])->name);
     return E_OK;
 }
 
 static enum err check_topic(const struct config *c, const struct config_entry *now, int n, struct arena *a,
                             char *why, size_t why_size)
 {
-    int64_t min = config_topic(c, now, n, T_min_compaction_lag_ms, a).i;
-    int64_t max = config_topic(c, now, n, T_max_compaction_lag_ms, a).i;
+    int64_t min = config_resource_value(c, now, n, T_min_compaction_lag_ms, a).i;
+    int64_t max = config_resource_value(c, now, n, T_max_compaction_lag_ms, a).i;
 
     if (min > max)
-        return invalid(E_INVALID_CONFIG, why, why_size,
-                       "min.compaction.lag.ms (%lld) must not be above max.compaction.lag.ms (%lld)",
-                       (long long)min, (long long)max);
+        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
+                                "min.compaction.lag.ms (%lld) must not be above max.compaction.lag.ms (%lld)",
+                                (long long)min, (long long)max);
     return E_OK;
 }
 
 /* Checks the rules between all of the broker's settings after the change. */
-static enum err check_brokers(const struct config *c, struct slice resource, const struct config_entry *now,
-                              int n, char *why, size_t why_size)
+static enum err check_broker_settings_together(const struct config *c, struct slice resource,
+                                               const struct config_entry *now, int n, char *why,
+                                               size_t why_size)
 {
     enum config_layer kept = resource.len ? LAYER_CLUSTER : LAYER_BROKER;
     struct config_entry *other = heap_alloc(c->heap, CONFIG_COUNT * sizeof(*other));
@@ -251,8 +255,9 @@ static enum err check_brokers(const struct config *c, struct slice resource, con
         if (c->text[kept][id])
             other[n_other++] = (struct config_entry){.name = SLICE(config_row((enum config_id)id)->name),
                                                      .value = SLICE(c->text[kept][id])};
-    trial = resource.len ? config_with(c, other, n_other, now, n) : config_with(c, now, n, other, n_other);
-    ok = config_agrees(trial, why, why_size);
+    trial = resource.len ? config_with_dynamic(c, other, n_other, now, n)
+                         : config_with_dynamic(c, now, n, other, n_other);
+    ok = config_check_consistency(trial, why, why_size);
     config_drop(trial);
     heap_free(c->heap, other);
     return ok ? E_OK : E_INVALID_REQUEST;
@@ -277,7 +282,7 @@ enum err config_check_all(const struct config *c, enum config_resource type, str
     else if (type == CONFIG_GROUP)
         err = check_group(c, now, n, &a, why, why_size);
     else if (type == CONFIG_BROKER)
-        err = check_brokers(c, resource, now, n, why, why_size);
+        err = check_broker_settings_together(c, resource, now, n, why, why_size);
     arena_drop(&a);
     return err;
 }

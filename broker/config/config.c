@@ -80,7 +80,7 @@ static void unknown_deduplicate(struct config *c)
     heap_free(c->heap, sorted);
 }
 
-static void resolve_broker(struct config *c, enum config_id id)
+static void resolve_broker_setting(struct config *c, enum config_id id)
 {
     const struct config_row *row = config_row(id);
     bool fixed = row->update == CONFIG_READ_ONLY || config_at_start_only(id);
@@ -96,7 +96,7 @@ static void resolve_broker(struct config *c, enum config_id id)
 }
 
 /* The default of a topic or group: the first synonym that isn't null, else the row's default. */
-static void resolve_other(struct config *c, enum config_id id)
+static void resolve_non_broker_default(struct config *c, enum config_id id)
 {
     const struct config_row *row = config_row(id);
     char why[256];
@@ -121,20 +121,20 @@ void config_resolve(struct config *c)
 {
     unknown_deduplicate(c);
     for (int i = 0; i < c->unknown.n; i++)
-        c->unknown.v[i].shown =
-            config_own_security(SLICE(c->unknown.v[i].name), SLICE(c->unknown.v[i].value), &c->arena);
+        c->unknown.v[i].shown = config_normalize_security_override(SLICE(c->unknown.v[i].name),
+                                                                   SLICE(c->unknown.v[i].value), &c->arena);
     for (int id = 0; id < CONFIG_COUNT; id++)
         if (config_row((enum config_id)id)->resource == CONFIG_BROKER)
-            resolve_broker(c, (enum config_id)id);
+            resolve_broker_setting(c, (enum config_id)id);
     for (int id = 0; id < CONFIG_COUNT; id++)
         if (config_row((enum config_id)id)->resource != CONFIG_BROKER)
-            resolve_other(c, (enum config_id)id);
+            resolve_non_broker_default(c, (enum config_id)id);
     for (int id = 0; id < CONFIG_COUNT; id++)
         c->shown[id] = config_print(config_row((enum config_id)id), &c->value[id], &c->arena);
 }
 
-struct config *config_with(const struct config *c, const struct config_entry *cluster, int n_cluster,
-                           const struct config_entry *broker, int n_broker)
+struct config *config_with_dynamic(const struct config *c, const struct config_entry *cluster, int n_cluster,
+                                   const struct config_entry *broker, int n_broker)
 {
     struct config *w = config_new(c->heap);
     char why[256];
@@ -225,7 +225,7 @@ const struct config_peers *config_controllers(const struct config *c)
     return &c->controllers;
 }
 
-static const char *own_text(const struct config *c, const char *listener, const char *setting)
+static const char *listener_override_text(const struct config *c, const char *listener, const char *setting)
 {
     size_t prefix = strlen("listener.name."), len = strlen(listener);
 
@@ -242,9 +242,9 @@ static const char *own_text(const struct config *c, const char *listener, const 
     return NULL;
 }
 
-const char *config_of_listener(const struct config *c, const char *listener, const char *setting)
+const char *config_listener_value(const struct config *c, const char *listener, const char *setting)
 {
-    const char *own = own_text(c, listener, setting);
+    const char *own = listener_override_text(c, listener, setting);
     enum config_id id = config_find(CONFIG_BROKER, SLICE(setting));
 
     return own || id == CONFIG_COUNT ? own : c->shown[id];
@@ -260,12 +260,12 @@ static bool has_role(const struct config *c, const char *role)
     return false;
 }
 
-bool config_serves(const struct config *c)
+bool config_is_broker(const struct config *c)
 {
     return has_role(c, "broker");
 }
 
-bool config_controls(const struct config *c)
+bool config_is_controller(const struct config *c)
 {
     return has_role(c, "controller");
 }
@@ -306,7 +306,7 @@ bool config_is_cordoned(const struct config *c, int dir)
     return list_has(cordoned, "*") || list_has(cordoned, config_log_dirs(c).v[dir]);
 }
 
-bool config_cordons(const struct config *c, struct slice value, char *why, size_t why_size)
+bool config_check_cordoned_dirs(const struct config *c, struct slice value, char *why, size_t why_size)
 {
     struct config_list dirs = config_log_dirs(c);
 
@@ -332,8 +332,8 @@ const char *config_metadata_dir(const struct config *c)
     return own ? own : config_log_dirs(c).v[0];
 }
 
-struct config_value config_topic(const struct config *c, const struct config_entry *own, int n,
-                                 enum config_id id, struct arena *a)
+struct config_value config_resource_value(const struct config *c, const struct config_entry *own, int n,
+                                          enum config_id id, struct arena *a)
 {
     const struct config_row *row = config_row(id);
     struct config_value v;
@@ -346,26 +346,26 @@ struct config_value config_topic(const struct config *c, const struct config_ent
     return *value_of(c, id);
 }
 
-static void log_codec(const struct config *c, const struct config_entry *own, int n, struct arena *a,
-                      struct log_config *out)
+static void fill_compression_settings(const struct config *c, const struct config_entry *own, int n,
+                                      struct arena *a, struct log_config *out)
 {
-    const char *type = config_topic(c, own, n, T_compression_type, a).s;
+    const char *type = config_resource_value(c, own, n, T_compression_type, a).s;
     int64_t level = INT_MIN;
 
     out->recompress = strcmp(type, "producer") != 0;
     out->codec = CODEC_NONE;
     if (out->recompress && strcmp(type, "uncompressed") != 0)
         ASSERT(codec_find(SLICE(type), &out->codec));
-    if (out->codec == CODEC_GZIP && config_topic(c, own, n, T_compression_gzip_level, a).i != -1)
-        level = config_topic(c, own, n, T_compression_gzip_level, a).i;
+    if (out->codec == CODEC_GZIP && config_resource_value(c, own, n, T_compression_gzip_level, a).i != -1)
+        level = config_resource_value(c, own, n, T_compression_gzip_level, a).i;
     else if (out->codec == CODEC_LZ4)
-        level = config_topic(c, own, n, T_compression_lz4_level, a).i;
+        level = config_resource_value(c, own, n, T_compression_lz4_level, a).i;
     else if (out->codec == CODEC_ZSTD)
-        level = config_topic(c, own, n, T_compression_zstd_level, a).i;
+        level = config_resource_value(c, own, n, T_compression_zstd_level, a).i;
     out->codec_level = (int)level;
 }
 
-static int64_t within(int64_t v, int64_t min, int64_t max)
+static int64_t clamp(int64_t v, int64_t min, int64_t max)
 {
     return v < min ? min : v > max ? max : v;
 }
@@ -373,45 +373,47 @@ static int64_t within(int64_t v, int64_t min, int64_t max)
 /* Kafka accepts durations up to INT64_MAX, and some below 0. These limits keep sums with a time from overflowing. */
 #define CENTURY_MS (INT64_C(36525) * 86400000)
 
-void config_log(const struct config *c, const struct config_entry *own, int n, struct log_config *out)
+void config_fill_log_config(const struct config *c, const struct config_entry *own, int n,
+                            struct log_config *out)
 {
     struct arena a;
     struct config_value v;
     struct config_list policy;
 
     arena_init(&a, c->heap, SIZE_MAX);
-#define TOPIC_INT(id) config_topic(c, own, n, T_##id, &a).i
+#define TOPIC_INT(id) config_resource_value(c, own, n, T_##id, &a).i
     *out = (struct log_config){
         .segment_bytes = (int32_t)TOPIC_INT(segment_bytes),
         .segment_index_bytes = (int32_t)TOPIC_INT(segment_index_bytes),
         .index_interval_bytes = (int32_t)TOPIC_INT(index_interval_bytes),
         .max_message_bytes = (int32_t)TOPIC_INT(max_message_bytes),
         .segment_ms = TOPIC_INT(segment_ms),
-        .segment_jitter_ms = within(TOPIC_INT(segment_jitter_ms), 0, INT32_MAX),
+        .segment_jitter_ms = clamp(TOPIC_INT(segment_jitter_ms), 0, INT32_MAX),
         .retention_ms = TOPIC_INT(retention_ms),
         .retention_bytes = TOPIC_INT(retention_bytes),
-        .file_delete_delay_ms = within(TOPIC_INT(file_delete_delay_ms), 0, CENTURY_MS),
+        .file_delete_delay_ms = clamp(TOPIC_INT(file_delete_delay_ms), 0, CENTURY_MS),
         .flush_messages = TOPIC_INT(flush_messages),
-        .flush_ms = within(TOPIC_INT(flush_ms), 0, INT64_MAX),
-        .delete_retention_ms = within(TOPIC_INT(delete_retention_ms), 0, CENTURY_MS),
+        .flush_ms = clamp(TOPIC_INT(flush_ms), 0, INT64_MAX),
+        .delete_retention_ms = clamp(TOPIC_INT(delete_retention_ms), 0, CENTURY_MS),
         .min_compaction_lag_ms = TOPIC_INT(min_compaction_lag_ms),
         .max_compaction_lag_ms = TOPIC_INT(max_compaction_lag_ms),
         .timestamp_before_max_ms = TOPIC_INT(message_timestamp_before_max_ms),
         .timestamp_after_max_ms = TOPIC_INT(message_timestamp_after_max_ms),
-        .min_cleanable_dirty_ratio = config_topic(c, own, n, T_min_cleanable_dirty_ratio, &a).d,
-        .append_time = strcmp(config_topic(c, own, n, T_message_timestamp_type, &a).s, "LogAppendTime") == 0,
+        .min_cleanable_dirty_ratio = config_resource_value(c, own, n, T_min_cleanable_dirty_ratio, &a).d,
+        .append_time =
+            strcmp(config_resource_value(c, own, n, T_message_timestamp_type, &a).s, "LogAppendTime") == 0,
         .preallocate = TOPIC_INT(preallocate) != 0,
         .durable = TOPIC_INT(log_durable) != 0,
     };
 #undef TOPIC_INT
-    v = config_topic(c, own, n, T_internal_segment_bytes, &a);
+    v = config_resource_value(c, own, n, T_internal_segment_bytes, &a);
     if (!v.null)
-        out->segment_bytes = (int32_t)within(v.i, 0, INT32_MAX);
-    policy = config_topic(c, own, n, T_cleanup_policy, &a).list;
+        out->segment_bytes = (int32_t)clamp(v.i, 0, INT32_MAX);
+    policy = config_resource_value(c, own, n, T_cleanup_policy, &a).list;
     for (int i = 0; i < policy.n; i++) {
         out->cleanup_delete |= strcmp(policy.v[i], "delete") == 0;
         out->cleanup_compact |= strcmp(policy.v[i], "compact") == 0;
     }
-    log_codec(c, own, n, &a, out);
+    fill_compression_settings(c, own, n, &a, out);
     arena_drop(&a);
 }

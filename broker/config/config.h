@@ -102,7 +102,7 @@ const struct config_listener *config_listeners(const struct config *c, int *n);
 /* A security setting as it applies to one listener: listener.name.<listener>.<setting>, else <setting> itself or
  * its default. For one SASL mechanism, `setting` is "<mechanism>.<setting>". NULL if the value is null.
  * The value has been parsed: it has no blanks around it or its elements, and a boolean is "true" or "false". */
-const char *config_of_listener(const struct config *c, const char *listener, const char *setting);
+const char *config_listener_value(const struct config *c, const char *listener, const char *setting);
 /* How this node connects to brokers or to controllers. */
 struct config_peers {
     const char *listener;  /* their listener, whose security settings apply here, too; NULL: the first one */
@@ -111,14 +111,14 @@ struct config_peers {
 };
 const struct config_peers *config_brokers(const struct config *c);
 const struct config_peers *config_controllers(const struct config *c);
-bool config_serves(const struct config *c);                               /* process.roles has broker */
-bool config_controls(const struct config *c);                             /* process.roles has controller */
+bool config_is_broker(const struct config *c);                            /* process.roles has broker */
+bool config_is_controller(const struct config *c);                        /* process.roles has controller */
 const struct config_voter *config_voters(const struct config *c, int *n); /* in the order given */
 const char *config_voters_text(const struct config *c, struct arena *a); /* the same list as text; "": none */
 struct config_list config_log_dirs(const struct config *c);              /* log.dirs, else log.dir */
 /* Checks a value of cordoned.log.dirs: it may name only directories
  * of log.dirs. If it returns false, `why` says the reason. */
-bool config_cordons(const struct config *c, struct slice value, char *why, size_t why_size);
+bool config_check_cordoned_dirs(const struct config *c, struct slice value, char *why, size_t why_size);
 bool config_is_cordoned(const struct config *c, int dir); /* cordoned.log.dirs is * or has log.dirs[dir] */
 const char *config_metadata_dir(const struct config *c);  /* metadata.log.dir, else the first log dir */
 /* Reads metrics.listener. *host is allocated from `a`; ""
@@ -151,17 +151,18 @@ enum err config_read_file(struct io *io, const char *path, struct bytes *to); /*
 void config_drop(struct config *c);
 
 /* Returns a new config: the static settings of `c` with the image's dynamic ones. */
-struct config *config_with(const struct config *c, const struct config_entry *cluster, int n_cluster,
-                           const struct config_entry *broker, int n_broker);
+struct config *config_with_dynamic(const struct config *c, const struct config_entry *cluster, int n_cluster,
+                                   const struct config_entry *broker, int n_broker);
 
 /* The setting in force for a topic, group or subscription: its own entry, else the broker's. Lists are from
  * the arena. */
-struct config_value config_topic(const struct config *c, const struct config_entry *own, int n,
-                                 enum config_id id, struct arena *a);
+struct config_value config_resource_value(const struct config *c, const struct config_entry *own, int n,
+                                          enum config_id id, struct arena *a);
 
 /* The same, for the settings of a log. */
 struct log_config;
-void config_log(const struct config *c, const struct config_entry *own, int n, struct log_config *out);
+void config_fill_log_config(const struct config *c, const struct config_entry *own, int n,
+                            struct log_config *out);
 
 /* Checks one entry of a resource. value.p == NULL: the entry is removed. `why` is a sentence for the client.
  * E_INVALID_CONFIG   a topic, group or subscription entry is invalid or unknown

@@ -43,7 +43,7 @@ static void add_broker_synonyms(const struct config *c, enum config_id id, struc
         for (int i = 0; i < n; i++)
             if (!cluster_only || layer == LAYER_CLUSTER)
                 add_synonym(d, config_row(family[i])->name, c->text[layer][family[i]], sources[layer]);
-    for (int i = 0; i < n && !cluster_only && !config_is_rate(id); i++)
+    for (int i = 0; i < n && !cluster_only && !config_is_throttle_rate(id); i++)
         add_synonym(d, config_row(family[i])->name, config_row(family[i])->preset, CONFIG_FROM_DEFAULT);
     while (first < d->n_synonyms && strcmp(d->synonyms[first].name, config_row(id)->name) != 0)
         first++;
@@ -51,7 +51,7 @@ static void add_broker_synonyms(const struct config *c, enum config_id id, struc
     d->n_synonyms -= first - from;
 }
 
-static void begin(struct config_described *d, const struct config_row *row, struct arena *a)
+static void begin_description(struct config_described *d, const struct config_row *row, struct arena *a)
 {
     *d = (struct config_described){
         .name = row->name,
@@ -62,7 +62,7 @@ static void begin(struct config_described *d, const struct config_row *row, stru
     };
 }
 
-static void end(struct config_described *d, const char *value)
+static void finish_description(struct config_described *d, const char *value)
 {
     d->value = d->sensitive ? NULL : value;
     d->source = d->n_synonyms ? d->synonyms[0].source : CONFIG_FROM_DEFAULT;
@@ -70,7 +70,7 @@ static void end(struct config_described *d, const char *value)
 
 static bool is_shown(const struct config *c, enum config_id id)
 {
-    return !config_is_rate(id) || c->text[LAYER_BROKER][id] || c->text[LAYER_CLUSTER][id] ||
+    return !config_is_throttle_rate(id) || c->text[LAYER_BROKER][id] || c->text[LAYER_CLUSTER][id] ||
            c->text[LAYER_FILE][id];
 }
 
@@ -85,10 +85,10 @@ static int describe_broker(const struct config *c, bool cluster, struct arena *a
         struct config_described *d = &out[n];
         if (row->resource != CONFIG_BROKER || (cluster && !c->text[LAYER_CLUSTER][id]) || !is_shown(c, id))
             continue;
-        begin(d, row, a);
+        begin_description(d, row, a);
         d->read_only = row->update == CONFIG_READ_ONLY || config_at_start_only(id);
         add_broker_synonyms(c, id, d, cluster);
-        end(d, cluster ? c->text[LAYER_CLUSTER][id] : c->shown[id]);
+        finish_description(d, cluster ? c->text[LAYER_CLUSTER][id] : c->shown[id]);
         n++;
     }
     for (int i = 0; i < c->unknown.n; i++)
@@ -104,7 +104,7 @@ static int describe_broker(const struct config *c, bool cluster, struct arena *a
     return n;
 }
 
-static const struct config_entry *own_entry(const struct config_entry *own, int n, struct slice name)
+static const struct config_entry *find_entry(const struct config_entry *own, int n, struct slice name)
 {
     for (int i = 0; i < n; i++)
         if (own[i].value.p && slice_eq(own[i].name, name))
@@ -112,8 +112,9 @@ static const struct config_entry *own_entry(const struct config_entry *own, int 
     return NULL;
 }
 
-static int describe_other(const struct config *c, enum config_resource type, const struct config_entry *own,
-                          int n_own, struct arena *a, struct config_described *out)
+static int describe_non_broker(const struct config *c, enum config_resource type,
+                               const struct config_entry *own, int n_own, struct arena *a,
+                               struct config_described *out)
 {
     enum config_source mine = type == CONFIG_TOPIC   ? CONFIG_FROM_TOPIC
                               : type == CONFIG_GROUP ? CONFIG_FROM_GROUP
@@ -123,7 +124,7 @@ static int describe_other(const struct config *c, enum config_resource type, con
     for (int i = 0; i < CONFIG_COUNT; i++) {
         enum config_id id = (enum config_id)i, broker = CONFIG_COUNT;
         const struct config_row *row = config_row(id);
-        const struct config_entry *e = own_entry(own, n_own, SLICE(row->name));
+        const struct config_entry *e = find_entry(own, n_own, SLICE(row->name));
         struct config_value v;
         const char *value;
 
@@ -132,8 +133,8 @@ static int describe_other(const struct config *c, enum config_resource type, con
         for (int s = 0; s < config_synonyms_count && broker == CONFIG_COUNT; s++)
             if (config_synonyms[s].of == id)
                 broker = config_synonyms[s].broker;
-        begin(&out[n], row, a);
-        v = config_topic(c, own, n_own, id, a);
+        begin_description(&out[n], row, a);
+        v = config_resource_value(c, own, n_own, id, a);
         value = config_print(row, &v, a);
         if (e)
             add_synonym(&out[n], row->name, value, mine);
@@ -141,7 +142,7 @@ static int describe_other(const struct config *c, enum config_resource type, con
             add_broker_synonyms(c, broker, &out[n], false);
         else if (type == CONFIG_GROUP)
             add_synonym(&out[n], row->name, row->preset, CONFIG_FROM_DEFAULT);
-        end(&out[n++], value);
+        finish_description(&out[n++], value);
     }
     return n;
 }
@@ -155,6 +156,6 @@ struct config_described *config_describe(const struct config *c, enum config_res
     if (resource == CONFIG_BROKER)
         *n_out = describe_broker(c, cluster_default, a, out);
     else
-        *n_out = describe_other(c, resource, own, n, a, out);
+        *n_out = describe_non_broker(c, resource, own, n, a, out);
     return out;
 }

@@ -3,8 +3,8 @@
 #include "broker/config/rows.h"
 #include <stdio.h>
 
-static bool from_file(const struct config_world *w, struct slice what, struct arena *a, struct slice *out,
-                      char *why, size_t why_size)
+static bool read_file_variable(const struct config_world *w, struct slice what, struct arena *a,
+                               struct slice *out, char *why, size_t why_size)
 {
     size_t at = what.len;
     const char *key, *fault, *value = NULL;
@@ -34,8 +34,8 @@ static bool from_file(const struct config_world *w, struct slice what, struct ar
     return value != NULL;
 }
 
-static bool from_env(const struct config_world *w, struct slice name, struct arena *a, struct slice *out,
-                     char *why, size_t why_size)
+static bool read_env_variable(const struct config_world *w, struct slice name, struct arena *a,
+                              struct slice *out, char *why, size_t why_size)
 {
     const char *text = arena_str(a, name), *value = w->env(w->arg, text);
 
@@ -68,8 +68,8 @@ bool config_expand(const struct config_world *w, struct slice in, struct arena *
         }
         rest.len = (size_t)(end - rest.p);
         i += rest.len + 1;
-        ok = env ? from_env(w, slice_of(rest.p + 6, rest.len - 6), a, &value, why, why_size)
-                 : from_file(w, slice_of(rest.p + 7, rest.len - 7), a, &value, why, why_size);
+        ok = env ? read_env_variable(w, slice_of(rest.p + 6, rest.len - 6), a, &value, why, why_size)
+                 : read_file_variable(w, slice_of(rest.p + 7, rest.len - 7), a, &value, why, why_size);
         bytes_add(&all, value.p, value.len);
     }
     *out = ok ? arena_copy(a, bytes_slice(&all)) : SLICE_NULL;

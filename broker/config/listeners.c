@@ -5,8 +5,9 @@
 #include <stdio.h>
 #include <strings.h>
 
-static bool invalid(char *why, size_t why_size, const char *fmt, ...) __attribute__((format(printf, 3, 4)));
-static bool invalid(char *why, size_t why_size, const char *fmt, ...)
+static bool fail_with_reason(char *why, size_t why_size, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+static bool fail_with_reason(char *why, size_t why_size, const char *fmt, ...)
 {
     va_list ap;
 
@@ -17,7 +18,7 @@ static bool invalid(char *why, size_t why_size, const char *fmt, ...)
 }
 
 /* Names of listeners are case-insensitive. */
-static const char *upper(struct arena *a, struct slice s)
+static const char *to_upper_case(struct arena *a, struct slice s)
 {
     char *text = arena_str(a, s);
 
@@ -26,7 +27,7 @@ static const char *upper(struct arena *a, struct slice s)
     return text;
 }
 
-static bool is_controllers(const struct config *c, const char *name)
+static bool is_controller_listener(const struct config *c, const char *name)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
 
@@ -38,21 +39,22 @@ static bool is_controllers(const struct config *c, const char *name)
 
 /* The protocol of a listener according to listener.security.protocol.map; NULL: unknown. With the default
  * map, a controller listener uses PLAINTEXT. */
-static const char *protocol_of(const struct config *c, const char *name, struct arena *a)
+static const char *listener_protocol(const struct config *c, const char *name, struct arena *a)
 {
     struct slice rest = SLICE(config_str(c, C_listener_security_protocol_map)), one, who;
 
     while (slice_cut(&rest, ',', &one)) {
         if (!slice_cut(&one, ':', &who) || !one.p)
             continue;
-        if (strcmp(upper(a, slice_trim(who)), name) == 0)
-            return upper(a, slice_trim(one));
+        if (strcmp(to_upper_case(a, slice_trim(who)), name) == 0)
+            return to_upper_case(a, slice_trim(one));
     }
-    return !c->text[LAYER_FILE][C_listener_security_protocol_map] && is_controllers(c, name) ? "PLAINTEXT"
-                                                                                             : NULL;
+    return !c->text[LAYER_FILE][C_listener_security_protocol_map] && is_controller_listener(c, name)
+               ? "PLAINTEXT"
+               : NULL;
 }
 
-static bool same_place(const struct config_listener *a, const struct config_listener *b)
+static bool ports_conflict(const struct config_listener *a, const struct config_listener *b)
 {
     return a->port == b->port && a->port != 0 && !strchr(a->host, ':') == !strchr(b->host, ':');
 }
@@ -73,40 +75,42 @@ static bool read_listeners(struct config *c, char *why, size_t why_size)
     c->n_listeners = 0;
     for (int i = 0; i < texts.n; i++) {
         struct config_listener *l = &c->listeners[i];
-        if (!config_endpoint(SLICE(texts.v[i]), &ep))
-            return invalid(why, why_size, "listeners: %s must be name://host:port", texts.v[i]);
-        *l = (struct config_listener){
-            .name = upper(a, ep.name), .host = arena_str(a, ep.host), .port = ep.port, .advertised_host = ""};
-        l->controller = is_controllers(c, l->name);
-        l->protocol = protocol_of(c, l->name, a);
+        if (!config_parse_endpoint(SLICE(texts.v[i]), &ep))
+            return fail_with_reason(why, why_size, "listeners: %s must be name://host:port", texts.v[i]);
+        *l = (struct config_listener){.name = to_upper_case(a, ep.name),
+                                      .host = arena_str(a, ep.host),
+                                      .port = ep.port,
+                                      .advertised_host = ""};
+        l->controller = is_controller_listener(c, l->name);
+        l->protocol = listener_protocol(c, l->name, a);
         if (!l->protocol)
-            return invalid(why, why_size,
-                           "listeners: listener.security.protocol.map names no protocol for %s", l->name);
+            return fail_with_reason(
+                why, why_size, "listeners: listener.security.protocol.map names no protocol for %s", l->name);
         if (!is_protocol(l->protocol))
-            return invalid(why, why_size,
-                           "listeners: %s uses %s; it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
-                           l->name, l->protocol);
+            return fail_with_reason(
+                why, why_size, "listeners: %s uses %s; it must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
+                l->name, l->protocol);
         for (int j = 0; j < i; j++) {
             if (strcmp(c->listeners[j].name, l->name) == 0)
-                return invalid(why, why_size, "listeners: the name %s is used twice", l->name);
-            if (same_place(&c->listeners[j], l))
-                return invalid(why, why_size, "listeners: the port %u is used twice", l->port);
+                return fail_with_reason(why, why_size, "listeners: the name %s is used twice", l->name);
+            if (ports_conflict(&c->listeners[j], l))
+                return fail_with_reason(why, why_size, "listeners: the port %u is used twice", l->port);
         }
         c->n_listeners++;
     }
     return true;
 }
 
-static bool advertise(struct config *c, const char *text, char *why, size_t why_size)
+static bool add_advertised_address(struct config *c, const char *text, char *why, size_t why_size)
 {
     struct config_endpoint ep;
     const char *name;
 
-    if (!config_endpoint(SLICE(text), &ep))
-        return invalid(why, why_size, "advertised.listeners: %s must be name://host:port", text);
-    name = upper(&c->arena, ep.name);
+    if (!config_parse_endpoint(SLICE(text), &ep))
+        return fail_with_reason(why, why_size, "advertised.listeners: %s must be name://host:port", text);
+    name = to_upper_case(&c->arena, ep.name);
     if (slice_is(ep.host, "0.0.0.0"))
-        return invalid(
+        return fail_with_reason(
             why, why_size,
             "advertised.listeners: clients can't connect to 0.0.0.0; use an address that they can reach");
     for (int i = 0; i < c->n_listeners; i++) {
@@ -118,7 +122,7 @@ static bool advertise(struct config *c, const char *text, char *why, size_t why_
         l->advertised_port = ep.port;
         return true;
     }
-    return invalid(why, why_size, "advertised.listeners: %s isn't in listeners", name);
+    return fail_with_reason(why, why_size, "advertised.listeners: %s isn't in listeners", name);
 }
 
 #define OWN_PREFIX "listener.name."
@@ -144,7 +148,7 @@ static bool ends_with(struct slice s, const char *end)
     return s.len > len && memcmp(s.p + s.len - len, end, len) == 0;
 }
 
-enum config_own config_own(struct slice name, struct slice *listener)
+enum config_own config_classify_override(struct slice name, struct slice *listener)
 {
     static const struct {
         const char *end;
@@ -167,13 +171,13 @@ enum config_own config_own(struct slice name, struct slice *listener)
     return ends_with(*listener, ".num.network.threads") ? OWN_THREADS : OWN_OTHER;
 }
 
-const char *config_own_security(struct slice name, struct slice value, struct arena *a)
+const char *config_normalize_security_override(struct slice name, struct slice value, struct arena *a)
 {
     struct slice listener;
     enum config_id id;
     char why[256];
 
-    if (config_own(name, &listener) != OWN_SECURITY)
+    if (config_classify_override(name, &listener) != OWN_SECURITY)
         return NULL;
     id = config_find(CONFIG_BROKER, security_name(slice_of(listener.p, name.len - strlen(OWN_PREFIX))));
     return id == CONFIG_COUNT ? NULL : config_normalize(config_row(id), value, a, why, sizeof(why));
@@ -184,7 +188,7 @@ bool config_is_security(struct slice name)
     static const char *const begins[] = {"ssl.",       "sasl.",    "security.",
                                          "principal.", "listener", "connections.max.reauth.ms"};
     struct slice listener;
-    enum config_own what = config_own(name, &listener);
+    enum config_own what = config_classify_override(name, &listener);
 
     if (what == OWN_CONNECTIONS || what == OWN_RATE)
         return false;
@@ -201,16 +205,16 @@ static bool security_check(struct slice setting, struct slice value, struct aren
     struct config_value v;
 
     if (id == CONFIG_COUNT)
-        return invalid(why, why_size, "there is no setting %.*s", (int)setting.len, setting.p);
+        return fail_with_reason(why, why_size, "there is no setting %.*s", (int)setting.len, setting.p);
     if (!config_parse(config_row(id), value, a, &v, why, why_size))
         return false;
-    if (config_row(id)->later && !config_is_preset(config_row(id), &v, a))
-        return invalid(why, why_size, "weir doesn't support %s yet", config_row(id)->later);
+    if (config_row(id)->later && !config_is_default_value(config_row(id), &v, a))
+        return fail_with_reason(why, why_size, "weir doesn't support %s yet", config_row(id)->later);
     return true;
 }
 
-bool config_own_check(enum config_own what, struct slice name, struct slice value, struct arena *a, char *why,
-                      size_t why_size)
+bool config_check_override(enum config_own what, struct slice name, struct slice value, struct arena *a,
+                           char *why, size_t why_size)
 {
     size_t prefix = strlen(OWN_PREFIX);
     int64_t n;
@@ -220,19 +224,20 @@ bool config_own_check(enum config_own what, struct slice name, struct slice valu
                               why_size);
 
     if (what == OWN_THREADS)
-        return invalid(why, why_size,
-                       "the same threads serve every listener; set num.network.threads itself");
+        return fail_with_reason(why, why_size,
+                                "the same threads serve every listener; set num.network.threads itself");
     if (what == OWN_OTHER)
-        return invalid(why, why_size,
-                       "only max.connections, max.connection.creation.rate, ssl.* and sasl.* can be set for "
-                       "a single listener");
+        return fail_with_reason(
+            why, why_size,
+            "only max.connections, max.connection.creation.rate, ssl.* and sasl.* can be set for "
+            "a single listener");
     if (!slice_int(slice_trim(value), 0, INT32_MAX, &n))
-        return invalid(why, why_size, "it must be a number from 0 to 2147483647");
+        return fail_with_reason(why, why_size, "it must be a number from 0 to 2147483647");
     return true;
 }
 
 /* `who` is the listener's name, or the name followed by a SASL mechanism. */
-static bool is_listener(struct slice who, const char *name)
+static bool names_listener(struct slice who, const char *name)
 {
     size_t len = strlen(name);
 
@@ -241,19 +246,19 @@ static bool is_listener(struct slice who, const char *name)
 }
 
 /* A broker may have security settings for the controllers' listener, because it connects there. */
-static bool is_of_controllers(const struct config *c, struct slice who)
+static bool names_controller_listener(const struct config *c, struct slice who)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
 
     for (int i = 0; i < names.n; i++)
-        if (is_listener(who, names.v[i]))
+        if (names_listener(who, names.v[i]))
             return true;
     return false;
 }
 
 /* Reads the settings of single listeners. Dynamic ones replace those of the file. False: there is no such
  * listener. */
-static bool read_own(struct config *c, char *why, size_t why_size)
+static bool read_listener_overrides(struct config *c, char *why, size_t why_size)
 {
     for (int i = 0; i < c->n_listeners; i++)
         c->listeners[i].connections_max = c->listeners[i].creation_rate = INT32_MAX;
@@ -261,16 +266,16 @@ static bool read_own(struct config *c, char *why, size_t why_size)
         for (int i = 0; i < c->unknown.n; i++) {
             const struct config_unknown *u = &c->unknown.v[i];
             struct slice who;
-            enum config_own what = config_own(SLICE(u->name), &who);
+            enum config_own what = config_classify_override(SLICE(u->name), &who);
             int64_t n;
             int at = 0;
             if ((int)u->layer != layer ||
                 (what != OWN_CONNECTIONS && what != OWN_RATE && what != OWN_SECURITY))
                 continue;
-            while (at < c->n_listeners && !is_listener(who, c->listeners[at].name))
+            while (at < c->n_listeners && !names_listener(who, c->listeners[at].name))
                 at++;
-            if (at == c->n_listeners && layer == LAYER_FILE && !is_of_controllers(c, who))
-                return invalid(why, why_size, "%s: there is no such listener", u->name);
+            if (at == c->n_listeners && layer == LAYER_FILE && !names_controller_listener(c, who))
+                return fail_with_reason(why, why_size, "%s: there is no such listener", u->name);
             if (at == c->n_listeners || what == OWN_SECURITY ||
                 !slice_int(slice_trim(SLICE(u->value)), 0, INT32_MAX, &n))
                 continue;
@@ -288,8 +293,8 @@ static bool read_voters(struct config *c, char *why, size_t why_size)
     struct config_list texts = config_list(c, C_controller_quorum_voters);
 
     if (texts.n > CONFIG_VOTERS_MAX)
-        return invalid(why, why_size, "controller.quorum.voters: there can be at most %d voters",
-                       CONFIG_VOTERS_MAX);
+        return fail_with_reason(why, why_size, "controller.quorum.voters: there can be at most %d voters",
+                                CONFIG_VOTERS_MAX);
     c->voters = arena_alloc(&c->arena, (size_t)texts.n * sizeof(*c->voters));
     c->n_voters = 0;
     for (int i = 0; i < texts.n; i++) {
@@ -298,15 +303,18 @@ static bool read_voters(struct config *c, char *why, size_t why_size)
         int64_t n;
 
         if (!slice_cut(&rest, '@', &id) || !slice_int(id, 0, INT32_MAX, &n) ||
-            !config_host_port(rest, &host, &v->port))
-            return invalid(why, why_size, "controller.quorum.voters: %s must be id@host:port", texts.v[i]);
+            !config_parse_host_port(rest, &host, &v->port))
+            return fail_with_reason(why, why_size, "controller.quorum.voters: %s must be id@host:port",
+                                    texts.v[i]);
         if (texts.n > 1 && (host.len == 0 || v->port == 0))
-            return invalid(why, why_size, "controller.quorum.voters: %s isn't a valid address", texts.v[i]);
+            return fail_with_reason(why, why_size, "controller.quorum.voters: %s isn't a valid address",
+                                    texts.v[i]);
         v->id = (int32_t)n;
         v->host = arena_str(&c->arena, host);
         for (int j = 0; j < i; j++)
             if (c->voters[j].id == v->id)
-                return invalid(why, why_size, "controller.quorum.voters: node %d is listed twice", v->id);
+                return fail_with_reason(why, why_size, "controller.quorum.voters: node %d is listed twice",
+                                        v->id);
         c->n_voters++;
     }
     return true;
@@ -314,20 +322,20 @@ static bool read_voters(struct config *c, char *why, size_t why_size)
 
 /* Brokers connect to each other on the listener inter.broker.listener.name, else on the one whose name is the
  * value of security.inter.broker.protocol, else on the first one. */
-static bool read_peers(struct config *c, char *why, size_t why_size)
+static bool choose_peer_listeners(struct config *c, char *why, size_t why_size)
 {
     const char *name = config_str(c, C_inter_broker_listener_name);
     const char *protocol = config_str(c, C_security_inter_broker_protocol);
     struct config_list controllers = config_list(c, C_controller_listener_names);
     bool by_protocol = c->text[LAYER_FILE][C_security_inter_broker_protocol] != NULL;
 
-    c->brokers = (struct config_peers){.listener = name ? upper(&c->arena, SLICE(name)) : NULL,
+    c->brokers = (struct config_peers){.listener = name ? to_upper_case(&c->arena, SLICE(name)) : NULL,
                                        .protocol = protocol,
                                        .mechanism = config_str(c, C_sasl_mechanism_inter_broker_protocol)};
     c->controllers = (struct config_peers){.protocol = "PLAINTEXT",
                                            .mechanism = config_str(c, C_sasl_mechanism_controller_protocol)};
     if (name && by_protocol)
-        return invalid(
+        return fail_with_reason(
             why, why_size,
             "only one of inter.broker.listener.name and security.inter.broker.protocol can be set");
     for (int i = 0; i < c->n_listeners && !c->brokers.listener; i++)
@@ -339,22 +347,24 @@ static bool read_peers(struct config *c, char *why, size_t why_size)
     for (int i = 0; i < c->n_listeners; i++)
         if (c->brokers.listener && strcmp(c->listeners[i].name, c->brokers.listener) == 0)
             c->brokers.protocol = c->listeners[i].protocol;
-    if (!c->brokers.listener && config_serves(c))
-        return invalid(why, why_size,
-                       "security.inter.broker.protocol: no advertised listener has the name %s", protocol);
+    if (!c->brokers.listener && config_is_broker(c))
+        return fail_with_reason(why, why_size,
+                                "security.inter.broker.protocol: no advertised listener has the name %s",
+                                protocol);
     if (controllers.n > 0) {
-        c->controllers.listener = upper(&c->arena, SLICE(controllers.v[0]));
-        protocol = protocol_of(c, c->controllers.listener, &c->arena);
+        c->controllers.listener = to_upper_case(&c->arena, SLICE(controllers.v[0]));
+        protocol = listener_protocol(c, c->controllers.listener, &c->arena);
         c->controllers.protocol = protocol ? protocol : "PLAINTEXT";
     }
     /* SCRAM credentials are in the metadata, but controllers must connect to each other before they have any metadata. */
-    if (c->n_voters > 1 && config_controls(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0 &&
+    if (c->n_voters > 1 && config_is_controller(c) && strncmp(c->controllers.protocol, "SASL", 4) == 0 &&
         strncmp(c->controllers.mechanism, "SCRAM", 5) == 0)
-        return invalid(why, why_size,
-                       "sasl.mechanism.controller.protocol=%s: the passwords are in the metadata, which "
-                       "controllers can't "
-                       "read before they have logged in to each other; use PLAIN between them",
-                       c->controllers.mechanism);
+        return fail_with_reason(
+            why, why_size,
+            "sasl.mechanism.controller.protocol=%s: the passwords are in the metadata, which "
+            "controllers can't "
+            "read before they have logged in to each other; use PLAIN between them",
+            c->controllers.mechanism);
     return true;
 }
 
@@ -363,99 +373,103 @@ bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
     struct config_list advertised = config_list(c, C_advertised_listeners);
     int n_advertised = 0;
 
-    if (!read_listeners(c, why, why_size) || !read_own(c, why, why_size) || !read_voters(c, why, why_size))
+    if (!read_listeners(c, why, why_size) || !read_listener_overrides(c, why, why_size) ||
+        !read_voters(c, why, why_size))
         return false;
     for (int i = 0; i < advertised.n; i++)
-        if (!advertise(c, advertised.v[i], why, why_size))
+        if (!add_advertised_address(c, advertised.v[i], why, why_size))
             return false;
     for (int i = 0; i < c->n_listeners; i++) {
         struct config_listener *l = &c->listeners[i];
         if (config_is_null(c, C_advertised_listeners) && !l->controller) {
             if (strcmp(l->host, "0.0.0.0") == 0)
-                return invalid(why, why_size,
-                               "listeners: clients can't connect to 0.0.0.0; set advertised.listeners for %s",
-                               l->name);
+                return fail_with_reason(
+                    why, why_size,
+                    "listeners: clients can't connect to 0.0.0.0; set advertised.listeners for %s", l->name);
             l->advertised = true;
             l->advertised_host = l->host;
             l->advertised_port = l->port;
         }
         n_advertised += l->advertised;
     }
-    if (n_advertised == 0 && config_serves(c))
-        return invalid(
+    if (n_advertised == 0 && config_is_broker(c))
+        return fail_with_reason(
             why, why_size,
             "listeners: no listener is for clients; all are in controller.listener.names or not advertised");
-    return read_peers(c, why, why_size);
+    return choose_peer_listeners(c, why, why_size);
 }
 
 /* If controller.quorum.voters is set, a controller must be in it, and a node that is only a broker must not. */
-static bool votes_agree(const struct config *c, char *why, size_t why_size)
+static bool check_voter_role(const struct config *c, char *why, size_t why_size)
 {
     long long self = (long long)config_int(c, C_node_id);
     bool votes = false;
 
     for (int i = 0; i < c->n_voters; i++)
         votes |= c->voters[i].id == self;
-    if (c->n_voters == 0 || votes == config_controls(c))
+    if (c->n_voters == 0 || votes == config_is_controller(c))
         return true;
-    return votes ? invalid(why, why_size,
-                           "controller.quorum.voters: this node (%lld) is a voter, but process.roles lacks "
-                           "controller",
-                           self)
-                 : invalid(why, why_size, "controller.quorum.voters: this node (%lld) is missing", self);
+    return votes ? fail_with_reason(
+                       why, why_size,
+                       "controller.quorum.voters: this node (%lld) is a voter, but process.roles lacks "
+                       "controller",
+                       self)
+                 : fail_with_reason(why, why_size, "controller.quorum.voters: this node (%lld) is missing",
+                                    self);
 }
 
 /* Each role needs its listeners. */
-static bool roles_agree(const struct config *c, char *why, size_t why_size)
+static bool check_role_listeners(const struct config *c, char *why, size_t why_size)
 {
-    bool serves = config_serves(c), controls = config_controls(c);
+    bool serves = config_is_broker(c), controls = config_is_controller(c);
     int of_controllers = 0;
 
     for (int i = 0; i < c->n_listeners; i++)
         of_controllers += c->listeners[i].controller;
     if (controls && of_controllers == 0)
-        return invalid(why, why_size, "controller.listener.names must name one of listeners");
+        return fail_with_reason(why, why_size, "controller.listener.names must name one of listeners");
     if (!controls && of_controllers > 0)
-        return invalid(
+        return fail_with_reason(
             why, why_size,
             "controller.listener.names: it names one of listeners, but process.roles lacks controller");
     if (!serves && of_controllers < c->n_listeners)
-        return invalid(why, why_size,
-                       "listeners: if process.roles is controller, all must be in controller.listener.names");
+        return fail_with_reason(
+            why, why_size,
+            "listeners: if process.roles is controller, all must be in controller.listener.names");
     return true;
 }
 
-static bool quorum_agrees(const struct config *c, char *why, size_t why_size)
+static bool check_quorum_settings(const struct config *c, char *why, size_t why_size)
 {
     struct config_list voters = config_list(c, C_controller_quorum_voters);
     struct config_list servers = config_list(c, C_controller_quorum_bootstrap_servers);
 
     if (config_is_null(c, C_process_roles) || config_is_null(c, C_node_id))
-        return invalid(why, why_size, "process.roles and node.id must be given");
+        return fail_with_reason(why, why_size, "process.roles and node.id must be given");
     if (config_int(c, C_broker_id) != -1 && config_int(c, C_broker_id) != config_int(c, C_node_id))
-        return invalid(why, why_size, "broker.id and node.id must be the same");
+        return fail_with_reason(why, why_size, "broker.id and node.id must be the same");
     if (config_is_null(c, C_controller_listener_names))
-        return invalid(why, why_size, "controller.listener.names must be given");
-    if (!roles_agree(c, why, why_size))
+        return fail_with_reason(why, why_size, "controller.listener.names must be given");
+    if (!check_role_listeners(c, why, why_size))
         return false;
     if (voters.n == 0 && servers.n == 0)
-        return invalid(
+        return fail_with_reason(
             why, why_size,
             "If using process.roles, either controller.quorum.bootstrap.servers must contain the set of "
             "bootstrap controllers or controller.quorum.voters must contain a parseable set of "
             "controllers.");
-    return votes_agree(c, why, why_size);
+    return check_voter_role(c, why, why_size);
 }
 
-static bool times_agree(const struct config *c, char *why, size_t why_size)
+static bool check_log_times(const struct config *c, char *why, size_t why_size)
 {
     if (c->value[T_retention_ms].i == 0)
-        return invalid(why, why_size,
-                       "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
+        return fail_with_reason(
+            why, why_size, "log.retention.ms (or minutes, hours) must be at least 1, or -1 for no limit");
     if (c->value[T_segment_ms].i < 1)
-        return invalid(why, why_size, "log.roll.ms must be at least 1");
+        return fail_with_reason(why, why_size, "log.roll.ms must be at least 1");
     if (c->value[T_segment_jitter_ms].i < 0)
-        return invalid(why, why_size, "log.roll.jitter.ms must be at least 0");
+        return fail_with_reason(why, why_size, "log.roll.jitter.ms must be at least 0");
     return true;
 }
 
@@ -467,53 +481,58 @@ static const char *token_setting(const struct config *c, const char *listener, c
     const char *value;
 
     snprintf(name, sizeof(name), "OAUTHBEARER.sasl.oauthbearer.%s.%s", begin, claim);
-    value = config_of_listener(c, listener, name);
+    value = config_listener_value(c, listener, name);
     if (!value)
-        value = config_of_listener(c, listener, strchr(name, '.') + 1);
+        value = config_listener_value(c, listener, strchr(name, '.') + 1);
     return value ? value : "";
 }
 
 /* The same keys may sign tokens for other services, so a listener must check the issuer and the audience. */
-static bool tokens_agree(const struct config *c, const struct config_listener *l, char *why, size_t why_size)
+static bool check_oauth_claims(const struct config *c, const struct config_listener *l, char *why,
+                               size_t why_size)
 {
     static const char *const claims[] = {"issuer", "audience"};
-    const char *mechanisms = config_of_listener(c, l->name, "sasl.enabled.mechanisms");
+    const char *mechanisms = config_listener_value(c, l->name, "sasl.enabled.mechanisms");
 
     if (strncmp(l->protocol, "SASL", 4) != 0 || !mechanisms || !strstr(mechanisms, "OAUTHBEARER"))
         return true;
     for (int i = 0; i < 2; i++)
         if (!*token_setting(c, l->name, "expected", claims[i]) &&
             strcmp(token_setting(c, l->name, "allow.unverified", claims[i]), "true") != 0)
-            return invalid(why, why_size,
-                           "listener %s: OAUTHBEARER needs sasl.oauthbearer.expected.%s, or else a token for "
-                           "another service "
-                           "could log in; sasl.oauthbearer.allow.unverified.%s=true allows that",
-                           l->name, claims[i], claims[i]);
+            return fail_with_reason(
+                why, why_size,
+                "listener %s: OAUTHBEARER needs sasl.oauthbearer.expected.%s, or else a token for "
+                "another service "
+                "could log in; sasl.oauthbearer.allow.unverified.%s=true allows that",
+                l->name, claims[i], claims[i]);
     return true;
 }
 
-bool config_agrees(const struct config *c, char *why, size_t why_size)
+bool config_check_consistency(const struct config *c, char *why, size_t why_size)
 {
     int64_t threads = config_int(c, C_log_cleaner_threads), bytes = config_int(c, C_queued_max_request_bytes);
     const char *between = config_str(c, C_inter_broker_listener_name);
-    bool found = !between || !config_serves(c);
+    bool found = !between || !config_is_broker(c);
 
-    if (!quorum_agrees(c, why, why_size) || !times_agree(c, why, why_size))
+    if (!check_quorum_settings(c, why, why_size) || !check_log_times(c, why, why_size))
         return false;
     for (int i = 0; i < c->n_listeners; i++)
-        if (!tokens_agree(c, &c->listeners[i], why, why_size))
+        if (!check_oauth_claims(c, &c->listeners[i], why, why_size))
             return false;
     for (int i = 0; i < c->n_listeners && !found; i++)
         found = strcasecmp(c->listeners[i].name, between) == 0 && c->listeners[i].advertised;
     if (!found)
-        return invalid(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener", between);
+        return fail_with_reason(why, why_size, "inter.broker.listener.name: %s isn't an advertised listener",
+                                between);
     if (bytes > 0 && bytes < config_int(c, C_socket_request_max_bytes))
-        return invalid(why, why_size, "queued.max.request.bytes must be at least socket.request.max.bytes");
+        return fail_with_reason(why, why_size,
+                                "queued.max.request.bytes must be at least socket.request.max.bytes");
     if (config_int(c, C_max_connections_per_ip) == 0 && !*config_str(c, C_max_connections_per_ip_overrides))
-        return invalid(why, why_size,
-                       "max.connections.per.ip can be 0 only where max.connections.per.ip.overrides is set");
+        return fail_with_reason(
+            why, why_size,
+            "max.connections.per.ip can be 0 only where max.connections.per.ip.overrides is set");
     if (config_int(c, C_log_cleaner_dedupe_buffer_size) / (threads > 0 ? threads : 1) < 1024 * 1024)
-        return invalid(
+        return fail_with_reason(
             why, why_size,
             "log.cleaner.dedupe.buffer.size must be at least 1 MiB for each of log.cleaner.threads");
     return true;
@@ -524,7 +543,7 @@ bool config_metrics_listener(const struct config *c, struct arena *a, const char
     const char *text = config_str(c, C_metrics_listener);
     struct slice name;
 
-    if (!text || !text[0] || !config_host_port(SLICE(text), &name, port))
+    if (!text || !text[0] || !config_parse_host_port(SLICE(text), &name, port))
         return false;
     *host = arena_str(a, name);
     return true;

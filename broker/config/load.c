@@ -12,8 +12,8 @@ struct loading {
     int faults;
 };
 
-static void fault(struct loading *l, const char *where, const char *name, const char *value,
-                  const char *reason)
+static void report_invalid_setting(struct loading *l, const char *where, const char *name, const char *value,
+                                   const char *reason)
 {
     bool hidden = config_is_sensitive(CONFIG_BROKER, SLICE(name));
 
@@ -23,7 +23,7 @@ static void fault(struct loading *l, const char *where, const char *name, const 
 
 static void warn_unknown(struct loading *l, const char *where, const char *name)
 {
-    const char *near = config_nearest(SLICE(name));
+    const char *near = config_nearest_name(SLICE(name));
     const char *line = arena_printf(&l->c->arena, "%s: there is no setting %s%s%s%s", where, name,
                                     near ? "; did you mean " : "", near ? near : "", near ? "?" : "");
 
@@ -36,22 +36,23 @@ static bool starts_with(const char *s, const char *prefix)
 }
 
 /* Checks a setting that has no row in config.def: a listener's own setting, a config provider, or an unknown name. */
-static void unknown_check(struct loading *l, const char *where, const char *name, const char *value)
+static void check_unknown_setting(struct loading *l, const char *where, const char *name, const char *value)
 {
     size_t len = strlen(name);
 
     struct slice listener;
-    enum config_own own = config_own(SLICE(name), &listener);
+    enum config_own own = config_classify_override(SLICE(name), &listener);
     char why[256];
 
     if (own != OWN_NONE) {
-        if (!config_own_check(own, SLICE(name), SLICE(value), &l->c->arena, why, sizeof(why)))
-            fault(l, where, name, value, why);
+        if (!config_check_override(own, SLICE(name), SLICE(value), &l->c->arena, why, sizeof(why)))
+            report_invalid_setting(l, where, name, value, why);
     } else if (starts_with(name, "config.providers.") && len > 6 && strcmp(name + len - 6, ".class") == 0 &&
                strcmp(value, "org.apache.kafka.common.config.provider.EnvVarConfigProvider") != 0 &&
                strcmp(value, "org.apache.kafka.common.config.provider.FileConfigProvider") != 0)
-        fault(l, where, name, value,
-              "Java classes aren't supported; ${env:…} and ${file:…} work without this setting");
+        report_invalid_setting(
+            l, where, name, value,
+            "Java classes aren't supported; ${env:…} and ${file:…} work without this setting");
     else if (!starts_with(name, "config.providers."))
         warn_unknown(l, where, name);
 }
@@ -67,12 +68,12 @@ static void property_add(struct loading *l, const struct property *p)
     char why[512];
 
     if (!config_expand(l->from->world, value, a, &expanded, why, sizeof(why))) {
-        fault(l, where, text, arena_str(a, value), why);
+        report_invalid_setting(l, where, text, arena_str(a, value), why);
         return;
     }
     config_put(l->c, LAYER_FILE, name, expanded);
     if (id == CONFIG_COUNT)
-        unknown_check(l, where, text, arena_str(a, expanded));
+        check_unknown_setting(l, where, text, arena_str(a, expanded));
     else
         l->where[id] = where;
 }
@@ -99,7 +100,7 @@ static enum err read_file(struct loading *l)
     return err;
 }
 
-static void read_sets(struct loading *l, const char *const *sets, int n)
+static void read_set_arguments(struct loading *l, const char *const *sets, int n)
 {
     for (int i = 0; i < n; i++) {
         struct property p;
@@ -127,19 +128,20 @@ static void check_rows(struct loading *l)
         if (!text)
             continue;
         if (!config_parse(row, SLICE(text), a, &v, why, sizeof(why)))
-            fault(l, l->where[id], row->name, text, why);
-        else if (row->later && !config_is_preset(row, &v, a))
-            fault(l, l->where[id], row->name, text,
-                  arena_printf(a, "weir doesn't support %s yet; only the default (%s) is allowed", row->later,
-                               row->preset ? row->preset : "nothing"));
-        else if (row->idle && !config_is_preset(row, &v, a))
+            report_invalid_setting(l, l->where[id], row->name, text, why);
+        else if (row->later && !config_is_default_value(row, &v, a))
+            report_invalid_setting(
+                l, l->where[id], row->name, text,
+                arena_printf(a, "weir doesn't support %s yet; only the default (%s) is allowed", row->later,
+                             row->preset ? row->preset : "nothing"));
+        else if (row->idle && !config_is_default_value(row, &v, a))
             l->from->world->warn(l->from->world->arg, arena_printf(a, "%s: %s=%s has no effect: %s",
                                                                    l->where[id], row->name, text, row->idle));
     }
 }
 
 /* broker.id and node.id mean the same setting. */
-static void same_node(struct config *c)
+static void unify_node_and_broker_id(struct config *c)
 {
     const char **file = c->text[LAYER_FILE];
 
@@ -157,21 +159,21 @@ enum err config_load(struct heap *h, const struct config_load *from, struct byte
     char reason[512];
 
     *out = NULL;
-    read_sets(&l, from->presets, from->n_presets);
+    read_set_arguments(&l, from->presets, from->n_presets);
     if (from->path)
         err = read_file(&l);
     if (err)
         goto out;
-    read_sets(&l, from->sets, from->n_sets);
+    read_set_arguments(&l, from->sets, from->n_sets);
     check_rows(&l);
-    same_node(l.c);
+    unify_node_and_broker_id(l.c);
     if (l.faults == 0) {
         const char *cordoned = l.c->text[LAYER_FILE][C_cordoned_log_dirs];
 
         config_resolve(l.c);
         if (!config_listeners_resolve(l.c, reason, sizeof(reason)) ||
-            !config_agrees(l.c, reason, sizeof(reason)) ||
-            (cordoned && !config_cordons(l.c, SLICE(cordoned), reason, sizeof(reason)))) {
+            !config_check_consistency(l.c, reason, sizeof(reason)) ||
+            (cordoned && !config_check_cordoned_dirs(l.c, SLICE(cordoned), reason, sizeof(reason)))) {
             bytes_printf(why, "%s: %s\n", name, reason);
             l.faults++;
         }

@@ -103,7 +103,7 @@ int config_family(enum config_id id, enum config_id to[3])
 }
 
 /* The Levenshtein distance, up to a limit. */
-static int distance(struct slice a, const char *b)
+static int edit_distance(struct slice a, const char *b)
 {
     enum { NAME_MAX_ = 100 };
     int len = (int)strlen(b), row[NAME_MAX_ + 1];
@@ -125,7 +125,7 @@ static int distance(struct slice a, const char *b)
     return row[len];
 }
 
-const char *config_nearest(struct slice name)
+const char *config_nearest_name(struct slice name)
 {
     const char *best = NULL;
     int best_at = (int)name.len / 3 + 1;
@@ -133,7 +133,7 @@ const char *config_nearest(struct slice name)
     for (int id = 0; id < CONFIG_COUNT; id++) {
         if (rows[id].resource != CONFIG_BROKER)
             continue;
-        int d = distance(name, rows[id].name);
+        int d = edit_distance(name, rows[id].name);
         if (d < best_at) {
             best_at = d;
             best = rows[id].name;
@@ -147,7 +147,7 @@ static enum config_id find_or_none(enum config_resource resource, struct slice n
     return name.p ? config_find(resource, name) : CONFIG_COUNT;
 }
 
-bool config_is_rate(enum config_id id)
+bool config_is_throttle_rate(enum config_id id)
 {
     return id == C_leader_replication_throttled_rate || id == C_follower_replication_throttled_rate ||
            id == C_replica_alter_log_dirs_io_max_bytes_per_second;

@@ -65,13 +65,13 @@ extern const int config_synonyms_count;
 int config_family(enum config_id id, enum config_id to[3]);
 
 /* The broker setting with the most similar name; NULL: none is similar. */
-const char *config_nearest(struct slice name);
+const char *config_nearest_name(struct slice name);
 
 /* Parses a value, with memory from the arena. False: it is invalid, and `why` has the reason as a clause for a longer message. */
 bool config_parse(const struct config_row *row, struct slice text, struct arena *a, struct config_value *out,
                   char *why, size_t why_size);
 /* true for the default and for values that are built in */
-bool config_is_preset(const struct config_row *row, const struct config_value *v, struct arena *a);
+bool config_is_default_value(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* The text of a value as Kafka writes it, from the arena; NULL for null. */
 const char *config_print(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* config_parse() and then config_print(). NULL: the value is invalid, and `why` has the reason. */
@@ -83,16 +83,16 @@ const char *config_normalize(const struct config_row *row, struct slice text, st
 bool config_at_start_only(enum config_id id);
 
 /* True for the rates of replication throttles. As in Kafka, they are shown only where they have been set. */
-bool config_is_rate(enum config_id id);
+bool config_is_throttle_rate(enum config_id id);
 
 /* listener.name.<listener>.<setting>: a setting of one listener alone. */
 enum config_own { OWN_NONE, OWN_CONNECTIONS, OWN_RATE, OWN_THREADS, OWN_SECURITY, OWN_OTHER };
-enum config_own config_own(struct slice name, struct slice *listener);
+enum config_own config_classify_override(struct slice name, struct slice *listener);
 /* The parsed value of a listener's security setting, as text. NULL: it is invalid, or `name` is another setting. */
-const char *config_own_security(struct slice name, struct slice value, struct arena *a);
+const char *config_normalize_security_override(struct slice name, struct slice value, struct arena *a);
 /* Checks the value of a listener's own setting. False: `why` has the reason. */
-bool config_own_check(enum config_own what, struct slice name, struct slice value, struct arena *a, char *why,
-                      size_t why_size);
+bool config_check_override(enum config_own what, struct slice name, struct slice value, struct arena *a,
+                           char *why, size_t why_size);
 
 /* config_new() makes an empty config. When config_put() has added all texts, config_resolve() computes the
  * values. */
@@ -103,7 +103,7 @@ void config_put(struct config *c, enum config_layer layer, struct slice name, st
 /* Checks that need more than one row: listeners and rules between settings. Fills c->listeners. False: `why`
  * has the reason. */
 bool config_listeners_resolve(struct config *c, char *why, size_t why_size);
-bool config_agrees(const struct config *c, char *why, size_t why_size);
+bool config_check_consistency(const struct config *c, char *why, size_t why_size);
 
 /* The parts of NAME://host:port. They point into the parsed text. */
 struct config_endpoint {
@@ -111,8 +111,8 @@ struct config_endpoint {
     struct slice host; /* without brackets */
     uint16_t port;
 };
-bool config_endpoint(struct slice text, struct config_endpoint *out);
-bool config_host_port(struct slice text, struct slice *host, uint16_t *port);
+bool config_parse_endpoint(struct slice text, struct config_endpoint *out);
+bool config_parse_host_port(struct slice text, struct slice *host, uint16_t *port);
 
 /* Checks only the resource's name. Callers with an image look up topics. */
 enum err config_check_resource(enum config_resource type, struct slice resource, char *why, size_t why_size);

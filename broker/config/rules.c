@@ -27,16 +27,16 @@ static bool rules_is_list(const void *arg, enum config_resource type, struct sli
     return config_is_list(type, name);
 }
 
-static struct slice shown(const struct config *c, enum config_id id)
+static struct slice value_text(const struct config *c, enum config_id id)
 {
     return c->shown[id] ? SLICE(c->shown[id]) : SLICE_NULL;
 }
 
-static struct slice rules_fallback(const void *arg, enum config_resource type, struct slice name)
+static struct slice rules_default_value(const void *arg, enum config_resource type, struct slice name)
 {
     enum config_id id = config_find(type, name);
 
-    return id == CONFIG_COUNT ? SLICE_NULL : shown(arg, id);
+    return id == CONFIG_COUNT ? SLICE_NULL : value_text(arg, id);
 }
 
 /* The first of a topic setting's synonyms, CONFIG_COUNT if it has none. */
@@ -58,7 +58,7 @@ static bool rules_topic_config(const void *arg, int row, struct ctl_topic_config
         if (config_row(id)->resource != CONFIG_TOPIC || id == T_internal_segment_bytes || row-- > 0)
             continue;
         *out = (struct ctl_topic_config){
-            .name = SLICE(config_row(id)->name), .value = shown(c, id), .source = CONFIG_FROM_DEFAULT};
+            .name = SLICE(config_row(id)->name), .value = value_text(c, id), .source = CONFIG_FROM_DEFAULT};
         broker = broker_synonym(id);
         if (broker == CONFIG_COUNT)
             return true;
@@ -83,7 +83,7 @@ void config_rules(const struct config *c, struct ctl_rules *out)
         .delete_topics = config_bool(c, C_delete_topic_enable),
         .check = rules_check,
         .is_list = rules_is_list,
-        .fallback = rules_fallback,
+        .fallback = rules_default_value,
         .check_all = rules_check_all,
         .topic_config = rules_topic_config,
     };

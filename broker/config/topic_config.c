@@ -11,8 +11,8 @@ bool topic_has_settings(const struct image *image, struct slice topic)
     return image_configs_next(&walk) != NULL;
 }
 
-static int entries_of(const struct image *image, enum config_resource type, struct slice name,
-                      struct config_entry own[ENTRIES_MAX])
+static int collect_dynamic_settings(const struct image *image, enum config_resource type, struct slice name,
+                                    struct config_entry own[ENTRIES_MAX])
 {
     struct image_configs walk = image_configs_of(image, type, name);
     const struct image_config *c;
@@ -28,7 +28,7 @@ void topic_log_config(const struct config *config, const struct image *image, st
 {
     struct config_entry own[ENTRIES_MAX];
 
-    config_log(config, own, entries_of(image, CONFIG_TOPIC, topic, own), out);
+    config_fill_log_config(config, own, collect_dynamic_settings(image, CONFIG_TOPIC, topic, own), out);
 }
 
 static int64_t setting_int(const struct config *config, const struct image *image, enum config_resource type,
@@ -39,7 +39,7 @@ static int64_t setting_int(const struct config *config, const struct image *imag
     int64_t n;
 
     arena_init(&a, heap, SIZE_MAX);
-    n = config_topic(config, own, entries_of(image, type, name, own), id, &a).i;
+    n = config_resource_value(config, own, collect_dynamic_settings(image, type, name, own), id, &a).i;
     arena_drop(&a);
     return n;
 }
@@ -76,8 +76,8 @@ static bool list_has(struct slice list, struct slice item)
 }
 
 /* The value is "*" or "partition:broker,…": it was checked when it was set. */
-bool topic_throttles(const struct image *image, struct slice topic, const char *setting, int32_t partition,
-                     int32_t broker)
+bool topic_is_replica_throttled(const struct image *image, struct slice topic, const char *setting,
+                                int32_t partition, int32_t broker)
 {
     struct slice list = image_config(image, CONFIG_TOPIC, topic, setting);
     char pair[32];

@@ -13,8 +13,8 @@ int64_t group_setting(const struct config *config, const struct image *image, st
                       enum config_id id, struct heap *heap);
 /* True if `setting` names this partition on this broker. It is leader.replication.throttled.replicas or
  * follower.replication.throttled.replicas. */
-bool topic_throttles(const struct image *image, struct slice topic, const char *setting, int32_t partition,
-                     int32_t broker);
+bool topic_is_replica_throttled(const struct image *image, struct slice topic, const char *setting,
+                                int32_t partition, int32_t broker);
 /* min.insync.replicas in force. */
 int64_t topic_min_isr(const struct config *config, const struct image *image, struct slice topic,
                       struct heap *heap);

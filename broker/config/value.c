@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-static bool in_words(const struct config_row *row, struct slice s)
+static bool is_allowed_word(const struct config_row *row, struct slice s)
 {
     struct slice rest = SLICE(row->words), word;
 
@@ -22,7 +22,7 @@ static bool in_words(const struct config_row *row, struct slice s)
     return false;
 }
 
-bool config_host_port(struct slice text, struct slice *host, uint16_t *port)
+bool config_parse_host_port(struct slice text, struct slice *host, uint16_t *port)
 {
     int64_t n;
     size_t at = text.len;
@@ -40,7 +40,7 @@ bool config_host_port(struct slice text, struct slice *host, uint16_t *port)
     return true;
 }
 
-bool config_endpoint(struct slice text, struct config_endpoint *out)
+bool config_parse_endpoint(struct slice text, struct config_endpoint *out)
 {
     struct slice rest = text;
 
@@ -50,7 +50,7 @@ bool config_endpoint(struct slice text, struct config_endpoint *out)
     for (size_t i = 0; i < out->name.len; i++)
         if (!isalnum(out->name.p[i]) && !strchr("_.-", out->name.p[i]))
             return false;
-    return config_host_port(slice_of(rest.p + 2, rest.len - 2), &out->host, &out->port);
+    return config_parse_host_port(slice_of(rest.p + 2, rest.len - 2), &out->host, &out->port);
 }
 
 static bool is_pair_of_numbers(struct slice s)
@@ -69,13 +69,13 @@ static bool is_voter(struct slice s)
     uint16_t port;
 
     return slice_cut(&rest, '@', &id) && rest.p && slice_int(id, 0, INT_MAX, &n) &&
-           config_host_port(rest, &host, &port) && host.len > 0;
+           config_parse_host_port(rest, &host, &port) && host.len > 0;
 }
 
 /* Limits on `match`, because a request may have many subscriptions and each regular expression is compiled. */
 enum { MATCHES_MAX = 32, MATCH_BYTES_MAX = 512 };
 
-static bool is_match(struct slice s, struct heap *heap)
+static bool is_client_match_rule(struct slice s, struct heap *heap)
 {
     static const char *const names =
         ",client_instance_id,client_id,client_software_name,client_software_version,"
@@ -127,19 +127,19 @@ static const char *element_fault(const struct config_row *row, struct slice s, i
     struct slice host;
     uint16_t port;
 
-    if (row->words && !in_words(row, s))
+    if (row->words && !is_allowed_word(row, s))
         return row->rules & OR_EMPTY ? "it must be empty or" : "it must be one of";
     if ((row->rules & THROTTLED) && !is_pair_of_numbers(s) && !(n == 1 && slice_is(s, "*")))
         return "it must be a list of partition:broker, or * alone";
-    if ((row->rules & LISTENERS) && !config_endpoint(s, &ep))
+    if ((row->rules & LISTENERS) && !config_parse_endpoint(s, &ep))
         return "it must be a list of name://host:port";
     if ((row->rules & VOTERS) && !is_voter(s))
         return "it must be a list of id@host:port";
-    if ((row->rules & SERVERS) && (!config_host_port(s, &host, &port) || host.len == 0))
+    if ((row->rules & SERVERS) && (!config_parse_host_port(s, &host, &port) || host.len == 0))
         return "it must be a list of host:port";
-    if ((row->rules & ADDRESS) && !config_host_port(s, &host, &port))
+    if ((row->rules & ADDRESS) && !config_parse_host_port(s, &host, &port))
         return "it must be host:port, or :port for all addresses";
-    if ((row->rules & CLIENT_MATCH) && (n > MATCHES_MAX || !is_match(s, heap)))
+    if ((row->rules & CLIENT_MATCH) && (n > MATCHES_MAX || !is_client_match_rule(s, heap)))
         return "it must be a list of name=regular expression, with names like client_id or "
                "client_software_name";
     return NULL;
@@ -308,7 +308,7 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
     return !fault;
 }
 
-bool config_is_preset(const struct config_row *row, const struct config_value *v, struct arena *a)
+bool config_is_default_value(const struct config_row *row, const struct config_value *v, struct arena *a)
 {
     const char *mine = config_print(row, v, a), *preset = NULL;
     struct slice rest = SLICE(row->builtin ? row->builtin : ""), one;

@@ -93,10 +93,10 @@ static void on_response(struct controller_call *c)
 
 /* ---- when to send a request ---- */
 
-static void check(struct timer *timer)
+static void join_if_needed(struct timer *timer)
 {
     struct auto_join *j = container_of(timer, struct auto_join, timer);
-    const struct quorum_view v = control_quorum(j->node->control);
+    const struct quorum_view v = control_quorum_view(j->node->control);
     const int old = quorum_view_voter(&v, j->node->id);
 
     if (j->in_flight)
@@ -136,7 +136,7 @@ struct auto_join *auto_join_new(struct node *node, struct loop *control, struct 
     j->control = control;
     j->channel = channel;
     j->directory_id = *directory_id;
-    j->timer.fire = check;
+    j->timer.fire = join_if_needed;
     arena_init(&j->arena, node->heap, SIZE_MAX);
     check_later(j);
     return j;

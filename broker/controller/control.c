@@ -5,33 +5,33 @@
 
 enum { FREE_LIST_STEP = 1000 }; /* image nodes that are freed in one turn */
 
-static void turn_run(struct msg *msg);
+static void on_controller_turn(struct msg *msg);
 
-void control_turn(struct control *c)
+void control_schedule_turn(struct control *c)
 {
     if (c->turn_posted)
         return;
     c->turn_posted = true;
-    loop_post(c->loop, &c->turn, turn_run);
+    loop_post(c->loop, &c->turn, on_controller_turn);
 }
 
-static void turn_run(struct msg *msg)
+static void on_controller_turn(struct msg *msg)
 {
     struct control *c = container_of(msg, struct control, turn);
     bool more;
 
     c->turn_posted = false;
     more = !c->stopped &&
-           ctl_turn(c->ctl, io_wall_ms(c->node->io)); /* a quorum that stops accepts nothing more */
-    more |= free_list_step(ctl_free_list(c->ctl), FREE_LIST_STEP);
+           ctl_decide_waiting(c->ctl, io_wall_ms(c->node->io)); /* a quorum that stops accepts nothing more */
+    more |= free_list_free_some(ctl_free_list(c->ctl), FREE_LIST_STEP);
     if (more)
-        control_turn(c);
+        control_schedule_turn(c);
 }
 
 void control_submit(struct control *c, struct ctl_request *r)
 {
     ctl_submit(c->ctl, r);
-    control_turn(c);
+    control_schedule_turn(c);
 }
 
 static void on_submit(void *arg, struct ctl_request *r)
@@ -39,7 +39,7 @@ static void on_submit(void *arg, struct ctl_request *r)
     control_submit(arg, r);
 }
 
-static void publish(struct control *c)
+static void publish_to_loops(struct control *c)
 {
     if (publisher_publish(c->publisher, ctl_image(c->ctl)))
         c->ops.configured(c->ops.arg, publisher_config(c->publisher));
@@ -48,7 +48,7 @@ static void publish(struct control *c)
     c->ops.published(c->ops.arg, ctl_image(c->ctl));
 }
 
-void control_image_changed(struct control *c)
+void control_on_image_changed(struct control *c)
 {
     image_trace(&c->image_trace, ctl_image(c->ctl));
     controller_tasks_set_image(c->tasks, ctl_image(c->ctl));
@@ -58,9 +58,9 @@ void control_image_changed(struct control *c)
 
 void control_publish_image(struct control *c)
 {
-    control_image_changed(c);
+    control_on_image_changed(c);
     if (c->publishing)
-        publish(c);
+        publish_to_loops(c);
 }
 
 static void random_bytes(void *arg, uint8_t to[16])
@@ -105,7 +105,7 @@ static void on_no_memory(void *arg)
 {
     struct control *c = arg;
 
-    state_memory_refused(&c->node->state_memory, c->node->io, c->loop, STATE_METADATA, SLICE_NULL);
+    state_memory_report_refusal(&c->node->state_memory, c->node->io, c->loop, STATE_METADATA, SLICE_NULL);
 }
 
 static const struct ctl_ops ctl_ops = {
@@ -117,7 +117,7 @@ struct control *control_start(struct node *node, const struct control_settings *
     struct control *c = heap_alloc(node->heap, sizeof(*c));
     const struct config *cfg = settings->config;
     const struct controller_tasks_ops tasks_ops = {.submit = on_submit, .arg = c};
-    const struct liveness_client_ops liveness_ops = {.voter_dead = control_voter_dead, .arg = c};
+    const struct liveness_client_ops liveness_ops = {.voter_dead = control_set_voter_dead, .arg = c};
     c->node = node;
     c->loop = settings->loop;
     c->settings = *settings;
@@ -141,28 +141,30 @@ struct control *control_start(struct node *node, const struct control_settings *
     c->observers = observers_new(node, c->loop);
     c->tasks = controller_tasks_new(node, c->loop, &tasks_ops);
     control_quorum_start(c);
-    if (config_controls(cfg) && config_bool(cfg, C_controller_quorum_auto_join_enable))
+    if (config_is_controller(cfg) && config_bool(cfg, C_controller_quorum_auto_join_enable))
         c->auto_join = auto_join_new(node, c->loop, c->forwarding, &c->settings.metadata_dir_id);
     return c;
 }
 
-void control_slot(struct control *c, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
-                  void (*adopted)(struct image_slot *, const struct published *, const struct published *))
+void control_add_image_slot(struct control *c, struct image_slot *slot, struct loop *loop,
+                            enum loop_kind kind,
+                            void (*adopted)(struct image_slot *, const struct published *,
+                                            const struct published *))
 {
-    publisher_slot(c->publisher, slot, loop, kind, adopted);
+    publisher_add_slot(c->publisher, slot, loop, kind, adopted);
 }
 
-void control_publish(struct control *c)
+void control_start_publishing(struct control *c)
 {
     c->publishing = true;
-    publish(c);
+    publish_to_loops(c);
     controller_tasks_open(c->tasks, c->node->net[CLUSTER_LOOP]);
     controller_channel_open(c->channel, c->node->net[CLUSTER_LOOP]);
     controller_channel_open(c->forwarding, c->node->net[ACCEPTOR_LOOP]);
     liveness_client_open(c->liveness, c->node->net[CLUSTER_LOOP]);
 }
 
-void control_publish_end(struct control *c)
+void control_stop_publishing(struct control *c)
 {
     c->publishing = false;
     publisher_stop(c->publisher);
@@ -183,7 +185,7 @@ struct controller_tasks *control_tasks(const struct control *c)
     return c->tasks;
 }
 
-void control_registered(struct control *c, int64_t epoch)
+void control_set_broker_epoch(struct control *c, int64_t epoch)
 {
     controller_tasks_set_own_epoch(c->tasks, epoch);
     liveness_client_set_epoch(c->liveness, epoch);
@@ -205,18 +207,18 @@ const struct config *control_config(const struct control *c)
 }
 
 /* The log is closed: requests that still wait can't be decided any more. */
-static void quorum_stopped(struct msg *msg)
+static void on_quorum_stopped(struct msg *msg)
 {
     struct control *c = container_of(msg, struct control, quorum_stopped);
     struct msg *stopped = c->stopped;
     struct heap *heap = c->node->heap;
 
     if (c->turn_posted) { /* the posted turn still needs c: run again after it */
-        loop_post(c->loop, &c->quorum_stopped, quorum_stopped);
+        loop_post(c->loop, &c->quorum_stopped, on_quorum_stopped);
         return;
     }
     if (c->leads)
-        ctl_lost(c->ctl);
+        ctl_on_leadership_lost(c->ctl);
     auto_join_drop(c->auto_join);
     controller_channel_drop(c->channel);
     controller_channel_drop(c->forwarding);
@@ -254,5 +256,5 @@ void control_end_calls(struct control *c, struct msg *call)
 void control_stop(struct control *c, struct msg *call)
 {
     c->stopped = call;
-    quorum_stop(c->quorum, call_begin(c->loop, &c->quorum_stopped, quorum_stopped));
+    quorum_stop(c->quorum, call_begin(c->loop, &c->quorum_stopped, on_quorum_stopped));
 }

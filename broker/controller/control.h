@@ -1,5 +1,5 @@
 /* The control loop: decides changes of the metadata and publishes images of the cluster.
- * Loop:     control_request() and control_call() are called on a NET loop, and `done` runs there. Everything
+ * Loop:     control_decide() and control_start_call() are called on a NET loop, and `done` runs there. Everything
  *           else belongs to the control loop.
  * Forward:  if another node is the active controller, the request goes there (controller/forward.h). During an
  *           election the request waits, at most until its timeout. A request whose response was lost is sent and
@@ -27,11 +27,10 @@
 
 /* Lets the active controller run `decide` on the request, fills r->out and responds on the NET loop once the records have committed. If
  * no controller could decide it, `failed` fills r->out instead. */
-void control_request(struct request *r, ctl_decide_fn decide,
-                     void (*failed)(struct request *r, enum err err));
-/* Like control_request(), but `decide` gets `in`, which is allocated from r's arena. For decisions that need more than the request. */
-void control_request_in(struct request *r, ctl_decide_fn decide, const void *in,
-                        void (*failed)(struct request *r, enum err err));
+void control_decide(struct request *r, ctl_decide_fn decide, void (*failed)(struct request *r, enum err err));
+/* Like control_decide(), but `decide` gets `in`, which is allocated from r's arena. For decisions that need more than the request. */
+void control_decide_with_input(struct request *r, ctl_decide_fn decide, const void *in,
+                               void (*failed)(struct request *r, enum err err));
 
 /* A call to the active controller that ends with `done` instead of a response to a client. For decisions inside larger requests
  * (automatic topic creation, producer id blocks). in, out and arena are lent until `done`. */
@@ -41,7 +40,7 @@ struct control_call {
     struct loop *back;
     struct request *request; /* the client's request; NULL: the broker's own call */
     int16_t api_key;
-    const struct handler *handler; /* its row of api/handlers.def; set by control_call() */
+    const struct handler *handler; /* its row of api/handlers.def; set by control_start_call() */
     ctl_decide_fn decide;
     const void *in;
     const void *sent; /* the message to forward; NULL: `in` */
@@ -69,11 +68,11 @@ struct control_call {
     void (*done)(struct control_call *c);
     void *arg;
 };
-void control_call(struct control_call *c);
+void control_start_call(struct control_call *c);
 void control_call_end(struct control_call *c, enum err err);
 /* Builds a call for a client's request. The result is written to r->out, and `done` runs on r's loop. */
-struct control_call control_call_of(struct request *r, ctl_decide_fn decide, const void *in,
-                                    void (*done)(struct control_call *c), void *arg);
+struct control_call control_call_for_request(struct request *r, ctl_decide_fn decide, const void *in,
+                                             void (*done)(struct control_call *c), void *arg);
 
 struct controller_tasks;
 struct observers;
@@ -110,23 +109,25 @@ struct control *control_start(struct node *node, const struct control_settings *
                               const struct control_ops *ops);
 /* Registers a loop for images. DISK loops get each image before NET loops. A loop that registers late gets
  * the newest one at once. */
-void control_slot(struct control *c, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
-                  void (*adopted)(struct image_slot *, const struct published *, const struct published *));
+void control_add_image_slot(struct control *c, struct image_slot *slot, struct loop *loop,
+                            enum loop_kind kind,
+                            void (*adopted)(struct image_slot *, const struct published *,
+                                            const struct published *));
 /* After `loaded`: sends the first image to all loops. */
-void control_publish(struct control *c);
+void control_start_publishing(struct control *c);
 /* Sends no more images. Call it before the first of these loops stops. */
-void control_publish_end(struct control *c);
+void control_stop_publishing(struct control *c);
 const struct image *control_image(const struct control *c); /* the newest committed one */
 /* This broker's settings including dynamic ones. Valid from `loaded` until the next change. */
 const struct config *control_config(const struct control *c);
-struct quorum_view control_quorum(const struct control *c);
-/* control_quorum() for a request handler: `done` runs on the request's loop and gets the query's `call`. */
+struct quorum_view control_quorum_view(const struct control *c);
+/* control_quorum_view() for a request handler: `done` runs on the request's loop and gets the query's `call`. */
 struct control_query {
     struct msg call;
     struct request *request;
     struct quorum_view view;
 };
-void control_query(struct request *r, msg_fn done);
+void control_query_quorum(struct request *r, msg_fn done);
 /* Returns kraft.version from the newest voter set, or 0 if c is NULL (the node has no cluster yet). Any loop may call it. */
 int16_t control_kraft_version(const struct control *c);
 /* quorum_change(), on the control loop. */
@@ -140,7 +141,7 @@ struct observers *control_observers(const struct control *c);
 struct raft_transport *control_transport(const struct control *c);
 struct loop *control_loop(const struct control *c);
 /* The broker in this process has registered with that epoch. */
-void control_registered(struct control *c, int64_t epoch);
+void control_set_broker_epoch(struct control *c, int64_t epoch);
 /* The stop has three steps. Each returns `call` when it has finished.
  * 1. Ends all requests that wait for disk space or for another node. Afterwards they need no NET loop any more. */
 void control_end_calls(struct control *c, struct msg *call);

@@ -9,7 +9,7 @@ enum {
     RECORD_COST_BYTES = 64, /* reading this many bytes of a request costs as much as one record */
 };
 
-static void call_back(struct msg *msg)
+static void deliver_call_result(struct msg *msg)
 {
     struct control_call *c = container_of(msg, struct control_call, msg);
 
@@ -39,13 +39,13 @@ void control_send_responses(struct control *c)
 static void call_submit(struct control_call *call);
 
 /* A call counts as a client's if brokers forward its API, even if a node made the call itself. */
-static bool is_of_client(const struct control_call *call)
+static bool is_client_call(const struct control_call *call)
 {
     return call->handler->traits & FORWARDED;
 }
 
 /* The forwarded call has ended. If this node has become the active controller meanwhile, it decides the call itself. */
-static void call_forwarded(struct controller_call *forwarded)
+static void on_forwarded_call_done(struct controller_call *forwarded)
 {
     struct control_call *call = container_of(forwarded, struct control_call, forwarded);
 
@@ -67,14 +67,14 @@ static void call_forward(struct control_call *call)
         return;
     }
     forward_call(call);
-    call->forwarded.done = call_forwarded;
+    call->forwarded.done = on_forwarded_call_done;
     call->forwarded.timeout_ms = (call->deadline - loop_now(c->loop)) / NS_PER_MS;
-    controller_channel_send(is_of_client(call) ? c->forwarding : c->channel, &call->forwarded);
+    controller_channel_send(is_client_call(call) ? c->forwarding : c->channel, &call->forwarded);
 }
 
 /* ---- deciding ---- */
 
-static void call_confirmed(struct quorum_confirm *confirm, enum err err)
+static void on_leadership_confirmed(struct quorum_confirm *confirm, enum err err)
 {
     struct control_call *call = container_of(confirm, struct control_call, confirm);
 
@@ -96,23 +96,23 @@ void control_call_end(struct control_call *call, enum err err)
 
 /* Returns the first metadata offset that reflects the response, or 0 if any does. A client's request that changed nothing still needs
  * the current offset, because it may be a retry of a request that did. */
-static int64_t visible_from(const struct control_call *call)
+static int64_t first_visible_offset(const struct control_call *call)
 {
     if (call->ctl.changed)
         return call->ctl.after;
-    return is_of_client(call) ? ctl_image(call->node->control->ctl)->offset : 0;
+    return is_client_call(call) ? ctl_image(call->node->control->ctl)->offset : 0;
 }
 
 /* A decision that wrote no records could come from a controller that has lost its leadership. So a majority must confirm the leadership
  * before the response is sent. */
-static void call_decided(struct ctl_request *r, enum err err)
+static void on_call_decided(struct ctl_request *r, enum err err)
 {
     struct control_call *call = container_of(r, struct control_call, ctl);
     struct control *c = call->node->control;
 
     timer_stop(&call->timer);
     call->err = err;
-    call->visible_from = err ? 0 : visible_from(call);
+    call->visible_from = err ? 0 : first_visible_offset(call);
     if (!err)
         controller_tasks_after_decision(c->tasks, call);
     if (err == E_NOT_CONTROLLER) {
@@ -122,7 +122,7 @@ static void call_decided(struct ctl_request *r, enum err err)
     } else if (c->committing) {
         list_add(&c->decided, &r->link);
     } else if (!err && c->n_voters > 1) {
-        call->confirm.done = call_confirmed;
+        call->confirm.done = on_leadership_confirmed;
         quorum_confirm(c->quorum, &call->confirm);
     } else {
         call_respond(call);
@@ -174,8 +174,8 @@ static void call_submit(struct control_call *call)
                                      .out = call->out,
                                      .version = call->version,
                                      .arena = call->arena,
-                                     .of_client = is_of_client(call),
-                                     .done = call_decided};
+                                     .of_client = is_client_call(call),
+                                     .done = on_call_decided};
     if (call->request) {
         call->ctl.cost = (int)(call->request->frame.len / RECORD_COST_BYTES);
         call->ctl.client = &call->quota_client;
@@ -201,7 +201,7 @@ static void call_start(struct msg *msg)
     call_submit(call);
 }
 
-void control_call(struct control_call *c)
+void control_start_call(struct control_call *c)
 {
     c->handler = net_handler(c->node->net_shared, c->api_key);
     if (c->request) {
@@ -215,13 +215,13 @@ void control_call(struct control_call *c)
              : forward_version_known(c)              ? E_OK
                                                      : E_UNSUPPORTED_VERSION;
     if (c->err)
-        loop_post(c->back, &c->msg, call_back);
+        loop_post(c->back, &c->msg, deliver_call_result);
     else
-        loop_call(c->back, c->node->control->loop, &c->msg, call_start, call_back);
+        loop_call(c->back, c->node->control->loop, &c->msg, call_start, deliver_call_result);
 }
 
-struct control_call control_call_of(struct request *r, ctl_decide_fn decide, const void *in,
-                                    void (*done)(struct control_call *c), void *arg)
+struct control_call control_call_for_request(struct request *r, ctl_decide_fn decide, const void *in,
+                                             void (*done)(struct control_call *c), void *arg)
 {
     return (struct control_call){.node = r->net->node,
                                  .back = r->net->loop,
@@ -241,7 +241,7 @@ struct decided {
     void (*failed)(struct request *r, enum err err);
 };
 
-static void request_decided(struct control_call *c)
+static void on_request_decided(struct control_call *c)
 {
     struct request *r = c->arg;
 
@@ -250,17 +250,17 @@ static void request_decided(struct control_call *c)
     request_respond(r);
 }
 
-void control_request_in(struct request *r, ctl_decide_fn decide, const void *in,
-                        void (*failed)(struct request *r, enum err err))
+void control_decide_with_input(struct request *r, ctl_decide_fn decide, const void *in,
+                               void (*failed)(struct request *r, enum err err))
 {
     struct decided *d = arena_alloc(&r->arena, sizeof(*d));
 
     d->failed = failed;
-    d->call = control_call_of(r, decide, in, request_decided, r);
-    control_call(&d->call);
+    d->call = control_call_for_request(r, decide, in, on_request_decided, r);
+    control_start_call(&d->call);
 }
 
-void control_request(struct request *r, ctl_decide_fn decide, void (*failed)(struct request *r, enum err err))
+void control_decide(struct request *r, ctl_decide_fn decide, void (*failed)(struct request *r, enum err err))
 {
-    control_request_in(r, decide, r->in, failed);
+    control_decide_with_input(r, decide, r->in, failed);
 }

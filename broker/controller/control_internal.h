@@ -64,17 +64,17 @@ struct control {
     bool on_reserve;             /* the metadata disk is full: the log uses its reserve */
     struct list held;            /* struct control_call.ctl.link: requests that wait for disk space */
     bool leads;                  /* this node leads the quorum */
-    bool publishing;             /* control_publish() was called */
+    bool publishing;             /* control_start_publishing() was called */
     bool ending;                 /* control_end_calls() was called */
     struct msg *stopped;
     struct msg quorum_stopped;
 };
 
 /* ---- control.c ---- */
-void control_turn(struct control *c); /* schedules a turn */
+void control_schedule_turn(struct control *c); /* schedules a turn */
 void control_submit(struct control *c, struct ctl_request *r);
-/* control_image_changed(): there is a new committed image; control_publish_image(): send it to all loops. */
-void control_image_changed(struct control *c);
+/* control_on_image_changed(): there is a new committed image; control_publish_image(): send it to all loops. */
+void control_on_image_changed(struct control *c);
 void control_publish_image(struct control *c);
 void control_bootstrap(struct control *c); /* this node leads: write the first records if there are none */
 
@@ -93,4 +93,4 @@ void send_waiting_responses(
 /* ---- control_quorum.c ---- */
 void control_quorum_start(struct control *c);
 void control_propose(void *arg, struct ctl_batch *b);
-void control_voter_dead(void *arg, int32_t node, bool is); /* liveness_client_ops.voter_dead */
+void control_set_voter_dead(void *arg, int32_t node, bool is); /* liveness_client_ops.voter_dead */

@@ -9,7 +9,7 @@ enum { HEARTBEATS = 4 }; /* a leader's heartbeats within the election timeout */
 /* ---- records from the controller to the quorum ---- */
 
 /* Images are published before responses are sent, so a client finds the topic that it has created. */
-static void flight_done(struct quorum_entry *e, enum err err)
+static void on_batch_committed(struct quorum_entry *e, enum err err)
 {
     struct control *c = container_of(e, struct flight, entry)->control;
     bool moved;
@@ -17,13 +17,13 @@ static void flight_done(struct quorum_entry *e, enum err err)
     if (err || !c->leads) /* quorum_ops.leader or .failed reports it */
         return;
     c->committing = true;
-    moved = ctl_committed(c->ctl, e->last_offset);
+    moved = ctl_on_committed(c->ctl, e->last_offset);
     c->committing = false;
     if (moved)
         control_publish_image(c);
     control_send_responses(c);
     observers_wake(c->observers);
-    control_turn(c);
+    control_schedule_turn(c);
 }
 
 void control_propose(void *arg, struct ctl_batch *b)
@@ -34,37 +34,37 @@ void control_propose(void *arg, struct ctl_batch *b)
     e->bytes = bytes_slice(&b->bytes);
     e->base_offset = b->base_offset;
     e->last_offset = b->last_offset;
-    e->done = flight_done;
+    e->done = on_batch_committed;
     quorum_submit(c->quorum, e);
 }
 
 /* ---- events of the quorum ---- */
 
-static void on_installed(void *arg, struct image *image)
+static void on_snapshot_installed(void *arg, struct image *image)
 {
     struct control *c = arg;
 
-    ctl_load(c->ctl, image);
+    ctl_load_image(c->ctl, image);
     observers_wake(c->observers);
     control_publish_image(c);
-    control_turn(c);
+    control_schedule_turn(c);
 }
 
 static void on_loaded(void *arg, struct image *image)
 {
     struct control *c = arg;
 
-    ctl_load(c->ctl, image);
-    control_image_changed(c);
+    ctl_load_image(c->ctl, image);
+    control_on_image_changed(c);
     publisher_load_config(c->publisher, ctl_image(c->ctl));
     c->ops.loaded(c->ops.arg, ctl_image(c->ctl));
 }
 
-static void leadership_lost(struct control *c)
+static void give_up_leadership(struct control *c)
 {
     control_release_held(c, E_NOT_CONTROLLER);
     if (c->leads)
-        ctl_lost(c->ctl);
+        ctl_on_leadership_lost(c->ctl);
     c->leads = false;
     controller_tasks_set_active(c->tasks, false);
     c->ops.leader(c->ops.arg, false);
@@ -89,25 +89,25 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     if (!self) {
         /* this node may have won the election, but it can't decide yet */
         channels_set_leader(c, leader == c->node->id ? -1 : leader);
-        leadership_lost(c);
+        give_up_leadership(c);
         return;
     }
-    ctl_lead(c->ctl, epoch, next_offset);
+    ctl_become_leader(c->ctl, epoch, next_offset);
     c->leads = true;
     channels_set_leader(c, leader);
-    control_turn(c);
+    control_schedule_turn(c);
     control_bootstrap(c);
     controller_tasks_set_active(c->tasks, true);
     c->ops.leader(c->ops.arg, true);
     send_visible_responses(c);
 }
 
-static void on_skipped(void *arg, int64_t next_offset)
+static void on_control_batch_appended(void *arg, int64_t next_offset)
 {
     const struct control *c = arg;
 
     if (c->leads)
-        ctl_skip(c->ctl, next_offset);
+        ctl_skip_control_batch(c->ctl, next_offset);
 }
 
 static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
@@ -116,30 +116,30 @@ static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEX
     enum err err;
 
     observers_wake(c->observers);
-    if (c->leads) /* a control batch: ctl_skip() handles it */
+    if (c->leads) /* a control batch: ctl_skip_control_batch() handles it */
         return E_OK;
-    err = ctl_follow(c->ctl, batch, why);
+    err = ctl_replay_batch(c->ctl, batch, why);
     if (!err)
         control_publish_image(c);
     return err;
 }
 
-static struct image *on_hold(void *arg)
+static struct image *hold_image_for_snapshot(void *arg)
 {
     struct control *c = arg;
 
     return ctl_in_transaction(c->ctl) ? NULL : image_ref(ctl_image(c->ctl));
 }
 
-static void on_released(void *arg, struct image *image)
+static void on_image_released(void *arg, struct image *image)
 {
     struct control *c = arg;
 
     image_unref(image, ctl_free_list(c->ctl));
-    control_turn(c);
+    control_schedule_turn(c);
 }
 
-static void on_reserve(void *arg, bool on_reserve)
+static void on_disk_reserve_changed(void *arg, bool on_reserve)
 {
     struct control *c = arg;
 
@@ -161,7 +161,7 @@ static void on_failed(void *arg, enum err err, const char *what)
     observers_wake(c->observers);
     if (c->leads)
         channels_set_leader(c, -1);
-    leadership_lost(c);
+    give_up_leadership(c);
     if (err != E_FULL)
         c->ops.failed(c->ops.arg, err, what);
     else if (!c->ending)
@@ -206,7 +206,7 @@ static void dead_voter_set(struct control *c, int32_t node, bool is)
 }
 
 /* Ignored on a node with a raft_transport, because the transport detects dead voters itself. */
-void control_voter_dead(void *arg, int32_t node, bool is)
+void control_set_voter_dead(void *arg, int32_t node, bool is)
 {
     struct control *c = arg;
 
@@ -214,7 +214,7 @@ void control_voter_dead(void *arg, int32_t node, bool is)
         dead_voter_set(c, node, is);
 }
 
-static void on_dead(void *arg, int32_t node)
+static void on_voter_dead(void *arg, int32_t node)
 {
     struct control *c = arg;
 
@@ -222,7 +222,7 @@ static void on_dead(void *arg, int32_t node)
     quorum_node_died(c->quorum, node);
 }
 
-static void on_alive(void *arg, int32_t node)
+static void on_voter_alive(void *arg, int32_t node)
 {
     struct control *c = arg;
 
@@ -244,15 +244,15 @@ static bool on_message(void *arg, int32_t node, struct slice bytes)
     return quorum_deliver(c->quorum, node, bytes);
 }
 
-static void on_piece(void *arg, struct snapshot_id id, int64_t at, int64_t size, struct slice bytes,
-                     enum err err)
+static void on_snapshot_piece(void *arg, struct snapshot_id id, int64_t at, int64_t size, struct slice bytes,
+                              enum err err)
 {
     const struct control *c = arg;
 
     quorum_snapshot_piece(c->quorum, id, at, size, bytes, err);
 }
 
-static bool on_send(void *arg, int32_t node, struct slice bytes)
+static bool send_raft_message(void *arg, int32_t node, struct slice bytes)
 {
     const struct control *c = arg;
 
@@ -267,9 +267,9 @@ static void on_fetched(void *arg, const struct quorum_fetched *f)
 }
 
 /* Starts the fetch client on first use. */
-static struct metadata_fetch_client *fetch_client_of(struct control *c)
+static struct metadata_fetch_client *get_fetch_client(struct control *c)
 {
-    const struct metadata_fetch_ops ops = {.fetched = on_fetched, .piece = on_piece, .arg = c};
+    const struct metadata_fetch_ops ops = {.fetched = on_fetched, .piece = on_snapshot_piece, .arg = c};
 
     if (!c->fetch_client)
         c->fetch_client =
@@ -282,7 +282,7 @@ static void on_fetch_snapshot(void *arg, int32_t node, struct snapshot_id id, in
     struct control *c = arg;
 
     if (!c->ending)
-        metadata_fetch_snapshot(fetch_client_of(c), node, id, at);
+        metadata_fetch_snapshot(get_fetch_client(c), node, id, at);
 }
 
 /* This node isn't a voter: fetch the log from the voters. */
@@ -291,10 +291,10 @@ static void on_fetch(void *arg, int64_t offset, int32_t epoch)
     struct control *c = arg;
 
     if (!c->ending)
-        metadata_fetch_log(fetch_client_of(c), offset, epoch);
+        metadata_fetch_log(get_fetch_client(c), offset, epoch);
 }
 
-static void on_voters(void *arg)
+static void on_voters_changed(void *arg)
 {
     struct control *c = arg;
     const struct quorum_view v = quorum_view(c->quorum);
@@ -317,7 +317,7 @@ static const char *controller_listener(const struct control *c)
     return names.n > 0 ? names.v[0] : "";
 }
 
-static struct voter_endpoint on_endpoint(void *arg, int32_t node)
+static struct voter_endpoint find_voter_endpoint(void *arg, int32_t node)
 {
     const struct control *c = arg;
     const struct image_controller *found = image_controller(ctl_image(c->ctl), node);
@@ -335,8 +335,8 @@ static struct voter_endpoint on_endpoint(void *arg, int32_t node)
 
 /* The initial voters: those of controller.quorum.voters, else those named by `weir format`. If there are
  * none, this node creates no log and observes until it is added as a voter. */
-static void first_voters(const struct control *c, const struct config_voter *voters, int n,
-                         struct quorum_settings *out)
+static void fill_initial_voters(const struct control *c, const struct config_voter *voters, int n,
+                                struct quorum_settings *out)
 {
     const struct formatted *f = c->settings.formatted;
 
@@ -357,7 +357,7 @@ static void transport_start(struct control *c, const struct config_voter *voters
     const struct raft_transport_settings settings = {
         .directory_id = c->settings.metadata_dir_id, .voters = voters, .n_voters = n};
     const struct raft_transport_ops ops = {
-        .hello = on_hello, .received = on_message, .dead = on_dead, .alive = on_alive, .arg = c};
+        .hello = on_hello, .received = on_message, .dead = on_voter_dead, .alive = on_voter_alive, .arg = c};
     const struct formatted *f = c->settings.formatted;
 
     c->transport = raft_transport_start(c->node, c->loop, &settings, &ops);
@@ -372,18 +372,18 @@ void control_quorum_start(struct control *c)
     const struct config *cfg = c->settings.config;
     const struct quorum_ops ops = {.loaded = on_loaded,
                                    .leader = on_leader,
-                                   .skipped = on_skipped,
+                                   .skipped = on_control_batch_appended,
                                    .committed = on_committed,
-                                   .hold = on_hold,
-                                   .released = on_released,
+                                   .hold = hold_image_for_snapshot,
+                                   .released = on_image_released,
                                    .failed = on_failed,
-                                   .on_reserve = on_reserve,
-                                   .installed = on_installed,
-                                   .send = on_send,
+                                   .on_reserve = on_disk_reserve_changed,
+                                   .installed = on_snapshot_installed,
+                                   .send = send_raft_message,
                                    .fetch_snapshot = on_fetch_snapshot,
                                    .fetch = on_fetch,
-                                   .voters = on_voters,
-                                   .endpoint = on_endpoint,
+                                   .voters = on_voters_changed,
+                                   .endpoint = find_voter_endpoint,
                                    .arg = c};
     struct quorum_settings s = {
         .election_ms = (int32_t)config_int(cfg, C_quorum_election_ms),
@@ -391,7 +391,7 @@ void control_quorum_start(struct control *c)
         .dir = config_metadata_dir(cfg),
         .node_id = c->node->id,
         .directory_id = c->settings.metadata_dir_id,
-        .observes = !config_controls(cfg),
+        .observes = !config_is_controller(cfg),
         .snapshot_bytes = config_int(cfg, C_metadata_log_max_record_bytes_between_snapshots),
         .snapshot_ms = config_int(cfg, C_metadata_log_max_snapshot_interval_ms),
         .segment_bytes = config_int(cfg, C_metadata_log_segment_bytes),
@@ -402,7 +402,7 @@ void control_quorum_start(struct control *c)
     int n;
     const struct config_voter *voters = config_voters(cfg, &n);
 
-    first_voters(c, voters, n, &s);
+    fill_initial_voters(c, voters, n, &s);
     if (!s.observes)
         transport_start(c, voters, n);
     c->quorum = quorum_start(c->node->io, c->loop, ctl_free_list(c->ctl), &s, &ops);
@@ -435,7 +435,7 @@ void control_disconnect(struct control *c, struct msg *call)
 
 /* ---- reads from other loops ---- */
 
-struct quorum_view control_quorum(const struct control *c)
+struct quorum_view control_quorum_view(const struct control *c)
 {
     return quorum_view(c->quorum);
 }
@@ -450,23 +450,23 @@ int16_t control_kraft_version(const struct control *c)
     return c ? atomic_load(&c->kraft_version) : 0;
 }
 
-static void query_run(struct msg *call)
+static void on_quorum_query(struct msg *call)
 {
     struct control_query *q = container_of(call, struct control_query, call);
 
-    q->view = control_quorum(q->request->net->node->control);
+    q->view = control_quorum_view(q->request->net->node->control);
     loop_return(call);
 }
 
-void control_query(struct request *r, msg_fn done)
+void control_query_quorum(struct request *r, msg_fn done)
 {
     struct control_query *q = arena_alloc(&r->arena, sizeof(*q));
 
     q->request = r;
-    loop_call(r->net->loop, r->net->node->control->loop, &q->call, query_run, done);
+    loop_call(r->net->loop, r->net->node->control->loop, &q->call, on_quorum_query, done);
 }
 
-static void read_run(struct msg *msg)
+static void on_log_read_request(struct msg *msg)
 {
     struct quorum_read *r = container_of(msg, struct quorum_read, call);
     const struct control *c = r->owner;
@@ -477,5 +477,5 @@ static void read_run(struct msg *msg)
 void control_read_log(struct control *c, struct quorum_read *r)
 {
     r->owner = c;
-    loop_post(c->loop, &r->call, read_run);
+    loop_post(c->loop, &r->call, on_log_read_request);
 }

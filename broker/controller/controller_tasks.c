@@ -39,7 +39,7 @@ struct controller_tasks {
     bool open, leads, ended;
 };
 
-static void check_brokers(struct controller_tasks *t);
+static void check_broker_liveness(struct controller_tasks *t);
 
 static int64_t now_ms(const struct controller_tasks *t)
 {
@@ -69,7 +69,7 @@ static void fence_done(struct ctl_request *r, enum err err)
     heap_free(t->node->heap, f);
 }
 
-static void on_fence(void *arg, int32_t id, int64_t epoch, const char *why)
+static void submit_fence_request(void *arg, int32_t id, int64_t epoch, const char *why)
 {
     struct controller_tasks *t = arg;
     struct fence_request *f = heap_alloc(t->node->heap, sizeof(*f));
@@ -94,7 +94,7 @@ struct broker_probe {
     char host[];
 };
 
-static void on_probed(struct port_probe *k)
+static void on_port_probe_done(struct port_probe *k)
 {
     struct broker_probe *d = container_of(k, struct broker_probe, probe);
     struct controller_tasks *t = d->tasks;
@@ -102,13 +102,13 @@ static void on_probed(struct port_probe *k)
     broker_liveness_probed(t->liveness, d->id, d->epoch, k->refused, now_ms(t));
     heap_free(t->node->heap, d);
     if (!t->ended)
-        check_brokers(t);
+        check_broker_liveness(t);
 }
 
-static void on_probe(void *arg, const struct image_broker *b)
+static void start_port_probe(void *arg, const struct image_broker *b)
 {
     struct controller_tasks *t = arg;
-    const struct endpoint *e = dial_broker(t->node, b);
+    const struct endpoint *e = dial_broker_endpoint(t->node, b);
     struct broker_probe *d;
 
     if (!e || !t->open || t->ended) {
@@ -121,13 +121,13 @@ static void on_probe(void *arg, const struct image_broker *b)
     d->epoch = b->reg.epoch;
     memcpy(d->host, e->host.p, e->host.len);
     d->probe = (struct port_probe){
-        .host = d->host, .port = e->port, .timeout_ms = LIVENESS_PROBE_MS, .done = on_probed};
+        .host = d->host, .port = e->port, .timeout_ms = LIVENESS_PROBE_MS, .done = on_port_probe_done};
     port_prober_start(t->prober, &d->probe);
 }
 
 /* ---- checking brokers ---- */
 
-static void check_brokers(struct controller_tasks *t)
+static void check_broker_liveness(struct controller_tasks *t)
 {
     int64_t again = t->leads && !t->ended ? broker_liveness_check(t->liveness, now_ms(t)) : INT64_MAX;
 
@@ -139,14 +139,14 @@ static void check_brokers(struct controller_tasks *t)
 
 static void on_check_timer(struct timer *timer)
 {
-    check_brokers(container_of(timer, struct controller_tasks, check_brokers));
+    check_broker_liveness(container_of(timer, struct controller_tasks, check_brokers));
 }
 
 void controller_tasks_set_image(struct controller_tasks *t, const struct image *image)
 {
     broker_liveness_set_image(t->liveness, image);
     if (t->leads)
-        check_brokers(t);
+        check_broker_liveness(t);
 }
 
 void controller_tasks_set_own_epoch(struct controller_tasks *t, int64_t epoch)
@@ -188,7 +188,7 @@ struct connection_change {
     bool opened;
 };
 
-static void connection_change_run(struct msg *msg)
+static void apply_connection_change(struct msg *msg)
 {
     struct connection_change *n = container_of(msg, struct connection_change, msg);
     struct controller_tasks *t = control_tasks(n->node->control);
@@ -197,7 +197,7 @@ static void connection_change_run(struct msg *msg)
         broker_liveness_connected(t->liveness, n->id, n->epoch);
     } else {
         broker_liveness_disconnected(t->liveness, n->id, n->epoch, now_ms(t));
-        check_brokers(t);
+        check_broker_liveness(t);
     }
     heap_free(n->node->heap, n);
 }
@@ -207,10 +207,10 @@ static void connection_change_post(const struct broker_connection *l, bool opene
     struct connection_change *n = heap_alloc(l->node->heap, sizeof(*n));
 
     *n = (struct connection_change){.node = l->node, .id = l->id, .epoch = l->epoch, .opened = opened};
-    loop_post(control_loop(l->node->control), &n->msg, connection_change_run);
+    loop_post(control_loop(l->node->control), &n->msg, apply_connection_change);
 }
 
-static void broker_connection_closed(struct conn_binding *binding)
+static void on_broker_connection_closed(struct conn_binding *binding)
 {
     struct broker_connection *l = container_of(binding, struct broker_connection, binding);
 
@@ -221,7 +221,7 @@ static void broker_connection_closed(struct conn_binding *binding)
 
 void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, bool dedicated)
 {
-    struct conn_binding *binding = request_binding(r, broker_connection_closed);
+    struct conn_binding *binding = request_binding(r, on_broker_connection_closed);
     struct broker_connection *l = binding ? container_of(binding, struct broker_connection, binding) : NULL;
 
     if (!r->conn || (!l && request_is_bound(r)) || (l && l->id == broker && l->epoch == epoch))
@@ -230,7 +230,7 @@ void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, b
         connection_change_post(l, false);
     } else {
         l = heap_alloc(r->net->node->heap, sizeof(*l));
-        l->binding.cut = broker_connection_closed;
+        l->binding.cut = on_broker_connection_closed;
         l->node = r->net->node;
         l->dedicated = dedicated;
         list_add(&r->net->broker_connections, &l->link);
@@ -254,7 +254,7 @@ struct close_connections {
     int64_t epoch;
 };
 
-static void close_connections_run(struct msg *msg)
+static void close_liveness_connections(struct msg *msg)
 {
     struct close_connections *a = container_of(msg, struct close_connections, msg);
 
@@ -267,7 +267,7 @@ static void close_connections_run(struct msg *msg)
     heap_free(a->net->node->heap, a);
 }
 
-static void on_reconnect(void *arg, int32_t id, int64_t epoch)
+static void force_broker_reconnect(void *arg, int32_t id, int64_t epoch)
 {
     const struct controller_tasks *t = arg;
 
@@ -275,7 +275,7 @@ static void on_reconnect(void *arg, int32_t id, int64_t epoch)
         struct close_connections *a = heap_alloc(t->node->heap, sizeof(*a));
 
         *a = (struct close_connections){.net = t->node->net[i], .id = id, .epoch = epoch};
-        loop_post(a->net->loop, &a->msg, close_connections_run);
+        loop_post(a->net->loop, &a->msg, close_liveness_connections);
     }
 }
 
@@ -303,7 +303,7 @@ static void election_done(struct ctl_request *ctl, enum err err)
         election_schedule(r);
 }
 
-static void election_run(struct periodic_election *r)
+static void submit_election(struct periodic_election *r)
 {
     struct controller_tasks *t = r->tasks;
 
@@ -317,9 +317,9 @@ static void election_run(struct periodic_election *r)
     t->ops.submit(t->ops.arg, &r->ctl);
 }
 
-static void election_fire(struct timer *timer)
+static void on_election_timer(struct timer *timer)
 {
-    election_run(container_of(timer, struct periodic_election, timer));
+    submit_election(container_of(timer, struct periodic_election, timer));
 }
 
 static void election_init(struct controller_tasks *t, struct periodic_election *r, ctl_decide_fn decide,
@@ -330,7 +330,7 @@ static void election_init(struct controller_tasks *t, struct periodic_election *
     r->description = description;
     r->every_ms = every_ms;
     r->in = (struct balance){.max = ELECTIONS_MAX}; /* partitions in one election, as in Kafka */
-    r->timer.fire = election_fire;
+    r->timer.fire = on_election_timer;
     arena_init(&r->arena, t->node->heap, SIZE_MAX);
 }
 
@@ -340,7 +340,7 @@ void controller_tasks_set_active(struct controller_tasks *t, bool leads)
 {
     t->leads = leads;
     broker_liveness_set_active(t->liveness, leads, now_ms(t));
-    check_brokers(t);
+    check_broker_liveness(t);
     timer_stop(&t->preferred.timer);
     timer_stop(&t->unclean.timer);
     timer_stop(&t->leaderless.timer);
@@ -372,8 +372,10 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
 {
     struct controller_tasks *t = heap_alloc(node->heap, sizeof(*t));
     const struct config *c = node->config;
-    const struct broker_liveness_ops liveness = {
-        .probe = on_probe, .fence = on_fence, .reconnect = on_reconnect, .arg = t};
+    const struct broker_liveness_ops liveness = {.probe = start_port_probe,
+                                                 .fence = submit_fence_request,
+                                                 .reconnect = force_broker_reconnect,
+                                                 .arg = t};
     const struct liveness_rules rules = {.grace_ms = config_int(c, C_broker_fence_grace_ms),
                                          .session_ms = config_int(c, C_broker_session_timeout_ms)};
     int64_t every_ms = config_int(c, C_leader_imbalance_check_interval_seconds) * 1000;

@@ -71,7 +71,7 @@ static enum err envelope_make(struct controller_call *forwarded)
     return err;
 }
 
-static enum err envelope_read(struct controller_call *forwarded)
+static enum err read_envelope_response(struct controller_call *forwarded)
 {
     struct control_call *call = forwarded->arg;
     const struct EnvelopeResponse *out = forwarded->out;
@@ -88,7 +88,7 @@ static enum err envelope_read(struct controller_call *forwarded)
 
 /* ---- the broker's own requests ---- */
 
-static enum err own_read(struct controller_call *forwarded)
+static enum err read_direct_response(struct controller_call *forwarded)
 {
     const struct control_call *call = forwarded->arg;
     const struct proto_api *api = proto_api(forwarded->api_key);
@@ -103,12 +103,13 @@ static enum err own_read(struct controller_call *forwarded)
 
 void forward_call(struct control_call *call)
 {
-    call->forwarded = (struct controller_call){.api_key = call->request ? API_Envelope : call->handler->key,
-                                               .in = call->sent ? call->sent : call->in,
-                                               .arena = call->arena,
-                                               .make = call->request ? envelope_make : NULL,
-                                               .read = call->request ? envelope_read : own_read,
-                                               .arg = call};
+    call->forwarded =
+        (struct controller_call){.api_key = call->request ? API_Envelope : call->handler->key,
+                                 .in = call->sent ? call->sent : call->in,
+                                 .arena = call->arena,
+                                 .make = call->request ? envelope_make : NULL,
+                                 .read = call->request ? read_envelope_response : read_direct_response,
+                                 .arg = call};
     /* A response to a client, such as that of DeleteAcls, may be far larger than its request. */
     if (call->handler->traits & FORWARDED)
         call->forwarded.response_more = (size_t)net_memory(call->node->net_shared).request_max;

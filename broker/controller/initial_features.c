@@ -6,7 +6,7 @@
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };
 
-static void image_end(struct image *i, struct free_list *g)
+static void free_image(struct image *i, struct free_list *g)
 {
     image_unref(i, g);
     free_list_drain(g);
@@ -42,10 +42,10 @@ enum err bootstrap_write(struct io *io, const char *dir, const struct initial_fe
     image_seal(image);
     bytes_init(&out, io_heap(io));
     snapshot_start(&w, io_heap(io), image, NULL);
-    while (snapshot_step(&w, SNAPSHOT_BATCH_MAX, &out))
+    while (snapshot_write_batch(&w, SNAPSHOT_BATCH_MAX, &out))
         ;
     snapshot_end(&w);
-    image_end(image, &g);
+    free_image(image, &g);
     err = whole_file_replace(io, dir, NAME, bytes_slice(&out));
     bytes_drop(&out);
     return err;
@@ -81,7 +81,7 @@ static enum err read_image(struct slice in, struct free_list *g, struct arena *a
 
     snapshot_read_start(&r, g);
     for (; in.len > 0 && !err; in = slice_of(in.p + used, in.len - used)) {
-        err = snapshot_read_step(&r, in, &used);
+        err = snapshot_read_batch(&r, in, &used);
         if (err)
             break;
     }
@@ -94,7 +94,7 @@ static enum err read_image(struct slice in, struct free_list *g, struct arena *a
                                           .elr = image_feature(image, FEATURE_ELR),
                                           .kraft = image_feature(image, FEATURE_KRAFT)};
     users_read(image, a, users);
-    image_end(image, g);
+    free_image(image, g);
     return err;
 }
 

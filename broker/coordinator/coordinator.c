@@ -290,8 +290,8 @@ static void apply_effects(struct coordinator *c, struct step_time now, struct li
     struct step_effects *fx = c->fx;
 
     if (fx->no_memory_for.p)
-        state_memory_refused(&node->state_memory, node->io, c->disk->loop, c->kind->memory,
-                             fx->no_memory_for);
+        state_memory_report_refusal(&node->state_memory, node->io, c->disk->loop, c->kind->memory,
+                                    fx->no_memory_for);
     if (fx->records.n > 0)
         c->kind->appended(c->core, fx, append_records(c, fx), now);
     send_responses(c);

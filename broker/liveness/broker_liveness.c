@@ -40,7 +40,7 @@ struct broker_liveness {
 };
 
 /* The index of a broker, or where it would be inserted. */
-static int index_of(const struct broker_liveness *w, int32_t id)
+static int broker_index(const struct broker_liveness *w, int32_t id)
 {
     int from = 0, to = w->brokers.n;
 
@@ -57,7 +57,7 @@ static int index_of(const struct broker_liveness *w, int32_t id)
 
 static struct known_broker *broker_find(const struct broker_liveness *w, int32_t id)
 {
-    int at = index_of(w, id);
+    int at = broker_index(w, id);
 
     return at < w->brokers.n && w->brokers.v[at].id == id ? &w->brokers.v[at] : NULL;
 }
@@ -87,7 +87,7 @@ static int early_connections_take(struct broker_liveness *w, int32_t id, int64_t
 }
 
 /* Adds `by`, which is 1 or -1, to the early connections of that broker epoch. */
-static void early_connections_count(struct broker_liveness *w, int32_t id, int64_t epoch, int by)
+static void early_connections_adjust(struct broker_liveness *w, int32_t id, int64_t epoch, int by)
 {
     for (int i = 0; i < w->early.n; i++) {
         struct early_connections *e = &w->early.v[i];
@@ -117,7 +117,7 @@ static void broker_reset(struct broker_liveness *w, struct known_broker *b, int3
 
 static struct known_broker *broker_find_or_add(struct broker_liveness *w, int32_t id, int64_t epoch)
 {
-    int at = index_of(w, id);
+    int at = broker_index(w, id);
 
     if (at < w->brokers.n && w->brokers.v[at].id == id) {
         if (w->brokers.v[at].epoch != epoch)
@@ -174,7 +174,7 @@ void broker_liveness_connected(struct broker_liveness *w, int32_t id, int64_t ep
     struct known_broker *b = broker_find(w, id);
 
     if (!b || b->epoch < epoch)
-        early_connections_count(w, id, epoch, 1);
+        early_connections_adjust(w, id, epoch, 1);
     if (!b || b->epoch != epoch)
         return;
     b->n_open++;
@@ -186,7 +186,7 @@ void broker_liveness_disconnected(struct broker_liveness *w, int32_t id, int64_t
     struct known_broker *b = broker_find_epoch(w, id, epoch);
 
     if (!b)
-        early_connections_count(w, id, epoch, -1);
+        early_connections_adjust(w, id, epoch, -1);
     else if (b->n_open > 0 && --b->n_open == 0)
         b->evidence.closed_ms = now_ms;
 }
@@ -300,7 +300,7 @@ void broker_liveness_before_registration(struct broker_liveness *w, struct broke
     r->connected = heard && b->n_open > 0;
     if (b && is_self(w, b))
         r->connected = true;
-    else if (b && broker_returns(in, r->request))
+    else if (b && broker_is_restarted(in, r->request))
         r->connected = blocks_registration(w, b, r->connected, now_ms);
     r->session = r->connected || (heard && !in->reg.fenced);
 }

@@ -53,7 +53,7 @@ struct voter_status {
     bool dead;
 };
 
-static void status_arrived(struct msg *msg)
+static void on_voter_status(struct msg *msg)
 {
     struct voter_status *t = container_of(msg, struct voter_status, msg);
     struct liveness_client *p = t->liveness;
@@ -63,7 +63,7 @@ static void status_arrived(struct msg *msg)
     heap_free(p->node->heap, t);
 }
 
-static void status_post(struct voter_connection *at, bool dead)
+static void post_voter_status(struct voter_connection *at, bool dead)
 {
     struct voter_status *t;
 
@@ -72,7 +72,7 @@ static void status_post(struct voter_connection *at, bool dead)
     at->dead = dead;
     t = heap_alloc(at->liveness->node->heap, sizeof(*t));
     *t = (struct voter_status){.liveness = at->liveness, .node = at->node, .dead = dead};
-    loop_post(at->liveness->control, &t->msg, status_arrived);
+    loop_post(at->liveness->control, &t->msg, on_voter_status);
 }
 
 /* ---- one connection ---- */
@@ -80,7 +80,7 @@ static void status_post(struct voter_connection *at, bool dead)
 static void heartbeat_done(struct node_call *call);
 
 /* Sends a heartbeat if the voter hasn't got the current epoch. */
-static void send_if_needed(struct voter_connection *at)
+static void send_heartbeat_if_needed(struct voter_connection *at)
 {
     const struct liveness_client *p = at->liveness;
 
@@ -103,7 +103,7 @@ static void send_if_needed(struct voter_connection *at)
 
 static void on_retry(struct timer *timer)
 {
-    send_if_needed(container_of(timer, struct voter_connection, backoff.timer));
+    send_heartbeat_if_needed(container_of(timer, struct voter_connection, backoff.timer));
 }
 
 /* Any response, even an error, means that the voter now counts this connection for this broker. */
@@ -117,19 +117,19 @@ static void heartbeat_done(struct node_call *call)
     if (call->err) {
         at->sent_epoch = -1;
         if (at->wanted && call->err == E_REFUSED)
-            status_post(at, true);
+            post_voter_status(at, true);
         backoff_wait(&at->backoff, at->liveness->net->loop);
         return;
     }
-    status_post(at, false);
+    post_voter_status(at, false);
     backoff_reset(&at->backoff);
     at->sent_epoch = at->in.broker_epoch;
-    send_if_needed(at);
+    send_heartbeat_if_needed(at);
 }
 
 /* ---- the voters ---- */
 
-static struct voter_connection *connection_of(struct liveness_client *p, int32_t node)
+static struct voter_connection *find_or_add_connection(struct liveness_client *p, int32_t node)
 {
     struct voter_connection *at;
 
@@ -149,10 +149,10 @@ static struct voter_connection *connection_of(struct liveness_client *p, int32_t
     return at;
 }
 
-static void connection_ended(void *arg, int32_t node)
+static void on_connection_ended(void *arg, int32_t node)
 {
     struct liveness_client *p = arg;
-    struct voter_connection *at = connection_of(p, node);
+    struct voter_connection *at = find_or_add_connection(p, node);
 
     at->sent_epoch = -1;
     if (!p->ending && !at->sending && !backoff_is_waiting(&at->backoff))
@@ -176,7 +176,7 @@ static bool is_voter(const struct voter_update *update, int32_t node)
     return false;
 }
 
-static void update_run(struct msg *msg)
+static void apply_voter_update(struct msg *msg)
 {
     struct voter_update *update = container_of(msg, struct voter_update, msg);
     struct liveness_client *p = update->liveness;
@@ -184,21 +184,21 @@ static void update_run(struct msg *msg)
     p->epoch_to_send = update->epoch;
     for (int i = 0; i < update->n; i++)
         if (update->voters[i] != p->node->id)
-            (void)connection_of(p, update->voters[i]);
+            (void)find_or_add_connection(p, update->voters[i]);
     for (int i = 0; i < p->n; i++) {
         struct voter_connection *at = p->connections[i];
 
         at->wanted = is_voter(update, at->node);
         if (!at->wanted) {
             channel_cancel(p->channel, at->node);
-            status_post(at, false);
+            post_voter_status(at, false);
         }
-        send_if_needed(at);
+        send_heartbeat_if_needed(at);
     }
     heap_free(p->node->heap, update);
 }
 
-static void update_post(struct liveness_client *p)
+static void post_voter_update(struct liveness_client *p)
 {
     struct voter_update *update;
 
@@ -209,7 +209,7 @@ static void update_post(struct liveness_client *p)
     update->epoch = p->epoch;
     update->n = p->n_voters;
     memcpy(update->voters, p->voters, sizeof(update->voters));
-    loop_post(p->net->loop, &update->msg, update_run);
+    loop_post(p->net->loop, &update->msg, apply_voter_update);
 }
 
 void liveness_client_open(struct liveness_client *p, struct net_loop *net)
@@ -220,12 +220,12 @@ void liveness_client_open(struct liveness_client *p, struct net_loop *net)
                                       .timeout_ms = CALL_MS,
                                       .ready = leader_apis_learn,
                                       .ready_arg = p->node->leader_apis,
-                                      .ended = connection_ended,
+                                      .ended = on_connection_ended,
                                       .ended_arg = p};
 
     p->net = net;
     p->channel = channel_new(&o, "broker-%d", p->node->id);
-    update_post(p);
+    post_voter_update(p);
 }
 
 void liveness_client_set_voters(struct liveness_client *p, const int32_t *nodes, int n)
@@ -233,13 +233,13 @@ void liveness_client_set_voters(struct liveness_client *p, const int32_t *nodes,
     ASSERT(n <= QUORUM_VOTERS_MAX);
     p->n_voters = n;
     memcpy(p->voters, nodes, (size_t)n * sizeof(*nodes));
-    update_post(p);
+    post_voter_update(p);
 }
 
 void liveness_client_set_epoch(struct liveness_client *p, int64_t epoch)
 {
     p->epoch = epoch;
-    update_post(p);
+    post_voter_update(p);
 }
 
 /* ---- start and stop ---- */
@@ -256,7 +256,7 @@ struct liveness_client *liveness_client_new(struct node *node, struct loop *cont
     return p;
 }
 
-static void stop_run(struct msg *msg)
+static void stop_on_net_loop(struct msg *msg)
 {
     struct liveness_client *p = container_of(msg, struct liveness_client, stop);
 
@@ -271,7 +271,7 @@ void liveness_client_stop(struct liveness_client *p, struct msg *call)
     ASSERT(!p->stopped);
     p->stopped = call;
     if (p->net)
-        loop_post(p->net->loop, &p->stop, stop_run);
+        loop_post(p->net->loop, &p->stop, stop_on_net_loop);
     else
         loop_return(call);
 }

@@ -109,7 +109,7 @@ static void control_fill(struct msg *msg)
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
     s->disks = n->disks;
     s->reader = n->reader;
-    s->quorum = control_quorum(n->control);
+    s->quorum = control_quorum_view(n->control);
     loop_return(&s->msg);
 }
 
@@ -266,7 +266,7 @@ static void reader_fill(struct msg *msg)
     struct config_list dirs = config_log_dirs(config);
 
     share_began(s);
-    for (int i = 0; i < dirs.n && config_serves(config); i++)
+    for (int i = 0; i < dirs.n && config_is_broker(config); i++)
         dir_add(s, dirs.v[i]);
     dir_add(s, config_metadata_dir(config));
     process_read(s->of->node->io, &s->process);
@@ -690,8 +690,8 @@ static struct collection *collection_new(struct collector *of)
     c->numbers = (struct numbers){.node_id = node->id,
                                   .cluster_id = node->cluster_id,
                                   .image = c->held ? c->held->image : NULL,
-                                  .serves = config_serves(node->config),
-                                  .controls = config_controls(node->config)};
+                                  .serves = config_is_broker(node->config),
+                                  .controls = config_is_controller(node->config)};
     s = share_new(c, control_loop(node->control), "control", -1);
     s->returned = loops_known;
     share_request(s, control_fill);

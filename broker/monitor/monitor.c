@@ -152,7 +152,7 @@ static const char *unready(const struct monitor *m)
     case NODE_SERVES:
         break;
     }
-    if (config_serves(m->node->config) && self && self->reg.fenced)
+    if (config_is_broker(m->node->config) && self && self->reg.fenced)
         return "This broker is fenced: the active controller gets no heartbeats from it.\n";
     return NULL;
 }
@@ -530,7 +530,7 @@ static void monitor_adopted(struct image_slot *slot, const struct published *old
 /* The slot counts as that of a DISK loop, so that responses to clients don't wait until the monitor has adopted an image. */
 void monitor_adopt(struct monitor *m)
 {
-    control_slot(m->node->control, &m->slot, m->loop, LOOP_DISK, monitor_adopted);
+    control_add_image_slot(m->node->control, &m->slot, m->loop, LOOP_DISK, monitor_adopted);
 }
 
 static void collectors_stopped(struct msg *call)

@@ -7,7 +7,7 @@ static const char *own_setting(const void *arg, const char *name)
 {
     const struct listener_settings *s = arg;
 
-    return config_of_listener(s->config, s->listener, name);
+    return config_listener_value(s->config, s->listener, name);
 }
 
 struct security_settings listener_settings(const struct listener_settings *s)
@@ -157,7 +157,7 @@ void listener_security_digest(struct io *io, const struct config *c, const char 
 
     bytes_init(&all, io_heap(io));
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && names[i]; i++) {
-        const char *value = config_of_listener(c, listener, names[i]);
+        const char *value = config_listener_value(c, listener, names[i]);
 
         bytes_printf(&all, "%s=%s\n", names[i], value ? value : "");
         if (value && *value && strstr(names[i], ".location"))

@@ -7,10 +7,10 @@ struct lookup_thread {
     struct loop *loop;
 };
 
-static void work_run(struct msg *msg);
+static void run_slow_work(struct msg *msg);
 static void work_done(struct msg *msg);
 
-static void work_failed(struct msg *msg)
+static void on_no_thread_for_work(struct msg *msg)
 {
     struct slow_work *w = container_of(msg, struct slow_work, msg);
 
@@ -44,12 +44,12 @@ static void work_begin(struct host_lookups *threads, struct slow_work *w)
 
     w->no_thread = !t;
     if (!t) {
-        loop_post(threads->net, &w->msg, work_failed);
+        loop_post(threads->net, &w->msg, on_no_thread_for_work);
         return;
     }
     threads->n++;
     w->thread = t;
-    loop_call(threads->net, t->loop, &w->msg, work_run, work_done);
+    loop_call(threads->net, t->loop, &w->msg, run_slow_work, work_done);
 }
 
 static void work_done(struct msg *msg)
@@ -68,7 +68,7 @@ static void work_done(struct msg *msg)
     w->done(w); /* may free w */
 }
 
-static void work_run(struct msg *msg)
+static void run_slow_work(struct msg *msg)
 {
     struct slow_work *w = container_of(msg, struct slow_work, msg);
 
@@ -100,7 +100,7 @@ static void lookup_done(struct slow_work *w)
     l->done(l);
 }
 
-static void lookup_run(struct slow_work *w)
+static void resolve_host(struct slow_work *w)
 {
     struct lookup *l = container_of(w, struct lookup, work);
 
@@ -110,7 +110,7 @@ static void lookup_run(struct slow_work *w)
 void host_lookup_start(struct host_lookups *lookups, struct lookup *l)
 {
     l->n = 0;
-    l->work = (struct slow_work){.run = lookup_run, .done = lookup_done};
+    l->work = (struct slow_work){.run = resolve_host, .done = lookup_done};
     slow_work_start(lookups, &l->work);
 }
 

@@ -34,7 +34,7 @@ void lost_brokers_remove(struct lost_brokers *l, int32_t id)
         atomic_store(&p->since, 0);
 }
 
-bool lost_brokers_any(struct lost_brokers *l, const struct image *image, int64_t now)
+bool lost_brokers_any_unfenced(struct lost_brokers *l, const struct image *image, int64_t now)
 {
     int64_t last = atomic_load(&l->last);
 

@@ -15,4 +15,4 @@ void lost_brokers_add(struct lost_brokers *l, int32_t id, int64_t now);
 /* Call it when the broker has shown that it is alive. */
 void lost_brokers_remove(struct lost_brokers *l, int32_t id);
 /* True if any broker has probably just died, so that the metadata will change soon. */
-bool lost_brokers_any(struct lost_brokers *l, const struct image *image, int64_t now);
+bool lost_brokers_any_unfenced(struct lost_brokers *l, const struct image *image, int64_t now);

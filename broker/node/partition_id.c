@@ -19,7 +19,7 @@ struct disk_loop *partition_loop(const struct node *node, struct slice topic, in
     return node->disks->v[((hash >> 8) + (uint32_t)index) % (uint32_t)node->disks->n];
 }
 
-enum err partition_led(const struct image_partition *ip, int32_t node_id)
+enum err partition_check_leader(const struct image_partition *ip, int32_t node_id)
 {
     if (ip->leader == node_id || (ip->leader < 0 && ids_has(partition_replicas(ip), node_id)))
         return E_OK;

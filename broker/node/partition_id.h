@@ -30,4 +30,4 @@ struct disk_loop *partition_loop(const struct node *node, struct slice topic, in
 
 /* Returns E_OK if the image names this node as the partition's leader, else E_NOT_LEADER_OR_FOLLOWER. A leaderless partition with a
  * replica here also gets E_OK: its DISK loop knows whether a failed directory is the reason. */
-enum err partition_led(const struct image_partition *ip, int32_t node_id);
+enum err partition_check_leader(const struct image_partition *ip, int32_t node_id);

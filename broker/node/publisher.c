@@ -78,12 +78,12 @@ static void copy_free(struct copy *c)
     heap_free(p->node->heap, c);
 }
 
-static void copy_back(struct msg *msg)
+static void on_copy_returned(struct msg *msg)
 {
     copy_free(container_of(msg, struct copy, back));
 }
 
-static void adopted_run(struct msg *msg)
+static void on_copy_adopted(struct msg *msg)
 {
     struct copy *c = container_of(msg, struct copy, adopted_msg);
 
@@ -96,13 +96,13 @@ static void adopted_run(struct msg *msg)
 
 static void copy_return(struct copy *c)
 {
-    loop_post_quietly(c->publisher->control, &c->back, copy_back);
+    loop_post_quietly(c->publisher->control, &c->back, on_copy_returned);
 }
 
 static void report_adopted(struct copy *c)
 {
     if (c->slot->kind == LOOP_NET)
-        loop_post(c->publisher->control, &c->adopted_msg, adopted_run);
+        loop_post(c->publisher->control, &c->adopted_msg, on_copy_adopted);
 }
 
 struct published *slot_hold(struct image_slot *s)
@@ -136,16 +136,16 @@ static void slot_adopt(struct msg *msg)
 
 /* ---- settings ---- */
 
-static void broker_config_changed(void *arg, const struct image_config *before,
-                                  const struct image_config *after)
+static void note_broker_config_change(void *arg, const struct image_config *before,
+                                      const struct image_config *after)
 {
     if ((before ? before : after)->type == CONFIG_BROKER)
         *(bool *)arg = true;
 }
 
 /* The settings of one broker, or of all (""). */
-static struct config_entry *entries_of(const struct image *image, struct slice resource, struct arena *a,
-                                       int *n)
+static struct config_entry *collect_broker_settings(const struct image *image, struct slice resource,
+                                                    struct arena *a, int *n)
 {
     struct image_configs walk = image_configs_of(image, CONFIG_BROKER, resource);
     const struct image_config *c;
@@ -169,17 +169,17 @@ static void config_renew(struct publisher *p, const struct image *image)
 
     snprintf(id, sizeof(id), "%d", p->node->id);
     arena_init(&a, p->node->heap, SIZE_MAX);
-    cluster = entries_of(image, SLICE(""), &a, &n_cluster);
-    broker = entries_of(image, SLICE(id), &a, &n_broker);
+    cluster = collect_broker_settings(image, SLICE(""), &a, &n_cluster);
+    broker = collect_broker_settings(image, SLICE(id), &a, &n_broker);
     config_unref(p, p->config);
     p->config = heap_alloc(p->node->heap, sizeof(*p->config));
     p->config->refs = 1;
     if (n_cluster + n_broker > 0)
-        p->config->config = config_with(p->base, cluster, n_cluster, broker, n_broker);
+        p->config->config = config_with_dynamic(p->base, cluster, n_cluster, broker, n_broker);
     arena_drop(&a);
 }
 
-static void slot_put(struct publisher *p, struct image_slot *slot, struct image *image)
+static void publish_to_slot(struct publisher *p, struct image_slot *slot, struct image *image)
 {
     struct copy *c = heap_alloc(p->node->heap, sizeof(*c));
     struct published *stale;
@@ -198,7 +198,7 @@ static void slot_put(struct publisher *p, struct image_slot *slot, struct image 
         loop_post_quietly(slot->loop, &slot->adopt, slot_adopt);
 }
 
-static void wake_from(struct publisher *p, int first)
+static void wake_loops_from(struct publisher *p, int first)
 {
     for (int i = first; i < p->slots.n; i++)
         if (atomic_load_explicit(&p->slots.v[i]->newest, memory_order_relaxed))
@@ -210,10 +210,10 @@ static void wake_all(struct timer *timer)
     struct publisher *p = container_of(timer, struct publisher, wake);
 
     p->woken = loop_now(p->control);
-    wake_from(p, 0);
+    wake_loops_from(p, 0);
 }
 
-static void wake_in_time(struct publisher *p)
+static void wake_loops_rate_limited(struct publisher *p)
 {
     int64_t due = p->woken + (int64_t)WAKE_MS * NS_PER_MS;
 
@@ -226,11 +226,12 @@ static void wake_in_time(struct publisher *p)
 
 void publisher_wake_now(struct publisher *p)
 {
-    wake_from(p, p->n_disk);
+    wake_loops_from(p, p->n_disk);
 }
 
-void publisher_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
-                    void (*adopted)(struct image_slot *, const struct published *, const struct published *))
+void publisher_add_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
+                        void (*adopted)(struct image_slot *, const struct published *,
+                                        const struct published *))
 {
     int at = kind == LOOP_DISK ? p->n_disk++ : p->slots.n;
 
@@ -241,7 +242,7 @@ void publisher_slot(struct publisher *p, struct image_slot *slot, struct loop *l
     slot->adopted_offset = -1;
     slot->adopted = adopted;
     if (p->last) {
-        slot_put(p, slot, p->last);
+        publish_to_slot(p, slot, p->last);
         loop_wake(loop);
     }
 }
@@ -271,7 +272,7 @@ void publisher_load_config(struct publisher *p, const struct image *image)
 bool publisher_publish(struct publisher *p, struct image *image)
 {
     bool changed = p->last == NULL;
-    struct image_diff ops = {.config = broker_config_changed, .arg = &changed};
+    struct image_diff ops = {.config = note_broker_config_change, .arg = &changed};
 
     if (image == p->last)
         return false;
@@ -280,8 +281,8 @@ bool publisher_publish(struct publisher *p, struct image *image)
     if (changed)
         config_renew(p, image);
     for (int i = 0; i < p->slots.n; i++)
-        slot_put(p, p->slots.v[i], image);
-    wake_in_time(p);
+        publish_to_slot(p, p->slots.v[i], image);
+    wake_loops_rate_limited(p);
     image_ref(image);
     if (p->last)
         image_unref(p->last, p->free_list);

@@ -10,8 +10,9 @@ struct publisher *publisher_new(struct node *node, struct loop *control, struct 
                                 const struct config *base);
 /* Registers a loop's slot. It gets the newest image at once if there is one. DISK loops get each image before
  * NET loops. */
-void publisher_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
-                    void (*adopted)(struct image_slot *, const struct published *, const struct published *));
+void publisher_add_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
+                        void (*adopted)(struct image_slot *, const struct published *,
+                                        const struct published *));
 /* Wakes the NET loops at once instead of within WAKE_MS (publisher.c), because a response waits for them. */
 void publisher_wake_now(struct publisher *p);
 /* The lowest offset that any NET loop has adopted. */

@@ -17,8 +17,8 @@ size_t state_memory_max(struct io *io, enum state_kind kind)
     return (size_t)(io_memory_max(io) / kinds[kind].divisor);
 }
 
-void state_memory_refused(struct state_memory *m, struct io *io, struct loop *loop, enum state_kind kind,
-                          struct slice id)
+void state_memory_report_refusal(struct state_memory *m, struct io *io, struct loop *loop,
+                                 enum state_kind kind, struct slice id)
 {
     m->refused_at[kind] = loop_now(loop);
     if (loop_now(loop) < m->quiet_until_ns[kind]) {

@@ -16,5 +16,5 @@ struct state_memory {
 
 size_t state_memory_max(struct io *io, enum state_kind kind);
 /* Counts a request that was refused, and logs at most one a minute for each kind. id: its group or transactional id; null: none. */
-void state_memory_refused(struct state_memory *m, struct io *io, struct loop *loop, enum state_kind kind,
-                          struct slice id);
+void state_memory_report_refusal(struct state_memory *m, struct io *io, struct loop *loop,
+                                 enum state_kind kind, struct slice id);

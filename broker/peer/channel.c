@@ -60,9 +60,9 @@ static enum err route_find(struct channel *ch, struct target to, struct client_r
             return E_INVALID_REQUEST;
         if (to.node < 0)
             *out = client_address(host, port);
-    } else if (client_reaches(ch->client, to.node)) {
+    } else if (client_has_connection(ch->client, to.node)) {
         return E_OK;
-    } else if (!dial_find(ch->o.net, ch->o.to, to.node, &host, &port)) {
+    } else if (!dial_find_address(ch->o.net, ch->o.to, to.node, &host, &port)) {
         return E_BROKER_NOT_AVAILABLE;
     }
     client_set_address(ch->client, to.node, host, port);
@@ -76,7 +76,7 @@ static void call_deliver(struct msg *msg)
     call->done(call);
 }
 
-static void call_ended(struct client_call *sent)
+static void on_client_call_done(struct client_call *sent)
 {
     struct node_call *call = container_of(sent, struct node_call, client_call);
     struct channel *ch = call->channel;
@@ -117,7 +117,7 @@ static void call_send(struct msg *msg)
     sent->timeout_ns = call->timeout_ms * NS_PER_MS;
     sent->response_more = call->response_more;
     sent->records_max = call->records_max;
-    sent->done = call_ended;
+    sent->done = on_client_call_done;
     ch->n_calls++;
     client_send_portions(ch->client, sent);
 }
@@ -128,7 +128,7 @@ struct cancel {
     int32_t node;
 };
 
-static void cancel_run(struct msg *msg)
+static void disconnect_node(struct msg *msg)
 {
     struct cancel *c = container_of(msg, struct cancel, msg);
 
@@ -137,17 +137,17 @@ static void cancel_run(struct msg *msg)
     heap_free(c->channel->heap, c);
 }
 
-static void client_closed(void *arg)
+static void on_client_closed(void *arg)
 {
     loop_return(arg);
 }
 
-static void stop_run(struct msg *call)
+static void stop_on_net_loop(struct msg *call)
 {
     struct channel *ch = container_of(call, struct channel, stop);
 
     if (ch->client)
-        client_close(ch->client, client_closed, call);
+        client_close(ch->client, on_client_closed, call);
     else
         loop_return(call);
 }
@@ -157,9 +157,9 @@ const struct ApiVersionsResponse *node_call_versions(const struct node_call *cal
     return client_call_versions(&call->client_call);
 }
 
-const char *node_call_why(const struct node_call *call)
+const char *node_call_error_text(const struct node_call *call)
 {
-    return client_why(call->channel->client);
+    return client_error_text(call->channel->client);
 }
 
 /* ---- on the home loop ---- */
@@ -194,7 +194,7 @@ void channel_cancel(struct channel *ch, int32_t node)
 
     ASSERT(!ch->stopped);
     *c = (struct cancel){.channel = ch, .node = node};
-    loop_post(ch->o.net->loop, &c->msg, cancel_run);
+    loop_post(ch->o.net->loop, &c->msg, disconnect_node);
 }
 
 /* Runs after the last `done`, because the NET loop has returned all calls before this one. */
@@ -215,5 +215,5 @@ void channel_stop(struct channel *ch, struct msg *call)
     }
     ASSERT(!ch->stopped);
     ch->stopped = call;
-    loop_call(ch->o.home, ch->o.net->loop, &ch->stop, stop_run, channel_free);
+    loop_call(ch->o.home, ch->o.net->loop, &ch->stop, stop_on_net_loop, channel_free);
 }

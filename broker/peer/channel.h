@@ -94,5 +94,6 @@ void channel_stop(struct channel *ch, struct msg *call);
 
 /* These two are for inspect(), or for done() if `home` is the NET loop. Their results are lent for that callback. */
 const struct ApiVersionsResponse *node_call_versions(
-    const struct node_call *call);                       /* if a response came from another node */
-const char *node_call_why(const struct node_call *call); /* after E_TLS or an error of SASL: the reason */
+    const struct node_call *call); /* if a response came from another node */
+const char *node_call_error_text(
+    const struct node_call *call); /* after E_TLS or an error of SASL: the reason */

@@ -68,7 +68,7 @@ static void on_timer(struct timer *timer)
 
 /* ---- Metadata ---- */
 
-static struct peer *peer_of(struct client *c, int32_t node)
+static struct peer *find_peer_by_node(struct client *c, int32_t node)
 {
     list_each (it, &c->peers) {
         struct peer *p = container_of(it, struct peer, link);
@@ -81,7 +81,7 @@ static struct peer *peer_of(struct client *c, int32_t node)
 
 void client_set_address(struct client *c, int32_t node, struct slice host, uint16_t port)
 {
-    struct peer *p = peer_of(c, node);
+    struct peer *p = find_peer_by_node(c, node);
 
     if (node < 0)
         return;
@@ -89,12 +89,12 @@ void client_set_address(struct client *c, int32_t node, struct slice host, uint1
         p = peer_new(c, node);
         peer_host_add(p, host, port);
     } else if (p->state == PEER_IDLE) {
-        peer_moved(p, host, port);
+        peer_set_address(p, host, port);
     }
 }
 
 /* Connections by address have no node id. An idle one is reused for another address, so that they don't pile up. */
-static struct peer *peer_at(struct client *c, struct slice host, uint16_t port)
+static struct peer *get_peer_for_address(struct client *c, struct slice host, uint16_t port)
 {
     struct peer *idle = NULL;
 
@@ -109,7 +109,7 @@ static struct peer *peer_at(struct client *c, struct slice host, uint16_t port)
             idle = p;
     }
     if (idle) {
-        peer_moved(idle, host, port);
+        peer_set_address(idle, host, port);
         return idle;
     }
     idle = peer_new(c, -1);
@@ -122,9 +122,9 @@ static bool is_local(const struct client *c, int32_t node)
     return c->o.local && node == c->o.local->node->id;
 }
 
-bool client_reaches(struct client *c, int32_t node)
+bool client_has_connection(struct client *c, int32_t node)
 {
-    const struct peer *p = peer_of(c, node);
+    const struct peer *p = find_peer_by_node(c, node);
 
     return is_local(c, node) || (p && p->state != PEER_IDLE);
 }
@@ -138,7 +138,7 @@ static void peer_cancel(struct peer *p)
 
 void client_disconnect(struct client *c, int32_t node)
 {
-    struct peer *p = peer_of(c, node);
+    struct peer *p = find_peer_by_node(c, node);
 
     while (is_local(c, node) && !list_empty(&c->local_calls))
         call_end(list_first(&c->local_calls, struct client_call, link), E_CANCELED);
@@ -199,14 +199,14 @@ void client_forget_leaders(struct client *c)
 /* ---- Routing ---- */
 
 /* Finds the node for a call. E_LEADER_NOT_AVAILABLE: there may be one soon. */
-static enum err route(struct client *c, const struct client_call *call, struct peer **out)
+static enum err find_target_peer(struct client *c, const struct client_call *call, struct peer **out)
 {
     const struct client_route *r = &call->route;
     int32_t node = r->node;
 
     *out = container_of(c->peers.next, struct peer, link);
     if (r->target == CLIENT_ADDRESS)
-        *out = peer_at(c, r->host, r->port);
+        *out = get_peer_for_address(c, r->host, r->port);
     if (r->target == CLIENT_ANY || r->target == CLIENT_ADDRESS)
         return E_OK;
     if (r->target == CLIENT_CONTROLLER)
@@ -222,7 +222,7 @@ static enum err route(struct client *c, const struct client_call *call, struct p
         if (node < 0)
             return E_LEADER_NOT_AVAILABLE;
     }
-    *out = node < 0 ? NULL : peer_of(c, node);
+    *out = node < 0 ? NULL : find_peer_by_node(c, node);
     return *out ? E_OK : E_BROKER_NOT_AVAILABLE;
 }
 
@@ -235,7 +235,7 @@ static void call_route(struct client *c, struct client_call *call)
         local_send(c, call);
         return;
     }
-    err = route(c, call, &p);
+    err = find_target_peer(c, call, &p);
     if (!err) {
         peer_add_call(p, call);
     } else if (call->has_metadata && err != E_LEADER_NOT_AVAILABLE) {
@@ -344,14 +344,14 @@ void client_call_init(struct client_call *call, int16_t api_key, struct client_r
                                  .arena = arena};
 }
 
-static void client_work(struct msg *msg);
+static void route_new_calls_or_close(struct msg *msg);
 
-static void work_post(struct client *c)
+static void schedule_client_work(struct client *c)
 {
     if (c->work_posted)
         return;
     c->work_posted = true;
-    loop_post(c->o.net, &c->work, client_work);
+    loop_post(c->o.net, &c->work, route_new_calls_or_close);
 }
 
 void client_send(struct client *c, struct client_call *call)
@@ -364,11 +364,11 @@ void client_send(struct client *c, struct client_call *call)
     list_add(&c->fresh, &call->link);
     list_add(&c->all, &call->all);
     timer_set_no_later(c, call->deadline);
-    work_post(c);
+    schedule_client_work(c);
 }
 
 /* Ends the calls that can end now. True if none is left. */
-static bool client_ended(struct client *c)
+static bool cancel_remaining_calls(struct client *c)
 {
     bool idle = true;
     struct list sent;
@@ -414,14 +414,14 @@ static void client_free(struct client *c)
     closed(arg);
 }
 
-static void client_work(struct msg *msg)
+static void route_new_calls_or_close(struct msg *msg)
 {
     struct client *c = container_of(msg, struct client, work);
     struct list fresh;
 
     c->work_posted = false;
     if (c->closing) {
-        if (client_ended(c) && !c->work_posted)
+        if (cancel_remaining_calls(c) && !c->work_posted)
             client_free(c);
         return;
     }
@@ -433,10 +433,10 @@ static void client_work(struct msg *msg)
         metadata_send(c);
 }
 
-void client_peer_idle(struct client *c)
+void client_on_peer_idle(struct client *c)
 {
     if (c->closing)
-        work_post(c);
+        schedule_client_work(c);
 }
 
 void client_close(struct client *c, void (*closed)(void *arg), void *arg)
@@ -445,7 +445,7 @@ void client_close(struct client *c, void (*closed)(void *arg), void *arg)
     c->closing = true;
     c->closed = closed;
     c->closed_arg = arg;
-    work_post(c);
+    schedule_client_work(c);
 }
 
 /* ---- For error messages ---- */
@@ -455,7 +455,7 @@ const char *client_bootstrap(const struct client *c)
     return c->bootstrap_text;
 }
 
-const char *client_why(const struct client *c)
+const char *client_error_text(const struct client *c)
 {
     return c->why;
 }

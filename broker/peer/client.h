@@ -9,7 +9,7 @@
  *         The frame may also have the call's `records_max`.
  * Order:  calls to one node leave in the order given. `done` runs once for each, never inside client_send().
  * Errors: call->err is E_OK if a response came, whatever it says. Else E_REFUSED, E_RESET, E_EOF or E_TIMEOUT;
- *         E_TLS, or an error of SASL (client_why() has the reason); E_NOENT (no such host); E_UNSUPPORTED_VERSION (no
+ *         E_TLS, or an error of SASL (client_error_text() has the reason); E_NOENT (no such host); E_UNSUPPORTED_VERSION (no
  *         common version, or none that can express the request); E_UNKNOWN_TOPIC_OR_PARTITION or
  *         E_BROKER_NOT_AVAILABLE (no such target); E_CANCELED (client_close()); E_MESSAGE_TOO_LARGE (the
  *         response exceeds its limit; it is dropped, and the connection goes on). */
@@ -140,7 +140,7 @@ void client_set_address(struct client *c, int32_t node, struct slice host, uint1
 void client_disconnect(struct client *c, int32_t node);
 void client_disconnect_all(struct client *c);
 /* True if a call to that node needs no address: a connection is open or being opened, or it is this node. */
-bool client_reaches(struct client *c, int32_t node);
+bool client_has_connection(struct client *c, int32_t node);
 /* Parses host:port or [v6]:port. `host` points into the text. */
 bool client_parse_address(struct slice text, struct slice *host, uint16_t *port);
 /* Returns the API versions that the node supports. Call it only in `done`, after a response on a connection; the result is lent for that
@@ -152,4 +152,4 @@ void client_forget_leaders(struct client *c);
 
 const char *client_bootstrap(const struct client *c); /* for messages */
 /* After E_TLS or an error of SASL: the reason why the last connection failed, for an error message. */
-const char *client_why(const struct client *c);
+const char *client_error_text(const struct client *c);

@@ -11,7 +11,7 @@ static void peer_start(struct peer *p);
 /* ---- Sending ---- */
 
 /* A call ends when its response has arrived and the socket has released the request. */
-static void call_sent(struct out *out, enum err err)
+static void on_request_sent(struct out *out, enum err err)
 {
     struct client_call *call = container_of(out, struct client_call, sent);
 
@@ -30,7 +30,7 @@ static void call_finish(struct client_call *call, enum err err)
         call_end(call, err);
 }
 
-static enum err call_version(const struct peer *p, struct client_call *call)
+static enum err choose_call_version(const struct peer *p, struct client_call *call)
 {
     for (int i = 0; i < p->versions->api_keys.n; i++) {
         const struct ApiVersionsResponse_ApiVersion *v = &p->versions->api_keys.v[i];
@@ -46,7 +46,7 @@ static enum err call_version(const struct peer *p, struct client_call *call)
 
 void peer_transmit(struct peer *p, struct client_call *call)
 {
-    enum err err = call == &p->versions_call ? E_OK : call_version(p, call);
+    enum err err = call == &p->versions_call ? E_OK : choose_call_version(p, call);
 
     list_remove(&call->link);
     bytes_init(&call->frame, p->client->heap);
@@ -61,7 +61,7 @@ void peer_transmit(struct peer *p, struct client_call *call)
     list_add(&p->pending, &call->link);
     call->stage = CALL_SENT;
     call->part = (struct part){.mem = bytes_slice(&call->frame), .len = call->frame.len};
-    call->sent = (struct out){.v = &call->part, .n = 1, .done = call_sent};
+    call->sent = (struct out){.v = &call->part, .n = 1, .done = on_request_sent};
     call->sending = true;
     stream_send(&p->stream, &call->sent);
 }
@@ -80,7 +80,7 @@ void peer_add_call(struct peer *p, struct client_call *call)
         peer_start(p);
 }
 
-static void peer_fail_list(struct list *calls, enum err why)
+static void fail_calls(struct list *calls, enum err why)
 {
     struct list ended;
 
@@ -137,10 +137,10 @@ static void versions_done(struct client_call *call)
     if (client_security_login(p->client->o.security))
         peer_login(p);
     else
-        peer_ready(p);
+        peer_set_ready(p);
 }
 
-void peer_ready(struct peer *p)
+void peer_set_ready(struct peer *p)
 {
     p->state = PEER_READY;
     if (!p->was_ready && p->client->o.ready)
@@ -153,14 +153,14 @@ void peer_ready(struct peer *p)
 /* ---- Receiving ---- */
 
 /* True for ApiVersions and SASL calls, which are sent before the server is trusted. */
-static bool is_setup(const struct peer *p, const struct client_call *call)
+static bool is_setup_call(const struct peer *p, const struct client_call *call)
 {
     return call == &p->versions_call || call == &p->login_call;
 }
 
 size_t call_response_max(const struct client_call *call, size_t request_bytes)
 {
-    bool trusted = !call->peer || !is_setup(call->peer, call);
+    bool trusted = !call->peer || !is_setup_call(call->peer, call);
 
     return RESPONSE_USUAL_MAX + RESPONSE_PER_REQUEST_BYTE * request_bytes +
            (trusted ? call->response_more + call->client->o.response_more : 0);
@@ -201,14 +201,14 @@ static enum err frame_decode(struct peer *p, struct client_call *call)
                          call->out);
 }
 
-static void frame_done(struct peer *p)
+static void on_frame_complete(struct peer *p)
 {
     struct client_call *call = container_of(p->pending.next, struct client_call, link);
     enum err err = frame_decode(p, call);
 
     p->frame = SLICE_NULL;
     p->got = 0;
-    if (err && (err != E_MESSAGE_TOO_LARGE || is_setup(p, call))) {
+    if (err && (err != E_MESSAGE_TOO_LARGE || is_setup_call(p, call))) {
         call->out = NULL;
         peer_fail(p, E_MALFORMED);
         return;
@@ -223,7 +223,7 @@ static void frame_begin(struct peer *p)
     uint32_t size = get_be32(p->head);
     bool fits = call && size <= call_response_max(call, call->frame.len) + call->records_max;
 
-    if (!call || size < 4 || size > INT32_MAX || (!fits && is_setup(p, call))) {
+    if (!call || size < 4 || size > INT32_MAX || (!fits && is_setup_call(p, call))) {
         peer_fail(p, E_MALFORMED);
     } else if (fits) {
         p->frame = slice_of(arena_alloc(call->arena, size), size);
@@ -235,7 +235,7 @@ static void frame_begin(struct peer *p)
     }
 }
 
-static size_t peer_fill(uint8_t *to, size_t want, struct slice in)
+static size_t copy_received_bytes(uint8_t *to, size_t want, struct slice in)
 {
     size_t n = in.len < want ? in.len : want;
 
@@ -249,7 +249,7 @@ static bool peer_is_open(const struct peer *p)
     return p->state == PEER_VERSIONS || p->state == PEER_LOGIN || p->state == PEER_READY;
 }
 
-static struct slice peer_buffer(struct sock *s)
+static struct slice get_receive_buffer(struct sock *s)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
 
@@ -260,10 +260,10 @@ static struct slice peer_buffer(struct sock *s)
     return slice_of(p->client->scratch, sizeof(p->client->scratch));
 }
 
-static void peer_received(struct sock *s, size_t len)
+static void on_bytes_received(struct sock *s, size_t len)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
-    struct slice in = slice_of(peer_buffer(s).p, len);
+    struct slice in = slice_of(get_receive_buffer(s).p, len);
 
     while (in.len && peer_is_open(p)) {
         size_t n;
@@ -272,23 +272,23 @@ static void peer_received(struct sock *s, size_t len)
             n = in.len < p->skip ? in.len : p->skip;
             p->skip -= n;
         } else if (p->frame.p) {
-            n = peer_fill(p->frame.p + p->read, p->frame.len - p->read, in);
+            n = copy_received_bytes(p->frame.p + p->read, p->frame.len - p->read, in);
             p->read += n;
         } else {
-            n = peer_fill(p->head + p->got, sizeof(p->head) - p->got, in);
+            n = copy_received_bytes(p->head + p->got, sizeof(p->head) - p->got, in);
             p->got += (uint8_t)n;
             if (p->got == sizeof(p->head))
                 frame_begin(p);
         }
         in = slice_of(in.p + n, in.len - n);
         if (p->frame.p && p->read == p->frame.len)
-            frame_done(p);
+            on_frame_complete(p);
     }
 }
 
 /* ---- Start and end ---- */
 
-static void peer_open(struct sock *s)
+static void on_socket_open(struct sock *s)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
 
@@ -307,10 +307,12 @@ static void on_setup_timeout(struct timer *timer)
     peer_fail(p, E_TIMEOUT);
 }
 
-static void peer_closed(struct sock *s, enum err why);
+static void on_socket_closed(struct sock *s, enum err why);
 
-static const struct sock_ops peer_ops = {
-    .open = peer_open, .get_buffer = peer_buffer, .received = peer_received, .closed = peer_closed};
+static const struct sock_ops peer_ops = {.open = on_socket_open,
+                                         .get_buffer = get_receive_buffer,
+                                         .received = on_bytes_received,
+                                         .closed = on_socket_closed};
 
 static void peer_dial(struct peer *p)
 {
@@ -341,7 +343,7 @@ static void peer_lookup(struct peer *p)
 }
 
 /* Tries the next address, looks up the next host, or gives up. */
-static void peer_next(struct peer *p, enum err why)
+static void try_next_address(struct peer *p, enum err why)
 {
     struct client *c = p->client;
 
@@ -363,9 +365,9 @@ static void peer_next(struct peer *p, enum err why)
         return;
     } else {
         p->state = PEER_IDLE;
-        peer_fail_list(&p->waiting, why);
+        fail_calls(&p->waiting, why);
     }
-    client_peer_idle(c);
+    client_on_peer_idle(c);
 }
 
 void peer_end(struct peer *p)
@@ -374,16 +376,16 @@ void peer_end(struct peer *p)
     bool was_ready = p->was_ready;
     enum err why = p->why;
 
-    peer_fail_list(&p->pending, why);
+    fail_calls(&p->pending, why);
     if (was_ready) /* calls that arrived while it was closing need a new connection */
         p->host = p->addr = p->n_addrs = 0;
     arena_reset(&p->arena);
-    peer_next(p, why);
+    try_next_address(p, why);
     if (was_ready && !c->closing && c->o.ended)
         c->o.ended(c->o.ended_arg, p->node);
 }
 
-static void peer_closed(struct sock *s, enum err why)
+static void on_socket_closed(struct sock *s, enum err why)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
     struct client *c = p->client;
@@ -415,13 +417,13 @@ static void lookup_done(struct lookup *l)
     p->host++;
     p->addr = 0;
     p->n_addrs = l->n;
-    peer_next(p, l->err ? l->err : E_NOENT);
+    try_next_address(p, l->err ? l->err : E_NOENT);
 }
 
 static void peer_start(struct peer *p)
 {
     p->host = p->addr = p->n_addrs = 0;
-    peer_next(p, E_BROKER_NOT_AVAILABLE);
+    try_next_address(p, E_BROKER_NOT_AVAILABLE);
 }
 
 struct peer *peer_new(struct client *c, int32_t node)
@@ -455,7 +457,7 @@ static void hosts_drop(struct peer *p)
     vector_drop(h, &p->hosts);
 }
 
-void peer_moved(struct peer *p, struct slice host, uint16_t port)
+void peer_set_address(struct peer *p, struct slice host, uint16_t port)
 {
     ASSERT(p->state == PEER_IDLE && p->hosts.n == 1);
     if (p->hosts.v[0].port == port && slice_eq(SLICE(p->hosts.v[0].name), host))

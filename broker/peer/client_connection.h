@@ -85,27 +85,28 @@ struct client {
     void (*closed)(void *arg);
     void *closed_arg;
     struct stream_buffers tls_buffers;
-    char why[256]; /* client_why() */
+    char why[256]; /* client_error_text() */
     uint8_t scratch[CLIENT_SCRATCH];
 };
 
 struct peer *peer_new(struct client *c, int32_t node);
 void peer_host_add(struct peer *p, struct slice host, uint16_t port);
 /* Sets a new address; the connection must be idle. */
-void peer_moved(struct peer *p, struct slice host, uint16_t port);
+void peer_set_address(struct peer *p, struct slice host, uint16_t port);
 void peer_add_call(struct peer *p, struct client_call *call); /* sends it now or once it is connected */
 void peer_fail(struct peer *p, enum err why);                 /* ends the connection and its calls */
 void peer_transmit(struct peer *p, struct client_call *call);
-void peer_login(struct peer *p); /* ends in peer_ready() or peer_fail() */
+void peer_login(struct peer *p); /* ends in peer_set_ready() or peer_fail() */
 /* Returns false if a login step still runs on another thread. peer_end() is called when that step ends. */
 bool peer_login_stop(struct peer *p);
-void peer_end(struct peer *p);   /* the connection has closed: tries the next address, or ends its calls */
-void peer_ready(struct peer *p); /* the connection can carry calls, after a first or a repeated login */
-void peer_free(struct peer *p);  /* it must be idle */
+void peer_end(struct peer *p); /* the connection has closed: tries the next address, or ends its calls */
+void peer_set_ready(struct peer *p); /* the connection can carry calls, after a first or a repeated login */
+void peer_free(struct peer *p);      /* it must be idle */
 
 void local_send(struct client *c, struct client_call *call); /* to this node itself */
 void local_abandon(struct client_call *call);                /* the call ends; a later response is dropped */
 
 size_t call_response_max(const struct client_call *call, size_t request_bytes);
 void call_end(struct client_call *call, enum err err);
-void client_peer_idle(struct client *c); /* A connection has ended; client_close() may be waiting for it. */
+void client_on_peer_idle(
+    struct client *c); /* A connection has ended; client_close() may be waiting for it. */

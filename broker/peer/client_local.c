@@ -23,7 +23,7 @@ static enum err response_decode(struct client_call *call, const struct local_req
                          call->out);
 }
 
-static void local_returned(struct msg *msg)
+static void on_local_response(struct msg *msg)
 {
     struct local_call *l = container_of(msg, struct local_call, request.call);
 
@@ -51,9 +51,9 @@ void local_send(struct client *c, struct client_call *call)
     bytes_init(&r->response, c->heap);
     r->err = proto_request_frame(call->api, call->version, 0, SLICE(c->client_id), call->in, &r->frame, NULL);
     if (r->err)
-        local_returned(&r->call);
+        on_local_response(&r->call);
     else
-        loop_call(c->o.net, r->net->loop, &r->call, request_run_local, local_returned);
+        loop_call(c->o.net, r->net->loop, &r->call, request_run_local, on_local_response);
 }
 
 void local_abandon(struct client_call *call)

@@ -3,9 +3,9 @@
 #include "broker/peer/client_connection.h"
 #include <stdio.h>
 
-static void login_start(struct peer *p, struct slice token);
+static void process_server_token(struct peer *p, struct slice token);
 
-static void login_refused(struct peer *p, enum err err, struct slice message)
+static void fail_login(struct peer *p, enum err err, struct slice message)
 {
     struct client *c = p->client;
 
@@ -17,7 +17,8 @@ static void login_refused(struct peer *p, enum err err, struct slice message)
 }
 
 /* Sends one request of the login. `in` is from login_arena. */
-static void login_call(struct peer *p, int16_t key, const void *in, void (*done)(struct client_call *call))
+static void send_login_request(struct peer *p, int16_t key, const void *in,
+                               void (*done)(struct client_call *call))
 {
     struct client_call *call = &p->login_call;
 
@@ -40,17 +41,17 @@ static void authenticate_done(struct client_call *call)
     if (p->state != PEER_LOGIN)
         return;
     if (call->err || out->error_code) {
-        login_refused(p, call->err ? call->err : err_of_wire(out->error_code),
-                      call->err ? SLICE_NULL : out->error_message);
+        fail_login(p, call->err ? call->err : err_of_wire(out->error_code),
+                   call->err ? SLICE_NULL : out->error_message);
         return;
     }
     ms = out->session_lifetime_ms < SASL_SESSION_MS_MAX ? out->session_lifetime_ms : SASL_SESSION_MS_MAX;
     p->login_again = ms > 0 ? loop_now(p->client->o.net) + ms * (NS_PER_MS * 4 / 5) : 0;
-    login_start(p, out->auth_bytes);
+    process_server_token(p, out->auth_bytes);
 }
 
 /* token: the server's last one; null in the first step. */
-static void login_step(struct peer *p, struct slice token)
+static void send_next_sasl_token(struct peer *p, struct slice token)
 {
     struct SaslAuthenticateRequest *in;
     uint8_t random[SCRAM_NONCE];
@@ -64,18 +65,18 @@ static void login_step(struct peer *p, struct slice token)
         struct gssapi_result result;
 
         gssapi_result(p->login.gssapi, &result);
-        login_refused(p, E_SASL_AUTHENTICATION_FAILED, result.why ? SLICE(result.why) : SLICE_NULL);
+        fail_login(p, E_SASL_AUTHENTICATION_FAILED, result.why ? SLICE(result.why) : SLICE_NULL);
     } else if (err) {
-        login_refused(p, err, SLICE("the server couldn't prove that it knows this user"));
+        fail_login(p, err, SLICE("the server couldn't prove that it knows this user"));
     } else if (done) {
         arena_reset(&p->login_arena);
         gssapi_drop(p->login.gssapi);
         p->login.gssapi = NULL;
-        peer_ready(p);
+        peer_set_ready(p);
     } else {
         in = proto_new(&SaslAuthenticateRequest_type, &p->login_arena, 1);
         in->auth_bytes = next;
-        login_call(p, API_SaslAuthenticate, in, authenticate_done);
+        send_login_request(p, API_SaslAuthenticate, in, authenticate_done);
     }
 }
 
@@ -87,16 +88,16 @@ static void kerberos_done(void *arg)
         (void)peer_login_stop(p);
         peer_end(p);
     } else if (p->state == PEER_LOGIN) {
-        login_step(p, SLICE_NULL);
+        send_next_sasl_token(p, SLICE_NULL);
     }
 }
 
-static void login_start(struct peer *p, struct slice token)
+static void process_server_token(struct peer *p, struct slice token)
 {
     if (p->login.gssapi)
         gssapi_start(p->login.gssapi, p->client->o.names, token, kerberos_done, p);
     else
-        login_step(p, token);
+        send_next_sasl_token(p, token);
 }
 
 bool peer_login_stop(struct peer *p)
@@ -118,7 +119,7 @@ static void handshake_done(struct client_call *call)
     if (p->state != PEER_LOGIN)
         return;
     if (!call->err && !out->error_code) {
-        login_start(p, SLICE_NULL);
+        process_server_token(p, SLICE_NULL);
         return;
     }
     bytes_init(&known, p->client->heap);
@@ -126,8 +127,8 @@ static void handshake_done(struct client_call *call)
     for (int i = 0; !call->err && i < out->mechanisms.n; i++)
         bytes_printf(&known, "%s%.*s", i ? ", " : "; it accepts ", (int)out->mechanisms.v[i].len,
                      out->mechanisms.v[i].p);
-    login_refused(p, call->err ? call->err : err_of_wire(out->error_code),
-                  call->err ? SLICE_NULL : bytes_slice(&known));
+    fail_login(p, call->err ? call->err : err_of_wire(out->error_code),
+               call->err ? SLICE_NULL : bytes_slice(&known));
     bytes_drop(&known);
 }
 
@@ -145,5 +146,5 @@ void peer_login(struct peer *p)
                        arena_printf(&p->login_arena, "%s@%s", login->service, p->hosts.v[p->host - 1].name));
     in = proto_new(&SaslHandshakeRequest_type, &p->login_arena, 1);
     in->mechanism = SLICE(sasl_name(login->mechanism));
-    login_call(p, API_SaslHandshake, in, handshake_done);
+    send_login_request(p, API_SaslHandshake, in, handshake_done);
 }

@@ -28,13 +28,13 @@ struct portions {
     int32_t capacity; /* of `joined` */
 };
 
-static struct proto_array *array_of(const void *message, const struct proto_field *f)
+static struct proto_array *array_field(const void *message, const struct proto_field *f)
 {
     return (struct proto_array *)(void *)((char *)message + f->offset);
 }
 
 /* Returns an item's weight: 1 for the item, 1 for each element of its arrays, and 1 for each PROTO_ELEMENT_BYTES of its names. */
-static int64_t elements_in(const struct proto_field *f, const void *item)
+static int64_t item_weight(const struct proto_field *f, const void *item)
 {
     int64_t n = 1;
 
@@ -44,9 +44,9 @@ static int64_t elements_in(const struct proto_field *f, const void *item)
         const struct proto_field *inner = &f->sub->fields[i];
 
         if (inner->flags & PROTO_ARRAY)
-            n += array_of(item, inner)->n > 0 ? array_of(item, inner)->n : 0;
+            n += array_field(item, inner)->n > 0 ? array_field(item, inner)->n : 0;
         else if (inner->kind == PROTO_STRING)
-            n += elements_in(inner, (const char *)item + inner->offset) - 1;
+            n += item_weight(inner, (const char *)item + inner->offset) - 1;
     }
     return n;
 }
@@ -54,12 +54,12 @@ static int64_t elements_in(const struct proto_field *f, const void *item)
 /* The items of the next request. */
 static struct proto_array portion_take(struct portions *p)
 {
-    const struct proto_array *all = array_of(p->whole.in, p->items);
+    const struct proto_array *all = array_field(p->whole.in, p->items);
     const size_t size = proto_item_size(p->items);
     struct proto_array part = {.v = (char *)all->v + (size_t)p->sent * size};
 
     for (int64_t elements = 0; p->sent < all->n && elements < p->elements; p->sent++)
-        elements += elements_in(p->items, (char *)part.v + (size_t)part.n++ * size);
+        elements += item_weight(p->items, (char *)part.v + (size_t)part.n++ * size);
     return part;
 }
 
@@ -90,7 +90,7 @@ static void portion_send(struct client *c, struct client_call *call, struct port
     void *in = arena_alloc(call->arena, call->api->request->size);
 
     memcpy(in, p->whole.in, call->api->request->size);
-    *array_of(in, p->items) = items;
+    *array_field(in, p->items) = items;
     call->in = in;
     call->done = portion_done;
     call->arg = p;
@@ -103,14 +103,14 @@ static void portion_done(struct client_call *call)
     struct client *c = call->client;
 
     if (!call->err)
-        results_add(p, array_of(call->out, p->results));
-    if (!call->err && p->sent < array_of(p->whole.in, p->items)->n) {
+        results_add(p, array_field(call->out, p->results));
+    if (!call->err && p->sent < array_field(p->whole.in, p->items)->n) {
         *call = p->whole;
         portion_send(c, call, p, portion_take(p));
         return;
     }
     if (!call->err)
-        *array_of(call->out, p->results) = p->joined;
+        *array_field(call->out, p->results) = p->joined;
     call->in = p->whole.in;
     call->arg = p->whole.arg;
     call->done = p->whole.done;
@@ -130,10 +130,10 @@ void client_send_portions(struct client *c, struct client_call *call)
                                   .items = proto_field_find(call->api->request, d->items),
                                   .results = proto_field_find(call->api->response, d->results),
                                   .elements = d->elements};
-        if (array_of(call->in, first.items)->n <= 1)
+        if (array_field(call->in, first.items)->n <= 1)
             break;
         items = portion_take(&first);
-        if (items.n == array_of(call->in, first.items)->n)
+        if (items.n == array_field(call->in, first.items)->n)
             break;
         p = arena_alloc(call->arena, sizeof(*p));
         *p = first;

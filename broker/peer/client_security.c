@@ -123,17 +123,17 @@ void client_security_unref(struct client_security *s)
     heap_free(s->heap, s);
 }
 
-static const struct credentials *newest(const struct client_security *s)
+static const struct credentials *newest_credentials(const struct client_security *s)
 {
     return s->v[(atomic_load(&s->n) - 1) % KEPT];
 }
 
 struct tls_context *client_security_tls(const struct client_security *s)
 {
-    return s ? newest(s)->tls : NULL;
+    return s ? newest_credentials(s)->tls : NULL;
 }
 
 const struct sasl_login *client_security_login(const struct client_security *s)
 {
-    return s && s->mechanism ? &newest(s)->login : NULL;
+    return s && s->mechanism ? &newest_credentials(s)->login : NULL;
 }

@@ -52,7 +52,7 @@ static enum err attempt_prepare(struct node_call *attempt)
     return E_OK;
 }
 
-static void attempt_inspect(struct node_call *attempt)
+static void read_attempt_response(struct node_call *attempt)
 {
     struct controller_call *c = container_of(attempt, struct controller_call, attempt);
 
@@ -64,7 +64,7 @@ static void attempt_inspect(struct node_call *attempt)
 
 /* ---- on the control loop ---- */
 
-static void call_ended(struct msg *msg)
+static void deliver_call_result(struct msg *msg)
 {
     struct controller_call *c = container_of(msg, struct controller_call, msg);
 
@@ -76,15 +76,15 @@ static void call_end(struct controller_call *c, enum err err)
     list_remove(&c->link);
     timer_stop(&c->timer);
     c->err = err;
-    loop_post(c->channel->control, &c->msg, call_ended);
+    loop_post(c->channel->control, &c->msg, deliver_call_result);
 }
 
-static void call_try(struct controller_call *c);
+static void send_or_wait(struct controller_call *c);
 static void attempt_done(struct node_call *attempt);
 
-static void call_due(struct timer *timer)
+static void on_call_timer(struct timer *timer)
 {
-    call_try(container_of(timer, struct controller_call, timer));
+    send_or_wait(container_of(timer, struct controller_call, timer));
 }
 
 /* Waits for another leader, for the retry delay, or for the call's deadline. */
@@ -97,7 +97,7 @@ static void call_wait(struct controller_call *c, int64_t until)
     timer_set(c->channel->control, &c->timer, due);
 }
 
-static void call_try(struct controller_call *c)
+static void send_or_wait(struct controller_call *c)
 {
     struct controller_channel *u = c->channel;
     int64_t now = loop_now(u->control);
@@ -123,7 +123,7 @@ static void call_try(struct controller_call *c)
                                         .arena = c->arena,
                                         .response_more = c->response_more,
                                         .prepare = attempt_prepare,
-                                        .inspect = attempt_inspect,
+                                        .inspect = read_attempt_response,
                                         .done = attempt_done};
         channel_send(u->channel, &c->attempt);
     }
@@ -146,7 +146,7 @@ static void attempt_done(struct node_call *attempt)
     }
     c->retry_at = loop_now(c->channel->control) +
                   backoff_ms(c->failures++, BACKOFF_FIRST_MS, BACKOFF_MAX_MS) * NS_PER_MS;
-    call_try(c);
+    send_or_wait(c);
 }
 
 void controller_channel_send(struct controller_channel *u, struct controller_call *c)
@@ -154,14 +154,14 @@ void controller_channel_send(struct controller_channel *u, struct controller_cal
     ASSERT(c->done && c->arena->max == SIZE_MAX);
     c->channel = u;
     c->deadline = loop_now(u->control) + c->timeout_ms * NS_PER_MS;
-    c->timer = (struct timer){.fire = call_due};
+    c->timer = (struct timer){.fire = on_call_timer};
     list_init(&c->timer.link);
     c->to = -1;
     c->failures = 0;
     c->made = c->here = false;
     c->out = NULL;
     list_init(&c->link);
-    call_try(c);
+    send_or_wait(c);
 }
 
 /* ---- changes of the leader ---- */
@@ -183,7 +183,7 @@ static void on_former_leader_silent(struct timer *timer)
     }
 }
 
-static void try_waiting(struct controller_channel *u)
+static void retry_waiting_calls(struct controller_channel *u)
 {
     struct list all;
 
@@ -193,7 +193,7 @@ static void try_waiting(struct controller_channel *u)
         struct controller_call *c = list_first(&all, struct controller_call, link);
 
         list_remove(&c->link);
-        call_try(c);
+        send_or_wait(c);
     }
 }
 
@@ -203,7 +203,7 @@ void controller_channel_set_leader(struct controller_channel *u, int32_t leader)
     leader_apis_set_leader(u->node->leader_apis, leader);
     if (u->ending || leader < 0)
         return;
-    try_waiting(u);
+    retry_waiting_calls(u);
     if (!list_empty(&u->sent))
         timer_set(u->control, &u->former_leader_timer,
                   loop_now(u->control) + FORMER_LEADER_WAIT_MS * NS_PER_MS);
@@ -216,7 +216,7 @@ void controller_channel_stop(struct controller_channel *u, struct msg *call)
     ASSERT(!u->ending);
     u->ending = true;
     timer_stop(&u->former_leader_timer);
-    try_waiting(u);
+    retry_waiting_calls(u);
     channel_stop(u->channel, call);
 }
 
@@ -246,7 +246,7 @@ void controller_channel_open(struct controller_channel *u, struct net_loop *net)
     ASSERT(!u->ending);
     u->net = net;
     u->channel = channel_new(&o, "broker-%d", u->node->id);
-    try_waiting(u);
+    retry_waiting_calls(u);
 }
 
 void controller_channel_drop(struct controller_channel *u)

@@ -25,22 +25,24 @@ static enum err security_read(struct node *node, const struct config_peers *to, 
     return err;
 }
 
-const struct config_peers *dial_peers(const struct node *node, enum dial_to to)
+const struct config_peers *dial_peer_settings(const struct node *node, enum dial_to to)
 {
     return to == DIAL_BROKERS ? config_brokers(node->config) : config_controllers(node->config);
 }
 
-enum err dial_security(struct node *node, char *why, size_t why_size)
+enum err dial_load_credentials(struct node *node, char *why, size_t why_size)
 {
     enum err err =
-        security_read(node, dial_peers(node, DIAL_CONTROLLERS), why, why_size, &node->to_controllers);
+        security_read(node, dial_peer_settings(node, DIAL_CONTROLLERS), why, why_size, &node->to_controllers);
 
-    return err ? err : security_read(node, dial_peers(node, DIAL_BROKERS), why, why_size, &node->to_brokers);
+    return err ? err
+               : security_read(node, dial_peer_settings(node, DIAL_BROKERS), why, why_size,
+                               &node->to_brokers);
 }
 
-void dial_renew(struct node *node, const struct config *c, enum dial_to to)
+void dial_renew_credentials(struct node *node, const struct config *c, enum dial_to to)
 {
-    const struct config_peers *peers = dial_peers(node, to);
+    const struct config_peers *peers = dial_peer_settings(node, to);
     const struct listener_settings own = {.config = c, .listener = peers->listener ? peers->listener : ""};
     const struct security_settings settings = listener_settings(&own);
     struct client_security *s = to == DIAL_BROKERS ? node->to_brokers : node->to_controllers;
@@ -50,14 +52,14 @@ void dial_renew(struct node *node, const struct config *c, enum dial_to to)
         TRACE(node->io, net_certificates_bad, own.listener, why);
 }
 
-void dial_text(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port)
+void dial_format_address(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port)
 {
     ASSERT(host.len <= DIAL_HOST_MAX);
     (void)snprintf(to, DIAL_TEXT_MAX, memchr(host.p, ':', host.len) ? "[%.*s]:%u" : "%.*s:%u", (int)host.len,
                    (const char *)host.p, port);
 }
 
-const struct endpoint *dial_broker(const struct node *node, const struct image_broker *b)
+const struct endpoint *dial_broker_endpoint(const struct node *node, const struct image_broker *b)
 {
     const char *name = config_brokers(node->config)->listener;
 
@@ -82,10 +84,11 @@ static const struct endpoint *broker_endpoint(const struct net_loop *net, int32_
 {
     const struct image_broker *b = net->image ? image_broker(net->image, id) : NULL;
 
-    return b ? dial_broker(net->node, b) : NULL;
+    return b ? dial_broker_endpoint(net->node, b) : NULL;
 }
 
-bool dial_find(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host, uint16_t *port)
+bool dial_find_address(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host,
+                       uint16_t *port)
 {
     int n;
     const struct config_voter *voters = config_voters(net->node->config, &n);

@@ -10,15 +10,16 @@ enum dial_to { DIAL_BROKERS, DIAL_CONTROLLERS };
 
 /* Reads this node's certificates and logins for connections to
  * other nodes. On a DISK loop, before the first connection. */
-enum err dial_security(struct node *node, char *why, size_t why_size);
+enum err dial_load_credentials(struct node *node, char *why, size_t why_size);
 /* Returns the listener name and security settings for connections to other brokers or controllers. */
-const struct config_peers *dial_peers(const struct node *node, enum dial_to to);
-/* Reloads what dial_security() has read, after its files or settings have changed. c: the newest settings. */
-void dial_renew(struct node *node, const struct config *c, enum dial_to to);
+const struct config_peers *dial_peer_settings(const struct node *node, enum dial_to to);
+/* Reloads what dial_load_credentials() has read, after its files or settings have changed. c: the newest settings. */
+void dial_renew_credentials(struct node *node, const struct config *c, enum dial_to to);
 /* The endpoint for other brokers (config_brokers()), else the first one. NULL: none. */
-const struct endpoint *dial_broker(const struct node *node, const struct image_broker *b);
+const struct endpoint *dial_broker_endpoint(const struct node *node, const struct image_broker *b);
 /* On that NET loop: the address of a broker from its registration, or of a controller from controller.quorum.voters or else its
  * registration. Lent for this callback. False: unknown. */
-bool dial_find(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host, uint16_t *port);
+bool dial_find_address(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host,
+                       uint16_t *port);
 /* host:port or [v6]:port; the host has at most DIAL_HOST_MAX characters. */
-void dial_text(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port);
+void dial_format_address(char to[DIAL_TEXT_MAX], struct slice host, uint16_t port);

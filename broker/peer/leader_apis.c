@@ -20,7 +20,7 @@ struct leader_apis {
     bool ended;
 };
 
-static const struct api_range *range_of(const struct api_ranges *c, int16_t key)
+static const struct api_range *find_api_range(const struct api_ranges *c, int16_t key)
 {
     for (int i = 0; i < c->n; i++)
         if (c->v[i].key == key)
@@ -30,7 +30,7 @@ static const struct api_range *range_of(const struct api_ranges *c, int16_t key)
 
 bool leader_apis_intersect(const struct api_ranges *c, int16_t key, int16_t *min, int16_t *max)
 {
-    const struct api_range *has = range_of(c, key);
+    const struct api_range *has = find_api_range(c, key);
 
     if (!c->known || !has)
         return !c->known;
@@ -47,7 +47,7 @@ struct update {
     struct api_ranges has;
 };
 
-static void update_run(struct msg *msg)
+static void apply_api_ranges(struct msg *msg)
 {
     struct update *update = container_of(msg, struct update, msg);
 
@@ -55,28 +55,28 @@ static void update_run(struct msg *msg)
     heap_free(update->to->node->heap, update);
 }
 
-static bool same(const struct api_ranges *a, const struct api_ranges *b)
+static bool api_ranges_equal(const struct api_ranges *a, const struct api_ranges *b)
 {
     return a->known == b->known && a->n == b->n &&
            memcmp(a->v, b->v, (size_t)a->n * sizeof(struct api_range)) == 0;
 }
 
-static void update_post(struct leader_apis *r, const struct api_ranges *has)
+static void post_api_ranges(struct leader_apis *r, const struct api_ranges *has)
 {
     struct node *n = r->node;
 
-    if (r->ended || same(&r->current, has))
+    if (r->ended || api_ranges_equal(&r->current, has))
         return;
     r->current = *has;
     for (int i = 0; i < n->n_net; i++) {
         struct update *update = heap_alloc(n->heap, sizeof(*update));
 
         *update = (struct update){.to = n->net[i], .has = *has};
-        loop_post(n->net[i]->loop, &update->msg, update_run);
+        loop_post(n->net[i]->loop, &update->msg, apply_api_ranges);
     }
 }
 
-static struct entry *known_find(struct leader_apis *r, int32_t controller)
+static struct entry *find_known_controller(struct leader_apis *r, int32_t controller)
 {
     for (int i = 0; i < r->n; i++)
         if (r->known[i].controller == controller)
@@ -92,13 +92,13 @@ struct api_ranges leader_apis_current(const struct leader_apis *r)
 void leader_apis_set_leader(struct leader_apis *r, int32_t leader)
 {
     static const struct api_ranges ours;
-    const struct entry *e = known_find(r, leader);
+    const struct entry *e = find_known_controller(r, leader);
 
     r->leader = leader;
     if (leader == r->node->id)
-        update_post(r, &ours);
+        post_api_ranges(r, &ours);
     else if (e)
-        update_post(r, &e->has);
+        post_api_ranges(r, &e->has);
 }
 
 /* ---- reports from net[0] ---- */
@@ -109,11 +109,11 @@ struct learned {
     struct entry entry;
 };
 
-static void learned_run(struct msg *msg)
+static void store_learned_apis(struct msg *msg)
 {
     struct learned *learned = container_of(msg, struct learned, msg);
     struct leader_apis *r = learned->leader_apis;
-    struct entry *e = known_find(r, learned->entry.controller);
+    struct entry *e = find_known_controller(r, learned->entry.controller);
 
     if (!e && r->n < LEADER_APIS_MAX)
         e = &r->known[r->n++];
@@ -123,7 +123,7 @@ static void learned_run(struct msg *msg)
     }
     *e = learned->entry;
     if (e->controller == r->leader)
-        update_post(r, &e->has);
+        post_api_ranges(r, &e->has);
     heap_free(r->node->heap, learned);
 }
 
@@ -140,10 +140,10 @@ void leader_apis_learn(void *arg, int32_t controller, const struct ApiVersionsRe
         const struct ApiVersionsResponse_ApiVersion *v = &has->api_keys.v[i];
         const struct handler *h = net_handler(r->node->net_shared, v->api_key);
 
-        if (h && (h->traits & FORWARDED) && !range_of(c, v->api_key))
+        if (h && (h->traits & FORWARDED) && !find_api_range(c, v->api_key))
             c->v[c->n++] = (struct api_range){v->api_key, v->min_version, v->max_version};
     }
-    loop_post(r->control, &learned->msg, learned_run);
+    loop_post(r->control, &learned->msg, store_learned_apis);
 }
 
 /* ---- start and stop ---- */

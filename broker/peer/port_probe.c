@@ -17,20 +17,20 @@ struct port_prober {
 
 /* ---- the result, on the control loop ---- */
 
-static void check_stopped(struct port_prober *k)
+static void finish_stop_if_idle(struct port_prober *k)
 {
     if (k->stopped && k->n_running == 0)
         loop_return(k->stopped);
 }
 
-static void probe_finished(struct msg *msg)
+static void on_probe_finished(struct msg *msg)
 {
     struct port_probe *probe = container_of(msg, struct port_probe, msg);
     struct port_prober *k = probe->prober;
 
     k->n_running--;
     probe->done(probe); /* the caller may free it */
-    check_stopped(k);
+    finish_stop_if_idle(k);
 }
 
 /* ---- on the NET loop ---- */
@@ -54,7 +54,7 @@ static void socket_close(struct sock *s)
     sock_close(s);
 }
 
-static void socket_closed(struct sock *s, enum err why)
+static void on_socket_closed(struct sock *s, enum err why)
 {
     struct port_probe *probe = container_of(s, struct port_probe, sock);
 
@@ -69,10 +69,12 @@ static void on_timeout(struct timer *timer)
     socket_close(&container_of(timer, struct port_probe, timer)->sock);
 }
 
-static const struct sock_ops ops = {
-    .open = socket_close, .get_buffer = socket_buffer, .received = socket_received, .closed = socket_closed};
+static const struct sock_ops ops = {.open = socket_close,
+                                    .get_buffer = socket_buffer,
+                                    .received = socket_received,
+                                    .closed = on_socket_closed};
 
-static void dial(struct lookup *l)
+static void dial_resolved_address(struct lookup *l)
 {
     struct port_probe *probe = container_of(l, struct port_probe, lookup);
     struct port_prober *k = probe->prober;
@@ -87,24 +89,24 @@ static void dial(struct lookup *l)
     sock_dial(k->net, &probe->sock, &ops, &probe->at);
 }
 
-static void lookup_run(struct msg *msg)
+static void start_host_lookup(struct msg *msg)
 {
     struct port_probe *probe = container_of(msg, struct port_probe, msg);
 
-    probe->lookup =
-        (struct lookup){.host = probe->host, .port = probe->port, .v = &probe->at, .max = 1, .done = dial};
+    probe->lookup = (struct lookup){
+        .host = probe->host, .port = probe->port, .v = &probe->at, .max = 1, .done = dial_resolved_address};
     host_lookup_start(probe->prober->names, &probe->lookup);
 }
 
-static void all_closed(struct msg *msg)
+static void on_all_probes_closed(struct msg *msg)
 {
     struct port_prober *k = container_of(msg, struct port_prober, close);
 
     k->n_running--;
-    check_stopped(k);
+    finish_stop_if_idle(k);
 }
 
-static void close_all(struct msg *msg)
+static void close_all_probes(struct msg *msg)
 {
     struct port_prober *k = container_of(msg, struct port_prober, close);
 
@@ -122,7 +124,7 @@ void port_prober_start(struct port_prober *k, struct port_probe *probe)
     probe->prober = k;
     probe->refused = false;
     k->n_running++;
-    loop_call(k->control, k->net, &probe->msg, lookup_run, probe_finished);
+    loop_call(k->control, k->net, &probe->msg, start_host_lookup, on_probe_finished);
 }
 
 void port_prober_stop(struct port_prober *k, struct msg *call)
@@ -131,9 +133,9 @@ void port_prober_stop(struct port_prober *k, struct msg *call)
     k->stopped = call;
     if (k->net) {
         k->n_running++;
-        loop_call(k->control, k->net, &k->close, close_all, all_closed);
+        loop_call(k->control, k->net, &k->close, close_all_probes, on_all_probes_closed);
     }
-    check_stopped(k);
+    finish_stop_if_idle(k);
 }
 
 struct port_prober *port_prober_new(struct node *node, struct loop *control)

@@ -7,22 +7,22 @@ static int64_t retry_ms(const struct broker_session *s)
     return backoff_ms(s->tries, SESSION_RETRY_MS, SESSION_RETRY_MAX_MS);
 }
 
-static void end(struct broker_session *s, enum broker_session_state how)
+static void end_session(struct broker_session *s, enum broker_session_state how)
 {
     s->state = how;
     s->due_ms = SESSION_NEVER;
     s->again = false;
 }
 
-static void fail(struct broker_session *s, enum err why, struct broker_session_effects *fx)
+static void fail_session(struct broker_session *s, enum err why, struct broker_session_effects *fx)
 {
-    end(s, SESSION_FAILED);
+    end_session(s, SESSION_FAILED);
     fx->failed = why;
 }
 
 static void leave_now(struct broker_session *s, struct broker_session_effects *fx)
 {
-    end(s, SESSION_LEFT);
+    end_session(s, SESSION_LEFT);
     fx->left = true;
 }
 
@@ -34,7 +34,7 @@ static void register_again(struct broker_session *s, int64_t now)
 }
 
 /* Errors that a retry won't change: another cluster's broker, incompatible settings. */
-static bool is_final(enum err err)
+static bool is_permanent_error(enum err err)
 {
     return err == E_INCONSISTENT_CLUSTER_ID || err == E_INVALID_REGISTRATION ||
            err == E_UNSUPPORTED_VERSION || err == E_BROKER_ID_NOT_REGISTERED ||
@@ -52,8 +52,8 @@ static void on_registered(struct broker_session *s, const struct broker_session_
         s->tries = 0;
         s->last_response_ms = ev->now_ms;
         s->due_ms = s->offset >= s->epoch ? ev->now_ms : ev->now_ms + s->heartbeat_ms;
-    } else if (is_final(ev->err) || ev->now_ms - s->since_ms >= s->registration_ms) {
-        fail(s, ev->err, fx);
+    } else if (is_permanent_error(ev->err) || ev->now_ms - s->since_ms >= s->registration_ms) {
+        fail_session(s, ev->err, fx);
     } else {
         s->due_ms = ev->now_ms + retry_ms(s);
         s->tries++;
@@ -67,17 +67,17 @@ static bool leave_timed_out(const struct broker_session *s, int64_t now)
     return now - heard >= SESSION_LEAVE_SILENCE_MS || now - s->since_ms >= SESSION_LEAVE_MAX_MS;
 }
 
-static bool reports_often(const struct broker_session *s)
+static bool needs_frequent_heartbeats(const struct broker_session *s)
 {
     return s->other_leaving && s->state == SESSION_ACTIVE && !s->local;
 }
 
 /* Returns when the next heartbeat is due, after the last one got a response or failed. */
-static int64_t next_heartbeat(const struct broker_session *s, const struct broker_session_event *ev)
+static int64_t next_heartbeat_ms(const struct broker_session *s, const struct broker_session_event *ev)
 {
     if (ev->err)
         return ev->now_ms + retry_ms(s);
-    if (s->state == SESSION_LEAVING || reports_often(s))
+    if (s->state == SESSION_LEAVING || needs_frequent_heartbeats(s))
         return ev->now_ms + SESSION_LEAVE_POLL_MS;
     return s->state == SESSION_ACTIVE && s->local ? SESSION_NEVER : ev->now_ms + s->heartbeat_ms;
 }
@@ -106,7 +106,7 @@ static void on_heartbeat_response(struct broker_session *s, const struct broker_
         if (!leaving)
             s->state = ev->fenced ? SESSION_FENCED : SESSION_ACTIVE;
     }
-    s->due_ms = next_heartbeat(s, ev);
+    s->due_ms = next_heartbeat_ms(s, ev);
     s->tries += ev->err != E_OK;
 }
 
@@ -124,7 +124,8 @@ static void on_image(struct broker_session *s, const struct broker_session_event
     s->unfenced = ev->unfenced;
     if ((s->state == SESSION_FENCED && caught_up) || (s->state == SESSION_ACTIVE && s->local && !s->unfenced))
         s->due_ms = ev->now_ms;
-    else if (reports_often(s) && !s->in_flight && s->due_ms > s->last_response_ms + SESSION_LEAVE_POLL_MS)
+    else if (needs_frequent_heartbeats(s) && !s->in_flight &&
+             s->due_ms > s->last_response_ms + SESSION_LEAVE_POLL_MS)
         s->due_ms = s->last_response_ms + SESSION_LEAVE_POLL_MS;
 }
 
@@ -169,7 +170,7 @@ static void send_if_due(struct broker_session *s, int64_t now, struct broker_ses
     s->due_ms = SESSION_NEVER;
 }
 
-static bool invariant(const struct broker_session *s)
+static bool invariant_holds(const struct broker_session *s)
 {
     bool over = s->state == SESSION_IDLE || s->state == SESSION_LEFT || s->state == SESSION_FAILED;
 
@@ -205,8 +206,8 @@ static void on_response(struct broker_session *s, const struct broker_session_ev
         s->due_ms = ev->now_ms;
 }
 
-void broker_session_step(struct broker_session *s, const struct broker_session_event *ev,
-                         struct broker_session_effects *fx)
+void broker_session_handle_event(struct broker_session *s, const struct broker_session_event *ev,
+                                 struct broker_session_effects *fx)
 {
     *fx = (struct broker_session_effects){.tick_ms = SESSION_NEVER};
     switch (ev->type) {
@@ -239,5 +240,5 @@ void broker_session_step(struct broker_session *s, const struct broker_session_e
     fx->tick_ms = s->due_ms;
     if (s->state == SESSION_LEAVING && s->due_ms == SESSION_NEVER)
         fx->tick_ms = ev->now_ms + SESSION_LEAVE_POLL_MS; /* a response may never come */
-    ASSERT(invariant(s));
+    ASSERT(invariant_holds(s));
 }

@@ -102,5 +102,5 @@ struct broker_session_effects {
 };
 
 void broker_session_init(struct broker_session *s, int64_t heartbeat_ms, int64_t registration_ms);
-void broker_session_step(struct broker_session *s, const struct broker_session_event *ev,
-                         struct broker_session_effects *fx);
+void broker_session_handle_event(struct broker_session *s, const struct broker_session_event *ev,
+                                 struct broker_session_effects *fx);

@@ -26,7 +26,7 @@ struct directory_reports {
     int64_t sent_epoch;
 };
 
-static void send_next(struct directory_reports *d);
+static void send_next_report(struct directory_reports *d);
 
 /* Removes the first n of a list. */
 static void reports_drop(struct directory_reports *d, struct list *from, int n)
@@ -47,7 +47,7 @@ static void on_report_timeout(struct timer *timer)
         "a failed log directory could not be reported to the controller within log.dir.failure.timeout.ms");
 }
 
-static void failures_reported(struct directory_reports *d, int n)
+static void mark_failures_reported(struct directory_reports *d, int n)
 {
     while (n-- > 0) {
         struct list *first = d->failures.next;
@@ -65,14 +65,14 @@ static void on_response(struct control_call *c)
     if (is_current && !c->err && *d->response_err)
         d->broker_epoch = -1; /* the controller doesn't know this registration: wait for the next one */
     else if (is_current && !c->err && d->sending_failures)
-        failures_reported(d, d->n_in_flight);
+        mark_failures_reported(d, d->n_in_flight);
     else if (is_current && !c->err) /* the controller refuses only partitions that don't exist any more */
         reports_drop(d, &d->choices, d->n_in_flight);
     if (list_empty(&d->failures))
         timer_stop(&d->report_timer);
     d->n_in_flight = 0;
     if (c->err != E_NOT_CONTROLLER)
-        send_next(d);
+        send_next_report(d);
 }
 
 static void send_request(struct directory_reports *d, int16_t api_key, ctl_decide_fn decide, const void *in,
@@ -89,10 +89,10 @@ static void send_request(struct directory_reports *d, int16_t api_key, ctl_decid
                                     .version = proto_api(api_key)->request->versions.last,
                                     .arena = &d->arena,
                                     .done = on_response};
-    control_call(&d->call);
+    control_start_call(&d->call);
 }
 
-static int length(const struct list *l, int max)
+static int list_length_up_to(const struct list *l, int max)
 {
     int n = 0;
 
@@ -106,7 +106,7 @@ static void send_failures(struct directory_reports *d)
 {
     struct BrokerHeartbeatRequest *in = proto_new(&BrokerHeartbeatRequest_type, &d->arena, 1);
     struct BrokerHeartbeatResponse *out = proto_new(&BrokerHeartbeatResponse_type, &d->arena, 1);
-    int n = length(&d->failures, DIRECTORY_REPORTS_MAX);
+    int n = list_length_up_to(&d->failures, DIRECTORY_REPORTS_MAX);
 
     in->broker_id = d->node->id;
     in->broker_epoch = d->broker_epoch;
@@ -124,11 +124,11 @@ static void send_failures(struct directory_reports *d)
 }
 
 /* Sends the directories chosen for replicas. Each choice gets its own directory, topic and partition entry, because their order matters. */
-static void send_choices(struct directory_reports *d)
+static void send_directory_choices(struct directory_reports *d)
 {
     struct AssignReplicasToDirsRequest *in = proto_new(&AssignReplicasToDirsRequest_type, &d->arena, 1);
     struct AssignReplicasToDirsResponse *out = proto_new(&AssignReplicasToDirsResponse_type, &d->arena, 1);
-    int n = length(&d->choices, DIRECTORY_REPORTS_MAX), at = 0;
+    int n = list_length_up_to(&d->choices, DIRECTORY_REPORTS_MAX), at = 0;
 
     in->broker_id = d->node->id;
     in->broker_epoch = d->broker_epoch;
@@ -170,7 +170,7 @@ static void send_cordoned(struct directory_reports *d)
     send_request(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->heartbeat, in, out);
 }
 
-static void send_next(struct directory_reports *d)
+static void send_next_report(struct directory_reports *d)
 {
     if (d->n_in_flight > 0 || d->sending_cordoned || d->broker_epoch < 0 || d->stopped)
         return;
@@ -178,7 +178,7 @@ static void send_next(struct directory_reports *d)
     if (!list_empty(&d->failures))
         send_failures(d);
     else if (!list_empty(&d->choices))
-        send_choices(d);
+        send_directory_choices(d);
     else if (d->cordoned.n >= 0)
         send_cordoned(d);
 }
@@ -200,7 +200,7 @@ static void report_receive(struct msg *msg)
     if (t->failed)
         report_timer_start(d);
     list_add(t->failed ? &d->failures : &d->choices, &t->report.link);
-    send_next(d);
+    send_next_report(d);
 }
 
 struct directory_reports *directory_reports_new(struct node *node, struct loop *control,
@@ -232,7 +232,7 @@ void directory_reports_set_epoch(struct directory_reports *d, int64_t broker_epo
     if (!list_empty(&d->reported))
         report_timer_start(d);
     list_take(&d->failures, &d->reported);
-    send_next(d);
+    send_next_report(d);
 }
 
 void report_directories_cordoned(struct directory_reports *d, const struct uuid *dirs, int n)
@@ -241,7 +241,7 @@ void report_directories_cordoned(struct directory_reports *d, const struct uuid 
     d->cordoned.v =
         (const struct uuid *)heap_copy(d->node->heap, slice_of(dirs, (size_t)n * sizeof(*dirs))).p;
     d->cordoned.n = n;
-    send_next(d);
+    send_next_report(d);
 }
 
 void directory_reports_stop(struct directory_reports *d)
@@ -254,9 +254,9 @@ void directory_reports_drop(struct directory_reports *d)
 {
     ASSERT(d->n_in_flight == 0 && !d->sending_cordoned);
     heap_free(d->node->heap, (void *)d->cordoned.v);
-    reports_drop(d, &d->choices, length(&d->choices, INT32_MAX));
-    reports_drop(d, &d->failures, length(&d->failures, INT32_MAX));
-    reports_drop(d, &d->reported, length(&d->reported, INT32_MAX));
+    reports_drop(d, &d->choices, list_length_up_to(&d->choices, INT32_MAX));
+    reports_drop(d, &d->failures, list_length_up_to(&d->failures, INT32_MAX));
+    reports_drop(d, &d->reported, list_length_up_to(&d->reported, INT32_MAX));
     arena_drop(&d->arena);
     heap_free(d->node->heap, d);
 }

@@ -21,7 +21,7 @@ struct isr_changes {
 
 static void send_changes(struct isr_changes *s);
 
-static void change_end(struct isr_change *c, bool refused)
+static void finish_isr_change(struct isr_change *c, bool refused)
 {
     list_remove(&c->report.link);
     c->refused = refused;
@@ -36,7 +36,7 @@ static bool is_refusal(enum err err)
            err == E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-static void backoff_over(struct timer *t)
+static void on_backoff_timer(struct timer *t)
 {
     struct isr_changes *s = container_of(t, struct isr_changes, backoff);
 
@@ -61,8 +61,8 @@ static void on_response(struct control_call *call)
     again = call->err || out->error_code || out->topics.n != s->n_in_flight;
 
     for (int i = 0; i < s->n_in_flight && !again; i++)
-        change_end(list_first(&s->changes, struct isr_change, report.link),
-                   is_refusal(partition_error(out, i)));
+        finish_isr_change(list_first(&s->changes, struct isr_change, report.link),
+                          is_refusal(partition_error(out, i)));
     s->n_in_flight = 0;
     if (!again) {
         send_changes(s);
@@ -119,7 +119,7 @@ static void send_changes(struct isr_changes *s)
                                     .version = AlterPartitionRequest_type.versions.last,
                                     .arena = &s->arena,
                                     .done = on_response};
-    control_call(&s->call);
+    control_start_call(&s->call);
 }
 
 static void change_receive(struct msg *call)
@@ -129,7 +129,7 @@ static void change_receive(struct msg *call)
 
     list_add(&s->changes, &c->report.link);
     if (s->stopped)
-        change_end(c, false);
+        finish_isr_change(c, false);
     else
         send_changes(s);
 }
@@ -143,7 +143,7 @@ struct isr_changes *isr_changes_new(struct node *node, struct loop *control)
     s->node = node;
     s->control = control;
     s->broker_epoch = -1;
-    s->backoff.fire = backoff_over;
+    s->backoff.fire = on_backoff_timer;
     list_init(&s->backoff.link);
     list_init(&s->changes);
     arena_init(&s->arena, node->heap, SIZE_MAX);
@@ -155,7 +155,7 @@ struct report_inbox isr_changes_inbox(struct isr_changes *s)
     return (struct report_inbox){.loop = s->control, .receive = change_receive, .receiver = s};
 }
 
-void isr_changes_registered(struct isr_changes *s, int64_t broker_epoch)
+void isr_changes_set_epoch(struct isr_changes *s, int64_t broker_epoch)
 {
     s->broker_epoch = broker_epoch;
     send_changes(s);
@@ -166,7 +166,7 @@ void isr_changes_stop(struct isr_changes *s)
     s->stopped = true;
     timer_stop(&s->backoff);
     list_each_safe (it, &s->changes)
-        change_end(container_of(it, struct isr_change, report.link), false);
+        finish_isr_change(container_of(it, struct isr_change, report.link), false);
 }
 
 void isr_changes_drop(struct isr_changes *s)

@@ -36,7 +36,7 @@ struct registration {
     struct msg ready, left;
 };
 
-static void step(struct registration *r, struct broker_session_event ev);
+static void handle_session_event(struct registration *r, struct broker_session_event ev);
 
 /* ---- requests of the session ---- */
 
@@ -56,10 +56,10 @@ static void send_request(struct registration *r, int16_t api_key, ctl_decide_fn 
                                     .arena = &r->arena,
                                     .done = done,
                                     .arg = r};
-    control_call(&r->call);
+    control_start_call(&r->call);
 }
 
-static enum err error_of(const struct control_call *c, int16_t code)
+static enum err call_error(const struct control_call *c, int16_t code)
 {
     return c->err ? c->err : err_of_wire(code);
 }
@@ -67,12 +67,13 @@ static enum err error_of(const struct control_call *c, int16_t code)
 static void register_broker_done(struct control_call *c)
 {
     struct registration *r = c->arg;
-    enum err err = error_of(c, r->registration_response.error_code);
+    enum err err = call_error(c, r->registration_response.error_code);
 
     if (!err && !r->stopped)
         r->ops.joined(r->ops.arg, r->registration_response.broker_epoch);
-    step(r, (struct broker_session_event){
-                .type = SESSION_REGISTERED, .err = err, .epoch = r->registration_response.broker_epoch});
+    handle_session_event(r, (struct broker_session_event){.type = SESSION_REGISTERED,
+                                                          .err = err,
+                                                          .epoch = r->registration_response.broker_epoch});
 }
 
 /* A broker that registers again names its previous epoch, so that it keeps its partitions. */
@@ -90,13 +91,14 @@ static void heartbeat_done(struct control_call *c)
 {
     struct registration *r = c->arg;
 
-    step(r, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
-                                          .err = error_of(c, r->heartbeat_response.error_code),
-                                          .fenced = r->heartbeat_response.is_fenced,
-                                          .should_shut_down = r->heartbeat_response.should_shut_down});
+    handle_session_event(
+        r, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
+                                         .err = call_error(c, r->heartbeat_response.error_code),
+                                         .fenced = r->heartbeat_response.is_fenced,
+                                         .should_shut_down = r->heartbeat_response.should_shut_down});
 }
 
-static void heartbeat_send(struct registration *r, bool want_shut_down)
+static void send_heartbeat(struct registration *r, bool want_shut_down)
 {
     proto_defaults(&BrokerHeartbeatRequest_type, &r->heartbeat_send);
     proto_defaults(&BrokerHeartbeatResponse_type, &r->heartbeat_response);
@@ -112,47 +114,48 @@ static void heartbeat_send(struct registration *r, bool want_shut_down)
 
 /* ---- effects of an event ---- */
 
-static void ready_run(struct msg *msg)
+static void notify_ready(struct msg *msg)
 {
     struct registration *r = container_of(msg, struct registration, ready);
 
     r->ops.ready(r->ops.arg);
 }
 
-static void left_run(struct msg *msg)
+static void notify_left(struct msg *msg)
 {
     struct registration *r = container_of(msg, struct registration, left);
 
     r->ops.left(r->ops.arg);
 }
 
-static void step(struct registration *r, struct broker_session_event ev)
+static void handle_session_event(struct registration *r, struct broker_session_event ev)
 {
     struct broker_session_effects fx;
 
     if (r->stopped)
         return;
     ev.now_ms = loop_now(r->loop) / NS_PER_MS;
-    broker_session_step(&r->session, &ev, &fx);
+    broker_session_handle_event(&r->session, &ev, &fx);
     if (fx.send_registration)
         register_broker(r);
     if (fx.send_heartbeat)
-        heartbeat_send(r, fx.want_shut_down);
+        send_heartbeat(r, fx.want_shut_down);
     if (fx.tick_ms == SESSION_NEVER)
         timer_stop(&r->tick);
     else
         timer_set(r->loop, &r->tick, fx.tick_ms * NS_PER_MS);
     if (fx.ready)
-        loop_post(r->loop, &r->ready, ready_run);
+        loop_post(r->loop, &r->ready, notify_ready);
     if (fx.left)
-        loop_post(r->loop, &r->left, left_run);
+        loop_post(r->loop, &r->left, notify_left);
     if (fx.failed)
         r->ops.failed(r->ops.arg, fx.failed, "this broker could not register");
 }
 
-static void tick_fire(struct timer *timer)
+static void on_session_timer(struct timer *timer)
 {
-    step(container_of(timer, struct registration, tick), (struct broker_session_event){.type = SESSION_TICK});
+    handle_session_event(container_of(timer, struct registration, tick),
+                         (struct broker_session_event){.type = SESSION_TICK});
 }
 
 /* ---- registration of the controller ---- */
@@ -169,7 +172,7 @@ static void register_controller_done(struct control_call *c)
     timer_set(r->loop, &t->retry, loop_now(r->loop) + (int64_t)CONTROLLER_RETRY_MS * NS_PER_MS);
 }
 
-static bool controller_registered(const struct registration *r, const struct image *image)
+static bool is_controller_registered(const struct registration *r, const struct image *image)
 {
     const struct image_controller *c = image_controller(image, r->node->id);
 
@@ -181,7 +184,7 @@ static void register_controller(struct registration *r, const struct image *imag
     struct controller_registration *t = &r->controller_registration;
 
     if (!r->begun || !t->request || t->in_flight || t->waiting || r->stopped ||
-        controller_registered(r, image) ||
+        is_controller_registered(r, image) ||
         image_feature(image, FEATURE_METADATA) < METADATA_VERSION_CONTROLLERS)
         return;
     t->in_flight = true;
@@ -197,7 +200,7 @@ static void register_controller(struct registration *r, const struct image *imag
                                     .arena = &t->arena,
                                     .done = register_controller_done,
                                     .arg = r};
-    control_call(&t->call);
+    control_start_call(&t->call);
 }
 
 static void on_retry(struct timer *timer)
@@ -236,27 +239,28 @@ void registration_set_image(struct registration *r, const struct image *image)
 
     if (!r->begun)
         return;
-    step(r, (struct broker_session_event){.type = SESSION_IMAGE,
-                                          .offset = image->offset,
-                                          .unfenced = self && self->reg.epoch == r->session.epoch &&
-                                                      !self->reg.fenced,
-                                          .other_leaving = other_leaving});
+    handle_session_event(r, (struct broker_session_event){
+                                .type = SESSION_IMAGE,
+                                .offset = image->offset,
+                                .unfenced = self && self->reg.epoch == r->session.epoch && !self->reg.fenced,
+                                .other_leaving = other_leaving});
     register_controller(r, image);
 }
 
 void registration_set_leader(struct registration *r, bool local)
 {
-    step(r, (struct broker_session_event){.type = SESSION_LEADER, .local = local});
+    handle_session_event(r, (struct broker_session_event){.type = SESSION_LEADER, .local = local});
 }
 
 void registration_set_quorum_lost(struct registration *r, bool quorum_lost)
 {
-    step(r, (struct broker_session_event){.type = SESSION_QUORUM_LOST, .quorum_lost = quorum_lost});
+    handle_session_event(
+        r, (struct broker_session_event){.type = SESSION_QUORUM_LOST, .quorum_lost = quorum_lost});
 }
 
 void registration_leave(struct registration *r)
 {
-    step(r, (struct broker_session_event){.type = SESSION_LEAVE, .alone = r->only_broker});
+    handle_session_event(r, (struct broker_session_event){.type = SESSION_LEAVE, .alone = r->only_broker});
 }
 
 /* ---- start and stop ---- */
@@ -270,7 +274,7 @@ struct registration *registration_new(struct node *node, struct loop *control,
     r->loop = control;
     r->ops = *ops;
     r->only_broker = true;
-    r->tick.fire = tick_fire;
+    r->tick.fire = on_session_timer;
     r->controller_registration.retry.fire = on_retry;
     arena_init(&r->arena, node->heap, SIZE_MAX);
     arena_init(&r->controller_registration.arena, node->heap, SIZE_MAX);
@@ -286,7 +290,7 @@ void registration_start(struct registration *r, const struct BrokerRegistrationR
     r->controller_registration.request = controller;
     if (broker) {
         r->request = *broker;
-        step(r, (struct broker_session_event){.type = SESSION_START});
+        handle_session_event(r, (struct broker_session_event){.type = SESSION_START});
     }
     registration_set_image(r, control_image(r->node->control));
 }

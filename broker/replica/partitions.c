@@ -10,9 +10,9 @@ static void throttles_read(const struct partitions *ps, struct partition *p, str
     int32_t self = ps->disk->node->id;
 
     p->throttled_leader =
-        topic_throttles(image, topic, "leader.replication.throttled.replicas", p->id.index, self);
-    p->throttled_follower =
-        topic_throttles(image, topic, "follower.replication.throttled.replicas", p->id.index, self);
+        topic_is_replica_throttled(image, topic, "leader.replication.throttled.replicas", p->id.index, self);
+    p->throttled_follower = topic_is_replica_throttled(
+        image, topic, "follower.replication.throttled.replicas", p->id.index, self);
 }
 
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic)
@@ -92,7 +92,7 @@ enum err partition_find(struct partitions *ps, const struct partition_id *id, st
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     if (ip->leader == ps->disk->node->id)
         return partition_load(ps, topic, id->index, out);
-    if (!partition_led(ip, ps->disk->node->id) && store_is_offline(ps->store, topic, id->index))
+    if (!partition_check_leader(ip, ps->disk->node->id) && store_is_offline(ps->store, topic, id->index))
         return E_KAFKA_STORAGE_ERROR; /* that is why it has no leader */
     return E_NOT_LEADER_OR_FOLLOWER;
 }

@@ -22,7 +22,7 @@ static void listener_renew(struct msg *msg)
     heap_free(r->server->node.heap, r);
 }
 
-static void renewal_forward(struct msg *msg)
+static void forward_renewal_to_acceptor(struct msg *msg)
 {
     struct renewal *r = container_of(msg, struct renewal, msg);
 
@@ -34,7 +34,7 @@ static void renewal_forward(struct msg *msg)
     loop_post(r->server->node.net[ACCEPTOR_LOOP]->loop, &r->msg, listener_renew);
 }
 
-static void listener_check(struct server *s, int i)
+static void reload_listener_if_changed(struct server *s, int i)
 {
     const struct config_listener *l = s->listeners[i].config;
     struct listener_security *changed;
@@ -57,14 +57,14 @@ static void listener_check(struct server *s, int i)
     TRACE(s->node.io, net_certificates_new, l->name);
     r = heap_alloc(s->node.heap, sizeof(*r));
     *r = (struct renewal){.server = s, .listener = l, .security = changed};
-    loop_post(s->control_loop, &r->msg, renewal_forward);
+    loop_post(s->control_loop, &r->msg, forward_renewal_to_acceptor);
 }
 
 /* Reloads the credentials for this node's own connections to brokers or controllers if they have changed. The node may have no such
  * listener itself. */
-static void peers_check(struct server *s, enum dial_to to)
+static void reload_peer_credentials_if_changed(struct server *s, enum dial_to to)
 {
-    const struct config_peers *peers = dial_peers(&s->node, to);
+    const struct config_peers *peers = dial_peer_settings(&s->node, to);
     uint8_t digest[DIGEST_MAX];
 
     if (strcmp(peers->protocol, "PLAINTEXT") == 0)
@@ -72,27 +72,27 @@ static void peers_check(struct server *s, enum dial_to to)
     listener_security_digest(s->node.io, s->certificates_config, peers->listener ? peers->listener : "",
                              "sasl.oauthbearer.token.endpoint.url", digest);
     if (s->certificates_known && memcmp(digest, s->peer_certificates[to], sizeof(digest)) != 0)
-        dial_renew(&s->node, s->certificates_config, to);
+        dial_renew_credentials(&s->node, s->certificates_config, to);
     memcpy(s->peer_certificates[to], digest, sizeof(digest));
 }
 
-static void check_all(struct timer *timer)
+static void check_all_certificates(struct timer *timer)
 {
     struct server *s = container_of(timer, struct server, certificates_tick);
 
     for (int i = 0; i < s->n_listeners; i++)
-        listener_check(s, i);
-    peers_check(s, DIAL_BROKERS);
-    peers_check(s, DIAL_CONTROLLERS);
+        reload_listener_if_changed(s, i);
+    reload_peer_credentials_if_changed(s, DIAL_BROKERS);
+    reload_peer_credentials_if_changed(s, DIAL_CONTROLLERS);
     s->certificates_known = true;
     timer_set(s->node.reader, timer, loop_now(s->node.reader) + CHECK_NS);
 }
 
-void certificates_adopted(struct server *s, const struct config *config)
+void certificates_on_config(struct server *s, const struct config *config)
 {
     s->certificates_config = config;
-    s->certificates_tick.fire = check_all;
+    s->certificates_tick.fire = check_all_certificates;
     if (!s->certificates_known)
         list_init(&s->certificates_tick.link);
-    check_all(&s->certificates_tick);
+    check_all_certificates(&s->certificates_tick);
 }

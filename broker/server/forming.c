@@ -14,7 +14,7 @@ struct identity_query {
     struct machine *machine;
     int32_t node; /* -1: any */
     char name[DIAL_TEXT_MAX], cluster_id[64], text[400], holder[DIAL_TEXT_MAX];
-    struct channel *channel; /* one for each, so that node_call_why() is about this machine */
+    struct channel *channel; /* one for each, so that node_call_error_text() is about this machine */
     struct node_call call;
     struct NodeIdentityRequest in;
     struct arena arena;
@@ -47,7 +47,7 @@ struct forming {
 /* ---- stop ---- */
 
 /* Frees everything and reports the result. Runs on the control loop, after any pending signal message. */
-static void signals_ended(struct msg *msg)
+static void free_and_report_result(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, end);
     struct forming_options o = f->options;
@@ -75,17 +75,17 @@ static void signals_ended(struct msg *msg)
     loop_stop(control, NULL);
 }
 
-/* Stops handling signals, on the control loop. The message of a signal that has already arrived runs before signals_ended(). */
-static void finished(struct msg *msg)
+/* Stops handling signals, on the control loop. The message of a signal that has already arrived runs before free_and_report_result(). */
+static void stop_handling_signals(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, end);
 
     io_on_stop(f->node.io, NULL, NULL, NULL);
-    loop_post(f->control, &f->end, signals_ended);
+    loop_post(f->control, &f->end, free_and_report_result);
 }
 
 /* On the control loop. */
-static void network_closed(struct msg *msg)
+static void on_network_closed(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, end);
 
@@ -94,16 +94,16 @@ static void network_closed(struct msg *msg)
 }
 
 /* On the NET loop. */
-static void connections_closed(struct msg *call)
+static void on_connections_closed(struct msg *call)
 {
     struct forming *f = container_of(call, struct forming, end);
 
     host_lookup_stop(&f->net.names);
-    loop_post(f->control, &f->end, network_closed);
+    loop_post(f->control, &f->end, on_network_closed);
 }
 
 /* On the NET loop. Later calls have no effect: the first result counts. */
-static void finish(struct forming *f, enum err err, const char *cluster_id)
+static void finish_forming(struct forming *f, enum err err, const char *cluster_id)
 {
     struct call_group *g;
 
@@ -114,16 +114,16 @@ static void finish(struct forming *f, enum err err, const char *cluster_id)
     snprintf(f->cluster_id, sizeof(f->cluster_id), "%s", cluster_id);
     timer_stop(&f->timer);
     listeners_close(f->node.net_shared);
-    g = call_group_new(f->node.heap, f->net.loop, call_begin(f->net.loop, &f->end, connections_closed));
+    g = call_group_new(f->node.heap, f->net.loop, call_begin(f->net.loop, &f->end, on_connections_closed));
     for (int i = 0; i < f->n; i++)
         channel_stop(f->v[i].channel, call_group_add(g, NULL));
     net_stop(f->net.net, 0, call_group_add(g, NULL));
     call_group_close(g);
 }
 
-static void cancel(struct msg *msg)
+static void cancel_forming(struct msg *msg)
 {
-    finish(container_of(msg, struct forming, cancel), E_CANCELED, "");
+    finish_forming(container_of(msg, struct forming, cancel), E_CANCELED, "");
 }
 
 static void on_signal(struct msg *msg)
@@ -132,14 +132,14 @@ static void on_signal(struct msg *msg)
 
     f->canceled = true;
     if (f->net.loop && !f->closed)
-        loop_post(f->net.loop, &f->cancel, cancel);
+        loop_post(f->net.loop, &f->cancel, cancel_forming);
 }
 
 /* ---- decisions ---- */
 
 /* Reports what this node waits for. `systemctl status` always shows it. The log shows it when it changes, and
  * every REMIND_MS, but not in the first second, because other machines may be starting at the same time. */
-static void report(struct forming *f, const char *why)
+static void report_waiting(struct forming *f, const char *why)
 {
     int64_t now = loop_now(f->net.loop);
     char text[sizeof(f->logged) + 80];
@@ -154,7 +154,7 @@ static void report(struct forming *f, const char *why)
     TRACE(f->node.io, forming_waits, why);
 }
 
-static void decide_next(struct forming *f)
+static void decide_and_act(struct forming *f)
 {
     struct forming_decision d;
 
@@ -163,19 +163,19 @@ static void decide_next(struct forming *f)
     forming_decide(f->machines, f->n, f->self, &d);
     switch (d.action) {
     case FORMING_WAIT:
-        report(f, d.why);
+        report_waiting(f, d.why);
         return;
     case FORMING_BEGIN:
         TRACE(f->node.io, forming_begins, f->n);
-        finish(f, E_OK, "");
+        finish_forming(f, E_OK, "");
         return;
     case FORMING_JOIN:
         TRACE(f->node.io, forming_joins, d.cluster_id);
-        finish(f, E_OK, d.cluster_id);
+        finish_forming(f, E_OK, d.cluster_id);
         return;
     case FORMING_REFUSE:
         TRACE(f->node.io, server_failed, d.why);
-        finish(f, E_DUPLICATE_BROKER_REGISTRATION, "");
+        finish_forming(f, E_DUPLICATE_BROKER_REGISTRATION, "");
         return;
     }
 }
@@ -222,7 +222,7 @@ static void read_identity(struct identity_query *a, const struct NodeIdentityRes
     }
 }
 
-static bool is_insecure(enum err err)
+static bool is_security_error(enum err err)
 {
     return err == E_TLS || err == E_SASL_AUTHENTICATION_FAILED || err == E_UNSUPPORTED_SASL_MECHANISM ||
            err == E_ILLEGAL_SASL_STATE;
@@ -236,17 +236,17 @@ static void on_response(struct node_call *call)
     a->in_flight = false;
     if (call->err == E_UNSUPPORTED_VERSION) {
         mark_incompatible(a, "isn't a weir controller, or runs an older version");
-    } else if (is_insecure(call->err)) {
+    } else if (is_security_error(call->err)) {
         snprintf(why, sizeof(why),
                  "can't be trusted: %s. With secure=true all nodes need the same authority.pem",
-                 node_call_why(call));
+                 node_call_error_text(call));
         mark_incompatible(a, why);
     } else if (call->err) {
         a->machine->state = MACHINE_SILENT;
     } else {
         read_identity(a, call->out);
     }
-    decide_next(a->forming);
+    decide_and_act(a->forming);
 }
 
 static void query_machine(struct identity_query *a)
@@ -261,14 +261,14 @@ static void query_machine(struct identity_query *a)
     channel_send(a->channel, &a->call);
 }
 
-static void query_all(struct timer *timer)
+static void query_all_machines(struct timer *timer)
 {
     struct forming *f = container_of(timer, struct forming, timer);
 
     for (int i = 0; i < f->n; i++)
         if (i != f->self && !f->v[i].in_flight)
             query_machine(&f->v[i]);
-    decide_next(f);
+    decide_and_act(f);
     if (!f->ending)
         timer_set(f->net.loop, &f->timer, loop_now(f->net.loop) + POLL_MS * NS_PER_MS);
 }
@@ -289,18 +289,18 @@ static void begin_network(struct msg *msg)
         snprintf(why, sizeof(why), "listener %s://%.300s:%u could not be opened (%s)", l->name, l->host,
                  l->port, err_text(err));
         TRACE(f->node.io, server_failed, why);
-        finish(f, err, "");
+        finish_forming(f, err, "");
         return;
     }
     for (int i = 0; i < f->n; i++)
         f->v[i].channel = channel_new(&o, "weir");
-    f->timer.fire = query_all;
+    f->timer.fire = query_all_machines;
     f->quiet_until = loop_now(f->net.loop) + QUIET_MS * NS_PER_MS;
-    query_all(&f->timer);
+    query_all_machines(&f->timer);
 }
 
 /* Until the node belongs to a cluster, it serves only ApiVersions, NodeIdentity and the SASL login. */
-static const struct handler *serve(int16_t key)
+static const struct handler *find_forming_handler(int16_t key)
 {
     const bool logs_in = key == API_SaslHandshake || key == API_SaslAuthenticate;
 
@@ -324,7 +324,7 @@ static void machine_add(struct forming *f, int32_t node, const char *name)
     arena_init(&a->arena, f->node.heap, SIZE_MAX);
     proto_defaults(&NodeIdentityRequest_type, &a->in);
     a->in.node_id = f->node.id;
-    a->in.voters = SLICE(config_controls(c) ? f->voters : "");
+    a->in.voters = SLICE(config_is_controller(c) ? f->voters : "");
     for (int i = 0; i < n; i++)
         if (l[i].advertised) {
             a->in.host = advertised_host_of(&l[i]);
@@ -344,7 +344,7 @@ static void machines_add(struct forming *f)
     f->v = heap_alloc(f->node.heap, (size_t)(n + servers.n) * sizeof(*f->v));
     f->machines = heap_alloc(f->node.heap, (size_t)(n + servers.n) * sizeof(*f->machines));
     for (int i = 0; i < n; i++) {
-        dial_text(name, SLICE(voters[i].host), voters[i].port);
+        dial_format_address(name, SLICE(voters[i].host), voters[i].port);
         machine_add(f, voters[i].id, name);
     }
     for (int i = 0; i < servers.n && n == 0; i++)
@@ -352,14 +352,14 @@ static void machines_add(struct forming *f)
 }
 
 /* On the control loop, because resolving names and reading files may take long. */
-static void begin(struct msg *msg)
+static void begin_forming(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, begin);
     const struct config *c = f->options.config;
     char why[800];
     int n;
     const struct config_listener *l = config_listeners(c, &n);
-    enum err err = dial_security(&f->node, why, sizeof(why));
+    enum err err = dial_load_credentials(&f->node, why, sizeof(why));
 
     machines_add(f);
     net_limits_of(f->node.io, f->node.heap, c, &f->limits);
@@ -370,10 +370,10 @@ static void begin(struct msg *msg)
         TRACE(f->node.io, server_failed, why);
     if (err || f->canceled) {
         f->err = err;
-        finished(&f->end);
+        stop_handling_signals(&f->end);
         return;
     }
-    f->listener.serve = serve;
+    f->listener.serve = find_forming_handler;
     f->node.net_shared = net_shared_new(&f->node, &f->limits, handler_find);
     f->net.node = &f->node;
     f->net.config = c;
@@ -396,5 +396,5 @@ void forming_start(struct io *io, const struct forming_options *options)
     f->voters = config_voters_text(options->config, &f->arena);
     f->control = loop_start(io, LOOP_DISK, "forming");
     io_on_stop(io, f->control, &f->signal, on_signal);
-    loop_post(f->control, &f->begin, begin);
+    loop_post(f->control, &f->begin, begin_forming);
 }

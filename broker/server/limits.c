@@ -28,7 +28,7 @@ static void limits_set(struct msg *msg)
     change_free(c);
 }
 
-static void limits_forward(struct msg *msg)
+static void forward_limits_to_acceptor(struct msg *msg)
 {
     struct limits_change *c = container_of(msg, struct limits_change, msg);
 
@@ -39,17 +39,17 @@ static void limits_forward(struct msg *msg)
     loop_post(c->server->node.net[ACCEPTOR_LOOP]->loop, &c->msg, limits_set);
 }
 
-void limits_adopted(struct image_slot *slot, const struct published *old, const struct published *now)
+void limits_on_image(struct image_slot *slot, const struct published *old, const struct published *now)
 {
     struct server *s = container_of(slot, struct server, limits_slot);
     struct limits_change *c;
 
     if (!old || old->config != now->config)
-        certificates_adopted(s, now->config);
+        certificates_on_config(s, now->config);
     if ((old ? old->config : s->node.config) == now->config)
         return;
     c = heap_alloc(s->node.heap, sizeof(*c));
     c->server = s;
     net_limits_of(s->node.io, s->node.heap, now->config, &c->limits);
-    loop_post(s->control_loop, &c->msg, limits_forward);
+    loop_post(s->control_loop, &c->msg, forward_limits_to_acceptor);
 }

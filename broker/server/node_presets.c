@@ -28,8 +28,8 @@ struct presets_builder {
     const char *protocol; /* for clients: PLAINTEXT or SASL_SSL */
 };
 
-static void fail(struct presets_builder *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void fail(struct presets_builder *f, const char *fmt, ...)
+static void set_error(struct presets_builder *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void set_error(struct presets_builder *f, const char *fmt, ...)
 {
     char text[4096];
     va_list args;
@@ -50,9 +50,9 @@ static bool settings_file_read(struct presets_builder *f, const char *path)
     bytes_init(&text, io_heap(f->io));
     enum err err = config_read_file(f->io, path, &text);
     if (err)
-        fail(f, "%s can't be read: %s", path, err_text(err));
+        set_error(f, "%s can't be read: %s", path, err_text(err));
     else if ((wrong = properties_parse(f->arena, bytes_slice(&text), &f->file)))
-        fail(f, "%s: %s", path, wrong);
+        set_error(f, "%s: %s", path, wrong);
     bytes_drop(&text);
     return !f->out->error.text;
 }
@@ -70,7 +70,7 @@ static const char *given_text(const struct presets_builder *f, enum config_id id
 
 /* The value of a setting in the arguments or the file, parsed as the node will parse it. NULL: neither has it, or it is invalid,
  * which config_load() reports. */
-static const char *given(const struct presets_builder *f, enum config_id id)
+static const char *given_value(const struct presets_builder *f, enum config_id id)
 {
     const char *text = given_text(f, id);
     struct slice value;
@@ -83,13 +83,13 @@ static const char *given(const struct presets_builder *f, enum config_id id)
 
 static bool is_given(const struct presets_builder *f, enum config_id id)
 {
-    const char *value = given(f, id);
+    const char *value = given_value(f, id);
 
     return value && *value;
 }
 
-static void add(struct presets_builder *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-static void add(struct presets_builder *f, const char *fmt, ...)
+static void add_preset(struct presets_builder *f, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+static void add_preset(struct presets_builder *f, const char *fmt, ...)
 {
     char text[2048];
     va_list args;
@@ -102,29 +102,30 @@ static void add(struct presets_builder *f, const char *fmt, ...)
 }
 
 /* Reads a list of host, host:port or [v6]:port, separated by commas. */
-static bool entries_read(struct presets_builder *f, enum config_id id)
+static bool read_machine_list(struct presets_builder *f, enum config_id id)
 {
-    struct slice rest = SLICE(given(f, id)), one, host;
+    struct slice rest = SLICE(given_value(f, id)), one, host;
 
     while (slice_cut(&rest, ',', &one)) {
         struct entry *e = &f->v[f->n];
 
         one = slice_trim(one);
         e->port = CONTROLLER_PORT;
-        if (!config_host_port(one, &host, &e->port))
+        if (!config_parse_host_port(one, &host, &e->port))
             host = one;
         if (host.len > 2 && host.p[0] == '[' && host.p[host.len - 1] == ']')
             host = slice_of(host.p + 1, host.len - 2);
         if (host.len == 0 || host.len > DIAL_HOST_MAX || e->port == 0 || memchr(host.p, '/', host.len)) {
-            fail(f,
-                 "%s must be host names or addresses, separated by commas, each with :PORT if the controller "
-                 "there doesn't listen on %d; \"%.*s\" is neither",
-                 config_row(id)->name, CONTROLLER_PORT, (int)one.len, (const char *)one.p);
+            set_error(
+                f,
+                "%s must be host names or addresses, separated by commas, each with :PORT if the controller "
+                "there doesn't listen on %d; \"%.*s\" is neither",
+                config_row(id)->name, CONTROLLER_PORT, (int)one.len, (const char *)one.p);
             return false;
         }
         if (++f->n == MACHINES_MAX) {
-            fail(f, "%s can have at most %d machines; others join the cluster with cluster.join",
-                 config_row(id)->name, MACHINES_MAX - 1);
+            set_error(f, "%s can have at most %d machines; others join the cluster with cluster.join",
+                      config_row(id)->name, MACHINES_MAX - 1);
             return false;
         }
         e->host = arena_str(f->arena, host);
@@ -135,7 +136,7 @@ static bool entries_read(struct presets_builder *f, enum config_id id)
 /* ---- find this machine in the list ---- */
 
 /* True if the names are equal, or if one of them only lacks the domain. */
-static bool names_agree(const char *a, const char *b)
+static bool host_names_match(const char *a, const char *b)
 {
     size_t len = strcspn(a, ".");
 
@@ -144,7 +145,7 @@ static bool names_agree(const char *a, const char *b)
     return len == strcspn(b, ".") && strncasecmp(a, b, len) == 0 && (!a[len] || !b[len]);
 }
 
-static bool is_own(struct io *io, const struct addr *at)
+static bool is_own_address(struct io *io, const struct addr *at)
 {
     struct addr from;
 
@@ -154,14 +155,14 @@ static bool is_own(struct io *io, const struct addr *at)
 }
 
 /* Returns this machine's position in the list, counted from 1, by its name. 0: no entry or several entries match. */
-static int place_by_name(const struct presets_builder *f)
+static int position_by_name(const struct presets_builder *f)
 {
     char own[256];
     int place = 0, found = 0;
 
     host_name(f->io, own, sizeof(own));
     for (int i = 0; i < f->n; i++)
-        if (names_agree(own, f->v[i].host)) {
+        if (host_names_match(own, f->v[i].host)) {
             place = i + 1;
             found++;
         }
@@ -169,7 +170,7 @@ static int place_by_name(const struct presets_builder *f)
 }
 
 /* Finds this machine by its addresses. *unknown: an entry whose name can't be resolved at the moment. */
-static int place_by_address(const struct presets_builder *f, const char **unknown)
+static int position_by_address(const struct presets_builder *f, const char **unknown)
 {
     int place = 0, found = 0;
 
@@ -181,7 +182,7 @@ static int place_by_address(const struct presets_builder *f, const char **unknow
         if (addr_resolve(f->io, f->v[i].host, f->v[i].port, v, ADDRESSES_MAX, &n))
             *unknown = f->v[i].host;
         for (int j = 0; j < n; j++)
-            own |= is_own(f->io, &v[j]);
+            own |= is_own_address(f->io, &v[j]);
         if (own) {
             place = i + 1;
             found++;
@@ -193,17 +194,17 @@ static int place_by_address(const struct presets_builder *f, const char **unknow
 /* Where the metadata is: metadata.log.dir, else the first of log.dirs. NULL: Kafka's default. */
 static const char *metadata_directory(const struct presets_builder *f)
 {
-    const char *dir = given(f, C_metadata_log_dir), *dirs = given(f, C_log_dirs);
+    const char *dir = given_value(f, C_metadata_log_dir), *dirs = given_value(f, C_log_dirs);
 
     if (!dirs)
-        dirs = given(f, C_log_dir);
+        dirs = given_value(f, C_log_dir);
     if (!dir && dirs)
         dir = arena_str(f->arena, slice_of(dirs, strcspn(dirs, ",")));
     return dir ? dir : f->from->data;
 }
 
 /* The id that an earlier start has written to the log directory. 0: there was none. */
-static int32_t id_of_directory(const struct presets_builder *f)
+static int32_t stored_node_id(const struct presets_builder *f)
 {
     const char *dir = metadata_directory(f);
     struct log_meta meta;
@@ -211,39 +212,42 @@ static int32_t id_of_directory(const struct presets_builder *f)
     return dir && log_meta_read(f->io, dir, &meta) == E_OK ? meta.node_id : 0;
 }
 
-/* Returns this node's id, which is its position in the list; 0 after fail(). */
-static int32_t id_find(struct presets_builder *f)
+/* Returns this node's id, which is its position in the list; 0 after set_error(). */
+static int32_t find_node_id(struct presets_builder *f)
 {
-    const char *text = given(f, C_node_id), *unknown = NULL, *list = given(f, C_cluster_nodes);
+    const char *text = given_value(f, C_node_id), *unknown = NULL, *list = given_value(f, C_cluster_nodes);
     int32_t id;
 
     if (!text)
-        text = given(f, C_broker_id);
+        text = given_value(f, C_broker_id);
     if (text) {
         id = atoi(text);
         if (id < 1 || id > f->n)
-            fail(f,
-                 "node.id is the place of this machine in cluster.nodes: it must be from 1 to %d, not %s. "
-                 "Machines that aren't in the list join with --join",
-                 f->n, text);
+            set_error(
+                f,
+                "node.id is the place of this machine in cluster.nodes: it must be from 1 to %d, not %s. "
+                "Machines that aren't in the list join with --join",
+                f->n, text);
         return id < 1 || id > f->n ? 0 : id;
     }
-    id = f->n == 1 ? 1 : place_by_name(f);
+    id = f->n == 1 ? 1 : position_by_name(f);
     if (!id)
-        id = id_of_directory(f);
+        id = stored_node_id(f);
     if (!id)
-        id = place_by_address(f, &unknown);
+        id = position_by_address(f, &unknown);
     if (id >= 1 && id <= f->n)
         return id;
     if (unknown)
-        fail(f,
-             "this machine isn't found in the list %s, and %s can't be resolved; --node-id N gives its place",
-             list, unknown);
+        set_error(
+            f,
+            "this machine isn't found in the list %s, and %s can't be resolved; --node-id N gives its place",
+            list, unknown);
     else
-        fail(f,
-             "this machine's name and addresses don't identify one entry of the list %s; --node-id N gives "
-             "its place",
-             list);
+        set_error(
+            f,
+            "this machine's name and addresses don't identify one entry of the list %s; --node-id N gives "
+            "its place",
+            list);
     if (unknown)
         f->out->error.temporary = true;
     return 0;
@@ -256,15 +260,15 @@ static const char *host_port(struct presets_builder *f, const char *host, unsign
     return arena_printf(f->arena, strchr(host, ':') ? "[%s]:%u" : "%s:%u", host, port);
 }
 
-static void replication_add(struct presets_builder *f, int n)
+static void add_replication_presets(struct presets_builder *f, int n)
 {
     const int copies = n < 3 ? n : 3, needed = n < 2 ? n : 2;
 
-    add(f, "offsets.topic.replication.factor=%d", copies);
-    add(f, "transaction.state.log.replication.factor=%d", copies);
-    add(f, "transaction.state.log.min.isr=%d", needed);
-    add(f, "share.coordinator.state.topic.replication.factor=%d", copies);
-    add(f, "share.coordinator.state.topic.min.isr=%d", needed);
+    add_preset(f, "offsets.topic.replication.factor=%d", copies);
+    add_preset(f, "transaction.state.log.replication.factor=%d", copies);
+    add_preset(f, "transaction.state.log.min.isr=%d", needed);
+    add_preset(f, "share.coordinator.state.topic.replication.factor=%d", copies);
+    add_preset(f, "share.coordinator.state.topic.min.isr=%d", needed);
 }
 
 static const char *ip_string(struct presets_builder *f, const struct addr *a)
@@ -290,55 +294,57 @@ static const char *public_address(struct presets_builder *f)
     return "localhost";
 }
 
-static void single_node_presets(struct presets_builder *f)
+static void add_single_node_presets(struct presets_builder *f)
 {
     const bool secure = strcmp(f->protocol, "PLAINTEXT") != 0;
     /* Without a settings file, several single nodes may run on one machine, so each takes any free port. */
     const unsigned controller = f->from->path ? CONTROLLER_PORT : 0;
 
-    add(f, "process.roles=broker,controller");
+    add_preset(f, "process.roles=broker,controller");
     if (!is_given(f, C_broker_id))
-        add(f, "node.id=1");
-    add(f, "controller.quorum.bootstrap.servers=127.0.0.1:%d", CONTROLLER_PORT);
-    add(f, "listeners=%s://%s:%u,CONTROLLER://127.0.0.1:%u", f->protocol, secure ? "" : "127.0.0.1",
-        (unsigned)f->from->port, controller);
+        add_preset(f, "node.id=1");
+    add_preset(f, "controller.quorum.bootstrap.servers=127.0.0.1:%d", CONTROLLER_PORT);
+    add_preset(f, "listeners=%s://%s:%u,CONTROLLER://127.0.0.1:%u", f->protocol, secure ? "" : "127.0.0.1",
+               (unsigned)f->from->port, controller);
     f->out->host = secure ? public_address(f) : "127.0.0.1";
     if (secure && !is_given(f, C_listeners))
-        add(f, "advertised.listeners=%s://%s", f->protocol,
-            host_port(f, f->out->host, (unsigned)f->from->port));
-    add(f, "group.initial.rebalance.delay.ms=0"); /* as in the server.properties that comes with Kafka */
-    replication_add(f, 1);
+        add_preset(f, "advertised.listeners=%s://%s", f->protocol,
+                   host_port(f, f->out->host, (unsigned)f->from->port));
+    add_preset(f,
+               "group.initial.rebalance.delay.ms=0"); /* as in the server.properties that comes with Kafka */
+    add_replication_presets(f, 1);
 }
 
-static bool cluster_presets(struct presets_builder *f)
+static bool add_cluster_presets(struct presets_builder *f)
 {
     const struct entry *self;
     const char *voters = "";
     int32_t id;
 
-    if (!entries_read(f, C_cluster_nodes) || !(id = id_find(f)))
+    if (!read_machine_list(f, C_cluster_nodes) || !(id = find_node_id(f)))
         return false;
     self = &f->v[id - 1];
     f->out->place = id;
     if (f->from->port == self->port) {
-        fail(f, "clients and controllers can't share port %u: in cluster.nodes, a port is the controller's",
-             self->port);
+        set_error(f,
+                  "clients and controllers can't share port %u: in cluster.nodes, a port is the controller's",
+                  self->port);
         return false;
     }
     for (int i = 0; i < f->n; i++)
         voters = arena_printf(f->arena, "%s%s%d@%s", voters, i ? "," : "", i + 1,
                               host_port(f, f->v[i].host, f->v[i].port));
-    add(f, "process.roles=broker,controller");
-    add(f, "node.id=%d", id);
-    add(f, "controller.quorum.voters=%s", voters);
-    add(f, "controller.quorum.auto.join.enable=true");
-    add(f, "listeners=%s://:%u,CONTROLLER://:%u", f->protocol, (unsigned)f->from->port, self->port);
+    add_preset(f, "process.roles=broker,controller");
+    add_preset(f, "node.id=%d", id);
+    add_preset(f, "controller.quorum.voters=%s", voters);
+    add_preset(f, "controller.quorum.auto.join.enable=true");
+    add_preset(f, "listeners=%s://:%u,CONTROLLER://:%u", f->protocol, (unsigned)f->from->port, self->port);
     f->out->host = self->host;
     if (!is_given(f, C_listeners))
-        add(f, "advertised.listeners=%s://%s,CONTROLLER://%s", f->protocol,
-            host_port(f, self->host, (unsigned)f->from->port), host_port(f, self->host, self->port));
-    add(f, "default.replication.factor=%d", f->n < 3 ? f->n : 3);
-    replication_add(f, f->n);
+        add_preset(f, "advertised.listeners=%s://%s,CONTROLLER://%s", f->protocol,
+                   host_port(f, self->host, (unsigned)f->from->port), host_port(f, self->host, self->port));
+    add_preset(f, "default.replication.factor=%d", f->n < 3 ? f->n : 3);
+    add_replication_presets(f, f->n);
     return true;
 }
 
@@ -353,34 +359,35 @@ static const char *own_address(struct presets_builder *f)
             addr_local_for_peer(f->io, &to, &from) == E_OK)
             return ip_string(f, &from);
     }
-    fail(f, "cluster.join: %s can't be resolved", f->v[0].host);
+    set_error(f, "cluster.join: %s can't be resolved", f->v[0].host);
     f->out->error.temporary = true;
     return NULL;
 }
 
-static bool join_presets(struct presets_builder *f)
+static bool add_join_presets(struct presets_builder *f)
 {
     const char *servers = "", *own;
 
-    if (!entries_read(f, C_cluster_join))
+    if (!read_machine_list(f, C_cluster_join))
         return false;
     if (!is_given(f, C_node_id) && !is_given(f, C_broker_id)) {
-        fail(f, "a node that joins a cluster needs an id that no other node has: --node-id N");
+        set_error(f, "a node that joins a cluster needs an id that no other node has: --node-id N");
         return false;
     }
     for (int i = 0; i < f->n; i++)
         servers =
             arena_printf(f->arena, "%s%s%s", servers, i ? "," : "", host_port(f, f->v[i].host, f->v[i].port));
-    add(f, "process.roles=broker");
-    add(f, "controller.quorum.bootstrap.servers=%s", servers);
-    add(f, "listeners=%s://:%u", f->protocol, (unsigned)f->from->port);
-    add(f, "default.replication.factor=3");
+    add_preset(f, "process.roles=broker");
+    add_preset(f, "controller.quorum.bootstrap.servers=%s", servers);
+    add_preset(f, "listeners=%s://:%u", f->protocol, (unsigned)f->from->port);
+    add_preset(f, "default.replication.factor=3");
     if (is_given(f, C_listeners) || is_given(f, C_advertised_listeners))
         return true;
     own = own_address(f);
     f->out->host = own;
     if (own)
-        add(f, "advertised.listeners=%s://%s", f->protocol, host_port(f, own, (unsigned)f->from->port));
+        add_preset(f, "advertised.listeners=%s://%s", f->protocol,
+                   host_port(f, own, (unsigned)f->from->port));
     return own != NULL;
 }
 
@@ -396,7 +403,7 @@ static void host_add(struct presets_builder *f, const char **list, struct slice 
 }
 
 /* All names by which a client or another node may connect. */
-static const char *own_hosts(struct presets_builder *f)
+static const char *certificate_host_names(struct presets_builder *f)
 {
     static const enum config_id named[] = {C_listeners, C_advertised_listeners};
     const char *list = "DNS:localhost,IP:127.0.0.1,IP:::1";
@@ -407,12 +414,12 @@ static const char *own_hosts(struct presets_builder *f)
     if (f->out->host)
         host_add(f, &list, SLICE(f->out->host));
     for (int i = 0; i < 2; i++) {
-        const char *value = given(f, named[i]);
+        const char *value = given_value(f, named[i]);
         struct slice rest = SLICE(value ? value : ""), one;
         struct config_endpoint ep;
 
         while (slice_cut(&rest, ',', &one))
-            if (config_endpoint(slice_trim(one), &ep))
+            if (config_parse_endpoint(slice_trim(one), &ep))
                 host_add(f, &list, ep.host);
     }
     return list;
@@ -421,16 +428,16 @@ static const char *own_hosts(struct presets_builder *f)
 /* An operator's super.users overrides the preset. Fails if it lacks the nodes' own user, because that would lock the nodes out. */
 static bool check_super_users(struct presets_builder *f)
 {
-    const char *users = given(f, C_super_users);
+    const char *users = given_value(f, C_super_users);
 
     if (!users || strstr(users, "User:" SECURED_NODE))
         return true;
-    fail(f, "super.users: with secure=true it must also name User:" SECURED_NODE
-            ", the user that the nodes use to log in to each other");
+    set_error(f, "super.users: with secure=true it must also name User:" SECURED_NODE
+                 ", the user that the nodes use to log in to each other");
     return false;
 }
 
-static bool secure(struct presets_builder *f)
+static bool add_security_presets(struct presets_builder *f)
 {
     const char *dir = metadata_directory(f);
     const bool creates = f->out->kind == NODE_ALONE || (f->out->kind == NODE_CLUSTER && f->out->place == 1);
@@ -439,36 +446,36 @@ static bool secure(struct presets_builder *f)
                                       .error = &f->out->error,
                                       .dir = dir ? dir : config_row(C_log_dir)->preset,
                                       .creator = creates ? NULL : f->v[0].host,
-                                      .hosts = own_hosts(f),
+                                      .hosts = certificate_host_names(f),
                                       .writes = f->from->starts};
     struct secured *s = &f->out->secured;
 
-    if (!check_super_users(f) || !secured_find(&node, s))
+    if (!check_super_users(f) || !secured_prepare(&node, s))
         return false;
     for (int i = 0; i < s->n; i++)
         f->out->v[f->out->n++] = s->v[i];
     if (!is_given(f, C_inter_broker_listener_name))
-        add(f, "security.inter.broker.protocol=SASL_SSL");
+        add_preset(f, "security.inter.broker.protocol=SASL_SSL");
     return true;
 }
 
 static bool wants_security(const struct presets_builder *f)
 {
-    const char *value = given(f, C_secure);
+    const char *value = given_value(f, C_secure);
 
     return value && strcmp(value, "true") == 0;
 }
 
-static bool presets_add(struct presets_builder *f)
+static bool add_presets_for_kind(struct presets_builder *f)
 {
     switch (f->out->kind) {
     case NODE_ALONE:
-        single_node_presets(f);
+        add_single_node_presets(f);
         return true;
     case NODE_CLUSTER:
-        return cluster_presets(f);
+        return add_cluster_presets(f);
     default:
-        return join_presets(f);
+        return add_join_presets(f);
     }
 }
 
@@ -487,16 +494,16 @@ bool node_presets_find(struct io *io, const struct config_world *world, struct a
     else if (from->data || (from->path && !is_given(&f, C_process_roles)))
         out->kind = NODE_ALONE;
     if (out->kind == NODE_GIVEN && wants_security(&f))
-        fail(&f, "secure=true chooses the listeners itself: leave out process.roles, or set "
-                 "listeners, ssl.* and sasl.* instead");
+        set_error(&f, "secure=true chooses the listeners itself: leave out process.roles, or set "
+                      "listeners, ssl.* and sasl.* instead");
     if (out->kind == NODE_GIVEN)
         return !out->error.text;
     f.protocol = wants_security(&f) ? "SASL_SSL" : "PLAINTEXT";
-    add(&f, "controller.listener.names=CONTROLLER");
+    add_preset(&f, "controller.listener.names=CONTROLLER");
     if (from->data)
-        add(&f, "log.dirs=%s", from->data);
+        add_preset(&f, "log.dirs=%s", from->data);
     /* A node on a non-default port is probably a second node on this machine, where the first already has the status page's port. */
     if (from->data && from->port == NODE_PORT)
-        add(&f, "metrics.listener=127.0.0.1:%d", PAGE_PORT);
-    return presets_add(&f) && (!wants_security(&f) || secure(&f));
+        add_preset(&f, "metrics.listener=127.0.0.1:%d", PAGE_PORT);
+    return add_presets_for_kind(&f) && (!wants_security(&f) || add_security_presets(&f));
 }

@@ -13,7 +13,7 @@ static uint16_t advertised_port_of(const struct listener_open *o)
     return o->config->advertised_port ? o->config->advertised_port : o->at.port;
 }
 
-static void broker_make(struct server *s)
+static void build_broker_registration(struct server *s)
 {
     struct BrokerRegistrationRequest *r = &s->broker_request;
     const char *rack = config_str(s->node.config, C_broker_rack);
@@ -46,7 +46,7 @@ static void broker_make(struct server *s)
             r->log_dirs.v[r->log_dirs.n++] = s->log_dirs.dirs[i].meta.directory_id;
 }
 
-static void controller_make(struct server *s)
+static void build_controller_registration(struct server *s)
 {
     struct ControllerRegistrationRequest *r = &s->controller_request;
     int n = 0;
@@ -99,8 +99,8 @@ static void on_joined(void *arg, int64_t broker_epoch)
     struct server *s = arg;
 
     s->broker_epoch = broker_epoch;
-    control_registered(s->node.control, broker_epoch);
-    isr_changes_registered(s->isr_changes, broker_epoch);
+    control_set_broker_epoch(s->node.control, broker_epoch);
+    isr_changes_set_epoch(s->isr_changes, broker_epoch);
     if (s->phase == RUNNING)
         directory_reports_set_epoch(s->directory_reports, broker_epoch);
 }
@@ -124,33 +124,36 @@ static void on_ready(void *arg)
     begin_serving(s);
 }
 
-static void on_left(void *arg)
+static void on_left_cluster(void *arg)
 {
     server_stop(arg, "asked to");
 }
 
-static void on_refused(void *arg, enum err err, const char *what)
+static void on_registration_failed(void *arg, enum err err, const char *what)
 {
     server_fail(arg, err, what, NULL);
 }
 
 void server_registration_new(struct server *s)
 {
-    const struct registration_ops ops = {
-        .joined = on_joined, .ready = on_ready, .left = on_left, .failed = on_refused, .arg = s};
+    const struct registration_ops ops = {.joined = on_joined,
+                                         .ready = on_ready,
+                                         .left = on_left_cluster,
+                                         .failed = on_registration_failed,
+                                         .arg = s};
 
     s->registration = registration_new(&s->node, s->control_loop, &ops);
 }
 
 void server_register(struct server *s, struct msg *call)
 {
-    const bool controls = config_controls(s->node.config);
+    const bool controls = config_is_controller(s->node.config);
 
     s->waiting_stage = call;
     if (s->serves)
-        broker_make(s);
+        build_broker_registration(s);
     if (controls)
-        controller_make(s);
+        build_controller_registration(s);
     registration_start(s->registration, s->serves ? &s->broker_request : NULL,
                        controls ? &s->controller_request : NULL);
     if (!s->serves) /* a controller needs no permission to start */

@@ -13,7 +13,7 @@ enum { FILE_MAX = 64 * 1024, PASSWORD_BYTES = 16 };
 #define PLAIN          "org.apache.kafka.common.security.plain.PlainLoginModule"
 #define SCRAM          "org.apache.kafka.common.security.scram.ScramLoginModule"
 
-static bool file_error(const struct secured_node *node, const char *name, enum err err)
+static bool fail_with_file_error(const struct secured_node *node, const char *name, enum err err)
 {
     node->error->text =
         arena_printf(node->arena, "%s/%s can't be read or written: %s%s", node->dir, name, err_text(err),
@@ -27,7 +27,7 @@ static bool write_private(const struct secured_node *node, const char *name, str
 
     if (!err)
         err = whole_file_replace_private(node->io, node->dir, name, text);
-    return !err || file_error(node, name, err);
+    return !err || fail_with_file_error(node, name, err);
 }
 
 /* Creates the text of authority.pem. A new cluster gets the admin user in its metadata. A cluster that already has data can't get a user
@@ -51,7 +51,7 @@ static bool authority_read(const struct secured_node *node, struct bytes *to)
     enum err err = whole_file_read(node->io, path, FILE_MAX, to);
 
     if (err && err != E_NOENT)
-        return file_error(node, AUTHORITY, err);
+        return fail_with_file_error(node, AUTHORITY, err);
     if (!err)
         return true;
     if (node->creator) {
@@ -69,7 +69,7 @@ static bool authority_read(const struct secured_node *node, struct bytes *to)
 }
 
 /* Derives a user's password from the authority, so all nodes of the cluster have the same one. */
-static const char *password_of(struct arena *a, struct slice authority, const char *user)
+static const char *derive_password(struct arena *a, struct slice authority, const char *user)
 {
     uint8_t secret[DIGEST_MAX];
     char *text = arena_alloc(a, 2 * PASSWORD_BYTES + 1);
@@ -82,7 +82,7 @@ static const char *password_of(struct arena *a, struct slice authority, const ch
 }
 
 /* Appends multi-line text as one value of a properties file. */
-static void value_add(struct bytes *to, struct slice text)
+static void append_multiline_value(struct bytes *to, struct slice text)
 {
     struct slice line;
 
@@ -95,8 +95,8 @@ static void value_add(struct bytes *to, struct slice text)
 }
 
 /* Writes client.properties if it is missing. An existing file isn't changed, because somebody may have edited it. */
-static bool client_write(const struct secured_node *node, const struct secured *s, bool scram,
-                         struct slice certificate)
+static bool write_client_properties(const struct secured_node *node, const struct secured *s, bool scram,
+                                    struct slice certificate)
 {
     struct bytes text;
     struct file *had;
@@ -106,7 +106,7 @@ static bool client_write(const struct secured_node *node, const struct secured *
     if (!err)
         file_unref(had);
     if (err != E_NOENT || !node->writes)
-        return !err || err == E_NOENT || file_error(node, CLIENT, err);
+        return !err || err == E_NOENT || fail_with_file_error(node, CLIENT, err);
     bytes_init(&text, io_heap(node->io));
     bytes_printf(&text,
                  "# How the user " SECURED_ADMIN
@@ -118,41 +118,43 @@ static bool client_write(const struct secured_node *node, const struct secured *
                  "ssl.truststore.type=PEM\n"
                  "ssl.truststore.certificates=",
                  scram ? "SCRAM-SHA-512" : "PLAIN", scram ? SCRAM : PLAIN, s->password);
-    value_add(&text, certificate);
+    append_multiline_value(&text, certificate);
     ok = write_private(node, CLIENT, bytes_slice(&text));
     bytes_drop(&text);
     return ok;
 }
 
-static void add(struct arena *a, struct secured *out, const char *name, const char *value)
+static void add_setting(struct arena *a, struct secured *out, const char *name, const char *value)
 {
     out->v[out->n++] = arena_printf(a, "%s=%s", name, value);
 }
 
-static const char *text_of(struct arena *a, const struct bytes *b)
+static const char *bytes_to_string(struct arena *a, const struct bytes *b)
 {
     return arena_str(a, bytes_slice(b));
 }
 
-static void settings_add(struct arena *a, struct secured *out, const char *node_password, bool scram)
+static void add_sasl_and_acl_settings(struct arena *a, struct secured *out, const char *node_password,
+                                      bool scram)
 {
     const char *admin = scram ? "" : arena_printf(a, " user_" SECURED_ADMIN "=\"%s\"", out->password);
 
-    add(a, out, "listener.security.protocol.map",
+    add_setting(
+        a, out, "listener.security.protocol.map",
         "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL,CONTROLLER:SASL_SSL");
-    add(a, out, "sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN");
-    add(a, out, "sasl.mechanism.inter.broker.protocol", "PLAIN");
-    add(a, out, "sasl.mechanism.controller.protocol", "PLAIN");
-    add(a, out, "sasl.jaas.config",
-        arena_printf(a,
-                     PLAIN " required username=\"" SECURED_NODE "\" password=\"%s\" user_" SECURED_NODE
-                           "=\"%s\"%s;",
-                     node_password, node_password, admin));
-    add(a, out, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
-    add(a, out, "super.users", "User:" SECURED_ADMIN ";User:" SECURED_NODE);
+    add_setting(a, out, "sasl.enabled.mechanisms", "SCRAM-SHA-512,SCRAM-SHA-256,PLAIN");
+    add_setting(a, out, "sasl.mechanism.inter.broker.protocol", "PLAIN");
+    add_setting(a, out, "sasl.mechanism.controller.protocol", "PLAIN");
+    add_setting(a, out, "sasl.jaas.config",
+                arena_printf(a,
+                             PLAIN " required username=\"" SECURED_NODE
+                                   "\" password=\"%s\" user_" SECURED_NODE "=\"%s\"%s;",
+                             node_password, node_password, admin));
+    add_setting(a, out, "authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    add_setting(a, out, "super.users", "User:" SECURED_ADMIN ";User:" SECURED_NODE);
 }
 
-bool secured_find(const struct secured_node *node, struct secured *out)
+bool secured_prepare(const struct secured_node *node, struct secured *out)
 {
     struct bytes authority, key, certificate, trusted;
     const char *node_password;
@@ -174,16 +176,17 @@ bool secured_find(const struct secured_node *node, struct secured *out)
         ok = false;
     }
     if (ok) {
-        out->password = password_of(node->arena, bytes_slice(&authority), SECURED_ADMIN);
-        node_password = password_of(node->arena, bytes_slice(&authority), SECURED_NODE);
+        out->password = derive_password(node->arena, bytes_slice(&authority), SECURED_ADMIN);
+        node_password = derive_password(node->arena, bytes_slice(&authority), SECURED_NODE);
         scram = !memmem(authority.p, authority.len, ADMIN_IS_PLAIN, strlen(ADMIN_IS_PLAIN));
-        ok = client_write(node, out, scram, bytes_slice(&trusted));
+        ok = write_client_properties(node, out, scram, bytes_slice(&trusted));
     }
     if (ok) {
-        add(node->arena, out, "ssl.keystore.key", text_of(node->arena, &key));
-        add(node->arena, out, "ssl.keystore.certificate.chain", text_of(node->arena, &certificate));
-        add(node->arena, out, "ssl.truststore.certificates", text_of(node->arena, &trusted));
-        settings_add(node->arena, out, node_password, scram);
+        add_setting(node->arena, out, "ssl.keystore.key", bytes_to_string(node->arena, &key));
+        add_setting(node->arena, out, "ssl.keystore.certificate.chain",
+                    bytes_to_string(node->arena, &certificate));
+        add_setting(node->arena, out, "ssl.truststore.certificates", bytes_to_string(node->arena, &trusted));
+        add_sasl_and_acl_settings(node->arena, out, node_password, scram);
     }
     bytes_drop(&authority);
     bytes_drop(&key);

@@ -36,4 +36,4 @@ struct secured {
     const char *password; /* of the user admin */
 };
 /* false: node->error says why. */
-bool secured_find(const struct secured_node *node, struct secured *out);
+bool secured_prepare(const struct secured_node *node, struct secured *out);

@@ -106,9 +106,9 @@ void server_free(struct server *s); /* after the last stage of the stop */
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,
                           size_t why_size, struct listener_open *out);
 /* service.c: notifications to the service manager */
-void service_starts(struct server *s);
-void service_ready(struct server *s);
-void service_stops(struct server *s);
+void service_notify_starting(struct server *s);
+void service_notify_ready(struct server *s);
+void service_notify_stopping(struct server *s);
 /* register.c */
 struct slice advertised_host_of(const struct config_listener *l);
 void server_registration_new(struct server *s);
@@ -121,10 +121,11 @@ void server_leave(struct server *s);
 /* threads.c */
 struct disk_loop *disk_loop_start(struct server *s, int index);
 struct net_loop *net_loop_start(struct server *s, int index);
-void disk_loop_adopted(struct image_slot *slot, const struct published *old, const struct published *now);
-void net_adopted(struct image_slot *slot, const struct published *old, const struct published *now);
+void disk_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now);
+void net_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now);
 void on_configured(void *arg, const struct config *config);
 void loops_free(struct server *s);
-void certificates_adopted(struct server *s, const struct config *config); /* on the reader: certificates.c */
+void certificates_on_config(struct server *s,
+                            const struct config *config); /* on the reader: certificates.c */
 /* On the reader: resolves changed network limits and sends them to the acceptor. */
-void limits_adopted(struct image_slot *slot, const struct published *old, const struct published *now);
+void limits_on_image(struct image_slot *slot, const struct published *old, const struct published *now);

@@ -9,7 +9,7 @@
 enum { START_MORE_S = 60 };
 
 /* Counts the other nodes of the cluster in the newest image. */
-static int others_count(const struct server *s, const struct image *image)
+static int count_other_nodes(const struct server *s, const struct image *image)
 {
     struct image_brokers brokers = image_brokers_all(image);
     struct image_controllers controllers = image_controllers_all(image);
@@ -22,7 +22,7 @@ static int others_count(const struct server *s, const struct image *image)
     while ((c = image_controllers_next(&controllers)))
         n += c->reg.id != s->node.id && !image_broker(image, c->reg.id);
     (void)config_voters(s->node.config, &voters);
-    voters -= config_controls(s->node.config);
+    voters -= config_is_controller(s->node.config);
     return voters > n ? voters : n; /* a new cluster's other voters may not have registered yet */
 }
 
@@ -36,7 +36,7 @@ static void status_report(struct server *s)
                  s->node.reader ? "registering with the active controller"
                                 : "loading the metadata, or waiting for other controllers");
     } else {
-        int others = others_count(s, control_image(s->node.control));
+        int others = count_other_nodes(s, control_image(s->node.control));
 
         if (unscanned > 0)
             snprintf(scanning, sizeof(scanning), "; after a power cut, %d partitions are still to be scanned",
@@ -52,7 +52,7 @@ static void status_report(struct server *s)
 
 /* ---- The watchdog checks that each NET loop responds. DISK loops aren't checked: a restart wouldn't help a slow disk. ---- */
 
-static void net_loops_alive(struct msg *call)
+static void on_net_loops_alive(struct msg *call)
 {
     struct server *s = container_of(call, struct server, watchdog);
 
@@ -63,7 +63,7 @@ static void net_loops_alive(struct msg *call)
 static void watchdog_check(struct server *s)
 {
     struct call_group *g = call_group_new(s->node.heap, s->control_loop,
-                                          call_begin(s->control_loop, &s->watchdog, net_loops_alive));
+                                          call_begin(s->control_loop, &s->watchdog, on_net_loops_alive));
 
     s->watchdog_waits = true;
     for (int i = 0; i < s->node.n_net; i++)
@@ -71,7 +71,7 @@ static void watchdog_check(struct server *s)
     call_group_close(g);
 }
 
-static void tick(struct timer *timer)
+static void on_service_timer(struct timer *timer)
 {
     struct server *s = container_of(timer, struct server, service_tick);
 
@@ -81,20 +81,20 @@ static void tick(struct timer *timer)
     timer_set(s->control_loop, timer, loop_now(s->control_loop) + TICK_NS);
 }
 
-void service_starts(struct server *s)
+void service_notify_starting(struct server *s)
 {
-    s->service_tick.fire = tick;
+    s->service_tick.fire = on_service_timer;
     if (io_notify(s->node.io, "STATUS=Starting"))
         timer_set(s->control_loop, &s->service_tick, loop_now(s->control_loop) + TICK_NS);
 }
 
-void service_ready(struct server *s)
+void service_notify_ready(struct server *s)
 {
     if (io_notify(s->node.io, "READY=1"))
         status_report(s);
 }
 
-void service_stops(struct server *s)
+void service_notify_stopping(struct server *s)
 {
     timer_stop(&s->service_tick);
     (void)io_notify(s->node.io,

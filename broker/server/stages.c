@@ -33,14 +33,14 @@ static void run_on_disk(struct msg *call)
     server_of(d->node)->stage->each_disk(d, call);
 }
 
-static void stage_ended(struct msg *call);
+static void on_stage_ended(struct msg *call);
 
 /* A stage does nothing on loops that don't exist: the node may be no broker, or may stop before it has started them. */
 static void stage_run(struct server *s, const struct stage *stage)
 {
     const struct node *n = &s->node;
     struct call_group *g =
-        call_group_new(n->heap, s->control_loop, call_begin(s->control_loop, &s->stage_call, stage_ended));
+        call_group_new(n->heap, s->control_loop, call_begin(s->control_loop, &s->stage_call, on_stage_ended));
 
     s->stage = stage;
     if (stage->control)
@@ -54,7 +54,7 @@ static void stage_run(struct server *s, const struct stage *stage)
     call_group_close(g);
 }
 
-static void stage_ended(struct msg *call)
+static void on_stage_ended(struct msg *call)
 {
     struct server *s = container_of(call, struct server, stage_call);
     const struct stage *next = s->stage + 1;

@@ -51,7 +51,7 @@ static void disk_loops_start(struct server *s)
 }
 
 /* Starts the NET loops of the controller listener, which are needed before the metadata is loaded. */
-static void net_first_start(struct server *s)
+static void start_controller_net_loops(struct server *s)
 {
     struct node *n = &s->node;
 
@@ -109,7 +109,7 @@ enum err listener_prepare(struct io *io, const struct config *c, const struct co
 }
 
 /* If metrics.listener can't be opened, the node starts without it and logs an error. */
-static void monitor_failed(void *arg, enum err err)
+static void on_monitor_failed(void *arg, enum err err)
 {
     struct server *s = arg;
 
@@ -130,14 +130,14 @@ static const char *monitor_resolve(struct server *s)
         err = addr_resolve(s->node.io, host, s->monitor_at.port, &s->monitor_at, 1, &found);
     if (!err && found)
         return host;
-    monitor_failed(s, err ? err : E_NOENT);
+    on_monitor_failed(s, err ? err : E_NOENT);
     s->monitor_at.port = 0;
     return NULL;
 }
 
 /* Logs a warning if a listener serves plain text on a public address without ACLs. It logs only one, because the advice is the same for
  * all listeners. */
-static void unprotected_warn(const struct server *s)
+static void warn_if_unprotected(const struct server *s)
 {
     struct authorizer rules;
 
@@ -166,7 +166,7 @@ static enum err listeners_resolve(struct server *s)
             return err;
         s->n_listeners++;
     }
-    unprotected_warn(s);
+    warn_if_unprotected(s);
     return E_OK;
 }
 
@@ -181,7 +181,8 @@ static enum err partitions_start(struct server *s, const struct image *image)
     disk_loops_start(s);
     log_storage_find_partitions(s->storage, image);
     for (int i = 0; i < n->disks->n; i++)
-        control_slot(n->control, &n->disks->v[i]->slot, n->disks->v[i]->loop, LOOP_DISK, disk_loop_adopted);
+        control_add_image_slot(n->control, &n->disks->v[i]->slot, n->disks->v[i]->loop, LOOP_DISK,
+                               disk_loop_on_image);
     return E_OK;
 }
 
@@ -222,7 +223,7 @@ static void on_dir_failed(void *arg, enum err err, const char *what)
 
 /* An error of the metadata directory, at the start or later. The advice depends on whether the disk has
  * failed. */
-static void on_failed(void *arg, enum err err, const char *what)
+static void on_metadata_dir_failed(void *arg, enum err err, const char *what)
 {
     bool disk = err == E_IO || err == E_ACCESS || err == E_READ_ONLY || err == E_KAFKA_STORAGE_ERROR;
 
@@ -250,18 +251,18 @@ static enum err directories_read(struct server *s)
 }
 
 /* Returns true if the start may go on. */
-static bool prepare(struct server *s)
+static bool prepare_start(struct server *s)
 {
     enum err err = check_file_limit(s) ? E_OK : E_FILES;
 
     if (!err && (err = directories_read(s)) != E_OK) {
-        on_failed(s, err, s->log_dirs.why);
+        on_metadata_dir_failed(s, err, s->log_dirs.why);
         return false;
     }
     if (!err)
         err = listeners_resolve(s);
     if (!err)
-        err = dial_security(&s->node, s->log_dirs.why, sizeof(s->log_dirs.why));
+        err = dial_load_credentials(&s->node, s->log_dirs.why, sizeof(s->log_dirs.why));
     if (err)
         server_fail(s, err, s->log_dirs.why, NULL);
     return !err;
@@ -269,8 +270,8 @@ static bool prepare(struct server *s)
 
 static void read_directories_and_certificates(struct server *s, struct msg *call)
 {
-    service_starts(s);
-    if (prepare(s)) {
+    service_notify_starting(s);
+    if (prepare_start(s)) {
         net_limits_of(s->node.io, s->node.heap, s->node.config, &s->limits);
         log_dirs_reserve(&s->log_dirs);
         snprintf(s->node.cluster_id, sizeof(s->node.cluster_id), "%s", s->log_dirs.metadata.meta.cluster_id);
@@ -286,7 +287,7 @@ static void start_quorum(struct server *s, struct msg *call)
                                     .quorum_lost = on_quorum_lost,
                                     .published = on_published,
                                     .configured = on_configured,
-                                    .failed = on_failed,
+                                    .failed = on_metadata_dir_failed,
                                     .restart = on_restart,
                                     .arg = s};
     const struct control_settings settings = {.loop = s->control_loop,
@@ -296,12 +297,12 @@ static void start_quorum(struct server *s, struct msg *call)
                                               .users = s->initial.users,
                                               .formatted = &s->initial.voters};
 
-    net_first_start(s);
+    start_controller_net_loops(s);
     s->node.control = control_start(&s->node, &settings, &ops);
     const char *monitor_host = monitor_resolve(s);
     if (s->monitor_at.port)
         s->node.monitor =
-            monitor_start(&s->node, s->control_loop, monitor_host, &s->monitor_at, monitor_failed, s);
+            monitor_start(&s->node, s->control_loop, monitor_host, &s->monitor_at, on_monitor_failed, s);
     loop_return(call);
 }
 
@@ -344,12 +345,12 @@ static void start_loops_and_publish(struct server *s, struct msg *call)
     }
     n->reader = loop_start(n->io, LOOP_DISK, "reader");
     net_loops_start(s);
-    control_slot(n->control, &s->limits_slot, n->reader, LOOP_DISK, limits_adopted);
+    control_add_image_slot(n->control, &s->limits_slot, n->reader, LOOP_DISK, limits_on_image);
     for (int i = 0; i < n->n_net; i++)
-        control_slot(n->control, &n->net[i]->slot, n->net[i]->loop, LOOP_NET, net_adopted);
+        control_add_image_slot(n->control, &n->net[i]->slot, n->net[i]->loop, LOOP_NET, net_loop_on_image);
     if (n->monitor)
         monitor_adopt(n->monitor);
-    control_publish(n->control);
+    control_start_publishing(n->control);
     monitor_set_stage(n->monitor, NODE_REGISTERS);
     loop_return(call);
 }
@@ -375,7 +376,7 @@ static void announce_ready(struct server *s, struct msg *call)
         bound[i] = s->listeners[i].at;
     TRACE(s->node.io, server_started, s->node.id, s->node.cluster_id,
           s->serves ? "ready for clients" : "ready as a controller");
-    service_ready(s);
+    service_notify_ready(s);
     s->options.ready(s->options.arg, bound, s->n_listeners);
     loop_return(call);
 }
@@ -396,7 +397,7 @@ static const struct stage START_STAGES[] = {
     {0},
 };
 
-static void start_begin(struct msg *msg)
+static void run_start_stages(struct msg *msg)
 {
     stages_run(container_of(msg, struct server, stage_call), START_STAGES);
 }
@@ -416,7 +417,7 @@ struct node *server_start(struct io *io, const struct server_options *options)
     n->heap = io_heap(io);
     n->config = options->config;
     n->id = (int32_t)config_int(n->config, C_node_id);
-    s->serves = config_serves(n->config);
+    s->serves = config_is_broker(n->config);
     io_random(io, &seed, sizeof(seed));
     n->quotas = quotas_new(n->heap, n->config, seed);
     if (authorizer_init(&s->authorizer, n->config))
@@ -432,7 +433,7 @@ struct node *server_start(struct io *io, const struct server_options *options)
     n->directory_inbox = directory_reports_inbox(s->directory_reports);
     server_registration_new(s);
     n->leader_apis = leader_apis_new(n, s->control_loop);
-    loop_post(s->control_loop, &s->stage_call, start_begin);
+    loop_post(s->control_loop, &s->stage_call, run_start_stages);
     io_on_stop(io, s->control_loop, &s->signal, on_signal);
     return n;
 }

@@ -63,7 +63,7 @@ static void disconnect_voters(struct server *s, struct msg *call)
         loop_return(call);
         return;
     }
-    control_publish_end(s->node.control);
+    control_stop_publishing(s->node.control);
     control_disconnect(s->node.control, call);
 }
 
@@ -155,7 +155,7 @@ void server_stop(struct server *s, const char *why)
     if (s->phase == STOPPING)
         return;
     s->phase = STOPPING;
-    service_stops(s);
+    service_notify_stopping(s);
     isr_changes_stop(s->isr_changes);
     directory_reports_stop(s->directory_reports);
     registration_stop(s->registration);

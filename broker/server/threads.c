@@ -14,7 +14,7 @@ enum { FETCH_EVICTION_MS = 120000 };
 
 /* ---- creating loops ---- */
 
-void net_adopted(struct image_slot *slot, const struct published *old, const struct published *now)
+void net_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now)
 {
     struct net_loop *n = container_of(slot, struct net_loop, slot);
 
@@ -26,7 +26,7 @@ void net_adopted(struct image_slot *slot, const struct published *old, const str
     transaction_checks_adopted(n->transaction_checks, old);
 }
 
-void disk_loop_adopted(struct image_slot *slot, const struct published *old, const struct published *now)
+void disk_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now)
 {
     struct disk_loop *d = container_of(slot, struct disk_loop, slot);
 

@@ -361,7 +361,7 @@ static bool is_missing(const struct search *s, const struct image_topic *t, cons
 {
     const struct store *st = store_of(s, t->name, partition_index(p));
 
-    return !partition_led(p, s->node->id) && store_named_dir(st, p) == DIR_MISSING &&
+    return !partition_check_leader(p, s->node->id) && store_named_dir(st, p) == DIR_MISSING &&
            !store_find(st, t->name, partition_index(p));
 }
 

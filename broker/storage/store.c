@@ -74,7 +74,7 @@ int store_named_dir(const struct store *st, const struct image_partition *ip)
 {
     struct uuid id = partition_dir_of(ip, st->disk->node->id);
 
-    if (directory_reserved(&id))
+    if (directory_is_reserved(&id))
         return DIR_NOT_NAMED;
     for (int i = 0; i < st->n_dirs; i++)
         if (uuid_eq(st->dirs[i].id, id))

@@ -17,8 +17,8 @@ bool formatted_has_voter(const struct formatted *f, int32_t node, const struct u
 
 /* ---- writing ---- */
 
-static void encode(int64_t now_ms, const char *listener, const struct formatted *f, struct arena *a,
-                   struct bytes *out)
+static void encode_voters_snapshot(int64_t now_ms, const char *listener, const struct formatted *f,
+                                   struct arena *a, struct bytes *out)
 {
     struct batch_place at = {.now_ms = now_ms};
     struct SnapshotHeaderRecord head;
@@ -30,7 +30,7 @@ static void encode(int64_t now_ms, const char *listener, const struct formatted 
     proto_defaults(&SnapshotHeaderRecord_type, &head);
     head.last_contained_log_timestamp = now_ms;
     v[0] = control_record_of(CONTROL_SNAPSHOT_HEADER, &SnapshotHeaderRecord_type, 0, &head, a);
-    batches_control(&at, v, 1, a, out);
+    batches_write_control(&at, v, 1, a, out);
 
     proto_defaults(&KRaftVersionRecord_type, &version);
     version.kraft_version = KRAFT_VERSION;
@@ -50,12 +50,12 @@ static void encode(int64_t now_ms, const char *listener, const struct formatted 
     v[0] = control_record_of(CONTROL_KRAFT_VERSION, &KRaftVersionRecord_type, 0, &version, a);
     v[1] = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0, &record, a);
     at.base_offset = 1;
-    batches_control(&at, v, 2, a, out);
+    batches_write_control(&at, v, 2, a, out);
 
     proto_defaults(&SnapshotFooterRecord_type, &foot);
     v[0] = control_record_of(CONTROL_SNAPSHOT_FOOTER, &SnapshotFooterRecord_type, 0, &foot, a);
     at.base_offset = 3;
-    batches_control(&at, v, 1, a, out);
+    batches_write_control(&at, v, 1, a, out);
 }
 
 static char *log_path(struct io *io, const char *dir)
@@ -78,7 +78,7 @@ enum err formatted_write(struct io *io, const char *dir, const char *listener, c
     arena_init(&a, io_heap(io), SIZE_MAX);
     bytes_init(&out, io_heap(io));
     metadata_snapshot_name((struct snapshot_id){0}, name);
-    encode(io_wall_ms(io), listener, f, &a, &out);
+    encode_voters_snapshot(io_wall_ms(io), listener, f, &a, &out);
     if (!err)
         err = whole_file_replace(io, path, name, bytes_slice(&out));
     bytes_drop(&out);

@@ -85,7 +85,7 @@ struct metadata_fetch_client {
 
 /* ---- which voter to ask ---- */
 
-static int source_of(const struct metadata_fetch_client *f, int32_t node)
+static int source_index(const struct metadata_fetch_client *f, int32_t node)
 {
     for (int i = 0; i < f->n; i++)
         if (f->sources[i].node == node)
@@ -112,12 +112,12 @@ static bool host_is_plain(struct slice host)
 static void source_set_address(struct metadata_fetch_client *f, int32_t node, struct slice host, int32_t port)
 {
     char at[DIAL_TEXT_MAX];
-    int known = source_of(f, node);
+    int known = source_index(f, node);
 
     if (node < 0 || node == f->node->id || port <= 0 || port > UINT16_MAX || !host_is_plain(host) ||
         f->n == SOURCES_MAX)
         return;
-    dial_text(at, host, (uint16_t)port);
+    dial_format_address(at, host, (uint16_t)port);
     if (known >= 0 && strcmp(f->sources[known].at, at) == 0)
         return;
     if (known >= 0)
@@ -126,7 +126,7 @@ static void source_set_address(struct metadata_fetch_client *f, int32_t node, st
 }
 
 /* Adds the controllers that the transport and the image know. */
-static void sources_from_metadata(struct metadata_fetch_client *f)
+static void add_sources_from_metadata(struct metadata_fetch_client *f)
 {
     struct config_list names = config_list(f->node->config, C_controller_listener_names);
     const struct image *image = f->first->image;
@@ -147,7 +147,7 @@ static void sources_from_metadata(struct metadata_fetch_client *f)
                 source_set_address(f, c->reg.id, c->reg.endpoints[i].host, c->reg.endpoints[i].port);
 }
 
-static void sources_from_settings(struct metadata_fetch_client *f)
+static void add_sources_from_settings(struct metadata_fetch_client *f)
 {
     const struct config *c = f->node->config;
     struct config_list servers = config_list(c, C_controller_quorum_bootstrap_servers);
@@ -158,7 +158,7 @@ static void sources_from_settings(struct metadata_fetch_client *f)
     for (int i = 0; i < n; i++) {
         if (v[i].id == f->node->id)
             continue;
-        dial_text(at, SLICE(v[i].host), v[i].port);
+        dial_format_address(at, SLICE(v[i].host), v[i].port);
         source_add(f, v[i].id, at);
     }
     for (int i = 0; i < servers.n && n == 0; i++)
@@ -169,7 +169,7 @@ static void sources_from_settings(struct metadata_fetch_client *f)
 static int source_choose(const struct metadata_fetch_client *f)
 {
     int64_t now = loop_now(f->net);
-    int leader = f->leader >= 0 ? source_of(f, f->leader) : -1;
+    int leader = f->leader >= 0 ? source_index(f, f->leader) : -1;
 
     if (leader >= 0 && f->sources[leader].skip_until <= now)
         return leader;
@@ -195,16 +195,16 @@ static void fetch_deliver(struct msg *msg)
         f->ops.fetched(f->ops.arg, &f->log_fetch.result); /* may start the next fetch */
 }
 
-static struct metadata_reader reader_of(const struct metadata_fetch_client *f)
+static struct metadata_reader own_reader_identity(const struct metadata_fetch_client *f)
 {
     return (struct metadata_reader){
         .cluster_id = SLICE(f->node->cluster_id), .node = f->node->id, .directory_id = f->directory_id};
 }
 
-static const struct FetchRequest *fetch_request(struct metadata_fetch_client *f)
+static const struct FetchRequest *build_fetch_request(struct metadata_fetch_client *f)
 {
     struct log_fetch *q = &f->log_fetch;
-    struct metadata_reader me = reader_of(f);
+    struct metadata_reader me = own_reader_identity(f);
     struct FetchRequest *in =
         metadata_fetch_request(&q->arena, &me, q->offset, q->epoch,
                                (int32_t)config_int(f->node->config, C_controller_quorum_fetch_max_bytes));
@@ -224,7 +224,7 @@ static void fetch_send(struct metadata_fetch_client *f)
     int at = source_choose(f);
 
     if (at < 0) { /* all of them are skipped */
-        sources_from_metadata(f);
+        add_sources_from_metadata(f);
         for (int i = 0; i < f->n; i++)
             f->sources[i].skip_until = 0;
         backoff_wait(&f->backoff, f->net);
@@ -235,7 +235,7 @@ static void fetch_send(struct metadata_fetch_client *f)
     q->call = (struct node_call){.to = to_address(f->sources[at].at),
                                  .api_key = API_Fetch,
                                  .version_min = VERSION_MIN,
-                                 .in = fetch_request(f),
+                                 .in = build_fetch_request(f),
                                  .arena = &q->arena,
                                  .done = fetch_done};
     /* A response always has one complete batch, even beyond max_bytes. A batch larger than BATCHES_MEMORY_MAX couldn't be replayed. */
@@ -252,7 +252,7 @@ static void source_skip(struct metadata_fetch_client *f)
     f->at = (f->at + 1) % f->n;
 }
 
-static void source_failed(struct metadata_fetch_client *f, enum err why)
+static void retry_with_next_source(struct metadata_fetch_client *f, enum err why)
 {
     struct source *s = &f->sources[f->at];
 
@@ -269,7 +269,7 @@ static void leader_learn(struct metadata_fetch_client *f, int32_t leader, const 
     for (int i = 0; i < out->node_endpoints.n; i++) {
         const struct FetchResponse_NodeEndpoint *e = &out->node_endpoints.v[i];
 
-        if (e->node_id == leader && source_of(f, leader) < 0)
+        if (e->node_id == leader && source_index(f, leader) < 0)
             source_set_address(f, leader, e->host, e->port);
     }
 }
@@ -301,7 +301,7 @@ static enum err response_read(struct metadata_fetch_client *f, const struct Fetc
     return E_OK;
 }
 
-static void check_leaderless(struct metadata_fetch_client *f)
+static void skip_source_if_leaderless(struct metadata_fetch_client *f)
 {
     int64_t now = loop_now(f->net);
 
@@ -321,7 +321,7 @@ static void fetch_done(struct node_call *call)
     if (f->ending)
         return;
     if (err) {
-        source_failed(f, err);
+        retry_with_next_source(f, err);
         return;
     }
     backoff_reset(&f->backoff);
@@ -331,11 +331,11 @@ static void fetch_done(struct node_call *call)
     f->useful_offset = f->log_fetch.result.batches.len > 0 || f->log_fetch.result.snapshot.offset >= 0
                            ? f->log_fetch.offset
                            : -1;
-    check_leaderless(f);
+    skip_source_if_leaderless(f);
     loop_return(&f->log_fetch.msg);
 }
 
-static void fetch_run(struct msg *msg)
+static void start_log_fetch(struct msg *msg)
 {
     struct metadata_fetch_client *f = container_of(msg, struct metadata_fetch_client, log_fetch.msg);
 
@@ -351,7 +351,7 @@ void metadata_fetch_log(struct metadata_fetch_client *f, int64_t offset, int32_t
         return;
     f->log_fetch.offset = offset;
     f->log_fetch.epoch = epoch;
-    loop_call(f->control, f->net, &f->log_fetch.msg, fetch_run, fetch_deliver);
+    loop_call(f->control, f->net, &f->log_fetch.msg, start_log_fetch, fetch_deliver);
 }
 
 /* ---- pieces of a snapshot ---- */
@@ -381,17 +381,17 @@ static void snapshot_done(struct node_call *call)
                                  : snapshot_piece_read(call->out, p->id, p->at, &p->size, &p->bytes));
 }
 
-static void snapshot_run(struct msg *msg)
+static void start_snapshot_fetch(struct msg *msg)
 {
     struct snapshot_fetch *p = container_of(msg, struct snapshot_fetch, msg);
     struct metadata_fetch_client *f = p->fetch_client;
-    struct metadata_reader me = reader_of(f);
+    struct metadata_reader me = own_reader_identity(f);
     int32_t max_bytes = (int32_t)config_int(f->node->config, C_controller_quorum_fetch_snapshot_max_bytes);
-    int at = source_of(f, p->from);
+    int at = source_index(f, p->from);
 
     if (at < 0) {
-        sources_from_metadata(f);
-        at = source_of(f, p->from);
+        add_sources_from_metadata(f);
+        at = source_index(f, p->from);
     }
     if (at < 0) {
         snapshot_return(p, E_BROKER_NOT_AVAILABLE);
@@ -399,7 +399,7 @@ static void snapshot_run(struct msg *msg)
     }
     p->call = (struct node_call){.to = to_address(f->sources[at].at),
                                  .api_key = API_FetchSnapshot,
-                                 .in = snapshot_request(&p->arena, &me, p->id, p->at, max_bytes),
+                                 .in = snapshot_fetch_request(&p->arena, &me, p->id, p->at, max_bytes),
                                  .arena = &p->arena,
                                  .timeout_ms = SNAPSHOT_FETCH_CALL_MS,
                                  .records_max = (size_t)max_bytes,
@@ -419,7 +419,7 @@ void metadata_fetch_snapshot(struct metadata_fetch_client *f, int32_t from, stru
     p->id = id;
     p->at = at;
     arena_init(&p->arena, f->node->heap, SIZE_MAX);
-    loop_call(f->control, f->net, &p->msg, snapshot_run, snapshot_deliver);
+    loop_call(f->control, f->net, &p->msg, start_snapshot_fetch, snapshot_deliver);
 }
 
 /* ---- start and stop ---- */
@@ -448,7 +448,7 @@ struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, str
     f->snapshot_channel = channel_new(&o, "metadata-fetch");
     backoff_init(&f->backoff, on_retry);
     arena_init(&f->log_fetch.arena, node->heap, SIZE_MAX);
-    sources_from_settings(f);
+    add_sources_from_settings(f);
     return f;
 }
 
@@ -465,7 +465,7 @@ static void fetch_client_free(struct msg *msg)
     loop_return(stopped);
 }
 
-static void stop_run(struct msg *call)
+static void stop_on_net_loop(struct msg *call)
 {
     struct metadata_fetch_client *f = container_of(call, struct metadata_fetch_client, stop);
     struct call_group *g = call_group_new(f->node->heap, f->net, call);
@@ -481,5 +481,5 @@ void metadata_fetch_client_stop(struct metadata_fetch_client *f, struct msg *cal
 {
     f->stopping = true;
     f->stopped = call;
-    loop_call(f->control, f->net, &f->stop, stop_run, fetch_client_free);
+    loop_call(f->control, f->net, &f->stop, stop_on_net_loop, fetch_client_free);
 }

@@ -43,7 +43,8 @@ static struct known *observer_add(struct observers *f, const struct observer_fet
 }
 
 /* Records the observer's progress. Returns true if the leader or epoch has changed since its last response. */
-static bool observer_note(struct observers *f, const struct observer_fetch *x, const struct quorum_view *v)
+static bool record_observer_progress(struct observers *f, const struct observer_fetch *x,
+                                     const struct quorum_view *v)
 {
     struct known *k;
 
@@ -79,7 +80,7 @@ static void fetch_deliver(struct msg *msg)
     x->done(x); /* may free x */
 }
 
-static void respond(struct observers *f, struct observer_fetch *x)
+static void respond_to_fetch(struct observers *f, struct observer_fetch *x)
 {
     struct quorum_view v = {.leader = -1, .epoch = -1};
     struct known *k = observer_find(f, x);
@@ -97,8 +98,8 @@ static void respond(struct observers *f, struct observer_fetch *x)
 }
 
 /* Returns the error if the fetch can be refused without reading the log, else E_OK. */
-static enum err refusal(const struct observers *f, const struct observer_fetch *x,
-                        const struct quorum_view *v)
+static enum err check_fetch(const struct observers *f, const struct observer_fetch *x,
+                            const struct quorum_view *v)
 {
     if (v->failed || v->observes || (v->n_voters > 0 && quorum_view_voter(v, f->node->id) < 0))
         return E_NOT_LEADER_OR_FOLLOWER;
@@ -109,7 +110,7 @@ static enum err refusal(const struct observers *f, const struct observer_fetch *
 
 /* True if the result is a response; otherwise the fetch waits. Only the leader may respond that an offset lies
  * after the log's end. On another voter the records may just not have arrived yet. */
-static bool has_response(const struct observers *f, struct observer_fetch *x)
+static bool try_fill_response(const struct observers *f, struct observer_fetch *x)
 {
     const struct quorum_read *r = &x->read;
     bool outside = r->err == E_OFFSET_OUT_OF_RANGE;
@@ -138,15 +139,15 @@ static void read_done(struct msg *call)
     struct quorum_view v;
 
     f->n_reading--;
-    if (has_response(f, x) || x->last_try || f->ended) {
-        respond(f, x);
+    if (try_fill_response(f, x) || x->last_try || f->ended) {
+        respond_to_fetch(f, x);
         return;
     }
     v = quorum_view(f->quorum);
     if (v.committed > r->committed) { /* more has committed meanwhile */
         read_log(f, x);
     } else if (v.leader != x->leader || v.epoch != x->epoch) {
-        respond(f, x);
+        respond_to_fetch(f, x);
     } else {
         list_add(&f->waiting, &x->link);
     }
@@ -169,10 +170,10 @@ static void on_timeout(struct timer *timer)
     if (list_empty(&x->link)) /* a read for it is in progress */
         return;
     list_remove(&x->link);
-    respond(x->observers, x);
+    respond_to_fetch(x->observers, x);
 }
 
-static void fetch_run(struct msg *msg)
+static void start_observer_fetch(struct msg *msg)
 {
     struct observer_fetch *x = container_of(msg, struct observer_fetch, msg);
     struct observers *f = x->observers;
@@ -184,13 +185,13 @@ static void fetch_run(struct msg *msg)
     x->timer = (struct timer){.fire = on_timeout};
     if (f->quorum)
         v = quorum_view(f->quorum);
-    changed = observer_note(f, x, &v);
+    changed = record_observer_progress(f, x, &v);
     x->leader = v.leader;
     x->epoch = v.epoch;
-    x->err = refusal(f, x, &v);
+    x->err = check_fetch(f, x, &v);
     x->last_try = ms <= 0 || changed;
     if (x->err || f->ended) {
-        respond(f, x);
+        respond_to_fetch(f, x);
         return;
     }
     if (ms > 0)
@@ -198,7 +199,7 @@ static void fetch_run(struct msg *msg)
     if (f->quorum && v.n_voters > 0) /* its files are open */
         read_log(f, x);
     else if (x->last_try)
-        respond(f, x);
+        respond_to_fetch(f, x);
     else
         list_add(&f->waiting, &x->link);
 }
@@ -207,7 +208,7 @@ void observers_fetch(struct loop *here, struct observer_fetch *x)
 {
     x->read.range = (struct log_range){0};
     x->begins_later = false;
-    loop_call(here, x->observers->control, &x->msg, fetch_run, fetch_deliver);
+    loop_call(here, x->observers->control, &x->msg, start_observer_fetch, fetch_deliver);
 }
 
 /* ---- commits and leader changes ---- */
@@ -228,11 +229,11 @@ void observers_wake(struct observers *f)
         list_remove(it);
         if (v.failed) {
             x->err = E_NOT_LEADER_OR_FOLLOWER;
-            respond(f, x);
+            respond_to_fetch(f, x);
         } else if (v.committed > x->offset) {
             read_log(f, x);
         } else if (v.leader != x->leader || v.epoch != x->epoch) {
-            respond(f, x);
+            respond_to_fetch(f, x);
         } else {
             list_add(&f->waiting, it);
         }
@@ -261,7 +262,7 @@ void observers_stop(struct observers *f)
     f->ended = true;
     list_each_safe (it, &f->waiting) {
         list_remove(it);
-        respond(f, container_of(it, struct observer_fetch, link));
+        respond_to_fetch(f, container_of(it, struct observer_fetch, link));
     }
 }
 

@@ -33,8 +33,8 @@ enum err metadata_fetch_read(const struct FetchResponse *out, const struct Fetch
     return (*p)->error_code ? err_of_wire((*p)->error_code) : E_OK;
 }
 
-struct FetchSnapshotRequest *snapshot_request(struct arena *a, const struct metadata_reader *reader,
-                                              struct snapshot_id id, int64_t at, int32_t max_bytes)
+struct FetchSnapshotRequest *snapshot_fetch_request(struct arena *a, const struct metadata_reader *reader,
+                                                    struct snapshot_id id, int64_t at, int32_t max_bytes)
 {
     struct FetchSnapshotRequest *in = proto_new(&FetchSnapshotRequest_type, a, 1);
     struct FetchSnapshotRequest_PartitionSnapshot *p;

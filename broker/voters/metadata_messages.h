@@ -38,8 +38,8 @@ struct FetchRequest *metadata_fetch_request(struct arena *a, const struct metada
  * of the whole response. */
 enum err metadata_fetch_read(const struct FetchResponse *out, const struct FetchResponse_PartitionData **p);
 
-struct FetchSnapshotRequest *snapshot_request(struct arena *a, const struct metadata_reader *reader,
-                                              struct snapshot_id id, int64_t at, int32_t max_bytes);
+struct FetchSnapshotRequest *snapshot_fetch_request(struct arena *a, const struct metadata_reader *reader,
+                                                    struct snapshot_id id, int64_t at, int32_t max_bytes);
 /* Returns the node's error, or E_MALFORMED if the response is about something else. */
 enum err snapshot_piece_read(const struct FetchSnapshotResponse *out, struct snapshot_id id, int64_t at,
                              int64_t *size, struct slice *piece);

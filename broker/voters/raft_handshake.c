@@ -19,7 +19,7 @@ static bool supports_kraft_version(const struct ApiVersionsResponse *has, int ve
     return false;
 }
 
-static enum err refuse(struct voter_check *v, const char *why)
+static enum err refuse_voter(struct voter_check *v, const char *why)
 {
     snprintf(v->why, sizeof(v->why), "at %.60s %.90s", v->at, why);
     return E_INVALID_REQUEST;
@@ -32,19 +32,19 @@ static enum err response_check(struct voter_check *v, const struct RaftHelloResp
     if (out->error_code) {
         snprintf(why, sizeof(why), "it refuses this controller: %.*s", (int)out->error_message.len,
                  out->error_message.len ? (const char *)out->error_message.p : "");
-        return refuse(v, why);
+        return refuse_voter(v, why);
     }
     if (out->node_id != v->node) {
         snprintf(why, sizeof(why), "is node %d", out->node_id);
-        return refuse(v, why);
+        return refuse_voter(v, why);
     }
     if (!uuid_eq(out->directory_id, v->directory_id)) {
         uuid_text(out->directory_id, text);
         snprintf(why, sizeof(why), "node %d has directory %s", out->node_id, text);
-        return refuse(v, why);
+        return refuse_voter(v, why);
     }
     if (!supports_kraft_version(node_call_versions(&v->call), v->kraft_version))
-        return refuse(v, "kraft.version isn't supported at the level of this quorum");
+        return refuse_voter(v, "kraft.version isn't supported at the level of this quorum");
     return E_OK;
 }
 
@@ -55,7 +55,7 @@ static enum err refuse_address(struct voter_check *v)
     return E_INVALID_REQUEST;
 }
 
-static enum err result_of(struct voter_check *v)
+static enum err check_hello_result(struct voter_check *v)
 {
     if (v->transport->ending)
         return E_NOT_CONTROLLER;
@@ -63,7 +63,7 @@ static enum err result_of(struct voter_check *v)
     case E_OK:
         return response_check(v, v->call.out);
     case E_UNSUPPORTED_VERSION:
-        return refuse(v, "the node there is no weir controller");
+        return refuse_voter(v, "the node there is no weir controller");
     case E_INVALID_REQUEST:
         return refuse_address(v);
     default:
@@ -77,11 +77,11 @@ static void hello_done(struct node_call *call)
 {
     struct voter_check *v = container_of(call, struct voter_check, call);
 
-    v->err = result_of(v);
+    v->err = check_hello_result(v);
     loop_return(&v->msg);
 }
 
-static void check_run(struct msg *call)
+static void send_check_hello(struct msg *call)
 {
     struct voter_check *v = container_of(call, struct voter_check, msg);
 
@@ -90,7 +90,7 @@ static void check_run(struct msg *call)
         loop_return(call);
         return;
     }
-    dial_text(v->at, v->host, v->port);
+    dial_format_address(v->at, v->host, v->port);
     raft_hello_fill(v->transport, -1, &v->hello);
     v->call = (struct node_call){.to = to_address(v->at),
                                  .api_key = API_RaftHello,
@@ -103,7 +103,7 @@ static void check_run(struct msg *call)
 
 /* ---- on the control loop ---- */
 
-static void check_done(struct msg *call)
+static void on_voter_check_done(struct msg *call)
 {
     struct voter_check *v = container_of(call, struct voter_check, msg);
 
@@ -111,11 +111,11 @@ static void check_done(struct msg *call)
     v->done(v, v->err); /* may free v */
 }
 
-void voter_check(struct raft_transport *l, struct voter_check *v)
+void voter_check_start(struct raft_transport *l, struct voter_check *v)
 {
     ASSERT(!l->stopping && v->timeout_ms > 0);
     v->transport = l;
     v->why[0] = 0;
     arena_init(&v->arena, l->node->heap, SIZE_MAX);
-    loop_call(l->control, l->net, &v->msg, check_run, check_done);
+    loop_call(l->control, l->net, &v->msg, send_check_hello, on_voter_check_done);
 }

@@ -122,7 +122,7 @@ const char *peer_address_text(const struct peer_address *at, struct arena *a)
 {
     char text[DIAL_TEXT_MAX];
 
-    dial_text(text, at->host, at->port);
+    dial_format_address(text, at->host, at->port);
     return arena_str(a, SLICE(text));
 }
 
@@ -216,7 +216,7 @@ void known_controllers_learn(struct raft_transport *l, const struct RaftHelloRes
 
 /* ---- the search for addresses ---- */
 
-static bool voters_missing(const struct raft_transport *l)
+static bool needs_address_search(const struct raft_transport *l)
 {
     for (int i = 0; i < l->n; i++)
         if (l->peers[i]->wanted && l->peers[i]->state != TRANSPORT_PEER_CONNECTED &&
@@ -226,7 +226,7 @@ static bool voters_missing(const struct raft_transport *l)
 }
 
 /* The address of the next node to ask: the bootstrap servers, then each connected controller. NULL: there is none. */
-static const char *search_next(struct raft_transport *l)
+static const char *next_address_to_ask(struct raft_transport *l)
 {
     struct config_list servers = config_list(l->node->config, C_controller_quorum_bootstrap_servers);
 
@@ -259,7 +259,7 @@ static void search_done(struct node_call *call)
     else if (out && client_parse_address(SLICE(call->to.address), &host, &port))
         known_controllers_learn(l, out, host);
     l->search.calling = false;
-    controller_search_run(l);
+    controller_search_schedule(l);
 }
 
 static void search_send(struct timer *timer)
@@ -269,7 +269,7 @@ static void search_send(struct timer *timer)
     const char *address;
 
     arena_reset(&q->arena);
-    if (!voters_missing(l) || !(address = search_next(l)))
+    if (!needs_address_search(l) || !(address = next_address_to_ask(l)))
         return;
     raft_hello_fill(l, -1, &q->hello);
     q->call = (struct node_call){.to = to_address(address),
@@ -281,13 +281,13 @@ static void search_send(struct timer *timer)
     channel_send(l->queries, &q->call);
 }
 
-void controller_search_run(struct raft_transport *l)
+void controller_search_schedule(struct raft_transport *l)
 {
     struct controller_search *q = &l->search;
 
     if (q->calling || l->ending)
         return;
-    if (!voters_missing(l))
+    if (!needs_address_search(l))
         backoff_reset(&q->backoff);
     else if (!backoff_is_waiting(&q->backoff))
         backoff_wait(&q->backoff, l->net);

@@ -36,7 +36,7 @@ struct peer_event {
     struct uuid directory_id;
 };
 
-static void directory_learned(struct transport_peer *p, const struct uuid *directory_id)
+static void on_directory_learned(struct transport_peer *p, const struct uuid *directory_id)
 {
     struct raft_transport *l = p->transport;
 
@@ -47,14 +47,14 @@ static void directory_learned(struct transport_peer *p, const struct uuid *direc
         l->ops.hello(l->ops.arg, p->node, directory_id);
 }
 
-static void event_run(struct msg *msg)
+static void on_peer_event(struct msg *msg)
 {
     struct peer_event *t = container_of(msg, struct peer_event, msg);
     struct transport_peer *p = t->peer;
     struct raft_transport *l = p->transport;
 
     if (t->event == EVENT_HELLO)
-        directory_learned(p, &t->directory_id);
+        on_directory_learned(p, &t->directory_id);
     if (t->event == EVENT_UP || t->event == EVENT_DOWN)
         p->up = t->event == EVENT_UP;
     if (t->event == EVENT_UP && !l->stopping)
@@ -71,7 +71,7 @@ static void event_post(struct transport_peer *p, enum peer_event_type event)
     t->peer = p;
     t->event = event;
     t->directory_id = p->directory_id;
-    loop_post(p->transport->control, &t->msg, event_run);
+    loop_post(p->transport->control, &t->msg, on_peer_event);
 }
 
 static void directory_set(struct transport_peer *p, const struct uuid *directory_id)
@@ -83,7 +83,7 @@ static void directory_set(struct transport_peer *p, const struct uuid *directory
     event_post(p, EVENT_HELLO);
 }
 
-static void check_dead(struct transport_peer *p)
+static void report_if_dead(struct transport_peer *p)
 {
     if (!p->refused || p->n_inbound > 0 || p->dead)
         return;
@@ -113,15 +113,15 @@ static void retry_in(struct transport_peer *p, int64_t ms)
 }
 
 /* The hello has failed, and the caller has set the timer for the next one. */
-static void hello_failed(struct transport_peer *p)
+static void on_hello_failed(struct transport_peer *p)
 {
     p->tries++;
     p->state = TRANSPORT_PEER_IDLE;
-    controller_search_run(p->transport);
+    controller_search_schedule(p->transport);
 }
 
 /* True if the other end is the expected node and accepts this one. Otherwise the reason is logged. */
-static bool hello_accepted(struct transport_peer *p, const struct RaftHelloResponse *out)
+static bool check_hello_response(struct transport_peer *p, const struct RaftHelloResponse *out)
 {
     bool other = out->node_id != p->node || uuid_is_zero(out->directory_id);
     struct slice why = out->error_code ? out->error_message : SLICE("another node listens there");
@@ -144,19 +144,19 @@ static void hello_done(struct node_call *call)
         return;
     p->refused = call->err == E_REFUSED && !p->from_others;
     if (call->err) {
-        check_dead(p);
+        report_if_dead(p);
         if (p->wanted || p->n_inbound > 0)
             backoff_wait(&p->backoff, l->net);
         else
             retry_in(p, RAFT_PROBE_MS);
-        hello_failed(p);
+        on_hello_failed(p);
         return;
     }
     p->dead = false;
     backoff_reset(&p->backoff);
-    if (!hello_accepted(p, out)) {
+    if (!check_hello_response(p, out)) {
         retry_in(p, REJECTED_MS);
-        hello_failed(p);
+        on_hello_failed(p);
         return;
     }
     p->tries = 0;
@@ -166,7 +166,7 @@ static void hello_done(struct node_call *call)
     TRACE(l->node->io, controller_connected, p->node);
     event_post(p, EVENT_UP);
     known_controllers_learn(l, out, SLICE_NULL);
-    controller_search_run(l);
+    controller_search_schedule(l);
     retry_in(p, RAFT_PROBE_MS);
 }
 
@@ -178,7 +178,7 @@ static void probe_done(struct node_call *call)
     p->calling = false;
     if (p->transport->ending)
         return;
-    /* After an error or a lost connection, reconnect unless connection_ended() has already done so. */
+    /* After an error or a lost connection, reconnect unless on_connection_ended() has already done so. */
     if (call->err || p->state != TRANSPORT_PEER_CONNECTED) {
         transport_peer_connect(p);
         return;
@@ -188,7 +188,7 @@ static void probe_done(struct node_call *call)
 }
 
 /* A peer that closes each new connection at once is dialled after a delay. */
-static void connection_lost(struct transport_peer *p)
+static void reconnect_peer(struct transport_peer *p)
 {
     struct raft_transport *l = p->transport;
     bool soon = loop_now(l->net) - p->up_at < p->backoff.first_ms * NS_PER_MS, again = soon && p->ended_soon;
@@ -200,15 +200,15 @@ static void connection_lost(struct transport_peer *p)
     event_post(p, EVENT_DOWN);
     if (again && !l->ending) {
         backoff_wait(&p->backoff, l->net);
-        controller_search_run(l);
+        controller_search_schedule(l);
     } else {
         transport_peer_connect(p);
     }
 }
 
-static void connection_ended(void *arg, int32_t node)
+static void on_connection_ended(void *arg, int32_t node)
 {
-    connection_lost(transport_peer_find(arg, node));
+    reconnect_peer(transport_peer_find(arg, node));
 }
 
 static void hello_send(struct transport_peer *p, void (*done)(struct node_call *call))
@@ -233,7 +233,7 @@ void transport_peer_connect(struct transport_peer *p)
     struct raft_transport *l = p->transport;
     struct peer_address at;
 
-    controller_search_run(l);
+    controller_search_schedule(l);
     if (l->ending || p->calling || p->state != TRANSPORT_PEER_IDLE ||
         !peer_address_find(p, &at, &p->from_others))
         return;
@@ -265,7 +265,7 @@ void transport_peer_disconnected(struct transport_peer *p)
     ASSERT(p->n_inbound > 0);
     if (--p->n_inbound > 0 || p->transport->ending)
         return;
-    check_dead(p);
+    report_if_dead(p);
     transport_peer_connect(p);
 }
 
@@ -278,7 +278,7 @@ struct voters_message {
     int32_t nodes[RAFT_PEERS_MAX];
 };
 
-static void voters_run(struct msg *msg)
+static void apply_new_voters(struct msg *msg)
 {
     struct voters_message *v = container_of(msg, struct voters_message, msg);
     struct raft_transport *l = v->transport;
@@ -294,7 +294,7 @@ static void voters_run(struct msg *msg)
         transport_peer_connect(p);
     }
     if (!l->ending)
-        controller_search_run(l);
+        controller_search_schedule(l);
     heap_free(l->node->heap, v);
 }
 
@@ -306,7 +306,7 @@ void raft_transport_set_voters(struct raft_transport *l, const int32_t *nodes, i
     v->transport = l;
     v->n = n;
     memcpy(v->nodes, nodes, (size_t)n * sizeof(*nodes));
-    loop_post(l->net, &v->msg, voters_run);
+    loop_post(l->net, &v->msg, apply_new_voters);
 }
 
 struct address_message {
@@ -318,7 +318,7 @@ struct address_message {
     uint8_t host[];
 };
 
-static void address_run(struct msg *msg)
+static void apply_new_address(struct msg *msg)
 {
     struct address_message *at = container_of(msg, struct address_message, msg);
     struct raft_transport *l = at->transport;
@@ -339,7 +339,7 @@ void raft_transport_set_address(struct raft_transport *l, int32_t node, struct s
     at->port = port;
     at->len = host.len;
     memcpy(at->host, host.p, host.len);
-    loop_post(l->net, &at->msg, address_run);
+    loop_post(l->net, &at->msg, apply_new_address);
 }
 
 /* ---- messages ---- */
@@ -354,7 +354,7 @@ struct raft_send {
     uint8_t bytes[];
 };
 
-static void send_finished(struct msg *msg)
+static void free_sent_message(struct msg *msg)
 {
     struct raft_send *s = container_of(msg, struct raft_send, msg);
     struct transport_peer *p = s->peer;
@@ -367,17 +367,17 @@ static void send_finished(struct msg *msg)
 }
 
 /* If the peer responds with an error, it doesn't know this connection, so the hello is sent again. */
-static void send_done(struct node_call *call)
+static void on_raft_response(struct node_call *call)
 {
     struct raft_send *s = container_of(call, struct raft_send, call);
     const struct RaftResponse *out = call->out;
 
     if (out && out->error_code)
-        connection_lost(s->peer);
+        reconnect_peer(s->peer);
     loop_return(&s->msg);
 }
 
-static void send_run(struct msg *msg)
+static void send_on_net_loop(struct msg *msg)
 {
     struct raft_send *s = container_of(msg, struct raft_send, msg);
 
@@ -390,11 +390,11 @@ static void send_run(struct msg *msg)
                                  .api_key = API_Raft,
                                  .in = &s->in,
                                  .arena = &s->arena,
-                                 .done = send_done};
+                                 .done = on_raft_response};
     channel_send(s->peer->transport->messages, &s->call);
 }
 
-static struct transport_peer *reported_peer(const struct raft_transport *l, int32_t node)
+static struct transport_peer *find_known_peer(const struct raft_transport *l, int32_t node)
 {
     for (int i = 0; i < l->n_known_peers; i++)
         if (l->known_peers[i]->node == node)
@@ -404,7 +404,7 @@ static struct transport_peer *reported_peer(const struct raft_transport *l, int3
 
 bool raft_transport_send(struct raft_transport *l, int32_t node, struct slice bytes)
 {
-    struct transport_peer *p = reported_peer(l, node);
+    struct transport_peer *p = find_known_peer(l, node);
     struct raft_send *s;
 
     if (!p || !p->up || l->stopping || p->n_waiting >= RAFT_TRANSPORT_MESSAGES ||
@@ -418,13 +418,13 @@ bool raft_transport_send(struct raft_transport *l, int32_t node, struct slice by
     memcpy(s->bytes, bytes.p, bytes.len);
     p->n_waiting++;
     p->bytes_waiting += bytes.len;
-    loop_call(l->control, l->net, &s->msg, send_run, send_finished);
+    loop_call(l->control, l->net, &s->msg, send_on_net_loop, free_sent_message);
     return true;
 }
 
 /* ---- start and stop ---- */
 
-static void begin(struct msg *msg)
+static void connect_all_peers(struct msg *msg)
 {
     struct raft_transport *l = container_of(msg, struct raft_transport, begin);
 
@@ -454,7 +454,7 @@ static void channels_open(struct raft_transport *l)
                                        .timeout_ms = timeout_ms > 0 ? timeout_ms : 1};
     struct channel_options queries = messages;
 
-    messages.ended = connection_ended;
+    messages.ended = on_connection_ended;
     messages.ended_arg = l;
     l->messages = channel_new(&messages, "raft");
     queries.transient = true;
@@ -486,7 +486,7 @@ struct raft_transport *raft_transport_start(struct node *node, struct loop *cont
         (void)peer_address_set(p, ADDRESS_FROM_SETTINGS, SLICE(v->host), v->port);
         p->wanted = true;
     }
-    loop_post(l->net, &l->begin, begin);
+    loop_post(l->net, &l->begin, connect_all_peers);
     return l;
 }
 
@@ -501,7 +501,7 @@ static void transport_free(struct msg *msg)
     loop_return(stopped);
 }
 
-static void stop_run(struct msg *call)
+static void stop_on_net_loop(struct msg *call)
 {
     struct raft_transport *l = container_of(call, struct raft_transport, stop);
     struct call_group *g = call_group_new(l->node->heap, l->net, call);
@@ -519,5 +519,5 @@ void raft_transport_stop(struct raft_transport *l, struct msg *call)
 {
     l->stopping = true;
     l->stopped = call;
-    loop_call(l->control, l->net, &l->stop, stop_run, transport_free);
+    loop_call(l->control, l->net, &l->stop, stop_on_net_loop, transport_free);
 }

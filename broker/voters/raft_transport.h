@@ -83,7 +83,7 @@ struct voter_check {
     char at[DIAL_TEXT_MAX];
     enum err err;
 };
-void voter_check(struct raft_transport *l, struct voter_check *v);
+void voter_check_start(struct raft_transport *l, struct voter_check *v);
 /* On net[0]: the address of a controller, lent for this callback. False: unknown. */
 bool raft_transport_find_address(const struct raft_transport *l, int32_t node, struct slice *host,
                                  uint16_t *port);

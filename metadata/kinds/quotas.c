@@ -73,8 +73,8 @@ const struct image_kind quota_kind = {.map = {.key = quota_key, .size = quota_si
 
 /* ---- reading ---- */
 
-static bool quota_is(const struct image_quota *q, const struct quota_part of[QUOTA_ENTITIES],
-                     struct slice name)
+static bool quota_matches(const struct image_quota *q, const struct quota_part of[QUOTA_ENTITIES],
+                          struct slice name)
 {
     for (int i = 0; i < QUOTA_ENTITIES; i++)
         if (q->quota.of[i].how != of[i].how || !slice_eq(q->quota.of[i].name, of[i].name))
@@ -82,9 +82,9 @@ static bool quota_is(const struct image_quota *q, const struct quota_part of[QUO
     return slice_eq(q->quota.name, name);
 }
 
-bool image_quota_same(const struct image_quota *a, const struct image_quota *b)
+bool image_quota_same_entity(const struct image_quota *a, const struct image_quota *b)
 {
-    return quota_is(a, b->quota.of, a->quota.name);
+    return quota_matches(a, b->quota.of, a->quota.name);
 }
 
 const struct image_quota *image_quota(const struct image *i, const struct quota_part of[QUOTA_ENTITIES],
@@ -98,7 +98,7 @@ const struct image_quota *image_quota(const struct image *i, const struct quota_
     if (key.p)
         return (const struct image_quota *)pmap_get(&i->quotas, key);
     while ((q = image_quotas_next(&w))) /* the key is too long for the buffer, so all quotas are compared */
-        if (quota_is(q, of, name))
+        if (quota_matches(q, of, name))
             return q;
     return NULL;
 }

@@ -207,7 +207,7 @@ struct uuid partition_dir_of(const struct image_partition *p, int32_t broker)
     return (struct uuid){{0}};
 }
 
-bool directory_reserved(const struct uuid *u)
+bool directory_is_reserved(const struct uuid *u)
 {
     enum { RESERVED = 100 };
 
@@ -375,7 +375,8 @@ void replay_remove_topic(struct image *i, struct free_list *fl, const struct met
 /* ---- records of partitions ---- */
 
 /* Returns why the partition would be invalid, or NULL. p is its state after the record. */
-static const char *refuse_state(const struct image_topic *t, struct record_partition p, struct arena *a)
+static const char *partition_state_error(const struct image_topic *t, struct record_partition p,
+                                         struct arena *a)
 {
     const struct ids lists[] = {p.replicas, p.isr, p.removing, p.adding, p.elr, p.last_elr};
     const char *rule;
@@ -418,7 +419,7 @@ const char *refuse_partition(const struct image *i, const struct meta_record *r,
     if (p->index < 0 || (uint32_t)p->index > t->partitions.count)
         return arena_printf(a, "partition %d of %.*s is out of order: expected partition %u", p->index,
                             TEXT(t->name), t->partitions.count);
-    return refuse_state(t, *p, a);
+    return partition_state_error(t, *p, a);
 }
 
 void replay_partition(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -440,7 +441,7 @@ const char *refuse_partition_change(const struct image *i, const struct meta_rec
         return arena_printf(a, "%.*s-%d changes, but it doesn't exist", TEXT(t->name), c->index);
     partition_record(t, p, &now);
     partition_merge(&now.partition, c);
-    return refuse_state(t, now.partition, a);
+    return partition_state_error(t, now.partition, a);
 }
 
 void replay_partition_change(struct image *i, struct free_list *fl, const struct meta_record *r)

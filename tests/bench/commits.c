@@ -161,7 +161,7 @@ static void propose(struct proposal *p)
         ends[i] = values.len;
     }
     p->bytes.len = 0;
-    batches_data(&at, bytes_slice(&values), ends, g.records, &a, &p->bytes);
+    batches_write_data(&at, bytes_slice(&values), ends, g.records, &a, &p->bytes);
     arena_drop(&a);
     bytes_drop(&values);
     p->entry = (struct quorum_entry){.bytes = bytes_slice(&p->bytes),

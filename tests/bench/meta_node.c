@@ -131,14 +131,14 @@ static void turn_run(struct msg *msg)
     bool more, dead;
 
     n.turn_posted = false;
-    more = !n.stopping && ctl_turn(n.ctl, io_wall_ms(n.io));
+    more = !n.stopping && ctl_decide_waiting(n.ctl, io_wall_ms(n.io));
     longest(&n.pauses.turn_us, at);
     at = clock_us(CLOCK_THREAD_CPUTIME_ID);
-    dead = free_list_step(ctl_free_list(n.ctl), FREE_LIST_STEP);
+    dead = free_list_free_some(ctl_free_list(n.ctl), FREE_LIST_STEP);
     longest(&n.pauses.free_list_us, at);
     if (more || dead) {
         turn_post();
-    } else if (n.wants_idle && ctl_idle(n.ctl)) {
+    } else if (n.wants_idle && ctl_is_idle(n.ctl)) {
         n.wants_idle = false;
         (void)sem_post(&n.idle);
     }
@@ -148,7 +148,7 @@ static void flight_done(struct quorum_entry *e, enum err err)
 {
     if (err)
         return;
-    (void)ctl_committed(n.ctl, e->last_offset);
+    (void)ctl_on_committed(n.ctl, e->last_offset);
     turn_post();
 }
 
@@ -197,21 +197,21 @@ static bool rules_topic_config(const void *arg, int row, struct ctl_topic_config
 
 static void on_loaded(void *arg, struct image *image)
 {
-    ctl_load(n.ctl, image);
+    ctl_load_image(n.ctl, image);
 }
 
 static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset)
 {
     if (!self)
         return;
-    ctl_lead(n.ctl, epoch, next_offset);
+    ctl_become_leader(n.ctl, epoch, next_offset);
     turn_post();
     (void)sem_post(&n.leads);
 }
 
 static void on_skipped(void *arg, int64_t next_offset)
 {
-    ctl_skip(n.ctl, next_offset);
+    ctl_skip_control_batch(n.ctl, next_offset);
 }
 
 static enum err on_committed(void *arg, struct slice batch, char why[REFUSAL_TEXT_MAX])
@@ -246,13 +246,13 @@ static void stopped_run(struct msg *msg)
     struct image *none = image_new(ctl_free_list(n.ctl));
     bool more = true;
 
-    ctl_lost(n.ctl);
+    ctl_on_leadership_lost(n.ctl);
     image_seal(none);
-    ctl_load(n.ctl, none); /* releases the whole image */
+    ctl_load_image(n.ctl, none); /* releases the whole image */
     while (more) {
         int64_t at = clock_us(CLOCK_THREAD_CPUTIME_ID);
 
-        more = free_list_step(ctl_free_list(n.ctl), FREE_LIST_STEP);
+        more = free_list_free_some(ctl_free_list(n.ctl), FREE_LIST_STEP);
         longest(&n.pauses.free_list_us, at);
     }
     ctl_drop(n.ctl);

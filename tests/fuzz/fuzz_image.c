@@ -23,12 +23,12 @@ static void check_round_trip(struct image *i, struct free_list *g)
 
     bytes_init(&out, g->heap);
     snapshot_start(&w, g->heap, i, NULL);
-    while (snapshot_step(&w, 3, &out))
+    while (snapshot_write_batch(&w, 3, &out))
         ;
     snapshot_end(&w);
     snapshot_read_start(&r, g);
     for (size_t at = 0; at < out.len; at += used)
-        ASSERT(snapshot_read_step(&r, slice_of(out.p + at, out.len - at), &used) == E_OK);
+        ASSERT(snapshot_read_batch(&r, slice_of(out.p + at, out.len - at), &used) == E_OK);
     ASSERT(snapshot_read_end(&r, 1, 1, &other) == E_OK);
     ASSERT(image_equal(i, other, g->heap) && image_hash(i, g->heap) == image_hash(other, g->heap));
     image_diff(NULL, other, &(struct image_diff){0});
@@ -46,7 +46,7 @@ static enum err step(struct snapshot_reader *r, struct slice in, size_t *used)
             image_replay(r->draft, r->free_list, &c.records[i]);
     arena_reset(&r->arena);
 #endif
-    return snapshot_read_step(r, in, used);
+    return snapshot_read_batch(r, in, used);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
@@ -172,7 +172,7 @@ static size_t generate_input(uint8_t *data, size_t max, unsigned seed)
     i = image_new(&g);
     image_seal(i);
     snapshot_start(&w, h, i, &(struct voters){.n = 1, .v = {{.server_id = 1}}});
-    (void)snapshot_step(&w, 1, &out); /* the header and the voters */
+    (void)snapshot_write_batch(&w, 1, &out); /* the header and the voters */
     snapshot_end(&w);
     n = 1 + (int)test_random_below(&r, 16);
     for (int k = 0; k < n; k++) {
@@ -181,7 +181,8 @@ static size_t generate_input(uint8_t *data, size_t max, unsigned seed)
         record_encode(&m, &values);
         ends[k] = values.len;
     }
-    batches_data(&(struct batch_place){.base_offset = w.offset}, bytes_slice(&values), ends, n, &a, &out);
+    batches_write_data(&(struct batch_place){.base_offset = w.offset}, bytes_slice(&values), ends, n, &a,
+                       &out);
     data[0] = 8 | 16;
     if (out.len + HEAD <= max) {
         memcpy(data + HEAD, out.p, out.len);

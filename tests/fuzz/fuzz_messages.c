@@ -97,8 +97,8 @@ static size_t write_append(uint8_t *data, size_t max)
     arena_init(&a, h, SIZE_MAX);
     for (int i = 0; i < ENTRIES; i++) {
         bytes_init(&b, h);
-        batches_data(&(struct batch_place){.base_offset = 2 + i, .epoch = 1 + i}, SLICE("x"), &end, 1, &a,
-                     &b);
+        batches_write_data(&(struct batch_place){.base_offset = 2 + i, .epoch = 1 + i}, SLICE("x"), &end, 1,
+                           &a, &b);
         entries[i] = (ProtobufCBinaryData){b.len, b.p};
     }
     entries[ENTRIES - 1].len = LLVMFuzzerMutate(b.p, b.len, b.len);

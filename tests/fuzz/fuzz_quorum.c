@@ -71,7 +71,7 @@ static enum err append(struct quorum_files *d, int i)
     record_make(i > 1 ? 2 + i % 2 : i, &r);
     record_encode(&r, &values);
     end = values.len;
-    batches_data(&at, bytes_slice(&values), &end, 1, &a, &out);
+    batches_write_data(&at, bytes_slice(&values), &end, 1, &a, &out);
     err = quorum_files_append(d, bytes_slice(&out));
     arena_drop(&a);
     bytes_drop(&values);
@@ -93,7 +93,7 @@ static enum err replay_batch(struct quorum_files *d, struct image *draft, struct
     enum err err;
 
     arena_init(&a, io_heap(d->io), SIZE_MAX);
-    err = image_follow(draft, &d->free_list, batch, &a, why);
+    err = image_replay_batch(draft, &d->free_list, batch, &a, why);
     arena_drop(&a);
     return err;
 }

@@ -254,7 +254,7 @@ static void decide_odd_records(const struct image *tip, const void *in, void *ou
 
     make_record(&x->maker, tip, &r);
     o->more = --x->left > 0;
-    if (image_refuses(tip, &r, o->work))
+    if (image_check_record(tip, &r, o->work))
         return;
     if (x->print)
         printf("record %s\n", record_name(r.type));

@@ -1,5 +1,5 @@
 /* Makes the metadata records of a broken leader, for fuzz_requests.c. The records refer to things that exist in the image, so that
- * image_refuses() accepts many of them. Every reader of an image must handle the accepted ones (image.h). */
+ * image_check_record() accepts many of them. Every reader of an image must handle the accepted ones (image.h). */
 #pragma once
 #include "metadata/change.h"
 #include "valid.h"

@@ -74,7 +74,7 @@ static void propose(struct proposal *p)
     arena_init(&a, io_heap(g.io), SIZE_MAX);
     record_encode(&r, &value);
     end = value.len;
-    batches_data(&at, bytes_slice(&value), &end, 1, &a, &p->bytes);
+    batches_write_data(&at, bytes_slice(&value), &end, 1, &a, &p->bytes);
     arena_drop(&a);
     bytes_drop(&value);
     p->entry = (struct quorum_entry){

@@ -216,7 +216,7 @@ static bool voter_describe(struct tool *t, const struct config *c, struct AddRaf
     const char *dir = config_metadata_dir(c);
     enum err err = log_meta_read(t->io, dir, &meta);
 
-    if (!config_controls(c)) {
+    if (!config_is_controller(c)) {
         tool_usage(t, "the settings aren't those of a controller: process.roles must contain controller");
         return false;
     }

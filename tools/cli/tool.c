@@ -223,7 +223,7 @@ const void *tool_response(struct tool *t, const struct client_call *call)
     case E_SASL_AUTHENTICATION_FAILED:
     case E_UNSUPPORTED_SASL_MECHANISM:
     case E_ILLEGAL_SASL_STATE:
-        tool_fail(t, "a secure connection to %s failed: %s", at, client_why(t->client));
+        tool_fail(t, "a secure connection to %s failed: %s", at, client_error_text(t->client));
         break;
     case E_NOENT:
         tool_fail(t, "there is no host with this name: %s", at);

@@ -104,7 +104,7 @@ static bool snapshot_write(struct lab *lab, const struct lab_node *n, const stru
 
     if (!err)
         err = dir_make(t->io, dir);
-    voters.v[0] = (struct voter){.server_id = voter_server_added(&meta.directory_id),
+    voters.v[0] = (struct voter){.server_id = voter_added_server_id(&meta.directory_id),
                                  .node = n->id,
                                  .directory_id = meta.directory_id};
     metadata_snapshot_start(&w, t->io, dir, (struct snapshot_id){image->offset + 1, image->epoch}, image,

@@ -247,8 +247,8 @@ void cmd_quorum_recover(struct tool *t)
     if (!c)
         return;
     dir = config_metadata_dir(c);
-    err = config_controls(c) ? log_dir_lock(t->io, dir, &lock) : E_OK;
-    if (!config_controls(c))
+    err = config_is_controller(c) ? log_dir_lock(t->io, dir, &lock) : E_OK;
+    if (!config_is_controller(c))
         tool_fail(t, "process.roles: this node isn't a controller");
     else if (err == E_BUSY)
         tool_fail(t, "%s: a process uses this directory: stop the node first", dir);

@@ -6,7 +6,7 @@
  *  3. Each record can be decoded, and fits the image that the records before it lead to
  *     (metadata/image_check.h).
  *  4. Each snapshot is complete. It equals the image that the log leads to at the snapshot's offset.
- *  5. image_faults() finds nothing wrong with any snapshot, or with the image at the end of the log. If the log
+ *  5. image_report_faults() finds nothing wrong with any snapshot, or with the image at the end of the log. If the log
  *     ends inside a transaction, that is only a note.
  *
  * Memory: one image and one batch. While a snapshot is compared, its image too. */
@@ -28,7 +28,7 @@ struct verify {
     int32_t epoch;
     int file;
     int64_t batches, records, faults, notes;
-    const char *where; /* the file to name in faults from image_faults() */
+    const char *where; /* the file to name in faults from image_report_faults() */
 };
 
 static void fault(struct verify *v, const char *where, const char *what, bool note)
@@ -62,7 +62,7 @@ static void check_image(struct verify *v, const char *where, struct image *i)
     v->where = where;
     if (i->before)
         fault(v, where, "it ends inside a transaction, whose changes don't count", true);
-    image_faults(image_settled(i), v->t->heap, image_fault, v);
+    image_report_faults(image_settled(i), v->t->heap, image_fault, v);
 }
 
 /* Checks a checkpoint by itself, and compares it with the log if that has reached the same offset. */
@@ -127,7 +127,7 @@ static void check_batch(struct verify *v, const struct meta_item *i, struct aren
 static void check_backwards(struct verify *v, const struct meta_item *i, struct arena *a)
 {
     struct meta_record r;
-    const char *why = meta_item_record(i, a, &r) ? image_backwards(v->state.draft, &r, a) : NULL;
+    const char *why = meta_item_record(i, a, &r) ? image_check_regression(v->state.draft, &r, a) : NULL;
 
     if (why)
         fault(v, meta_item_where(i, a), why, false);

@@ -315,7 +315,7 @@ static enum err log_next(struct meta_source *source, struct meta_batch *out)
 /* Kafka's controllers need the current leader epoch in the request. */
 static const struct FetchSnapshotRequest *piece_request(struct live *s, struct snapshot_id id, int64_t at)
 {
-    struct FetchSnapshotRequest *in = snapshot_request(&s->arena, &reader, id, at, LIVE_FETCH_BYTES);
+    struct FetchSnapshotRequest *in = snapshot_fetch_request(&s->arena, &reader, id, at, LIVE_FETCH_BYTES);
 
     in->topics.v[0].partitions.v[0].current_leader_epoch = s->l->leader_epoch;
     return in;

@@ -42,7 +42,7 @@ static const char *apply_data(struct meta_state *s, const struct meta_item *i, s
         s->ignored++;
         return NULL;
     }
-    why = image_refuses(s->draft, &r, a);
+    why = image_check_record(s->draft, &r, a);
     if (!why)
         image_replay(s->draft, &s->free_list, &r);
     return why;
@@ -73,6 +73,6 @@ const char *meta_state_apply(struct meta_state *s, const struct meta_item *i, st
     s->draft->offset = i->offset;
     s->draft->epoch = i->epoch;
     s->draft->append_ms = i->time_ms;
-    (void)free_list_step(&s->free_list, FREE_LIST_STEP);
+    (void)free_list_free_some(&s->free_list, FREE_LIST_STEP);
     return NULL;
 }

@@ -243,9 +243,9 @@ static void list_quotas(struct listing *l, const struct image_quota *of)
 
     arena_init(&a, l->name.heap, SIZE_MAX);
     while (go && (n.quota = image_quotas_next(&w))) {
-        if (of && image_quota_same(of, n.quota))
+        if (of && image_quota_same_entity(of, n.quota))
             go = emit(l, n.quota->quota.name, n);
-        else if (!of && !(last && image_quota_same(last, n.quota)))
+        else if (!of && !(last && image_quota_same_entity(last, n.quota)))
             go = emit(l, SLICE(meta_quota_entity(&n.quota->quota, &a)), n);
         last = n.quota;
     }

@@ -284,7 +284,8 @@ static bool voters_find(struct tool *t, const struct config *c, struct formatted
     char why[VOTER_LIST_WHY_MAX];
 
     *out = (struct formatted){.n = 0};
-    if (!fixed && config_controls(c) && !alone && !list && !flag_given(&t->flags, "no-initial-controllers"))
+    if (!fixed && config_is_controller(c) && !alone && !list &&
+        !flag_given(&t->flags, "no-initial-controllers"))
         tool_fail(
             t, "Because controller.quorum.voters is not set on this controller, you must specify one of the "
                "following: --standalone, --initial-controllers, or --no-initial-controllers.");
@@ -294,7 +295,7 @@ static bool voters_find(struct tool *t, const struct config *c, struct formatted
             "You cannot specify controller.quorum.voters and format the node with --initial-controllers or "
             "--standalone. If you want to use dynamic quorum, please remove controller.quorum.voters and "
             "specify controller.quorum.bootstrap.servers instead.");
-    else if (alone && !config_controls(c))
+    else if (alone && !config_is_controller(c))
         tool_fail(t, "You can only use --standalone on a controller.");
     else if (list && !voter_list_parse(list, out, why))
         tool_fail(t, "%s", why);

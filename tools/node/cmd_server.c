@@ -125,7 +125,7 @@ static bool is_standalone(struct tool *t, const struct config *c, enum node_kind
 
     if (kind == NODE_ALONE)
         return true;
-    if (!config_controls(c) || others.n > 1 || n_voters > 1)
+    if (!config_is_controller(c) || others.n > 1 || n_voters > 1)
         return false;
     if (n_voters && voter->id != config_int(c, C_node_id))
         return false;
@@ -157,7 +157,7 @@ static bool format(struct server *s, const char *cluster_id)
 
     if (s->presets.kind == NODE_CLUSTER)
         plan.features.kraft = KRAFT_VERSION; /* so that voters can be replaced and added */
-    if (is_standalone(s->tool, s->config, s->presets.kind) && config_controls(s->config) &&
+    if (is_standalone(s->tool, s->config, s->presets.kind) && config_is_controller(s->config) &&
         config_list(s->config, C_controller_quorum_voters).n == 0)
         storage_standalone_voter(s->tool, s->config, &plan.first);
     return admin_make(s, &plan.users) && storage_format(s->tool, s->config, &plan);

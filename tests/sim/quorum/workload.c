@@ -135,7 +135,7 @@ static void propose(struct qnode *n)
         value_add(n, &values);
         ends[count++] = values.len;
     }
-    batches_data(&at, bytes_slice(&values), ends, count, &a, &p->bytes);
+    batches_write_data(&at, bytes_slice(&values), ends, count, &a, &p->bytes);
     arena_drop(&a);
     bytes_drop(&values);
     p->entry = (struct quorum_entry){.bytes = bytes_slice(&p->bytes),

@@ -52,7 +52,7 @@ static void world_init(struct torn_world *w)
         size_t end = 300 + 60 * (size_t)i;
 
         w->at[i] = w->log.len;
-        batches_data(&at, slice_of(value, end), &end, 1, &a, &w->log);
+        batches_write_data(&at, slice_of(value, end), &end, 1, &a, &w->log);
     }
     w->at[BATCHES] = w->log.len;
     arena_drop(&a);

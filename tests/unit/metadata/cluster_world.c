@@ -49,17 +49,18 @@ static void fail_on_fault(void *arg, const char *sentence, bool note)
 
 static void check_image(struct cluster *c, bool over)
 {
-    const char *fault = image_invariant(c->before, ctl_image(c->w.c), c->w.heap);
+    const char *fault = image_check_invariants(c->before, ctl_image(c->w.c), c->w.heap);
 
     if (fault)
         test_fail(__FILE__, __LINE__, "%s", fault);
-    image_faults(ctl_image(c->w.c), c->w.heap, fail_on_fault, &over);
+    image_report_faults(ctl_image(c->w.c), c->w.heap, fail_on_fault, &over);
     CHECK(image_equal(ctl_image(c->w.c), ctl_image(c->follower), c->w.heap));
 }
 
 static void commit_one(struct cluster *c)
 {
-    CHECK_OK(ctl_follow(c->follower, bytes_slice(&c->w.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
+    CHECK_OK(
+        ctl_replay_batch(c->follower, bytes_slice(&c->w.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
     ctl_world_commit(&c->w);
 }
 
@@ -109,13 +110,13 @@ void cluster_takeover(struct cluster *c, ctl_decide_fn decide, const void *in, v
     }
     CHECK(!call.done);
     c->w.n_proposed = 0;
-    ctl_lost(old);
+    ctl_on_leadership_lost(old);
     CHECK(call.done == 1 && call.err == E_NOT_CONTROLLER);
     c->w.c = c->follower;
     c->follower = old;
     c->takeovers++;
     c->midway = true;
-    ctl_lead(c->w.c, 1 + c->takeovers, ctl_image(c->w.c)->offset + 1);
+    ctl_become_leader(c->w.c, 1 + c->takeovers, ctl_image(c->w.c)->offset + 1);
 }
 
 enum err cluster_register(struct cluster *c, int32_t id, const char *rack, bool kept)

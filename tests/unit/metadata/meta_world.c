@@ -342,7 +342,7 @@ void ctl_world_start_empty(struct ctl_world *w)
                                   .topic_config = world_topic_config};
     arena_init(&w->arena, w->heap, SIZE_MAX);
     w->c = ctl_new(w->heap, &w->rules, &WORLD_OPS, w);
-    ctl_lead(w->c, 1, 1);
+    ctl_become_leader(w->c, 1, 1);
 }
 
 void ctl_world_start(struct ctl_world *w)
@@ -410,7 +410,7 @@ void ctl_world_submit(struct ctl_world *w, struct ctl_call *call, ctl_decide_fn 
 
 void ctl_world_turns(struct ctl_world *w)
 {
-    while (ctl_turn(w->c, 1000))
+    while (ctl_decide_waiting(w->c, 1000))
         ;
 }
 
@@ -419,7 +419,7 @@ void ctl_world_commit(struct ctl_world *w)
     int64_t offset = w->proposed[0]->last_offset;
 
     memmove(w->proposed, w->proposed + 1, (size_t)--w->n_proposed * sizeof(w->proposed[0]));
-    CHECK(ctl_committed(w->c, offset) || ctl_in_transaction(w->c));
+    CHECK(ctl_on_committed(w->c, offset) || ctl_in_transaction(w->c));
     if (!ctl_in_transaction(w->c))
         CHECK_EQ(ctl_image(w->c)->offset, offset);
 }
@@ -431,7 +431,7 @@ void ctl_world_settle(struct ctl_world *w)
         ctl_world_commit(w);
         ctl_world_turns(w);
     }
-    CHECK(ctl_idle(w->c));
+    CHECK(ctl_is_idle(w->c));
 }
 
 void ctl_world_call(struct ctl_world *w, ctl_decide_fn decide, const void *in, void *out, int16_t version)

@@ -32,7 +32,7 @@ void ctl_world_start(struct ctl_world *w);       /* also writes the bootstrap re
 void ctl_world_broker(struct ctl_world *w, int32_t id, const char *rack);
 void ctl_world_submit(struct ctl_world *w, struct ctl_call *call, ctl_decide_fn decide, const void *in,
                       void *out, int16_t version);
-void ctl_world_turns(struct ctl_world *w);  /* runs ctl_turn() until it has no more work */
+void ctl_world_turns(struct ctl_world *w);  /* runs ctl_decide_waiting() until it has no more work */
 void ctl_world_commit(struct ctl_world *w); /* commits the oldest batch in flight */
 void ctl_world_settle(struct ctl_world *w); /* runs and commits until the controller is idle */
 /* Submits a request, commits its records, and checks that it got a response. */

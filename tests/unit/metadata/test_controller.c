@@ -161,7 +161,7 @@ TEST(controller, nodes_go_before_clients)
                                            .done = check_done};
         ctl_submit(w.c, &requests[i]);
     }
-    CHECK(ctl_turn(w.c, 1000));
+    CHECK(ctl_decide_waiting(w.c, 1000));
     CHECK_EQ(n, 3);
     ctl_world_turns(&w);
     for (int i = 0; i < 4; i++)
@@ -188,7 +188,7 @@ TEST(controller, lost_leadership_undoes_and_fails_all)
         if (i != 5)
             ctl_world_turns(&w);
     }
-    ctl_lost(w.c);
+    ctl_on_leadership_lost(w.c);
     for (int i = 0; i < 6; i++)
         CHECK(calls[i].done && calls[i].err == E_NOT_CONTROLLER);
     CHECK(image_hash(ctl_image(w.c), w.heap) == before && image_hash(ctl_tip(w.c), w.heap) == before);

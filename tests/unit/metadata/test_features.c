@@ -315,12 +315,12 @@ TEST(features, kraft_version_is_written_once_and_never_lowered)
     r = update(&c, both, 2, false);
     CHECK_EQ(r->error_code, 0);
     CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_KRAFT), 1);
-    CHECK(features_kraft(&req, r) && !features_kraft(&req, &refused));
+    CHECK(features_raised_kraft_version(&req, r) && !features_raised_kraft_version(&req, &refused));
     req.feature_updates.n = 2;
-    CHECK(!features_kraft(&req, r)); /* the last one counts */
+    CHECK(!features_raised_kraft_version(&req, r)); /* the last one counts */
     req.feature_updates.n = 1;
     req.validate_only = true;
-    CHECK(!features_kraft(&req, r));
+    CHECK(!features_raised_kraft_version(&req, r));
     for (int i = 0; i < 2; i++) { /* before and after the quorum has reached the level */
         check_error_message(
             &c, update(&c, down, 1, false),

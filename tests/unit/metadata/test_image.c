@@ -280,13 +280,13 @@ TEST_EACH(image, snapshot_round_trips, SEEDS)
     from = history_step(&h, 1500);
     bytes_init(&file, h.heap);
     snapshot_start(&w, h.heap, from, NULL);
-    while (snapshot_step(&w, 37, &file))
+    while (snapshot_write_batch(&w, 37, &file))
         if (h.n < OLD_MAX)
             (void)history_step(&h, 50);
     snapshot_end(&w);
     snapshot_read_start(&r, &h.g);
     for (; at < file.len; at += used)
-        CHECK_OK(snapshot_read_step(&r, slice_of(file.p + at, file.len - at), &used));
+        CHECK_OK(snapshot_read_batch(&r, slice_of(file.p + at, file.len - at), &used));
     CHECK_OK(snapshot_read_end(&r, 77, 5, &read));
     CHECK(image_equal(read, from, h.heap));
     CHECK(read->offset == 76 && read->epoch == 5);
@@ -305,7 +305,7 @@ TEST(image, truncated_snapshot_is_refused)
     history_start(&h, 5);
     bytes_init(&file, h.heap);
     snapshot_start(&w, h.heap, history_step(&h, 200), NULL);
-    while (snapshot_step(&w, 20, &file))
+    while (snapshot_write_batch(&w, 20, &file))
         ;
     snapshot_end(&w);
     for (size_t len = 0; len < file.len; len += 41) {
@@ -316,7 +316,7 @@ TEST(image, truncated_snapshot_is_refused)
 
         snapshot_read_start(&r, &h.g);
         for (; at < len && !err; at += used)
-            err = snapshot_read_step(&r, slice_of(file.p + at, len - at), &used);
+            err = snapshot_read_batch(&r, slice_of(file.p + at, len - at), &used);
         CHECK(snapshot_read_end(&r, 1, 1, &read) == E_TRUNCATED);
     }
     bytes_drop(&file);
@@ -337,7 +337,7 @@ TEST(image, snapshot_batches_are_compressed_and_bounded)
     history_start(&h, 6);
     bytes_init(&file, h.heap);
     snapshot_start(&w, h.heap, history_step(&h, 2000), NULL);
-    while (snapshot_step(&w, SNAPSHOT_BATCH_MAX, &file))
+    while (snapshot_write_batch(&w, SNAPSHOT_BATCH_MAX, &file))
         ;
     snapshot_end(&w);
     for (rest = bytes_slice(&file); batch_next(&rest, &v) == E_OK;) {
@@ -373,13 +373,13 @@ static enum err read_with_batch(struct history *h, struct slice batch, char why[
 
     bytes_init(&file, h->heap);
     snapshot_start(&w, h->heap, h->old[0], NULL);
-    CHECK(snapshot_step(&w, 1, &file));
+    CHECK(snapshot_write_batch(&w, 1, &file));
     bytes_add(&file, batch.p, batch.len);
-    CHECK(!snapshot_step(&w, 1, &file));
+    CHECK(!snapshot_write_batch(&w, 1, &file));
     snapshot_end(&w);
     snapshot_read_start(&r, &h->g);
     for (size_t at = 0; at < file.len && !err; at += used)
-        err = snapshot_read_step(&r, slice_of(file.p + at, file.len - at), &used);
+        err = snapshot_read_batch(&r, slice_of(file.p + at, file.len - at), &used);
     memcpy(why, r.why, sizeof(r.why));
     if (!snapshot_read_end(&r, 1, 1, &read))
         image_unref(read, &h->g);
@@ -394,7 +394,7 @@ static void batch_of(struct history *h, struct meta_record r, struct bytes *out)
     bytes_init(&value, h->heap);
     bytes_init(out, h->heap);
     record_encode(&r, &value);
-    batches_data(&(struct batch_place){0}, bytes_slice(&value), &value.len, 1, &h->a, out);
+    batches_write_data(&(struct batch_place){0}, bytes_slice(&value), &value.len, 1, &h->a, out);
     bytes_drop(&value);
 }
 
@@ -433,7 +433,7 @@ TEST(image, a_batch_of_too_many_records_is_refused)
     put_be32(batch.p + 17, crc32c(0, batch.p + 21, batch.len - 21));
     CHECK_EQ(read_with_batch(&h, bytes_slice(&batch), why), E_NOMEM);
     draft = image_draft(h.old[0], &h.g);
-    CHECK_EQ(image_follow(draft, &h.g, bytes_slice(&batch), &h.a, why), E_NOMEM);
+    CHECK_EQ(image_replay_batch(draft, &h.g, bytes_slice(&batch), &h.a, why), E_NOMEM);
     CHECK(arena_size(&h.a) < BYTES);
     image_unref(draft, &h.g);
     bytes_drop(&batch);
@@ -467,7 +467,7 @@ TEST(image, names_in_order_and_collisions)
     history_end(&h);
 }
 
-/* image_refuses() rejects records that don't fit the image, such as a duplicate topic or the removal of an unknown broker. */
+/* image_check_record() rejects records that don't fit the image, such as a duplicate topic or the removal of an unknown broker. */
 TEST(image, impossible_records_are_refused)
 {
     struct heap *h = heap_new(false);
@@ -480,27 +480,27 @@ TEST(image, impossible_records_are_refused)
     arena_init(&a, h, SIZE_MAX);
     i = image_new(&g);
     r.topic = (struct TopicRecord){.name = SLICE("../../etc"), .topic_id = {{1}}};
-    CHECK(image_refuses(i, &r, &a));
+    CHECK(image_check_record(i, &r, &a));
     r.topic.name = SLICE("t");
-    CHECK(!image_refuses(i, &r, &a));
+    CHECK(!image_check_record(i, &r, &a));
     image_replay(i, &g, &r);
-    CHECK(image_refuses(i, &r, &a)); /* the topic exists already */
+    CHECK(image_check_record(i, &r, &a)); /* the topic exists already */
     r = (struct meta_record){.type = RECORD_PARTITION,
                              .partition = {.topic = {{1}},
                                            .index = 1,
                                            .leader = LEADER_NONE,
                                            .replicas = {(const int32_t[]){1}, 1},
                                            .dirs = {(const struct uuid[]){{{1}}}, 1}}};
-    CHECK(image_refuses(i, &r, &a)); /* partition 0 is missing */
+    CHECK(image_check_record(i, &r, &a)); /* partition 0 is missing */
     r.partition.index = 0;
     r.partition.leader_epoch = INT32_MAX;
-    CHECK(image_refuses(i, &r, &a)); /* the next epoch would overflow */
+    CHECK(image_check_record(i, &r, &a)); /* the next epoch would overflow */
     r.partition.leader_epoch = 0;
-    CHECK(!image_refuses(i, &r, &a));
+    CHECK(!image_check_record(i, &r, &a));
     r = (struct meta_record){.type = RECORD_REMOVE_TOPIC, .remove_topic = {.topic_id = {{2}}}};
-    CHECK(image_refuses(i, &r, &a));
+    CHECK(image_check_record(i, &r, &a));
     r = (struct meta_record){.type = RECORD_UNREGISTER_BROKER, .unregister_broker = {.broker_id = 1}};
-    CHECK(image_refuses(i, &r, &a));
+    CHECK(image_check_record(i, &r, &a));
     image_seal(i);
     image_unref(i, &g);
     free_list_drain(&g);

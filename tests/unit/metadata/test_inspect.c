@@ -34,7 +34,7 @@ static void world_end(struct world *w)
 
 static const char *apply(struct world *w, const struct meta_record *r)
 {
-    const char *why = image_refuses(w->draft, r, &w->a);
+    const char *why = image_check_record(w->draft, r, &w->a);
 
     if (!why)
         image_replay(w->draft, &w->g, r);
@@ -188,7 +188,7 @@ TEST(record, random_records_fail_no_assertion)
                 taken++;
         }
         if (i % 100 == 0)
-            image_faults(w.draft, w.heap, count_fault, &faults);
+            image_report_faults(w.draft, w.heap, count_fault, &faults);
         arena_reset(&w.a);
     }
     CHECK(taken > 1000 && refused > 1000 && faults > 0);
@@ -222,8 +222,8 @@ TEST(image_check, contradicting_record_is_refused_with_a_reason)
     ids.producer_ids.next_producer_id = 999;
     CHECK_STR(apply(&w, &ids), "the next producer id goes back from 1000 to 999");
     r[0].register_broker.epoch = 4;
-    CHECK(!image_refuses(w.draft, &r[0], &w.a));
-    CHECK_STR(image_backwards(w.draft, &r[0], &w.a), "the epoch of broker 1 goes back from 5 to 4");
+    CHECK(!image_check_record(w.draft, &r[0], &w.a));
+    CHECK_STR(image_check_regression(w.draft, &r[0], &w.a), "the epoch of broker 1 goes back from 5 to 4");
     CHECK_EQ(w.draft->n_partitions, 1);
     world_end(&w);
 }
@@ -284,7 +284,7 @@ TEST_EACH(image_check, invalid_partition_is_refused, PARTITIONS)
     world_start(&w, 1);
     CHECK(!apply(&w, &first[0]) && !apply(&w, &first[1]));
     for (int i = 0; i < 2; i++) {
-        const char *why = image_refuses(w.draft, &r[i], &w.a);
+        const char *why = image_check_record(w.draft, &r[i], &w.a);
 
         CHECK(row->rule ? why && strstr(why, row->rule) : !why);
     }
@@ -338,7 +338,7 @@ static const struct {
               {-1, 2, false, false, "a-0: it has no leader, but broker 1 of the ISR could lead"},
               {-1, 2, true, false, "a-0: it has no leader, but broker 2 of the ISR could lead"}};
 
-/* image_faults() reports an impossible state as a fault, and a state that occurs during a decision as a note. It reports nothing for a
+/* image_report_faults() reports an impossible state as a fault, and a state that occurs during a decision as a note. It reports nothing for a
  * healthy image. */
 TEST_EACH(image_check, faults_and_notes_are_reported, FAULTS)
 {
@@ -351,7 +351,7 @@ TEST_EACH(image_check, faults_and_notes_are_reported, FAULTS)
     world_start(&w, 1);
     for (int i = 0; i < 5; i++)
         CHECK(!apply(&w, &r[i]));
-    image_faults(w.draft, w.heap, store_fault, got);
+    image_report_faults(w.draft, w.heap, store_fault, got);
     CHECK_STR(got, row->sentence);
     world_end(&w);
 }

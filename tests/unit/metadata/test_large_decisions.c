@@ -56,10 +56,10 @@ TEST(controller, new_leader_undoes_an_open_transaction)
     submit_large(&w, &call, &resp);
     ctl_world_commit(&w);
     CHECK(ctl_in_transaction(w.c) && ctl_image(w.c)->offset == before);
-    ctl_lost(w.c);
+    ctl_on_leadership_lost(w.c);
     w.n_proposed = 0;
     CHECK(call.done && call.err == E_NOT_CONTROLLER);
-    ctl_lead(w.c, 9, ctl_tip(w.c)->offset + 2); /* after the new leader's barrier record */
+    ctl_become_leader(w.c, 9, ctl_tip(w.c)->offset + 2); /* after the new leader's barrier record */
     again = create_one(&w, "t", 2, 1);
     made = created(&w, &again);
     CHECK_EQ(made->error_code, 0);
@@ -133,12 +133,12 @@ TEST(controller, follower_sees_transactions_as_the_leader_does)
     ctl_world_start(&leader);
     ctl_world_broker(&leader, 1, NULL);
     ctl_world_start_empty(&follower);
-    ctl_lost(follower.c);
-    ctl_load(follower.c, image_ref(ctl_image(leader.c)));
+    ctl_on_leadership_lost(follower.c);
+    ctl_load_image(follower.c, image_ref(ctl_image(leader.c)));
     submit_large(&leader, &call, &resp);
     while (leader.n_proposed) {
-        CHECK_OK(
-            ctl_follow(follower.c, bytes_slice(&leader.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
+        CHECK_OK(ctl_replay_batch(follower.c, bytes_slice(&leader.proposed[0]->bytes),
+                                  (char[REFUSAL_TEXT_MAX]){0}));
         ctl_world_commit(&leader);
         CHECK_EQ(ctl_in_transaction(follower.c), ctl_in_transaction(leader.c));
         CHECK_EQ(ctl_image(follower.c)->offset, ctl_image(leader.c)->offset);
@@ -301,7 +301,7 @@ TEST(controller, a_large_decision_goes_in_steps)
     }
     ctl_world_submit(&w, &call, decide_create_topics, &req, &resp, 4);
     for (int64_t offset = before, turns = 0; !call.done; turns++) {
-        bool more = ctl_turn(w.c, 0);
+        bool more = ctl_decide_waiting(w.c, 0);
         int64_t wrote = ctl_tip(w.c)->offset - offset;
         CHECK(wrote <= CTL_BATCH_MAX && turns < 100);
         offset += wrote;
@@ -336,8 +336,8 @@ TEST(controller, loses_leadership_between_steps)
         req.topics.v[i].replication_factor = 1;
     }
     ctl_world_submit(&w, &call, decide_create_topics, &req, &resp, 4);
-    CHECK(ctl_turn(w.c, 0) && !call.done);
-    ctl_lost(w.c);
+    CHECK(ctl_decide_waiting(w.c, 0) && !call.done);
+    ctl_on_leadership_lost(w.c);
     CHECK(call.done && call.err == E_NOT_CONTROLLER);
     CHECK_EQ(ctl_tip(w.c)->n_partitions, 0);
     ctl_world_stop(&w);

@@ -17,7 +17,8 @@ static void start_three_brokers(struct cluster *c)
 static void commit_all(struct cluster *c)
 {
     while (c->w.n_proposed) {
-        CHECK_OK(ctl_follow(c->follower, bytes_slice(&c->w.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
+        CHECK_OK(ctl_replay_batch(c->follower, bytes_slice(&c->w.proposed[0]->bytes),
+                                  (char[REFUSAL_TEXT_MAX]){0}));
         ctl_world_commit(&c->w);
     }
 }
@@ -31,7 +32,7 @@ static int count_turns(struct cluster *c, ctl_decide_fn decide, const void *in, 
 
     ctl_world_submit(&c->w, &call, decide, in, out, version);
     for (; !call.done; n++) {
-        bool more = ctl_turn(c->w.c, 0);
+        bool more = ctl_decide_waiting(c->w.c, 0);
         int64_t made = ctl_tip(c->w.c)->offset - offset;
 
         CHECK(made <= CTL_BATCH_MAX && n < 1000);
@@ -153,8 +154,8 @@ TEST(walk, leadership_lost_between_steps)
     start_three_brokers(&c);
     f.epoch = image_broker(ctl_image(c.w.c), 1)->reg.epoch;
     ctl_world_submit(&c.w, &call, decide_fence_broker, &f, &fenced, 0);
-    CHECK(ctl_turn(c.w.c, 0) && ctl_turn(c.w.c, 0));
-    ctl_lost(c.w.c);
+    CHECK(ctl_decide_waiting(c.w.c, 0) && ctl_decide_waiting(c.w.c, 0));
+    ctl_on_leadership_lost(c.w.c);
     c.w.n_proposed = 0;
     CHECK(call.done && call.err == E_NOT_CONTROLLER);
     CHECK(!image_broker(ctl_image(c.w.c), 1)->reg.fenced);

@@ -60,7 +60,7 @@ static void check_pair(const struct pair *p)
     struct pmap_iter it = pmap_first(&p->map);
     uint8_t b[2];
 
-    CHECK(pmap_ok(&p->map));
+    CHECK(pmap_is_valid(&p->map));
     for (int k = 0; k < KEYS; k++) {
         const struct number *n = (const struct number *)pmap_get(&p->map, key_of(b, k));
 
@@ -123,7 +123,7 @@ TEST(pmap, copies_are_independent)
             change(&g, &pairs[to], &r, (uint32_t)round);
         for (int i = 0; i < OLD; i++)
             check_pair(&pairs[i]);
-        (void)free_list_step(&g, 10);
+        (void)free_list_free_some(&g, 10);
     }
     for (int i = 0; i < OLD; i++)
         pmap_drop(&pairs[i].map, &g);
@@ -156,7 +156,7 @@ TEST(pmap, emptied_map_has_no_nodes)
         if (p->map.count % 97 == 0)
             check_pair(p);
     }
-    CHECK_EQ(pmap_nodes(&p->map), 0);
+    CHECK_EQ(pmap_count_nodes(&p->map), 0);
     heap_free(h, p);
     CHECK_EQ(heap_used(h), 0);
     heap_drop(h);
@@ -173,7 +173,7 @@ TEST(pmap, keys_in_order_fill_nodes)
     p->map.kind = &NUMBERS;
     for (int k = 0; k < KEYS; k++)
         put(&g, p, k, 1);
-    CHECK(pmap_nodes(&p->map) < KEYS / 28);
+    CHECK(pmap_count_nodes(&p->map) < KEYS / 28);
     heap_drop(h);
 }
 
@@ -288,7 +288,7 @@ TEST(pmap, a_large_map_is_freed_in_steps)
         pmap_put(&m, &g, &n->ref);
     }
     pmap_drop(&m, &g);
-    for (; free_list_step(&g, STEP); steps++)
+    for (; free_list_free_some(&g, STEP); steps++)
         ;
     CHECK(steps >= VALUES / VALUES_MAX);
     CHECK_EQ(heap_used(h), 0);

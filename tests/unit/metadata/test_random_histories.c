@@ -131,7 +131,7 @@ static void do_alter(struct scenario *s)
     p->new_isr.v = arena_alloc(&s->c.w.arena, (size_t)replicas.n * sizeof(int32_t));
     for (int i = 0; i < replicas.n; i++)
         if (replicas.v[i] == old->leader ||
-            (broker_active(ctl_image(s->c.w.c), replicas.v[i]) && test_random_below(&s->r, 4)))
+            (broker_is_active(ctl_image(s->c.w.c), replicas.v[i]) && test_random_below(&s->r, 4)))
             p->new_isr.v[p->new_isr.n++] = replicas.v[i];
     cluster_call(&s->c, decide_alter_partition, &req, &resp, 2);
 }

@@ -195,7 +195,7 @@ static void submit_one(struct quorum_world *w)
     arena_init(&a, io_heap(w->io), SIZE_MAX);
     record_encode(&r, &value);
     end = value.len;
-    batches_data(&at, bytes_slice(&value), &end, 1, &a, &x->bytes);
+    batches_write_data(&at, bytes_slice(&value), &end, 1, &a, &x->bytes);
     arena_drop(&a);
     bytes_drop(&value);
     x->world = w;

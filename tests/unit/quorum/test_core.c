@@ -56,7 +56,7 @@ static void begin(struct core_world *w)
         v.v[i] = (struct voter){.server_id = i + 1, .node = i, .directory_id = {{(uint8_t)(i + 1)}}};
     bytes_init(&batch, w->heap);
     arena_init(&a, w->heap, SIZE_MAX);
-    voters_batch(&at, &v, &a, &batch);
+    voters_write_batch(&at, &v, &a, &batch);
     entries_init(&disk.log, w->heap);
     CHECK_EQ(entries_read(&disk.log, bytes_slice(&batch), 0), E_EOF);
     voters_log_add(&disk.voters, &v, 1);

@@ -129,7 +129,7 @@ TEST(fresh, the_first_batch_is_the_configuration)
         if (strstr(fresh[i].name, ".log"))
             n = unhex(fresh[i].hex, bytes, sizeof(bytes));
     CHECK_OK(batches_read(slice_of(bytes, n), &a, &c, &used));
-    CHECK(c.base_offset == 0 && c.last_offset == 1 && c.epoch == 1 && voters_in(&c));
+    CHECK(c.base_offset == 0 && c.last_offset == 1 && c.epoch == 1 && is_voters_batch(&c));
     CHECK_OK(voters_read(&c, &a, &voters));
     CHECK_EQ(voters.n, 1);
     CHECK_EQ(voters.v[0].server_id, WORLD_NODE_ID + 1);
@@ -161,7 +161,7 @@ static void check_snapshot(struct voters voters, const char *hex)
     voters.index = 7;
     voters.configuration_index = 2;
     snapshot_start(&writer, h, image, &voters);
-    while (snapshot_step(&writer, 1, &out))
+    while (snapshot_write_batch(&writer, 1, &out))
         ;
     snapshot_end(&writer);
     image_unref(image, &g);
@@ -169,7 +169,7 @@ static void check_snapshot(struct voters voters, const char *hex)
 
     snapshot_read_start(&reader, &g);
     for (size_t at = 0; at < n; at += used)
-        CHECK_OK(snapshot_read_step(&reader, slice_of(want + at, n - at), &used));
+        CHECK_OK(snapshot_read_batch(&reader, slice_of(want + at, n - at), &used));
     CHECK_OK(snapshot_read_end(&reader, 10, 3, &image));
     CHECK(reader.voters.index == 7 && reader.voters.configuration_index == 2 && reader.voters.n == voters.n);
     for (int i = 0; i < voters.n; i++) {

@@ -31,7 +31,7 @@ static void world_start(struct file_world *w)
     }
     image_seal(w->image);
     snapshot_start(&s, w->heap, w->image, &voters);
-    while (snapshot_step(&s, 20, &w->bytes))
+    while (snapshot_write_batch(&s, 20, &w->bytes))
         ;
     snapshot_end(&s);
     arena_drop(&a);
@@ -121,10 +121,10 @@ TEST(metadata_snapshot, no_batch_is_shorter_than_one_of_its_records)
     bytes_init(&out, h);
     for (size_t i = 0; i < 200; i++)
         ends[i] = (i + 1) * 50;
-    batches_data_packed(&at, values, ends, 200, codecs, &a, &out);
+    batches_write_data_packed(&at, values, ends, 200, codecs, &a, &out);
     CHECK(out.len < values.len / 2);
     out.len = 0;
-    batches_data_packed(&at, values, &values.len, 1, codecs, &a, &out);
+    batches_write_data_packed(&at, values, &values.len, 1, codecs, &a, &out);
     CHECK(out.len > values.len);
     bytes_drop(&out);
     arena_drop(&a);

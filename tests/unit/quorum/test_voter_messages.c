@@ -155,8 +155,8 @@ static ProtobufCBinaryData batch_make(struct arena *a, int64_t offset, int32_t e
     struct slice batch;
 
     bytes_init(&out, a->heap);
-    batches_data(&(struct batch_place){.base_offset = offset, .epoch = epoch}, slice_of("x", 1), &end, 1, a,
-                 &out);
+    batches_write_data(&(struct batch_place){.base_offset = offset, .epoch = epoch}, slice_of("x", 1), &end,
+                       1, a, &out);
     batch = arena_copy(a, bytes_slice(&out));
     bytes_drop(&out);
     return (ProtobufCBinaryData){batch.len, batch.p};

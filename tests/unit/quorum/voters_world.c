@@ -654,7 +654,7 @@ static void submit_run(struct loop *loop, void *arg)
     if (count > 1)
         add_padding(n, &value);
     ends[1] = value.len;
-    batches_data(&at, bytes_slice(&value), ends, count, &a, &x->bytes);
+    batches_write_data(&at, bytes_slice(&value), ends, count, &a, &x->bytes);
     arena_drop(&a);
     bytes_drop(&value);
     x->node = n;

@@ -56,7 +56,7 @@ static void log_and_snapshot_build(struct cluster *c)
         for (int k = 0; k < RECORDS; k++)
             ends[k] = 3 * (size_t)(k + 1);
         c->at[b] = c->log.len;
-        batches_data(&at, slice_of("thirty bytes, ten records' own", 30), ends, RECORDS, &a, &c->log);
+        batches_write_data(&at, slice_of("thirty bytes, ten records' own", 30), ends, RECORDS, &a, &c->log);
     }
     c->at[BATCHES] = c->log.len;
     arena_drop(&a);
@@ -64,7 +64,7 @@ static void log_and_snapshot_build(struct cluster *c)
     i = image_new(&g);
     image_seal(i);
     snapshot_start(&w, c->t.heap, i, NULL);
-    while (snapshot_step(&w, 1, &c->snapshot))
+    while (snapshot_write_batch(&w, 1, &c->snapshot))
         ;
     snapshot_end(&w);
     image_unref(i, &g);

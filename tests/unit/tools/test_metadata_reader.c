@@ -96,7 +96,7 @@ static void log_generate(struct world *w, uint64_t seed, int batches, struct byt
             record_encode(&record, &values);
             ends[i] = values.len;
         }
-        batches_data(&at, bytes_slice(&values), ends, 10, &a, out);
+        batches_write_data(&at, bytes_slice(&values), ends, 10, &a, out);
     }
     bytes_drop(&values);
     arena_drop(&a);

@@ -37,7 +37,7 @@ static void api_world_init(struct api_world *a)
 
     *a = (struct api_world){.w = net_world_new(5)};
     a->config = small_config(&a->small, "log.retention.minutes=5\n");
-    a->config = config_with(a->config, &retention, 1, NULL, 0);
+    a->config = config_with_dynamic(a->config, &retention, 1, NULL, 0);
     arena_init(&a->arena, a->small.heap, SIZE_MAX);
     free_list_init(&a->free_list, a->small.heap);
     a->image = image_new(&a->free_list);

@@ -21,13 +21,13 @@ TEST(config, layers)
 
     CHECK_EQ(config_int(c, C_num_io_threads), 5);
     CHECK_EQ(config_int(c, C_num_network_threads), 3);
-    d = config_with(c, cluster, 3, broker, 0);
+    d = config_with_dynamic(c, cluster, 3, broker, 0);
     CHECK_EQ(config_int(d, C_num_io_threads), 6);
     CHECK_EQ(config_int(d, C_num_partitions), 1); /* read-only: a stored record can't change it */
-    d = config_with(d, cluster, 3, broker, 2);
+    d = config_with_dynamic(d, cluster, 3, broker, 2);
     CHECK_EQ(config_int(d, C_num_io_threads), 7);
     CHECK_EQ(config_int(d, C_num_network_threads), 3);
-    d = config_with(d, NULL, 0, NULL, 0);
+    d = config_with_dynamic(d, NULL, 0, NULL, 0);
     CHECK_EQ(config_int(d, C_num_io_threads), 5);
     CHECK_EQ(config_int(c, C_num_io_threads), 5);
     heap_drop(w.heap);
@@ -46,20 +46,20 @@ TEST(config, topics_fall_back_to_synonyms)
                                  entry("log.durable", "false"), entry("internal.segment.bytes", "1000")};
     struct log_config log;
 
-    config_log(c, NULL, 0, &log);
+    config_fill_log_config(c, NULL, 0, &log);
     CHECK_EQ(log.retention_ms, 120000);
     CHECK_EQ(log.segment_ms, 3 * 3600000);
     CHECK_EQ(log.max_message_bytes, 5000);
     CHECK_EQ(log.flush_ms, 9);
     CHECK(log.cleanup_compact && !log.cleanup_delete && log.durable);
     CHECK(log.recompress && log.codec == CODEC_ZSTD && log.codec_level == 3);
-    config_log(c, own, 5, &log);
+    config_fill_log_config(c, own, 5, &log);
     CHECK_EQ(log.max_message_bytes, 6000);
     CHECK_EQ(log.segment_bytes, 1000);
     CHECK(log.cleanup_compact && log.cleanup_delete && !log.durable);
     CHECK(log.codec == CODEC_GZIP && log.codec_level == INT_MIN);
     c = small_load(&w, "");
-    config_log(c, NULL, 0, &log);
+    config_fill_log_config(c, NULL, 0, &log);
     CHECK_EQ(log.retention_ms, 604800000);
     CHECK_EQ(log.flush_ms, INT64_MAX);
     CHECK(!log.recompress && log.cleanup_delete && !log.durable && !log.append_time);
@@ -99,7 +99,7 @@ static clock_t load_unknown_settings(int n)
     for (int i = 0; i < n; i++)
         v[i] = entry(arena_printf(&a, "my.%d", i % (n - 1)), i == n - 1 ? "new" : "old");
     from = clock();
-    with = config_with(c, NULL, 0, v, n);
+    with = config_with_dynamic(c, NULL, 0, v, n);
     from = clock() - from;
     d = config_describe(with, CONFIG_BROKER, false, NULL, 0, &a, &n_described);
     for (int i = 0; i < n_described; i++)
@@ -249,7 +249,7 @@ TEST(config, descriptions_name_sources_and_synonyms)
     int n;
 
     arena_init(&a, w.heap, SIZE_MAX);
-    c = config_with(c, &cluster, 1, NULL, 0);
+    c = config_with_dynamic(c, &cluster, 1, NULL, 0);
     v = config_describe(c, CONFIG_TOPIC, false, &own, 1, &a, &n);
     CHECK_EQ(n, 34); /* Kafka's 34 without internal.segment.bytes, and log.durable */
     d = of(v, n, "retention.ms");

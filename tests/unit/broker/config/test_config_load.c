@@ -171,7 +171,7 @@ TEST(config, listeners_have_limits_of_their_own)
     CHECK(c);
     CHECK_EQ(config_listeners(c, &n)[0].connections_max, 7);
     CHECK_EQ(config_listeners(c, &n)[0].creation_rate, 3);
-    with = config_with(c, NULL, 0, &own, 1);
+    with = config_with_dynamic(c, NULL, 0, &own, 1);
     CHECK_EQ(config_listeners(with, &n)[0].connections_max, 4);
     config_drop(with);
     CHECK(!small_load(&w, "listener.name.plaintext.max.connections=-1\n"));
@@ -190,7 +190,7 @@ TEST(config, a_listener_named_ssl_has_settings_of_its_own)
     const struct config *c = small_config(&w, "listeners=SSL://:9092,CONTROLLER://:9093\n"
                                               "listener.name.ssl.ssl.client.auth=required\n");
 
-    CHECK_STR(config_of_listener(c, "SSL", "ssl.client.auth"), "required");
+    CHECK_STR(config_listener_value(c, "SSL", "ssl.client.auth"), "required");
     heap_drop(w.heap);
 }
 
@@ -260,8 +260,8 @@ TEST(config, listeners_and_clients_get_parsed_values)
     arena_init(&a, w.heap, SIZE_MAX);
     c = small_load(&w, SASL_LISTENER "listener.name.sasl_ssl.ssl.client.auth=required \n"
                                      "listener.name.sasl_ssl.ssl.enabled.protocols=TLSv1.2\t, TLSv1.3\n");
-    CHECK_STR(config_of_listener(c, "SASL_SSL", "ssl.client.auth"), "required");
-    CHECK_STR(config_of_listener(c, "SASL_SSL", "ssl.enabled.protocols"), "TLSv1.2,TLSv1.3");
+    CHECK_STR(config_listener_value(c, "SASL_SSL", "ssl.client.auth"), "required");
+    CHECK_STR(config_listener_value(c, "SASL_SSL", "ssl.enabled.protocols"), "TLSv1.2,TLSv1.3");
     CHECK_STR(config_client_value("security.protocol", "sasl_ssl ", &a, why, sizeof(why)), "SASL_SSL");
     CHECK_STR(config_client_value("ssl.endpoint.identification.algorithm", "https ", &a, why, sizeof(why)),
               "https");

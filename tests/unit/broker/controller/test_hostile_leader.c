@@ -20,7 +20,7 @@ static void forged_submit(struct msg *msg)
     struct forged *f = container_of(msg, struct forged, msg);
 
     quorum_submit(f->control->quorum, &f->entry);
-    ctl_skip(f->control->ctl, f->entry.last_offset + 1);
+    ctl_skip_control_batch(f->control->ctl, f->entry.last_offset + 1);
 }
 
 /* Appends a batch to the log of the leader, node i, bypassing its controller. The memory is freed when that node crashes. */
@@ -28,7 +28,7 @@ static void forge(struct three_nodes *w, int i, int64_t offset, const struct met
 {
     struct control *c = (struct control *)weir_node_control(w->v[i]);
     struct forged *f = heap_alloc(c->node->heap, sizeof(*f));
-    struct batch_place at = {.base_offset = offset, .epoch = control_quorum(c).epoch};
+    struct batch_place at = {.base_offset = offset, .epoch = control_quorum_view(c).epoch};
     struct bytes values;
     struct arena a;
     size_t ends[8];
@@ -40,7 +40,7 @@ static void forge(struct three_nodes *w, int i, int64_t offset, const struct met
         record_encode(&v[k], &values);
         ends[k] = values.len;
     }
-    batches_data(&at, bytes_slice(&values), ends, n, &a, &f->batch);
+    batches_write_data(&at, bytes_slice(&values), ends, n, &a, &f->batch);
     f->control = c;
     f->entry = (struct quorum_entry){.bytes = bytes_slice(&f->batch),
                                      .base_offset = offset,

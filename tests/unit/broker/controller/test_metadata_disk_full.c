@@ -138,7 +138,7 @@ TEST(metadata_room, a_leader_without_free_space_hands_over)
         three_nodes_wait_created(&w, i, 5000);
         CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 5000 * NS_PER_MS));
         CHECK(w.v[i]->ready && !w.v[i]->stopped);
-        CHECK(control_quorum(w.v[i]->node->control).failed == E_OK);
+        CHECK(control_quorum_view(w.v[i]->node->control).failed == E_OK);
         three_nodes_drop(&w);
     }
 }

@@ -68,7 +68,7 @@ void group_world_drop(struct group_world *w)
         arena_drop(&request_of(it)->arena);
     step_effects_drop(&w->fx);
     image_unref(w->image, &w->free_list);
-    while (free_list_step(&w->free_list, 1000))
+    while (free_list_free_some(&w->free_list, 1000))
         ;
     heap_free(w->heap, w->log);
     arena_drop(&w->arena);

@@ -39,7 +39,7 @@ static int leader(const struct cluster *t)
         struct quorum_view v = {.leader = -1};
 
         if (control_of(t, i))
-            v = control_quorum(control_of(t, i));
+            v = control_quorum_view(control_of(t, i));
         if (v.leader == i && v.epoch > epoch) {
             best = i;
             epoch = v.epoch;
@@ -66,7 +66,7 @@ static bool agreed(void *arg)
         if (!t->v[i]->io)
             continue;
         if (!control_of(t, i) || !b || b->reg.fenced || !weir_node_ready(t->v[i]) ||
-            control_quorum(control_of(t, i)).leader != l ||
+            control_quorum_view(control_of(t, i)).leader != l ||
             control_image(control_of(t, i))->offset != image->offset)
             return false;
     }

@@ -257,9 +257,9 @@ TEST_EACH(tls, an_untrusted_peer_is_refused, refusals)
         s->own[1] = s->foreign.certificate;
     secure_run(s, 500);
     CHECK_EQ(s->calls[0]->err, E_TLS);
-    if (!strstr(client_why(s->client_), row->why))
-        printf("%s: %s\n", row->what, client_why(s->client_));
-    CHECK(strstr(client_why(s->client_), row->why) != NULL);
+    if (!strstr(client_error_text(s->client_), row->why))
+        printf("%s: %s\n", row->what, client_error_text(s->client_));
+    CHECK(strstr(client_error_text(s->client_), row->why) != NULL);
     secure_drop(s);
 }
 
@@ -292,7 +292,7 @@ TEST_EACH(tls, plain_checks_users_and_passwords, logins)
     secure_run(s, 500);
     CHECK_EQ(s->calls[0]->err, row->err);
     CHECK(strcmp(s->name, row->err ? "" : "alice") == 0);
-    CHECK(!row->err || strstr(client_why(s->client_), "Invalid username or password"));
+    CHECK(!row->err || strstr(client_error_text(s->client_), "Invalid username or password"));
     secure_drop(s);
 }
 

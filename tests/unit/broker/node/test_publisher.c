@@ -80,7 +80,7 @@ static void create_topic(struct msg *msg)
                                     .arena = &a->arena,
                                     .done = on_created,
                                     .arg = a};
-    control_call(&a->call);
+    control_start_call(&a->call);
 }
 
 /* When a metadata change completes, the responding loop has the new image, and so does any loop that then gets a message from it. */
@@ -130,7 +130,7 @@ static void idle_loop_begin(struct loop *loop, void *arg)
 {
     struct idle_loop *r = arg;
 
-    control_slot(r->node->control, &r->slot, r->loop, LOOP_DISK, idle_loop_adopted);
+    control_add_image_slot(r->node->control, &r->slot, r->loop, LOOP_DISK, idle_loop_adopted);
 }
 
 static bool has_newest(void *arg)

@@ -13,7 +13,7 @@ struct fixture {
 static void deliver(struct fixture *d, struct broker_session_event ev)
 {
     ev.now_ms = d->now;
-    broker_session_step(&d->s, &ev, &d->fx);
+    broker_session_handle_event(&d->s, &ev, &d->fx);
 }
 
 static void tick(struct fixture *d, int64_t ms)

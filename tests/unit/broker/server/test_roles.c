@@ -486,7 +486,7 @@ static struct weir_node *three_leader(struct three_world *w)
 {
     for (int i = 0; i < N_THREE; i++)
         if (w->nodes[i]->io && w->nodes[i]->node->control &&
-            control_quorum(w->nodes[i]->node->control).leader == i + 1)
+            control_quorum_view(w->nodes[i]->node->control).leader == i + 1)
             return w->nodes[i];
     return NULL;
 }
@@ -500,8 +500,9 @@ static bool follows_newer(void *arg)
 
     if (!c)
         return false;
-    v = control_quorum(c);
-    return leader && v.leader == leader->id && v.committed == control_quorum(leader->node->control).committed;
+    v = control_quorum_view(c);
+    return leader && v.leader == leader->id &&
+           v.committed == control_quorum_view(leader->node->control).committed;
 }
 
 static void three_begin(struct three_world *w, uint64_t seed)
@@ -574,13 +575,13 @@ TEST(roles, a_broker_finds_the_next_leader)
     three_ready(&w);
     for (int round = 0; round < 4; round++) {
         struct weir_node *leader = three_leader(&w);
-        int32_t epoch = control_quorum(w.nodes[N_THREE]->node->control).epoch;
+        int32_t epoch = control_quorum_view(w.nodes[N_THREE]->node->control).epoch;
 
         CHECK(leader);
         began = sim_now(w.sim);
         weir_node_crash(leader, round % 2 ? SIM_POWER : SIM_PROCESS);
         CHECK(sim_run(w.sim, follows_newer, &w, 10 * INT64_C(1000000000)));
-        CHECK(control_quorum(w.nodes[N_THREE]->node->control).epoch > epoch);
+        CHECK(control_quorum_view(w.nodes[N_THREE]->node->control).epoch > epoch);
         if (round == 0) /* its port refuses: found at once */
             CHECK(sim_now(w.sim) - began < 500 * INT64_C(1000000));
         CHECK(sim_now(w.sim) - began < 3000 * INT64_C(1000000));

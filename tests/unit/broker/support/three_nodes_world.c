@@ -77,7 +77,7 @@ int three_nodes_leader(const struct three_nodes *w)
         struct quorum_view v = {.leader = -1};
 
         if (c)
-            v = control_quorum(c);
+            v = control_quorum_view(c);
         if (v.leader == i + 1 && v.epoch > epoch) {
             best = i;
             epoch = v.epoch;
@@ -264,7 +264,7 @@ bool three_nodes_is_voter(void *arg)
     struct quorum_view q = {.leader = -1};
 
     if (weir_node_control(v))
-        q = control_quorum(weir_node_control(v));
+        q = control_quorum_view(weir_node_control(v));
     return v->ready && !q.observes && q.leader >= 0 && q.committed > 0;
 }
 

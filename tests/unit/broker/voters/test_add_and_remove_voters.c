@@ -194,7 +194,7 @@ static bool as_expected(void *arg)
 
     if (!c)
         return false;
-    v = control_quorum(c);
+    v = control_quorum_view(c);
     for (int i = 0; i < v.n_voters; i++)
         if (!v.progress[i].votes) /* it is being added */
             return false;
@@ -362,7 +362,7 @@ static struct UpdateFeaturesRequest *update_features_in(struct voting *w)
 
 static bool kraft_raised(const struct voting *w)
 {
-    return control_quorum(w->v[0]->node->control).kraft_version > 0;
+    return control_quorum_view(w->v[0]->node->control).kraft_version > 0;
 }
 
 static bool elr_removed(const struct voting *w)
@@ -447,7 +447,7 @@ TEST(raft_voters, a_raised_kraft_version_is_visible)
 /* The end of the quorum's log, to see that no change has begun. */
 static int64_t quorum_end(const struct voting *w)
 {
-    return control_quorum(w->v[0]->node->control).end;
+    return control_quorum_view(w->v[0]->node->control).end;
 }
 
 static enum err check_add_refused(struct voting *w, const struct AddRaftVoterRequest *in, const char *words)
@@ -597,7 +597,7 @@ TEST(raft_voters, a_voter_updates_its_address)
     dial(&w, 1, WEIR_NODE_PORT);
     CHECK_EQ(add_voter(&w, add_in(&w, 2)), 0);
     CHECK(wait_for_quorum(&w, 2, 2, false));
-    epoch = control_quorum(w.v[0]->node->control).epoch;
+    epoch = control_quorum_view(w.v[0]->node->control).epoch;
     dial(&w, 2, WEIR_NODE_CONTROL_PORT);
     CHECK_EQ(update_voter(&w, update_in(&w, 2, epoch)), E_NOT_LEADER_OR_FOLLOWER);
     CHECK_EQ(update_voter(&w, update_in(&w, 2, epoch - 1)), E_FENCED_LEADER_EPOCH);

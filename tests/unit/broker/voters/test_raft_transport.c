@@ -45,7 +45,7 @@ static int leader(const struct three *t)
         struct quorum_view v = {.leader = -1};
 
         if (t->v[i]->io && t->v[i]->node->control && i != t->ignored)
-            v = control_quorum(t->v[i]->node->control);
+            v = control_quorum_view(t->v[i]->node->control);
         if (v.leader == i + 1 && v.epoch > epoch) {
             best = i;
             epoch = v.epoch;
@@ -62,13 +62,13 @@ static bool agreed(void *arg)
 
     if (l < 0)
         return false;
-    lead = control_quorum(t->v[l]->node->control);
+    lead = control_quorum_view(t->v[l]->node->control);
     for (int i = 0; i < 3; i++) {
         if (!t->v[i]->io || i == t->ignored)
             continue;
         if (!t->v[i]->node->control)
             return false;
-        v = control_quorum(t->v[i]->node->control);
+        v = control_quorum_view(t->v[i]->node->control);
         if (v.leader != l + 1 || v.epoch != lead.epoch || v.committed != lead.end)
             return false;
     }
@@ -610,7 +610,7 @@ TEST(raft_transport, an_isolated_leader_refuses_requests)
             sim_partition(t.sim, t.ignored + 1, i + 1, i != t.ignored);
             sim_partition(t.sim, i + 1, t.ignored + 1, i != t.ignored);
         }
-        CHECK_EQ(control_quorum(t.v[t.ignored]->node->control).leader, t.ignored + 1);
+        CHECK_EQ(control_quorum_view(t.v[t.ignored]->node->control).leader, t.ignored + 1);
         CHECK_EQ(describe_quorum(&s)->error_code, err_wire(E_NOT_LEADER_OR_FOLLOWER));
         CHECK(wait_for_agreement(&t, 5000));
         sim_heal(t.sim);

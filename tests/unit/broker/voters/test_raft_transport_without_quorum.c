@@ -287,7 +287,7 @@ static bool has_checkpoint(void *arg)
 {
     const struct lone *l = arg;
 
-    return l->whole->ready && control_quorum(l->whole->node->control).snapshot > 0;
+    return l->whole->ready && control_quorum_view(l->whole->node->control).snapshot > 0;
 }
 
 /* A snapshot is fetched in pieces. A missing snapshot or node is an error. */
@@ -301,7 +301,7 @@ TEST(raft_transport_alone, a_snapshot_is_fetched_in_pieces)
     weir_node_start(l.whole);
     CHECK(sim_run(l.sim, has_checkpoint, &l, 20000 * NS_PER_MS));
     (void)sim_run(l.sim, NULL, NULL, 1000 * NS_PER_MS);
-    v = control_quorum(l.whole->node->control);
+    v = control_quorum_view(l.whole->node->control);
     l.id = (struct snapshot_id){v.snapshot, v.epoch};
     CHECK_OK(lone_fetch_snapshot(&l, 0));
     CHECK(l.size > 300 && l.n_pieces == (l.size + 99) / 100);

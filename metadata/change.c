@@ -220,6 +220,7 @@ static void change_begin(struct changer *c, const struct image_partition *p, str
     ch->recovering = ch->old.recovering;
 }
 
+/* Returns false if the topic has no such partition. */
 bool changer_begin_change(struct changer *c, int32_t index, struct change *ch)
 {
     const struct image_partition *p = index < 0 ? NULL : image_partition(c->topic, index);
@@ -325,6 +326,7 @@ static int32_t elect_leader(const struct changer *c, const struct change *ch, st
 
 /* ---- the record ---- */
 
+/* Elects the leader and sets it in the record. That may change the ISR and *elr too. */
 static void put_leader(struct changer *c, struct change *ch, struct record_partition_change *r,
                        struct ids *elr)
 {
@@ -412,6 +414,7 @@ static void remember_new_state(struct changer *c, const struct change *ch)
     (void)map_put(&c->seen, seen_key(s->key, ch->now.topic, ch->now.index), s);
 }
 
+/* Elects a leader and writes the change as a record. Returns false if nothing has changed. */
 bool changer_emit_change(struct changer *c, struct change *ch)
 {
     struct record_partition_change r = partition_unchanged(ch->old.topic, ch->old.index);
@@ -495,6 +498,7 @@ static void remove_from_isr(struct changer *c, const struct image_partition *p, 
     (void)changer_emit_change(c, &ch);
 }
 
+/* Updates ISR and leader of the matching partitions until the step ends. Returns true when all have been visited. */
 static bool change_matching_partitions(struct changer *c, struct walk *w, enum change_walk what,
                                        struct uuids dirs)
 {

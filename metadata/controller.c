@@ -151,6 +151,7 @@ void ctl_become_leader(struct controller *c, int32_t epoch, int64_t next_offset)
     c->committed = next_offset - 1;
 }
 
+/* The quorum has appended a control batch of its own, so the controller's next record gets `next_offset`. */
 void ctl_skip_control_batch(struct controller *c, int64_t next_offset)
 {
     int64_t skipped = next_offset - c->next_offset;
@@ -247,6 +248,7 @@ void ctl_submit(struct controller *c, struct ctl_request *r)
     list_add(before, &r->link);
 }
 
+/* Returns false if the request is being decided and can't be cancelled any more. */
 bool ctl_cancel(struct controller *c, struct ctl_request *r)
 {
     if (r == c->current)
@@ -505,6 +507,7 @@ static bool decide_and_fill_batch(struct controller *c, int64_t now_ms)
     return is_batch_full(c);
 }
 
+/* Decides waiting requests for one turn of the loop and proposes their records. Returns true if more can be done at once. */
 bool ctl_decide_waiting(struct controller *c, int64_t now_ms)
 {
     bool full;
@@ -520,6 +523,7 @@ bool ctl_decide_waiting(struct controller *c, int64_t now_ms)
     return c->n_flight < CTL_FLIGHT_MAX && (c->current || !list_empty(&c->waiting));
 }
 
+/* The log has committed up to `offset`: sends the responses that waited for it. Returns true if the image has changed. */
 bool ctl_on_committed(struct controller *c, int64_t offset)
 {
     struct image *before = image_ref(ctl_image(c));

@@ -1,7 +1,7 @@
 /* The controller as a pure state machine: requests go in, record batches and responses come out.
  *
  *   ctl_submit ─► waiting ─► ctl_decide_waiting: decide, replay on the tip, ─► in flight ─► ctl_on_committed:
- *                            propose at most 1,000 records                        move the image, send responses
+ *                            propose at most 1,000 records                                  move the image, send responses
  *
  * 1. `image` is the committed metadata. `tip` is `image` plus all batches in flight plus the draft being written.
  *    Requests are decided on the tip.

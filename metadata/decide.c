@@ -37,6 +37,7 @@ void api_error_set(struct api_error e, int16_t *code, struct slice *text)
     *text = e.text;
 }
 
+/* Charges partitions to the client's controller_mutation_rate. From request version `strict_since` on, an exhausted quota is an error. */
 struct api_error spend_mutations(struct ctl_out *o, int strict_since, int64_t partitions)
 {
     struct quota_spending *q = o->quota;
@@ -89,6 +90,7 @@ struct api_error reserve_memory(const struct image *tip, struct ctl_out *o, stru
     return API_OK;
 }
 
+/* Adds a record to the decision, for the caller to fill. glued: it must be in the same batch as the previous record. */
 struct meta_record *ctl_emit(struct ctl_out *o, enum record_type type, bool glued)
 {
     struct ctl_record *r = vector_add(o->work, &o->records);

@@ -74,6 +74,7 @@ static bool needs_leader_search(const struct image_broker *b, const struct broke
     return !b->reg.fenced && (in->leaving || (in->request->want_shut_down && !in->request->want_fence));
 }
 
+/* Searches for a partition that the broker leads, and sets s->leads. Returns true when the search has ended. */
 static bool search_leaderships(struct beat *s, const struct image *tip, int32_t id, struct ctl_out *o)
 {
     const struct image_partition *p;
@@ -112,6 +113,7 @@ static void choose_transition(struct beat *s, const struct image_broker *b, bool
         s->transition = FENCE;
 }
 
+/* Continues to fence, unfence or shut down the broker. Returns true when that is complete. */
 static bool run_transition(struct beat *s, struct changer *c, const struct image_broker *b)
 {
     switch (s->transition) {
@@ -167,6 +169,7 @@ static void emit_cordoned_dirs(struct ctl_out *o, const struct image_broker *b, 
         ctl_emit(o, RECORD_BROKER_CHANGE, false)->broker_change = r;
 }
 
+/* Runs the stages of a heartbeat's decision. Returns true when all are done, false if it needs another step. */
 static bool advance_heartbeat(struct beat *s, struct changer *c, const struct image_broker *b,
                               const struct broker_heartbeat *in)
 {

@@ -9,6 +9,7 @@
 
 /* ---- does a record fit the image? ---- */
 
+/* Returns why the record can't be applied to the image, or NULL if it can. */
 const char *image_check_record(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     switch (r->type) {

@@ -216,6 +216,7 @@ bool broker_is_active(const struct image *tip, int32_t id)
     return b && !b->reg.fenced && !b->reg.in_controlled_shutdown;
 }
 
+/* Writes the record of a new partition. Returns false if none of its replicas is on an active broker. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
                     struct ids replicas, bool glued)
 {

@@ -73,6 +73,7 @@ static void node_unref(struct free_list *fl, struct pnode *node)
     fl->first = node;
 }
 
+/* Drops a reference. Returns true if it was the last one and the value was freed. */
 static bool release_value(const struct pmap_kind *kind, struct free_list *fl, struct pval *v)
 {
     ASSERT(v->refs > 0);
@@ -109,6 +110,7 @@ static void consolidate_heap(struct heap *h)
     heap_free(h, heap_alloc(h, TIDY_BYTES));
 }
 
+/* Frees about `max` nodes. Returns true if more are left. */
 bool free_list_free_some(struct free_list *fl, int max)
 {
     int since = 0;

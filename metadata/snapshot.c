@@ -85,6 +85,7 @@ static bool write_data(struct snapshot_writer *w, int max, struct bytes *out)
     return true;
 }
 
+/* Appends the next batch, with at most `max` records. Returns false after it has written the footer. */
 bool snapshot_write_batch(struct snapshot_writer *w, int max, struct bytes *out)
 {
     ASSERT(max > 0 && max <= SNAPSHOT_BATCH_MAX && w->stage != SNAPSHOT_DONE);

@@ -61,8 +61,8 @@ int voters_index_by_directory(const struct voters *voters, int32_t node, const s
 int voters_count_voting(const struct voters *voters);                      /* how many vote */
 bool voters_is_only_voter(const struct voters *voters, int32_t server_id); /* true: only this one votes */
 
-/* voters_write_batch() appends a configuration, which takes voters_record_count() offsets. barrier_write_batch() appends a barrier, which takes one;
- * `leader` is a server id. */
+/* voters_write_batch() appends a configuration, which takes voters_record_count() offsets. barrier_write_batch() appends a barrier, which
+ * takes one; `leader` is a server id. */
 int voters_record_count(const struct voters *voters);
 void voters_write_batch(const struct batch_place *at, const struct voters *voters, struct arena *a,
                         struct bytes *out);

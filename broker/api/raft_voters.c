@@ -5,7 +5,7 @@
  * leader. On the controller listener, a node that isn't the leader returns NOT_LEADER_OR_FOLLOWER, as in Kafka.
  *
  *     handler ─► control_start_call ─► active controller: checks ─► quorum_change ─► response
- *                                AddRaftVoter first checks the new voter's identity (voters/raft_handshake.c)
+ *                                      AddRaftVoter first checks the new voter's identity (voters/raft_handshake.c)
  *
  * A new voter that can't be reached at the given address, or is another node, is refused before anything changes.
  * AddRaftVoter's TimeoutMs limits that check and the wait for the response. A change that has begun goes on.

@@ -7,6 +7,7 @@
 
 static enum err fail_with_reason(enum err err, char *why, size_t why_size, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
+/* Formats the reason into `why` and returns `err`. */
 static enum err fail_with_reason(enum err err, char *why, size_t why_size, const char *fmt, ...)
 {
     va_list ap;

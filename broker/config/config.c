@@ -332,6 +332,7 @@ const char *config_metadata_dir(const struct config *c)
     return own ? own : config_log_dirs(c).v[0];
 }
 
+/* Returns a topic's or group's setting: its own value from `own` if that is valid, else the broker's default. */
 struct config_value config_resource_value(const struct config *c, const struct config_entry *own, int n,
                                           enum config_id id, struct arena *a)
 {

@@ -68,6 +68,7 @@ static void finish_description(struct config_described *d, const char *value)
     d->source = d->n_synonyms ? d->synonyms[0].source : CONFIG_FROM_DEFAULT;
 }
 
+/* Throttle rates are described only if they are set; all other settings always are. */
 static bool is_shown(const struct config *c, enum config_id id)
 {
     return !config_is_throttle_rate(id) || c->text[LAYER_BROKER][id] || c->text[LAYER_CLUSTER][id] ||

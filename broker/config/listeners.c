@@ -7,6 +7,7 @@
 
 static bool fail_with_reason(char *why, size_t why_size, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* Formats the reason into `why` and returns false. */
 static bool fail_with_reason(char *why, size_t why_size, const char *fmt, ...)
 {
     va_list ap;
@@ -148,6 +149,7 @@ static bool ends_with(struct slice s, const char *end)
     return s.len > len && memcmp(s.p + s.len - len, end, len) == 0;
 }
 
+/* Classifies a name of the form listener.name.LISTENER.SETTING, and sets *listener. OWN_NONE: the name has another form. */
 enum config_own config_classify_override(struct slice name, struct slice *listener)
 {
     static const struct {

@@ -82,6 +82,7 @@ enum config_id config_find(enum config_resource resource, struct slice name)
     return CONFIG_COUNT;
 }
 
+/* Fills `to` with the settings that express the same value, such as log.roll.ms and log.roll.hours. Returns their number. */
 int config_family(enum config_id id, enum config_id to[3])
 {
     static const enum config_id families[][3] = {

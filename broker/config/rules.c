@@ -48,6 +48,7 @@ static enum config_id broker_synonym(enum config_id id)
     return CONFIG_COUNT;
 }
 
+/* Describes the default of the topic setting number `row`. Returns false after the last one. */
 static bool rules_topic_config(const void *arg, int row, struct ctl_topic_config *out)
 {
     const struct config *c = arg;

@@ -129,6 +129,7 @@ static void on_call_decided(struct ctl_request *r, enum err err)
     }
 }
 
+/* Submits the calls that were held while the disk was nearly full. With an error, forwards them instead. */
 void control_release_held(struct control *c, enum err err)
 {
     list_each_safe (it, &c->held) {

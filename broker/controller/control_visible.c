@@ -13,7 +13,7 @@
  *    repeated request. Responses on the controller listener or to this broker's own requests don't wait.
  * 3. On the active controller, the newest image is enough. Higher offsets belong to later responses, or to
  *    records that change no image (voters, control records).
- * 4. Some changes aren't part of an image. control_start_call.is_visible checks whether they are visible. For
+ * 4. Some changes aren't part of an image. control_call.is_visible checks whether they are visible. For
  *    example, kraft.version is visible when the voters' configuration has it.
  * 5. A request is kept while its response waits. So the limits for requests also limit how many responses wait. */
 #include "broker/controller/control_internal.h"
@@ -41,6 +41,7 @@ static void on_image_timeout(struct timer *timer)
     loop_return(&call->msg);
 }
 
+/* Returns true if the response is held until its change is visible, false if it can be sent now. */
 bool wait_for_image(struct control_call *call)
 {
     struct control *c = call->node->control;

@@ -14,6 +14,7 @@ bool forward_allowed(const struct control_call *call)
     return (call->handler->traits & FORWARDED) && !call->request->listener->controller;
 }
 
+/* Returns false if the call may be forwarded but the active controller doesn't support its version. */
 bool forward_version_known(const struct control_call *call)
 {
     int16_t min = call->version, max = call->version;

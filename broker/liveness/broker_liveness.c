@@ -231,6 +231,7 @@ static int64_t suspect_if_silent(const struct broker_liveness *w, struct known_b
     return INT64_MAX;
 }
 
+/* Fences the broker if it is dead, and probes it if it is suspected. Returns the time of its next check. */
 static int64_t check_broker(struct broker_liveness *w, struct known_broker *b, const struct image_broker *in,
                             int64_t now_ms)
 {

@@ -269,6 +269,7 @@ void publisher_load_config(struct publisher *p, const struct image *image)
     config_renew(p, image);
 }
 
+/* Sends the image to every loop. Returns true if it is the first image or has changed the brokers' settings. */
 bool publisher_publish(struct publisher *p, struct image *image)
 {
     bool changed = p->last == NULL;

@@ -370,6 +370,7 @@ static void try_next_address(struct peer *p, enum err why)
     client_on_peer_idle(c);
 }
 
+/* Fails the pending calls of a closed connection, and connects again if other calls wait. */
 void peer_end(struct peer *p)
 {
     struct client *c = p->client;

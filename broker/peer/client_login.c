@@ -100,6 +100,7 @@ static void process_server_token(struct peer *p, struct slice token)
         send_next_sasl_token(p, token);
 }
 
+/* Frees the login's state. Returns false if a Kerberos step is still running; kerberos_done() then ends the connection. */
 bool peer_login_stop(struct peer *p)
 {
     p->login_closed = gssapi_is_running(p->login.gssapi);

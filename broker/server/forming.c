@@ -90,7 +90,7 @@ static void on_network_closed(struct msg *msg)
     struct forming *f = container_of(msg, struct forming, end);
 
     f->closed = true;
-    loop_stop(f->net.loop, call_begin(f->control, &f->end, finished));
+    loop_stop(f->net.loop, call_begin(f->control, &f->end, stop_handling_signals));
 }
 
 /* On the NET loop. */

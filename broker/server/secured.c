@@ -13,6 +13,7 @@ enum { FILE_MAX = 64 * 1024, PASSWORD_BYTES = 16 };
 #define PLAIN          "org.apache.kafka.common.security.plain.PlainLoginModule"
 #define SCRAM          "org.apache.kafka.common.security.scram.ScramLoginModule"
 
+/* Sets the node's error message and returns false. */
 static bool fail_with_file_error(const struct secured_node *node, const char *name, enum err err)
 {
     node->error->text =

@@ -19,9 +19,10 @@ static bool supports_kraft_version(const struct ApiVersionsResponse *has, int ve
     return false;
 }
 
+/* `why` completes the sentence "the node at ADDRESS …". */
 static enum err refuse_voter(struct voter_check *v, const char *why)
 {
-    snprintf(v->why, sizeof(v->why), "at %.60s %.90s", v->at, why);
+    snprintf(v->why, sizeof(v->why), "the node at %.60s %.80s", v->at, why);
     return E_INVALID_REQUEST;
 }
 
@@ -30,7 +31,7 @@ static enum err response_check(struct voter_check *v, const struct RaftHelloResp
     char text[UUID_TEXT_LEN + 1], why[100];
 
     if (out->error_code) {
-        snprintf(why, sizeof(why), "it refuses this controller: %.*s", (int)out->error_message.len,
+        snprintf(why, sizeof(why), "refuses this controller: %.*s", (int)out->error_message.len,
                  out->error_message.len ? (const char *)out->error_message.p : "");
         return refuse_voter(v, why);
     }
@@ -40,11 +41,11 @@ static enum err response_check(struct voter_check *v, const struct RaftHelloResp
     }
     if (!uuid_eq(out->directory_id, v->directory_id)) {
         uuid_text(out->directory_id, text);
-        snprintf(why, sizeof(why), "node %d has directory %s", out->node_id, text);
+        snprintf(why, sizeof(why), "has directory id %s", text);
         return refuse_voter(v, why);
     }
     if (!supports_kraft_version(node_call_versions(&v->call), v->kraft_version))
-        return refuse_voter(v, "kraft.version isn't supported at the level of this quorum");
+        return refuse_voter(v, "doesn't support this quorum's kraft.version");
     return E_OK;
 }
 
@@ -63,7 +64,7 @@ static enum err check_hello_result(struct voter_check *v)
     case E_OK:
         return response_check(v, v->call.out);
     case E_UNSUPPORTED_VERSION:
-        return refuse_voter(v, "the node there is no weir controller");
+        return refuse_voter(v, "is no weir controller");
     case E_INVALID_REQUEST:
         return refuse_address(v);
     default:

@@ -62,6 +62,7 @@ void transport_peers_drop(struct raft_transport *l)
 
 /* ---- addresses ---- */
 
+/* Returns true if the address is valid and differs from the stored one. */
 bool peer_address_set(struct transport_peer *p, enum address_source source, struct slice host, uint16_t port)
 {
     struct peer_address *at = &p->addresses[source];

@@ -241,6 +241,7 @@ void transport_peer_connect(struct transport_peer *p)
     hello_send(p, hello_done);
 }
 
+/* Sends a hello now, to find out whether the peer is still reachable. */
 void transport_peer_verify(struct transport_peer *p)
 {
     if (p->calling || p->transport->ending)

@@ -111,6 +111,7 @@ static struct slice name_key(const struct pval *v)
 
 const struct image_kind name_kind = {.map = {.key = name_key}};
 
+/* Builds a key from the name with '.' replaced by '_'. Returns true if the name has either character, and so may collide. */
 bool image_collision_prefix(struct slice name, uint8_t to[NAME_KEY_MAX], struct slice *key)
 {
     bool has = false;

@@ -338,8 +338,8 @@ static const struct {
               {-1, 2, false, false, "a-0: it has no leader, but broker 1 of the ISR could lead"},
               {-1, 2, true, false, "a-0: it has no leader, but broker 2 of the ISR could lead"}};
 
-/* image_report_faults() reports an impossible state as a fault, and a state that occurs during a decision as a note. It reports nothing for a
- * healthy image. */
+/* image_report_faults() reports an impossible state as a fault, and a state that occurs during a decision as a note. It reports nothing
+ * for a healthy image. */
 TEST_EACH(image_check, faults_and_notes_are_reported, FAULTS)
 {
     struct world w;

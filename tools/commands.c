@@ -19,7 +19,7 @@ static const char *full_name(struct tool *t, const char *name, const char *secon
 }
 
 /* Finds the command for a script name such as kafka-topics.sh. Some packages omit the .sh. */
-static const struct command *by_script(const char *word)
+static const struct command *find_command_by_script(const char *word)
 {
     const char *slash = strrchr(word, '/'), *base = slash ? slash + 1 : word;
     size_t len = strlen(base);
@@ -35,7 +35,7 @@ static const struct command *by_script(const char *word)
     return NULL;
 }
 
-static const struct command *by_words(int argc, char **argv, int *used)
+static const struct command *find_command_by_arguments(int argc, char **argv, int *used)
 {
     for (int i = 0; i < commands_n; i++) {
         const struct command *c = &commands[i];
@@ -50,7 +50,7 @@ static const struct command *by_words(int argc, char **argv, int *used)
     return NULL;
 }
 
-static void overview(struct tool *t)
+static void print_command_overview(struct tool *t)
 {
     enum { SUMMARY_COLUMN = 23 };
     static const struct {
@@ -76,7 +76,7 @@ static void overview(struct tool *t)
 }
 
 /* Lists the subcommands of a command. "": it has none, or doesn't exist. */
-static const char *subcommands_of(struct tool *t, const char *name)
+static const char *subcommands_text(struct tool *t, const char *name)
 {
     const char *text = "";
 
@@ -86,7 +86,7 @@ static const char *subcommands_of(struct tool *t, const char *name)
     return text;
 }
 
-static void no_command(struct tool *t, int argc, char **argv)
+static void print_help_or_unknown_command(struct tool *t, int argc, char **argv)
 {
     const char **names = arena_alloc(&t->arena, (size_t)commands_n * sizeof(*names));
     const char *near;
@@ -96,14 +96,14 @@ static void no_command(struct tool *t, int argc, char **argv)
     if (argc < 2 || strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help") == 0 ||
         strcmp(argv[1], "-h") == 0) {
         screen_choose_format(t, false);
-        overview(t);
+        print_command_overview(t);
         t->exit = argc < 2 ? EXIT_USAGE : EXIT_OK;
     } else if (strcmp(argv[1], "version") == 0 || strcmp(argv[1], "--version") == 0) {
         bytes_printf(&t->out, "weir %s (as Kafka %s)\n", WEIR_VERSION_TEXT, KAFKA_VERSION_TEXT);
-    } else if (subcommands_of(t, argv[1])[0]) {
+    } else if (subcommands_text(t, argv[1])[0]) {
         tool_usage(t, "weir %s needs one of %s; `weir help` describes them", argv[1],
-                   subcommands_of(t, argv[1]));
-    } else if ((near = nearest(argv[1], names, commands_n))) {
+                   subcommands_text(t, argv[1]));
+    } else if ((near = closest_spelling(argv[1], names, commands_n))) {
         tool_usage(t, "there is no command \"%s\"; did you mean \"%s\"? `weir help` lists them", argv[1],
                    near);
     } else {
@@ -111,7 +111,7 @@ static void no_command(struct tool *t, int argc, char **argv)
     }
 }
 
-static void command_help(struct tool *t)
+static void print_command_help(struct tool *t)
 {
     const struct command *c = t->command;
     struct table table;
@@ -122,18 +122,18 @@ static void command_help(struct tool *t)
     if (c->script)
         bytes_printf(&t->out, " (like %s)", c->script);
     bytes_printf(&t->out, "\n\n");
-    flags_help(c->flags, &table, t->heap);
+    flags_build_help_table(c->flags, &table, t->heap);
     table_print_list(&table, screen_width(t), &t->out);
     table_drop(&table);
 }
 
 /* WEIR_BOOTSTRAP_SERVERS replaces the default of --bootstrap-server. */
-static void servers_preset(struct tool *t)
+static void apply_bootstrap_from_env(struct tool *t)
 {
     const char *servers = t->world->env ? t->world->env(t->world->arg, "WEIR_BOOTSTRAP_SERVERS") : NULL;
 
-    if (servers && *servers && flag_known(&t->flags, "bootstrap-server"))
-        flag_preset(&t->flags, "bootstrap-server", servers);
+    if (servers && *servers && flag_is_defined(&t->flags, "bootstrap-server"))
+        flag_set_default(&t->flags, "bootstrap-server", servers);
 }
 
 /* To a monitoring system, the exit codes 1 and 2 of `weir status` are warnings about the cluster. So if the command itself fails,
@@ -155,15 +155,15 @@ void command_set_exit_code(struct tool *t)
 
 void command_run(struct tool *t, int argc, char **argv)
 {
-    const struct command *c = by_script(argv[0]);
+    const struct command *c = find_command_by_script(argv[0]);
     struct bytes why;
     int used = 1;
 
     bytes_init(&why, t->heap);
     if (!c)
-        c = by_words(argc, argv, &used);
+        c = find_command_by_arguments(argc, argv, &used);
     if (!c) {
-        no_command(t, argc, argv);
+        print_help_or_unknown_command(t, argc, argv);
         return;
     }
     t->command = c;
@@ -180,9 +180,9 @@ void command_run(struct tool *t, int argc, char **argv)
     if (!parsed)
         return;
     screen_choose_format(t, flag_given(&t->flags, "json"));
-    servers_preset(t);
+    apply_bootstrap_from_env(t);
     if (flag_given(&t->flags, "help"))
-        command_help(t);
+        print_command_help(t);
     else if (flag_given(&t->flags, "version"))
         bytes_printf(&t->out, "%s\n", WEIR_VERSION_TEXT);
     else

@@ -34,7 +34,7 @@ static void terminal_write(void *arg, int fd, struct slice bytes)
     }
 }
 
-static const char *environment(void *arg, const char *name)
+static const char *get_env_variable(void *arg, const char *name)
 {
     (void)arg;
     return getenv(name);
@@ -68,7 +68,7 @@ static bool read_line(void *arg, char *to, size_t capacity)
 }
 
 /* Unblocks all signals, so that Ctrl-C ends the process. io_uv_new() has blocked SIGINT and SIGTERM for its loops. */
-static void interruptible(void *arg)
+static void unblock_signals(void *arg)
 {
     sigset_t all;
 
@@ -89,7 +89,7 @@ static void program_exec(void *arg, const char *program, char **argv)
     if (n <= 0 || strlen(program) >= 64)
         return;
     memcpy(path + n, program, strlen(program) + 1);
-    interruptible(NULL);
+    unblock_signals(NULL);
     ASSERT(signal(SIGPIPE, SIG_DFL) != SIG_ERR);
     execv(path, argv);
 }
@@ -97,12 +97,12 @@ static void program_exec(void *arg, const char *program, char **argv)
 int main(int argc, char **argv)
 {
     static const struct tool_world world = {.write = terminal_write,
-                                            .env = environment,
+                                            .env = get_env_variable,
                                             .terminal_lines = terminal_lines,
                                             .terminal_columns = terminal_columns,
                                             .read_line = read_line,
                                             .exec = program_exec,
-                                            .interruptible = interruptible};
+                                            .interruptible = unblock_signals};
     struct io *io = io_uv_new();
     struct tool t;
 

@@ -66,7 +66,7 @@ static bool describe_step(struct long_response *response, struct request *r, voi
                                                          .permission_type = a->acl.permission_type};
     one.acls.v = acls.v;
     one.acls.n = acls.n;
-    long_work(response, one.acls.n);
+    long_count_work(response, one.acls.n);
     long_add(response, &DescribeAclsResponse_DescribeAclsResource_type, &one);
     d->next = a;
     return d->next != NULL;

@@ -219,7 +219,7 @@ static bool describe_step(struct long_response *to, struct request *r, void *sta
         return false;
     proto_defaults(&DescribeConfigsResponse_DescribeConfigsResult_type, &result);
     describe_one(r, long_scratch(to), long_bytes(to), &in->resources.v[(*at)++], &result);
-    long_work(to, RESOURCE_WORK);
+    long_count_work(to, RESOURCE_WORK);
     long_add(to, &DescribeConfigsResponse_DescribeConfigsResult_type, &result);
     return true;
 }

@@ -306,7 +306,7 @@ static void part_fill(struct fetch *f, struct fetch_part *p, struct new_leaders 
         out->preferred_read_replica = p->nearest;
     if (p->len > 0) {
         struct part range = {.file = p->range.file, .at = p->range.at, .len = p->len};
-        out->records = request_range(r, &range);
+        out->records = request_attach_range(r, &range);
         p->range.file = NULL; /* the request has the reference now */
     }
 }
@@ -353,8 +353,8 @@ static void response_build(struct fetch *f)
             topic->partitions.n = 0;
         }
         part_fill(f, p, &leaders, slots++);
-        net_counts_read(net_counts(f->r->net->net), f->r->net->image, &p->item.id.topic_id, p->len,
-                        f->by.replica >= 0);
+        net_counts_add_read(net_counts(f->r->net->net), f->r->net->image, &p->item.id.topic_id, p->len,
+                            f->by.replica >= 0);
         topic->partitions.n++;
     }
     if (f->r->version >= 16 && leaders.n > 0)
@@ -375,7 +375,7 @@ static void fetch_end(struct fetch *f)
     if (r->conn)
         request_respond(r);
     else
-        request_skip(r);
+        request_end_without_response(r);
 }
 
 /* ---- read-ahead: a separate loop pages in ranges that may not be in memory, so that no NET loop blocks ---- */
@@ -656,7 +656,7 @@ static struct fetch *fetch_new(struct request *r)
     r->on_shutdown = on_shutdown_begun;
     if (f->by.replica >= 0 && authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
         f->allowed = true;
-        request_exempt(r);
+        request_exempt_from_quota(r);
         lost_brokers_remove(r->net->node->lost_brokers, f->by.replica);
     }
     return f;

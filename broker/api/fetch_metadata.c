@@ -89,7 +89,7 @@ static void on_fetched(struct observer_fetch *x)
     } else if (!x->err && read->range.len > 0) {
         struct part part = {.file = read->range.file, .at = read->range.at, .len = read->range.len};
 
-        out->records = request_range(f->r, &part); /* takes over the reference */
+        out->records = request_attach_range(f->r, &part); /* takes over the reference */
         read->range = (struct log_range){0};
     }
     log_range_drop(&read->range);

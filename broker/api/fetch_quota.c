@@ -10,7 +10,8 @@ static bool has_quotas(const struct request *r)
 int64_t fetch_quota_max_bytes(const struct request *r, int64_t limit)
 {
     const struct quota_client c = {r->principal->name, r->client_id};
-    int64_t max = has_quotas(r) ? quotas_most(r->net->node->quotas, r->net->image, &c, QUOTA_FETCH) : limit;
+    int64_t max =
+        has_quotas(r) ? quotas_max_amount(r->net->node->quotas, r->net->image, &c, QUOTA_FETCH) : limit;
 
     return max < limit ? max : limit;
 }

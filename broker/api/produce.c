@@ -485,7 +485,7 @@ static void produce_done(struct scatter *sc)
     else if (s->failed)
         request_abort(r);
     else
-        request_skip(r);
+        request_end_without_response(r);
 }
 
 /* ---- the detour of transactions: partition_verify() ─► transaction_check_start() ─► coordinator ─► step 3 ---- */

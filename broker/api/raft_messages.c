@@ -309,7 +309,7 @@ static void snapshot_done(struct msg *call)
     p->position = requested->position;
     p->unaligned_records = slice_of("", 0);
     if (!err && part.len > 0)
-        p->unaligned_records = request_range(r, &part);
+        p->unaligned_records = request_attach_range(r, &part);
     else
         log_range_drop(&q->range);
     request_respond(r);

@@ -163,7 +163,7 @@ void write_txn_markers(struct request *r)
                    authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
 
     if (allowed)
-        request_exempt(r);
+        request_exempt_from_quota(r);
     PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerResult, out->markers, in->markers.n);
     for (int32_t i = 0; i < in->markers.n; i++) {
         const marker_in *m = &in->markers.v[i];

@@ -30,7 +30,7 @@ static uint8_t *api_slot(struct net_counts *c, int16_t key)
     return &c->api_at[at];
 }
 
-static struct api_counts *api_row(struct net_counts *c, int16_t key)
+static struct api_counts *find_or_add_api_counts(struct net_counts *c, int16_t key)
 {
     uint8_t *at = api_slot(c, key);
 
@@ -41,7 +41,7 @@ static struct api_counts *api_row(struct net_counts *c, int16_t key)
     return &c->apis.v[*at - 1];
 }
 
-static struct error_counts *error_row(struct net_counts *c, int16_t key, int16_t code)
+static struct error_counts *find_or_add_error_counts(struct net_counts *c, int16_t key, int16_t code)
 {
     for (int i = 0; i < c->errors.n; i++)
         if (c->errors.v[i].key == key && c->errors.v[i].code == code)
@@ -51,9 +51,9 @@ static struct error_counts *error_row(struct net_counts *c, int16_t key, int16_t
     return &c->errors.v[c->errors.n - 1];
 }
 
-void net_counts_request(struct net_counts *c, int16_t key, int16_t error, int64_t ns)
+void net_counts_add_request(struct net_counts *c, int16_t key, int16_t error, int64_t ns)
 {
-    struct api_counts *a = api_row(c, key);
+    struct api_counts *a = find_or_add_api_counts(c, key);
     int i = 0;
 
     while (i < LATENCY_BOUNDS && ns > latency_bounds_us[i] * NS_PER_US)
@@ -62,12 +62,12 @@ void net_counts_request(struct net_counts *c, int16_t key, int16_t error, int64_
     a->ns += (uint64_t)ns;
     a->buckets[i]++;
     if (error)
-        error_row(c, key, error)->n++;
+        find_or_add_error_counts(c, key, error)->n++;
 }
 
 /* Checks two existing rows whenever a row is added, and frees those of deleted topics. So such rows don't pile up, and no call takes
  * long. */
-static void forget_deleted(struct net_counts *c, const struct image *image)
+static void forget_deleted_topics(struct net_counts *c, const struct image *image)
 {
     for (int i = 0; i < 2; i++) {
         struct topic_reads *t = map_next(&c->topics, &c->looked_at);
@@ -79,15 +79,15 @@ static void forget_deleted(struct net_counts *c, const struct image *image)
     }
 }
 
-void net_counts_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
-                     size_t bytes, bool follower)
+void net_counts_add_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
+                         size_t bytes, bool follower)
 {
     struct topic_reads *t = map_get(&c->topics, slice_of(topic_id, sizeof(*topic_id)));
 
     if (bytes == 0)
         return;
     if (!t) {
-        forget_deleted(c, image);
+        forget_deleted_topics(c, image);
         t = heap_alloc(c->heap, sizeof(*t));
         t->topic_id = *topic_id;
         (void)map_put(&c->topics, slice_of(&t->topic_id, sizeof(t->topic_id)), t);

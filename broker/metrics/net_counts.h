@@ -48,7 +48,7 @@ struct net_counts {
 void net_counts_init(struct net_counts *c, struct heap *heap, uint64_t seed);
 void net_counts_drop(struct net_counts *c);
 /* Counts a request that took `ns` from arrival to response. error: the first error code in the response, or 0. */
-void net_counts_request(struct net_counts *c, int16_t key, int16_t error, int64_t ns);
+void net_counts_add_request(struct net_counts *c, int16_t key, int16_t error, int64_t ns);
 /* image: the newest metadata of this loop. */
-void net_counts_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
-                     size_t bytes, bool follower);
+void net_counts_add_read(struct net_counts *c, const struct image *image, const struct uuid *topic_id,
+                         size_t bytes, bool follower);

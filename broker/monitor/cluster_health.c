@@ -6,7 +6,7 @@ bool partition_is_moving(const struct image_partition *p)
     return p->n_adding > 0 || p->n_removing > 0;
 }
 
-bool partition_is_behind(const struct image_partition *p)
+bool partition_is_under_replicated(const struct image_partition *p)
 {
     return is_under_replicated(p->n_isr, p->n_replicas, p->n_adding);
 }
@@ -34,7 +34,7 @@ struct cluster_counts cluster_count(const struct image *image)
         while ((p = image_partitions_next(&all))) {
             c.partitions++;
             c.offline += p->leader < 0;
-            c.under_replicated += partition_is_behind(p);
+            c.under_replicated += partition_is_under_replicated(p);
             c.moving += partition_is_moving(p);
             c.not_preferred += p->leader != p->ids[0];
         }
@@ -50,7 +50,7 @@ int64_t health_fenced_since(const struct health *h, int32_t broker)
     return 0;
 }
 
-static int64_t since(int64_t before, bool trouble, int64_t now_ms)
+static int64_t trouble_start_ms(int64_t before, bool trouble, int64_t now_ms)
 {
     return !trouble ? 0 : before ? before : now_ms;
 }
@@ -62,13 +62,14 @@ void health_update(struct health *h, const struct image *image, int64_t now_ms)
     const struct image_broker *b;
 
     h->counts = cluster_count(image);
-    h->offline_since = since(before.offline_since, h->counts.offline > 0, now_ms);
-    h->behind_since = since(before.behind_since, h->counts.under_replicated > 0, now_ms);
+    h->offline_since = trouble_start_ms(before.offline_since, h->counts.offline > 0, now_ms);
+    h->behind_since = trouble_start_ms(before.behind_since, h->counts.under_replicated > 0, now_ms);
     h->n_fenced = 0;
     while (h->n_fenced < HEALTH_FENCED_MAX && (b = image_brokers_next(&brokers))) {
         if (!b->reg.fenced)
             continue;
         h->fenced[h->n_fenced].broker = b->reg.id;
-        h->fenced[h->n_fenced++].since = since(health_fenced_since(&before, b->reg.id), true, now_ms);
+        h->fenced[h->n_fenced++].since =
+            trouble_start_ms(health_fenced_since(&before, b->reg.id), true, now_ms);
     }
 }

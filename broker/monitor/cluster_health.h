@@ -9,7 +9,7 @@ struct cluster_counts {
 };
 struct cluster_counts cluster_count(const struct image *image); /* NULL: all zero */
 bool partition_is_moving(const struct image_partition *p);
-bool partition_is_behind(
+bool partition_is_under_replicated(
     const struct image_partition *p); /* a replica that isn't being added is out of sync */
 
 /* When each problem began: wall clock in ms, 0: there is none. */

@@ -93,17 +93,17 @@ static void share_free(struct share *s)
 
 /* ---- on the other loops ---- */
 
-static void share_began(struct share *s)
+static void record_queue_wait(struct share *s)
 {
     s->waited_ns = loop_now(s->loop) - s->posted_ns;
 }
 
-static void control_fill(struct msg *msg)
+static void collect_on_control_loop(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
     const struct node *n = s->of->node;
 
-    share_began(s);
+    record_queue_wait(s);
     s->n_nets = n->n_net;
     s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
@@ -113,7 +113,7 @@ static void control_fill(struct msg *msg)
     loop_return(&s->msg);
 }
 
-static void net_fill_topics(struct msg *msg)
+static void collect_topic_reads(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
     struct net_counts *from = net_counts(s->net->net);
@@ -122,17 +122,17 @@ static void net_fill_topics(struct msg *msg)
     for (int i = 0; i < STEP_ROWS && (t = map_next(&from->topics, &s->at)); i++)
         *vector_add(&s->arena, &s->reads) = *t;
     if (t)
-        loop_post(s->loop, msg, net_fill_topics);
+        loop_post(s->loop, msg, collect_topic_reads);
     else
         loop_return(&s->msg);
 }
 
-static void net_fill(struct msg *msg)
+static void collect_on_net_loop(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
     const struct net_counts *from = net_counts(s->net->net);
 
-    share_began(s);
+    record_queue_wait(s);
     s->counts = *from;
     s->counts.apis.v =
         (void *)arena_copy(&s->arena, slice_of(from->apis.v, (size_t)from->apis.n * sizeof(*from->apis.v))).p;
@@ -140,11 +140,11 @@ static void net_fill(struct msg *msg)
                                                                                     sizeof(*from->errors.v)))
                              .p;
     s->connections = net_connections(s->net->net);
-    net_fill_topics(msg);
+    collect_topic_reads(msg);
 }
 
 /* A follower that hasn't fetched from this leader yet may lack everything. */
-static int64_t lag_of(const struct partition *p, const struct replica *r)
+static int64_t follower_lag(const struct partition *p, const struct replica *r)
 {
     return log_end(partition_log(p)) - (r->end < 0 ? log_start(partition_log(p)) : r->end);
 }
@@ -167,7 +167,8 @@ static void follower_add(struct share *s, const struct replica *r, int64_t lag)
     f->max_lag = lag > f->max_lag ? lag : f->max_lag;
 }
 
-static void loaded_fill(struct share *s, const struct partition *p, struct partition_numbers *out)
+static void collect_loaded_partition(struct share *s, const struct partition *p,
+                                     struct partition_numbers *out)
 {
     const struct replication *r = partition_replication(p);
 
@@ -182,15 +183,15 @@ static void loaded_fill(struct share *s, const struct partition *p, struct parti
     out->isr = (uint8_t)replication_isr_size(r);
     out->min = (uint8_t)r->min_isr;
     for (int i = 0; i < r->n && out->leads; i++) {
-        int64_t lag = lag_of(p, &r->followers[i]);
+        int64_t lag = follower_lag(p, &r->followers[i]);
         follower_add(s, &r->followers[i], lag);
         out->lag = lag > out->lag ? lag : out->lag;
     }
 }
 
 /* A partition that hasn't been used since the start isn't loaded, so its leader is read from the metadata. */
-static void unloaded_fill(const struct share *s, const struct stored_summary *r,
-                          struct partition_numbers *out)
+static void collect_unloaded_partition(const struct share *s, const struct stored_summary *r,
+                                       struct partition_numbers *out)
 {
     const struct image_topic *t = s->disk->image ? image_topic_by_name(s->disk->image, out->topic) : NULL;
     const struct image_partition *ip = t ? image_partition(t, out->index) : NULL;
@@ -213,13 +214,13 @@ static void partition_add(struct share *s, const struct stored_summary *stored)
     row.topic =
         last && slice_eq(last->topic, stored->topic) ? last->topic : arena_copy(&s->arena, stored->topic);
     if (stored->user)
-        loaded_fill(s, stored->user, &row);
+        collect_loaded_partition(s, stored->user, &row);
     else
-        unloaded_fill(s, stored, &row);
+        collect_unloaded_partition(s, stored, &row);
     *vector_add(s->disk->node->heap, &s->partitions) = row;
 }
 
-static void disk_fill_partitions(struct msg *msg)
+static void collect_partitions(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
     struct stored_summary stored;
@@ -228,21 +229,21 @@ static void disk_fill_partitions(struct msg *msg)
     for (int i = 0; i < STEP_ROWS && (more = store_next(s->disk->store, &s->at, &stored)); i++)
         partition_add(s, &stored);
     if (more)
-        loop_post(s->loop, msg, disk_fill_partitions);
+        loop_post(s->loop, msg, collect_partitions);
     else
         loop_return(&s->msg);
 }
 
-static void disk_fill(struct msg *msg)
+static void collect_on_disk_loop(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
     int n_dirs = config_log_dirs(s->disk->node->config).n;
 
-    share_began(s);
+    record_queue_wait(s);
     s->replicated_bytes = partitions_replicated_bytes(s->disk->partitions);
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
         s->offline[i] = store_dir_is_offline(s->disk->store, i);
-    disk_fill_partitions(msg);
+    collect_partitions(msg);
 }
 
 static void dir_add(struct share *s, const char *path)
@@ -259,13 +260,13 @@ static void dir_add(struct share *s, const char *path)
     s->n_dirs++;
 }
 
-static void reader_fill(struct msg *msg)
+static void collect_on_reader_loop(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
     const struct config *config = s->of->node->config;
     struct config_list dirs = config_log_dirs(config);
 
-    share_began(s);
+    record_queue_wait(s);
     for (int i = 0; i < dirs.n && config_is_broker(config); i++)
         dir_add(s, dirs.v[i]);
     dir_add(s, config_metadata_dir(config));
@@ -275,7 +276,7 @@ static void reader_fill(struct msg *msg)
 
 /* ---- merging, on the monitor's loop ---- */
 
-static void loop_add(struct numbers *n, const struct share *s)
+static void merge_loop_numbers(struct numbers *n, const struct share *s)
 {
     struct loop_numbers *l = &n->loops[n->n_loops];
 
@@ -288,7 +289,7 @@ static void loop_add(struct numbers *n, const struct share *s)
     l->cpu_seconds = -1;
 }
 
-static void counts_add(struct collection *c, const struct share *s)
+static void merge_request_counts(struct collection *c, const struct share *s)
 {
     struct numbers *n = &c->numbers;
 
@@ -323,7 +324,7 @@ static void counts_add(struct collection *c, const struct share *s)
     n->sent_bytes += s->counts.sent_bytes;
 }
 
-static void followers_add(struct numbers *n, const struct share *s)
+static void merge_followers(struct numbers *n, const struct share *s)
 {
     for (int i = 0; i < s->n_followers; i++) {
         const struct follower_numbers *from = &s->followers[i];
@@ -343,7 +344,7 @@ static void followers_add(struct numbers *n, const struct share *s)
     }
 }
 
-static void partition_count(struct numbers *n, struct topic_numbers *t, struct partition_numbers *p)
+static void add_partition_to_totals(struct numbers *n, struct topic_numbers *t, struct partition_numbers *p)
 {
     p->next = t->replicas ? t->first : -1;
     t->first = (int32_t)(p - n->partitions);
@@ -362,7 +363,7 @@ static void partition_count(struct numbers *n, struct topic_numbers *t, struct p
     n->at_min_isr += p->isr == p->min;
 }
 
-static struct topic_numbers *topic_of(struct collection *c, struct map *names, struct slice name)
+static struct topic_numbers *find_or_add_topic(struct collection *c, struct map *names, struct slice name)
 {
     struct topic_numbers *t = map_get(names, name);
     const struct image_topic *it;
@@ -379,7 +380,7 @@ static struct topic_numbers *topic_of(struct collection *c, struct map *names, s
 }
 
 /* Adds partitions of the topic that have never been used: their DISK loop doesn't know them yet. */
-static void unused_add(struct collection *c, struct map *names, const struct image_topic *t)
+static void add_unused_partitions(struct collection *c, struct map *names, const struct image_topic *t)
 {
     struct numbers *n = &c->numbers;
     struct heap *heap = c->of->node->heap;
@@ -402,8 +403,8 @@ static void unused_add(struct collection *c, struct map *names, const struct ima
                                         .n = (uint8_t)ip->n_replicas,
                                         .isr = (uint8_t)ip->n_isr,
                                         .min = 1};
-        known = known ? known : topic_of(c, names, t->name);
-        partition_count(n, known, p);
+        known = known ? known : find_or_add_topic(c, names, t->name);
+        add_partition_to_totals(n, known, p);
     }
     heap_free(heap, seen);
 }
@@ -428,15 +429,15 @@ static void topics_merge(struct collection *c, int partitions)
             struct partition_numbers *p = &n->partitions[n->n_partitions++];
             *p = s->partitions.v[i];
             if (!t || t->name.p != p->topic.p)
-                t = topic_of(c, &names, p->topic);
-            partition_count(n, t, p);
+                t = find_or_add_topic(c, &names, p->topic);
+            add_partition_to_totals(n, t, p);
         }
     }
     if (n->image) {
         struct image_topics topics = image_topics_from(n->image, SLICE_NULL);
         const struct image_topic *it;
         while ((it = image_topics_next(&topics)))
-            unused_add(c, &names, it);
+            add_unused_partitions(c, &names, it);
     }
     for (int i = 0; i < n->n_topics; i++)
         (void)map_put(&ids, slice_of(&n->topics[i].id, sizeof(struct uuid)), &n->topics[i]);
@@ -475,7 +476,7 @@ static void events_read(struct node *node, struct numbers *n)
                 (struct event_numbers){trace_name((enum trace_id)i), trace_count(t, (enum trace_id)i)};
 }
 
-static void merge(struct collection *c)
+static void merge_shares(struct collection *c)
 {
     struct numbers *n = &c->numbers;
     struct node *node = c->of->node;
@@ -493,15 +494,15 @@ static void merge(struct collection *c)
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
         if (s->loop != c->of->loop)
-            loop_add(n, s);
+            merge_loop_numbers(n, s);
         if (!s->back)
             continue;
         if (s->lag.n > 0) {
             n->groups = s->lag.groups;
             n->n_groups = s->lag.n;
         }
-        counts_add(c, s);
-        followers_add(n, s);
+        merge_request_counts(c, s);
+        merge_followers(n, s);
         n->replicated_bytes += s->replicated_bytes;
         reader = s->n_dirs ? s : reader;
         disk = s->disk ? s : disk;
@@ -566,7 +567,7 @@ static void collection_end(struct collection *c)
 
     timer_stop(&c->deadline);
     of->current = NULL;
-    merge(c);
+    merge_shares(c);
     list_each_safe (it, &c->shares) {
         struct share *s = container_of(it, struct share, link);
         if (s->back)
@@ -582,7 +583,7 @@ static void collection_end(struct collection *c)
     waiters_serve(c, &c->waiting);
 }
 
-static void share_back(struct msg *msg)
+static void on_share_returned(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
     struct collector *of = s->of;
@@ -602,7 +603,7 @@ static void share_back(struct msg *msg)
     stop_if_idle(of);
 }
 
-static void collection_late(struct timer *timer)
+static void on_collection_deadline(struct timer *timer)
 {
     collection_end(container_of(timer, struct collection, deadline));
 }
@@ -625,15 +626,15 @@ static struct share *share_new(struct collection *c, struct loop *loop, const ch
 
 static void share_request(struct share *s, msg_fn fill)
 {
-    loop_call(s->of->loop, s->loop, &s->msg, fill, share_back);
+    loop_call(s->of->loop, s->loop, &s->msg, fill, on_share_returned);
 }
 
-static void groups_known(struct group_lag *lag)
+static void on_group_lag_done(struct group_lag *lag)
 {
     struct share *s = container_of(lag, struct share, lag);
 
     s->of->finds_lag = false;
-    share_back(&s->msg);
+    on_share_returned(&s->msg);
 }
 
 static void group_lag_request(struct collection *c)
@@ -643,12 +644,12 @@ static void group_lag_request(struct collection *c)
     c->of->finds_lag = true;
     s->held = slot_hold(c->of->slot);
     s->lag = (struct group_lag){
-        .net = c->of->net, .image = s->held->image, .arena = &s->arena, .done = groups_known};
+        .net = c->of->net, .image = s->held->image, .arena = &s->arena, .done = on_group_lag_done};
     group_lag_start(&s->lag);
 }
 
 /* The control loop has reported which loops exist. Requests a share from each of them. */
-static void loops_known(struct share *control)
+static void request_loop_shares(struct share *control)
 {
     struct collection *c = control->collection;
     struct share *s;
@@ -656,19 +657,19 @@ static void loops_known(struct share *control)
     for (int i = 0; i < control->n_nets; i++) {
         s = share_new(c, control->nets[i]->loop, control->nets[i]->name, -1);
         s->net = control->nets[i];
-        share_request(s, net_fill);
+        share_request(s, collect_on_net_loop);
     }
     if (!c->of->slot)
         return;
     for (int i = 0; control->disks && i < control->disks->n; i++) {
         s = share_new(c, control->disks->v[i]->loop, "disk", i);
         s->disk = control->disks->v[i];
-        share_request(s, disk_fill);
+        share_request(s, collect_on_disk_loop);
     }
     if (control->disks && c->held && !c->of->finds_lag)
         group_lag_request(c);
     if (control->reader)
-        share_request(share_new(c, control->reader, "reader", -1), reader_fill);
+        share_request(share_new(c, control->reader, "reader", -1), collect_on_reader_loop);
 }
 
 static struct collection *collection_new(struct collector *of)
@@ -684,7 +685,7 @@ static struct collection *collection_new(struct collector *of)
     list_init(&c->shares);
     list_init(&c->waiting);
     list_init(&c->deadline.link);
-    c->deadline.fire = collection_late;
+    c->deadline.fire = on_collection_deadline;
     timer_set(of->loop, &c->deadline, c->began_ns + (int64_t)COLLECT_MS * NS_PER_MS);
     c->held = of->slot && of->slot->now ? slot_hold(of->slot) : NULL;
     c->numbers = (struct numbers){.node_id = node->id,
@@ -693,12 +694,12 @@ static struct collection *collection_new(struct collector *of)
                                   .serves = config_is_broker(node->config),
                                   .controls = config_is_controller(node->config)};
     s = share_new(c, control_loop(node->control), "control", -1);
-    s->returned = loops_known;
-    share_request(s, control_fill);
+    s->returned = request_loop_shares;
+    share_request(s, collect_on_control_loop);
     return c;
 }
 
-static void again_run(struct msg *msg)
+static void serve_cached_collection(struct msg *msg)
 {
     struct collector *c = container_of(msg, struct collector, again);
 
@@ -707,10 +708,10 @@ static void again_run(struct msg *msg)
     stop_if_idle(c);
 }
 
-static void again_post(struct collector *c)
+static void schedule_serving(struct collector *c)
 {
     if (!c->posted)
-        loop_post(c->loop, &c->again, again_run);
+        loop_post(c->loop, &c->again, serve_cached_collection);
     c->posted = true;
 }
 
@@ -719,7 +720,7 @@ void collect(struct collector *c, struct collect_wait *w)
     ASSERT(!c->stopping);
     if (!c->current && c->newest && loop_now(c->loop) - c->newest->ended_ns < (int64_t)FRESH_MS * NS_PER_MS) {
         list_add(&c->served, &w->link);
-        again_post(c);
+        schedule_serving(c);
         return;
     }
     if (!c->current)
@@ -748,7 +749,7 @@ void collector_stop(struct collector *c, struct msg *call)
 {
     c->stopping = true;
     c->stopped = call;
-    again_post(c); /* not inline: the caller may be a callback of a collection that is ending */
+    schedule_serving(c); /* not inline: the caller may be a callback of a collection that is ending */
 }
 
 void collector_drop(struct collector *c)

@@ -77,7 +77,7 @@ static double series_value(const struct exposition *e, enum metric_id id, int i)
 
 /* In a label's value, backslashes, quotes and line feeds are escaped. Prometheus refuses a whole page that isn't UTF-8, so any other
  * byte that isn't printable becomes the text \xff, which keeps different names apart. */
-static void label(struct bytes *to, const char *name, struct slice value)
+static void write_label(struct bytes *to, const char *name, struct slice value)
 {
     bytes_add(to, to->p[to->len - 1] == '{' ? "" : ",", to->p[to->len - 1] != '{');
     bytes_add(to, name, strlen(name));
@@ -97,7 +97,7 @@ static void label(struct bytes *to, const char *name, struct slice value)
     bytes_add(to, "\"", 1);
 }
 
-static void label_number(struct bytes *to, const char *name, int32_t value)
+static void write_number_label(struct bytes *to, const char *name, int32_t value)
 {
     bytes_printf(to, "%s%s=\"%d\"", to->p[to->len - 1] == '{' ? "" : ",", name, value);
 }
@@ -107,7 +107,7 @@ static struct slice api_name(int16_t key)
     return SLICE(proto_api(key)->name);
 }
 
-static void labels(const struct exposition *e, enum metric_scope scope, int i, struct bytes *to)
+static void write_labels(const struct exposition *e, enum metric_scope scope, int i, struct bytes *to)
 {
     const struct numbers *n = e->numbers;
 
@@ -115,45 +115,45 @@ static void labels(const struct exposition *e, enum metric_scope scope, int i, s
     case NODE:
         break;
     case BUILD:
-        label(to, "version", SLICE(WEIR_VERSION_TEXT));
+        write_label(to, "version", SLICE(WEIR_VERSION_TEXT));
         break;
     case API:
-        label(to, "api", api_name(n->apis[i].key));
+        write_label(to, "api", api_name(n->apis[i].key));
         break;
     case ERROR:
-        label(to, "api", api_name(n->errors[i].key));
-        label(to, "error", SLICE(err_wire_name(n->errors[i].code)));
+        write_label(to, "api", api_name(n->errors[i].key));
+        write_label(to, "error", SLICE(err_wire_name(n->errors[i].code)));
         break;
     case LOOP:
-        label(to, "loop", SLICE(n->loops[i].name));
+        write_label(to, "loop", SLICE(n->loops[i].name));
         break;
     case DIR:
-        label(to, "dir", SLICE(n->dirs[i].path));
+        write_label(to, "dir", SLICE(n->dirs[i].path));
         break;
     case EVENT:
-        label(to, "event", SLICE(n->events[i].name));
+        write_label(to, "event", SLICE(n->events[i].name));
         break;
     case VOTER:
-        label_number(to, "node", n->quorum.voters[i]);
+        write_number_label(to, "node", n->quorum.voters[i]);
         break;
     case FOLLOWER:
-        label_number(to, "broker", n->followers[i].broker);
+        write_number_label(to, "broker", n->followers[i].broker);
         break;
     case TOPIC:
-        label(to, "topic", n->topics[i].name);
+        write_label(to, "topic", n->topics[i].name);
         break;
     case GROUP:
-        label(to, "group", n->groups[i].group);
-        label(to, "topic", n->groups[i].topic);
+        write_label(to, "group", n->groups[i].group);
+        write_label(to, "topic", n->groups[i].topic);
         break;
     case PARTITION:
-        label(to, "topic", n->partitions[i].topic);
-        label_number(to, "partition", n->partitions[i].index);
+        write_label(to, "topic", n->partitions[i].topic);
+        write_number_label(to, "partition", n->partitions[i].index);
         break;
     }
 }
 
-static void number(struct bytes *to, double v)
+static void write_sample_value(struct bytes *to, double v)
 {
     if (v > -0x1p63 && v < 0x1p63 && v == (double)(int64_t)v)
         bytes_printf(to, " %" PRId64 "\n", (int64_t)v);
@@ -161,22 +161,22 @@ static void number(struct bytes *to, double v)
         bytes_printf(to, " %.10g\n", v);
 }
 
-static void series(const struct exposition *e, const struct metric *m, int i, struct bytes *to)
+static void write_series(const struct exposition *e, const struct metric *m, int i, struct bytes *to)
 {
     size_t begin;
 
     bytes_add(to, m->name, strlen(m->name));
     begin = to->len;
     bytes_add(to, "{", 1);
-    labels(e, m->scope, i, to);
+    write_labels(e, m->scope, i, to);
     if (to->len == begin + 1)
         to->len = begin;
     else
         bytes_add(to, "}", 1);
-    number(to, series_value(e, (enum metric_id)(m - metrics), i));
+    write_sample_value(to, series_value(e, (enum metric_id)(m - metrics), i));
 }
 
-static void histogram(const struct exposition *e, const struct metric *m, int i, struct bytes *to)
+static void write_histogram(const struct exposition *e, const struct metric *m, int i, struct bytes *to)
 {
     const struct api_counts *a = &e->numbers->apis[i];
     struct slice api = api_name(a->key);
@@ -195,12 +195,12 @@ static void histogram(const struct exposition *e, const struct metric *m, int i,
                  (const char *)api.p, (double)a->ns / 1e9, m->name, (const char *)api.p, sum);
 }
 
-struct exposition exposition_of(const struct numbers *n, bool partitions)
+struct exposition exposition_begin(const struct numbers *n, bool partitions)
 {
     return (struct exposition){.numbers = n, .cluster = cluster_count(n->image), .partitions = partitions};
 }
 
-bool exposition_more(struct exposition *e, struct bytes *to, size_t len)
+bool exposition_write_next(struct exposition *e, struct bytes *to, size_t len)
 {
     static const char *const types[] = {[COUNTER] = "counter", [GAUGE] = "gauge", [HISTOGRAM] = "histogram"};
     size_t end = to->len + len;
@@ -217,9 +217,9 @@ bool exposition_more(struct exposition *e, struct bytes *to, size_t len)
             if (to->len >= end && e->at > 0)
                 return true;
             if (m->type == HISTOGRAM)
-                histogram(e, m, e->at, to);
+                write_histogram(e, m, e->at, to);
             else
-                series(e, m, e->at, to);
+                write_series(e, m, e->at, to);
         }
     }
     return false;

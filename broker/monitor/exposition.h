@@ -12,6 +12,6 @@ struct exposition {
     int metric;      /* the row of metrics.def that comes next */
     int at;          /* the next series of that metric */
 };
-struct exposition exposition_of(const struct numbers *n, bool partitions);
+struct exposition exposition_begin(const struct numbers *n, bool partitions);
 /* Appends about `len` bytes of complete lines. Returns false when all metrics are written. */
-bool exposition_more(struct exposition *e, struct bytes *to, size_t len);
+bool exposition_write_next(struct exposition *e, struct bytes *to, size_t len);

@@ -49,12 +49,12 @@ struct topic_ends {
 
 /* ---- the third step: lags ---- */
 
-static bool is_partition(const struct topic_ends *t, int32_t partition)
+static bool has_partition(const struct topic_ends *t, int32_t partition)
 {
     return t && (uint32_t)partition < t->topic->partitions.count;
 }
 
-static void ends_store(struct group_lag *l, const struct ListOffsetsResponse *out)
+static void store_end_offsets(struct group_lag *l, const struct ListOffsetsResponse *out)
 {
     for (int32_t i = 0; i < out->topics.n; i++) {
         const struct image_topic *topic = image_topic_by_name(l->image, out->topics.v[i].name);
@@ -64,7 +64,7 @@ static void ends_store(struct group_lag *l, const struct ListOffsetsResponse *ou
             const struct ListOffsetsResponse_ListOffsetsPartitionResponse *p =
                 &out->topics.v[i].partitions.v[j];
 
-            if (!is_partition(t, p->partition_index) || p->error_code || p->offset < 0)
+            if (!has_partition(t, p->partition_index) || p->error_code || p->offset < 0)
                 continue;
             t->state[p->partition_index] = END_KNOWN;
             t->end[p->partition_index] = p->offset;
@@ -72,12 +72,12 @@ static void ends_store(struct group_lag *l, const struct ListOffsetsResponse *ou
     }
 }
 
-static void piece_sum(const struct piece *p, struct group_numbers *g)
+static void add_piece_lag(const struct piece *p, struct group_numbers *g)
 {
     for (int32_t i = 0; i < p->n; i++) {
         const struct partition_offset *c = &p->v[i];
 
-        if (!is_partition(p->ends, c->partition) || p->ends->state[c->partition] != END_KNOWN)
+        if (!has_partition(p->ends, c->partition) || p->ends->state[c->partition] != END_KNOWN)
             continue;
         g->partitions++;
         if (p->ends->end[c->partition] > c->offset &&
@@ -86,14 +86,14 @@ static void piece_sum(const struct piece *p, struct group_numbers *g)
     }
 }
 
-static void copy_sum(struct group_lag *l, const struct offsets_copy *c)
+static void sum_group_lags(struct group_lag *l, const struct offsets_copy *c)
 {
     for (const struct piece *p = c->first, *next; p; p = next) {
         struct group_numbers g = {.state = p->state};
         const struct group_numbers *before = l->n ? &l->groups[l->n - 1] : NULL;
 
         for (next = p; next == p || (next && next->continues); next = next->next)
-            piece_sum(next, &g);
+            add_piece_lag(next, &g);
         if (g.partitions == 0 || !p->ends)
             continue;
         g.group =
@@ -103,7 +103,7 @@ static void copy_sum(struct group_lag *l, const struct offsets_copy *c)
     }
 }
 
-static void channel_stopped(struct msg *call)
+static void on_channel_stopped(struct msg *call)
 {
     struct group_lag *l = container_of(call, struct group_lag, step);
 
@@ -113,27 +113,27 @@ static void channel_stopped(struct msg *call)
 }
 
 /* Adds up one copy, and lets the loop do other work. */
-static void sum_step(struct msg *msg)
+static void sum_next_copy(struct msg *msg)
 {
     struct group_lag *l = container_of(msg, struct group_lag, step);
 
     if (l->summed == l->n_copies) {
-        channel_stop(l->channel, call_begin(l->net->loop, &l->step, channel_stopped));
+        channel_stop(l->channel, call_begin(l->net->loop, &l->step, on_channel_stopped));
         return;
     }
-    copy_sum(l, &l->copies[l->summed]);
+    sum_group_lags(l, &l->copies[l->summed]);
     arena_drop(&l->copies[l->summed++].arena);
-    loop_post(l->net->loop, &l->step, sum_step);
+    loop_post(l->net->loop, &l->step, sum_next_copy);
 }
 
-static void sum_begin(struct group_lag *l)
+static void start_summing_lags(struct group_lag *l)
 {
     size_t series = 0;
 
     for (int i = 0; i < l->n_copies; i++)
         series += (size_t)l->copies[i].series;
     l->groups = arena_alloc(l->arena, series * sizeof(*l->groups));
-    loop_post(l->net->loop, &l->step, sum_step);
+    loop_post(l->net->loop, &l->step, sum_next_copy);
 }
 
 /* ---- the second step: end offsets ---- */
@@ -149,7 +149,7 @@ struct ends_request {
     int32_t in_topic;               /* partitions in that entry */
 };
 
-static void end_add(struct ends_request *r, const struct topic_ends *t, int32_t partition)
+static void add_partition_to_request(struct ends_request *r, const struct topic_ends *t, int32_t partition)
 {
     if (r->topic != t || r->in_topic == CLIENT_PORTION) {
         r->topic = t;
@@ -175,27 +175,27 @@ static void ends_distribute(struct group_lag *l, const struct map *leaders)
         const struct image_partition *p;
 
         while ((p = image_partitions_next(&all))) {
-            bool wanted = is_partition(t, partition_index(p)) && t->state[partition_index(p)] == END_WANTED;
+            bool wanted = has_partition(t, partition_index(p)) && t->state[partition_index(p)] == END_WANTED;
             struct ends_request *r =
                 wanted ? map_get(leaders, slice_of(&p->leader, sizeof(p->leader))) : NULL;
 
             if (r)
-                end_add(r, t, partition_index(p));
+                add_partition_to_request(r, t, partition_index(p));
         }
     }
 }
 
-static void ends_done(struct node_call *call)
+static void on_end_offsets_response(struct node_call *call)
 {
     struct group_lag *l = container_of(call, struct ends_request, call)->lag;
 
     if (!call->err)
-        ends_store(l, call->out);
+        store_end_offsets(l, call->out);
     if (--l->n_calls == 0)
-        sum_begin(l);
+        start_summing_lags(l);
 }
 
-static void ends_send(struct group_lag *l, struct ends_request *r, int32_t leader)
+static void send_list_offsets(struct group_lag *l, struct ends_request *r, int32_t leader)
 {
     struct ListOffsetsRequest *in = proto_new(&ListOffsetsRequest_type, &l->scratch, 1);
 
@@ -203,13 +203,16 @@ static void ends_send(struct group_lag *l, struct ends_request *r, int32_t leade
     in->topics.v = r->topics;
     in->topics.n = r->n_topics;
     r->lag = l;
-    r->call = (struct node_call){
-        .to = to_node(leader), .api_key = API_ListOffsets, .in = in, .arena = &l->scratch, .done = ends_done};
+    r->call = (struct node_call){.to = to_node(leader),
+                                 .api_key = API_ListOffsets,
+                                 .in = in,
+                                 .arena = &l->scratch,
+                                 .done = on_end_offsets_response};
     l->n_calls++;
     channel_send(l->channel, &r->call);
 }
 
-static void ends_request_all(struct group_lag *l)
+static void request_all_end_offsets(struct group_lag *l)
 {
     struct arena *a = &l->scratch;
     struct image_brokers brokers = image_brokers_all(l->image);
@@ -231,11 +234,11 @@ static void ends_request_all(struct group_lag *l)
         struct ends_request *r = map_get(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)));
 
         if (r->n_topics > 0)
-            ends_send(l, r, b->reg.id);
+            send_list_offsets(l, r, b->reg.id);
     }
     map_drop(&leaders);
     if (l->n_calls == 0)
-        sum_begin(l);
+        start_summing_lags(l);
 }
 
 /* ---- the first step: committed offsets ---- */
@@ -256,10 +259,10 @@ static struct topic_ends *topic_ends_get(struct group_lag *l, struct uuid id)
     return t;
 }
 
-static void copy_step(struct msg *msg);
+static void copy_committed_offsets(struct msg *msg);
 
 /* On the monitor's loop. */
-static void copy_note(struct msg *msg)
+static void on_offsets_copied(struct msg *msg)
 {
     struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
     struct group_lag *l = c->lag;
@@ -269,14 +272,14 @@ static void copy_note(struct msg *msg)
 
         p->ends = t;
         for (int32_t i = 0; i < p->n; i++)
-            if (is_partition(t, p->v[i].partition))
+            if (has_partition(t, p->v[i].partition))
                 t->state[p->v[i].partition] = END_WANTED;
     }
     c->noted = c->last;
     if (!c->complete)
-        loop_call(l->net->loop, c->disk->loop, &c->msg, copy_step, copy_note);
+        loop_call(l->net->loop, c->disk->loop, &c->msg, copy_committed_offsets, on_offsets_copied);
     else if (--l->copying == 0)
-        ends_request_all(l);
+        request_all_end_offsets(l);
 }
 
 /* False: the copy has reached its limit of series. */
@@ -302,7 +305,7 @@ static bool piece_add(struct offsets_copy *c, const struct walked_offsets *from)
 }
 
 /* On the DISK loop. */
-static void copy_step(struct msg *msg)
+static void copy_committed_offsets(struct msg *msg)
 {
     struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
     struct coordinator *led;
@@ -344,8 +347,9 @@ void group_lag_start(struct group_lag *l)
     for (int i = 0; i < l->n_copies; i++) {
         l->copies[i].series_max = GROUP_LAG_SERIES_MAX / l->n_copies;
         arena_init(&l->copies[i].arena, node->heap, SIZE_MAX);
-        loop_call(l->net->loop, l->copies[i].disk->loop, &l->copies[i].msg, copy_step, copy_note);
+        loop_call(l->net->loop, l->copies[i].disk->loop, &l->copies[i].msg, copy_committed_offsets,
+                  on_offsets_copied);
     }
     if (l->n_copies == 0)
-        ends_request_all(l);
+        request_all_end_offsets(l);
 }

@@ -46,7 +46,7 @@ struct http {
     struct msg *stopped;
 };
 
-static void deadline_in(struct conn *c, int64_t ms)
+static void set_deadline(struct conn *c, int64_t ms)
 {
     timer_set(c->http->loop, &c->deadline, loop_now(c->http->loop) + ms * NS_PER_MS);
 }
@@ -57,7 +57,7 @@ static void conn_abort(struct conn *c)
     sock_close(&c->sock);
 }
 
-static void conn_expired(struct timer *timer)
+static void on_conn_deadline(struct timer *timer)
 {
     conn_abort(container_of(timer, struct conn, deadline));
 }
@@ -90,13 +90,13 @@ static void conn_free(struct conn *c)
 
 /* ---- the response ---- */
 
-static void piece_sent(struct out *out, enum err err);
+static void on_piece_sent(struct out *out, enum err err);
 
 static void piece_send(struct conn *c)
 {
     c->part = (struct part){.mem = bytes_slice(&c->piece), .len = c->piece.len};
-    c->out = (struct out){.v = &c->part, .n = 1, .done = piece_sent};
-    deadline_in(c, HTTP_SEND_MS);
+    c->out = (struct out){.v = &c->part, .n = 1, .done = on_piece_sent};
+    set_deadline(c, HTTP_SEND_MS);
     sock_send(&c->sock, &c->out);
 }
 
@@ -127,7 +127,7 @@ static void piece_add(struct conn *c)
         bytes_add(&c->piece, "0\r\n\r\n", 5);
 }
 
-static void piece_sent(struct out *out, enum err err)
+static void on_piece_sent(struct out *out, enum err err)
 {
     struct conn *c = container_of(out, struct conn, out);
 
@@ -142,10 +142,10 @@ static void piece_sent(struct out *out, enum err err)
     if (c->piece.len > 0)
         piece_send(c);
     else
-        piece_sent(out, E_OK);
+        on_piece_sent(out, E_OK);
 }
 
-static const char *reason_of(int status)
+static const char *reason_phrase(int status)
 {
     switch (status) {
     case 200:
@@ -181,13 +181,13 @@ void http_respond(struct http_request *r, int status, const char *type, struct h
         "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nConnection: close\r\nCache-Control: no-store\r\n"
         "Content-Security-Policy: default-src 'self'; img-src 'self' data:; frame-ancestors 'none'\r\n"
         "X-Content-Type-Options: nosniff\r\n%s%s\r\n",
-        status, reason_of(status), type, status == 405 ? "Allow: GET\r\n" : "",
+        status, reason_phrase(status), type, status == 405 ? "Allow: GET\r\n" : "",
         c->chunked ? "Transfer-Encoding: chunked\r\n" : "");
     piece_add(c);
     piece_send(c);
 }
 
-static bool static_more(struct http_body *body, struct bytes *to)
+static bool write_static_body(struct http_body *body, struct bytes *to)
 {
     const struct conn *c = container_of(body, struct conn, static_body);
 
@@ -200,7 +200,7 @@ void http_respond_static(struct http_request *r, int status, const char *type, s
     struct conn *c = container_of(r, struct conn, request);
 
     c->static_text = text;
-    c->static_body = (struct http_body){.more = static_more};
+    c->static_body = (struct http_body){.more = write_static_body};
     http_respond(r, status, type, &c->static_body);
 }
 
@@ -268,7 +268,7 @@ static void request_read(struct conn *c)
     c->http->handler(c->http->arg, &c->request);
 }
 
-static void conn_open(struct sock *s)
+static void on_conn_open(struct sock *s)
 {
     (void)s;
 }
@@ -280,7 +280,7 @@ static struct slice conn_get_buffer(struct sock *s)
     return c->state == READING ? slice_of(c->in + c->len, sizeof(c->in) - c->len) : SLICE_NULL;
 }
 
-static void conn_received(struct sock *s, size_t len)
+static void on_conn_received(struct sock *s, size_t len)
 {
     struct conn *c = container_of(s, struct conn, sock);
 
@@ -288,7 +288,7 @@ static void conn_received(struct sock *s, size_t len)
     request_read(c);
 }
 
-static void conn_closed(struct sock *s, enum err why)
+static void on_conn_closed(struct sock *s, enum err why)
 {
     struct conn *c = container_of(s, struct conn, sock);
 
@@ -297,10 +297,12 @@ static void conn_closed(struct sock *s, enum err why)
     conn_free(c);
 }
 
-static const struct sock_ops conn_ops = {
-    .open = conn_open, .get_buffer = conn_get_buffer, .received = conn_received, .closed = conn_closed};
+static const struct sock_ops conn_ops = {.open = on_conn_open,
+                                         .get_buffer = conn_get_buffer,
+                                         .received = on_conn_received,
+                                         .closed = on_conn_closed};
 
-static struct conn *oldest_in(struct http *h, enum state state)
+static struct conn *oldest_conn_in_state(struct http *h, enum state state)
 {
     list_each (it, &h->conns)
         if (container_of(it, struct conn, link)->state == state)
@@ -311,7 +313,7 @@ static struct conn *oldest_in(struct http *h, enum state state)
 /* Closes one connection in favor of a new one, so that neither idle clients nor slow readers block health checks. */
 static void surplus_close(struct http *h, struct conn *newest)
 {
-    struct conn *c = oldest_in(h, READING), *slow = oldest_in(h, SENDING);
+    struct conn *c = oldest_conn_in_state(h, READING), *slow = oldest_conn_in_state(h, SENDING);
 
     if (c == newest && slow)
         c = slow;
@@ -321,7 +323,7 @@ static void surplus_close(struct http *h, struct conn *newest)
     conn_abort(c);
 }
 
-static void conn_arrived(struct listener *l, int ticket, const struct addr *peer)
+static void on_conn_arrived(struct listener *l, int ticket, const struct addr *peer)
 {
     struct http *h = container_of(l, struct http, listener);
     struct conn *c = heap_alloc(h->heap, sizeof(*c));
@@ -331,10 +333,10 @@ static void conn_arrived(struct listener *l, int ticket, const struct addr *peer
     bytes_init(&c->piece, h->heap);
     list_add(&h->conns, &c->link);
     list_init(&c->deadline.link);
-    c->deadline.fire = conn_expired;
+    c->deadline.fire = on_conn_deadline;
     h->n_conns++;
     sock_adopt(h->loop, &c->sock, &conn_ops, ticket);
-    deadline_in(c, HTTP_REQUEST_MS);
+    set_deadline(c, HTTP_REQUEST_MS);
     if (h->n_conns > HTTP_CONNS_MAX)
         surplus_close(h, c);
 }
@@ -346,7 +348,7 @@ struct http *http_new(struct io *io, struct loop *loop, http_handler handler, vo
     struct http *h = heap_alloc(io_heap(io), sizeof(*h));
 
     *h = (struct http){.io = io, .loop = loop, .heap = io_heap(io), .handler = handler, .arg = arg};
-    h->listener.arrived = conn_arrived;
+    h->listener.arrived = on_conn_arrived;
     list_init(&h->conns);
     return h;
 }

@@ -65,12 +65,13 @@ struct metrics_response {
     struct exposition exposition;
 };
 
-static bool metrics_more(struct http_body *body, struct bytes *to)
+static bool write_next_metrics(struct http_body *body, struct bytes *to)
 {
-    return exposition_more(&container_of(body, struct metrics_response, body)->exposition, to, HTTP_PIECE);
+    return exposition_write_next(&container_of(body, struct metrics_response, body)->exposition, to,
+                                 HTTP_PIECE);
 }
 
-static void metrics_end(struct http_body *body)
+static void free_metrics_response(struct http_body *body)
 {
     struct metrics_response *a = container_of(body, struct metrics_response, body);
 
@@ -78,17 +79,18 @@ static void metrics_end(struct http_body *body)
     heap_free(a->monitor->node->heap, a);
 }
 
-static void metrics_collected(struct collect_wait *w, struct collection *c)
+static void on_metrics_collected(struct collect_wait *w, struct collection *c)
 {
     struct metrics_response *a = container_of(w, struct metrics_response, wait);
 
     a->collection = c;
-    a->exposition = exposition_of(&c->numbers, config_bool(a->monitor->node->config, C_metrics_partitions));
-    a->body = (struct http_body){.more = metrics_more, .end = metrics_end};
+    a->exposition =
+        exposition_begin(&c->numbers, config_bool(a->monitor->node->config, C_metrics_partitions));
+    a->body = (struct http_body){.more = write_next_metrics, .end = free_metrics_response};
     http_respond(a->request, 200, TEXT_METRICS, &a->body);
 }
 
-static void metrics_get(struct monitor *m, struct http_request *r)
+static void serve_metrics(struct monitor *m, struct http_request *r)
 {
     struct metrics_response *a;
 
@@ -97,7 +99,7 @@ static void metrics_get(struct monitor *m, struct http_request *r)
     a = heap_alloc(m->node->heap, sizeof(*a));
     a->monitor = m;
     a->request = r;
-    a->wait.done = metrics_collected;
+    a->wait.done = on_metrics_collected;
     collect(m->collector, &a->wait);
 }
 
@@ -110,7 +112,7 @@ struct live_response {
 };
 
 /* DISK loops aren't checked: a restart doesn't help against a slow disk. */
-static void live_collected(struct collect_wait *w, struct collection *c)
+static void on_liveness_collected(struct collect_wait *w, struct collection *c)
 {
     struct live_response *a = container_of(w, struct live_response, wait);
     bool late = false;
@@ -126,18 +128,18 @@ static void live_collected(struct collect_wait *w, struct collection *c)
     heap_free(a->monitor->node->heap, a);
 }
 
-static void live_get(struct monitor *m, struct http_request *r)
+static void serve_liveness(struct monitor *m, struct http_request *r)
 {
     struct live_response *a = heap_alloc(m->node->heap, sizeof(*a));
 
     a->monitor = m;
     a->request = r;
-    a->wait.done = live_collected;
+    a->wait.done = on_liveness_collected;
     collect(m->pulse, &a->wait);
 }
 
 /* Returns the reason why this node can't serve clients now; NULL: it can. */
-static const char *unready(const struct monitor *m)
+static const char *not_ready_reason(const struct monitor *m)
 {
     const struct published *now = m->slot.now;
     const struct image_broker *self = now ? image_broker(now->image, m->node->id) : NULL;
@@ -157,9 +159,9 @@ static const char *unready(const struct monitor *m)
     return NULL;
 }
 
-static void ready_get(struct monitor *m, struct http_request *r)
+static void serve_readiness(struct monitor *m, struct http_request *r)
 {
-    const char *why = unready(m);
+    const char *why = not_ready_reason(m);
 
     http_respond_static(r, why ? 503 : 200, TEXT_PLAIN,
                         SLICE(why ? why : "This node is ready for clients.\n"));
@@ -188,7 +190,7 @@ struct status_get {
     struct msg stop;
 };
 
-static bool status_more(struct http_body *body, struct bytes *to)
+static bool write_status_body(struct http_body *body, struct bytes *to)
 {
     const struct status_get *g = container_of(body, struct status_get, body);
 
@@ -196,7 +198,7 @@ static bool status_more(struct http_body *body, struct bytes *to)
     return false;
 }
 
-static void status_end(struct http_body *body)
+static void free_status_response(struct http_body *body)
 {
     struct status_get *g = container_of(body, struct status_get, body);
 
@@ -207,11 +209,11 @@ static void status_end(struct http_body *body)
 static void status_send(struct status_get *g)
 {
     collection_release(g->collection);
-    g->body = (struct http_body){.more = status_more, .end = status_end};
+    g->body = (struct http_body){.more = write_status_body, .end = free_status_response};
     http_respond(g->request, 200, TEXT_JSON, &g->body);
 }
 
-static void node_error(struct json *j, int32_t node, const char *why)
+static void write_node_error(struct json *j, int32_t node, const char *why)
 {
     json_open(j, NULL, '{');
     json_int(j, "id", node);
@@ -219,23 +221,23 @@ static void node_error(struct json *j, int32_t node, const char *why)
     json_close(j, '}');
 }
 
-static void status_join(struct msg *call)
+static void send_combined_status(struct msg *call)
 {
     struct status_get *g = container_of(call, struct status_get, stop);
     struct json j = {.out = &g->text};
 
     json_open(&j, NULL, '{');
-    status_of_cluster(&j, &g->collection->numbers, &g->monitor->health);
+    status_write_cluster(&j, &g->collection->numbers, &g->monitor->health);
     json_open(&j, "nodes", '[');
-    status_of_node(&j, &g->collection->numbers);
+    status_write_node(&j, &g->collection->numbers);
     for (int i = 0; i < g->n_queries; i++) {
         const struct node_call *c = &g->queries[i].call;
         const struct NodeStatusResponse *out = c->out;
 
         if (c->err)
-            node_error(&j, c->to.node, err_text(c->err));
+            write_node_error(&j, c->to.node, err_text(c->err));
         else if (out->error_code)
-            node_error(&j, c->to.node, "metrics.listener isn't set on this node");
+            write_node_error(&j, c->to.node, "metrics.listener isn't set on this node");
         else
             bytes_printf(j.out, ",%.*s", (int)out->status.len, (const char *)out->status.p);
     }
@@ -245,26 +247,26 @@ static void status_join(struct msg *call)
     status_send(g);
 }
 
-static void queries_end(struct status_get *g)
+static void stop_query_channels(struct status_get *g)
 {
     struct monitor *m = g->monitor;
     struct call_group *stops =
-        call_group_new(m->node->heap, m->loop, call_begin(m->loop, &g->stop, status_join));
+        call_group_new(m->node->heap, m->loop, call_begin(m->loop, &g->stop, send_combined_status));
 
     channel_stop(g->channels[DIAL_BROKERS], call_group_add(stops, NULL));
     channel_stop(g->channels[DIAL_CONTROLLERS], call_group_add(stops, NULL));
     call_group_close(stops);
 }
 
-static void query_done(struct node_call *call)
+static void on_node_status_response(struct node_call *call)
 {
     struct status_get *g = container_of(call, struct node_query, call)->get;
 
     if (--g->n_pending == 0)
-        queries_end(g);
+        stop_query_channels(g);
 }
 
-static void query_send(struct status_get *g, enum dial_to to, int32_t node)
+static void request_node_status(struct status_get *g, enum dial_to to, int32_t node)
 {
     struct monitor *m = g->monitor;
     const struct channel_options o = {
@@ -281,12 +283,12 @@ static void query_send(struct status_get *g, enum dial_to to, int32_t node)
                                  .in = &q->in,
                                  .arena = &g->arena,
                                  .response_more = STATUS_BYTES_MAX,
-                                 .done = query_done};
+                                 .done = on_node_status_response};
     g->n_pending++;
     channel_send(g->channels[to], &q->call);
 }
 
-static void status_collected(struct collect_wait *w, struct collection *c)
+static void on_own_status_collected(struct collect_wait *w, struct collection *c)
 {
     struct status_get *g = container_of(w, struct status_get, wait);
     const struct image *image = c->numbers.image;
@@ -300,7 +302,7 @@ static void status_collected(struct collect_wait *w, struct collection *c)
     if (!image) { /* this node is starting and knows no other nodes yet */
         struct json j = {.out = &g->text};
         json_open(&j, NULL, '{');
-        status_of_cluster(&j, &c->numbers, &g->monitor->health);
+        status_write_cluster(&j, &c->numbers, &g->monitor->health);
         json_close(&j, '}');
         status_send(g);
         return;
@@ -311,16 +313,16 @@ static void status_collected(struct collect_wait *w, struct collection *c)
     brokers = image_brokers_all(image);
     while ((b = image_brokers_next(&brokers)))
         if (b->reg.id != self)
-            query_send(g, DIAL_BROKERS, b->reg.id);
+            request_node_status(g, DIAL_BROKERS, b->reg.id);
     controllers = image_controllers_all(image);
     while ((k = image_controllers_next(&controllers)))
         if (k->reg.id != self && !image_broker(image, k->reg.id))
-            query_send(g, DIAL_CONTROLLERS, k->reg.id);
+            request_node_status(g, DIAL_CONTROLLERS, k->reg.id);
     if (g->n_pending == 0)
-        queries_end(g);
+        stop_query_channels(g);
 }
 
-static void status_json_get(struct monitor *m, struct http_request *r)
+static void serve_status_json(struct monitor *m, struct http_request *r)
 {
     struct status_get *g;
 
@@ -329,7 +331,7 @@ static void status_json_get(struct monitor *m, struct http_request *r)
     g = heap_alloc(m->node->heap, sizeof(*g));
     g->monitor = m;
     g->request = r;
-    g->wait.done = status_collected;
+    g->wait.done = on_own_status_collected;
     bytes_init(&g->text, m->node->heap);
     collect(m->collector, &g->wait);
 }
@@ -357,22 +359,22 @@ static void status_respond(struct msg *msg)
     request_respond(r);
 }
 
-static void call_collected(struct collect_wait *w, struct collection *collection)
+static void on_node_status_collected(struct collect_wait *w, struct collection *collection)
 {
     struct status_call *c = container_of(w, struct status_call, wait);
     struct json j = {.out = &c->text};
 
-    status_of_node(&j, &collection->numbers);
+    status_write_node(&j, &collection->numbers);
     collection_release(collection);
     loop_return(&c->msg);
 }
 
-static void call_run(struct msg *msg)
+static void collect_node_status(struct msg *msg)
 {
     struct status_call *c = container_of(msg, struct status_call, msg);
     struct monitor *m = c->request->net->node->monitor;
 
-    c->wait.done = call_collected;
+    c->wait.done = on_node_status_collected;
     if (m->stopping)
         loop_return(&c->msg);
     else
@@ -385,24 +387,24 @@ void monitor_respond_status(struct monitor *m, struct request *r)
 
     c->request = r;
     bytes_init(&c->text, r->arena.heap);
-    loop_call(r->net->loop, m->loop, &c->msg, call_run, status_respond);
+    loop_call(r->net->loop, m->loop, &c->msg, collect_node_status, status_respond);
 }
 
 /* ---- the page itself ---- */
 
-static void page_get(struct monitor *m, struct http_request *r)
+static void serve_page(struct monitor *m, struct http_request *r)
 {
     (void)m;
     http_respond_static(r, 200, "text/html; charset=utf-8", page_html());
 }
 
-static void style_get(struct monitor *m, struct http_request *r)
+static void serve_stylesheet(struct monitor *m, struct http_request *r)
 {
     (void)m;
     http_respond_static(r, 200, "text/css; charset=utf-8", page_css());
 }
 
-static void script_get(struct monitor *m, struct http_request *r)
+static void serve_script(struct monitor *m, struct http_request *r)
 {
     (void)m;
     http_respond_static(r, 200, "text/javascript; charset=utf-8", page_js());
@@ -423,13 +425,13 @@ static const struct route {
     void (*get)(struct monitor *m, struct http_request *r);
     enum other_names other_names;
 } routes[] = {
-    {"/", page_get, NOBODY},
-    {"/page.css", style_get, NOBODY},
-    {"/page.js", script_get, NOBODY},
-    {"/status.json", status_json_get, NOBODY},
-    {"/metrics", metrics_get, PROGRAMS},
-    {"/health/live", live_get, EVERYBODY},
-    {"/health/ready", ready_get, EVERYBODY},
+    {"/", serve_page, NOBODY},
+    {"/page.css", serve_stylesheet, NOBODY},
+    {"/page.js", serve_script, NOBODY},
+    {"/status.json", serve_status_json, NOBODY},
+    {"/metrics", serve_metrics, PROGRAMS},
+    {"/health/live", serve_liveness, EVERYBODY},
+    {"/health/ready", serve_readiness, EVERYBODY},
 };
 
 static bool is_own_host(const struct monitor *m, struct slice host)
@@ -449,18 +451,19 @@ static bool is_own_host(const struct monitor *m, struct slice host)
     return own;
 }
 
-static bool may_get(const struct monitor *m, const struct route *route, const struct http_request *r)
+static bool is_host_header_allowed(const struct monitor *m, const struct route *route,
+                                   const struct http_request *r)
 {
     return route->other_names == EVERYBODY || is_own_host(m, r->host) ||
            (route->other_names == PROGRAMS && !r->from_browser && !ip_is_loopback(m->at.ip));
 }
 
-static void request_received(void *arg, struct http_request *r)
+static void route_http_request(void *arg, struct http_request *r)
 {
     for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
         if (!slice_eq(r->path, SLICE(routes[i].path)))
             continue;
-        if (may_get(arg, &routes[i], r))
+        if (is_host_header_allowed(arg, &routes[i], r))
             routes[i].get(arg, r);
         else
             http_respond_static(
@@ -474,7 +477,7 @@ static void request_received(void *arg, struct http_request *r)
 
 /* ---- start and stop ---- */
 
-static void monitor_open(struct msg *call)
+static void start_listening(struct msg *call)
 {
     struct monitor *m = container_of(call, struct monitor, open);
 
@@ -482,7 +485,7 @@ static void monitor_open(struct msg *call)
     loop_return(call);
 }
 
-static void monitor_opened(struct msg *call)
+static void on_listen_result(struct msg *call)
 {
     struct monitor *m = container_of(call, struct monitor, open);
 
@@ -509,14 +512,14 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     m->net.names = (struct host_lookups){.io = node->io, .net = m->loop};
     list_init(&m->recount.link);
     m->recount.fire = health_recount;
-    m->http = http_new(node->io, m->loop, request_received, m);
+    m->http = http_new(node->io, m->loop, route_http_request, m);
     m->collector = collector_new(&m->net, &m->slot);
     m->pulse = collector_new(&m->net, NULL);
-    loop_call(control, m->loop, &m->open, monitor_open, monitor_opened);
+    loop_call(control, m->loop, &m->open, start_listening, on_listen_result);
     return m;
 }
 
-static void monitor_adopted(struct image_slot *slot, const struct published *old, const struct published *now)
+static void on_new_image(struct image_slot *slot, const struct published *old, const struct published *now)
 {
     struct monitor *m = container_of(slot, struct monitor, slot);
 
@@ -528,12 +531,12 @@ static void monitor_adopted(struct image_slot *slot, const struct published *old
 }
 
 /* The slot counts as that of a DISK loop, so that responses to clients don't wait until the monitor has adopted an image. */
-void monitor_adopt(struct monitor *m)
+void monitor_subscribe_to_images(struct monitor *m)
 {
-    control_add_image_slot(m->node->control, &m->slot, m->loop, LOOP_DISK, monitor_adopted);
+    control_add_image_slot(m->node->control, &m->slot, m->loop, LOOP_DISK, on_new_image);
 }
 
-static void collectors_stopped(struct msg *call)
+static void on_collectors_stopped(struct msg *call)
 {
     struct monitor *m = container_of(call, struct monitor, stop);
 
@@ -543,11 +546,11 @@ static void collectors_stopped(struct msg *call)
     loop_return(m->stopped);
 }
 
-static void http_stopped(struct msg *call)
+static void on_http_stopped(struct msg *call)
 {
     struct monitor *m = container_of(call, struct monitor, stop);
     struct call_group *g =
-        call_group_new(m->node->heap, m->loop, call_begin(m->loop, call, collectors_stopped));
+        call_group_new(m->node->heap, m->loop, call_begin(m->loop, call, on_collectors_stopped));
 
     collector_stop(m->collector, call_group_add(g, NULL));
     collector_stop(m->pulse, call_group_add(g, NULL));
@@ -560,7 +563,7 @@ static void monitor_close(struct msg *msg)
 
     m->stopping = true;
     timer_stop(&m->recount);
-    http_stop(m->http, call_begin(m->loop, msg, http_stopped));
+    http_stop(m->http, call_begin(m->loop, msg, on_http_stopped));
 }
 
 void monitor_set_stage(struct monitor *m, enum node_stage stage)
@@ -580,7 +583,7 @@ void monitor_stop(struct monitor *m, struct msg *call)
     loop_post(m->loop, &m->stop, monitor_close);
 }
 
-void monitor_end(struct monitor *m, struct msg *call)
+void monitor_stop_loop(struct monitor *m, struct msg *call)
 {
     loop_stop(m->loop, call);
 }

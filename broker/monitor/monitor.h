@@ -6,8 +6,8 @@
  *
  * Loop:  a NET loop of its own, so that a scrape of many partitions delays no clients. The functions here are
  *        called on the control loop.
- * Order: monitor_start() at the start of the node; monitor_adopt() when there is metadata; monitor_stop() while all
- *        other loops run; monitor_end() when no more images are published; monitor_drop() after the control loop's work. */
+ * Order: monitor_start() at the start of the node; monitor_subscribe_to_images() when there is metadata; monitor_stop() while all
+ *        other loops run; monitor_stop_loop() when no more images are published; monitor_drop() after the control loop's work. */
 #pragma once
 #include "broker/node/node.h"
 
@@ -24,7 +24,7 @@ struct request;
 /* `failed` runs on the control loop if the port can't be opened. The other functions may still be called then. */
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
                               const struct addr *at, void (*failed)(void *arg, enum err err), void *arg);
-void monitor_adopt(struct monitor *m);
+void monitor_subscribe_to_images(struct monitor *m);
 void monitor_set_stage(struct monitor *m, enum node_stage stage); /* m may be NULL */
 /* Responds to NodeStatus with this node's part of the status page. Called on the request's loop. */
 void monitor_respond_status(struct monitor *m, struct request *r);
@@ -32,5 +32,5 @@ void monitor_respond_status(struct monitor *m, struct request *r);
 void monitor_set_quorum_lost(struct monitor *m, bool is);
 /* Closes all connections, and returns `call` when no other loop works for the monitor any more. */
 void monitor_stop(struct monitor *m, struct msg *call);
-void monitor_end(struct monitor *m, struct msg *call); /* ends its loop */
-void monitor_drop(struct monitor *m);                  /* NULL is fine */
+void monitor_stop_loop(struct monitor *m, struct msg *call); /* ends its loop */
+void monitor_drop(struct monitor *m);                        /* NULL is fine */

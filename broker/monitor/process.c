@@ -33,7 +33,7 @@ static double stat_field(const char *text, int n)
     return at ? strtod(at, NULL) : 0;
 }
 
-static double cpu_of(const char *stat)
+static double cpu_seconds_from_stat(const char *stat)
 {
     return (stat_field(stat, 14) + stat_field(stat, 15)) / TICKS_A_SECOND;
 }
@@ -43,7 +43,7 @@ struct task_walk {
     struct process_reading *out;
 };
 
-static void task_read(void *arg, const char *name, bool is_dir)
+static void read_thread_cpu(void *arg, const char *name, bool is_dir)
 {
     const struct task_walk *w = arg;
     struct process_reading *out = w->out;
@@ -59,10 +59,10 @@ static void task_read(void *arg, const char *name, bool is_dir)
         return;
     snprintf(out->threads[out->n_threads].name, sizeof(out->threads[0].name), "%.*s", (int)(close - open - 1),
              open + 1);
-    out->threads[out->n_threads++].cpu_seconds = cpu_of(text);
+    out->threads[out->n_threads++].cpu_seconds = cpu_seconds_from_stat(text);
 }
 
-static void file_count(void *arg, const char *name, bool is_dir)
+static void count_dir_entry(void *arg, const char *name, bool is_dir)
 {
     ++*(int *)arg;
 }
@@ -77,7 +77,7 @@ void process_read(struct io *io, struct process_reading *out)
     out->n_threads = 0;
     *p = (struct process_numbers){.files_max = io_files_max(io)};
     read_text(io, "/proc/self/stat", text);
-    p->cpu_seconds = cpu_of(text);
+    p->cpu_seconds = cpu_seconds_from_stat(text);
     p->virtual_bytes = (int64_t)stat_field(text, 23);
     p->resident_bytes = (int64_t)stat_field(text, 24) * PAGE_BYTES;
     up = -stat_field(text, 22) / TICKS_A_SECOND;
@@ -85,8 +85,8 @@ void process_read(struct io *io, struct process_reading *out)
     up += strtod(text, NULL);
     if (text[0])
         p->start_time = (double)(io_wall_ms(io) / 1000) - (double)(int64_t)up;
-    if (dir_list(io, "/proc/self/fd", file_count, &p->files) != E_OK)
+    if (dir_list(io, "/proc/self/fd", count_dir_entry, &p->files) != E_OK)
         p->files = 0;
-    if (dir_list(io, "/proc/self/task", task_read, &walk) != E_OK)
+    if (dir_list(io, "/proc/self/task", read_thread_cpu, &walk) != E_OK)
         out->n_threads = 0;
 }

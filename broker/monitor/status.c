@@ -89,7 +89,7 @@ static void topics_write(struct json *j, const struct image *image)
 
             while ((p = image_partitions_next(&all))) {
                 offline += p->leader < 0;
-                behind += partition_is_behind(p);
+                behind += partition_is_under_replicated(p);
             }
             if ((offline + behind > 0) == (pass == 0)) {
                 topic_write(j, t, offline, behind);
@@ -135,7 +135,7 @@ static void moves_write(struct json *j, const struct image *image)
     json_close(j, ']');
 }
 
-void status_of_cluster(struct json *j, const struct numbers *n, const struct health *health)
+void status_write_cluster(struct json *j, const struct numbers *n, const struct health *health)
 {
     json_int(j, "now", n->wall_ms);
     json_int(j, "node", n->node_id);
@@ -230,7 +230,7 @@ static void groups_write(struct json *j, const struct numbers *n)
     json_close(j, ']');
 }
 
-void status_of_node(struct json *j, const struct numbers *n)
+void status_write_node(struct json *j, const struct numbers *n)
 {
     uint64_t requests = 0, errors = 0, in = 0, out = 0, records = 0;
 

@@ -63,7 +63,7 @@ static struct account *account_of_conn(struct conn *c)
     return c->account;
 }
 
-void admission_identify(struct conn *c, struct slice client_id)
+void admission_note_client_id(struct conn *c, struct slice client_id)
 {
     struct slice prefix = SLICE("broker-"); /* Kafka's brokers use "broker-" and their id */
 
@@ -74,22 +74,22 @@ void admission_identify(struct conn *c, struct slice client_id)
 
 /* ---- The memory of a request ---- */
 
-static struct share *share_of(const struct net_request *q)
+static struct share *request_memory_share(const struct net_request *q)
 {
     return &q->account->requests;
 }
 
 /* Any thread. */
-static bool growth_count(struct allowance *a, size_t bytes)
+static bool charge_request_growth(struct allowance *a, size_t bytes)
 {
     struct net_request *q = container_of(a, struct net_request, allowance);
     int64_t grown = atomic_fetch_add(&q->grown, (int64_t)bytes) + (int64_t)bytes;
-    bool fits = share_count(share_of(q), (int64_t)bytes);
+    bool fits = share_charge(request_memory_share(q), (int64_t)bytes);
 
     return grown <= GROWTH_FREE || (fits && grown <= q->growth_max);
 }
 
-static int64_t request_held(const struct net_request *q)
+static int64_t request_bytes_held(const struct net_request *q)
 {
     return q->charged + atomic_load(&q->grown);
 }
@@ -97,36 +97,36 @@ static int64_t request_held(const struct net_request *q)
 void request_charge(struct net_request *q, int64_t bytes)
 {
     q->charged += bytes;
-    (void)share_count(share_of(q), bytes);
+    (void)share_charge(request_memory_share(q), bytes);
 }
 
-/* taken: the bytes that share_start() has already reserved for the request. */
-static void request_open(struct net_request *q, struct account *account, int64_t taken)
+/* taken: the bytes that share_try_reserve() has already reserved for the request. */
+static void start_request_accounting(struct net_request *q, struct account *account, int64_t taken)
 {
     size_t size = sizeof(*q) + q->buf.capacity + q->encoded.capacity + arena_size(&q->decoded) +
                   arena_size(&q->r.arena);
 
     q->account = account;
     q->growth_max = budget_request_max(account->requests.budget) - (int64_t)q->r.frame.len;
-    q->allowance.count = growth_count;
+    q->allowance.count = charge_request_growth;
     q->decoded.allowance = q->r.arena.allowance = &q->allowance;
     q->charged = taken;
     request_charge(q, (int64_t)size - taken);
 }
 
-void request_open_embedded(struct net_request *q, struct net_request *outer)
+void request_start_accounting_embedded(struct net_request *q, struct net_request *outer)
 {
     struct account *account = account_of_user(q->net, q->r.principal->name, q->r.peer);
 
-    (void)share_count(share_of(outer), -request_held(outer));
+    (void)share_charge(request_memory_share(outer), -request_bytes_held(outer));
     outer->account = account;
-    (void)share_count(share_of(outer), request_held(outer));
-    request_open(q, account, 0);
+    (void)share_charge(request_memory_share(outer), request_bytes_held(outer));
+    start_request_accounting(q, account, 0);
 }
 
-void request_open_local(struct net_request *q)
+void request_start_accounting_local(struct net_request *q)
 {
-    request_open(q, account_of_node(&q->net->shared->budgets), 0);
+    start_request_accounting(q, account_of_node(&q->net->shared->budgets), 0);
 }
 
 /* Updates how much of its connection's memory limit the request uses. */
@@ -137,10 +137,10 @@ static void conn_charge(struct net_request *q, int64_t bytes)
     q->conn_charged = bytes;
 }
 
-void request_close(struct net_request *q)
+void request_end_accounting(struct net_request *q)
 {
     conn_charge(q, 0);
-    (void)share_count(share_of(q), -request_held(q));
+    (void)share_charge(request_memory_share(q), -request_bytes_held(q));
 }
 
 size_t request_growth_left(const struct net_request *q)
@@ -150,17 +150,17 @@ size_t request_growth_left(const struct net_request *q)
     return (size_t)(left > GROWTH_FREE ? left : GROWTH_FREE);
 }
 
-void request_count_waiting(struct net_request *q)
+void request_charge_to_conn(struct net_request *q)
 {
-    conn_charge(q, request_held(q));
+    conn_charge(q, request_bytes_held(q));
 }
 
 bool request_may_wait(struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
-    request_count_waiting(q);
-    return !allowance_exceeded(&q->allowance) && share_may_wait(share_of(q));
+    request_charge_to_conn(q);
+    return !allowance_exceeded(&q->allowance) && share_may_wait(request_memory_share(q));
 }
 
 void memory_exceeded_log(struct net *net, const struct addr *peer, const char *request)
@@ -172,7 +172,7 @@ void memory_exceeded_log(struct net *net, const struct addr *peer, const char *r
 
 /* ---- Connections that wait ---- */
 
-static void frame_start(struct conn *c, struct account *account, int64_t taken)
+static void start_reading_frame(struct conn *c, struct account *account, int64_t taken)
 {
     size_t size = get_be32(c->head);
     struct net_request *q = request_new(
@@ -180,13 +180,13 @@ static void frame_start(struct conn *c, struct account *account, int64_t taken)
 
     q->r.frame.len = size;
     q->r.conn = c;
-    request_open(q, account, taken);
+    start_request_accounting(q, account, taken);
     conn_charge(q, (int64_t)q->r.frame.len);
     c->has_started = true;
     conn_read_frame(c, q);
 }
 
-static bool frame_try(struct conn *c)
+static bool try_admit_frame(struct conn *c)
 {
     struct net *net = c->net;
     struct account *account = account_of_conn(c);
@@ -195,15 +195,15 @@ static bool frame_try(struct conn *c)
 
     if (c->held > account->requests.budget->max / CONN_PART)
         return false;
-    if (size <= SMALL_FRAME_BYTES && share_start_small(&account->requests, size)) {
-        frame_start(c, account, size);
+    if (size <= SMALL_FRAME_BYTES && share_try_reserve_small(&account->requests, size)) {
+        start_reading_frame(c, account, size);
         return true;
     }
-    *waits = *waits || !share_start(&account->requests, size, loop_now(net->loop));
+    *waits = *waits || !share_try_reserve(&account->requests, size, loop_now(net->loop));
     if (*waits)
         atomic_store(&net->shared->waited_at, loop_now(net->loop));
     else
-        frame_start(c, account, size);
+        start_reading_frame(c, account, size);
     return !*waits;
 }
 
@@ -225,7 +225,7 @@ void admission_retry(struct timer *timer)
     memset(net->account_waits, 0, sizeof(net->account_waits));
     while ((c = list_first(&turn, struct conn, wait))) {
         list_remove(&c->wait);
-        if (frame_try(c))
+        if (try_admit_frame(c))
             conn_resume(c); /* may wait again, with its next request */
         else
             list_add(&refused, &c->wait);
@@ -236,7 +236,7 @@ void admission_retry(struct timer *timer)
         retry_later(net);
 }
 
-bool admission_start(struct conn *c)
+bool admission_admit_frame(struct conn *c)
 {
     struct account *account = account_of_conn(c);
     size_t size = get_be32(c->head);
@@ -246,11 +246,11 @@ bool admission_start(struct conn *c)
         conn_close(c);
         return false;
     }
-    if (!c->has_started && size <= FIRST_FRAME_BYTES && share_count(&account->requests, 0)) {
-        frame_start(c, account, 0);
+    if (!c->has_started && size <= FIRST_FRAME_BYTES && share_charge(&account->requests, 0)) {
+        start_reading_frame(c, account, 0);
         return true;
     }
-    if (frame_try(c))
+    if (try_admit_frame(c))
         return true;
     TRACE(c->net->io, net_memory_wait, size);
     list_add(&c->net->waiting, &c->wait);

@@ -18,7 +18,7 @@
 
 enum { WHO_MAX = CLIENT_NAME_MAX + 64, DETAILS_LINE_MAX = 560 };
 
-static const char *who_text(const struct request *r)
+static const char *principal_and_ip_text(const struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);
     char ip[IP_TEXT_MAX], name[CLIENT_NAME_MAX];
@@ -48,8 +48,8 @@ static void details_flush(struct details *d)
 {
     d->behind |= io_log_is_behind(d->io);
     if (!d->behind)
-        TRACE_ALWAYS(d->io, audit_details, who_text(d->r), proto_api(d->r->handler->key)->name, (int)d->len,
-                     d->line);
+        TRACE_ALWAYS(d->io, audit_details, principal_and_ip_text(d->r), proto_api(d->r->handler->key)->name,
+                     (int)d->len, d->line);
     d->len = 0;
 }
 
@@ -59,7 +59,7 @@ static bool is_bracket(char c, const char pair[2])
 }
 
 /* Adds `text` or `field=text`, with a space before it unless it is next to a bracket. A full line is continued in the next one. */
-static void put(struct details *d, const char *field, const char *text)
+static void append_detail(struct details *d, const char *field, const char *text)
 {
     size_t field_len = field ? strlen(field) : 0, text_len = strlen(text);
 
@@ -76,7 +76,7 @@ static void put(struct details *d, const char *field, const char *text)
     d->len += text_len;
 }
 
-static bool begins(const char *text, const char *with)
+static bool starts_with(const char *text, const char *with)
 {
     return strncmp(text, with, strlen(with)) == 0;
 }
@@ -93,13 +93,13 @@ static const char *code_name(struct details *d, const char *field, int code)
     int16_t key = d->r->handler->key;
 
     if (key == API_CreateAcls || key == API_DeleteAcls)
-        return begins(field, "resourceType")     ? acl_resource_name(code)
-               : begins(field, "operation")      ? acl_operation_name(code)
-               : begins(field, "permissionType") ? acl_permission_name(code)
-                                                 : acl_pattern_name(code);
-    if (begins(field, "configOperation"))
+        return starts_with(field, "resourceType")     ? acl_resource_name(code)
+               : starts_with(field, "operation")      ? acl_operation_name(code)
+               : starts_with(field, "permissionType") ? acl_permission_name(code)
+                                                      : acl_pattern_name(code);
+    if (starts_with(field, "configOperation"))
         return code >= 0 && code < 4 ? operations[code] : NULL;
-    if (!begins(field, "resourceType"))
+    if (!starts_with(field, "resourceType"))
         return NULL;
     const char *name = code >= 0 && code <= CONFIG_GROUP ? resources[code] : NULL;
     d->resource = name ? (enum config_resource)code : CONFIG_BROKER; /* BROKER hides unknown settings */
@@ -158,24 +158,24 @@ static const char *value_text(struct details *d, const struct proto_field *f, co
     return to;
 }
 
-static void fields_put(struct details *d, const struct proto_type *type, const void *message);
+static void append_fields(struct details *d, const struct proto_type *type, const void *message);
 
 /* label: NULL for an element of an array. */
-static void value_put(struct details *d, const struct proto_field *f, const char *label, const void *at)
+static void append_value(struct details *d, const struct proto_field *f, const char *label, const void *at)
 {
     char buffer[CLIENT_NAME_MAX];
     const char *text = value_text(d, f, at, buffer);
 
     if (text)
-        put(d, label, text);
+        append_detail(d, label, text);
     if (f->kind != PROTO_STRUCT || (f->flags & PROTO_POINTER))
         return;
-    put(d, label, "{");
-    fields_put(d, f->sub, at);
-    put(d, NULL, "}");
+    append_detail(d, label, "{");
+    append_fields(d, f->sub, at);
+    append_detail(d, NULL, "}");
 }
 
-static void fields_put(struct details *d, const struct proto_type *type, const void *message)
+static void append_fields(struct details *d, const struct proto_type *type, const void *message)
 {
     for (const struct proto_field *f = type->fields; f < type->fields + type->n_fields; f++) {
         const void *at = (const char *)message + f->offset;
@@ -184,24 +184,24 @@ static void fields_put(struct details *d, const struct proto_type *type, const v
         if (!proto_in(f->versions, d->r->version) || strcmp(f->name, "timeoutMs") == 0)
             continue;
         if (!(f->flags & PROTO_ARRAY)) {
-            value_put(d, f, f->name, at);
+            append_value(d, f, f->name, at);
         } else if (array->n < 0) {
-            put(d, f->name, "null");
+            append_detail(d, f->name, "null");
         } else if (array->n > 0) {
-            put(d, f->name, "[");
+            append_detail(d, f->name, "[");
             for (int32_t i = 0; i < array->n && !d->behind; i++)
-                value_put(d, f, NULL, (const char *)array->v + (size_t)i * proto_item_size(f));
-            put(d, NULL, "]");
+                append_value(d, f, NULL, (const char *)array->v + (size_t)i * proto_item_size(f));
+            append_detail(d, NULL, "]");
         }
     }
 }
 
 /* False: the log is behind. */
-static bool details_log(const struct request *r)
+static bool log_request_details(const struct request *r)
 {
     struct details d = {.io = r->net->node->io, .r = r, .resource = CONFIG_TOPIC};
 
-    fields_put(&d, r->handler->in, r->in);
+    append_fields(&d, r->handler->in, r->in);
     details_flush(&d);
     return !d.behind;
 }
@@ -225,7 +225,7 @@ static bool has_details(const struct request *r, enum acl_operation op, enum acl
 }
 
 /* False: the log is behind. */
-static bool change_log(const struct request *r, enum acl_operation op, enum acl_resource type,
+static bool log_change(const struct request *r, enum acl_operation op, enum acl_resource type,
                        struct slice name)
 {
     struct net_request *q = container_of(r, struct net_request, r);
@@ -237,15 +237,16 @@ static bool change_log(const struct request *r, enum acl_operation op, enum acl_
         return true;
     if (io_log_is_behind(io))
         return false;
-    if (q->outer_request && !change_log(q->outer_request, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
+    if (q->outer_request && !log_change(q->outer_request, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
         return false;
     if (!q->details_logged && has_details(r, op, type)) {
-        if (!details_log(r))
+        if (!log_request_details(r))
             return false;
         q->details_logged = true;
     }
-    TRACE_ALWAYS(io, audit_allowed, who_text(r), acl_operation_name((int)op), acl_resource_name((int)type),
-                 client_name_text(text, name), proto_api(r->handler->key)->name);
+    TRACE_ALWAYS(io, audit_allowed, principal_and_ip_text(r), acl_operation_name((int)op),
+                 acl_resource_name((int)type), client_name_text(text, name),
+                 proto_api(r->handler->key)->name);
     q->last_logged = hash;
     return true;
 }
@@ -257,12 +258,12 @@ bool audit(const struct request *r, bool allowed, enum acl_operation op, enum ac
 
     if (!r->net->node->authorizer || (allowed && !is_change(r, op)))
         return allowed;
-    if (allowed && change_log(r, op, type, name))
+    if (allowed && log_change(r, op, type, name))
         return true;
     if (allowed) {
         TRACE_CLIENT(r->net->net, r->peer, audit_behind);
     } else if (client_log_admits(r->net->net, r->peer, TR_audit_denied)) {
-        TRACE(r->net->node->io, audit_denied, who_text(r), acl_operation_name((int)op),
+        TRACE(r->net->node->io, audit_denied, principal_and_ip_text(r), acl_operation_name((int)op),
               acl_resource_name((int)type), client_name_text(text, name), proto_api(r->handler->key)->name);
     }
     return false;

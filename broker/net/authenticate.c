@@ -40,7 +40,7 @@ void login_wait_end(struct conn *c)
     pending_conn_remove(&c->unauthenticated);
 }
 
-static void login_timer_fired(struct timer *timer)
+static void on_login_timer(struct timer *timer)
 {
     struct conn *c = container_of(timer, struct conn, login_timer);
     struct request *r = c->refused;
@@ -57,7 +57,7 @@ static void login_timer_fired(struct timer *timer)
 
 void login_wait_begin(struct conn *c)
 {
-    c->login_timer.fire = login_timer_fired;
+    c->login_timer.fire = on_login_timer;
     list_init(&c->login_timer.link);
     authentication_begin(&c->authentication, c->security && c->security->sasl);
     if (!c->security)
@@ -97,7 +97,7 @@ void login_frame_grow(struct conn *c)
 /* ---- The client's identity ---- */
 
 /* With secure=true, the controller listener is for super users, which includes the nodes. */
-static const char *login_refusal(void *arg, struct slice user)
+static const char *login_refusal_reason(void *arg, struct slice user)
 {
     const struct conn *c = arg;
     const struct node *node = c->net->shared->node;
@@ -109,7 +109,7 @@ static const char *login_refusal(void *arg, struct slice user)
     return "Authentication failed: only nodes and super users may log in on the controller port";
 }
 
-static void login_failed(struct conn *c, struct slice user, const char *mechanism, const char *why)
+static void log_failed_login(struct conn *c, struct slice user, const char *mechanism, const char *why)
 {
     char name[CLIENT_NAME_MAX];
 
@@ -118,7 +118,7 @@ static void login_failed(struct conn *c, struct slice user, const char *mechanis
 }
 
 /* Without SASL, the client's certificate determines its principal. False: it may not log in. */
-bool identity_of_certificate(struct conn *c)
+bool identity_set_from_certificate(struct conn *c)
 {
     struct bytes subject, name;
     bool ok = true;
@@ -137,9 +137,9 @@ bool identity_of_certificate(struct conn *c)
         else
             TRACE_CLIENT(c->net, &c->peer, net_no_name_rule, (int)subject.len, (char *)subject.p);
     }
-    const char *why = ok ? login_refusal(c, c->authentication.name) : NULL;
+    const char *why = ok ? login_refusal_reason(c, c->authentication.name) : NULL;
     if (why)
-        login_failed(c, c->authentication.name, "TLS", why);
+        log_failed_login(c, c->authentication.name, "TLS", why);
     bytes_drop(&subject);
     bytes_drop(&name);
     login_wait_end(c);
@@ -210,24 +210,24 @@ static bool scram_find(void *arg, enum sasl_mechanism m, struct slice user, stru
     return s != NULL;
 }
 
-static enum err token_take(struct conn *c, struct slice token, struct auth_result *out)
+static enum err process_sasl_token(struct conn *c, struct slice token, struct auth_result *out)
 {
     struct authentication *a = &c->authentication;
     const struct sasl_world world = {.random = random_fill,
                                      .scram = scram_find,
-                                     .refusal = login_refusal,
+                                     .refusal = login_refusal_reason,
                                      .arg = c,
                                      .now_ms = io_wall_ms(c->net->io),
                                      .keys = token_keys_newest(c->security ? c->security->keys : NULL)};
     int64_t now = loop_now(c->net->loop);
-    enum err err = authentication_token(a, token, &world, c->net->heap,
-                                        c->security ? c->security->session_ms[a->mechanism] : 0, now, out);
+    enum err err = authentication_process_token(
+        a, token, &world, c->net->heap, c->security ? c->security->session_ms[a->mechanism] : 0, now, out);
 
     if (err == E_SASL_AUTHENTICATION_FAILED || err == E_BUSY)
-        login_failed(c, out->user, sasl_name(a->mechanism),
-                     out->detail ? out->detail
-                     : out->why  ? out->why
-                                 : "the credentials are invalid");
+        log_failed_login(c, out->user, sasl_name(a->mechanism),
+                         out->detail ? out->detail
+                         : out->why  ? out->why
+                                     : "the credentials are invalid");
     if (err == E_SASL_AUTHENTICATION_FAILED)
         timer_set(c->net->loop, &c->login_timer, now + c->security->refusal_delay_ns);
     else if (a->state == AUTH_READY)
@@ -236,7 +236,7 @@ static enum err token_take(struct conn *c, struct slice token, struct auth_resul
     return err;
 }
 
-static void refused_closed(struct request *r)
+static void on_refused_conn_closed(struct request *r)
 {
     request_respond(r); /* its connection has closed, so nothing is sent */
 }
@@ -247,7 +247,7 @@ static void token_respond(void *arg)
     const struct SaslAuthenticateRequest *in = r->in;
     struct SaslAuthenticateResponse *out = r->out;
     struct auth_result response = {.token = SLICE("")};
-    enum err err = r->conn ? token_take(r->conn, in->auth_bytes, &response) : E_ILLEGAL_SASL_STATE;
+    enum err err = r->conn ? process_sasl_token(r->conn, in->auth_bytes, &response) : E_ILLEGAL_SASL_STATE;
 
     if (err == E_BUSY) {
         request_abort(r);
@@ -266,12 +266,12 @@ static void token_respond(void *arg)
     out->auth_bytes = arena_copy(&r->arena, response.token);
     out->session_lifetime_ms = response.lifetime_ms;
     if (err == E_SASL_AUTHENTICATION_FAILED) {
-        r->on_close = refused_closed;
+        r->on_close = on_refused_conn_closed;
         r->conn->refused = r;
         return;
     }
     if (r->conn)
-        authentication_settle(&r->conn->authentication, r->net->node->heap);
+        authentication_free_finished_exchange(&r->conn->authentication, r->net->node->heap);
     request_respond(r);
 }
 
@@ -282,7 +282,7 @@ static void bare_token_respond(void *arg)
     struct net_request *q = container_of((struct request *)arg, struct net_request, r);
     struct conn *c = q->r.conn;
     struct auth_result response;
-    enum err err = c ? token_take(c, q->r.frame, &response) : E_CANCELED;
+    enum err err = c ? process_sasl_token(c, q->r.frame, &response) : E_CANCELED;
     uint8_t len[4];
 
     if (err == E_BUSY) {
@@ -290,21 +290,21 @@ static void bare_token_respond(void *arg)
         return;
     }
     if (err) { /* the timer closes the connection */
-        request_skip(&q->r);
+        request_end_without_response(&q->r);
         return;
     }
     put_be32(len, (uint32_t)response.token.len);
     bytes_add(&q->encoded, len, sizeof(len));
     bytes_add(&q->encoded, response.token.p, response.token.len);
-    authentication_settle(&c->authentication, c->net->heap);
+    authentication_free_finished_exchange(&c->authentication, c->net->heap);
     q->inline_parts[0] = (struct part){.mem = bytes_slice(&q->encoded), .len = q->encoded.len};
     q->parts = q->inline_parts;
     q->n_parts = 1;
     q->response_bytes = q->encoded.len;
-    request_encoded(q, E_OK);
+    request_finish_encoded(q, E_OK);
 }
 
-static void step_done(void *arg)
+static void on_token_processed(void *arg)
 {
     struct net_request *q = container_of((struct request *)arg, struct net_request, r);
 
@@ -313,7 +313,7 @@ static void step_done(void *arg)
 }
 
 /* Responds when the mechanism has a result for the token. The connection isn't read until then (conn.c). */
-static void token_start(struct request *r, struct slice token)
+static void start_processing_token(struct request *r, struct slice token)
 {
     struct gssapi *g = r->conn ? authentication_gssapi(&r->conn->authentication) : NULL;
     struct net *net = r->net->net;
@@ -324,18 +324,18 @@ static void token_start(struct request *r, struct slice token)
     }
     net->login_bytes += STEP_BYTES + r->frame.len;
     if (g)
-        gssapi_start(g, &net->logins, token, step_done, r);
+        gssapi_start(g, &net->logins, token, on_token_processed, r);
     else
-        step_done(r);
+        on_token_processed(r);
 }
 
 void sasl_authenticate(struct request *r)
 {
-    token_start(r, ((const struct SaslAuthenticateRequest *)r->in)->auth_bytes);
+    start_processing_token(r, ((const struct SaslAuthenticateRequest *)r->in)->auth_bytes);
 }
 
 void token_dispatch(struct net_request *q)
 {
     q->r.handler = q->r.conn->net_listener->serve(API_SaslAuthenticate);
-    token_start(&q->r, q->r.frame);
+    start_processing_token(&q->r, q->r.frame);
 }

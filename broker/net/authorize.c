@@ -2,34 +2,34 @@
 #include "broker/net/internal.h"
 #include "broker/security/quotas.h"
 
-static struct acl_question question(const struct request *r, enum acl_operation op, enum acl_resource type,
-                                    struct slice name)
+static struct acl_question make_acl_question(const struct request *r, enum acl_operation op,
+                                             enum acl_resource type, struct slice name)
 {
     return (struct acl_question){
         .who = *r->principal, .ip = r->peer->ip, .operation = op, .type = type, .name = name};
 }
 
 /* NULL: the request is allowed everything. */
-static const struct authorizer *authorizer_of(const struct request *r)
+static const struct authorizer *authorizer_for_request(const struct request *r)
 {
     return container_of(r, struct net_request, r)->local ? NULL : r->net->node->authorizer;
 }
 
 bool may(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name)
 {
-    const struct authorizer *a = authorizer_of(r);
+    const struct authorizer *a = authorizer_for_request(r);
     struct acl_question q;
 
     if (!a)
         return true;
-    q = question(r, op, type, name);
+    q = make_acl_question(r, op, type, name);
     return authorizer_allows(a, r->net->image, &q);
 }
 
 bool may_some(const struct request *r, enum acl_operation op, enum acl_resource type)
 {
-    const struct authorizer *a = authorizer_of(r);
-    struct acl_question q = question(r, op, type, SLICE_NULL);
+    const struct authorizer *a = authorizer_for_request(r);
+    struct acl_question q = make_acl_question(r, op, type, SLICE_NULL);
 
     return !a || authorizer_allows_some(a, r->net->image, &q);
 }
@@ -60,7 +60,7 @@ void request_use_quota(struct request *r, const char *name, int64_t amount)
         r->throttle_ms = ms;
 }
 
-void request_exempt(struct request *r)
+void request_exempt_from_quota(struct request *r)
 {
     r->throttle_ms = 0;
     if (r->conn)

@@ -44,12 +44,12 @@ struct account *account_of_unauthenticated(struct budgets *b)
     return &b->accounts[ACCOUNTS - 1];
 }
 
-static int64_t budget_free(const struct budget *b)
+static int64_t budget_bytes_left(const struct budget *b)
 {
     return b->max - atomic_load(&b->used);
 }
 
-bool share_count(struct share *s, int64_t bytes)
+bool share_charge(struct share *s, int64_t bytes)
 {
     int64_t held = atomic_fetch_add(&s->used, bytes) + bytes;
     int64_t used = atomic_fetch_add(&s->budget->used, bytes) + bytes;
@@ -58,14 +58,14 @@ bool share_count(struct share *s, int64_t bytes)
     return held / 2 <= s->budget->max - used;
 }
 
-bool share_start(struct share *s, int64_t bytes, int64_t now)
+bool share_try_reserve(struct share *s, int64_t bytes, int64_t now)
 {
-    int64_t held = atomic_load(&s->used), free = budget_free(s->budget);
+    int64_t held = atomic_load(&s->used), free = budget_bytes_left(s->budget);
 
     if (held <= free / 2 && held + bytes <= free - bytes) {
-        if (share_count(s, bytes))
+        if (share_charge(s, bytes))
             return true;
-        (void)share_count(s, -bytes); /* another loop was faster */
+        (void)share_charge(s, -bytes); /* another loop was faster */
     }
     atomic_store(&s->wanted_until, now + WANTED_NS);
     if (held < s->budget->max / 8)
@@ -73,17 +73,17 @@ bool share_start(struct share *s, int64_t bytes, int64_t now)
     return false;
 }
 
-bool share_start_small(struct share *s, int64_t bytes)
+bool share_try_reserve_small(struct share *s, int64_t bytes)
 {
-    if (atomic_load(&s->used) + bytes > budget_free(s->budget) / 2 * 3)
+    if (atomic_load(&s->used) + bytes > budget_bytes_left(s->budget) / 2 * 3)
         return false;
-    (void)share_count(s, bytes);
+    (void)share_charge(s, bytes);
     return true;
 }
 
 bool share_may_wait(const struct share *s)
 {
-    return atomic_load(&s->used) <= budget_free(s->budget) / 4;
+    return atomic_load(&s->used) <= budget_bytes_left(s->budget) / 4;
 }
 
 bool share_is_wanted(const struct share *s, int64_t now)

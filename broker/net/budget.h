@@ -54,11 +54,11 @@ struct account *account_of_node(struct budgets *b); /* for one connection of ano
 struct account *account_of_unauthenticated(struct budgets *b);
 
 /* Reserves memory for a new request or response. False: there isn't enough; the share then counts as waiting for the next second. */
-bool share_start(struct share *s, int64_t bytes, int64_t now);
+bool share_try_reserve(struct share *s, int64_t bytes, int64_t now);
 /* The same for a small request. Heartbeats and requests for metadata go on while a user's large requests wait. */
-bool share_start_small(struct share *s, int64_t bytes);
+bool share_try_reserve_small(struct share *s, int64_t bytes);
 /* Adds `bytes` to the share, even beyond its limit; a negative number returns memory. False: the share exceeds the limit for growth. */
-bool share_count(struct share *s, int64_t bytes);
+bool share_charge(struct share *s, int64_t bytes);
 bool share_may_wait(const struct share *s);
 /* True if something waits for the memory that this share holds. */
 bool share_is_wanted(const struct share *s, int64_t now);

@@ -23,12 +23,12 @@ void client_log_flush(struct client_log *log)
     timer_stop(&log->period);
 }
 
-static void period_over(struct timer *timer)
+static void on_log_period_over(struct timer *timer)
 {
     client_log_flush(container_of(timer, struct client_log, period));
 }
 
-static struct client_lines *row_of(struct net *net, const struct addr *peer, enum trace_id kind)
+static struct client_lines *find_or_add_row(struct net *net, const struct addr *peer, enum trace_id kind)
 {
     struct client_log *log = &net->log;
     struct client_lines *row;
@@ -39,7 +39,7 @@ static struct client_lines *row_of(struct net *net, const struct addr *peer, enu
     if (log->n == CLIENT_LOG_ROWS)
         client_log_flush(log);
     if (log->n == 0) {
-        log->period.fire = period_over;
+        log->period.fire = on_log_period_over;
         timer_set(net->loop, &log->period, loop_now(net->loop) + CLIENT_LOG_S * NS_PER_S);
     }
     row = &log->rows[log->n++];
@@ -50,13 +50,13 @@ static struct client_lines *row_of(struct net *net, const struct addr *peer, enu
 
 bool client_log_admits(struct net *net, const struct addr *peer, enum trace_id kind)
 {
-    if (trace_is_enabled(net->io, kind) && ++row_of(net, peer, kind)->events <= CLIENT_LINES_MAX)
+    if (trace_is_enabled(net->io, kind) && ++find_or_add_row(net, peer, kind)->events <= CLIENT_LINES_MAX)
         return true;
     trace_count_only(net->io, kind);
     return false;
 }
 
-static bool is_word(struct slice name)
+static bool needs_no_quotes(struct slice name)
 {
     static const bool special[128] = {
         ['"'] = true, ['\\'] = true, ['['] = true, [']'] = true, ['{'] = true, ['}'] = true};
@@ -71,7 +71,7 @@ const char *client_name_text(char to[CLIENT_NAME_MAX], struct slice name)
 {
     size_t len = 0, i = 0;
 
-    if (name.len < CLIENT_NAME_MAX && is_word(name)) {
+    if (name.len < CLIENT_NAME_MAX && needs_no_quotes(name)) {
         memcpy(to, name.p, name.len);
         to[name.len] = 0;
         return to;

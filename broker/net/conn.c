@@ -4,7 +4,7 @@
  * which is parsed at once (conn_parse). Bytes that can't be parsed yet are copied to the stash. A connection with a
  * stash isn't read. For an unauthenticated client, the four bytes of a frame's length are read on their own.
  *
- * Invariants, checked by conn_check():
+ * Invariants, checked by assert_conn_invariants():
  * 1. A frame is read only after its length has arrived and admission.c has admitted it.
  * 2. A connection waits for memory only between a frame's length and its body.
  * 3. Responses are sent in the order of requests: in_send holds the first ones, `requests` the rest. */
@@ -13,7 +13,7 @@
 #include "proto/bigend.h"
 #include "proto_gen.h"
 
-static void conn_check(const struct conn *c)
+static void assert_conn_invariants(const struct conn *c)
 {
     ASSERT(!c->reading || c->got == 4);
     ASSERT(c->reading == NULL || list_empty(&c->wait));
@@ -31,7 +31,7 @@ bool conn_is_unauthenticated(const struct conn *c)
     return c->unauthenticated.group != NULL;
 }
 
-static bool may_take(const struct conn *c)
+static bool may_read_next_request(const struct conn *c)
 {
     return c->state == CONN_OPEN && !c->paused && !is_throttled(c) &&
            c->authentication.state != AUTH_FAILED &&
@@ -41,7 +41,7 @@ static bool may_take(const struct conn *c)
 }
 
 /* Moves the connection to the end of the list, so that the idle timer only needs to check the first one. */
-static void touch(struct conn *c)
+static void mark_conn_active(struct conn *c)
 {
     c->touched = loop_now(c->net->loop);
     c->touched_sent = c->stream.sock.sent;
@@ -61,7 +61,7 @@ void conn_close(struct conn *c)
 
 /* ---- Reading ---- */
 
-static int64_t transferred(const struct net_request *q)
+static int64_t bytes_transferred(const struct net_request *q)
 {
     return q->r.ended ? q->r.conn->stream.sock.sent : (int64_t)q->r.conn->read;
 }
@@ -71,7 +71,7 @@ static void transfer_begin(struct net_request *q)
 {
     struct net *net = q->net;
 
-    q->transferred = transferred(q);
+    q->transferred = bytes_transferred(q);
     q->transferred_at = loop_now(net->loop);
     list_add(&net->transfers, &q->turn);
     if (list_empty(&net->slow.link))
@@ -92,9 +92,9 @@ static bool frame_begin(struct conn *c)
 
     if (conn_is_unauthenticated(c)) {
         if (login_frame_is_allowed(c, size))
-            return admission_start(c);
+            return admission_admit_frame(c);
     } else if (size >= FRAME_MIN && size <= (size_t)c->net->shared->limits.request_bytes_max) {
-        return admission_start(c);
+        return admission_admit_frame(c);
     } else {
         TRACE_CLIENT(c->net, &c->peer, net_frame_size, size, c->net->shared->limits.request_bytes_max);
     }
@@ -110,7 +110,7 @@ static void conn_dispatch(struct net_request *q)
         conn_close(c);
 }
 
-static void frame_done(struct conn *c)
+static void on_frame_complete(struct conn *c)
 {
     struct net_request *q = c->reading;
     int64_t from;
@@ -138,7 +138,7 @@ static void frame_done(struct conn *c)
 }
 
 /* Moves the bytes into `to` unless they were read there. */
-static size_t fill(uint8_t *to, size_t want, struct slice in)
+static size_t copy_unless_in_place(uint8_t *to, size_t want, struct slice in)
 {
     size_t n = in.len < want ? in.len : want;
 
@@ -153,35 +153,36 @@ static size_t conn_parse(struct conn *c, struct slice in)
     size_t at = 0;
 
     c->corked = true;
-    while (at < in.len && (c->reading ? c->state == CONN_OPEN : may_take(c))) {
+    while (at < in.len && (c->reading ? c->state == CONN_OPEN : may_read_next_request(c))) {
         struct slice rest = slice_of(in.p + at, in.len - at);
 
         if (!c->reading) {
-            size_t n = fill(c->head + c->got, sizeof(c->head) - c->got, rest);
+            size_t n = copy_unless_in_place(c->head + c->got, sizeof(c->head) - c->got, rest);
 
             at += n;
             c->got += (uint8_t)n;
             if (c->got == sizeof(c->head) && !frame_begin(c))
                 break;
             if (c->reading && c->reading->r.frame.len == 0) /* a SASL token may be empty */
-                frame_done(c);
+                on_frame_complete(c);
             continue;
         }
-        size_t n = fill(c->reading->r.frame.p + c->read, c->reading->r.frame.len - c->read, rest);
+        size_t n =
+            copy_unless_in_place(c->reading->r.frame.p + c->read, c->reading->r.frame.len - c->read, rest);
         at += n;
         c->read += n;
         if (c->read == c->reading->r.frame.len)
-            frame_done(c);
+            on_frame_complete(c);
         else if (c->read == c->reading->buf.capacity)
             login_frame_grow(c);
     }
     c->corked = false;
     conn_flush(c);
-    conn_check(c);
+    assert_conn_invariants(c);
     return at;
 }
 
-static void stash(struct conn *c, struct slice in)
+static void stash_unparsed_bytes(struct conn *c, struct slice in)
 {
     if (c->state != CONN_OPEN || in.len == 0 || c->authentication.state == AUTH_FAILED)
         return;
@@ -210,8 +211,8 @@ void conn_resume(struct conn *c)
             return;
         stash_drop(c);
     }
-    if (c->reading || may_take(c))
-        stream_more(&c->stream);
+    if (c->reading || may_read_next_request(c))
+        stream_resume_reading(&c->stream);
 }
 
 static struct slice conn_get_buffer(struct sock *s)
@@ -226,27 +227,27 @@ static struct slice conn_get_buffer(struct sock *s)
 
         return slice_of(c->reading->r.frame.p + c->read, (len < capacity ? len : capacity) - c->read);
     }
-    if (!may_take(c))
+    if (!may_read_next_request(c))
         return SLICE_NULL;
     if (conn_is_unauthenticated(c))
         return slice_of(c->head + c->got, sizeof(c->head) - c->got);
     return slice_of(c->net->scratch, sizeof(c->net->scratch));
 }
 
-static void conn_received(struct sock *s, size_t len)
+static void on_conn_received(struct sock *s, size_t len)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
     struct slice buffer = conn_get_buffer(s); /* unchanged since the socket got it */
     struct slice in = slice_of(buffer.p, len);
 
     ASSERT(len > 0 && len <= buffer.len);
-    touch(c);
+    mark_conn_active(c);
     c->net->counts.received_bytes += len;
     size_t parsed = conn_parse(c, in);
-    stash(c, slice_of(in.p + parsed, in.len - parsed));
+    stash_unparsed_bytes(c, slice_of(in.p + parsed, in.len - parsed));
 }
 
-static void throttle_ended(struct timer *timer)
+static void on_throttle_ended(struct timer *timer)
 {
     conn_resume(container_of(timer, struct conn, throttle));
 }
@@ -261,7 +262,7 @@ void conn_throttle(struct conn *c, int32_t ms)
 
 /* ---- Writing ---- */
 
-static void conn_sent(struct out *out, enum err err)
+static void on_responses_sent(struct out *out, enum err err)
 {
     struct net_request *first = container_of(out, struct net_request, r.sent);
     struct conn *c = first->r.conn;
@@ -277,12 +278,13 @@ static void conn_sent(struct out *out, enum err err)
         c->unsent -= q->response_bytes;
         c->n_requests--;
         net->counts.sent_bytes += q->response_bytes;
-        net_counts_request(&net->counts, q->r.handler->key, q->error, loop_now(net->loop) - q->r.received_at);
+        net_counts_add_request(&net->counts, q->r.handler->key, q->error,
+                               loop_now(net->loop) - q->r.received_at);
         request_free(q);
     }
     if (c->state == CONN_CLOSING)
         return;
-    touch(c);
+    mark_conn_active(c);
     conn_flush(c);
     if (c->state == CONN_DRAINING && c->n_requests == 0)
         conn_close(c);
@@ -290,7 +292,7 @@ static void conn_sent(struct out *out, enum err err)
 }
 
 /* The parts of all responses in in_send, in order. The parts of a single response are used as they are. */
-static void gather(struct conn *c, struct net_request *first, int n_parts)
+static void gather_response_parts(struct conn *c, struct net_request *first, int n_parts)
 {
     struct part *v = first->parts;
     int n = 0;
@@ -304,10 +306,10 @@ static void gather(struct conn *c, struct net_request *first, int n_parts)
             n += q->n_parts;
         }
     }
-    first->r.sent = (struct out){.v = v, .n = n_parts, .done = conn_sent};
+    first->r.sent = (struct out){.v = v, .n = n_parts, .done = on_responses_sent};
 }
 
-static void send_ready(struct conn *c)
+static void send_finished_responses(struct conn *c)
 {
     int n_parts = 0;
 
@@ -324,7 +326,7 @@ static void send_ready(struct conn *c)
         return;
     struct net_request *first = container_of(c->in_send.next, struct net_request, r.link);
 
-    gather(c, first, n_parts);
+    gather_response_parts(c, first, n_parts);
     transfer_begin(first);
     c->sending = true;
     stream_send(&c->stream, &first->r.sent);
@@ -340,7 +342,7 @@ static bool is_blocked(const struct conn *c)
            first->r.handler->key != API_Produce;
 }
 
-static void blocked_watch(struct conn *c)
+static void update_blocked_timer(struct conn *c)
 {
     if (!is_blocked(c))
         timer_stop(&c->blocked);
@@ -348,7 +350,7 @@ static void blocked_watch(struct conn *c)
         timer_set(c->net->loop, &c->blocked, loop_now(c->net->loop) + SLOW_NS);
 }
 
-static void blocked_fire(struct timer *timer)
+static void close_if_still_blocked(struct timer *timer)
 {
     struct conn *c = container_of(timer, struct conn, blocked);
     const struct net_request *first = list_first(&c->requests, struct net_request, r.link);
@@ -359,7 +361,7 @@ static void blocked_fire(struct timer *timer)
                      proto_api(first->r.handler->key)->name);
         conn_close(c);
     } else {
-        blocked_watch(c);
+        update_blocked_timer(c);
     }
 }
 
@@ -368,25 +370,25 @@ void conn_flush(struct conn *c)
     if (c->corked || c->state == CONN_CLOSING)
         return;
     if (!c->sending)
-        send_ready(c);
+        send_finished_responses(c);
     if (!c->sending)
-        long_next(c);
-    blocked_watch(c);
+        long_start_if_first(c);
+    update_blocked_timer(c);
 }
 
 /* ---- Start and end ---- */
 
-static void conn_open(struct sock *s)
+static void on_conn_open(struct sock *s)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
 
-    touch(c);
-    if (!identity_of_certificate(c))
+    mark_conn_active(c);
+    if (!identity_set_from_certificate(c))
         conn_close(c);
 }
 
 /* Running requests go on without a connection. Finished responses are dropped. */
-static void orphan_all(struct conn *c)
+static void detach_all_requests(struct conn *c)
 {
     while (!list_empty(&c->requests)) {
         struct net_request *q = container_of(c->requests.next, struct net_request, r.link);
@@ -421,24 +423,25 @@ static void conn_unlink(struct conn *c)
         return;
     timer_stop(&net->idle);
     net_forget_frames(net);
-    long_forget(net);
+    long_drop_cached(net);
     stream_buffers_drop(&net->tls_buffers);
 }
 
-static void conn_closed(struct sock *s, enum err why)
+static void on_conn_closed(struct sock *s, enum err why)
 {
     struct conn *c = container_of(s, struct conn, stream.sock);
     struct net *net = c->net;
 
     TRACE(net->io, net_closed, err_name(why));
     if (why == E_TLS)
-        TRACE_CLIENT(net, &c->peer, net_tls_failed, c->net_listener->config->name, stream_why(&c->stream));
+        TRACE_CLIENT(net, &c->peer, net_tls_failed, c->net_listener->config->name,
+                     stream_error_text(&c->stream));
     ASSERT(!c->sending);
     c->state = CONN_CLOSING;
     list_remove(&c->wait);
     if (c->binding)
         c->binding->cut(c->binding);
-    orphan_all(c);
+    detach_all_requests(c);
     if (c->reading) {
         list_remove(&c->reading->turn);
         request_free(c->reading);
@@ -450,11 +453,13 @@ static void conn_closed(struct sock *s, enum err why)
     nodes_conn_closed(c);
     conn_unlink(c);
     loop_post(net->shared->loop, &c->msg, listener_conn_closed);
-    net_check_stopped(net);
+    net_finish_stop_if_idle(net);
 }
 
-static const struct sock_ops conn_ops = {
-    .open = conn_open, .get_buffer = conn_get_buffer, .received = conn_received, .closed = conn_closed};
+static const struct sock_ops conn_ops = {.open = on_conn_open,
+                                         .get_buffer = conn_get_buffer,
+                                         .received = on_conn_received,
+                                         .closed = on_conn_closed};
 
 void conn_adopt(struct msg *msg)
 {
@@ -469,9 +474,9 @@ void conn_adopt(struct msg *msg)
     list_init(&c->requests);
     list_init(&c->in_send);
     list_init(&c->throttle.link);
-    c->throttle.fire = throttle_ended;
+    c->throttle.fire = on_throttle_ended;
     list_init(&c->blocked.link);
-    c->blocked.fire = blocked_fire;
+    c->blocked.fire = close_if_still_blocked;
     net->counts.connections++;
     conn_link(c);
     stream_adopt(&c->stream, net->loop, &conn_ops, c->ticket, &tls);
@@ -497,14 +502,14 @@ void conn_enter_loop(struct conn *c, struct slice unread)
     ASSERT(!c->net->stopping);
     conn_link(c);
     stream_move_in(&c->stream, c->net->loop, c->ticket, &c->net->tls_buffers);
-    stash(c, unread);
+    stash_unparsed_bytes(c, unread);
     conn_resume(c);
 }
 
 /* ---- The loop's side ---- */
 
 /* Closes connections that were idle for too long, even if their requests wait for something, as Kafka does. */
-static void idle_fire(struct timer *timer)
+static void close_idle_conns(struct timer *timer)
 {
     struct net *net = container_of(timer, struct net, idle);
     int64_t idle_ns = net->shared->limits.idle_ns, now = loop_now(net->loop);
@@ -518,12 +523,12 @@ static void idle_fire(struct timer *timer)
         }
         if (c->stream.sock.sent == c->touched_sent)
             conn_close(c);
-        touch(c);
+        mark_conn_active(c);
     }
 }
 
 /* Closes connections that transfer too slowly while others wait for the memory that they hold. */
-static void slow_fire(struct timer *timer)
+static void close_slow_conns(struct timer *timer)
 {
     struct net *net = container_of(timer, struct net, slow);
     int64_t now = loop_now(net->loop);
@@ -534,7 +539,7 @@ static void slow_fire(struct timer *timer)
         struct net_request *q = container_of(it, struct net_request, turn);
         bool wanted = share_is_wanted(&q->account->requests, now) ||
                       (q->r.ended && share_is_wanted(&q->account->responses, now));
-        int64_t bytes = transferred(q) - q->transferred;
+        int64_t bytes = bytes_transferred(q) - q->transferred;
         bool unread = !q->r.ended && is_throttled(q->r.conn); /* a quota keeps us from reading its frame */
 
         if (bytes >= SLOW_BYTES || unread) {
@@ -548,7 +553,7 @@ static void slow_fire(struct timer *timer)
     }
 }
 
-static void grace_fire(struct timer *timer)
+static void on_shutdown_grace_over(struct timer *timer)
 {
     struct net *net = container_of(timer, struct net, grace);
 
@@ -556,7 +561,7 @@ static void grace_fire(struct timer *timer)
         conn_close(container_of(it, struct conn, link));
 }
 
-void net_check_stopped(struct net *net)
+void net_finish_stop_if_idle(struct net *net)
 {
     if (!net->stopping || net->n_conns || net->n_requests || net->n_fetches || !net->stopped)
         return;
@@ -592,7 +597,7 @@ void net_stop(struct net *net, int64_t grace_ns, struct msg *call)
     }
     if (net->n_conns)
         timer_set(net->loop, &net->grace, loop_now(net->loop) + grace_ns);
-    net_check_stopped(net);
+    net_finish_stop_if_idle(net);
 }
 
 void request_pause_connection(struct request *r)
@@ -637,9 +642,9 @@ struct conn_binding *request_binding(const struct request *r, void (*kind)(struc
     return r->conn && r->conn->binding && r->conn->binding->cut == kind ? r->conn->binding : NULL;
 }
 
-void net_adopt(struct net *net)
+void net_on_new_image(struct net *net)
 {
-    long_forget(net);
+    long_drop_cached(net);
 }
 
 int net_connections(const struct net *net)
@@ -664,9 +669,9 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     net->loop = loop->loop;
     net->io = s->io;
     net->heap = s->heap;
-    net->idle.fire = idle_fire;
-    net->grace.fire = grace_fire;
-    net->slow.fire = slow_fire;
+    net->idle.fire = close_idle_conns;
+    net->grace.fire = on_shutdown_grace_over;
+    net->slow.fire = close_slow_conns;
     list_init(&net->slow.link);
     list_init(&net->conns);
     list_init(&net->transfers);
@@ -687,7 +692,7 @@ void net_free(struct net *net)
     logins_drop(net);
     pending_conns_drop(&net->trials);
     net_forget_frames(net);
-    long_forget(net);
+    long_drop_cached(net);
     while (!list_empty(&net->pool)) {
         struct net_request *q = container_of(net->pool.next, struct net_request, r.link);
 

@@ -4,7 +4,7 @@
 #include "proto/field.h"
 #include <proto_gen.h>
 
-enum err request_prepare(struct net_request *q, struct proto_request *head)
+enum err request_decode_body(struct net_request *q, struct proto_request *head)
 {
     struct request *r = &q->r;
     bool of_cluster = account_is_cluster(q->net, q->account) && !(r->handler->traits & FORWARDED);
@@ -19,14 +19,14 @@ enum err request_prepare(struct net_request *q, struct proto_request *head)
 }
 
 /* Takes the request out of its connection without a response. */
-static void drop(struct net_request *q)
+static void drop_request(struct net_request *q)
 {
     list_remove(&q->r.link);
     q->r.conn->n_requests--;
     request_free(q);
 }
 
-static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t version)
+static bool log_and_drop_request(struct net_request *q, enum err err, int16_t key, int16_t version)
 {
     if (err == E_NOT_CONTROLLER)
         TRACE(q->net->io, net_closed, "this controller is still starting");
@@ -34,7 +34,7 @@ static bool refuse(struct net_request *q, enum err err, int16_t key, int16_t ver
         memory_exceeded_log(q->net, q->r.peer, proto_api(key)->name);
     else
         TRACE_CLIENT(q->net, &q->r.conn->peer, net_bad_request, err_text(err), key, version);
-    drop(q);
+    drop_request(q);
     return false;
 }
 
@@ -54,7 +54,7 @@ static bool respond_too_many_elements(struct request *r)
 }
 
 /* Counts the processor time of the connection's previous requests, because that of `r` isn't known yet. */
-static void count_time(struct request *r)
+static void charge_request_time_quota(struct request *r)
 {
     if (!r->listener || !r->listener->controller)
         request_use_quota(r, QUOTA_REQUESTS, r->conn->exempt ? 0 : r->conn->busy_ns);
@@ -74,33 +74,37 @@ bool dispatch(struct net_request *q)
     if (starting && r->handler && !(r->handler->on & ON_EARLY))
         r->handler = NULL;
     if (!r->handler)
-        return refuse(q, err ? err : starting ? E_NOT_CONTROLLER : E_INVALID_REQUEST, head.key, head.version);
+        return log_and_drop_request(q,
+                                    err        ? err
+                                    : starting ? E_NOT_CONTROLLER
+                                               : E_INVALID_REQUEST,
+                                    head.key, head.version);
     if (!request_is_allowed(r->conn, head.key))
-        return refuse(q, E_ILLEGAL_SASL_STATE, head.key, head.version);
+        return log_and_drop_request(q, E_ILLEGAL_SASL_STATE, head.key, head.version);
     r->version = head.version;
     r->correlation = head.correlation_id;
     r->client_id = head.client_id;
-    admission_identify(r->conn, head.client_id);
+    admission_note_client_id(r->conn, head.client_id);
     if (err || head.version < r->handler->version_min || head.version > r->handler->version_max) {
         if (head.key != API_ApiVersions)
-            return refuse(q, E_UNSUPPORTED_VERSION, head.key, head.version);
+            return log_and_drop_request(q, E_UNSUPPORTED_VERSION, head.key, head.version);
         r->version = 0; /* every client can read version 0; without `in` the response lists the versions */
         r->out = proto_new(r->handler->out, &r->arena, 1);
         r->handler->run(r);
         return true;
     }
-    err = request_prepare(q, &head);
+    err = request_decode_body(q, &head);
     if (err == E_NOMEM && !allowance_exceeded(&q->allowance) && !r->conn->on_trial &&
         respond_too_many_elements(r))
         return true;
     if (err)
-        return refuse(q, err, head.key, head.version);
+        return log_and_drop_request(q, err, head.key, head.version);
     route = request_route(r);
     if (route != ROUTE_HERE) {
-        drop(q);
+        drop_request(q);
         return route == ROUTE_MOVES;
     }
-    count_time(r);
+    charge_request_time_quota(r);
     r->handler->run(r); /* may end the request */
     return true;
 }

@@ -32,8 +32,8 @@ static enum err response_encode(struct net_request *q, struct bytes *to, struct 
 
 /* ---- inside an Envelope ---- */
 
-static const struct handler *handler_inside(const struct proto_request *head,
-                                            const struct request_origin *origin)
+static const struct handler *find_embedded_handler(const struct proto_request *head,
+                                                   const struct request_origin *origin)
 {
     const struct handler *h = origin->serves(head->key);
 
@@ -46,7 +46,7 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     struct net_request *outer_request = container_of(outer, struct net_request, r), *q;
     struct proto_request head = {.key = -1, .version = -1};
     enum err err = proto_request_header(frame, &head);
-    const struct handler *handler = err ? NULL : handler_inside(&head, origin);
+    const struct handler *handler = err ? NULL : find_embedded_handler(&head, origin);
 
     if (!handler) /* the API is known, so the version must be wrong */
         return err ? err : origin->serves(head.key) ? E_UNSUPPORTED_VERSION : E_INVALID_REQUEST;
@@ -58,8 +58,8 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
     q->r.peer = origin->peer;
     q->r.time_left_ms = origin->time_left_ms;
     q->r.received_at = outer->received_at;
-    request_open_embedded(q, outer_request);
-    err = request_prepare(q, &head);
+    request_start_accounting_embedded(q, outer_request);
+    err = request_decode_body(q, &head);
     if (err) {
         request_free(q);
         return err;
@@ -109,8 +109,8 @@ void request_run_local(struct msg *call)
     q->r.principal = &principal_anonymous;
     q->r.peer = &no_address;
     q->r.received_at = loop_now(net->loop);
-    request_open_local(q);
-    local->err = request_prepare(q, &head);
+    request_start_accounting_local(q);
+    local->err = request_decode_body(q, &head);
     if (local->err) {
         request_free(q);
         return;
@@ -124,7 +124,7 @@ void request_respond_local(struct net_request *q)
     struct proto_cuts limit = {.max = request_growth_left(q)};
 
     q->local->err = response_encode(q, &q->local->response, &limit);
-    net_counts_request(&q->net->counts, q->r.handler->key, limit.error,
-                       loop_now(q->net->loop) - q->r.received_at);
+    net_counts_add_request(&q->net->counts, q->r.handler->key, limit.error,
+                           loop_now(q->net->loop) - q->r.received_at);
     request_free(q);
 }

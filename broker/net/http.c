@@ -53,7 +53,7 @@ bool http_url_parse(const char *text, struct http_url *out)
     return end == at + len || port_parse(slice_of(end + 1, len - (size_t)(end + 1 - at)), &out->port);
 }
 
-void http_request_add(const struct http_url *url, const char *accept, struct bytes *to)
+void http_write_get_request(const struct http_url *url, const char *accept, struct bytes *to)
 {
     const char *root = url->path.len && url->path.p[0] == '/' ? "" : "/";
 
@@ -79,7 +79,7 @@ static bool line_take(struct slice *rest, struct slice *line)
 }
 
 /* The value of a header line if it has this name. */
-static bool header_is(struct slice line, const char *name, struct slice *value)
+static bool match_header(struct slice line, const char *name, struct slice *value)
 {
     size_t len = strlen(name);
 
@@ -142,11 +142,11 @@ static enum http_state response_read(struct slice in, bool ended, struct bytes *
     do {
         if (!line_take(&in, &line))
             return HTTP_MORE;
-        if (header_is(line, "Content-Length", &value)) {
+        if (match_header(line, "Content-Length", &value)) {
             sized = size_parse(value, 10, &size);
             if (!sized)
                 return HTTP_BAD;
-        } else if (header_is(line, "Transfer-Encoding", &value)) {
+        } else if (match_header(line, "Transfer-Encoding", &value)) {
             chunked = true;
             if (!slice_is_caseless(value, "chunked"))
                 return HTTP_BAD;

@@ -16,7 +16,7 @@ struct http_url {
 bool http_url_parse(const char *text, struct http_url *out);
 
 /* accept: the media type that is wanted. */
-void http_request_add(const struct http_url *url, const char *accept, struct bytes *to);
+void http_write_get_request(const struct http_url *url, const char *accept, struct bytes *to);
 
 enum http_state { HTTP_MORE, HTTP_DONE, HTTP_BAD };
 /* Parses the part of a response that has arrived so far. ended: the server has closed the connection. When the response is

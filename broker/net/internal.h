@@ -44,17 +44,17 @@ struct net_request;
 /* ---- Admission: when a request starts, and how its memory is counted (admission.c) ---- */
 
 /* A frame's length has arrived. False: the connection waits for memory, or closes. */
-bool admission_start(struct conn *c);
-void admission_retry(struct timer *timer);                       /* net.retry */
-void admission_identify(struct conn *c, struct slice client_id); /* for each request */
+bool admission_admit_frame(struct conn *c);
+void admission_retry(struct timer *timer);                             /* net.retry */
+void admission_note_client_id(struct conn *c, struct slice client_id); /* for each request */
 bool account_is_cluster(const struct net *net, const struct account *a);
 /* Charges the request inside an Envelope to the client that sent it. Moves the Envelope's own memory to that client, too. */
-void request_open_embedded(struct net_request *q, struct net_request *outer);
-void request_open_local(struct net_request *q); /* charges it to the cluster */
-void request_close(struct net_request *q);      /* returns all its memory */
+void request_start_accounting_embedded(struct net_request *q, struct net_request *outer);
+void request_start_accounting_local(struct net_request *q); /* charges it to the cluster */
+void request_end_accounting(struct net_request *q);         /* returns all its memory */
 /* Counts memory that the request already uses outside its arenas. A negative number releases it. */
 void request_charge(struct net_request *q, int64_t bytes);
-void request_count_waiting(struct net_request *q); /* counts all its memory against its connection's limit */
+void request_charge_to_conn(struct net_request *q); /* counts all its memory against its connection's limit */
 size_t request_growth_left(const struct net_request *q); /* how many more bytes it may allocate */
 void memory_exceeded_log(struct net *net, const struct addr *peer, const char *request);
 
@@ -72,13 +72,13 @@ struct response_queue {
 };
 
 void response_queue_init(struct response_queue *l, struct net *net);
-void long_next(struct conn *c);    /* call when nothing is being sent: queues the next long response */
-void long_forget(struct net *net); /* frees the cached response */
+void long_start_if_first(struct conn *c); /* call when nothing is being sent: queues the next long response */
+void long_drop_cached(struct net *net);   /* frees the cached response */
 void long_response_unref(struct long_response *a);
-bool request_respond_listed(
+bool request_respond_if_long_array(
     struct request *r); /* true: r->out has many elements, so it is encoded in steps */
-int long_pages(const struct long_response *a);
-size_t long_part(const struct long_response *a, int i, struct part *out);
+int long_page_count(const struct long_response *a);
+size_t long_get_page(const struct long_response *a, int i, struct part *out);
 
 /* ---- Connections (conn.c) ---- */
 
@@ -197,7 +197,7 @@ struct conn {
     int64_t touched_sent;         /* sock.sent at that time */
     struct conn_binding *binding; /* NULL: none */
     int64_t busy_ns;              /* time of its requests on this loop that no quota has counted yet */
-    bool exempt;                  /* its last request was one between brokers: request_exempt() */
+    bool exempt;                  /* its last request was one between brokers: request_exempt_from_quota() */
     struct timer throttle; /* runs while the connection isn't read, because a client quota is used up */
     struct timer blocked;  /* runs while its first request blocks the responses to later ones */
 };
@@ -214,7 +214,7 @@ void conn_flush(struct conn *c);  /* sends the responses that are ready and next
 void conn_resume(struct conn *c); /* resumes reading, if that is allowed */
 bool conn_is_unauthenticated(const struct conn *c);
 void conn_throttle(struct conn *c, int32_t ms);
-void net_check_stopped(struct net *net);
+void net_finish_stop_if_idle(struct net *net);
 
 /* ---- Clients that haven't authenticated yet (authenticate.c) ---- */
 
@@ -228,7 +228,7 @@ void login_frame_grow(struct conn *c);    /* the memory of c->reading is full; m
 bool request_is_allowed(const struct conn *c, int16_t key);
 void token_dispatch(struct net_request *q);
 /* The TLS handshake is complete. False: close the connection. */
-bool identity_of_certificate(struct conn *c);
+bool identity_set_from_certificate(struct conn *c);
 void identity_copy(const struct conn *c, struct net_request *q); /* copies the principal and address into q */
 
 /* ---- Connections of other nodes (nodes.c) ---- */
@@ -255,14 +255,14 @@ void request_free(struct net_request *q); /* may keep it for reuse */
 void request_drop(struct net_request *q); /* frees it without keeping it for reuse */
 void net_forget_frames(struct net *net);  /* frees the kept buffers of large frames */
 /* Decodes the body of a known request and prepares `out` for its handler. E_NOMEM: the request is too large. */
-enum err request_prepare(struct net_request *q, struct proto_request *head);
+enum err request_decode_body(struct net_request *q, struct proto_request *head);
 void request_respond_embedded(struct net_request *q); /* the response to a request that came in an Envelope */
 void request_respond_local(struct net_request *q);
 /* The frame is complete. False: close the connection; the request has been freed. */
 bool dispatch(struct net_request *q);
-/* Encodes the response around the array in q->response. Call request_encoded() afterwards. */
+/* Encodes the response around the array in q->response. Call request_finish_encoded() afterwards. */
 enum err request_encode_long(struct net_request *q, int32_t n, size_t bytes);
-void request_encoded(struct net_request *q, enum err err);
+void request_finish_encoded(struct net_request *q, enum err err);
 
 /* ---- Listeners (listener.c) ---- */
 
@@ -306,7 +306,7 @@ struct net_shared {
     struct budgets budgets;
     /* When a request last waited for memory, and when one last needed too much; 0: never. */
     _Atomic int64_t waited_at, exceeded_at;
-    atomic_bool serves; /* listeners_spread() has been called */
+    atomic_bool serves; /* listeners_set_net_loops() has been called */
     /* used by the acceptor */
     struct loop *loop;
     struct net *acceptor;

@@ -148,7 +148,7 @@ static void fetch_free(struct key_fetch *f)
     token_keys_unref(f->keys);
     heap_free(net->heap, f);
     net->n_fetches--;
-    net_check_stopped(net);
+    net_finish_stop_if_idle(net);
 }
 
 /* Called when the response has been read, or when all addresses have failed. */
@@ -180,53 +180,53 @@ static void fetch_end(struct key_fetch *f)
     timer_set(f->net->loop, &f->timer, now + (token_keys_newest(f->keys) ? LOOK_NS : FIRST_KEYS_NS));
 }
 
-static void cut(struct key_fetch *f)
+static void abort_connection(struct key_fetch *f)
 {
     stream_close(&f->stream);
     stream_close(&f->stream);
 }
 
-static struct key_fetch *fetch_of(struct sock *s)
+static struct key_fetch *fetch_from_sock(struct sock *s)
 {
     return container_of(s, struct key_fetch, stream.sock);
 }
 
-static void request_sent(struct out *out, enum err err)
+static void on_request_sent(struct out *out, enum err err)
 {
     (void)out;
-    (void)err; /* server_closed() gets the error, too */
+    (void)err; /* on_server_closed() gets the error, too */
 }
 
-static void server_open(struct sock *s)
+static void on_server_connected(struct sock *s)
 {
-    struct key_fetch *f = fetch_of(s);
+    struct key_fetch *f = fetch_from_sock(s);
 
     f->part = (struct part){.mem = bytes_slice(&f->request), .len = f->request.len};
-    f->out = (struct out){.v = &f->part, .n = 1, .done = request_sent};
+    f->out = (struct out){.v = &f->part, .n = 1, .done = on_request_sent};
     stream_send(&f->stream, &f->out);
 }
 
 static struct slice server_get_buffer(struct sock *s)
 {
-    struct key_fetch *f = fetch_of(s);
+    struct key_fetch *f = fetch_from_sock(s);
 
     return http_response_buffer(&f->response);
 }
 
-static void server_received(struct sock *s, size_t len)
+static void on_server_data(struct sock *s, size_t len)
 {
-    struct key_fetch *f = fetch_of(s);
+    struct key_fetch *f = fetch_from_sock(s);
 
     http_response_received(&f->response, len);
     if (f->response.state != HTTP_MORE)
-        cut(f);
+        abort_connection(f);
 }
 
-static void address_next(struct key_fetch *f);
+static void try_next_address(struct key_fetch *f);
 
-static void server_closed(struct sock *s, enum err why)
+static void on_server_closed(struct sock *s, enum err why)
 {
-    struct key_fetch *f = fetch_of(s);
+    struct key_fetch *f = fetch_from_sock(s);
 
     timer_stop(&f->timer);
     if (why == E_EOF)
@@ -235,19 +235,19 @@ static void server_closed(struct sock *s, enum err why)
         (void)snprintf(f->why, sizeof(f->why), "%s", f->response.why);
     else if (f->response.state == HTTP_MORE)
         (void)snprintf(f->why, sizeof(f->why), "%s",
-                       why == E_TLS        ? stream_why(&f->stream)
+                       why == E_TLS        ? stream_error_text(&f->stream)
                        : why == E_CANCELED ? err_text(E_TIMEOUT)
                                            : err_text(why));
-    address_next(f);
+    try_next_address(f);
 }
 
-static const struct sock_ops server_ops = {.open = server_open,
+static const struct sock_ops server_ops = {.open = on_server_connected,
                                            .get_buffer = server_get_buffer,
-                                           .received = server_received,
-                                           .closed = server_closed};
+                                           .received = on_server_data,
+                                           .closed = on_server_closed};
 
 /* Connects to the next address, unless the response is complete. */
-static void address_next(struct key_fetch *f)
+static void try_next_address(struct key_fetch *f)
 {
     const struct stream_tls tls = {
         .context = f->keys->tls, .host = f->keys->url.host, .io = f->net->io, .buffers = &f->buffers};
@@ -261,25 +261,25 @@ static void address_next(struct key_fetch *f)
     stream_dial(&f->stream, f->net->loop, &server_ops, &f->addrs[f->tried++], &tls);
 }
 
-static void looked_up(struct lookup *l)
+static void on_host_resolved(struct lookup *l)
 {
     struct key_fetch *f = container_of(l, struct key_fetch, lookup);
 
     (void)snprintf(f->why, sizeof(f->why), "no address found for %.150s", f->keys->url.host);
-    address_next(f);
+    try_next_address(f);
 }
 
-static void timer_fired(struct timer *timer)
+static void on_refresh_or_timeout(struct timer *timer)
 {
     struct key_fetch *f = container_of(timer, struct key_fetch, timer);
     const struct jwt_keys *newest = token_keys_newest(f->keys);
     int64_t now = loop_now(f->net->loop);
 
     if (f->busy) {
-        cut(f);
+        abort_connection(f);
         return;
     }
-    if (newest && now < f->due && !jwt_keys_missed(newest)) {
+    if (newest && now < f->due && !jwt_keys_need_refresh(newest)) {
         timer_set(f->net->loop, timer, now + LOOK_NS);
         return;
     }
@@ -289,7 +289,7 @@ static void timer_fired(struct timer *timer)
                                 .port = f->keys->url.port,
                                 .v = f->addrs,
                                 .max = ADDRS_MAX,
-                                .done = looked_up};
+                                .done = on_host_resolved};
     host_lookup_start(&f->net->owner->names, &f->lookup);
 }
 
@@ -303,8 +303,8 @@ struct key_fetch *key_fetch_start(struct net *net, struct token_keys *k, const c
     f->buffers.heap = net->heap;
     bytes_init(&f->request, net->heap);
     http_response_init(&f->response, net->heap, RESPONSE_MAX);
-    http_request_add(&k->url, "application/json", &f->request);
-    f->timer.fire = timer_fired;
+    http_write_get_request(&k->url, "application/json", &f->request);
+    f->timer.fire = on_refresh_or_timeout;
     list_init(&f->timer.link);
     net->n_fetches++;
     timer_set(net->loop, &f->timer, loop_now(net->loop));
@@ -319,5 +319,5 @@ void key_fetch_stop(struct key_fetch *f)
     if (!f->busy)
         fetch_free(f);
     else if (f->tried > 0) /* otherwise the lookup's callback frees it */
-        cut(f);
+        abort_connection(f);
 }

@@ -42,7 +42,7 @@ out:
     heap_free(h, one);
 }
 
-static void listeners_of(const struct config *c, struct net_limits *out)
+static void read_listener_limits(const struct config *c, struct net_limits *out)
 {
     int n, at = 0;
     const struct config_listener *v = config_listeners(c, &n);
@@ -76,7 +76,7 @@ static int32_t connections_max(struct io *io, const struct config *c)
     return (int32_t)(max < files ? max : files);
 }
 
-void net_limits_of(struct io *io, struct heap *h, const struct config *c, struct net_limits *out)
+void net_limits_from_config(struct io *io, struct heap *h, const struct config *c, struct net_limits *out)
 {
     int64_t idle_ms = config_int(c, C_connections_max_idle_ms);
     const char *at = config_str(c, C_max_connections_per_ip_overrides);
@@ -90,7 +90,7 @@ void net_limits_of(struct io *io, struct heap *h, const struct config *c, struct
         .per_ip_max = (int32_t)config_int(c, C_max_connections_per_ip),
         .creation_rate = (int32_t)config_int(c, C_max_connection_creation_rate),
     };
-    listeners_of(c, out);
+    read_listener_limits(c, out);
     while (at && *at) {
         size_t len = strcspn(at, ",");
         struct slice one = slice_of(at, len);

@@ -31,7 +31,7 @@ static int64_t rate_due(const struct rate *r, int64_t now)
     return r->next > now ? r->next : now;
 }
 
-static void rate_take(struct rate *r, int64_t now)
+static void count_against_rate(struct rate *r, int64_t now)
 {
     if (r->per_second == INT32_MAX)
         return;
@@ -47,7 +47,7 @@ static struct slice ip_key(const uint8_t *ip)
     return slice_of(ip, sizeof(((struct addr *)0)->ip));
 }
 
-static int32_t ip_max(const struct net_limits *l, const struct addr *peer)
+static int32_t max_conns_for_ip(const struct net_limits *l, const struct addr *peer)
 {
     for (int i = 0; i < l->n_per_ip; i++)
         if (memcmp(l->per_ip[i].ip, peer->ip, sizeof(peer->ip)) == 0)
@@ -60,7 +60,7 @@ static bool ip_count_add(const struct net_listener *d, const struct addr *peer)
     struct net_shared *s = d->shared;
     struct ip_count *count = map_get(&s->ips[d->early], ip_key(peer->ip));
 
-    if ((count ? count->n : 0) >= ip_max(&s->limits, peer))
+    if ((count ? count->n : 0) >= max_conns_for_ip(&s->limits, peer))
         return false;
     if (!count) {
         count = heap_alloc(s->heap, sizeof(*count));
@@ -85,7 +85,7 @@ static void ip_count_remove(const struct net_listener *d, const struct addr *pee
 
 /* ---- Accepting ---- */
 
-static void refused_open(struct sock *sock)
+static void on_refused_open(struct sock *sock)
 {
     (void)sock;
 }
@@ -96,13 +96,13 @@ static struct slice refused_get_buffer(struct sock *sock)
     return SLICE_NULL;
 }
 
-static void refused_received(struct sock *sock, size_t len)
+static void on_refused_received(struct sock *sock, size_t len)
 {
     (void)sock;
     ASSERT(len == 0);
 }
 
-static void refused_closed(struct sock *sock, enum err why)
+static void on_refused_closed(struct sock *sock, enum err why)
 {
     struct conn *c = container_of(sock, struct conn, stream.sock);
 
@@ -110,12 +110,12 @@ static void refused_closed(struct sock *sock, enum err why)
     heap_free(c->net_listener->shared->heap, c);
 }
 
-static const struct sock_ops refused_ops = {.open = refused_open,
+static const struct sock_ops refused_ops = {.open = on_refused_open,
                                             .get_buffer = refused_get_buffer,
-                                            .received = refused_received,
-                                            .closed = refused_closed};
+                                            .received = on_refused_received,
+                                            .closed = on_refused_closed};
 
-static void refuse(struct conn *c, const char *why)
+static void refuse_connection(struct conn *c, const char *why)
 {
     struct net_shared *s = c->net_listener->shared;
 
@@ -125,7 +125,7 @@ static void refuse(struct conn *c, const char *why)
     sock_close(&c->stream.sock);
 }
 
-static bool is_full(const struct net_listener *d)
+static bool is_at_connection_limit(const struct net_listener *d)
 {
     const struct net_shared *s = d->shared;
 
@@ -148,7 +148,7 @@ static int64_t admission_due(const struct net_listener *d, int64_t now)
     const struct net_shared *s = d->shared;
     int64_t own = rate_due(&d->rate, now), all = rate_due(&s->rate, now);
 
-    if (is_full(d) && !admits_on_trial(d))
+    if (is_at_connection_limit(d) && !admits_on_trial(d))
         return INT64_MAX;
     if (d->early)
         return now;
@@ -157,7 +157,7 @@ static int64_t admission_due(const struct net_listener *d, int64_t now)
     return own > all ? own : all;
 }
 
-static struct net *target_of(const struct conn *c)
+static struct net *choose_net_loop(const struct conn *c)
 {
     const struct net_shared *s = c->net_listener->shared;
     int best = 0;
@@ -170,7 +170,7 @@ static struct net *target_of(const struct conn *c)
     return s->targets[best];
 }
 
-static void conn_count(const struct conn *c, int n)
+static void adjust_conn_counts(const struct conn *c, int n)
 {
     struct net_listener *d = c->net_listener;
 
@@ -183,18 +183,18 @@ static void conn_count(const struct conn *c, int n)
         d->shared->n_conns += n;
 }
 
-static void admit(struct conn *c)
+static void admit_connection(struct conn *c)
 {
     struct net_shared *s = c->net_listener->shared;
     int64_t now = loop_now(s->loop);
 
     if (!c->net_listener->early) {
-        rate_take(&c->net_listener->rate, now);
-        rate_take(&s->rate, now);
+        count_against_rate(&c->net_listener->rate, now);
+        count_against_rate(&s->rate, now);
     }
-    c->beyond_limits = c->on_trial = is_full(c->net_listener);
-    conn_count(c, 1);
-    c->net = target_of(c);
+    c->beyond_limits = c->on_trial = is_at_connection_limit(c->net_listener);
+    adjust_conn_counts(c, 1);
+    c->net = choose_net_loop(c);
     c->net->n_admitted++;
     c->security = listener_security_ref(c->net_listener->security);
     loop_post(c->net->loop, &c->msg, conn_adopt);
@@ -218,7 +218,7 @@ static void admit_waiting(struct net_shared *s)
 
             list_remove(&c->link);
             d->n_waiting--;
-            admit(c);
+            admit_connection(c);
         }
         if (!list_empty(&d->waiting) && due < next)
             next = due;
@@ -239,10 +239,10 @@ static bool opens_too_fast(const struct net_listener *d, const struct addr *peer
     const struct image *image = s->acceptor->owner->image;
 
     return !d->early && image && s->node->quotas &&
-           quotas_connect(s->node->quotas, image, peer->ip, loop_now(s->loop)) > 0;
+           quotas_charge_connection(s->node->quotas, image, peer->ip, loop_now(s->loop)) > 0;
 }
 
-static void connection_arrived(struct listener *l, int ticket, const struct addr *peer)
+static void on_connection_arrived(struct listener *l, int ticket, const struct addr *peer)
 {
     struct net_listener *d = container_of(l, struct net_listener, listener);
     struct net_shared *s = d->shared;
@@ -253,15 +253,15 @@ static void connection_arrived(struct listener *l, int ticket, const struct addr
     c->ticket = ticket;
     list_init(&c->link);
     if (d->n_waiting >= s->limits.backlog) {
-        refuse(c, "too many connections wait to be accepted");
+        refuse_connection(c, "too many connections wait to be accepted");
         return;
     }
     if (opens_too_fast(d, peer)) {
-        refuse(c, "its address has reached its quota connection_creation_rate");
+        refuse_connection(c, "its address has reached its quota connection_creation_rate");
         return;
     }
     if (!ip_count_add(d, peer)) {
-        refuse(c, "its address has reached max.connections.per.ip");
+        refuse_connection(c, "its address has reached max.connections.per.ip");
         return;
     }
     list_add(&d->waiting, &c->link);
@@ -276,7 +276,7 @@ void listener_conn_closed(struct msg *msg)
     struct net_shared *s = d->shared;
 
     c->net->n_admitted--;
-    conn_count(c, -1);
+    adjust_conn_counts(c, -1);
     ip_count_remove(d, &c->peer);
     heap_free(s->heap, c);
     admit_waiting(s);
@@ -301,7 +301,7 @@ static enum err net_listener_open(struct net_shared *s, struct net_listener *d, 
     if (!d->early)
         limit = s->limits.listeners[d->limits];
     d->connections_max = limit.connections_max;
-    d->listener.arrived = connection_arrived;
+    d->listener.arrived = on_connection_arrived;
     d->listener.send_bytes = v->send_bytes;
     d->listener.receive_bytes = v->receive_bytes;
     rate_init(&d->rate, limit.creation_rate);
@@ -359,7 +359,7 @@ void listeners_close(struct net_shared *s)
     timer_stop(&s->again);
 }
 
-void listeners_spread(struct net_shared *s, struct net_loop *const *v, int n)
+void listeners_set_net_loops(struct net_shared *s, struct net_loop *const *v, int n)
 {
     struct net **targets = heap_alloc(s->heap, (size_t)n * sizeof(struct net *));
 

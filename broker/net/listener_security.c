@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static const char *own_setting(const void *arg, const char *name)
+static const char *get_listener_setting(const void *arg, const char *name)
 {
     const struct listener_settings *s = arg;
 
@@ -12,31 +12,31 @@ static const char *own_setting(const void *arg, const char *name)
 
 struct security_settings listener_settings(const struct listener_settings *s)
 {
-    return (struct security_settings){.get = own_setting, .arg = s};
+    return (struct security_settings){.get = get_listener_setting, .arg = s};
 }
 
-static int64_t number(const struct security_settings *s, const char *name)
+static int64_t setting_as_number(const struct security_settings *s, const char *name)
 {
     const char *text = security_setting(s, name);
 
     return text ? strtoll(text, NULL, 10) : 0; /* its form has been checked */
 }
 
-static void sessions_read(struct listener_security *s, const struct security_settings *settings)
+static void read_session_lifetimes(struct listener_security *s, const struct security_settings *settings)
 {
     for (int i = 0; i < SASL_MECHANISMS; i++) {
         char name[80];
         int64_t ms;
 
         (void)snprintf(name, sizeof(name), "%s.connections.max.reauth.ms", sasl_name((enum sasl_mechanism)i));
-        ms = security_setting(settings, name) ? number(settings, name)
-                                              : number(settings, "connections.max.reauth.ms");
+        ms = security_setting(settings, name) ? setting_as_number(settings, name)
+                                              : setting_as_number(settings, "connections.max.reauth.ms");
         s->session_ms[i] = ms > 0 ? ms : 0;
     }
 }
 
 /* The file of a file: URL. NULL: the URL has another form. */
-static const char *path_of(const char *url)
+static const char *file_url_path(const char *url)
 {
     if (!url || strncmp(url, "file:", 5) != 0)
         return NULL;
@@ -45,7 +45,7 @@ static const char *path_of(const char *url)
 }
 
 /* Without this, a missing keytab would only show when the first client logs in. */
-static enum err kerberos_try(struct io *io, const struct sasl_rules *rules, char *why, size_t why_size)
+static enum err check_keytab(struct io *io, const struct sasl_rules *rules, char *why, size_t why_size)
 {
     struct bytes reason;
     enum err err;
@@ -68,16 +68,16 @@ static enum err sasl_read(struct io *io, struct listener_security *s,
 
     io_random(io, secret, sizeof(secret));
     bytes_init(&keys, s->heap);
-    if (url && !path_of(url)) {
+    if (url && !file_url_path(url)) {
         err = token_keys_new(io, settings, url, why, why_size, &s->keys);
     } else if (url) {
-        err = config_read_file(io, path_of(url), &keys);
+        err = config_read_file(io, file_url_path(url), &keys);
         (void)snprintf(why, why_size, "sasl.oauthbearer.jwks.endpoint.url: %s", err_text(err));
     }
     if (!err)
         err = sasl_rules_new(s->heap, settings, secret, bytes_slice(&keys), why, why_size, &s->sasl);
     if (!err && sasl_is_enabled(s->sasl, SASL_GSSAPI))
-        err = kerberos_try(io, s->sasl, why, why_size);
+        err = check_keytab(io, s->sasl, why, why_size);
     bytes_drop(&keys);
     return err;
 }
@@ -96,9 +96,10 @@ enum err listener_security_new(struct io *io, const struct config *c, const stru
     s = heap_alloc(io_heap(io), sizeof(*s));
     s->heap = io_heap(io);
     s->refs = 1;
-    s->refusal_delay_ns = number(&settings, "connection.failed.authentication.delay.ms") * NS_PER_MS;
-    s->token_max = (int32_t)number(&settings, "sasl.server.max.receive.size");
-    sessions_read(s, &settings);
+    s->refusal_delay_ns =
+        setting_as_number(&settings, "connection.failed.authentication.delay.ms") * NS_PER_MS;
+    s->token_max = (int32_t)setting_as_number(&settings, "sasl.server.max.receive.size");
+    read_session_lifetimes(s, &settings);
     err = name_rules_new(s->heap, security_setting(&settings, "ssl.principal.mapping.rules"), why, why_size,
                          &s->names);
     if (!err && strstr(l->protocol, "SSL"))
@@ -162,8 +163,8 @@ void listener_security_digest(struct io *io, const struct config *c, const char 
         bytes_printf(&all, "%s=%s\n", names[i], value ? value : "");
         if (value && *value && strstr(names[i], ".location"))
             (void)!config_read_file(io, value, &all); /* if it can't be read, that is a change too */
-        if (path_of(value))
-            (void)!config_read_file(io, path_of(value), &all);
+        if (file_url_path(value))
+            (void)!config_read_file(io, file_url_path(value), &all);
     }
     memset(to, 0, DIGEST_MAX);
     digest_make(DIGEST_SHA512, bytes_slice(&all), to);

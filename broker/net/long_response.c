@@ -55,7 +55,7 @@ struct long_response {
 /* ---- pages ---- */
 
 /* Returns a page with free space for the next piece. */
-static struct bytes *page(struct long_response *a)
+static struct bytes *page_with_space(struct long_response *a)
 {
     struct bytes *last = a->pages.n > 0 ? &a->pages.v[a->pages.n - 1] : NULL;
 
@@ -68,10 +68,10 @@ static struct bytes *page(struct long_response *a)
     return last;
 }
 
-static void piece(struct long_response *a, const struct proto_type *t, const void *msg, bool opens)
+static void encode_piece(struct long_response *a, const struct proto_type *t, const void *msg, bool opens)
 {
     struct proto_cuts cuts = {.arena = opens ? &a->scratch : NULL, .max = a->max - a->len};
-    struct bytes *to = page(a);
+    struct bytes *to = page_with_space(a);
     size_t before = to->len;
 
     a->err = proto_encode(t, a->version, msg, to, &cuts);
@@ -89,7 +89,7 @@ void long_add(struct long_response *a, const struct proto_type *t, const void *m
 {
     a->n += !a->open;
     if (!a->err)
-        piece(a, t, msg, false);
+        encode_piece(a, t, msg, false);
 }
 
 void long_open(struct long_response *a, const struct proto_type *t, const void *msg)
@@ -98,19 +98,19 @@ void long_open(struct long_response *a, const struct proto_type *t, const void *
     a->open = true;
     a->n++;
     if (!a->err)
-        piece(a, t, msg, true);
+        encode_piece(a, t, msg, true);
 }
 
 void long_close(struct long_response *a)
 {
     ASSERT(a->open);
     a->open = false;
-    bytes_add(page(a), a->tail.p, a->tail.len);
+    bytes_add(page_with_space(a), a->tail.p, a->tail.len);
     a->len += a->tail.len;
     a->tail.len = 0;
 }
 
-void long_work(struct long_response *a, int steps)
+void long_count_work(struct long_response *a, int steps)
 {
     a->work += steps;
 }
@@ -162,7 +162,7 @@ static void response_free(struct long_response *a)
     heap_free(a->net->heap, a);
 }
 
-static bool is_same(const struct long_response *a, const struct long_response *b)
+static bool has_same_content(const struct long_response *a, const struct long_response *b)
 {
     return a->shared && b->shared && a->handler == b->handler && a->version == b->version &&
            a->listener == b->listener && a->flags == b->flags && a->image == b->image &&
@@ -171,14 +171,14 @@ static bool is_same(const struct long_response *a, const struct long_response *b
 }
 
 /* Charges the new pages to the share. False: they exceed its limit. */
-static bool charge(struct long_response *a)
+static bool charge_new_pages(struct long_response *a)
 {
     int64_t more = (int64_t)a->len - a->charged;
 
     if (!a->share)
         return true;
     a->charged += more;
-    return share_count(a->share, more);
+    return share_charge(a->share, more);
 }
 
 void long_response_unref(struct long_response *a)
@@ -187,14 +187,14 @@ void long_response_unref(struct long_response *a)
     if (--a->users > 0)
         return;
     if (a->share)
-        (void)share_count(a->share, -a->charged);
+        (void)share_charge(a->share, -a->charged);
     a->share = NULL;
     a->charged = 0;
     if (!a->kept)
         response_free(a);
 }
 
-void long_forget(struct net *net)
+void long_drop_cached(struct net *net)
 {
     struct long_response *a = net->response_queue.kept;
 
@@ -206,21 +206,21 @@ void long_forget(struct net *net)
         response_free(a);
 }
 
-static void keep(struct net *net, struct long_response *a)
+static void cache_if_shareable(struct net *net, struct long_response *a)
 {
     if (!a->shared || a->err || a->len > LONG_KEPT_BYTES || a->image != net->owner->image)
         return;
-    long_forget(net);
+    long_drop_cached(net);
     a->kept = true;
     net->response_queue.kept = a;
 }
 
-int long_pages(const struct long_response *a)
+int long_page_count(const struct long_response *a)
 {
     return a->pages.n;
 }
 
-size_t long_part(const struct long_response *a, int i, struct part *out)
+size_t long_get_page(const struct long_response *a, int i, struct part *out)
 {
     const struct bytes *b = &a->pages.v[i];
 
@@ -230,14 +230,14 @@ size_t long_part(const struct long_response *a, int i, struct part *out)
 
 /* ---- the queue of a loop ---- */
 
-static void queue_msg(struct msg *msg);
+static void on_queue_scheduled(struct msg *msg);
 
-static void queue_post(struct response_queue *l)
+static void schedule_queue(struct response_queue *l)
 {
     if (l->posted)
         return;
     l->posted = true;
-    loop_post(l->net->loop, &l->msg, queue_msg);
+    loop_post(l->net->loop, &l->msg, on_queue_scheduled);
 }
 
 static void image_release(struct net_request *q)
@@ -248,13 +248,13 @@ static void image_release(struct net_request *q)
 }
 
 /* The connection has closed. */
-static void response_abandoned(struct request *r)
+static void on_response_abandoned(struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
     image_release(q);
     list_remove(&q->turn);
-    request_skip(r);
+    request_end_without_response(r);
 }
 
 static void response_complete(struct net_request *q)
@@ -264,25 +264,25 @@ static void response_complete(struct net_request *q)
 
     list_remove(&q->turn);
     image_release(q);
-    request_encoded(q, err);
+    request_finish_encoded(q, err);
 }
 
 /* Uses the cached response if it is identical. True: the request is finished. */
-static bool reuse_kept(struct response_queue *l, struct net_request *q)
+static bool reuse_cached_response(struct response_queue *l, struct net_request *q)
 {
-    if (!l->kept || !is_same(l->kept, q->response))
+    if (!l->kept || !has_same_content(l->kept, q->response))
         return false;
     long_response_unref(q->response);
     q->response = l->kept;
     if (q->response->users++ == 0) {
         q->response->share = &q->account->responses;
-        (void)charge(q->response);
+        (void)charge_new_pages(q->response);
     }
     response_complete(q);
     return true;
 }
 
-static void begin(struct response_queue *l, struct net_request *q)
+static void begin_response(struct response_queue *l, struct net_request *q)
 {
     struct image_slot *slot = &l->net->owner->slot;
 
@@ -293,7 +293,7 @@ static void begin(struct response_queue *l, struct net_request *q)
 }
 
 /* True: the response is complete. */
-static bool build(struct net_request *q, int *units)
+static bool continue_building(struct net_request *q, int *units)
 {
     struct long_response *a = q->response;
     bool more = true;
@@ -306,28 +306,28 @@ static bool build(struct net_request *q, int *units)
         *units -= 1 + a->work + (int)((a->len - before) / UNIT_BYTES);
         a->work = 0;
     }
-    if (!charge(a) || allowance_exceeded(&q->allowance))
+    if (!charge_new_pages(a) || allowance_exceeded(&q->allowance))
         a->err = E_NOMEM;
     return !more || a->err;
 }
 
-static void finish(struct response_queue *l, struct net_request *q)
+static void cache_and_complete(struct response_queue *l, struct net_request *q)
 {
     ASSERT(q->response->err || !q->response->open);
-    keep(l->net, q->response);
+    cache_if_shareable(l->net, q->response);
     response_complete(q);
 }
 
 /* Moves a waiting response to `large` if it may grow now. */
-static void large_try(struct response_queue *l, struct net_request *q)
+static void try_promote_to_large(struct response_queue *l, struct net_request *q)
 {
     list_each (it, &l->large) {
         const struct net_request *other = container_of(it, struct net_request, turn);
 
-        if (other->account == q->account || is_same(other->response, q->response))
+        if (other->account == q->account || has_same_content(other->response, q->response))
             return;
     }
-    if (!share_start(&q->account->responses, 0, loop_now(l->net->loop))) {
+    if (!share_try_reserve(&q->account->responses, 0, loop_now(l->net->loop))) {
         atomic_store(&l->net->shared->waited_at, loop_now(l->net->loop));
         return;
     }
@@ -336,13 +336,13 @@ static void large_try(struct response_queue *l, struct net_request *q)
     list_add(&l->large, &q->turn);
 }
 
-static void waiting_try(struct response_queue *l)
+static void promote_waiting_responses(struct response_queue *l)
 {
     list_each_safe (it, &l->waiting)
-        large_try(l, container_of(it, struct net_request, turn));
+        try_promote_to_large(l, container_of(it, struct net_request, turn));
 }
 
-static void small_run(struct response_queue *l)
+static void build_small_responses(struct response_queue *l)
 {
     struct net_request *q;
     int units = STEP_UNITS;
@@ -352,71 +352,71 @@ static void small_run(struct response_queue *l)
 
         if (!q->response) {
             units -= BEGIN_UNITS;
-            begin(l, q);
-            if (reuse_kept(l, q))
+            begin_response(l, q);
+            if (reuse_cached_response(l, q))
                 continue;
         }
-        complete = build(q, &units);
+        complete = continue_building(q, &units);
         if (complete || q->response->pages.n > 1)
             allowance_count(&q->allowance, q->response->len);
         if (allowance_exceeded(&q->allowance))
             q->response->err = E_NOMEM;
         if (complete || q->response->err) {
-            finish(l, q);
+            cache_and_complete(l, q);
         } else if (q->response->pages.n > 1) {
             list_remove(&q->turn);
             list_add(&l->waiting, &q->turn);
-            large_try(l, q);
+            try_promote_to_large(l, q);
         }
     }
 }
 
-static void large_run(struct response_queue *l)
+static void build_next_large_response(struct response_queue *l)
 {
     struct net_request *q = list_first(&l->large, struct net_request, turn);
     int units = STEP_UNITS;
 
     if (!q)
         return;
-    if (!reuse_kept(l, q)) {
+    if (!reuse_cached_response(l, q)) {
         list_remove(&q->turn);
         list_add(&l->large, &q->turn);
-        if (!build(q, &units))
+        if (!continue_building(q, &units))
             return;
-        finish(l, q);
+        cache_and_complete(l, q);
     }
-    waiting_try(l);
+    promote_waiting_responses(l);
 }
 
-static void queue_run(struct response_queue *l)
+static void build_queued_responses(struct response_queue *l)
 {
     l->running = true;
-    small_run(l);
-    large_run(l);
+    build_small_responses(l);
+    build_next_large_response(l);
     l->running = false;
     if (!list_empty(&l->small) || !list_empty(&l->large))
-        queue_post(l);
+        schedule_queue(l);
     if (!list_empty(&l->waiting) && list_empty(&l->retry.link))
         timer_set(l->net->loop, &l->retry, loop_now(l->net->loop) + MEMORY_RETRY_NS);
 }
 
-static void queue_retry(struct timer *timer)
+static void on_memory_retry_timer(struct timer *timer)
 {
     struct response_queue *l = container_of(timer, struct response_queue, retry);
 
-    waiting_try(l);
-    queue_run(l);
+    promote_waiting_responses(l);
+    build_queued_responses(l);
 }
 
-static void queue_msg(struct msg *msg)
+static void on_queue_scheduled(struct msg *msg)
 {
     struct response_queue *l = container_of(msg, struct response_queue, msg);
 
     l->posted = false;
-    queue_run(l);
+    build_queued_responses(l);
 }
 
-void long_next(struct conn *c)
+void long_start_if_first(struct conn *c)
 {
     struct response_queue *l = &c->net->response_queue;
     struct net_request *q = list_first(&c->requests, struct net_request, r.link);
@@ -425,9 +425,9 @@ void long_next(struct conn *c)
         return;
     list_add(&l->small, &q->turn);
     if (!l->running && l->small.next == &q->turn)
-        queue_run(l); /* a short response is sent at once */
+        build_queued_responses(l); /* a short response is sent at once */
     else
-        queue_post(l);
+        schedule_queue(l);
 }
 
 void request_respond_long(struct request *r, void (*begin_fn)(struct request *r, struct long_plan *plan))
@@ -436,12 +436,12 @@ void request_respond_long(struct request *r, void (*begin_fn)(struct request *r,
 
     ASSERT(!r->ended && r->out && !q->outer_request);
     if (!r->conn) {
-        request_skip(r);
+        request_end_without_response(r);
         return;
     }
-    request_count_waiting(q);
+    request_charge_to_conn(q);
     q->begin = begin_fn;
-    r->on_close = response_abandoned;
+    r->on_close = on_response_abandoned;
     conn_flush(r->conn);
 }
 
@@ -454,7 +454,7 @@ struct listed {
 };
 
 /* Finds the response's longest array of structs. NULL: none is long. */
-static const struct proto_field *long_array(const struct request *r)
+static const struct proto_field *find_long_array(const struct request *r)
 {
     const struct proto_field *longest = NULL;
     int32_t n = LISTED_MIN - 1;
@@ -472,7 +472,7 @@ static const struct proto_field *long_array(const struct request *r)
     return longest;
 }
 
-static bool listed_step(struct long_response *a, struct request *r, void *state)
+static bool encode_next_element(struct long_response *a, struct request *r, void *state)
 {
     struct listed *l = state;
 
@@ -482,21 +482,21 @@ static bool listed_step(struct long_response *a, struct request *r, void *state)
     return true;
 }
 
-static void listed_begin(struct request *r, struct long_plan *plan)
+static void plan_array_response(struct request *r, struct long_plan *plan)
 {
-    const struct proto_field *f = long_array(r);
+    const struct proto_field *f = find_long_array(r);
     struct proto_array *a = (void *)((char *)r->out + f->offset);
     struct listed *l = arena_alloc(&r->arena, sizeof(*l));
 
     *l = (struct listed){.type = f->sub, .v = a->v, .n = a->n};
-    *plan = (struct long_plan){.array = a, .step = listed_step, .state = l};
+    *plan = (struct long_plan){.array = a, .step = encode_next_element, .state = l};
 }
 
-bool request_respond_listed(struct request *r)
+bool request_respond_if_long_array(struct request *r)
 {
-    if (r->ranges.n > 0 || !long_array(r))
+    if (r->ranges.n > 0 || !find_long_array(r))
         return false;
-    request_respond_long(r, listed_begin);
+    request_respond_long(r, plan_array_response);
     return true;
 }
 
@@ -507,5 +507,5 @@ void response_queue_init(struct response_queue *l, struct net *net)
     list_init(&l->large);
     list_init(&l->waiting);
     list_init(&l->retry.link);
-    l->retry.fire = queue_retry;
+    l->retry.fire = on_memory_retry_timer;
 }

@@ -41,6 +41,6 @@ void long_add(struct long_response *a, const struct proto_type *t, const void *m
 void long_open(struct long_response *a, const struct proto_type *t, const void *msg);
 void long_close(struct long_response *a);
 /* Counts this step as `steps` ordinary steps, each of which takes up to a microsecond. */
-void long_work(struct long_response *a, int steps);
+void long_count_work(struct long_response *a, int steps);
 struct arena *long_scratch(struct long_response *a); /* empty at each step */
 size_t long_bytes(const struct long_response *a);    /* size so far */

@@ -67,7 +67,7 @@ struct listener_open {
 /* Reads the limits from a broker's settings. Call it on a DISK loop, because host names are resolved; unknown
  * ones are logged and ignored.
  * Memory: free per_ip when net_limits_set() has replaced it, or after net_shared_drop(). */
-void net_limits_of(struct io *io, struct heap *h, const struct config *c, struct net_limits *out);
+void net_limits_from_config(struct io *io, struct heap *h, const struct config *c, struct net_limits *out);
 
 /* Any thread, before the loops start. Copies `limits`, but not what it points to. */
 struct net_shared *net_shared_new(struct node *n, const struct net_limits *limits, handler_lookup find);
@@ -82,15 +82,15 @@ void net_free(struct net *net); /* after it has stopped */
 void net_stop(struct net *net, int64_t grace_ns, struct msg *call);
 int net_connections(const struct net *net);
 struct net_counts *net_counts(struct net *net); /* metrics/net_counts.h */
-void net_adopt(struct net *net);                /* call it when the loop has a new image or new settings */
+void net_on_new_image(struct net *net);         /* call it when the loop has a new image or new settings */
 
 /* On the acceptor's loop. */
 /* Opens all of these listeners or none. The controller listener accepts connections at once; the others wait
- * for listeners_spread(). */
+ * for listeners_set_net_loops(). */
 enum err listeners_open(struct net_shared *s, struct net_loop *acceptor, struct listener_open *v, int n);
 void listeners_close(struct net_shared *s); /* refuses new connections and keeps the open ones */
 /* New connections go to these loops from now on, evenly. */
-void listeners_spread(struct net_shared *s, struct net_loop *const *v, int n);
+void listeners_set_net_loops(struct net_shared *s, struct net_loop *const *v, int n);
 /* New connections to the listener use `to` from now on. Takes over the caller's reference. */
 void listener_security_set(struct net_shared *s, const struct config_listener *l,
                            struct listener_security *to);

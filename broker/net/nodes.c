@@ -50,7 +50,7 @@ void trial_begin(struct conn *c)
 }
 
 /* False: the request shows that the connection is a client's. */
-static bool trial_passes(const struct request *r)
+static bool check_trial_request(const struct request *r)
 {
     struct conn *c = r->conn;
     int16_t key = r->handler->key;
@@ -85,7 +85,7 @@ static void move_free(struct conn_move *m)
     heap_free(heap, m);
 }
 
-static void move_arrive(struct msg *msg)
+static void enter_cluster_loop(struct msg *msg)
 {
     struct conn *c = container_of(msg, struct conn, msg);
     struct conn_move *m = c->move;
@@ -96,7 +96,7 @@ static void move_arrive(struct msg *msg)
 }
 
 /* A shutdown closes the listeners first, on this loop. So no connection is between two loops when the loops stop. */
-static void move_leave(struct timer *timer)
+static void try_leave_loop(struct timer *timer)
 {
     struct conn_move *m = container_of(timer, struct conn_move, leave);
     struct conn *c = m->conn;
@@ -110,10 +110,10 @@ static void move_leave(struct timer *timer)
     c->net->n_admitted--;
     c->net = c->net_listener->cluster->net;
     c->net->n_admitted++;
-    loop_post(c->net->loop, &c->msg, move_arrive);
+    loop_post(c->net->loop, &c->msg, enter_cluster_loop);
 }
 
-static void move_begin(struct conn *c, struct slice frame)
+static void begin_move_to_cluster_loop(struct conn *c, struct slice frame)
 {
     struct conn_move *m = heap_alloc(c->net->heap, sizeof(*m));
 
@@ -121,7 +121,7 @@ static void move_begin(struct conn *c, struct slice frame)
     bytes_init(&m->unread, c->net->heap);
     put_be32(bytes_more(&m->unread, 4), (uint32_t)frame.len);
     bytes_add(&m->unread, frame.p, frame.len);
-    m->leave.fire = move_leave;
+    m->leave.fire = try_leave_loop;
     timer_set(c->net->loop, &m->leave, loop_now(c->net->loop));
     c->move = m;
 }
@@ -131,13 +131,13 @@ enum request_route request_route(struct request *r)
     struct conn *c = r->conn;
     const struct net_loop *cluster = c->net_listener->cluster;
 
-    if (c->on_trial && !trial_passes(r)) {
+    if (c->on_trial && !check_trial_request(r)) {
         TRACE_CLIENT(c->net, &c->peer, net_refused, "the listener has reached its connection limit");
         return ROUTE_REFUSED;
     }
     if (!cluster || r->net == cluster || !is_node_request(r) || !has_cluster_action(r))
         return ROUTE_HERE;
-    move_begin(c, r->frame);
+    begin_move_to_cluster_loop(c, r->frame);
     return ROUTE_MOVES;
 }
 

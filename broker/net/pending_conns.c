@@ -72,7 +72,7 @@ void pending_conn_remove(struct pending_conn *g)
 }
 
 /* The oldest connection of the group that uses the most slots. */
-static struct pending_conn *oldest_of_most(const struct pending_conns *all)
+static struct pending_conn *oldest_in_fullest_group(const struct pending_conns *all)
 {
     struct pending_group *most = NULL;
 
@@ -84,7 +84,7 @@ static struct pending_conn *oldest_of_most(const struct pending_conns *all)
 }
 
 /* The largest connection of the group with the most bytes. */
-static struct pending_conn *largest_of_most(const struct pending_conns *all)
+static struct pending_conn *largest_in_heaviest_group(const struct pending_conns *all)
 {
     struct pending_group *most = NULL;
     struct pending_conn *largest = NULL;
@@ -106,7 +106,8 @@ static struct pending_conn *largest_of_most(const struct pending_conns *all)
 static void limits_enforce(struct pending_conns *all)
 {
     while (all->slots > all->slots_max || all->bytes > all->bytes_max) {
-        struct pending_conn *g = all->slots > all->slots_max ? oldest_of_most(all) : largest_of_most(all);
+        struct pending_conn *g =
+            all->slots > all->slots_max ? oldest_in_fullest_group(all) : largest_in_heaviest_group(all);
 
         TRACE_CLIENT(g->conn->net, &g->conn->peer, net_unauthenticated_closed,
                      g->conn->net_listener->config->name);

@@ -13,7 +13,7 @@
  *         and the controller write no records for it, and request_respond() closes its connection. Two exceptions have limits of
  *         their own: batches that Produce compresses anew, and the lists of aborted transactions in a Fetch.
  * Order:  responses leave a connection in the order of its requests. Each request is ended by exactly one
- *         request_respond(), request_skip() or request_abort().
+ *         request_respond(), request_end_without_response() or request_abort().
  * Ends:   when a connection closes, its requests live on until their handlers end them; their responses are
  *         dropped. A handler that waits for an event sets `on_close`, which is called once if the connection
  *         closes.
@@ -51,12 +51,12 @@ struct request {
         struct request *r); /* the node stops: end the wait, and respond from a later callback */
     void *state;            /* for the handler */
 
-    VECTOR(struct part) ranges; /* file ranges of `records` fields: request_range() */
+    VECTOR(struct part) ranges; /* file ranges of `records` fields: request_attach_range() */
 
     struct list link; /* in the connection's list */
     struct out sent;  /* the response that is being sent */
     bool ended;
-    bool silent;          /* ended by request_skip() */
+    bool silent;          /* ended by request_end_without_response() */
     int32_t time_left_ms; /* remaining time according to the broker that sent it; 0: unknown */
     int64_t visible_from; /* the metadata offset from which images show this change; 0: all do */
     bool not_controller;  /* the response is NOT_CONTROLLER */
@@ -107,8 +107,8 @@ bool request_may_wait(struct request *r);
  * request_resume_connection(). Only the handler's first call may pause. busy_ns counts against the client's request time quota. */
 void request_pause_connection(struct request *r);
 void request_resume_connection(struct request *r, int64_t busy_ns);
-uint64_t request_user_hash(const struct request *r); /* of its principal and its IP address */
-void request_skip(struct request *r);                /* no response: acks=0 */
+uint64_t request_user_hash(const struct request *r);  /* of its principal and its IP address */
+void request_end_without_response(struct request *r); /* no response: acks=0 */
 void request_abort(struct request *r); /* closes the connection, as Kafka does after an error with acks=0 */
 
 /* Runs a request from an Envelope. It has no connection. `done` gets its whole response, header and body, which is valid only during
@@ -154,7 +154,7 @@ struct conn_binding *request_binding(const struct request *r, void (*kind)(struc
 
 /* Sends `part`, a range of a file, as the value of a `records` field: store the result in that field. The
  * request takes over the reference. */
-struct slice request_range(struct request *r, const struct part *part);
+struct slice request_attach_range(struct request *r, const struct part *part);
 
 /* Returns true if the client may do `op`. Every handler calls this for each resource before it shows or changes it.
  * The audit log gets each refusal, and each permission to create, delete or alter (audit.c). */
@@ -167,6 +167,6 @@ bool may(const struct request *r, enum acl_operation op, enum acl_resource type,
 void request_use_quota(struct request *r, const char *name, int64_t amount);
 /* Client quotas don't apply to this request between brokers: its time isn't counted, and it doesn't wait. Its handler calls
  * this once the request is authorized. */
-void request_exempt(struct request *r);
+void request_exempt_from_quota(struct request *r);
 /* Returns true if the client may do `op` to at least one resource of the type. */
 bool may_some(const struct request *r, enum acl_operation op, enum acl_resource type);

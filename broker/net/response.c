@@ -25,7 +25,7 @@ static void arena_trim(struct arena *a)
 }
 
 /* Buffers of large frames are reused, because the kernel would clear new ones. */
-static void frame_make(struct net_request *q, size_t len)
+static void allocate_frame_buffer(struct net_request *q, size_t len)
 {
     struct net *net = q->net;
     size_t step =
@@ -45,7 +45,7 @@ static void frame_make(struct net_request *q, size_t len)
     q->r.frame = slice_of(q->buf.p, len);
 }
 
-static void frame_keep(struct net_request *q)
+static void keep_frame_buffer_for_reuse(struct net_request *q)
 {
     struct net *net = q->net;
 
@@ -84,7 +84,7 @@ struct net_request *request_new(struct net *net, size_t frame_bytes)
     }
     list_init(&q->r.link);
     list_init(&q->turn);
-    frame_make(q, frame_bytes);
+    allocate_frame_buffer(q, frame_bytes);
     net->n_requests++;
     return q;
 }
@@ -109,10 +109,10 @@ static void frame_release(struct msg *msg)
     r->in = NULL;
     r->client_id = r->frame = SLICE_NULL;
     request_charge(q, -(int64_t)(q->buf.capacity + arena_size(&q->decoded)));
-    frame_keep(q);
+    keep_frame_buffer_for_reuse(q);
     bytes_drop(&q->buf);
     arena_drop(&q->decoded);
-    request_count_waiting(q);
+    request_charge_to_conn(q);
 }
 
 void request_release_frame(struct request *r, struct frame_release *m, bool at_once)
@@ -141,11 +141,11 @@ void request_free(struct net_request *q)
         long_response_unref(q->response);
     if (q->local)
         loop_return(&q->local->call);
-    request_close(q);
+    request_end_accounting(q);
     net->n_requests--;
     arena_trim(&q->decoded);
     arena_trim(&q->r.arena);
-    frame_keep(q);
+    keep_frame_buffer_for_reuse(q);
     buffer_trim(&q->buf);
     buffer_trim(&q->encoded);
     if (net->n_pool < POOL_MAX) {
@@ -155,12 +155,12 @@ void request_free(struct net_request *q)
     } else {
         request_drop(q);
     }
-    net_check_stopped(net);
+    net_finish_stop_if_idle(net);
 }
 
 /* ---- Encoding ---- */
 
-static void throttle_set(struct request *r)
+static void set_throttle_time_field(struct request *r)
 {
     const struct proto_field *f = proto_field_find(r->handler->out, "throttleTimeMs");
 
@@ -169,9 +169,10 @@ static void throttle_set(struct request *r)
 }
 
 /* Splits the encoded bytes at the positions where records or pages are inserted. */
-static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
+static void split_into_parts(struct net_request *q, const struct proto_cuts *cuts)
 {
-    int pages = q->response ? long_pages(q->response) : 0, most = 2 * cuts->n + 1 + pages, n = 0, range = 0;
+    int pages = q->response ? long_page_count(q->response) : 0, most = 2 * cuts->n + 1 + pages, n = 0,
+        range = 0;
     size_t at = 0;
 
     q->parts =
@@ -187,7 +188,7 @@ static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
             q->parts[n++] = (struct part){.mem = cut->records, .len = cut->records.len};
         } else if (q->response) {
             for (int p = 0; p < pages; p++)
-                (void)long_part(q->response, p, &q->parts[n++]);
+                (void)long_get_page(q->response, p, &q->parts[n++]);
         } else {
             ASSERT(range < q->r.ranges.n && q->r.ranges.v[range].len == cut->records.len);
             q->parts[n++] = q->r.ranges.v[range++];
@@ -201,20 +202,20 @@ static void parts_set(struct net_request *q, const struct proto_cuts *cuts)
     q->response_bytes = q->encoded.len + cuts->len;
 }
 
-static enum err encode(struct net_request *q, size_t elements)
+static enum err encode_response(struct net_request *q, size_t elements)
 {
     struct request *r = &q->r;
     struct proto_cuts cuts = {.arena = &r->arena, .elements = elements, .max = request_growth_left(q)};
     enum err err;
 
     if (r->throttle_ms)
-        throttle_set(r);
+        set_throttle_time_field(r);
     err = proto_response_frame(proto_api(r->handler->key), r->version, r->correlation, r->out, &q->encoded,
                                &cuts);
     q->error = cuts.error;
     request_charge(q, (int64_t)q->encoded.len);
     if (!err)
-        parts_set(q, &cuts);
+        split_into_parts(q, &cuts);
     return err;
 }
 
@@ -242,10 +243,10 @@ enum err request_encode_long(struct net_request *q, int32_t n, size_t bytes)
 
     ASSERT(q->r.ranges.n == 0);
     *array = (struct proto_array){.v = PROTO_ELSEWHERE, .n = n};
-    return encode(q, bytes);
+    return encode_response(q, bytes);
 }
 
-void request_encoded(struct net_request *q, enum err err)
+void request_finish_encoded(struct net_request *q, enum err err)
 {
     struct request *r = &q->r;
 
@@ -260,7 +261,7 @@ void request_encoded(struct net_request *q, enum err err)
         request_leave(q);
         return;
     }
-    request_count_waiting(q);
+    request_charge_to_conn(q);
     r->conn->unsent += q->response_bytes;
     if (r->throttle_ms > 0)
         conn_throttle(r->conn, r->throttle_ms);
@@ -277,23 +278,23 @@ void request_respond(struct request *r)
     else if (q->local)
         request_respond_local(q);
     else if (!r->conn)
-        request_skip(r);
+        request_end_without_response(r);
     else if (r->abandoned && !r->listener->controller)
         request_abort(r);
     else if (allowance_exceeded(&q->allowance))
-        request_encoded(q, E_NOMEM);
-    else if (!request_respond_listed(r))
-        request_encoded(q, encode(q, 0));
+        request_finish_encoded(q, E_NOMEM);
+    else if (!request_respond_if_long_array(r))
+        request_finish_encoded(q, encode_response(q, 0));
 }
 
-void request_skip(struct request *r)
+void request_end_without_response(struct request *r)
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
     ASSERT(!r->ended);
     r->ended = r->silent = true;
     if (r->conn)
-        net_counts_request(&q->net->counts, r->handler->key, 0, loop_now(q->net->loop) - r->received_at);
+        net_counts_add_request(&q->net->counts, r->handler->key, 0, loop_now(q->net->loop) - r->received_at);
     if (r->conn && r->throttle_ms > 0)
         conn_throttle(r->conn, r->throttle_ms);
     request_leave(q);
@@ -308,7 +309,7 @@ void request_abort(struct request *r)
     request_leave(container_of(r, struct net_request, r));
 }
 
-struct slice request_range(struct request *r, const struct part *part)
+struct slice request_attach_range(struct request *r, const struct part *part)
 {
     ASSERT(!r->ended && part->len > 0);
     *vector_add(&r->arena, &r->ranges) = *part;

@@ -3,8 +3,8 @@
  *   handshake ──done──► open ──stream_close()──► closing ──all sent──► the socket closes ──► ops->closed()
  *       └── failed: an alert leaves, then the socket closes with E_TLS ──────────┘
  *
- * 1. At most one send on the socket is in progress. Meanwhile, tls_out() collects further bytes for the peer.
- * 2. If the owner has no buffer for received bytes (`stalled`), nothing is read until it calls stream_more().
+ * 1. At most one send on the socket is in progress. Meanwhile, tls_output_buffer() collects further bytes for the peer.
+ * 2. If the owner has no buffer for received bytes (`stalled`), nothing is read until it calls stream_resume_reading().
  * 3. `done` of a send runs when the socket has taken its last encrypted byte.
  * 4. ops->closed() is the owner's last callback. It is delayed while a file is being read. */
 #include "broker/net/stream.h"
@@ -32,7 +32,7 @@ struct tls_link {
     bool failed;
     bool ended;      /* nothing more is sent */
     bool stalled;    /* the owner had no buffer */
-    bool reading;    /* link_read() runs */
+    bool reading;    /* process_ciphertext() runs */
     enum err why;    /* of the failure */
     uint8_t *unread; /* received while it was stalled */
     size_t unread_at, unread_len;
@@ -53,7 +53,7 @@ struct tls_link {
     enum err closed_why;
 };
 
-static struct tls_link *link_of(struct sock *s)
+static struct tls_link *link_from_sock(struct sock *s)
 {
     return container_of(s, struct stream, sock)->tls;
 }
@@ -61,7 +61,7 @@ static struct tls_link *link_of(struct sock *s)
 /* ---- Sending ---- */
 
 static void link_flush(struct tls_link *l);
-static void link_closed(struct tls_link *l);
+static void notify_owner_and_free_link(struct tls_link *l);
 
 /* Marks the link as failed. The TLS alert with the reason is still sent to the peer. */
 static void link_fail(struct tls_link *l, enum err why)
@@ -77,19 +77,19 @@ static size_t part_len(const struct part *p)
     return p->file ? p->len : p->mem.len;
 }
 
-static void file_warmed(struct msg *msg)
+static void on_file_prefetched(struct msg *msg)
 {
     struct tls_link *l = container_of(msg, struct tls_link, warm);
 
     l->warming = false;
     if (l->closed)
-        link_closed(l);
+        notify_owner_and_free_link(l);
     else
         link_flush(l);
 }
 
 /* On the reader's loop. If it fails, the next attempt to copy the piece says why. */
-static void file_warm_run(struct msg *msg)
+static void prefetch_file_part(struct msg *msg)
 {
     struct tls_link *l = container_of(msg, struct tls_link, warm);
     const struct part *p = &l->head->v[l->part];
@@ -114,7 +114,7 @@ static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, s
         return n;
     if (err == E_COLD && l->reader && *l->reader) {
         l->warming = true;
-        loop_call(l->stream->sock.loop, *l->reader, &l->warm, file_warm_run, file_warmed);
+        loop_call(l->stream->sock.loop, *l->reader, &l->warm, prefetch_file_part, on_file_prefetched);
     } else {
         link_fail(l, E_IO);
     }
@@ -122,7 +122,7 @@ static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, s
 }
 
 /* Skips the parts and sends that have been encrypted. */
-static void skip_done(struct tls_link *l)
+static void skip_encrypted_parts(struct tls_link *l)
 {
     while (l->head) {
         struct out *o = l->head;
@@ -143,7 +143,7 @@ static void skip_done(struct tls_link *l)
 }
 
 /* Encrypts the next record. Small parts are copied together; a large one is encrypted without a copy. */
-static void record_seal(struct tls_link *l)
+static void encrypt_next_record(struct tls_link *l)
 {
     const struct part *p = &l->head->v[l->part];
     struct slice record = SLICE_NULL;
@@ -162,16 +162,16 @@ static void record_seal(struct tls_link *l)
                 break;
             l->off += n;
             record.len += n;
-            skip_done(l);
+            skip_encrypted_parts(l);
         }
     }
     if (record.len && tls_write(l->tls, record) != TLS_DONE)
         link_fail(l, E_TLS);
     if (!l->warming)
-        skip_done(l);
+        skip_encrypted_parts(l);
 }
 
-static void wire_sent(struct out *wire, enum err err)
+static void on_ciphertext_sent(struct out *wire, enum err err)
 {
     struct tls_link *l = container_of(wire, struct tls_link, wire);
     struct out *sent = NULL, *o;
@@ -190,31 +190,31 @@ static void wire_sent(struct out *wire, enum err err)
     link_flush(l);
     if (!l->writing) {
         bytes_drop(&l->sending);
-        if (tls_out(l->tls)->len == 0)
-            bytes_drop(tls_out(l->tls));
+        if (tls_output_buffer(l->tls)->len == 0)
+            bytes_drop(tls_output_buffer(l->tls));
     }
 }
 
 /* Encrypts the queued data, and sends it unless a send is in progress. */
 static void link_flush(struct tls_link *l)
 {
-    struct bytes *out = tls_out(l->tls), empty = l->sending;
+    struct bytes *out = tls_output_buffer(l->tls), empty = l->sending;
     bool last;
 
     if (l->writing || l->ended || l->warming)
         return;
     while (l->open && l->head && !l->warming && !l->failed && out->len < STREAM_SEALED_MAX)
-        record_seal(l);
+        encrypt_next_record(l);
     last = l->failed || (l->closing && (!l->open || (!l->head && !l->warming)));
     if (last && !l->failed)
-        tls_end(l->tls);
+        tls_send_close_notify(l->tls);
     l->ended = last;
     if (out->len) {
         l->sending = *out;
         *out = empty;
         out->len = 0;
         l->wire_part = (struct part){.mem = bytes_slice(&l->sending), .len = l->sending.len};
-        l->wire = (struct out){.v = &l->wire_part, .n = 1, .done = wire_sent};
+        l->wire = (struct out){.v = &l->wire_part, .n = 1, .done = on_ciphertext_sent};
         l->writing = true;
         sock_send(&l->stream->sock, &l->wire);
     }
@@ -224,7 +224,7 @@ static void link_flush(struct tls_link *l)
 
 /* ---- Receiving ---- */
 
-static void handshake(struct tls_link *l)
+static void continue_handshake(struct tls_link *l)
 {
     enum tls_result r = tls_handshake(l->tls);
 
@@ -239,7 +239,7 @@ static void handshake(struct tls_link *l)
 }
 
 /* Hands decrypted bytes to the owner while it has buffer space. */
-static void deliver(struct tls_link *l)
+static void deliver_plaintext(struct tls_link *l)
 {
     struct sock *s = &l->stream->sock;
 
@@ -263,17 +263,17 @@ static void deliver(struct tls_link *l)
     }
 }
 
-static void link_read(struct tls_link *l, struct slice in)
+static void process_ciphertext(struct tls_link *l, struct slice in)
 {
     l->reading = true;
     tls_receive(l->tls, in);
     if (!l->open && !l->failed)
-        handshake(l);
+        continue_handshake(l);
     if (l->open)
-        deliver(l);
+        deliver_plaintext(l);
     l->reading = false;
     /* the peer keeps sending KeyUpdate requests and doesn't read the responses */
-    if (l->writing && tls_out(l->tls)->len > CONTROL_BYTES_MAX) {
+    if (l->writing && tls_output_buffer(l->tls)->len > CONTROL_BYTES_MAX) {
         link_fail(l, E_MALFORMED);
         l->ended = true;
         sock_close(&l->stream->sock);
@@ -284,7 +284,7 @@ static void link_read(struct tls_link *l, struct slice in)
 
 static struct slice link_get_buffer(struct sock *s)
 {
-    struct tls_link *l = link_of(s);
+    struct tls_link *l = link_from_sock(s);
     size_t want = RECORD_BUFFER_BYTES;
 
     if (l->closing || l->failed || l->unread || l->stalled)
@@ -302,16 +302,16 @@ static struct slice link_get_buffer(struct sock *s)
     return slice_of(l->buffers->in, want);
 }
 
-/* Bytes that don't fit into the owner's buffer are kept until stream_more(). */
-static void link_received(struct sock *s, size_t len)
+/* Bytes that don't fit into the owner's buffer are kept until stream_resume_reading(). */
+static void on_ciphertext_received(struct sock *s, size_t len)
 {
-    struct tls_link *l = link_of(s);
+    struct tls_link *l = link_from_sock(s);
     struct slice in = slice_of(l->buffers->in, len);
     size_t rest;
 
     l->heard = true;
-    link_read(l, in);
-    rest = tls_rest(l->tls);
+    process_ciphertext(l, in);
+    rest = tls_unread_bytes(l->tls);
     if (rest && !l->closing && !l->failed) {
         l->unread = heap_resize(l->heap, NULL, rest);
         memcpy(l->unread, in.p + in.len - rest, rest);
@@ -321,13 +321,13 @@ static void link_received(struct sock *s, size_t len)
     tls_receive_end(l->tls);
 }
 
-static void read_again(struct timer *timer)
+static void process_unread_ciphertext(struct timer *timer)
 {
     struct tls_link *l = container_of(timer, struct tls_link, again);
     size_t rest;
 
-    link_read(l, slice_of(l->unread + l->unread_at, l->unread_len - l->unread_at));
-    rest = tls_rest(l->tls);
+    process_ciphertext(l, slice_of(l->unread + l->unread_at, l->unread_len - l->unread_at));
+    rest = tls_unread_bytes(l->tls);
     tls_receive_end(l->tls);
     l->unread_at = l->unread_len - rest;
     if (rest == 0) {
@@ -341,17 +341,17 @@ static void read_again(struct timer *timer)
 
 /* ---- Start and end ---- */
 
-static void link_open(struct sock *s)
+static void on_link_open(struct sock *s)
 {
-    struct tls_link *l = link_of(s);
+    struct tls_link *l = link_from_sock(s);
 
     if (l->closing || l->open) /* open: it has moved to this loop */
         return;
-    link_read(l, SLICE_NULL); /* a client speaks first */
+    process_ciphertext(l, SLICE_NULL); /* a client speaks first */
 }
 
 /* `done` may send more, which is canceled too. */
-static void cancel(struct out **list)
+static void cancel_sends(struct out **list)
 {
     struct out *o;
 
@@ -361,13 +361,13 @@ static void cancel(struct out **list)
     }
 }
 
-static void link_closed(struct tls_link *l)
+static void notify_owner_and_free_link(struct tls_link *l)
 {
     struct stream *s = l->stream;
 
-    cancel(&l->sealed);
-    cancel(&l->head);
-    cancel(&l->late);
+    cancel_sends(&l->sealed);
+    cancel_sends(&l->head);
+    cancel_sends(&l->late);
     l->ops->closed(&s->sock, l->closed_why); /* may free the stream */
     tls_free(l->tls);
     bytes_drop(&l->sending);
@@ -375,9 +375,9 @@ static void link_closed(struct tls_link *l)
     heap_free(l->heap, l);
 }
 
-static void link_ended(struct sock *s, enum err why)
+static void on_socket_closed(struct sock *s, enum err why)
 {
-    struct tls_link *l = link_of(s);
+    struct tls_link *l = link_from_sock(s);
 
     timer_stop(&l->again);
     l->closed_why = l->failed ? l->why : why;
@@ -385,11 +385,13 @@ static void link_ended(struct sock *s, enum err why)
         l->closed_why = E_TLS;
     l->closed = l->closing = l->ended = true;
     if (!l->warming)
-        link_closed(l);
+        notify_owner_and_free_link(l);
 }
 
-static const struct sock_ops link_ops = {
-    .open = link_open, .get_buffer = link_get_buffer, .received = link_received, .closed = link_ended};
+static const struct sock_ops link_ops = {.open = on_link_open,
+                                         .get_buffer = link_get_buffer,
+                                         .received = on_ciphertext_received,
+                                         .closed = on_socket_closed};
 
 static void link_new(struct stream *s, const struct sock_ops *ops, const struct stream_tls *how)
 {
@@ -404,7 +406,7 @@ static void link_new(struct stream *s, const struct sock_ops *ops, const struct 
     l->tls = tls_new(how->context, how->io, how->host);
     l->tail = &l->head;
     l->dialled = how->host != NULL;
-    l->again.fire = read_again;
+    l->again.fire = process_unread_ciphertext;
     list_init(&l->again.link);
     bytes_init(&l->sending, h);
     s->tls = l;
@@ -461,12 +463,12 @@ void stream_send(struct stream *s, struct out *out)
         out->next = NULL;
         *l->tail = out;
         l->tail = &out->next;
-        if (!l->reading) /* otherwise link_read() flushes all responses together */
+        if (!l->reading) /* otherwise process_ciphertext() flushes all responses together */
             link_flush(l);
     }
 }
 
-void stream_more(struct stream *s)
+void stream_resume_reading(struct stream *s)
 {
     struct tls_link *l = s->tls;
 
@@ -477,7 +479,7 @@ void stream_more(struct stream *s)
     if (l->reading || l->closing || !l->stalled)
         return;
     l->stalled = false;
-    if (l->unread || tls_has_read(l->tls))
+    if (l->unread || tls_has_plaintext(l->tls))
         timer_set(s->sock.loop, &l->again, loop_now(s->sock.loop));
     else
         sock_resume_reading(&s->sock);
@@ -502,9 +504,9 @@ void stream_close(struct stream *s)
     }
 }
 
-const char *stream_why(const struct stream *s)
+const char *stream_error_text(const struct stream *s)
 {
-    return s->tls ? tls_why(s->tls->tls) : "";
+    return s->tls ? tls_error_text(s->tls->tls) : "";
 }
 
 bool stream_peer_name(const struct stream *s, struct bytes *to)

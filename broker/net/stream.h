@@ -43,13 +43,13 @@ void stream_adopt(struct stream *s, struct loop *loop, const struct sock_ops *op
 void stream_dial(struct stream *s, struct loop *loop, const struct sock_ops *ops, const struct addr *to,
                  const struct stream_tls *how);
 /* Moves an open stream to another loop. Call stream_move_out() on the old loop; it fails like sock_release(). Then call
- * stream_move_in() and stream_more() on the new loop. Without TLS, ops->open() is called again. */
+ * stream_move_in() and stream_resume_reading() on the new loop. Without TLS, ops->open() is called again. */
 bool stream_move_out(struct stream *s, int *ticket);
 void stream_move_in(struct stream *s, struct loop *loop, int ticket, struct stream_buffers *buffers);
 void stream_send(struct stream *s, struct out *out);
-void stream_more(struct stream *s);
+void stream_resume_reading(struct stream *s);
 void stream_close(struct stream *s);
 
-const char *stream_why(const struct stream *s); /* in ops->closed() after E_TLS: what was wrong */
+const char *stream_error_text(const struct stream *s); /* in ops->closed() after E_TLS: what was wrong */
 /* In ops->open() and later: the subject of the peer's certificate. False: there is none. */
 bool stream_peer_name(const struct stream *s, struct bytes *to);

@@ -80,14 +80,14 @@ struct loading {
     size_t why_size;
 };
 
-static const char *setting(const struct loading *l, const char *name)
+static const char *nonempty_setting(const struct loading *l, const char *name)
 {
     const char *v = security_setting(l->settings, name);
 
     return v && *v ? v : NULL;
 }
 
-static enum err invalid(const struct loading *l, const char *name, const char *reason)
+static enum err reject_setting(const struct loading *l, const char *name, const char *reason)
 {
     (void)snprintf(l->why, l->why_size, "%s: %s", name, reason);
     return E_INVALID_CONFIG;
@@ -96,7 +96,7 @@ static enum err invalid(const struct loading *l, const char *name, const char *r
 /* The content of the file that a setting names. */
 static enum err file_load(const struct loading *l, const char *name, struct bytes *to)
 {
-    const char *path = setting(l, name);
+    const char *path = nonempty_setting(l, name);
     enum err err = config_read_file(l->io, path, to);
 
     if (err)
@@ -104,18 +104,18 @@ static enum err file_load(const struct loading *l, const char *name, struct byte
     return err;
 }
 
-static enum err keys_use(const struct loading *l, const char *name, struct slice store)
+static enum err install_keystore(const struct loading *l, const char *name, struct slice store)
 {
     struct tls_keys k;
     char why[256];
     enum err err = E_OK;
 
-    if (!tls_keys_parse(store, setting(l, "ssl.keystore.password"), setting(l, "ssl.key.password"), &k, why,
-                        sizeof(why)))
-        return invalid(l, name, why);
+    if (!tls_keys_parse(store, nonempty_setting(l, "ssl.keystore.password"),
+                        nonempty_setting(l, "ssl.key.password"), &k, why, sizeof(why)))
+        return reject_setting(l, name, why);
     if (SSL_CTX_use_cert_and_key(l->ctx, k.certificate, k.key, k.chain, 1) != 1) {
         tls_error_take(why, sizeof(why));
-        err = invalid(l, name, why);
+        err = reject_setting(l, name, why);
     }
     tls_keys_drop(&k);
     return err;
@@ -123,23 +123,24 @@ static enum err keys_use(const struct loading *l, const char *name, struct slice
 
 static enum err keys_load(const struct loading *l, bool needed)
 {
-    const char *key = setting(l, "ssl.keystore.key"), *chain = setting(l, "ssl.keystore.certificate.chain");
+    const char *key = nonempty_setting(l, "ssl.keystore.key"),
+               *chain = nonempty_setting(l, "ssl.keystore.certificate.chain");
     struct bytes store;
     enum err err = E_OK;
 
     bytes_init(&store, io_heap(l->io));
     if (key && chain) {
         bytes_printf(&store, "%s\n%s\n", key, chain);
-        err = keys_use(l, "ssl.keystore.key", bytes_slice(&store));
+        err = install_keystore(l, "ssl.keystore.key", bytes_slice(&store));
     } else if (key || chain) {
-        err = invalid(l, "ssl.keystore.key", "set it together with ssl.keystore.certificate.chain");
-    } else if (setting(l, "ssl.keystore.location")) {
+        err = reject_setting(l, "ssl.keystore.key", "set it together with ssl.keystore.certificate.chain");
+    } else if (nonempty_setting(l, "ssl.keystore.location")) {
         err = file_load(l, "ssl.keystore.location", &store);
         if (!err)
-            err = keys_use(l, "ssl.keystore.location", bytes_slice(&store));
+            err = install_keystore(l, "ssl.keystore.location", bytes_slice(&store));
     } else if (needed) {
-        err = invalid(l, "ssl.keystore.location",
-                      "TLS needs a certificate and its private key, in PEM or PKCS#12");
+        err = reject_setting(l, "ssl.keystore.location",
+                             "TLS needs a certificate and its private key, in PEM or PKCS#12");
     }
     bytes_drop(&store);
     return err;
@@ -148,7 +149,7 @@ static enum err keys_load(const struct loading *l, bool needed)
 /* Without a trust store, a client trusts the authorities that the operating system trusts. */
 static enum err trust_load(const struct loading *l, bool server)
 {
-    const char *text = setting(l, "ssl.truststore.certificates");
+    const char *text = nonempty_setting(l, "ssl.truststore.certificates");
     const char *name = text ? "ssl.truststore.certificates" : "ssl.truststore.location";
     STACK_OF(X509) *v = sk_X509_new_null();
     struct bytes store;
@@ -158,13 +159,14 @@ static enum err trust_load(const struct loading *l, bool server)
     bytes_init(&store, io_heap(l->io));
     if (text)
         bytes_add(&store, text, strlen(text));
-    else if (setting(l, name))
+    else if (nonempty_setting(l, name))
         err = file_load(l, name, &store);
     else if (!server)
         (void)SSL_CTX_set_default_verify_paths(l->ctx);
     if (!err && store.len &&
-        !tls_trust_parse(bytes_slice(&store), setting(l, "ssl.truststore.password"), v, why, sizeof(why)))
-        err = invalid(l, name, why);
+        !tls_trust_parse(bytes_slice(&store), nonempty_setting(l, "ssl.truststore.password"), v, why,
+                         sizeof(why)))
+        err = reject_setting(l, name, why);
     for (int i = 0; i < sk_X509_num(v); i++)
         (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(l->ctx), sk_X509_value(v, i));
     if (server && SSL_CTX_get_verify_mode(l->ctx) != SSL_VERIFY_NONE)
@@ -191,7 +193,7 @@ static enum err protocols_set(const struct loading *l)
         const char *name;
         int version;
     } known[] = {{"TLSv1.2", TLS1_2_VERSION}, {"TLSv1.3", TLS1_3_VERSION}};
-    const char *at = setting(l, "ssl.enabled.protocols");
+    const char *at = nonempty_setting(l, "ssl.enabled.protocols");
     struct slice word;
     int min = at ? 0 : TLS1_2_VERSION, max = at ? 0 : TLS1_3_VERSION;
 
@@ -202,7 +204,7 @@ static enum err protocols_set(const struct loading *l)
             if (slice_eq(word, SLICE(known[i].name)))
                 version = known[i].version;
         if (!version)
-            return invalid(l, "ssl.enabled.protocols", "only TLSv1.2 and TLSv1.3 are supported");
+            return reject_setting(l, "ssl.enabled.protocols", "only TLSv1.2 and TLSv1.3 are supported");
         min = !min || version < min ? version : min;
         max = version > max ? version : max;
     }
@@ -223,7 +225,7 @@ static const SSL_CIPHER *cipher_find(SSL_CTX *ctx, struct slice name)
 
 static enum err ciphers_set(const struct loading *l)
 {
-    const char *at = setting(l, "ssl.cipher.suites");
+    const char *at = nonempty_setting(l, "ssl.cipher.suites");
     struct bytes old, new;
     struct slice word;
     enum err err = E_OK;
@@ -239,8 +241,8 @@ static enum err ciphers_set(const struct loading *l)
         if (c)
             bytes_printf(to, "%s%s", to->len ? ":" : "", SSL_CIPHER_get_name(c));
         else
-            err =
-                invalid(l, "ssl.cipher.suites", "it names a cipher suite that isn't supported or isn't safe");
+            err = reject_setting(l, "ssl.cipher.suites",
+                                 "it names a cipher suite that isn't supported or isn't safe");
     }
     bytes_add(&old, "", 1);
     bytes_add(&new, "", 1);
@@ -260,7 +262,7 @@ static enum err ciphers_set(const struct loading *l)
 
 static enum err peer_check_set(const struct loading *l, bool server)
 {
-    const char *wanted = setting(l, "ssl.client.auth");
+    const char *wanted = nonempty_setting(l, "ssl.client.auth");
     int mode = SSL_VERIFY_PEER;
 
     if (server && (!wanted || strcmp(wanted, "none") == 0))
@@ -268,7 +270,7 @@ static enum err peer_check_set(const struct loading *l, bool server)
     else if (server && strcmp(wanted, "required") == 0)
         mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
     else if (server && strcmp(wanted, "requested") != 0)
-        return invalid(l, "ssl.client.auth", "it must be required, requested or none");
+        return reject_setting(l, "ssl.client.auth", "it must be required, requested or none");
     SSL_CTX_set_verify(l->ctx, mode, NULL);
     return E_OK;
 }
@@ -346,7 +348,7 @@ static bool is_ip(const char *host)
 }
 
 /* Certificates are checked against the time of `io`, so that the simulator can set it. */
-static void checks_set(struct tls *t, struct io *io, const char *host)
+static void set_certificate_checks(struct tls *t, struct io *io, const char *host)
 {
     X509_VERIFY_PARAM *p = SSL_get0_param(t->ssl);
 
@@ -375,7 +377,7 @@ struct tls *tls_new(struct tls_context *c, struct io *io, const char *host)
     BIO_set_data(bio, t);
     BIO_set_init(bio, 1);
     SSL_set_bio(t->ssl, bio, bio);
-    checks_set(t, io, host);
+    set_certificate_checks(t, io, host);
     if (c->server)
         SSL_set_accept_state(t->ssl);
     else
@@ -399,7 +401,7 @@ void tls_receive(struct tls *t, struct slice in)
     t->in = in;
 }
 
-size_t tls_rest(const struct tls *t)
+size_t tls_unread_bytes(const struct tls *t)
 {
     return t->in.len;
 }
@@ -409,7 +411,7 @@ void tls_receive_end(struct tls *t)
     t->in = SLICE_NULL;
 }
 
-static enum tls_result failed(struct tls *t)
+static enum tls_result record_tls_failure(struct tls *t)
 {
     long verdict = SSL_get_verify_result(t->ssl);
 
@@ -424,7 +426,7 @@ static enum tls_result failed(struct tls *t)
     return TLS_FAILED;
 }
 
-static enum tls_result result_of(struct tls *t, int returned)
+static enum tls_result translate_ssl_result(struct tls *t, int returned)
 {
     switch (SSL_get_error(t->ssl, returned)) {
     case SSL_ERROR_NONE:
@@ -438,24 +440,24 @@ static enum tls_result result_of(struct tls *t, int returned)
     case SSL_ERROR_ZERO_RETURN:
         return TLS_ENDED;
     default:
-        return failed(t);
+        return record_tls_failure(t);
     }
 }
 
 enum tls_result tls_handshake(struct tls *t)
 {
     ERR_clear_error();
-    return result_of(t, SSL_do_handshake(t->ssl));
+    return translate_ssl_result(t, SSL_do_handshake(t->ssl));
 }
 
 enum tls_result tls_read(struct tls *t, struct slice to, size_t *got)
 {
     ERR_clear_error();
     *got = 0;
-    return result_of(t, SSL_read_ex(t->ssl, to.p, to.len, got));
+    return translate_ssl_result(t, SSL_read_ex(t->ssl, to.p, to.len, got));
 }
 
-bool tls_has_read(const struct tls *t)
+bool tls_has_plaintext(const struct tls *t)
 {
     return SSL_pending(t->ssl) > 0;
 }
@@ -467,7 +469,7 @@ enum tls_result tls_write(struct tls *t, struct slice from)
         size_t n = 0;
 
         ERR_clear_error();
-        r = result_of(t, SSL_write_ex(t->ssl, from.p, from.len, &n));
+        r = translate_ssl_result(t, SSL_write_ex(t->ssl, from.p, from.len, &n));
         if (r != TLS_DONE)
             return r;
         from = slice_of(from.p + n, from.len - n);
@@ -475,7 +477,7 @@ enum tls_result tls_write(struct tls *t, struct slice from)
     return TLS_DONE;
 }
 
-void tls_end(struct tls *t)
+void tls_send_close_notify(struct tls *t)
 {
     ERR_clear_error();
     if (SSL_is_init_finished(t->ssl))
@@ -483,12 +485,12 @@ void tls_end(struct tls *t)
     ERR_clear_error();
 }
 
-struct bytes *tls_out(struct tls *t)
+struct bytes *tls_output_buffer(struct tls *t)
 {
     return &t->out;
 }
 
-const char *tls_why(const struct tls *t)
+const char *tls_error_text(const struct tls *t)
 {
     return t->why[0] ? t->why : "the connection ended during the handshake";
 }

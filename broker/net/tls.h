@@ -7,7 +7,7 @@
  * Memory: tls_receive() borrows its bytes until tls_receive_end(). OpenSSL itself allocates with
  *         malloc(): about 10 KB for each connection, and 34 KB more while records are in progress. A
  *         handshake takes about 50 KB; a hostile client can make it twice as much.
- * Errors: `why` and tls_why() are sentences for a log line. */
+ * Errors: `why` and tls_error_text() are sentences for a log line. */
 #pragma once
 #include "base/io.h"
 #include "broker/security/settings.h"
@@ -40,15 +40,15 @@ enum tls_result {
 };
 
 void tls_receive(struct tls *t, struct slice in);
-size_t tls_rest(const struct tls *t); /* bytes at the end of `in` that haven't been used */
-void tls_receive_end(struct tls *t);  /* `in` isn't valid any more */
+size_t tls_unread_bytes(const struct tls *t); /* bytes at the end of `in` that haven't been used */
+void tls_receive_end(struct tls *t);          /* `in` isn't valid any more */
 enum tls_result tls_handshake(struct tls *t);
 enum tls_result tls_read(struct tls *t, struct slice to, size_t *got);
-bool tls_has_read(const struct tls *t); /* decrypted bytes wait for tls_read() */
+bool tls_has_plaintext(const struct tls *t); /* decrypted bytes wait for tls_read() */
 enum tls_result tls_write(struct tls *t, struct slice from);
-void tls_end(struct tls *t);          /* adds the end of the connection to `out` */
-struct bytes *tls_out(struct tls *t); /* for the peer; the caller empties it */
-const char *tls_why(const struct tls *t);
+void tls_send_close_notify(struct tls *t);      /* adds the end of the connection to `out` */
+struct bytes *tls_output_buffer(struct tls *t); /* for the peer; the caller empties it */
+const char *tls_error_text(const struct tls *t);
 
 /* The subject of the peer's certificate as Java's X500Principal.getName() writes it: "CN=client,O=Example". False: the peer sent no
  * certificate. */

@@ -14,7 +14,7 @@ void tls_error_take(char *why, size_t why_size)
     ERR_clear_error();
 }
 
-static bool begins(struct slice s, const char *with, size_t len)
+static bool starts_with(struct slice s, const char *with, size_t len)
 {
     return s.len >= len && memcmp(s.p, with, len) == 0;
 }
@@ -27,10 +27,10 @@ static bool is_pem(struct slice s)
 /* Java's own formats, which only Java reads. */
 static bool is_java_store(struct slice s)
 {
-    return begins(s, "\xfe\xed\xfe\xed", 4) || begins(s, "\xce\xce\xce\xce", 4);
+    return starts_with(s, "\xfe\xed\xfe\xed", 4) || starts_with(s, "\xce\xce\xce\xce", 4);
 }
 
-static bool java_store(char *why, size_t why_size)
+static bool reject_java_store(char *why, size_t why_size)
 {
     (void)snprintf(
         why, why_size,
@@ -41,7 +41,7 @@ static bool java_store(char *why, size_t why_size)
 
 /* OpenSSL calls this for the password of an encrypted key.
  * Without this function it would ask on the terminal. */
-static int password_give(char *to, int size, int writing, void *password)
+static int supply_key_password(char *to, int size, int writing, void *password)
 {
     size_t len = password ? strlen(password) : 0;
 
@@ -52,13 +52,13 @@ static int password_give(char *to, int size, int writing, void *password)
     return (int)len;
 }
 
-static bool pem_certificates(struct slice store, STACK_OF(X509) * to)
+static bool read_pem_certificates(struct slice store, STACK_OF(X509) * to)
 {
     BIO *in = BIO_new_mem_buf(store.p, (int)store.len);
     X509 *x;
     int n = 0;
 
-    while ((x = PEM_read_bio_X509(in, NULL, password_give, NULL))) {
+    while ((x = PEM_read_bio_X509(in, NULL, supply_key_password, NULL))) {
         sk_X509_push(to, x);
         n++;
     }
@@ -73,14 +73,14 @@ static bool pem_parse(struct slice store, const char *password, struct tls_keys 
 {
     BIO *in = BIO_new_mem_buf(store.p, (int)store.len);
 
-    out->key = PEM_read_bio_PrivateKey(in, NULL, password_give, (void *)password);
+    out->key = PEM_read_bio_PrivateKey(in, NULL, supply_key_password, (void *)password);
     BIO_free(in);
     if (!out->key) {
         tls_error_take(why, why_size);
         return false;
     }
     out->chain = sk_X509_new_null();
-    if (!pem_certificates(store, out->chain)) {
+    if (!read_pem_certificates(store, out->chain)) {
         ERR_clear_error();
         (void)snprintf(why, why_size, "it holds no certificate");
         return false;
@@ -117,7 +117,7 @@ bool tls_keys_parse(struct slice store, const char *store_password, const char *
 
     *out = (struct tls_keys){0};
     if (store.len > INT32_MAX || is_java_store(store))
-        return java_store(why, why_size);
+        return reject_java_store(why, why_size);
     ok = is_pem(store)
              ? pem_parse(store, key_password, out, why, why_size)
              : pkcs12_parse(store, store_password, &out->key, &out->certificate, &out->chain, why, why_size);
@@ -147,9 +147,9 @@ bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * 
     int before = sk_X509_num(to);
 
     if (store.len > INT32_MAX || is_java_store(store))
-        return java_store(why, why_size);
+        return reject_java_store(why, why_size);
     if (is_pem(store)) {
-        (void)pem_certificates(store, to);
+        (void)read_pem_certificates(store, to);
     } else if (!pkcs12_parse(store, password, &key, &own, &others, why, why_size)) {
         return false;
     }
@@ -165,7 +165,7 @@ bool tls_trust_parse(struct slice store, const char *password, STACK_OF(X509) * 
     return sk_X509_num(to) > before;
 }
 
-static void bio_take(BIO *from, struct bytes *to)
+static void append_and_free_bio(BIO *from, struct bytes *to)
 {
     char *text;
     long len = BIO_get_mem_data(from, &text);
@@ -180,7 +180,7 @@ static void certificates_print(const STACK_OF(X509) * v, struct bytes *to)
 
     for (int i = 0; i < sk_X509_num(v); i++)
         (void)PEM_write_bio_X509(out, sk_X509_value(v, i));
-    bio_take(out, to);
+    append_and_free_bio(out, to);
 }
 
 bool tls_store_as_pem(struct slice store, const char *store_password, const char *key_password,
@@ -199,7 +199,7 @@ bool tls_store_as_pem(struct slice store, const char *store_password, const char
         certificates_print(k.chain, certificates);
         out = BIO_new(BIO_s_mem());
         (void)PEM_write_bio_PrivateKey(out, k.key, NULL, NULL, 0, NULL, NULL);
-        bio_take(out, key);
+        append_and_free_bio(out, key);
     } else if (ok) {
         certificates_print(v, certificates);
     }

@@ -2,7 +2,7 @@
  * ssl.principal.mapping.rules are written for that form. The last part comes first. */
 #include "broker/net/tls_internal.h"
 
-static const char *keyword(int nid)
+static const char *attribute_keyword(int nid)
 {
     switch (nid) {
     case NID_commonName:
@@ -64,7 +64,7 @@ static bool is_text(const ASN1_STRING *value)
 }
 
 /* An attribute type without a keyword is written as its OID. */
-static void number_print(const ASN1_OBJECT *type, struct bytes *to)
+static void print_oid(const ASN1_OBJECT *type, struct bytes *to)
 {
     int len = OBJ_obj2txt(NULL, 0, type, 1);
 
@@ -90,14 +90,14 @@ static void entry_print(X509_NAME_ENTRY *e, struct bytes *to)
 {
     ASN1_OBJECT *type = X509_NAME_ENTRY_get_object(e);
     ASN1_STRING *value = X509_NAME_ENTRY_get_data(e);
-    const char *word = keyword(OBJ_obj2nid(type));
+    const char *word = attribute_keyword(OBJ_obj2nid(type));
     unsigned char *text = NULL;
     int len = word && is_text(value) ? ASN1_STRING_to_UTF8(&text, value) : -1;
 
     if (word)
         bytes_printf(to, "%s", word);
     else
-        number_print(type, to);
+        print_oid(type, to);
     bytes_add(to, "=", 1);
     if (len < 0)
         der_print(value, to);
@@ -106,7 +106,7 @@ static void entry_print(X509_NAME_ENTRY *e, struct bytes *to)
     OPENSSL_free(text);
 }
 
-static int part_of(const X509_NAME *name, int entry)
+static int rdn_index(const X509_NAME *name, int entry)
 {
     return X509_NAME_ENTRY_set(X509_NAME_get_entry(name, entry));
 }
@@ -115,7 +115,7 @@ static int part_of(const X509_NAME *name, int entry)
 void tls_name_print(X509_NAME *name, struct bytes *to)
 {
     for (int end = X509_NAME_entry_count(name), first; end > 0; end = first) {
-        for (first = end - 1; first > 0 && part_of(name, first - 1) == part_of(name, first);)
+        for (first = end - 1; first > 0 && rdn_index(name, first - 1) == rdn_index(name, first);)
             first--;
         for (int i = first; i < end; i++) {
             entry_print(X509_NAME_get_entry(name, i), to);

@@ -392,7 +392,7 @@ static void on_socket_closed(struct sock *s, enum err why)
     struct client *c = p->client;
 
     if (why == E_TLS)
-        (void)snprintf(c->why, sizeof(c->why), "%s", stream_why(&p->stream));
+        (void)snprintf(c->why, sizeof(c->why), "%s", stream_error_text(&p->stream));
     p->why = p->why ? p->why : why;
     p->state = PEER_CLOSING;
     timer_stop(&p->setup);

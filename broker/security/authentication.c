@@ -18,7 +18,7 @@ static void exchange_drop(struct authentication *a, struct heap *h)
     a->exchange = NULL;
 }
 
-void authentication_settle(struct authentication *a, struct heap *h)
+void authentication_free_finished_exchange(struct authentication *a, struct heap *h)
 {
     if (a->state != AUTH_TOKENS)
         exchange_drop(a, h);
@@ -101,8 +101,9 @@ static void session_begin(struct authentication *a, struct heap *h, struct slice
     a->state = AUTH_READY;
 }
 
-enum err authentication_token(struct authentication *a, struct slice token, const struct sasl_world *w,
-                              struct heap *h, int64_t max_ms, int64_t now_ns, struct auth_result *out)
+enum err authentication_process_token(struct authentication *a, struct slice token,
+                                      const struct sasl_world *w, struct heap *h, int64_t max_ms,
+                                      int64_t now_ns, struct auth_result *out)
 {
     struct sasl_result response;
     enum err err;

@@ -46,11 +46,11 @@ enum err authentication_handshake(struct authentication *a, const struct sasl_ru
 
 size_t authentication_bytes(const struct authentication *a); /* the memory of the exchange in progress */
 
-/* For GSSAPI, returns the state whose gssapi_start() must process each token before authentication_token(). NULL for other mechanisms. */
+/* For GSSAPI, returns the state whose gssapi_start() must process each token before authentication_process_token(). NULL for other mechanisms. */
 struct gssapi *authentication_gssapi(const struct authentication *a);
 
 struct auth_result {
-    struct slice token;  /* valid until authentication_settle() */
+    struct slice token;  /* valid until authentication_free_finished_exchange() */
     struct slice user;   /* after an error: the name that the client claimed; empty: unknown */
     const char *why;     /* after an error: for the client */
     const char *detail;  /* after an error: for the log */
@@ -58,7 +58,8 @@ struct auth_result {
 };
 /* max_ms: connections.max.reauth.ms; 0: none. E_SASL_AUTHENTICATION_FAILED, E_ILLEGAL_SASL_STATE, or
  * E_BUSY: close the connection without a response, so that the client tries again. */
-enum err authentication_token(struct authentication *a, struct slice token, const struct sasl_world *w,
-                              struct heap *h, int64_t max_ms, int64_t now_ns, struct auth_result *out);
+enum err authentication_process_token(struct authentication *a, struct slice token,
+                                      const struct sasl_world *w, struct heap *h, int64_t max_ms,
+                                      int64_t now_ns, struct auth_result *out);
 /* Frees a completed exchange. Call it when the response has been encoded. */
-void authentication_settle(struct authentication *a, struct heap *h);
+void authentication_free_finished_exchange(struct authentication *a, struct heap *h);

@@ -65,7 +65,7 @@ void gssapi_drop(struct gssapi *g)
 
 /* ---- On the thread ---- */
 
-static enum err refuse(struct gssapi *g, const char *why)
+static enum err fail_authentication(struct gssapi *g, const char *why)
 {
     bytes_printf(&g->why, "%s", why);
     return E_SASL_AUTHENTICATION_FAILED;
@@ -73,14 +73,14 @@ static enum err refuse(struct gssapi *g, const char *why)
 
 /* Sends the server's offer or the client's choice: no security layer. A client may add a user name, which Kafka ignores in favor of the
  * principal. */
-static enum err layer_send(struct gssapi *g)
+static enum err send_no_security_layer(struct gssapi *g)
 {
     static const uint8_t none[CHOICE_BYTES] = {NO_LAYER};
 
     return kerberos_seal(&g->kerberos, slice_of(none, sizeof(none)), &g->out, &g->why);
 }
 
-static enum err layer_read(struct gssapi *g)
+static enum err check_peer_security_layer(struct gssapi *g)
 {
     struct bytes message;
     enum err err;
@@ -88,12 +88,12 @@ static enum err layer_read(struct gssapi *g)
     bytes_init(&message, g->heap);
     err = kerberos_unseal(&g->kerberos, g->in, &message, &g->why);
     if (!err && (message.len < CHOICE_BYTES || !(message.p[0] & NO_LAYER)))
-        err = refuse(g, "the peer wants a GSSAPI security layer, which Kafka doesn't have");
+        err = fail_authentication(g, "the peer wants a GSSAPI security layer, which Kafka doesn't have");
     bytes_drop(&message);
     return err;
 }
 
-static enum err server_step(struct gssapi *g)
+static enum err process_client_token(struct gssapi *g)
 {
     bool ready = false;
     enum err err = E_OK;
@@ -108,10 +108,10 @@ static enum err server_step(struct gssapi *g)
     }
     if (g->stage == OFFER) {
         g->stage = CHOOSE;
-        return layer_send(g);
+        return send_no_security_layer(g);
     }
     ASSERT(g->stage == CHOOSE);
-    err = layer_read(g);
+    err = check_peer_security_layer(g);
     if (!err) {
         kerberos_client(&g->kerberos, &g->principal, &g->realm);
         g->stage = END;
@@ -119,7 +119,7 @@ static enum err server_step(struct gssapi *g)
     return err;
 }
 
-static enum err client_step(struct gssapi *g)
+static enum err process_server_token(struct gssapi *g)
 {
     bool ready = false;
     enum err err;
@@ -131,24 +131,24 @@ static enum err client_step(struct gssapi *g)
     }
     if (g->stage == OFFER) {
         g->stage = CHOOSE;
-        err = layer_read(g);
-        return err ? err : layer_send(g);
+        err = check_peer_security_layer(g);
+        return err ? err : send_no_security_layer(g);
     }
     g->stage = END;
     return E_OK;
 }
 
-static void step_run(struct slow_work *w)
+static void process_token_on_worker(struct slow_work *w)
 {
     struct gssapi *g = container_of(w, struct gssapi, work);
 
     g->out.len = g->why.len = 0;
-    g->err = g->kerberos.service ? client_step(g) : server_step(g);
+    g->err = g->kerberos.service ? process_server_token(g) : process_client_token(g);
 }
 
 /* ---- On the NET loop ---- */
 
-static void step_done(struct slow_work *w)
+static void on_token_processed(struct slow_work *w)
 {
     struct gssapi *g = container_of(w, struct gssapi, work);
 
@@ -178,7 +178,7 @@ void gssapi_start(struct gssapi *g, struct host_lookups *threads, struct slice t
     g->arg = arg;
     g->in = token;
     g->kerberos.io = threads->io;
-    g->work = (struct slow_work){.run = step_run, .done = step_done};
+    g->work = (struct slow_work){.run = process_token_on_worker, .done = on_token_processed};
     slow_work_start(threads, &g->work);
 }
 

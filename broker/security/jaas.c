@@ -43,7 +43,7 @@ static const char *word_read(struct reader *r)
     return word;
 }
 
-static bool invalid(const char *what, char *why, size_t why_size)
+static bool report_syntax_error(const char *what, char *why, size_t why_size)
 {
     (void)snprintf(why, why_size, "%s; it must be: CLASS required name=\"value\" ... ;", what);
     return false;
@@ -60,12 +60,12 @@ bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, 
     *out = (struct jaas){.module = word_read(&r)};
     control = word_read(&r);
     if (!out->module || !control)
-        return invalid("the class or the word \"required\" is missing", why, why_size);
+        return report_syntax_error("the class or the word \"required\" is missing", why, why_size);
     if (strcmp(control, "required") != 0 && strcmp(control, "requisite") != 0 &&
         strcmp(control, "sufficient") != 0 && strcmp(control, "optional") != 0)
-        return invalid("the word \"required\" must follow the class", why, why_size);
+        return report_syntax_error("the word \"required\" must follow the class", why, why_size);
     if (space > OPTIONS_MAX)
-        return invalid("it has too many options", why, why_size);
+        return report_syntax_error("it has too many options", why, why_size);
     out->options = arena_alloc(a, (size_t)space * sizeof(*out->options));
     for (space_skip(&r); *r.at != ';'; space_skip(&r)) {
         struct jaas_option *o = &out->options[out->n];
@@ -73,17 +73,17 @@ bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, 
         o->name = word_read(&r);
         space_skip(&r);
         if (!o->name || *r.at != '=')
-            return invalid(*r.at ? "an option has no value" : "the semicolon at the end is missing", why,
-                           why_size);
+            return report_syntax_error(
+                *r.at ? "an option has no value" : "the semicolon at the end is missing", why, why_size);
         r.at++;
         o->value = word_read(&r);
         if (!o->value)
-            return invalid("an option has no value", why, why_size);
+            return report_syntax_error("an option has no value", why, why_size);
         out->n++;
     }
     r.at++;
     space_skip(&r);
-    return !*r.at || invalid("something follows the semicolon", why, why_size);
+    return !*r.at || report_syntax_error("something follows the semicolon", why, why_size);
 }
 
 const char *jaas_option(const struct jaas *j, const char *name)
@@ -94,7 +94,7 @@ const char *jaas_option(const struct jaas *j, const char *name)
     return NULL;
 }
 
-bool jaas_is(const struct jaas *j, const char *class)
+bool jaas_is_module(const struct jaas *j, const char *class)
 {
     const char *dot = strrchr(j->module, '.');
 

@@ -52,7 +52,7 @@ static bool is_too_deep(struct slice text)
 
 /* NULL: the text isn't valid JSON, is nested too deeply, or has a duplicate name or a NUL in a string, which other parsers might read
  * differently. Integers are read as reals, so that a large one in an unused claim is no error. */
-static json_t *parse(struct slice text)
+static json_t *parse_json_strictly(struct slice text)
 {
     if (text.len == 0 || is_too_deep(text))
         return NULL;
@@ -60,14 +60,14 @@ static json_t *parse(struct slice text)
 }
 
 /* The text belongs to the value. Null if that is NULL or isn't a string. */
-static struct slice text_of(const json_t *value)
+static struct slice json_string_slice(const json_t *value)
 {
     return slice_of(json_string_value(value), json_string_length(value));
 }
 
 static struct slice member_text(const json_t *object, const char *name)
 {
-    return text_of(json_object_get(object, name));
+    return json_string_slice(json_object_get(object, name));
 }
 
 /* ---- Keys and settings ---- */
@@ -96,7 +96,7 @@ static struct public_key *key_read(const json_t *jwk, struct arena *a)
 struct jwt_keys *jwt_keys_new(struct heap *h, struct slice json)
 {
     struct jwt_keys *k = heap_alloc(h, sizeof(*k));
-    json_t *set = parse(json);
+    json_t *set = parse_json_strictly(json);
     const json_t *list = json_object_get(set, "keys");
 
     arena_init(&k->arena, h, SIZE_MAX);
@@ -127,7 +127,7 @@ void jwt_keys_drop(struct jwt_keys *k)
     heap_free(h, k);
 }
 
-bool jwt_keys_missed(const struct jwt_keys *k)
+bool jwt_keys_need_refresh(const struct jwt_keys *k)
 {
     return atomic_load(&k->missed);
 }
@@ -137,7 +137,7 @@ bool jwt_keys_are_fetched(const char *url)
     return url && strncasecmp(url, "http", 4) == 0;
 }
 
-static const char *setting(const struct security_settings *s, const char *name, struct arena *a)
+static const char *copy_setting(const struct security_settings *s, const char *name, struct arena *a)
 {
     const char *value = security_setting(s, name);
 
@@ -160,11 +160,11 @@ enum err jwt_rules_new(struct heap *h, struct slice keys, const struct security_
 
     arena_init(&r->arena, h, SIZE_MAX);
     r->keys = jwt_keys_new(h, keys);
-    r->audiences = setting(settings, "sasl.oauthbearer.expected.audience", &r->arena);
-    r->issuer = setting(settings, "sasl.oauthbearer.expected.issuer", &r->arena);
+    r->audiences = copy_setting(settings, "sasl.oauthbearer.expected.audience", &r->arena);
+    r->issuer = copy_setting(settings, "sasl.oauthbearer.expected.issuer", &r->arena);
     r->any_audience = !r->audiences && is_true(settings, "sasl.oauthbearer.allow.unverified.audience");
     r->any_issuer = !r->issuer && is_true(settings, "sasl.oauthbearer.allow.unverified.issuer");
-    r->user_claim = setting(settings, "sasl.oauthbearer.sub.claim.name", &r->arena);
+    r->user_claim = copy_setting(settings, "sasl.oauthbearer.sub.claim.name", &r->arena);
     r->user_claim = r->user_claim ? r->user_claim : "sub";
     r->skew_ms = (skew ? strtoll(skew, NULL, 10) : 30) * 1000;
     *out = r;
@@ -192,7 +192,7 @@ void jwt_rules_drop(struct jwt_rules *r)
 
 /* ---- A token: header.claims.signature, each in base64 ---- */
 
-static bool part_take(struct slice *rest, struct slice *part)
+static bool take_dotted_part(struct slice *rest, struct slice *part)
 {
     uint8_t *dot = rest->len ? memchr(rest->p, '.', rest->len) : NULL;
 
@@ -201,9 +201,10 @@ static bool part_take(struct slice *rest, struct slice *part)
     return dot != NULL;
 }
 
-static bool is_signed(struct jwt_keys *k, struct slice header_text, struct slice text, struct slice signature)
+static bool has_valid_signature(struct jwt_keys *k, struct slice header_text, struct slice text,
+                                struct slice signature)
 {
-    json_t *header = parse(header_text);
+    json_t *header = parse_json_strictly(header_text);
     struct slice algorithm = member_text(header, "alg"), id = member_text(header, "kid");
     bool valid = false;
 
@@ -216,7 +217,7 @@ static bool is_signed(struct jwt_keys *k, struct slice header_text, struct slice
     return valid;
 }
 
-static bool is_expected(const char *list, struct slice one)
+static bool list_contains(const char *list, struct slice one)
 {
     while (list && *list) {
         size_t len = strcspn(list, ",");
@@ -230,17 +231,17 @@ static bool is_expected(const char *list, struct slice one)
 }
 
 /* `aud` is one text or a list. */
-static bool audience_fits(const struct jwt_rules *r, const json_t *audience)
+static bool has_expected_audience(const struct jwt_rules *r, const json_t *audience)
 {
     if (json_is_string(audience))
-        return is_expected(r->audiences, text_of(audience));
+        return list_contains(r->audiences, json_string_slice(audience));
     for (size_t i = 0; i < json_array_size(audience); i++)
-        if (is_expected(r->audiences, text_of(json_array_get(audience, i))))
+        if (list_contains(r->audiences, json_string_slice(json_array_get(audience, i))))
             return true;
     return false;
 }
 
-static bool time_of(const json_t *claims, const char *name, int64_t *ms)
+static bool read_time_claim(const json_t *claims, const char *name, int64_t *ms)
 {
     const json_t *value = json_object_get(claims, name);
     const double s = json_number_value(value);
@@ -251,22 +252,22 @@ static bool time_of(const json_t *claims, const char *name, int64_t *ms)
     return true;
 }
 
-static const char *claims_fault(const struct jwt_rules *r, const json_t *claims, int64_t now_ms,
-                                struct arena *a, struct jwt *out)
+static const char *claims_error_text(const struct jwt_rules *r, const json_t *claims, int64_t now_ms,
+                                     struct arena *a, struct jwt *out)
 {
     int64_t issued, not_before;
 
     if (!json_is_object(claims))
         return "the token's claims aren't a valid JSON object";
-    if (!time_of(claims, "exp", &out->expires_ms) || !time_of(claims, "iat", &issued))
+    if (!read_time_claim(claims, "exp", &out->expires_ms) || !read_time_claim(claims, "iat", &issued))
         return "the token doesn't say when it was issued and when it expires";
     if (now_ms - r->skew_ms >= out->expires_ms)
         return "the token has expired";
-    if (time_of(claims, "nbf", &not_before) && now_ms + r->skew_ms < not_before)
+    if (read_time_claim(claims, "nbf", &not_before) && now_ms + r->skew_ms < not_before)
         return "the token isn't valid yet";
     if (!r->any_issuer && (!r->issuer || !slice_eq(member_text(claims, "iss"), SLICE(r->issuer))))
         return "the token is from another issuer";
-    if (!r->any_audience && !audience_fits(r, json_object_get(claims, "aud")))
+    if (!r->any_audience && !has_expected_audience(r, json_object_get(claims, "aud")))
         return "the token is for another audience";
     out->user = arena_copy(a, member_text(claims, r->user_claim));
     return out->user.len ? NULL : "the token names no user";
@@ -281,7 +282,8 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
 
     *out = (struct jwt){0};
     *why = "the token isn't a signed JSON Web Token";
-    if (!part_take(&rest, &header) || !part_take(&rest, &claims) || part_take(&rest, &signature))
+    if (!take_dotted_part(&rest, &header) || !take_dotted_part(&rest, &claims) ||
+        take_dotted_part(&rest, &signature))
         return false;
     token = slice_of(token.p, header.len + 1 + claims.len);
     header = base64_read(a, header);
@@ -296,10 +298,10 @@ bool jwt_check(const struct jwt_rules *r, struct jwt_keys *fetched, struct slice
     if (!keys)
         return false;
     *why = "the token isn't signed by a key that this listener trusts";
-    if (!is_signed(keys, header, token, signature))
+    if (!has_valid_signature(keys, header, token, signature))
         return false;
-    parsed_claims = parse(claims);
-    *why = claims_fault(r, parsed_claims, now_ms, a, out);
+    parsed_claims = parse_json_strictly(claims);
+    *why = claims_error_text(r, parsed_claims, now_ms, a, out);
     json_decref(parsed_claims);
     return !*why;
 }

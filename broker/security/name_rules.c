@@ -82,7 +82,7 @@ void name_rules_drop(struct name_rules *r)
 }
 
 /* Appends the replacement: $N is a group, \x is x. */
-static void replace(struct slice by, const struct regex_matcher *m, struct bytes *to)
+static void append_replacement(struct slice by, const struct regex_matcher *m, struct bytes *to)
 {
     for (size_t i = 0; i < by.len; i++) {
         uint8_t c = by.p[i], next = i + 1 < by.len ? by.p[i + 1] : 0;
@@ -99,7 +99,7 @@ static void replace(struct slice by, const struct regex_matcher *m, struct bytes
     }
 }
 
-static void letters_change(char how, struct bytes *to, size_t from)
+static void change_case(char how, struct bytes *to, size_t from)
 {
     for (size_t i = from; i < to->len; i++) {
         uint8_t *c = &to->p[i];
@@ -125,8 +125,8 @@ bool name_rules_apply(const struct name_rules *r, struct slice name, struct byte
         if (!rule->pattern) {
             bytes_add(to, name.p, name.len);
         } else if (found) {
-            replace(rule->replacement, m, to);
-            letters_change(rule->letters, to, from);
+            append_replacement(rule->replacement, m, to);
+            change_case(rule->letters, to, from);
         }
     }
     regex_matcher_drop(m);
@@ -270,8 +270,8 @@ static int principal_split(struct slice principal, struct slice v[PARTS_MAX])
 }
 
 /* Copies `name`, with `to` in place of the first or each part that matches. */
-static void substitute(const struct kerberos_rule *r, struct slice name, struct regex_matcher *m,
-                       struct bytes *to)
+static void replace_matches(const struct kerberos_rule *r, struct slice name, struct regex_matcher *m,
+                            struct bytes *to)
 {
     size_t at = 0;
 
@@ -279,7 +279,7 @@ static void substitute(const struct kerberos_rule *r, struct slice name, struct 
         struct slice found = regex_group(m, 0);
 
         bytes_add(to, name.p + at, (size_t)(found.p - name.p) - at);
-        replace(r->to, m, to);
+        append_replacement(r->to, m, to);
         at = (size_t)(found.p - name.p) + found.len;
         if (!r->everywhere)
             break;
@@ -314,7 +314,7 @@ static bool kerberos_rule_apply(const struct kerberos_rule *r, const struct slic
     }
     found = !r->match || regex_matches(m, r->match, bytes_slice(&name));
     if (found && r->from)
-        substitute(r, name.len ? bytes_slice(&name) : SLICE(""), m, to);
+        replace_matches(r, name.len ? bytes_slice(&name) : SLICE(""), m, to);
     else if (found)
         bytes_add(to, name.p, name.len);
     bytes_drop(&name);
@@ -340,7 +340,7 @@ bool kerberos_rules_apply(const struct kerberos_rules *r, struct slice principal
             found = true;
         }
         if (found)
-            letters_change(rule->letters, to, from);
+            change_case(rule->letters, to, from);
     }
     found = found && !regex_gave_up(m);
     regex_matcher_drop(m);

@@ -50,7 +50,7 @@ static struct account *account_at(const struct quotas *q, size_t i)
 
 /* ---- samples ---- */
 
-static uint64_t used(const struct quotas *q, const struct account *a, int64_t window)
+static uint64_t amount_in_recent_windows(const struct quotas *q, const struct account *a, int64_t window)
 {
     uint64_t sum = 0;
 
@@ -63,7 +63,7 @@ static uint64_t used(const struct quotas *q, const struct account *a, int64_t wi
     return sum;
 }
 
-static void add(const struct quotas *q, struct account *a, int64_t window, uint64_t amount)
+static void add_to_window(const struct quotas *q, struct account *a, int64_t window, uint64_t amount)
 {
     _Atomic uint64_t *at = &a->samples[window % q->windows];
     uint64_t is = atomic_load_explicit(at, memory_order_relaxed), sum, then;
@@ -79,7 +79,7 @@ static void add(const struct quotas *q, struct account *a, int64_t window, uint6
 
 /* If two loops open the same account at once, one of them succeeds and the other finds it. If an account is given to
  * a new client while a loop still adds to it, that amount counts for the new client. It is too small to matter. */
-static struct account *account_of(const struct quotas *q, uint64_t key, int64_t window)
+static struct account *find_or_claim_account(const struct quotas *q, uint64_t key, int64_t window)
 {
     for (int round = 0; round < 4; round++) {
         struct account *free = NULL;
@@ -91,7 +91,7 @@ static struct account *account_of(const struct quotas *q, uint64_t key, int64_t 
 
             if (is == key)
                 return a;
-            if (!free && (is == 0 || used(q, a, window) == 0)) {
+            if (!free && (is == 0 || amount_in_recent_windows(q, a, window) == 0)) {
                 free = a;
                 was = is;
             }
@@ -104,7 +104,8 @@ static struct account *account_of(const struct quotas *q, uint64_t key, int64_t 
     return account_at(q, ACCOUNTS);
 }
 
-static uint64_t key_of(const struct quotas *q, const char *name, struct slice user, struct slice client_id)
+static uint64_t account_key(const struct quotas *q, const char *name, struct slice user,
+                            struct slice client_id)
 {
     uint64_t parts[3] = {map_hash(q->seed, SLICE(name)), map_hash(q->seed + 1, user),
                          map_hash(q->seed + 2, client_id)};
@@ -112,20 +113,20 @@ static uint64_t key_of(const struct quotas *q, const char *name, struct slice us
     return map_hash(q->seed, slice_of(parts, sizeof(parts))) | 1;
 }
 
-static int32_t take(struct quotas *q, uint64_t key, double per_second, double amount, enum quota_use how,
-                    int64_t now_ns)
+static int32_t charge_and_get_delay_ms(struct quotas *q, uint64_t key, double per_second, double amount,
+                                       enum quota_use how, int64_t now_ns)
 {
     int64_t now_ms = now_ns / NS_PER_MS, window = now_ms / q->window_ms;
     int64_t elapsed_ms = (q->windows - 1) * q->window_ms + now_ms % q->window_ms;
-    struct account *a = account_of(q, key, window);
-    double before = (double)used(q, a, window);
+    struct account *a = find_or_claim_account(q, key, window);
+    double before = (double)amount_in_recent_windows(q, a, window);
     int32_t delay = quota_delay_ms(before + amount, per_second, elapsed_ms);
 
     if (how == QUOTA_IF_FITS && before == 0)
         delay = 0; /* a single batch may be larger than all windows together */
 
     if (how == QUOTA_COUNT || delay == 0)
-        add(q, a, window, (uint64_t)amount);
+        add_to_window(q, a, window, (uint64_t)amount);
     return delay;
 }
 
@@ -139,13 +140,15 @@ int32_t quotas_use(struct quotas *q, const struct image *i, const struct quota_c
 
     if (!quota_of_client(i, c, name, &limit))
         return 0;
-    key =
-        key_of(q, name, limit.of_user ? c->user : SLICE_NULL, limit.of_client_id ? c->client_id : SLICE_NULL);
-    delay = take(q, key, limit.per_second * (is_time ? NS_A_PERCENT : 1), amount, how, now_ns);
+    key = account_key(q, name, limit.of_user ? c->user : SLICE_NULL,
+                      limit.of_client_id ? c->client_id : SLICE_NULL);
+    delay =
+        charge_and_get_delay_ms(q, key, limit.per_second * (is_time ? NS_A_PERCENT : 1), amount, how, now_ns);
     return is_time && delay > q->window_ms ? (int32_t)q->window_ms : delay; /* as in Kafka */
 }
 
-int32_t quotas_connect(struct quotas *q, const struct image *i, const uint8_t ip[16], int64_t now_ns)
+int32_t quotas_charge_connection(struct quotas *q, const struct image *i, const uint8_t ip[16],
+                                 int64_t now_ns)
 {
     struct quota_limit limit;
     char text[IP_TEXT_MAX];
@@ -155,12 +158,12 @@ int32_t quotas_connect(struct quotas *q, const struct image *i, const uint8_t ip
     ip_text(ip, text);
     if (!quota_of_ip(i, SLICE(text), QUOTA_CONNECTS, &limit))
         return 0;
-    return take(q, key_of(q, QUOTA_CONNECTS, SLICE(text), SLICE_NULL), limit.per_second, 1, QUOTA_IF_FITS,
-                now_ns);
+    return charge_and_get_delay_ms(q, account_key(q, QUOTA_CONNECTS, SLICE(text), SLICE_NULL),
+                                   limit.per_second, 1, QUOTA_IF_FITS, now_ns);
 }
 
-int64_t quotas_most(const struct quotas *q, const struct image *i, const struct quota_client *c,
-                    const char *name)
+int64_t quotas_max_amount(const struct quotas *q, const struct image *i, const struct quota_client *c,
+                          const char *name)
 {
     int windows = q->windows > 1 ? q->windows - 1 : 1;
     struct quota_limit limit;

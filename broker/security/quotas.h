@@ -25,7 +25,8 @@ enum quota_use {
 int32_t quotas_use(struct quotas *q, const struct image *i, const struct quota_client *c, const char *name,
                    double amount, enum quota_use how, int64_t now_ns);
 /* Counts a new connection against the quota of its address. */
-int32_t quotas_connect(struct quotas *q, const struct image *i, const uint8_t ip[16], int64_t now_ns);
+int32_t quotas_charge_connection(struct quotas *q, const struct image *i, const uint8_t ip[16],
+                                 int64_t now_ns);
 /* The largest amount that the quota can allow at once. A larger fetch would wait forever. INT64_MAX: there is no limit. */
-int64_t quotas_most(const struct quotas *q, const struct image *i, const struct quota_client *c,
-                    const char *name);
+int64_t quotas_max_amount(const struct quotas *q, const struct image *i, const struct quota_client *c,
+                          const char *name);

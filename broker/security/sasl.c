@@ -54,7 +54,7 @@ const char *sasl_setting(const struct security_settings *settings, enum sasl_mec
     return value ? value : security_setting(settings, name);
 }
 
-static const char *token_setting(const void *arg, const char *name)
+static const char *get_oauth_setting(const void *arg, const char *name)
 {
     return sasl_setting(arg, SASL_OAUTHBEARER, name);
 }
@@ -73,7 +73,7 @@ static enum err module_read(const struct security_settings *settings, enum sasl_
         (void)snprintf(why, why_size, "sasl.jaas.config for %s: %s", mechanisms[m].name, reason);
         return E_INVALID_CONFIG;
     }
-    if (jaas_is(out, mechanisms[m].module))
+    if (jaas_is_module(out, mechanisms[m].module))
         return E_OK;
     (void)snprintf(why, why_size, "sasl.jaas.config for %s names %s, not %s", mechanisms[m].name, out->module,
                    mechanisms[m].module);
@@ -164,7 +164,7 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
     r->enabled[m] = true;
     if (m == SASL_OAUTHBEARER)
         return jwt_rules_new(r->arena.heap, key_set,
-                             &(struct security_settings){.get = token_setting, .arg = settings}, why,
+                             &(struct security_settings){.get = get_oauth_setting, .arg = settings}, why,
                              why_size, &r->tokens);
     if (m == SASL_GSSAPI)
         return kerberos_enable(r, settings, why, why_size);
@@ -273,7 +273,7 @@ enum err sasl_login_read(const struct security_settings *settings, const char *m
 
 static const char plain_refused[] = "Authentication failed: Invalid username or password";
 
-static enum err plain_step(struct sasl_server *s, struct slice token, struct sasl_result *out)
+static enum err verify_plain_login(struct sasl_server *s, struct slice token, struct sasl_result *out)
 {
     uint8_t *one = token.len ? memchr(token.p, 0, token.len) : NULL;
     uint8_t *two = one ? memchr(one + 1, 0, token.len - (size_t)(one + 1 - token.p)) : NULL;
@@ -320,8 +320,8 @@ static void credential_invent(struct sasl_server *s, struct slice user, struct s
                                  s->arena);
 }
 
-static enum err scram_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
-                           struct sasl_result *out)
+static enum err process_scram_message(struct sasl_server *s, struct slice token, const struct sasl_world *w,
+                                      struct sasl_result *out)
 {
     struct scram_credential c;
     uint8_t random[SCRAM_NONCE];
@@ -339,7 +339,7 @@ static enum err scram_step(struct sasl_server *s, struct slice token, const stru
     }
     s->scram = (struct scram){.arena = s->arena,
                               .digest = s->mechanism == SASL_SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256};
-    err = scram_user(&s->scram, token, &s->user);
+    err = scram_parse_client_first(&s->scram, token, &s->user);
     if (err)
         return E_SASL_AUTHENTICATION_FAILED;
     s->unknown = !w->scram(w->arg, s->mechanism, s->user, &c);
@@ -352,7 +352,7 @@ static enum err scram_step(struct sasl_server *s, struct slice token, const stru
 
 /* ---- OAUTHBEARER (RFC 7628): n,a=USER,\1auth=Bearer TOKEN\1\1 ---- */
 
-static struct slice bearer(struct slice message)
+static struct slice extract_bearer_token(struct slice message)
 {
     static const char begin[] = "\1auth=Bearer ";
     uint8_t *at = memmem(message.p, message.len, begin, sizeof(begin) - 1), *end;
@@ -366,8 +366,8 @@ static struct slice bearer(struct slice message)
     return end ? slice_of(rest.p, (size_t)(end - rest.p)) : SLICE_NULL;
 }
 
-static enum err token_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
-                           struct sasl_result *out)
+static enum err process_oauth_message(struct sasl_server *s, struct slice token, const struct sasl_world *w,
+                                      struct sasl_result *out)
 {
     struct jwt jwt;
 
@@ -375,7 +375,8 @@ static enum err token_step(struct sasl_server *s, struct slice token, const stru
         out->why = s->why;
         return E_SASL_AUTHENTICATION_FAILED;
     }
-    if (!jwt_check(s->rules->tokens, w->keys, bearer(token), w->now_ms, s->arena, &jwt, &s->why)) {
+    if (!jwt_check(s->rules->tokens, w->keys, extract_bearer_token(token), w->now_ms, s->arena, &jwt,
+                   &s->why)) {
         out->token = SLICE("{\"status\":\"invalid_token\"}");
         return E_OK;
     }
@@ -417,13 +418,14 @@ enum err sasl_server_step(struct sasl_server *s, struct slice token, const struc
     if (s->mechanism == SASL_GSSAPI)
         return kerberos_result(s, out);
     if (s->mechanism == SASL_OAUTHBEARER)
-        return token_step(s, token, w, out);
-    return s->mechanism == SASL_PLAIN ? plain_step(s, token, out) : scram_step(s, token, w, out);
+        return process_oauth_message(s, token, w, out);
+    return s->mechanism == SASL_PLAIN ? verify_plain_login(s, token, out)
+                                      : process_scram_message(s, token, w, out);
 }
 
 /* ---- The client's side ---- */
 
-static struct slice plain_token(const struct sasl_client *c)
+static struct slice build_plain_token(const struct sasl_client *c)
 {
     size_t user = strlen(c->login->user), password = strlen(c->login->password);
     struct slice out = slice_of(arena_alloc(c->arena, user + password + 2), user + password + 2);
@@ -450,7 +452,7 @@ enum err sasl_client_step(struct sasl_client *c, struct slice token, const uint8
     }
     if (c->login->mechanism == SASL_PLAIN) {
         if (step == 0)
-            *out = plain_token(c);
+            *out = build_plain_token(c);
         *done = step > 0;
         return E_OK;
     }

@@ -3,7 +3,7 @@
 /* "biws" is "n,," in base64: the client uses no channel binding. */
 static const char no_binding[] = "n,,";
 
-static struct slice base64(struct arena *a, struct slice in)
+static struct slice encode_base64(struct arena *a, struct slice in)
 {
     struct bytes b;
     struct slice out;
@@ -17,7 +17,7 @@ static struct slice base64(struct arena *a, struct slice in)
 
 /* Takes the attribute `name`, as in n=value, off a message.
  * False: the next attribute is another one, or there is none. */
-static bool attribute(struct slice *rest, char name, struct slice *value)
+static bool take_attribute(struct slice *rest, char name, struct slice *value)
 {
     uint8_t *end;
     size_t len;
@@ -31,7 +31,7 @@ static bool attribute(struct slice *rest, char name, struct slice *value)
     return true;
 }
 
-static bool number(struct slice s, int *out)
+static bool parse_iterations(struct slice s, int *out)
 {
     int64_t n = 0;
 
@@ -78,7 +78,7 @@ static struct slice name_encode(struct arena *a, struct slice in)
 
 static struct slice nonce_make(struct arena *a, const uint8_t *random)
 {
-    return base64(a, slice_of(random, SCRAM_NONCE)); /* has no comma */
+    return encode_base64(a, slice_of(random, SCRAM_NONCE)); /* has no comma */
 }
 
 struct scram_credential scram_credential_make(enum digest d, struct slice salted, struct slice salt,
@@ -113,7 +113,7 @@ static struct slice without_proof(struct slice client_final)
 
 /* ---- The server ---- */
 
-enum err scram_user(struct scram *s, struct slice client_first, struct slice *user)
+enum err scram_parse_client_first(struct scram *s, struct slice client_first, struct slice *user)
 {
     struct slice rest = client_first, name, other = SLICE_NULL, as = SLICE_NULL;
 
@@ -121,13 +121,13 @@ enum err scram_user(struct scram *s, struct slice client_first, struct slice *us
         rest.p[1] != ',')
         return E_MALFORMED;
     rest = slice_of(rest.p + 2, rest.len - 2);
-    if (!attribute(&rest, 'a', &other)) {
+    if (!take_attribute(&rest, 'a', &other)) {
         if (rest.len == 0 || rest.p[0] != ',')
             return E_MALFORMED;
         rest = slice_of(rest.p + 1, rest.len - 1);
     }
     s->client_first = arena_copy(s->arena, rest);
-    if (!attribute(&rest, 'n', &name) || !attribute(&rest, 'r', &s->nonce) || s->nonce.len == 0 ||
+    if (!take_attribute(&rest, 'n', &name) || !take_attribute(&rest, 'r', &s->nonce) || s->nonce.len == 0 ||
         !name_decode(s->arena, name, user) || (other.p && !name_decode(s->arena, other, &as)))
         return E_MALFORMED;
     s->nonce = arena_copy(s->arena, s->nonce);
@@ -137,7 +137,7 @@ enum err scram_user(struct scram *s, struct slice client_first, struct slice *us
 
 struct slice scram_challenge(struct scram *s, const struct scram_credential *c, const uint8_t *random)
 {
-    struct slice ours = nonce_make(s->arena, random), salt = base64(s->arena, c->salt);
+    struct slice ours = nonce_make(s->arena, random), salt = encode_base64(s->arena, c->salt);
 
     s->credential = (struct scram_credential){.salt = arena_copy(s->arena, c->salt),
                                               .stored_key = arena_copy(s->arena, c->stored_key),
@@ -157,7 +157,7 @@ enum err scram_verify(struct scram *s, struct slice client_final, struct slice *
     size_t len = digest_len(s->digest);
 
     if (client_final.len == 0 || memchr(client_final.p, 0, client_final.len) ||
-        !attribute(&rest, 'c', &binding) || !attribute(&rest, 'r', &nonce) ||
+        !take_attribute(&rest, 'c', &binding) || !take_attribute(&rest, 'r', &nonce) ||
         !(of = without_proof(client_final)).p)
         return E_MALFORMED;
     proof = base64_read(s->arena, slice_of(client_final.p + of.len + 3, client_final.len - of.len - 3));
@@ -176,7 +176,7 @@ enum err scram_verify(struct scram *s, struct slice client_final, struct slice *
     if (!secret_eq(slice_of(stored, len), s->credential.stored_key))
         return E_SASL_AUTHENTICATION_FAILED;
     hmac_make(s->digest, s->credential.server_key, of, server);
-    signature = base64(s->arena, slice_of(server, len));
+    signature = encode_base64(s->arena, slice_of(server, len));
     *server_final = SLICE(arena_printf(s->arena, "v=%.*s", (int)signature.len, signature.p));
     return E_OK;
 }
@@ -201,8 +201,8 @@ enum err scram_prove(struct scram *s, struct slice server_first, struct slice pa
     size_t len = digest_len(s->digest);
     int n;
 
-    if (!attribute(&rest, 'r', &nonce) || !attribute(&rest, 's', &salt) ||
-        !attribute(&rest, 'i', &iterations) || !number(iterations, &n) ||
+    if (!take_attribute(&rest, 'r', &nonce) || !take_attribute(&rest, 's', &salt) ||
+        !take_attribute(&rest, 'i', &iterations) || !parse_iterations(iterations, &n) ||
         !(salt = base64_read(s->arena, salt)).p)
         return E_MALFORMED;
     if (nonce.len <= s->nonce.len || memcmp(nonce.p, s->nonce.p, s->nonce.len) != 0 ||
@@ -218,7 +218,7 @@ enum err scram_prove(struct scram *s, struct slice server_first, struct slice pa
     hmac_make(s->digest, slice_of(stored, len), of, stored);
     for (size_t i = 0; i < len; i++)
         key[i] ^= stored[i];
-    proof = base64(s->arena, slice_of(key, len));
+    proof = encode_base64(s->arena, slice_of(key, len));
     hmac_make(s->digest, slice_of(server, len), of, server);
     s->signature = arena_copy(s->arena, slice_of(server, len));
     *client_final = SLICE(arena_printf(s->arena, "%.*s,p=%.*s", (int)client_final->len, client_final->p,
@@ -230,7 +230,7 @@ enum err scram_check_server(struct scram *s, struct slice server_final)
 {
     struct slice rest = server_final, signature;
 
-    if (!attribute(&rest, 'v', &signature))
+    if (!take_attribute(&rest, 'v', &signature))
         return E_SASL_AUTHENTICATION_FAILED;
     signature = base64_read(s->arena, signature);
     return signature.p && secret_eq(signature, s->signature) ? E_OK : E_SASL_AUTHENTICATION_FAILED;

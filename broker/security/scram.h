@@ -31,7 +31,7 @@ struct scram {
 };
 
 /* The server. random: SCRAM_NONCE bytes. E_SASL_AUTHENTICATION_FAILED, or E_MALFORMED. */
-enum err scram_user(struct scram *s, struct slice client_first, struct slice *user);
+enum err scram_parse_client_first(struct scram *s, struct slice client_first, struct slice *user);
 struct slice scram_challenge(struct scram *s, const struct scram_credential *c, const uint8_t *random);
 enum err scram_verify(struct scram *s, struct slice client_final, struct slice *server_final);
 

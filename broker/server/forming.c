@@ -362,7 +362,7 @@ static void begin_forming(struct msg *msg)
     enum err err = dial_load_credentials(&f->node, why, sizeof(why));
 
     machines_add(f);
-    net_limits_of(f->node.io, f->node.heap, c, &f->limits);
+    net_limits_from_config(f->node.io, f->node.heap, c, &f->limits);
     for (int i = 0; i < n && !err; i++)
         if (l[i].controller && !f->listener.config)
             err = listener_prepare(f->node.io, c, &l[i], why, sizeof(why), &f->listener);

@@ -50,6 +50,6 @@ void limits_on_image(struct image_slot *slot, const struct published *old, const
         return;
     c = heap_alloc(s->node.heap, sizeof(*c));
     c->server = s;
-    net_limits_of(s->node.io, s->node.heap, now->config, &c->limits);
+    net_limits_from_config(s->node.io, s->node.heap, now->config, &c->limits);
     loop_post(s->control_loop, &c->msg, forward_limits_to_acceptor);
 }

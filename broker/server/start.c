@@ -272,7 +272,7 @@ static void read_directories_and_certificates(struct server *s, struct msg *call
 {
     service_notify_starting(s);
     if (prepare_start(s)) {
-        net_limits_of(s->node.io, s->node.heap, s->node.config, &s->limits);
+        net_limits_from_config(s->node.io, s->node.heap, s->node.config, &s->limits);
         log_dirs_reserve(&s->log_dirs);
         snprintf(s->node.cluster_id, sizeof(s->node.cluster_id), "%s", s->log_dirs.metadata.meta.cluster_id);
         io_random(s->node.io, s->node.incarnation.b, sizeof(s->node.incarnation.b));
@@ -349,7 +349,7 @@ static void start_loops_and_publish(struct server *s, struct msg *call)
     for (int i = 0; i < n->n_net; i++)
         control_add_image_slot(n->control, &n->net[i]->slot, n->net[i]->loop, LOOP_NET, net_loop_on_image);
     if (n->monitor)
-        monitor_adopt(n->monitor);
+        monitor_subscribe_to_images(n->monitor);
     control_start_publishing(n->control);
     monitor_set_stage(n->monitor, NODE_REGISTERS);
     loop_return(call);
@@ -364,7 +364,7 @@ static void open_client_listeners(struct server *s, struct msg *call)
 /* Starts to accept clients. Until now their connections have waited in the kernel's backlog. */
 static void accept_clients(struct server *s, struct msg *call)
 {
-    listeners_spread(s->node.net_shared, s->node.net + FIRST_CLIENT_LOOP, client_loops(&s->node));
+    listeners_set_net_loops(s->node.net_shared, s->node.net + FIRST_CLIENT_LOOP, client_loops(&s->node));
     loop_return(call);
 }
 

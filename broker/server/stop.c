@@ -72,7 +72,7 @@ static void end_net_loops(struct server *s, struct msg *call)
     struct call_group *g = call_group_new(s->node.heap, s->control_loop, call);
 
     if (s->node.monitor)
-        monitor_end(s->node.monitor, call_group_add(g, NULL));
+        monitor_stop_loop(s->node.monitor, call_group_add(g, NULL));
     for (int i = 0; i < s->node.n_net; i++)
         loop_stop(s->node.net[i]->loop, call_group_add(g, NULL));
     call_group_close(g);

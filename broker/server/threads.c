@@ -21,7 +21,7 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
     n->image = now->image;
     n->config = now->config;
     n->topics_version += !old || old->image->topics.root != now->image->topics.root;
-    net_adopt(n->net);
+    net_on_new_image(n->net);
     topic_rules_adopted(n->rules, old, now);
     transaction_checks_adopted(n->transaction_checks, old);
 }

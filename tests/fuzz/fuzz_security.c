@@ -53,9 +53,9 @@ static void scram(int parser, struct slice in, struct arena *a)
         if (scram_prove(&s, in, SLICE("secret"), &out) == E_OK)
             ASSERT(scram_check_server(&s, in) != E_OK);
     } else if (parser == SCRAM_USER) {
-        planted_bug(scram_user(&s, in, &user));
+        planted_bug(scram_parse_client_first(&s, in, &user));
     } else {
-        ASSERT(scram_user(&s, SLICE("n,,n=alice,r=abc"), &user) == E_OK);
+        ASSERT(scram_parse_client_first(&s, SLICE("n,,n=alice,r=abc"), &user) == E_OK);
         c = scram_credential_make(DIGEST_SHA256, slice_of(key, 32), SLICE("salt"), 1,
                                   a); /* one iteration, because 4096 are slow */
         (void)scram_challenge(&s, &c, random);
@@ -199,7 +199,7 @@ static void http(struct slice in, struct arena *a)
     if (http_response_parse(in, true, &body, why, sizeof(why)) == HTTP_DONE)
         ASSERT(body.len <= in.len);
     if (http_url_parse(arena_str(a, in), &url))
-        http_request_add(&url, "*/*", &body);
+        http_write_get_request(&url, "*/*", &body);
     bytes_drop(&body);
 }
 

@@ -78,7 +78,7 @@ static void resource_add(struct tool *t, struct acls *s, int8_t type, struct sli
     *vector_add(&t->arena, &s->resources) = (struct resource){.type = type, .name = name};
 }
 
-static void resources_read(struct tool *t, struct acls *s)
+static void read_resource_flags(struct tool *t, struct acls *s)
 {
     static const struct {
         const char *flag;
@@ -140,7 +140,7 @@ static int role_operations(const struct tool *t, int8_t type)
     return ops;
 }
 
-static bool operations_read(struct tool *t, const struct resource *r, int8_t *ops, int *n)
+static bool read_operation_flags(struct tool *t, const struct resource *r, int8_t *ops, int *n)
 {
     const struct flag_value *given = flag_list(&t->flags, "operation");
     int need = role_operations(t, r->type);
@@ -168,7 +168,7 @@ static bool operations_read(struct tool *t, const struct resource *r, int8_t *op
     return true;
 }
 
-static bool entries_read(struct tool *t, struct acls *s)
+static bool build_acls_from_flags(struct tool *t, struct acls *s)
 {
     int8_t ops[NUMBERS];
     int n = 0, kept = 0;
@@ -176,7 +176,7 @@ static bool entries_read(struct tool *t, struct acls *s)
     for (int i = 0; i < s->resources.n; i++) {
         struct resource *r = &s->resources.v[i];
 
-        if (!operations_read(t, r, ops, &n))
+        if (!read_operation_flags(t, r, ops, &n))
             return false;
         r->first = s->entries.n;
         entries_add(t, s, r, ops, n, "allow-principal", "allow-host", ACL_ALLOW);
@@ -200,7 +200,7 @@ static const struct layout entry_lines = {
             "permissionType={permissionType|UNKNOWN})\n"};
 
 /* heading: a template that is printed before the entry, or NULL. */
-static void entry_row(struct rows *r, const acl_entry *a, const char *heading)
+static void print_acl_row(struct rows *r, const acl_entry *a, const char *heading)
 {
     row_begin(r, NULL);
     row_str(r, "resourceType", acl_resource_name(a->resource_type));
@@ -237,7 +237,7 @@ static void acls_add(struct tool *t, const struct acls *s)
     for (int i = 0; !t->ended && i < out->results.n; i++)
         if (out->results.v[i].error_code)
             tool_fail(t, "the ACLs can't be added: %s",
-                      tool_error(t, out->results.v[i].error_code, out->results.v[i].error_message));
+                      tool_error_text(t, out->results.v[i].error_code, out->results.v[i].error_message));
     if (t->ended)
         return;
     rows_begin(&t->rows, NULL, &entry_lines);
@@ -245,7 +245,7 @@ static void acls_add(struct tool *t, const struct acls *s)
         const struct resource *r = &s->resources.v[i];
 
         for (int k = 0; k < r->n; k++)
-            entry_row(&t->rows, &s->entries.v[r->first + k], k ? NULL : "Adding " RESOURCE_TEXT " \n ");
+            print_acl_row(&t->rows, &s->entries.v[r->first + k], k ? NULL : "Adding " RESOURCE_TEXT " \n ");
         rows_printf(&t->rows, "\n");
     }
     rows_end(&t->rows);
@@ -253,7 +253,7 @@ static void acls_add(struct tool *t, const struct acls *s)
 
 /* ---- --remove ---- */
 
-static struct DeleteAclsRequest *remove_request(struct tool *t, const struct acls *s)
+static struct DeleteAclsRequest *build_delete_acls_request(struct tool *t, const struct acls *s)
 {
     struct DeleteAclsRequest *in = session_request(t, API_DeleteAcls);
     int n = 0;
@@ -285,13 +285,13 @@ static struct DeleteAclsRequest *remove_request(struct tool *t, const struct acl
 static void acls_remove(struct tool *t, const struct acls *s)
 {
     const struct DeleteAclsResponse *out =
-        session_send(t, client_any(), API_DeleteAcls, remove_request(t, s));
+        session_send(t, client_any(), API_DeleteAcls, build_delete_acls_request(t, s));
 
     for (int i = 0; !t->ended && i < out->filter_results.n; i++)
         if (out->filter_results.v[i].error_code)
-            tool_fail(
-                t, "the ACLs can't be removed: %s",
-                tool_error(t, out->filter_results.v[i].error_code, out->filter_results.v[i].error_message));
+            tool_fail(t, "the ACLs can't be removed: %s",
+                      tool_error_text(t, out->filter_results.v[i].error_code,
+                                      out->filter_results.v[i].error_message));
     if (t->ended)
         return;
     rows_begin(&t->rows, NULL, NULL); /* Kafka's tool prints nothing */
@@ -307,7 +307,7 @@ static void acls_remove(struct tool *t, const struct acls *s)
                                      .operation = a->operation,
                                      .permission_type = a->permission_type};
 
-            entry_row(&t->rows, &entry, NULL);
+            print_acl_row(&t->rows, &entry, NULL);
         }
     rows_end(&t->rows);
 }
@@ -315,7 +315,8 @@ static void acls_remove(struct tool *t, const struct acls *s)
 /* ---- --list ---- */
 
 /* Prints the ACLs of one principal, or of all if it is NULL. */
-static void described_rows(struct rows *r, const struct DescribeAclsResponse *out, const char *principal)
+static void print_described_acls(struct rows *r, const struct DescribeAclsResponse *out,
+                                 const char *principal)
 {
     for (int i = 0; i < out->resources.n; i++) {
         const struct DescribeAclsResponse_DescribeAclsResource *resource = &out->resources.v[i];
@@ -332,7 +333,7 @@ static void described_rows(struct rows *r, const struct DescribeAclsResponse *ou
                                      .permission_type = a->permission_type};
 
             if (!principal || slice_eq(a->principal, SLICE(principal)))
-                entry_row(r, &entry, printed++ ? NULL : "Current " RESOURCE_TEXT "\n");
+                print_acl_row(r, &entry, printed++ ? NULL : "Current " RESOURCE_TEXT "\n");
         }
         if (printed)
             rows_printf(r, "\n");
@@ -355,14 +356,15 @@ static void acls_list(struct tool *t, struct acls *s)
         in->principal_filter = in->host_filter = SLICE_NULL;
         in->operation = OP_ANY;
         in->permission_type = ACL_ANY_PERMISSION;
-        calls[i] = session_add(t, client_any(), API_DescribeAcls, in);
+        calls[i] = session_queue_call(t, client_any(), API_DescribeAcls, in);
     }
     session_wait(t);
     for (int i = 0; i < s->resources.n; i++) {
-        const struct DescribeAclsResponse *out = tool_response(t, calls[i]);
+        const struct DescribeAclsResponse *out = tool_response_or_fail(t, calls[i]);
 
         if (out && out->error_code)
-            tool_fail(t, "the ACLs can't be listed: %s", tool_error(t, out->error_code, out->error_message));
+            tool_fail(t, "the ACLs can't be listed: %s",
+                      tool_error_text(t, out->error_code, out->error_message));
         if (t->ended)
             return;
     }
@@ -371,14 +373,14 @@ static void acls_list(struct tool *t, struct acls *s)
         if (only->n)
             rows_printf(&t->rows, "ACLs for principal `%s`\n", only->list[p]);
         for (int i = 0; i < s->resources.n; i++)
-            described_rows(&t->rows, calls[i]->out, only->n ? only->list[p] : NULL);
+            print_described_acls(&t->rows, calls[i]->out, only->n ? only->list[p] : NULL);
     }
     rows_end(&t->rows);
 }
 
 /* ---- arguments ---- */
 
-static bool require(struct tool *t, bool ok, const char *sentence)
+static bool require_or_usage_error(struct tool *t, bool ok, const char *sentence)
 {
     if (!ok)
         tool_usage(t, "%s", sentence);
@@ -391,24 +393,29 @@ static bool arguments_check(struct tool *t)
     bool who = GIVEN("allow-principal") || GIVEN("deny-principal");
     bool roles = GIVEN("producer") || GIVEN("consumer");
 
-    return require(t, GIVEN("add") + GIVEN("remove") + GIVEN("list") == 1,
-                   "acls needs one of --add, --remove and --list") &&
-           require(t, !GIVEN("add") || who, "--add needs --allow-principal or --deny-principal") &&
-           require(t, !GIVEN("list") || (!who && !roles),
-                   "--list selects users by --principal, and takes no flags for adding ACLs") &&
-           require(t, GIVEN("list") || !GIVEN("principal"),
-                   "--principal is only for --list; use --allow-principal or --deny-principal") &&
-           require(t, !roles || (!GIVEN("operation") && !GIVEN("deny-principal") && !GIVEN("deny-host")),
-                   "--producer and --consumer can't be combined with --operation, --deny-principal and "
-                   "--deny-host") &&
-           require(t, !GIVEN("producer") || GIVEN("topic"), "--producer needs --topic") &&
-           require(t, !GIVEN("idempotent") || GIVEN("producer"), "--idempotent needs --producer") &&
-           require(t, !GIVEN("consumer") || (GIVEN("topic") && GIVEN("group")),
-                   "--consumer needs --topic and --group");
+    return require_or_usage_error(t, GIVEN("add") + GIVEN("remove") + GIVEN("list") == 1,
+                                  "acls needs one of --add, --remove and --list") &&
+           require_or_usage_error(t, !GIVEN("add") || who,
+                                  "--add needs --allow-principal or --deny-principal") &&
+           require_or_usage_error(
+               t, !GIVEN("list") || (!who && !roles),
+               "--list selects users by --principal, and takes no flags for adding ACLs") &&
+           require_or_usage_error(
+               t, GIVEN("list") || !GIVEN("principal"),
+               "--principal is only for --list; use --allow-principal or --deny-principal") &&
+           require_or_usage_error(
+               t, !roles || (!GIVEN("operation") && !GIVEN("deny-principal") && !GIVEN("deny-host")),
+               "--producer and --consumer can't be combined with --operation, --deny-principal and "
+               "--deny-host") &&
+           require_or_usage_error(t, !GIVEN("producer") || GIVEN("topic"), "--producer needs --topic") &&
+           require_or_usage_error(t, !GIVEN("idempotent") || GIVEN("producer"),
+                                  "--idempotent needs --producer") &&
+           require_or_usage_error(t, !GIVEN("consumer") || (GIVEN("topic") && GIVEN("group")),
+                                  "--consumer needs --topic and --group");
 #undef GIVEN
 }
 
-static bool principals_ok(struct tool *t, const char *flag)
+static bool check_principal_format(struct tool *t, const char *flag)
 {
     const struct flag_value *v = flag_list(&t->flags, flag);
 
@@ -426,8 +433,8 @@ void cmd_acls(struct tool *t)
     struct acls acls = {0}, *s = &acls;
     bool adds = flag_given(&t->flags, "add"), lists = flag_given(&t->flags, "list");
 
-    if (!arguments_check(t) || !principals_ok(t, "allow-principal") || !principals_ok(t, "deny-principal") ||
-        !principals_ok(t, "principal"))
+    if (!arguments_check(t) || !check_principal_format(t, "allow-principal") ||
+        !check_principal_format(t, "deny-principal") || !check_principal_format(t, "principal"))
         return;
     s->pattern = enum_by_name(acl_pattern_name, pattern);
     if (s->pattern == 0 || (adds && s->pattern < ACL_LITERAL)) {
@@ -435,12 +442,12 @@ void cmd_acls(struct tool *t)
                    adds ? "" : ", any or match", pattern);
         return;
     }
-    resources_read(t, s);
+    read_resource_flags(t, s);
     if (!lists && s->resources.n == 0) {
         tool_usage(t, "acls needs a resource: --topic, --group, --transactional-id or --cluster");
         return;
     }
-    if ((!lists && !entries_read(t, s)) || !session_begin(t))
+    if ((!lists && !build_acls_from_flags(t, s)) || !session_begin(t))
         return;
     if (lists)
         acls_list(t, s);

@@ -53,16 +53,16 @@ static bool brokers_find(struct tool *t, const int32_t *ids, int n_ids, broker_l
 }
 
 /* Sends the same request to each broker, and waits for all responses. */
-static void brokers_call(struct tool *t, const broker_list *brokers, int16_t api_key, const void *in)
+static void send_to_each_broker(struct tool *t, const broker_list *brokers, int16_t api_key, const void *in)
 {
     for (int i = 0; i < brokers->n; i++)
-        brokers->v[i].call = session_add(t, client_node(brokers->v[i].node->node_id), api_key, in);
+        brokers->v[i].call = session_queue_call(t, client_node(brokers->v[i].node->node_id), api_key, in);
     session_wait(t);
 }
 
 /* ---- log-dirs ---- */
 
-static bool topic_wanted(const struct properties *topics, struct slice name)
+static bool is_topic_wanted(const struct properties *topics, struct slice name)
 {
     for (int i = 0; i < topics->n; i++)
         if (slice_eq(name, SLICE(topics->v[i].name)))
@@ -71,15 +71,15 @@ static bool topic_wanted(const struct properties *topics, struct slice name)
 }
 
 /* Adds a row for each replica in the directory, and returns their number. */
-static int replica_rows(struct tool *t, struct rows *r, int32_t broker, const described_dir *dir,
-                        const struct properties *topics)
+static int add_replica_rows(struct tool *t, struct rows *r, int32_t broker, const described_dir *dir,
+                            const struct properties *topics)
 {
     int n = 0;
 
     for (int i = 0; i < dir->topics.n; i++) {
         const struct DescribeLogDirsResponse_DescribeLogDirsTopic *topic = &dir->topics.v[i];
 
-        for (int k = 0; k < topic->partitions.n && topic_wanted(topics, topic->name); k++, n++) {
+        for (int k = 0; k < topic->partitions.n && is_topic_wanted(topics, topic->name); k++, n++) {
             const struct DescribeLogDirsResponse_DescribeLogDirsPartition *p = &topic->partitions.v[k];
 
             row_begin(r, NULL);
@@ -100,17 +100,17 @@ static int replica_rows(struct tool *t, struct rows *r, int32_t broker, const de
 }
 
 /* The response of a broker. NULL after tool_fail(). */
-static const struct DescribeLogDirsResponse *dirs_of(struct tool *t, const struct broker *b)
+static const struct DescribeLogDirsResponse *log_dirs_response(struct tool *t, const struct broker *b)
 {
-    const struct DescribeLogDirsResponse *out = tool_response(t, b->call);
+    const struct DescribeLogDirsResponse *out = tool_response_or_fail(t, b->call);
 
     if (out && out->error_code)
-        tool_fail(t, "broker %d: %s", b->node->node_id, tool_error(t, out->error_code, SLICE_NULL));
+        tool_fail(t, "broker %d: %s", b->node->node_id, tool_error_text(t, out->error_code, SLICE_NULL));
     return out;
 }
 
 /* At a terminal: one table of all replicas. A directory without replicas has a row of its own. */
-static void dirs_table(struct tool *t, const broker_list *brokers, const struct properties *topics)
+static void print_dirs_table(struct tool *t, const broker_list *brokers, const struct properties *topics)
 {
     static const struct column columns[] = {
         COLUMN("BROKER", "{broker}"),   COLUMN("PARTITION", "{partition|-}"), COLUMN("SIZE", "{size|-}"),
@@ -121,12 +121,12 @@ static void dirs_table(struct tool *t, const broker_list *brokers, const struct 
 
     rows_begin(r, NULL, &layout);
     for (const struct broker *b = brokers->v; b < brokers->v + brokers->n; b++) {
-        const struct DescribeLogDirsResponse *out = dirs_of(t, b);
+        const struct DescribeLogDirsResponse *out = log_dirs_response(t, b);
 
         for (int k = 0; out && k < out->results.n; k++) {
             const described_dir *dir = &out->results.v[k];
 
-            if (replica_rows(t, r, b->node->node_id, dir, topics))
+            if (add_replica_rows(t, r, b->node->node_id, dir, topics))
                 continue;
             row_begin(r, NULL);
             row_int(r, "broker", b->node->node_id);
@@ -135,7 +135,7 @@ static void dirs_table(struct tool *t, const broker_list *brokers, const struct 
             row_str(r, "offsetLag", NULL);
             row_label(r, "directory", "%.*s%s%s", (int)dir->log_dir.len, dir->log_dir.p,
                       dir->error_code ? ": " : "",
-                      dir->error_code ? tool_error(t, dir->error_code, SLICE_NULL) : "");
+                      dir->error_code ? tool_error_text(t, dir->error_code, SLICE_NULL) : "");
             row_end(r);
         }
     }
@@ -151,7 +151,7 @@ static void dirs_print_json(struct tool *t, const broker_list *brokers, const st
     row_begin(r, NULL);
     rows_begin(r, "brokers", NULL);
     for (const struct broker *b = brokers->v; b < brokers->v + brokers->n; b++) {
-        const struct DescribeLogDirsResponse *out = dirs_of(t, b);
+        const struct DescribeLogDirsResponse *out = log_dirs_response(t, b);
 
         row_begin(r, NULL);
         row_int(r, "broker", b->node->node_id);
@@ -161,9 +161,9 @@ static void dirs_print_json(struct tool *t, const broker_list *brokers, const st
 
             row_begin(r, NULL);
             rows_begin(r, "partitions", NULL);
-            replica_rows(t, r, b->node->node_id, dir, topics);
+            add_replica_rows(t, r, b->node->node_id, dir, topics);
             rows_end(r);
-            row_str(r, "error", dir->error_code ? tool_error(t, dir->error_code, SLICE_NULL) : NULL);
+            row_str(r, "error", dir->error_code ? tool_error_text(t, dir->error_code, SLICE_NULL) : NULL);
             row_text(r, "logDir", dir->log_dir);
             row_end(r);
         }
@@ -183,16 +183,16 @@ void cmd_log_dirs(struct tool *t)
     broker_list brokers = {0};
     int32_t *ids = NULL, n_ids = 0;
 
-    properties_names(&t->arena, flag_text(&t->flags, "topic-list"), &topics);
+    properties_parse_names(&t->arena, flag_text(&t->flags, "topic-list"), &topics);
     if (*list && !ids_parse(&t->arena, list, ',', &ids, &n_ids))
         tool_usage(t, "--broker-list takes numbers separated by commas, not \"%s\"", list);
     if (t->ended || !brokers_find(t, ids, n_ids, &brokers))
         return;
     struct DescribeLogDirsRequest *in = session_request(t, API_DescribeLogDirs);
     in->topics.n = -1;
-    brokers_call(t, &brokers, API_DescribeLogDirs, in);
+    send_to_each_broker(t, &brokers, API_DescribeLogDirs, in);
     if (screen_is_terminal(t)) {
-        dirs_table(t, &brokers, &topics);
+        print_dirs_table(t, &brokers, &topics);
         return;
     }
     rows_printf(&t->rows, "Querying brokers for log directories information\n"
@@ -205,8 +205,8 @@ void cmd_log_dirs(struct tool *t)
 
 /* ---- api-versions ---- */
 
-static const struct ApiVersionsResponse_ApiVersion *version_of(const struct ApiVersionsResponse *out,
-                                                               int16_t key)
+static const struct ApiVersionsResponse_ApiVersion *find_api_versions(const struct ApiVersionsResponse *out,
+                                                                      int16_t key)
 {
     for (int i = 0; i < out->api_keys.n; i++)
         if (out->api_keys.v[i].api_key == key)
@@ -241,7 +241,8 @@ static void versions_print(struct rows *r, const struct proto_api *api,
 }
 
 /* Prints a broker's API versions. The text output also lists Kafka's APIs that the broker doesn't support. */
-static void broker_row(struct rows *r, const struct broker *b, const struct ApiVersionsResponse *out)
+static void print_broker_api_versions(struct rows *r, const struct broker *b,
+                                      const struct ApiVersionsResponse *out)
 {
     const char *comma = "";
 
@@ -255,7 +256,7 @@ static void broker_row(struct rows *r, const struct broker *b, const struct ApiV
     rows_begin(r, "apis", NULL);
     for (int key = 0; key <= INT16_MAX; key++) {
         const struct proto_api *api = proto_api((int16_t)key);
-        const struct ApiVersionsResponse_ApiVersion *v = version_of(out, (int16_t)key);
+        const struct ApiVersionsResponse_ApiVersion *v = find_api_versions(out, (int16_t)key);
 
         if (!v && (!api || !(api->listeners & PROTO_ON_BROKER) || key >= OWN_API_KEYS))
             continue;
@@ -285,13 +286,13 @@ void cmd_api_versions(struct tool *t)
     struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
     in->client_software_name = SLICE("weir-tools");
     in->client_software_version = SLICE(WEIR_VERSION_TEXT);
-    brokers_call(t, &brokers, API_ApiVersions, in);
+    send_to_each_broker(t, &brokers, API_ApiVersions, in);
     rows_begin(&t->rows, NULL, NULL);
     for (int i = 0; i < brokers.n; i++) {
-        const struct ApiVersionsResponse *out = tool_response(t, brokers.v[i].call);
+        const struct ApiVersionsResponse *out = tool_response_or_fail(t, brokers.v[i].call);
 
         if (out)
-            broker_row(&t->rows, &brokers.v[i], out);
+            print_broker_api_versions(&t->rows, &brokers.v[i], out);
     }
     rows_end(&t->rows);
 }

@@ -27,13 +27,13 @@ static const struct DescribeClusterResponse *cluster_describe(struct tool *t)
     const struct DescribeClusterResponse *out = session_send(t, client_any(), API_DescribeCluster, in);
     if (out && out->error_code) {
         tool_fail(t, "the cluster can't be described: %s",
-                  tool_error(t, out->error_code, out->error_message));
+                  tool_error_text(t, out->error_code, out->error_message));
         return NULL;
     }
     return out;
 }
 
-static void cluster_id(struct tool *t)
+static void print_cluster_id(struct tool *t)
 {
     const struct DescribeClusterResponse *out = cluster_describe(t);
 
@@ -83,7 +83,7 @@ static void list_endpoints(struct tool *t)
     rows_end(r);
 }
 
-static void unregister(struct tool *t)
+static void unregister_broker(struct tool *t)
 {
     struct UnregisterBrokerRequest *in = session_request(t, API_UnregisterBroker);
     int id = (int)flag_number(&t->flags, "id");
@@ -103,7 +103,7 @@ static void unregister(struct tool *t)
             t,
             "broker %d stays registered: %s; `weir cluster list-endpoints --include-fenced-brokers` shows "
             "the brokers",
-            id, tool_error(t, out->error_code, out->error_message));
+            id, tool_error_text(t, out->error_code, out->error_message));
         return;
     }
     row_begin(&t->rows, NULL);
@@ -117,14 +117,15 @@ void cmd_cluster(struct tool *t)
     static const struct {
         const char *name;
         void (*run)(struct tool *t);
-    } actions[] = {
-        {"cluster-id", cluster_id}, {"list-endpoints", list_endpoints}, {"unregister", unregister}};
+    } actions[] = {{"cluster-id", print_cluster_id},
+                   {"list-endpoints", list_endpoints},
+                   {"unregister", unregister_broker}};
 
-    flag_renamed(&t->flags, "config", "command-config");
+    flag_apply_alias(&t->flags, "config", "command-config");
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
         if (strcmp(actions[i].name, tool_first_argument(t)) != 0)
             continue;
-        if (actions[i].run == unregister && !flag_given(&t->flags, "id"))
+        if (actions[i].run == unregister_broker && !flag_given(&t->flags, "id"))
             tool_usage(t, "unregister needs the broker's id: --id ID");
         else if (session_begin(t))
             actions[i].run(t);

@@ -82,7 +82,7 @@ static const char *source_name(int8_t source)
 }
 
 /* Only the broker itself knows its settings and the levels of its loggers. */
-static struct client_route route_of(const struct configs *s, struct slice name)
+static struct client_route route_for_entity(const struct configs *s, struct slice name)
 {
     if (name.len && (s->type->resource == CONFIG_BROKER || s->type->resource == CONFIG_BROKER_LOGGER))
         return client_node(atoi((const char *)name.p));
@@ -96,7 +96,7 @@ static void entity_add(struct tool *t, struct configs *s, struct slice name)
     vector_add(&t->arena, &s->entities)->name = name;
 }
 
-static void entities_from_resources(struct tool *t, struct configs *s)
+static void add_entities_from_config_resources(struct tool *t, struct configs *s)
 {
     struct ListConfigResourcesRequest *in = session_request(t, API_ListConfigResources);
     int8_t type = s->type->resource;
@@ -107,12 +107,12 @@ static void entities_from_resources(struct tool *t, struct configs *s)
         session_send(t, client_any(), API_ListConfigResources, in);
     if (out && out->error_code)
         tool_fail(t, "the %s can't be listed: %s", s->type->plural,
-                  tool_error(t, out->error_code, SLICE_NULL));
+                  tool_error_text(t, out->error_code, SLICE_NULL));
     for (int i = 0; out && i < out->config_resources.n; i++)
         entity_add(t, s, out->config_resources.v[i].resource_name);
 }
 
-static void entities_from_metadata(struct tool *t, struct configs *s)
+static void add_entities_from_metadata(struct tool *t, struct configs *s)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);
     bool topics = s->type->resource == CONFIG_TOPIC;
@@ -136,9 +136,9 @@ static bool entities_describe(struct tool *t, struct configs *s)
     if (s->name)
         entity_add(t, s, SLICE(s->name));
     else if (s->type->resource == CONFIG_CLIENT_METRICS || s->type->resource == CONFIG_GROUP)
-        entities_from_resources(t, s);
+        add_entities_from_config_resources(t, s);
     else
-        entities_from_metadata(t, s);
+        add_entities_from_metadata(t, s);
     if (t->ended)
         return false;
     for (int i = 0; i < s->entities.n; i++) {
@@ -151,13 +151,13 @@ static bool entities_describe(struct tool *t, struct configs *s)
         in->resources.v[0].configuration_keys.n = -1;
         in->include_synonyms = true;
         in->include_documentation = s->type->resource == CONFIG_BROKER;
-        e->call = session_add(t, route_of(s, e->name), API_DescribeConfigs, in);
+        e->call = session_queue_call(t, route_for_entity(s, e->name), API_DescribeConfigs, in);
     }
     session_wait(t);
     return true;
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_setting_names(const void *a, const void *b)
 {
     const config_entry *x = a, *y = b;
 
@@ -165,7 +165,8 @@ static int by_name(const void *a, const void *b)
 }
 
 /* An entity's settings, sorted by name. NULL after tool_fail(), and if Kafka's script reports that the entity doesn't exist. */
-static const entity_configs *configs_of(struct tool *t, const struct configs *s, const struct entity *e)
+static const entity_configs *described_settings(struct tool *t, const struct configs *s,
+                                                const struct entity *e)
 {
     const struct DescribeConfigsResponse *out = e->call->err ? NULL : e->call->out;
     int16_t code = !out ? err_wire(e->call->err) : out->results.n == 1 ? out->results.v[0].error_code : 0;
@@ -176,20 +177,21 @@ static const entity_configs *configs_of(struct tool *t, const struct configs *s,
                     s->type->singular, (int)e->name.len, e->name.p);
         return NULL;
     }
-    if (!tool_response(t, e->call) || !tool_response_check(t, e->call, out->results.n == 1))
+    if (!tool_response_or_fail(t, e->call) || !tool_response_check(t, e->call, out->results.n == 1))
         return NULL;
     const entity_configs *result = &out->results.v[0];
     if (code) {
-        tool_fail(t, "%.*s: %s", (int)e->name.len, e->name.p, tool_error(t, code, result->error_message));
+        tool_fail(t, "%.*s: %s", (int)e->name.len, e->name.p,
+                  tool_error_text(t, code, result->error_message));
         return NULL;
     }
     if (result->configs.n > 0)
-        qsort(result->configs.v, (size_t)result->configs.n, sizeof(config_entry), by_name);
+        qsort(result->configs.v, (size_t)result->configs.n, sizeof(config_entry), compare_setting_names);
     return result;
 }
 
 /* True if the value is set on the entity itself, and not inherited. */
-static bool is_own(const struct configs *s, const struct entity *e, int8_t source)
+static bool is_set_on_entity(const struct configs *s, const struct entity *e, int8_t source)
 {
     int8_t own =
         s->type->resource == CONFIG_BROKER && e->name.len == 0 ? FROM_DEFAULT_BROKER : s->type->own_source;
@@ -197,7 +199,7 @@ static bool is_own(const struct configs *s, const struct entity *e, int8_t sourc
     return own == 0 || source == own;
 }
 
-static const char *or_null(struct tool *t, struct slice value)
+static const char *value_or_null_text(struct tool *t, struct slice value)
 {
     return value.p ? arena_str(&t->arena, value) : "null";
 }
@@ -208,7 +210,7 @@ static bool waits_for_restart(const config_entry *c)
            memmem(c->documentation.p, c->documentation.len, CONFIG_WAITS, strlen(CONFIG_WAITS)) != NULL;
 }
 
-static void setting_row(struct tool *t, const config_entry *c)
+static void print_setting_row(struct tool *t, const config_entry *c)
 {
     struct rows *r = &t->rows;
     const char *synonyms = "";
@@ -232,11 +234,11 @@ static void setting_row(struct tool *t, const config_entry *c)
         row_end(r);
         synonyms =
             arena_printf(&t->arena, "%s%s%s:%.*s=%s", synonyms, i ? ", " : "", source_name(synonym->source),
-                         (int)synonym->name.len, synonym->name.p, or_null(t, synonym->value));
+                         (int)synonym->name.len, synonym->name.p, value_or_null_text(t, synonym->value));
     }
     rows_end(r);
     row_label(r, "synonyms", "{%s}", synonyms);
-    row_label(r, "visible", "%s", c->is_sensitive ? "(secret)" : or_null(t, c->value));
+    row_label(r, "visible", "%s", c->is_sensitive ? "(secret)" : value_or_null_text(t, c->value));
     row_label(r, "note", "%s", waits_for_restart(c) ? " (takes effect at the next start)" : "");
     row_end(r);
 }
@@ -261,7 +263,7 @@ static void configs_describe(struct tool *t, struct configs *s)
     rows_begin(r, NULL, NULL);
     for (int i = 0; i < s->entities.n; i++) {
         const struct entity *e = &s->entities.v[i];
-        const entity_configs *result = configs_of(t, s, e);
+        const entity_configs *result = described_settings(t, s, e);
 
         if (!result)
             break;
@@ -275,8 +277,8 @@ static void configs_describe(struct tool *t, struct configs *s)
             row_print(r, "Default configs for {entityType} in the cluster are:\n");
         rows_begin(r, "configs", &layout);
         for (int k = 0; k < result->configs.n; k++)
-            if (all || is_own(s, e, result->configs.v[k].config_source))
-                setting_row(t, &result->configs.v[k]);
+            if (all || is_set_on_entity(s, e, result->configs.v[k].config_source))
+                print_setting_row(t, &result->configs.v[k]);
         rows_end(r);
         row_end(r);
     }
@@ -291,13 +293,13 @@ static bool removals_check(struct tool *t, struct configs *s)
     if (!entities_describe(t, s))
         return false;
     const struct entity *e = &s->entities.v[0];
-    const entity_configs *result = configs_of(t, s, e);
+    const entity_configs *result = described_settings(t, s, e);
     for (int i = 0; result && i < s->remove.n && !t->ended; i++) {
         bool found = false;
 
         for (int k = 0; k < result->configs.n; k++)
             found = found || (slice_eq(result->configs.v[k].name, SLICE(s->remove.v[i].name)) &&
-                              is_own(s, e, result->configs.v[k].config_source));
+                              is_set_on_entity(s, e, result->configs.v[k].config_source));
         if (!found)
             tool_fail(t, "%s isn't set here, so it can't be deleted", s->remove.v[i].name);
     }
@@ -349,10 +351,10 @@ static void configs_alter(struct tool *t, struct configs *s)
         resource->configs.v[s->add.n + i].value = SLICE_NULL;
     }
     const struct IncrementalAlterConfigsResponse *out =
-        session_send(t, route_of(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
+        session_send(t, route_for_entity(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
     if (out && out->responses.n && out->responses.v[0].error_code)
         tool_fail(t, "nothing was changed: %s",
-                  tool_error(t, out->responses.v[0].error_code, out->responses.v[0].error_message));
+                  tool_error_text(t, out->responses.v[0].error_code, out->responses.v[0].error_message));
     else if (out)
         configs_print_altered(t, s->type->plural, s->type->singular, s->name, s->add.n + s->remove.n);
 }
@@ -400,7 +402,7 @@ static void entity_check(struct tool *t, const struct configs *s)
         tool_usage(t, "--entity-type %s also needs --entity-name NAME", s->type->plural);
 }
 
-void configs_changes(struct tool *t, struct properties *added, struct properties *removed)
+void configs_parse_changes(struct tool *t, struct properties *added, struct properties *removed)
 {
     const char *add = flag_text(&t->flags, "add-config"), *file = flag_text(&t->flags, "add-config-file");
     const char *remove = flag_text(&t->flags, "delete-config");
@@ -409,12 +411,12 @@ void configs_changes(struct tool *t, struct properties *added, struct properties
     bytes_init(&why, t->heap);
     if (add && file)
         tool_usage(t, "--add-config can't be combined with --add-config-file");
-    else if (add && !properties_inline(&t->arena, add, added, &why))
+    else if (add && !properties_parse_inline(&t->arena, add, added, &why))
         tool_usage(t, "%.*s", (int)why.len, (char *)why.p);
     else if (file)
-        (void)tool_properties(t, file, added);
+        (void)tool_read_properties(t, file, added);
     if (remove)
-        properties_names(&t->arena, remove, removed);
+        properties_parse_names(&t->arena, remove, removed);
     if (added->n + removed->n == 0 && !t->ended)
         tool_usage(t, "--alter takes --add-config, --add-config-file or --delete-config");
     bytes_drop(&why);
@@ -427,13 +429,13 @@ void cmd_configs(struct tool *t)
 
     if (altering == flag_given(&t->flags, "describe"))
         tool_usage(t, "configs takes one of --describe and --alter");
-    if (t->ended || configs_of_clients(t))
+    if (t->ended || configs_handle_client_entities(t))
         return;
     entity_parse(t, s);
     if (!t->ended)
         entity_check(t, s);
     if (!t->ended && altering)
-        configs_changes(t, &s->add, &s->remove);
+        configs_parse_changes(t, &s->add, &s->remove);
     if (t->ended || !session_begin(t))
         return;
     if (altering)

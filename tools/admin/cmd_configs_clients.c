@@ -34,7 +34,7 @@ typedef struct DescribeClientQuotasResponse_EntryData quotas_entry;
 
 /* ---- selecting the entity ---- */
 
-static const struct part_type *type_find(const char *plural)
+static const struct part_type *find_entity_type(const char *plural)
 {
     for (int i = 0; i < N_TYPES; i++)
         if (strcmp(plural, types[i].plural) == 0)
@@ -43,7 +43,7 @@ static const struct part_type *type_find(const char *plural)
 }
 
 /* Reads --entity-name and --entity-default in the order in which they were given. */
-static int entity_names(struct tool *t, const char **names)
+static int read_entity_names(struct tool *t, const char **names)
 {
     const struct flag_value *given = flag_list(&t->flags, "entity-name");
     int n = 0, at = 0;
@@ -57,14 +57,14 @@ static int entity_names(struct tool *t, const char **names)
     return n;
 }
 
-static bool parts_read(struct tool *t, struct client_configs *s)
+static bool read_entity_flags(struct tool *t, struct client_configs *s)
 {
     const struct flag_value *wanted = flag_list(&t->flags, "entity-type");
     const char *names[PARTS_MAX];
-    int n_names = entity_names(t, names);
+    int n_names = read_entity_names(t, names);
 
     for (int i = 0; i < wanted->n && s->n < PARTS_MAX; i++) {
-        const struct part_type *type = type_find(wanted->list[i]);
+        const struct part_type *type = find_entity_type(wanted->list[i]);
 
         if (type)
             s->parts[s->n++] = (struct entity_part){.type = type, .name = i < n_names ? names[i] : NULL};
@@ -104,14 +104,14 @@ static const struct DescribeClientQuotasResponse *quotas_read(struct tool *t, co
     const struct DescribeClientQuotasResponse *out =
         session_send(t, client_any(), API_DescribeClientQuotas, in);
     if (out && out->error_code) {
-        tool_fail(t, "the quotas can't be read: %s", tool_error(t, out->error_code, out->error_message));
+        tool_fail(t, "the quotas can't be read: %s", tool_error_text(t, out->error_code, out->error_message));
         return NULL;
     }
     return out;
 }
 
 /* Prints a number as Java prints a double: 1024.0, 1.048576E7. */
-static const char *java_double(struct arena *a, double v)
+static const char *format_like_java_double(struct arena *a, double v)
 {
     bool scientific = v != 0 && (v < 1e-3 || v >= 1e7);
     char *text = NULL, *e;
@@ -153,7 +153,7 @@ static const char *entity_text(struct tool *t, const quotas_entry *e)
     return text;
 }
 
-static void entry_row(struct tool *t, const quotas_entry *e)
+static void print_quota_row(struct tool *t, const quotas_entry *e)
 {
     struct rows *r = &t->rows;
 
@@ -172,7 +172,7 @@ static void entry_row(struct tool *t, const quotas_entry *e)
         row_begin(r, NULL);
         row_text(r, "name", e->values.v[i].key);
         row_number(r, "value", e->values.v[i].value, 3);
-        row_label(r, "value", "%s", java_double(&t->arena, e->values.v[i].value));
+        row_label(r, "value", "%s", format_like_java_double(&t->arena, e->values.v[i].value));
         row_print(r, i ? ", {name}={value}" : "{name}={value}");
         row_end(r);
     }
@@ -190,7 +190,7 @@ static void clients_describe(struct tool *t, const struct client_configs *s)
         return;
     rows_begin(&t->rows, NULL, NULL);
     for (int i = 0; i < out->entries.n; i++)
-        entry_row(t, &out->entries.v[i]);
+        print_quota_row(t, &out->entries.v[i]);
     rows_end(&t->rows);
     /* SCRAM credentials appear only in text output, so --json needs no permission to read them. */
     if (rows_are_text(&t->rows) && s->n == 1 && part->type->type == QUOTA_USER &&
@@ -200,7 +200,7 @@ static void clients_describe(struct tool *t, const struct client_configs *s)
 
 /* ---- --alter ---- */
 
-static bool is_set(const struct DescribeClientQuotasResponse *now, const char *name)
+static bool is_quota_set(const struct DescribeClientQuotasResponse *now, const char *name)
 {
     for (int i = 0; i < now->entries.n; i++)
         for (int k = 0; k < now->entries.v[i].values.n; k++)
@@ -239,7 +239,7 @@ static void quotas_alter(struct tool *t, const struct client_configs *s)
     for (int i = 0; i < s->remove.n; i++) {
         e->ops.v[s->add.n + i].key = SLICE(s->remove.v[i].name);
         e->ops.v[s->add.n + i].remove = true;
-        if (!is_set(now, s->remove.v[i].name)) {
+        if (!is_quota_set(now, s->remove.v[i].name)) {
             tool_fail(t, "%s isn't set here, so it can't be deleted", s->remove.v[i].name);
             return;
         }
@@ -247,7 +247,7 @@ static void quotas_alter(struct tool *t, const struct client_configs *s)
     const struct AlterClientQuotasResponse *out = session_send(t, client_any(), API_AlterClientQuotas, in);
     if (out && out->entries.n && out->entries.v[0].error_code)
         tool_fail(t, "nothing was changed: %s",
-                  tool_error(t, out->entries.v[0].error_code, out->entries.v[0].error_message));
+                  tool_error_text(t, out->entries.v[0].error_code, out->entries.v[0].error_message));
     else if (out)
         configs_print_altered(t, s->parts[0].type->plural, s->parts[0].type->singular, s->parts[0].name,
                               s->add.n + s->remove.n);
@@ -260,11 +260,11 @@ static bool changes_passwords(const struct client_configs *s)
     return strncmp(name, "SCRAM-", 6) == 0;
 }
 
-bool configs_of_clients(struct tool *t)
+bool configs_handle_client_entities(struct tool *t)
 {
     struct client_configs configs = {0}, *s = &configs;
 
-    if (!parts_read(t, s))
+    if (!read_entity_flags(t, s))
         return t->ended;
     if (!flag_given(&t->flags, "alter")) {
         clients_describe(t, s);
@@ -275,7 +275,7 @@ bool configs_of_clients(struct tool *t)
             tool_usage(t, "--entity-type %s also needs --entity-name NAME or --entity-default",
                        s->parts[i].type->plural);
     if (!t->ended)
-        configs_changes(t, &s->add, &s->remove);
+        configs_parse_changes(t, &s->add, &s->remove);
     if (t->ended)
         return true;
     if (s->n != 1 || s->parts[0].type->type != QUOTA_USER || !changes_passwords(s))

@@ -45,7 +45,7 @@ static const char *level_text(struct tool *t, struct slice feature, int level)
     return features_version_name(level);
 }
 
-static int supported_order(const void *a, const void *b)
+static int compare_feature_names(const void *a, const void *b)
 {
     const struct ApiVersionsResponse_SupportedFeatureKey *x = a, *y = b;
 
@@ -94,7 +94,7 @@ static void features_print(struct tool *t, const struct ApiVersionsResponse *out
     rows_end(r);
 }
 
-static void describe(struct tool *t)
+static void describe_features(struct tool *t)
 {
     if (!session_begin(t))
         return;
@@ -106,7 +106,7 @@ static void describe(struct tool *t)
         return;
     if (out->supported_features.n > 0)
         qsort(out->supported_features.v, (size_t)out->supported_features.n,
-              sizeof(*out->supported_features.v), supported_order);
+              sizeof(*out->supported_features.v), compare_feature_names);
     features_print(t, out);
 }
 
@@ -121,9 +121,9 @@ static void update_add(struct tool *t, struct updates *u, const char *name, int 
 }
 
 /* Sets all features to the levels that a new cluster of that release has. */
-static void release_add(struct tool *t, struct updates *u, const char *release)
+static void add_release_updates(struct tool *t, struct updates *u, const char *release)
 {
-    int version = features_find(release);
+    int version = features_find_metadata_version(release);
 
     if (version < 0) {
         tool_usage(t, "there is no release version \"%s\"; the versions are %s to %s", release,
@@ -132,11 +132,11 @@ static void release_add(struct tool *t, struct updates *u, const char *release)
     }
     update_add(t, u, FEATURE_METADATA, version);
     for (int i = 0; i < FEATURES_N; i++)
-        if (u->type != UPGRADE || features_level(i, version) > 0)
-            update_add(t, u, features_names[i], features_level(i, version));
+        if (u->type != UPGRADE || features_default_level(i, version) > 0)
+            update_add(t, u, features_names[i], features_default_level(i, version));
 }
 
-static void feature_add(struct tool *t, struct updates *u, const char *text)
+static void add_update_from_flag(struct tool *t, struct updates *u, const char *text)
 {
     struct property p;
     char *end;
@@ -165,9 +165,9 @@ static bool updates_parse(struct tool *t, struct updates *u)
         return false;
     }
     if (release)
-        release_add(t, u, release);
+        add_release_updates(t, u, release);
     if (metadata) {
-        int version = features_find(metadata);
+        int version = features_find_metadata_version(metadata);
 
         rows_printf(&t->rows, " `metadata` flag is deprecated and may be removed in a future release.\n");
         if (version < 0)
@@ -176,14 +176,14 @@ static bool updates_parse(struct tool *t, struct updates *u)
         update_add(t, u, FEATURE_METADATA, version);
     }
     for (int i = 0; i < list->n && !t->ended; i++)
-        feature_add(t, u, list->list[i]);
+        add_update_from_flag(t, u, list->list[i]);
     if (!t->ended && u->n == 0)
         tool_usage(t, "%s needs --feature NAME%s or --release-version VERSION", u->verb,
                    strcmp(u->verb, "disable") ? "=LEVEL" : "");
     return !t->ended;
 }
 
-static int update_order(const void *a, const void *b)
+static int compare_update_names(const void *a, const void *b)
 {
     const struct update *x = a, *y = b;
 
@@ -191,7 +191,8 @@ static int update_order(const void *a, const void *b)
 }
 
 /* From version 2 on, the response has one result for all features; before, one for each feature. */
-static int16_t result_of(const struct UpdateFeaturesResponse *out, const char *name, struct slice *message)
+static int16_t feature_error_code(const struct UpdateFeaturesResponse *out, const char *name,
+                                  struct slice *message)
 {
     *message = out->error_message;
     for (int i = 0; !out->error_code && i < out->results.n; i++)
@@ -211,7 +212,7 @@ static void results_print(struct tool *t, const struct updates *u, const struct 
     rows_begin(r, NULL, NULL);
     for (int i = 0; i < u->n; i++) {
         struct slice message;
-        int16_t code = result_of(out, u->v[i].name, &message);
+        int16_t code = feature_error_code(out, u->v[i].name, &message);
         const char *to = disable ? "" : arena_printf(&t->arena, " to %d", u->v[i].level);
         const char *why = !code         ? NULL
                           : message.len ? arena_str(&t->arena, message)
@@ -233,7 +234,7 @@ static void results_print(struct tool *t, const struct updates *u, const struct 
         tool_fail(t, "%d out of %d operation(s) failed.", failed, u->n);
 }
 
-static void change(struct tool *t, const char *verb)
+static void update_features(struct tool *t, const char *verb)
 {
     bool unsafe = flag_given(&t->flags, "unsafe");
     struct updates u = {.verb = verb,
@@ -243,7 +244,7 @@ static void change(struct tool *t, const char *verb)
 
     if (!updates_parse(t, &u) || !session_begin(t))
         return;
-    qsort(u.v, (size_t)u.n, sizeof(*u.v), update_order);
+    qsort(u.v, (size_t)u.n, sizeof(*u.v), compare_update_names);
     struct UpdateFeaturesRequest *in = session_request(t, API_UpdateFeatures);
     in->timeout_ms = TIMEOUT_MS;
     in->validate_only = flag_given(&t->flags, "dry-run");
@@ -263,13 +264,13 @@ void cmd_features(struct tool *t)
     const char *word = tool_first_argument(t);
 
     if (strcmp(word, "describe") == 0)
-        describe(t);
+        describe_features(t);
     else if (strcmp(word, "upgrade") == 0 || strcmp(word, "downgrade") == 0 || strcmp(word, "disable") == 0)
-        change(t, word);
+        update_features(t, word);
     else if (strcmp(word, "version-mapping") == 0)
-        storage_version_mapping(t);
+        storage_print_version_mapping(t);
     else if (strcmp(word, "feature-dependencies") == 0)
-        storage_feature_dependencies(t);
+        storage_print_feature_dependencies(t);
     else
         tool_usage(t, "features takes one of describe, upgrade, downgrade, disable, version-mapping, "
                       "feature-dependencies");

@@ -31,7 +31,7 @@ struct election {
 };
 
 /* The request has one row for each topic. */
-static struct ElectLeadersRequest *election_request(struct tool *t, const struct election *s)
+static struct ElectLeadersRequest *build_election_request(struct tool *t, const struct election *s)
 {
     struct ElectLeadersRequest *in = session_request(t, API_ElectLeaders);
 
@@ -65,8 +65,8 @@ struct outcomes {
     int failures;
 };
 
-static void outcome_add(struct tool *t, const struct election *s, struct outcomes *o, struct slice topic,
-                        const struct ElectLeadersResponse_PartitionResult *p)
+static void record_election_result(struct tool *t, const struct election *s, struct outcomes *o,
+                                   struct slice topic, const struct ElectLeadersResponse_PartitionResult *p)
 {
     const char *name = arena_printf(&t->arena, "%.*s-%d", (int)topic.len, topic.p, p->partition_id),
                *why = NULL;
@@ -74,7 +74,7 @@ static void outcome_add(struct tool *t, const struct election *s, struct outcome
     struct rows *r = &t->rows;
 
     if (p->error_code && p->error_code != err_wire(E_ELECTION_NOT_NEEDED)) {
-        why = tool_error(t, p->error_code, p->error_message);
+        why = tool_error_text(t, p->error_code, p->error_message);
         o->failures++;
         bytes_printf(&o->failed, "Error completing leader election (%s) for partition: %s: %s\n",
                      TYPES[s->type], name, why);
@@ -95,10 +95,11 @@ static void leaders_elect(struct tool *t, const struct election *s)
     struct outcomes o = {.failures = 0};
     struct rows *r = &t->rows;
 
-    if (!session_begin(t) || !(out = session_send(t, client_any(), API_ElectLeaders, election_request(t, s))))
+    if (!session_begin(t) ||
+        !(out = session_send(t, client_any(), API_ElectLeaders, build_election_request(t, s))))
         return;
     if (out->error_code) {
-        tool_fail(t, "no election was held: %s", tool_error(t, out->error_code, SLICE_NULL));
+        tool_fail(t, "no election was held: %s", tool_error_text(t, out->error_code, SLICE_NULL));
         return;
     }
     bytes_init(&o.elected, t->heap);
@@ -109,7 +110,7 @@ static void leaders_elect(struct tool *t, const struct election *s)
         const struct ElectLeadersResponse_ReplicaElectionResult *topic = &out->replica_election_results.v[i];
 
         for (int k = 0; k < topic->partition_result.n; k++)
-            outcome_add(t, s, &o, topic->topic, &topic->partition_result.v[k]);
+            record_election_result(t, s, &o, topic->topic, &topic->partition_result.v[k]);
     }
     rows_end(r);
     if (o.elected.len)
@@ -129,7 +130,7 @@ static void leaders_elect(struct tool *t, const struct election *s)
 
 /* ---- --dry-run ---- */
 
-static bool is_chosen(const struct election *s, const struct view_partition *p)
+static bool is_partition_selected(const struct election *s, const struct view_partition *p)
 {
     for (int i = 0; i < s->of.n; i++)
         if (slice_eq(s->of.v[i].topic, p->topic) && s->of.v[i].partition == p->id)
@@ -163,7 +164,7 @@ static void elections_preview(struct tool *t, const struct election *s)
     rows_begin(r, NULL, &layout);
     for (int i = 0; i < v.n_partitions; i++) {
         const struct view_partition *p = &v.partitions[i];
-        int32_t leader = is_chosen(s, p) ? next_leader(&v, p, s->type) : -1;
+        int32_t leader = is_partition_selected(s, p) ? next_leader(&v, p, s->type) : -1;
 
         if (leader < 0)
             continue;
@@ -203,7 +204,7 @@ void cmd_leader_election(struct tool *t)
     struct election election = {0}, *s = &election;
     const char *type = flag_text(&t->flags, "election-type");
 
-    flag_renamed(&t->flags, "admin.config", "command-config");
+    flag_apply_alias(&t->flags, "admin.config", "command-config");
     if (!type || (strcasecmp(type, "preferred") && strcasecmp(type, "unclean"))) {
         tool_usage(t, "--election-type must be preferred or unclean");
         return;

@@ -27,7 +27,7 @@ typedef struct DescribeQuorumResponse_ReplicaState replica;
 
 /* ---- describe ---- */
 
-static const replica *leader_of(const quorum *q)
+static const replica *find_quorum_leader(const quorum *q)
 {
     for (int i = 0; i < q->current_voters.n; i++)
         if (q->current_voters.v[i].replica_id == q->leader_id)
@@ -63,7 +63,7 @@ static void nodes_print(struct rows *r, const struct DescribeQuorumResponse *out
 static void status_print(struct rows *r, const struct DescribeQuorumResponse *out, struct slice cluster_id)
 {
     const quorum *q = &out->topics.v[0].partitions.v[0];
-    const replica *leader = leader_of(q), *last = leader;
+    const replica *leader = find_quorum_leader(q), *last = leader;
     int64_t lag_ms = 0;
 
     for (int i = 0; i < q->current_voters.n; i++)
@@ -87,14 +87,14 @@ static void status_print(struct rows *r, const struct DescribeQuorumResponse *ou
     rows_printf(r, "\n");
 }
 
-static void timestamp_field(struct tool *t, const char *key, int64_t ms)
+static void add_timestamp_field(struct tool *t, const char *key, int64_t ms)
 {
     row_int(&t->rows, key, ms);
     if (ms >= 0 && flag_given(&t->flags, "human-readable"))
         row_label(&t->rows, key, "%lld ms ago", (long long)(io_wall_ms(t->io) - ms));
 }
 
-static void replica_row(struct tool *t, const replica *leader, const replica *node, const char *role)
+static void print_replica_row(struct tool *t, const replica *leader, const replica *node, const char *role)
 {
     struct rows *r = &t->rows;
     char id[UUID_TEXT_LEN + 1];
@@ -108,12 +108,12 @@ static void replica_row(struct tool *t, const replica *leader, const replica *no
     row_label(r, "role", "%c%s", toupper(*role), role + 1);
     row_int(r, "logEndOffset", node->log_end_offset);
     row_label(r, "lag", "%lld", (long long)(leader->log_end_offset - node->log_end_offset));
-    timestamp_field(t, "lastFetchTimestamp", node->last_fetch_timestamp);
-    timestamp_field(t, "lastCaughtUpTimestamp", node->last_caught_up_timestamp);
+    add_timestamp_field(t, "lastFetchTimestamp", node->last_fetch_timestamp);
+    add_timestamp_field(t, "lastCaughtUpTimestamp", node->last_caught_up_timestamp);
     row_end(r);
 }
 
-static void quorum_row(struct tool *t, const quorum *q, bool with_table)
+static void print_quorum_row(struct tool *t, const quorum *q, bool with_table)
 {
     static const struct column columns[] = {
         COLUMN("NodeId", "{id}"),
@@ -126,7 +126,7 @@ static void quorum_row(struct tool *t, const quorum *q, bool with_table)
         {0},
     };
     static const struct layout table = {.columns = columns, .padding = PAD_TABS};
-    const replica *leader = leader_of(q);
+    const replica *leader = find_quorum_leader(q);
     struct rows *r = &t->rows;
 
     row_begin(r, NULL);
@@ -134,12 +134,12 @@ static void quorum_row(struct tool *t, const quorum *q, bool with_table)
     row_int(r, "leaderEpoch", q->leader_epoch);
     row_int(r, "highWatermark", q->high_watermark);
     rows_begin(r, "nodes", with_table ? &table : NULL);
-    replica_row(t, leader, leader, "leader");
+    print_replica_row(t, leader, leader, "leader");
     for (int i = 0; i < q->current_voters.n; i++)
         if (&q->current_voters.v[i] != leader)
-            replica_row(t, leader, &q->current_voters.v[i], "follower");
+            print_replica_row(t, leader, &q->current_voters.v[i], "follower");
     for (int i = 0; i < q->observers.n; i++)
-        replica_row(t, leader, &q->observers.v[i], "observer");
+        print_replica_row(t, leader, &q->observers.v[i], "observer");
     rows_end(r);
     row_end(r);
 }
@@ -153,12 +153,12 @@ static bool cluster_id_read(struct tool *t, struct slice *id)
     const struct DescribeClusterResponse *out = session_send(t, client_any(), API_DescribeCluster, in);
     if (out && out->error_code)
         tool_fail(t, "the cluster can't be described: %s",
-                  tool_error(t, out->error_code, out->error_message));
+                  tool_error_text(t, out->error_code, out->error_message));
     *id = out ? out->cluster_id : SLICE_NULL;
     return out && !out->error_code;
 }
 
-static void describe(struct tool *t)
+static void print_quorum_description(struct tool *t)
 {
     bool status = flag_given(&t->flags, "status"), replication = flag_given(&t->flags, "replication");
     struct slice id;
@@ -176,17 +176,17 @@ static void describe(struct tool *t)
         return;
     if (!cluster_id_read(t, &id)) /* it has reported the error */
         return;
-    const struct DescribeQuorumResponse *out = view_quorum(t, &why);
+    const struct DescribeQuorumResponse *out = view_describe_quorum(t, &why);
     if (!out) {
         tool_fail(t, "the quorum can't be described: %s", why);
         return;
     }
     const quorum *q = &out->topics.v[0].partitions.v[0];
-    if (!leader_of(q)) {
+    if (!find_quorum_leader(q)) {
         tool_fail(t, "there is no active controller at the moment; try again in a second");
         return;
     }
-    quorum_row(t, q, replication);
+    print_quorum_row(t, q, replication);
     if (status)
         status_print(&t->rows, out, id);
 }
@@ -259,7 +259,7 @@ static void add_controller(struct tool *t)
                       "its server.properties");
         return;
     }
-    struct config *c = storage_config(t, path, NULL, 0);
+    struct config *c = storage_load_config(t, path, NULL, 0);
     if (!c || !session_begin(t)) {
         if (c)
             config_drop(c);
@@ -279,7 +279,7 @@ static void add_controller(struct tool *t)
             return;
         if (out->error_code) {
             tool_fail(t, "controller %d was not added: %s", in->voter_id,
-                      tool_error(t, out->error_code, out->error_message));
+                      tool_error_text(t, out->error_code, out->error_message));
             return;
         }
     }
@@ -326,7 +326,7 @@ static void remove_controller(struct tool *t)
             return;
         if (out->error_code) {
             tool_fail(t, "controller %d was not removed: %s", id,
-                      tool_error(t, out->error_code, out->error_message));
+                      tool_error_text(t, out->error_code, out->error_message));
             return;
         }
     }
@@ -344,7 +344,7 @@ void cmd_metadata_quorum(struct tool *t)
     const char *word = tool_first_argument(t);
 
     if (strcmp(word, "describe") == 0)
-        describe(t);
+        print_quorum_description(t);
     else if (strcmp(word, "add-controller") == 0)
         add_controller(t);
     else if (strcmp(word, "remove-controller") == 0)

@@ -26,7 +26,7 @@ struct offsets {
     int64_t time;
 };
 
-static bool is_wanted(const struct offsets *s, struct slice topic, int32_t partition)
+static bool is_partition_selected(const struct offsets *s, struct slice topic, int32_t partition)
 {
     for (int i = 0; i < s->n_ranges; i++)
         if (partition >= s->ranges[i].from && partition < s->ranges[i].to &&
@@ -46,7 +46,7 @@ static struct positions partitions_choose(struct tool *t, const struct offsets *
         if (flag_given(&t->flags, "exclude-internal-topics") && is_internal_topic(topic->name))
             continue;
         for (int k = 0; k < topic->partitions.n; k++)
-            if (is_wanted(s, topic->name, topic->partitions.v[k].partition_index))
+            if (is_partition_selected(s, topic->name, topic->partitions.v[k].partition_index))
                 *vector_add(&t->arena, &out) =
                     (struct position){.topic = topic->name,
                                       .partition = topic->partitions.v[k].partition_index,
@@ -73,7 +73,7 @@ static void offsets_print(struct rows *r, const struct positions *at)
     rows_end(r);
 }
 
-static void offsets_get(struct tool *t, const struct offsets *s)
+static void list_and_print_offsets(struct tool *t, const struct offsets *s)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);
 
@@ -87,7 +87,7 @@ static void offsets_get(struct tool *t, const struct offsets *s)
         tool_fail(t, "no partition matches; `weir topics --describe` shows all partitions");
     if (t->ended)
         return;
-    wanted = positions_offsets(t, &wanted, s->time);
+    wanted = positions_list_offsets(t, &wanted, s->time);
     offsets_print(&t->rows, &wanted);
 }
 
@@ -188,5 +188,5 @@ void cmd_get_offsets(struct tool *t)
     else
         partitions_parse(t, s);
     if (!t->ended && session_begin(t))
-        offsets_get(t, s);
+        list_and_print_offsets(t, s);
 }

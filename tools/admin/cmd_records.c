@@ -16,7 +16,7 @@ const struct flag flags_delete_records[] = {
 
 enum { TIMEOUT_MS = 30000 };
 
-static struct client_call *deletion_add(struct tool *t, const struct named_partition *p)
+static struct client_call *queue_delete_records(struct tool *t, const struct named_partition *p)
 {
     struct DeleteRecordsRequest *in = session_request(t, API_DeleteRecords);
 
@@ -26,7 +26,7 @@ static struct client_call *deletion_add(struct tool *t, const struct named_parti
     PROTO_ARRAY_NEW(&t->arena, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].partition_index = p->partition;
     in->topics.v[0].partitions.v[0].offset = p->offset;
-    return session_add(t, client_leader(p->topic, p->partition), API_DeleteRecords, in);
+    return session_queue_call(t, client_leader(p->topic, p->partition), API_DeleteRecords, in);
 }
 
 /* Returns NULL and the first remaining offset, or why no records were deleted. */
@@ -35,13 +35,13 @@ static const char *deletion_result(struct tool *t, const struct client_call *cal
     const struct DeleteRecordsResponse *out;
 
     if (call->err == E_UNKNOWN_TOPIC_OR_PARTITION)
-        return tool_error(t, err_wire(call->err), SLICE_NULL);
-    out = tool_response(t, call);
+        return tool_error_text(t, err_wire(call->err), SLICE_NULL);
+    out = tool_response_or_fail(t, call);
     if (!out || out->topics.n != 1 || out->topics.v[0].partitions.n != 1)
         return "no response";
     *low = out->topics.v[0].partitions.v[0].low_watermark;
     int16_t code = out->topics.v[0].partitions.v[0].error_code;
-    return code ? tool_error(t, code, SLICE_NULL) : NULL;
+    return code ? tool_error_text(t, code, SLICE_NULL) : NULL;
 }
 
 static void records_delete(struct tool *t, const struct named_partitions *partitions)
@@ -51,7 +51,7 @@ static void records_delete(struct tool *t, const struct named_partitions *partit
 
     rows_printf(r, "Executing records delete operation\n");
     for (int i = 0; i < partitions->n; i++)
-        calls[i] = deletion_add(t, &partitions->v[i]);
+        calls[i] = queue_delete_records(t, &partitions->v[i]);
     session_wait(t);
     rows_printf(r, "Records delete operation completed:\n");
     rows_begin(r, NULL, NULL);

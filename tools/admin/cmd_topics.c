@@ -50,7 +50,7 @@ static bool is_literal(const char *text)
 }
 
 /* Requests only the topic with that name or id, or all topics if both are NULL. */
-static const struct MetadataResponse *metadata_request(struct tool *t, const char *name, const char *id)
+static const struct MetadataResponse *fetch_topic_metadata(struct tool *t, const char *name, const char *id)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);
 
@@ -74,7 +74,7 @@ bool topics_find(struct tool *t, struct topics *out)
     bool exclude_internal = flag_given(&t->flags, "exclude-internal");
     const struct MetadataResponse *m;
 
-    if (t->ended || !session_begin(t) || !(m = metadata_request(t, pattern ? NULL : name, id)))
+    if (t->ended || !session_begin(t) || !(m = fetch_topic_metadata(t, pattern ? NULL : name, id)))
         return false;
     *out = (struct topics){.metadata = m};
     out->names = arena_alloc(&t->arena, ((size_t)m->topics.n + 1) * sizeof(*out->names));
@@ -116,7 +116,7 @@ static void topics_list(struct tool *t)
 
 /* ---- --create ---- */
 
-static bool config_add(struct tool *t, struct CreateTopicsRequest_CreatableTopic *topic)
+static bool add_configs_from_flags(struct tool *t, struct CreateTopicsRequest_CreatableTopic *topic)
 {
     const struct flag_value *list = flag_list(&t->flags, "config");
 
@@ -158,7 +158,7 @@ static bool assignment_parse(struct tool *t, replica_assignment *out)
 }
 
 /* NULL after tool_usage(). */
-static struct CreateTopicsRequest *create_request(struct tool *t)
+static struct CreateTopicsRequest *build_create_topics_request(struct tool *t)
 {
     struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);
     struct CreateTopicsRequest_CreatableTopic *topic;
@@ -173,7 +173,7 @@ static struct CreateTopicsRequest *create_request(struct tool *t)
     topic->replication_factor = flag_given(&t->flags, "replication-factor")
                                     ? (int16_t)flag_number(&t->flags, "replication-factor")
                                     : -1;
-    if (!config_add(t, topic) || !assignment_parse(t, &assignment))
+    if (!add_configs_from_flags(t, topic) || !assignment_parse(t, &assignment))
         return NULL;
     PROTO_ARRAY_NEW(&t->arena, CreateTopicsRequest_CreatableReplicaAssignment, topic->assignments,
                     assignment.n);
@@ -191,7 +191,7 @@ static void topics_create(struct tool *t)
     struct rows *r = &t->rows;
     struct CreateTopicsRequest *in;
 
-    if (!session_begin(t) || !(in = create_request(t)))
+    if (!session_begin(t) || !(in = build_create_topics_request(t)))
         return;
     if (strpbrk(flag_text(&t->flags, "topic"), "._"))
         tool_warn(t, "WARNING: names of metrics don't distinguish '.' and '_', so use only one of them in "
@@ -205,7 +205,7 @@ static void topics_create(struct tool *t)
 
         if (result->error_code && !existed) {
             tool_fail(t, "topic \"%.*s\" was not created: %s", (int)result->name.len, result->name.p,
-                      tool_error(t, result->error_code, result->error_message));
+                      tool_error_text(t, result->error_code, result->error_message));
             return;
         }
         uuid_text(result->topic_id, id);
@@ -260,7 +260,7 @@ static bool partitions_add(struct tool *t, const struct topics *topics)
         if (out->results.v[i].error_code)
             tool_fail(t, "topic \"%.*s\" didn't get more partitions: %s", (int)out->results.v[i].name.len,
                       out->results.v[i].name.p,
-                      tool_error(t, out->results.v[i].error_code, out->results.v[i].error_message));
+                      tool_error_text(t, out->results.v[i].error_code, out->results.v[i].error_message));
     return !t->ended;
 }
 
@@ -298,7 +298,7 @@ static bool confirm_and_delete(struct tool *t, const struct topics *topics)
         if (out->responses.v[i].error_code)
             tool_fail(t, "topic \"%.*s\" was not deleted: %s", (int)out->responses.v[i].name.len,
                       out->responses.v[i].name.p,
-                      tool_error(t, out->responses.v[i].error_code, out->responses.v[i].error_message));
+                      tool_error_text(t, out->responses.v[i].error_code, out->responses.v[i].error_message));
     return !t->ended;
 }
 
@@ -339,7 +339,7 @@ static const struct {
 
 static const char *const actions[] = {"create", "list", "describe", "alter", "delete"};
 
-static int action_choose(struct tool *t)
+static int action_from_flags(struct tool *t)
 {
     int action = 0, n = 0;
 
@@ -374,7 +374,7 @@ static int action_choose(struct tool *t)
 
 void cmd_topics(struct tool *t)
 {
-    switch (action_choose(t)) {
+    switch (action_from_flags(t)) {
     case CREATE:
         topics_create(t);
         break;

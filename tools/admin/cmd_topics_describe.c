@@ -87,9 +87,9 @@ static bool partitions_read(struct tool *t, struct describe *d)
             in->topics.v[i].name = topics->names[first + i];
         in->response_partition_limit = (int32_t)flag_number(&t->flags, "partition-size-limit-per-response");
         in->cursor = cursor;
-        struct client_call *call = session_add(t, client_any(), API_DescribeTopicPartitions, in);
+        struct client_call *call = session_queue_call(t, client_any(), API_DescribeTopicPartitions, in);
         session_wait(t);
-        const struct DescribeTopicPartitionsResponse *out = tool_response(t, call);
+        const struct DescribeTopicPartitionsResponse *out = tool_response_or_fail(t, call);
         if (!out ||
             !tool_response_check(t, call, !out->next_cursor || cursor_advances(cursor, out->next_cursor)))
             return false;
@@ -111,7 +111,7 @@ static bool partitions_read(struct tool *t, struct describe *d)
 
 /* ---- Filters ---- */
 
-static const described_configs *configs_of(const struct describe *d, struct slice topic)
+static const described_configs *find_topic_configs(const struct describe *d, struct slice topic)
 {
     static const described_configs none;
     const described_configs key = {.resource_name = topic}, *found = NULL;
@@ -141,7 +141,7 @@ static int64_t min_isr(const described_configs *c)
     return 1;
 }
 
-static bool is_live(const struct MetadataResponse *m, int32_t broker)
+static bool is_broker_live(const struct MetadataResponse *m, int32_t broker)
 {
     for (int i = 0; i < m->brokers.n; i++)
         if (m->brokers.v[i].node_id == broker)
@@ -149,16 +149,17 @@ static bool is_live(const struct MetadataResponse *m, int32_t broker)
     return false;
 }
 
-static bool is_selected(const struct describe *d, const described_partition *p, const described_configs *c)
+static bool matches_partition_filters(const struct describe *d, const described_partition *p,
+                                      const described_configs *c)
 {
     return !d->filtered || (d->under_replicated && p->isr_nodes.n < p->replica_nodes.n) ||
-           (d->unavailable && !is_live(d->topics.metadata, p->leader_id)) ||
+           (d->unavailable && !is_broker_live(d->topics.metadata, p->leader_id)) ||
            (d->under_min && p->isr_nodes.n < min_isr(c)) || (d->at_min && p->isr_nodes.n == min_isr(c));
 }
 
 /* ---- Output ---- */
 
-static void partition_row(struct rows *r, const described_partition *p)
+static void print_partition_row(struct rows *r, const described_partition *p)
 {
     row_begin(r, NULL);
     row_int(r, "partition", p->partition_index);
@@ -172,7 +173,7 @@ static void partition_row(struct rows *r, const described_partition *p)
 }
 
 /* Adds the settings that aren't defaults. Returns them as text, with `separator` between them. */
-static const char *overrides_row(struct tool *t, const described_configs *c, const char *separator)
+static const char *add_config_overrides(struct tool *t, const described_configs *c, const char *separator)
 {
     const char *text = "";
 
@@ -192,8 +193,8 @@ static const char *overrides_row(struct tool *t, const described_configs *c, con
 }
 
 /* `weir apply` reads the JSON of this row. */
-static void topic_row(struct tool *t, const struct describe *d, const described_topic *topic,
-                      const described_configs *c)
+static void print_topic_row(struct tool *t, const struct describe *d, const described_topic *topic,
+                            const described_configs *c)
 {
     static const struct column columns[] = {
         COLUMN("PARTITION", "{partition}"),
@@ -215,18 +216,18 @@ static void topic_row(struct tool *t, const struct describe *d, const described_
     row_begin(r, NULL);
     row_text(r, "topic", topic->name);
     row_str(r, "topicId", id);
-    const char *overrides = overrides_row(t, c, terminal ? "  " : ",");
+    const char *overrides = add_config_overrides(t, c, terminal ? "  " : ",");
     if (terminal)
-        screen_text(t, arena_printf(&t->arena, "%.*s%s%s", (int)topic->name.len, topic->name.p,
-                                    *overrides ? "  " : "", overrides));
+        screen_print_wrapped(t, arena_printf(&t->arena, "%.*s%s%s", (int)topic->name.len, topic->name.p,
+                                             *overrides ? "  " : "", overrides));
     else if (!d->filtered)
         rows_printf(r, "Topic: %.*s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
                     (int)topic->name.len, topic->name.p, id, topic->partitions.n,
                     topic->partitions.n ? topic->partitions.v[0].replica_nodes.n : 0, overrides);
     rows_begin(r, "partitions", d->overrides ? NULL : &partitions);
     for (int i = 0; i < topic->partitions.n; i++)
-        if (is_selected(d, &topic->partitions.v[i], c))
-            partition_row(r, &topic->partitions.v[i]);
+        if (matches_partition_filters(d, &topic->partitions.v[i], c))
+            print_partition_row(r, &topic->partitions.v[i]);
     rows_end(r);
     if (terminal)
         row_print(r, "\n");
@@ -252,10 +253,10 @@ void topics_describe(struct tool *t)
     rows_begin(&t->rows, NULL, NULL);
     for (int i = 0; i < d.described.n; i++) {
         const described_topic *topic = &d.described.v[i];
-        const described_configs *c = configs_of(&d, topic->name);
+        const described_configs *c = find_topic_configs(&d, topic->name);
 
         if (!topic->error_code && (!d.overrides || has_override(c)))
-            topic_row(t, &d, topic, c);
+            print_topic_row(t, &d, topic, c);
     }
     rows_end(&t->rows);
 }

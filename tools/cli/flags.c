@@ -6,15 +6,15 @@
 
 enum { WORD_MAX = 64 };
 
-static int least(int a, int b)
+static int min_int(int a, int b)
 {
     return a < b ? a : b;
 }
 
 /* The edit distance: how many letters have to be inserted, deleted or replaced. */
-static int distance(const char *a, const char *b)
+static int edit_distance(const char *a, const char *b)
 {
-    int row[WORD_MAX + 1], na = least((int)strlen(a), WORD_MAX), nb = least((int)strlen(b), WORD_MAX);
+    int row[WORD_MAX + 1], na = min_int((int)strlen(a), WORD_MAX), nb = min_int((int)strlen(b), WORD_MAX);
 
     for (int j = 0; j <= nb; j++)
         row[j] = j;
@@ -25,20 +25,20 @@ static int distance(const char *a, const char *b)
         for (int j = 1; j <= nb; j++) {
             int above = row[j];
 
-            row[j] = least(least(above, row[j - 1]) + 1, corner + (a[i - 1] != b[j - 1]));
+            row[j] = min_int(min_int(above, row[j - 1]) + 1, corner + (a[i - 1] != b[j - 1]));
             corner = above;
         }
     }
     return row[nb];
 }
 
-const char *nearest(const char *word, const char *const *candidates, int n)
+const char *closest_spelling(const char *word, const char *const *candidates, int n)
 {
     int limit = (int)strlen(word) / 3 + 1;
     const char *best = NULL;
 
     for (int i = 0; i < n; i++) {
-        int d = distance(word, candidates[i]);
+        int d = edit_distance(word, candidates[i]);
 
         if (d <= limit) {
             limit = d - 1;
@@ -48,7 +48,7 @@ const char *nearest(const char *word, const char *const *candidates, int n)
     return best;
 }
 
-static int rows_count(const struct flag *rows)
+static int count_flags(const struct flag *rows)
 {
     int n = 0;
 
@@ -57,7 +57,7 @@ static int rows_count(const struct flag *rows)
     return n;
 }
 
-static const struct flag *by_letter(const struct flag *rows, char letter)
+static const struct flag *find_flag_by_letter(const struct flag *rows, char letter)
 {
     for (; rows->name; rows++)
         if (rows->letter == letter)
@@ -66,7 +66,7 @@ static const struct flag *by_letter(const struct flag *rows, char letter)
 }
 
 /* Returns the flag with this name, or the only flag with this prefix. */
-static const struct flag *by_name(const struct flag *rows, const char *name, size_t len)
+static const struct flag *find_flag_by_name(const struct flag *rows, const char *name, size_t len)
 {
     const struct flag *found = NULL;
     bool several = false;
@@ -82,15 +82,15 @@ static const struct flag *by_name(const struct flag *rows, const char *name, siz
     return several || len < 2 ? NULL : found;
 }
 
-static bool unknown_flag(const struct flag *rows, const char *word, struct arena *a, struct bytes *why)
+static bool reject_unknown_flag(const struct flag *rows, const char *word, struct arena *a, struct bytes *why)
 {
-    int n = rows_count(rows);
+    int n = count_flags(rows);
     const char **names = arena_alloc(a, (size_t)(n + 1) * sizeof(*names));
     char *name = arena_str(a, slice_of(word + 2, strcspn(word + 2, "=")));
 
     for (int i = 0; i < n; i++)
         names[i] = rows[i].name;
-    const char *near = word[1] == '-' ? nearest(name, names, n) : NULL;
+    const char *near = word[1] == '-' ? closest_spelling(name, names, n) : NULL;
     bytes_printf(why, "there is no flag %.*s", (int)strcspn(word, "="), word);
     if (near)
         bytes_printf(why, "; did you mean --%s?", near);
@@ -169,13 +169,13 @@ static bool argument_parse(struct flags *f, int argc, char **argv, int *at, int 
     if (word[1] == '-') {
         size_t len = strcspn(word + 2, "=");
 
-        row = by_name(f->rows, word + 2, len);
+        row = find_flag_by_name(f->rows, word + 2, len);
         joined = word[2 + len] ? word + 3 + len : NULL;
     } else {
-        row = word[2] ? NULL : by_letter(f->rows, word[1]);
+        row = word[2] ? NULL : find_flag_by_letter(f->rows, word[1]);
     }
     if (!row)
-        return unknown_flag(f->rows, word, a, why);
+        return reject_unknown_flag(f->rows, word, a, why);
     if (row->advice) {
         bytes_printf(why, "--%s isn't supported. %s.", row->name, row->advice);
         return false;
@@ -186,7 +186,7 @@ static bool argument_parse(struct flags *f, int argc, char **argv, int *at, int 
 bool flags_parse(struct flags *f, const struct flag *rows, int argc, char **argv, int rest_max,
                  struct arena *a, struct bytes *why)
 {
-    int n = rows_count(rows);
+    int n = count_flags(rows);
 
     *f = (struct flags){.rows = rows, .values = arena_alloc(a, (size_t)(n + 1) * sizeof(*f->values))};
     f->rest = arena_alloc(a, (size_t)(rest_max + 1) * sizeof(*f->rest));
@@ -201,7 +201,7 @@ bool flags_parse(struct flags *f, const struct flag *rows, int argc, char **argv
     return true;
 }
 
-static struct flag_value *value_of(const struct flags *f, const char *name)
+static struct flag_value *find_flag_value(const struct flags *f, const char *name)
 {
     for (int i = 0; f->rows[i].name; i++)
         if (strcmp(f->rows[i].name, name) == 0)
@@ -210,7 +210,7 @@ static struct flag_value *value_of(const struct flags *f, const char *name)
     return NULL;
 }
 
-bool flag_known(const struct flags *f, const char *name)
+bool flag_is_defined(const struct flags *f, const char *name)
 {
     for (int i = 0; f->rows[i].name; i++)
         if (strcmp(f->rows[i].name, name) == 0)
@@ -220,45 +220,45 @@ bool flag_known(const struct flags *f, const char *name)
 
 bool flag_set(struct flags *f, const char *name, const char *text, struct bytes *why)
 {
-    struct flag_value *v = value_of(f, name);
+    struct flag_value *v = find_flag_value(f, name);
 
     v->given = true;
     return value_set(&f->rows[v - f->values], v, text, why);
 }
 
-void flag_preset(struct flags *f, const char *name, const char *text)
+void flag_set_default(struct flags *f, const char *name, const char *text)
 {
     if (!flag_given(f, name))
-        value_of(f, name)->text = text;
+        find_flag_value(f, name)->text = text;
 }
 
 bool flag_given(const struct flags *f, const char *name)
 {
-    return value_of(f, name)->given;
+    return find_flag_value(f, name)->given;
 }
 
 const char *flag_text(const struct flags *f, const char *name)
 {
-    return value_of(f, name)->text;
+    return find_flag_value(f, name)->text;
 }
 
 int64_t flag_number(const struct flags *f, const char *name)
 {
-    return value_of(f, name)->number;
+    return find_flag_value(f, name)->number;
 }
 
 const struct flag_value *flag_list(const struct flags *f, const char *name)
 {
-    return value_of(f, name);
+    return find_flag_value(f, name);
 }
 
-void flag_renamed(struct flags *f, const char *older, const char *name)
+void flag_apply_alias(struct flags *f, const char *older, const char *name)
 {
     if (flag_given(f, older))
-        *value_of(f, name) = *value_of(f, older);
+        *find_flag_value(f, name) = *find_flag_value(f, older);
 }
 
-void flags_help(const struct flag *rows, struct table *out, struct heap *heap)
+void flags_build_help_table(const struct flag *rows, struct table *out, struct heap *heap)
 {
     table_init(out, heap, 2);
     for (; rows->name; rows++) {

@@ -53,17 +53,17 @@ bool flag_given(const struct flags *f, const char *name);
 const char *flag_text(const struct flags *f, const char *name); /* NULL: not given and no default */
 int64_t flag_number(const struct flags *f, const char *name);
 const struct flag_value *flag_list(const struct flags *f, const char *name);
-bool flag_known(const struct flags *f, const char *name); /* true if the command has this flag */
+bool flag_is_defined(const struct flags *f, const char *name); /* true if the command has this flag */
 /* Replaces the default in the flag's row. */
-void flag_preset(struct flags *f, const char *name, const char *text);
+void flag_set_default(struct flags *f, const char *name, const char *text);
 /* Sets a flag as if it had been given on the command line. On an error, returns false and writes a message to `why`. */
 bool flag_set(struct flags *f, const char *name, const char *text, struct bytes *why);
 /* If a flag was given by its older name, copies its value to the new one. */
-void flag_renamed(struct flags *f, const char *older, const char *name);
+void flag_apply_alias(struct flags *f, const char *older, const char *name);
 
 /* Returns the candidate with the most similar spelling, or NULL if none is similar. */
-const char *nearest(const char *word, const char *const *candidates, int n);
+const char *closest_spelling(const char *word, const char *const *candidates, int n);
 
 /* Lists the flags of a command with their help, one row each, without headings. The caller drops the table. */
 struct table;
-void flags_help(const struct flag *rows, struct table *out, struct heap *heap);
+void flags_build_help_table(const struct flag *rows, struct table *out, struct heap *heap);

@@ -29,7 +29,7 @@ static void brackets_strip(struct arena *a, struct property *p)
         p->value = arena_str(a, slice_of(p->value + 1, len - 2));
 }
 
-bool properties_inline(struct arena *a, const char *text, struct properties *out, struct bytes *why)
+bool properties_parse_inline(struct arena *a, const char *text, struct properties *out, struct bytes *why)
 {
     *out = (struct properties){0};
     while (*text) {
@@ -50,7 +50,7 @@ bool properties_inline(struct arena *a, const char *text, struct properties *out
     return true;
 }
 
-void properties_names(struct arena *a, const char *text, struct properties *out)
+void properties_parse_names(struct arena *a, const char *text, struct properties *out)
 {
     *out = (struct properties){0};
     while (*text) {

@@ -4,9 +4,9 @@
 #include "base/properties.h"
 
 /* Kafka's --add-config: settings separated by commas; square brackets enclose a list. false: `why` says what is wrong. */
-bool properties_inline(struct arena *a, const char *text, struct properties *out, struct bytes *why);
+bool properties_parse_inline(struct arena *a, const char *text, struct properties *out, struct bytes *why);
 /* Kafka's --delete-config: names separated by commas. */
-void properties_names(struct arena *a, const char *text, struct properties *out);
+void properties_parse_names(struct arena *a, const char *text, struct properties *out);
 /* As property_split(), but trims the value, too. false: there is no '='. */
 bool property_parse(struct arena *a, const char *text, struct property *out);
 /* Parses a list of non-negative numbers, such as broker ids, with `separator` between them. Returns false if the text is invalid. */

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-static bool in(int v, int low, int high)
+static bool is_in_range(int v, int low, int high)
 {
     return v >= low && v <= high;
 }
@@ -22,7 +22,7 @@ static bool zone_parse(const char *text, int *minutes)
     if (*rest && (sscanf(rest, "%2d%n", &minute, &more) != 1 || more != 2 || rest[2]))
         return false;
     *minutes = (*text == '-' ? -1 : 1) * (hour * 60 + minute);
-    return in(hour, 0, 18) && in(minute, 0, 59);
+    return is_in_range(hour, 0, 18) && is_in_range(minute, 0, 59);
 }
 
 bool date_parse(const char *text, int64_t *out)
@@ -44,8 +44,8 @@ bool date_parse(const char *text, int64_t *out)
     }
     if (text[0] && !zone_parse(text, &zone))
         return false;
-    if (!in(year, 1970, 9999) || !in(month, 1, 12) || !in(day, 1, 31) || !in(hour, 0, 23) ||
-        !in(minute, 0, 59) || !in(second, 0, 60))
+    if (!is_in_range(year, 1970, 9999) || !is_in_range(month, 1, 12) || !is_in_range(day, 1, 31) ||
+        !is_in_range(hour, 0, 23) || !is_in_range(minute, 0, 59) || !is_in_range(second, 0, 60))
         return false;
     tm.tm_year = year - 1900;
     tm.tm_mon = month - 1;

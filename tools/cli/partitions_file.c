@@ -2,8 +2,8 @@
 #include "broker/config/config.h"
 #include <jansson.h>
 
-static void row_parse(struct tool *t, const char *path, json_t *row, bool with_offset,
-                      struct named_partitions *out)
+static void parse_partition_entry(struct tool *t, const char *path, json_t *row, bool with_offset,
+                                  struct named_partitions *out)
 {
     const char *topic;
     json_int_t partition, offset = -1;
@@ -23,8 +23,8 @@ static void row_parse(struct tool *t, const char *path, json_t *row, bool with_o
         .topic = arena_copy(&t->arena, SLICE(topic)), .partition = (int32_t)partition, .offset = offset};
 }
 
-static void text_parse(struct tool *t, const char *path, struct slice text, bool with_offset,
-                       struct named_partitions *out)
+static void parse_partitions_json(struct tool *t, const char *path, struct slice text, bool with_offset,
+                                  struct named_partitions *out)
 {
     json_error_t fault;
     json_t *root = json_loadb((const char *)text.p, text.len, 0, &fault), *list, *version;
@@ -41,7 +41,7 @@ static void text_parse(struct tool *t, const char *path, struct slice text, bool
         tool_fail(t, "%s: there is no list \"partitions\"", path);
     out->v = arena_alloc(&t->arena, (json_array_size(list) + 1) * sizeof(*out->v));
     for (size_t i = 0; !t->ended && i < json_array_size(list); i++)
-        row_parse(t, path, json_array_get(list, i), with_offset, out);
+        parse_partition_entry(t, path, json_array_get(list, i), with_offset, out);
     json_decref(root);
 }
 
@@ -55,7 +55,7 @@ bool partitions_file_read(struct tool *t, const char *path, bool with_offset, st
     if (err)
         tool_fail(t, "%s can't be read: %s", path, err_text(err));
     else
-        text_parse(t, path, bytes_slice(&text), with_offset, out);
+        parse_partitions_json(t, path, bytes_slice(&text), with_offset, out);
     bytes_drop(&text);
     return !t->ended;
 }

@@ -140,7 +140,7 @@ static void table_write(struct rows *r, const struct layout *layout, const struc
 
 /* ---- Lists and rows ---- */
 
-static struct rows_level *innermost(struct rows *r)
+static struct rows_level *innermost_level(struct rows *r)
 {
     return r->levels.n ? &r->levels.v[r->levels.n - 1] : NULL;
 }
@@ -148,7 +148,7 @@ static struct rows_level *innermost(struct rows *r)
 /* Finishes a row, a list or a field, and drops its fields, which begin at `first_field`. */
 static void value_end(struct rows *r, int first_field)
 {
-    struct rows_level *list = innermost(r);
+    struct rows_level *list = innermost_level(r);
 
     if (!list && r->format == ROWS_JSON) {
         bytes_add(r->out, "\n", 1);
@@ -179,7 +179,7 @@ static struct rows_level *level_begin(struct rows *r, const char *key, bool list
 
 static void level_end(struct rows *r, bool list)
 {
-    ASSERT(r->levels.n > 0 && innermost(r)->list == list);
+    ASSERT(r->levels.n > 0 && innermost_level(r)->list == list);
     if (r->format == ROWS_JSON)
         json_close(&r->json, list ? ']' : '}');
     r->levels.n--;
@@ -199,7 +199,7 @@ void rows_begin(struct rows *r, const char *key, const struct layout *layout)
 
 void rows_end(struct rows *r)
 {
-    struct rows_level *list = innermost(r);
+    struct rows_level *list = innermost_level(r);
 
     ASSERT(list);
     if (list->layout && list->layout->empty && list->n_rows == 0)
@@ -363,7 +363,7 @@ void row_print_table(struct rows *r, const struct layout *layout)
     table_drop(&table);
 }
 
-struct bytes *rows_text(struct rows *r)
+struct bytes *rows_text_buffer(struct rows *r)
 {
     r->scratch.len = 0;
     return r->format == ROWS_JSON ? &r->scratch : r->out;
@@ -374,6 +374,6 @@ void rows_printf(struct rows *r, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    append_formatted(rows_text(r), fmt, args);
+    append_formatted(rows_text_buffer(r), fmt, args);
     va_end(args);
 }

@@ -100,4 +100,4 @@ void row_print(struct rows *r, const char *template);
 /* Prints the open row as a one-row table. */
 void row_print_table(struct rows *r, const struct layout *layout);
 void rows_printf(struct rows *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-struct bytes *rows_text(struct rows *r); /* returns the buffer for such text */
+struct bytes *rows_text_buffer(struct rows *r); /* returns the buffer for such text */

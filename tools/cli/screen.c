@@ -3,7 +3,7 @@
 #include <limits.h>
 #include <stdarg.h>
 
-static int columns(const struct tool *t)
+static int terminal_width(const struct tool *t)
 {
     return t->world->terminal_columns ? t->world->terminal_columns(t->world->arg) : 0;
 }
@@ -15,41 +15,41 @@ bool screen_is_terminal(const struct tool *t)
 
 bool screen_is_redirected(const struct tool *t)
 {
-    return rows_are_text(&t->rows) && t->world->terminal_columns && columns(t) == 0;
+    return rows_are_text(&t->rows) && t->world->terminal_columns && terminal_width(t) == 0;
 }
 
 int screen_width(const struct tool *t)
 {
-    return screen_is_terminal(t) ? columns(t) : INT_MAX;
+    return screen_is_terminal(t) ? terminal_width(t) : INT_MAX;
 }
 
 void screen_choose_format(struct tool *t, bool json)
 {
-    t->rows.width = columns(t);
+    t->rows.width = terminal_width(t);
     t->rows.format = json ? ROWS_JSON : !t->as_script && t->rows.width > 0 ? ROWS_TERMINAL : ROWS_PLAIN;
 }
 
-void screen_table(struct tool *t, const struct table *table)
+void screen_print_table(struct tool *t, const struct table *table)
 {
     if (screen_is_terminal(t))
-        table_print_fitted(table, columns(t), rows_text(&t->rows));
+        table_print_fitted(table, terminal_width(t), rows_text_buffer(&t->rows));
     else
-        table_print(table, rows_text(&t->rows));
+        table_print(table, rows_text_buffer(&t->rows));
 }
 
-void screen_text(struct tool *t, const char *text)
+void screen_print_wrapped(struct tool *t, const char *text)
 {
-    text_print_wrapped(text, 0, screen_width(t), rows_text(&t->rows));
+    text_print_wrapped(text, 0, screen_width(t), rows_text_buffer(&t->rows));
 }
 
 bool screen_confirm(struct tool *t, const char *fmt, ...)
 {
     char line[64] = "", text[1024];
-    bool dry_run = flag_known(&t->flags, "dry-run") && flag_given(&t->flags, "dry-run");
+    bool dry_run = flag_is_defined(&t->flags, "dry-run") && flag_given(&t->flags, "dry-run");
     va_list args;
 
     if (!dry_run &&
-        (!screen_is_terminal(t) || (flag_known(&t->flags, "yes") && flag_given(&t->flags, "yes"))))
+        (!screen_is_terminal(t) || (flag_is_defined(&t->flags, "yes") && flag_given(&t->flags, "yes"))))
         return true;
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
@@ -87,9 +87,9 @@ void screen_progress(struct tool *t, const char *fmt, ...)
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
     /* Turns off line wrapping, so that a long line is truncated instead of leaving stale text on the screen. */
-    tool_control(t, SLICE("\r\033[?7l"));
+    tool_write_terminal_codes(t, SLICE("\r\033[?7l"));
     bytes_printf(&t->out, "%s", text);
-    tool_control(t, SLICE("\033[K\033[?7h"));
+    tool_write_terminal_codes(t, SLICE("\033[K\033[?7h"));
 }
 
 void screen_progress_end(struct tool *t)
@@ -100,9 +100,9 @@ void screen_progress_end(struct tool *t)
 
 void screen_clear(struct tool *t)
 {
-    t->rows.width = columns(t); /* the window may have been resized */
+    t->rows.width = terminal_width(t); /* the window may have been resized */
     if (screen_is_terminal(t))
-        tool_control(t, SLICE("\033[H\033[2J"));
+        tool_write_terminal_codes(t, SLICE("\033[H\033[2J"));
 }
 
 const char *text_of_bytes(struct arena *a, int64_t bytes)

@@ -11,8 +11,8 @@ bool screen_is_redirected(const struct tool *t); /* true if text, not JSON, goes
 int screen_width(const struct tool *t);          /* the terminal's width; INT_MAX if the output is plain */
 bool screen_is_terminal(const struct tool *t);   /* true if a person reads the output at a terminal */
 /* Prints a table that has no JSON form: fitted to the terminal, or by table_print() if the output is plain. */
-void screen_table(struct tool *t, const struct table *table);
-void screen_text(struct tool *t, const char *text); /* wraps the text on a narrow terminal */
+void screen_print_table(struct tool *t, const struct table *table);
+void screen_print_wrapped(struct tool *t, const char *text); /* wraps the text on a narrow terminal */
 /* Prints a warning about a destructive action and asks for confirmation. Returns true if the user confirms, with --yes, or if the
  * output is plain. Returns false after tool_fail(), and with --dry-run, which only prints the warning. */
 bool screen_confirm(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

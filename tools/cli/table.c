@@ -75,8 +75,8 @@ static void columns_print(const struct table *t, const int *least, const char *b
 }
 
 /* Pads the first `padded` columns. */
-static void print_between(const struct table *t, int padded, const char *between, const char *end,
-                          struct bytes *out)
+static void print_with_separators(const struct table *t, int padded, const char *between, const char *end,
+                                  struct bytes *out)
 {
     int *least = heap_alloc(t->heap, (size_t)t->columns * sizeof(*least));
 
@@ -88,12 +88,12 @@ static void print_between(const struct table *t, int padded, const char *between
 
 void table_print(const struct table *t, struct bytes *out)
 {
-    print_between(t, t->columns - 1, "  ", "\n", out);
+    print_with_separators(t, t->columns - 1, "  ", "\n", out);
 }
 
 void table_print_tabs(const struct table *t, struct bytes *out)
 {
-    print_between(t, t->columns, "\t", "\t\n", out);
+    print_with_separators(t, t->columns, "\t", "\t\n", out);
 }
 
 void table_print_wide(const struct table *t, const int *widths, struct bytes *out)
@@ -146,7 +146,7 @@ void text_print_wrapped(const char *text, int indent, int columns, struct bytes 
 }
 
 /* Prints one line for each heading and value, and an empty line between the rows. */
-static void blocks_print(const struct table *t, int columns, struct bytes *out)
+static void print_rows_as_blocks(const struct table *t, int columns, struct bytes *out)
 {
     int longest = 0;
 
@@ -163,7 +163,7 @@ static void blocks_print(const struct table *t, int columns, struct bytes *out)
     }
 }
 
-static int width_before(const struct table *t)
+static int width_before_last_column(const struct table *t)
 {
     int before = 0;
 
@@ -175,7 +175,7 @@ static int width_before(const struct table *t)
 /* Wraps the last column. */
 static void wrapped_column_print(const struct table *t, int columns, struct bytes *out)
 {
-    int before = width_before(t);
+    int before = width_before_last_column(t);
 
     for (int i = 0; i < t->cells.n; i++) {
         if ((i + 1) % t->columns == 0)
@@ -187,9 +187,9 @@ static void wrapped_column_print(const struct table *t, int columns, struct byte
 
 void table_print_list(const struct table *t, int columns, struct bytes *out)
 {
-    if (width_before(t) + column_width(t, t->columns - 1) <= columns) {
+    if (width_before_last_column(t) + column_width(t, t->columns - 1) <= columns) {
         table_print(t, out);
-    } else if (columns - width_before(t) >= LAST_COLUMN_MIN) {
+    } else if (columns - width_before_last_column(t) >= LAST_COLUMN_MIN) {
         wrapped_column_print(t, columns, out);
     } else {
         for (int i = 0; i < t->cells.n; i++) {
@@ -207,10 +207,10 @@ void table_print_list(const struct table *t, int columns, struct bytes *out)
 
 void table_print_fitted(const struct table *t, int columns, struct bytes *out)
 {
-    if (width_before(t) + column_width(t, t->columns - 1) <= columns)
+    if (width_before_last_column(t) + column_width(t, t->columns - 1) <= columns)
         table_print(t, out);
-    else if (columns - width_before(t) < LAST_COLUMN_MIN)
-        blocks_print(t, columns, out);
+    else if (columns - width_before_last_column(t) < LAST_COLUMN_MIN)
+        print_rows_as_blocks(t, columns, out);
     else
         wrapped_column_print(t, columns, out);
 }

@@ -34,7 +34,7 @@ static void write_escaped(struct tool *t, int fd, struct slice text)
     bytes_drop(&safe);
 }
 
-static void message_write(struct tool *t, const char *before, const char *fmt, va_list args)
+static void write_to_stderr(struct tool *t, const char *before, const char *fmt, va_list args)
 {
     char text[4096];
     struct bytes line;
@@ -53,7 +53,7 @@ void tool_fail(struct tool *t, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    message_write(t, "weir: ", fmt, args);
+    write_to_stderr(t, "weir: ", fmt, args);
     va_end(args);
     t->exit = EXIT_FAILED;
     t->ended = true;
@@ -64,7 +64,7 @@ void tool_usage(struct tool *t, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    message_write(t, "weir: ", fmt, args);
+    write_to_stderr(t, "weir: ", fmt, args);
     va_end(args);
     t->exit = EXIT_USAGE;
     t->ended = true;
@@ -75,7 +75,7 @@ void tool_warn(struct tool *t, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    message_write(t, "", fmt, args);
+    write_to_stderr(t, "", fmt, args);
     va_end(args);
 }
 
@@ -88,7 +88,7 @@ void tool_flush(struct tool *t)
     t->out.len = 0;
 }
 
-void tool_control(struct tool *t, struct slice sequences)
+void tool_write_terminal_codes(struct tool *t, struct slice sequences)
 {
     tool_flush(t);
     t->world->write(t->world->arg, 1, sequences);
@@ -105,7 +105,7 @@ static int64_t timeout_ns(const char *value)
 }
 
 /* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool are ignored. */
-static bool property(struct tool *t, const char *servers, const char *name, const char *value)
+static bool apply_client_property(struct tool *t, const char *servers, const char *name, const char *value)
 {
     bool controllers = strcmp(servers, "bootstrap-controller") == 0;
 
@@ -125,7 +125,7 @@ static bool property(struct tool *t, const char *servers, const char *name, cons
     return !t->ended;
 }
 
-bool tool_properties(struct tool *t, const char *path, struct properties *out)
+bool tool_read_properties(struct tool *t, const char *path, struct properties *out)
 {
     const char *fault = NULL;
     struct bytes text;
@@ -162,7 +162,7 @@ static bool properties_apply(struct tool *t, const char *servers, const char *pa
 {
     struct properties p;
 
-    if (!tool_properties(t, path, &p))
+    if (!tool_read_properties(t, path, &p))
         return false;
     for (struct property *one = p.v; one < p.v + p.n; one++) {
         char why[256];
@@ -170,13 +170,13 @@ static bool properties_apply(struct tool *t, const char *servers, const char *pa
         one->value = config_client_value(one->name, one->value, &t->arena, why, sizeof(why));
         if (!one->value)
             tool_usage(t, "%s: %s: %s", path, one->name, why);
-        if (!one->value || !property(t, servers, one->name, one->value))
+        if (!one->value || !apply_client_property(t, servers, one->name, one->value))
             return false;
     }
     return security_apply(t, &p);
 }
 
-void tool_options_at(struct tool *t, const char *bootstrap)
+void tool_init_client_options(struct tool *t, const char *bootstrap)
 {
     t->options =
         (struct client_options){.io = t->io,
@@ -189,15 +189,15 @@ void tool_options_at(struct tool *t, const char *bootstrap)
                                 .setup_max_ns = SETUP_MAX_MS * NS_PER_MS};
 }
 
-bool tool_options(struct tool *t, const char *servers)
+bool tool_read_client_options(struct tool *t, const char *servers)
 {
     const char *path = flag_text(&t->flags, "command-config");
 
-    tool_options_at(t, flag_text(&t->flags, servers));
+    tool_init_client_options(t, flag_text(&t->flags, servers));
     return !path || properties_apply(t, servers, path);
 }
 
-void tool_loops(struct tool *t)
+void tool_start_net_loop(struct tool *t)
 {
     t->net = loop_start(t->io, LOOP_NET, "net");
     t->names = (struct host_lookups){.io = t->io, .net = t->net};
@@ -206,7 +206,7 @@ void tool_loops(struct tool *t)
     t->running = true;
 }
 
-const void *tool_response(struct tool *t, const struct client_call *call)
+const void *tool_response_or_fail(struct tool *t, const struct client_call *call)
 {
     const char *at = client_bootstrap(t->client);
 
@@ -267,7 +267,7 @@ const char *tool_first_argument(const struct tool *t)
     return t->flags.n_rest ? t->flags.rest[0] : "";
 }
 
-const char *tool_error(struct tool *t, int16_t code, struct slice message)
+const char *tool_error_text(struct tool *t, int16_t code, struct slice message)
 {
     if (message.len)
         return arena_printf(&t->arena, "%.*s (%s)", (int)message.len, message.p, err_wire_name(code));
@@ -288,7 +288,7 @@ void tool_exec(struct tool *t, const char *program, const char *command)
 
     argv[n++] = arena_str(&t->arena, SLICE(program));
     argv[n++] = arena_str(&t->arena, SLICE(command));
-    if (flag_known(&t->flags, "bootstrap-server") && !flag_given(&t->flags, "bootstrap-server"))
+    if (flag_is_defined(&t->flags, "bootstrap-server") && !flag_given(&t->flags, "bootstrap-server"))
         argv[n++] =
             arena_printf(&t->arena, "--bootstrap-server=%s", flag_text(&t->flags, "bootstrap-server"));
     for (int i = 0; i < t->argc; i++)

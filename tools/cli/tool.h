@@ -73,7 +73,7 @@ void tool_warn(struct tool *t, const char *fmt, ...) __attribute__((format(print
 /* Prints t->out. As in tool_warn(), control characters other than line feeds and tabs are escaped. */
 void tool_flush(struct tool *t);
 /* Prints t->out and then the tool's own escape sequences. The caller escapes any text between them. */
-void tool_control(struct tool *t, struct slice sequences);
+void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 
 /* FLAGS_TOOL: flags of every command. FLAGS_CLIENT: flags of every command that connects to a cluster. */
 /* clang-format off */
@@ -96,21 +96,21 @@ void tool_control(struct tool *t, struct slice sequences);
 
 /* Sets t->options from --command-config and the flag `servers`, which has the addresses. false after tool_fail() or
  * tool_usage(). */
-bool tool_options(struct tool *t, const char *servers);
+bool tool_read_client_options(struct tool *t, const char *servers);
 /* Sets t->options for a command that knows the addresses itself. */
-void tool_options_at(struct tool *t, const char *bootstrap);
-void tool_loops(struct tool *t); /* starts the loops that the client needs */
+void tool_init_client_options(struct tool *t, const char *bootstrap);
+void tool_start_net_loop(struct tool *t); /* starts the loops that the client needs */
 /* Returns the response of a finished call. If the call failed, reports the error by tool_fail() and returns NULL. */
-const void *tool_response(struct tool *t, const struct client_call *call);
+const void *tool_response_or_fail(struct tool *t, const struct client_call *call);
 /* Calls tool_fail() unless `matches` is true, and returns it. The caller passes whether the response has the results that the
  * request needs. */
 bool tool_response_check(struct tool *t, const struct client_call *call, bool matches);
 /* Returns the first positional argument, or "" if there is none. */
 const char *tool_first_argument(const struct tool *t);
 /* Formats a broker's error for use in a message: the broker's own text or else a default text, and the error's name. */
-const char *tool_error(struct tool *t, int16_t code, struct slice message);
+const char *tool_error_text(struct tool *t, int16_t code, struct slice message);
 /* Reads a properties file. Only on the main thread. false after tool_fail(). */
-bool tool_properties(struct tool *t, const char *path, struct properties *out);
+bool tool_read_properties(struct tool *t, const char *path, struct properties *out);
 /* Creates a file that doesn't exist yet, with FILE_MODE. NULL: errno says why. */
 FILE *tool_file_create(const char *path);
 void tool_exec(struct tool *t, const char *program, const char *command);

@@ -8,7 +8,7 @@
 
 enum { RESPONSE_MAX = 64 << 20 };
 
-static int dial(const struct http_url *url, int timeout_s)
+static int connect_to_url(const struct http_url *url, int timeout_s)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     const struct timeval timeout = {.tv_sec = timeout_s};
@@ -39,7 +39,7 @@ static bool request_send(int fd, const struct http_url *url, struct heap *heap)
     struct bytes request;
 
     bytes_init(&request, heap);
-    http_request_add(url, "*/*", &request);
+    http_write_get_request(url, "*/*", &request);
     bool sent = send(fd, request.p, request.len, MSG_NOSIGNAL) == (ssize_t)request.len;
     bytes_drop(&request);
     return sent;
@@ -63,7 +63,7 @@ bool http_get(const char *text, int timeout_s, struct bytes *out)
 {
     struct http_response r;
     struct http_url url;
-    int fd = http_url_parse(text, &url) && !url.tls ? dial(&url, timeout_s) : -1;
+    int fd = http_url_parse(text, &url) && !url.tls ? connect_to_url(&url, timeout_s) : -1;
 
     if (fd < 0)
         return false;

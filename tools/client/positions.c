@@ -61,7 +61,7 @@ bool positions_parse(struct tool *t, const struct flag_value *words, struct posi
     return true;
 }
 
-const struct MetadataResponse *positions_metadata(struct tool *t, const struct positions *s)
+const struct MetadataResponse *positions_fetch_metadata(struct tool *t, const struct positions *s)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);
 
@@ -74,7 +74,8 @@ const struct MetadataResponse *positions_metadata(struct tool *t, const struct p
     return session_send(t, client_any(), API_Metadata, in);
 }
 
-struct positions positions_expand(struct tool *t, const struct positions *s, const struct MetadataResponse *m)
+struct positions positions_expand_topics(struct tool *t, const struct positions *s,
+                                         const struct MetadataResponse *m)
 {
     struct positions out = {0};
 
@@ -95,8 +96,8 @@ struct positions positions_expand(struct tool *t, const struct positions *s, con
     return out;
 }
 
-static struct client_call *leader_request(struct tool *t, const struct positions *s, int32_t leader,
-                                          int64_t time)
+static struct client_call *queue_list_offsets(struct tool *t, const struct positions *s, int32_t leader,
+                                              int64_t time)
 {
     struct ListOffsetsRequest *in = session_request(t, API_ListOffsets);
     struct ListOffsetsRequest_ListOffsetsTopic *topic = NULL;
@@ -122,22 +123,22 @@ static struct client_call *leader_request(struct tool *t, const struct positions
         topic->partitions.v[topic->partitions.n].partition_index = p->partition;
         topic->partitions.v[topic->partitions.n++].timestamp = time;
     }
-    return session_add(t, client_node(leader), API_ListOffsets, in);
+    return session_queue_call(t, client_node(leader), API_ListOffsets, in);
 }
 
-static void position_read(struct tool *t, const struct positions *s, struct slice topic,
-                          const struct ListOffsetsResponse_ListOffsetsPartitionResponse *from)
+static void store_listed_offset(struct tool *t, const struct positions *s, struct slice topic,
+                                const struct ListOffsetsResponse_ListOffsetsPartitionResponse *from)
 {
     struct position *p = positions_find(s, topic, from->partition_index);
 
     if (from->error_code)
         tool_warn(t, "the offset of %.*s-%d is unknown: %s", (int)topic.len, topic.p, from->partition_index,
-                  tool_error(t, from->error_code, SLICE_NULL));
+                  tool_error_text(t, from->error_code, SLICE_NULL));
     else if (p)
         p->offset = from->offset;
 }
 
-struct positions positions_offsets(struct tool *t, const struct positions *s, int64_t time)
+struct positions positions_list_offsets(struct tool *t, const struct positions *s, int64_t time)
 {
     struct arena *a = session_arena(t);
     VECTOR(struct client_call *) calls = {0}; /* one for each leader */
@@ -154,15 +155,15 @@ struct positions positions_offsets(struct tool *t, const struct positions *s, in
         while (c < calls.n && calls.v[c]->route.node != p->leader)
             c++;
         if (p->leader >= 0 && c == calls.n)
-            *vector_add(a, &calls) = leader_request(t, s, p->leader, time);
+            *vector_add(a, &calls) = queue_list_offsets(t, s, p->leader, time);
     }
     session_wait(t);
     for (int c = 0; c < calls.n; c++) {
-        const struct ListOffsetsResponse *out = tool_response(t, calls.v[c]);
+        const struct ListOffsetsResponse *out = tool_response_or_fail(t, calls.v[c]);
 
         for (int i = 0; out && i < out->topics.n; i++)
             for (int k = 0; k < out->topics.v[i].partitions.n; k++)
-                position_read(t, &at, out->topics.v[i].name, &out->topics.v[i].partitions.v[k]);
+                store_listed_offset(t, &at, out->topics.v[i].name, &out->topics.v[i].partitions.v[k]);
     }
     return at;
 }

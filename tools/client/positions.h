@@ -20,10 +20,10 @@ struct positions { /* a vector */
 /* Parses the values of --topic, such as orders or orders:0,2. false after tool_usage(). */
 bool positions_parse(struct tool *t, const struct flag_value *words, struct positions *out);
 /* Requests the metadata of the topics in a sorted list. NULL after tool_fail(). */
-const struct MetadataResponse *positions_metadata(struct tool *t, const struct positions *s);
+const struct MetadataResponse *positions_fetch_metadata(struct tool *t, const struct positions *s);
 /* Replaces partition -1 with all partitions of the topic, unless the topic doesn't exist. Sets the leaders. */
-struct positions positions_expand(struct tool *t, const struct positions *s,
-                                  const struct MetadataResponse *m);
+struct positions positions_expand_topics(struct tool *t, const struct positions *s,
+                                         const struct MetadataResponse *m);
 
 int position_order(const void *a, const void *b); /* for qsort(): by topic, then by partition */
 void positions_sort(struct positions *s);         /* and drops duplicates */
@@ -35,4 +35,4 @@ void positions_set_leaders(const struct positions *s, const struct MetadataRespo
 enum { POSITION_LATEST = -1, POSITION_EARLIEST = -2 }; /* or a timestamp in ms */
 /* Returns a copy of a sorted list with the offsets that the leaders report for `time`. Prints a warning for each partition whose
  * offset is unknown. If a leader doesn't respond, it calls tool_fail() and still returns the other offsets. */
-struct positions positions_offsets(struct tool *t, const struct positions *s, int64_t time);
+struct positions positions_list_offsets(struct tool *t, const struct positions *s, int64_t time);

@@ -19,12 +19,12 @@ struct client_call *record_log_produce(struct tool *t, struct slice topic, int32
     PROTO_ARRAY_NEW(a, ProduceRequest_PartitionProduceData, in->topic_data.v[0].partition_data, 1);
     in->topic_data.v[0].partition_data.v[0].index = partition;
     in->topic_data.v[0].partition_data.v[0].records = batch;
-    struct client_call *call = session_add(t, client_leader(topic, partition), API_Produce, in);
+    struct client_call *call = session_queue_call(t, client_leader(topic, partition), API_Produce, in);
     call->version_max = BY_NAME;
     return call;
 }
 
-enum err record_log_produced(const struct client_call *call, int64_t *offset)
+enum err record_log_produce_result(const struct client_call *call, int64_t *offset)
 {
     const struct ProduceResponse *out = call->out;
 
@@ -51,12 +51,12 @@ struct client_call *record_log_fetch(struct tool *t, struct slice topic, int32_t
     in->topics.v[0].partitions.v[0].partition = partition;
     in->topics.v[0].partitions.v[0].fetch_offset = offset;
     in->topics.v[0].partitions.v[0].partition_max_bytes = FETCH_BYTES;
-    struct client_call *call = session_add(t, client_leader(topic, partition), API_Fetch, in);
+    struct client_call *call = session_queue_call(t, client_leader(topic, partition), API_Fetch, in);
     call->version_max = BY_NAME;
     return call;
 }
 
-enum err record_log_fetched(const struct client_call *call, struct slice *batches, int64_t *end)
+enum err record_log_fetch_result(const struct client_call *call, struct slice *batches, int64_t *end)
 {
     const struct FetchResponse *out = call->out;
 

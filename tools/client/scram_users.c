@@ -8,7 +8,7 @@ enum { ITERATIONS = 4096, SALT = 20 };
 
 static const char *const names[] = {[SCRAM_SHA_256] = "SCRAM-SHA-256", [SCRAM_SHA_512] = "SCRAM-SHA-512"};
 
-static int8_t mechanism_of(struct tool *t, const char *name)
+static int8_t parse_scram_mechanism(struct tool *t, const char *name)
 {
     for (int8_t m = SCRAM_SHA_256; m <= SCRAM_SHA_512; m++)
         if (strcmp(name, names[m]) == 0)
@@ -18,7 +18,7 @@ static int8_t mechanism_of(struct tool *t, const char *name)
 }
 
 /* The value of one name in "iterations=8192,password=SECRET". null: the list doesn't have that name. */
-static struct slice field(const char *list, const char *name)
+static struct slice find_list_value(const char *list, const char *name)
 {
     size_t len = strlen(name);
 
@@ -46,8 +46,9 @@ static bool password_read(struct tool *t, const char *mechanism, const char *lis
                           struct salted_password *out)
 {
     enum digest d = strcmp(mechanism, names[SCRAM_SHA_512]) == 0 ? DIGEST_SHA512 : DIGEST_SHA256;
-    struct slice password = field(list, "password"), iterations = field(list, "iterations"),
-                 salt = field(list, "salt"), salted = field(list, "saltedpassword");
+    struct slice password = find_list_value(list, "password"),
+                 iterations = find_list_value(list, "iterations"), salt = find_list_value(list, "salt"),
+                 salted = find_list_value(list, "saltedpassword");
 
     out->iterations = iterations.p ? atoi((char *)iterations.p) : ITERATIONS;
     out->salt = salt.p ? base64_read(a, salt) : slice_of(arena_alloc(a, SALT), SALT);
@@ -69,7 +70,7 @@ static void credential_make(struct tool *t, const struct property *p,
 {
     struct salted_password s;
 
-    out->mechanism = mechanism_of(t, p->name);
+    out->mechanism = parse_scram_mechanism(t, p->name);
     if (t->ended || !password_read(t, p->name, p->value, session_arena(t), &s))
         return;
     out->iterations = s.iterations;
@@ -86,14 +87,15 @@ static bool user_parse(struct tool *t, const char *text, struct UserScramCredent
     uint8_t *keys = arena_alloc(&t->arena, 2 * DIGEST_MAX);
 
     bytes_init(&why, t->heap);
-    if (!properties_inline(&t->arena, text, &p, &why) || p.n != 1 || !field(p.v[0].value, "name").len)
+    if (!properties_parse_inline(&t->arena, text, &p, &why) || p.n != 1 ||
+        !find_list_value(p.v[0].value, "name").len)
         tool_usage(t, "--add-scram must look like SCRAM-SHA-256=[name=NAME,password=SECRET], not \"%s\"",
                    text);
     bytes_drop(&why);
     if (t->ended)
         return false;
-    out->name = field(p.v[0].value, "name");
-    out->mechanism = mechanism_of(t, p.v[0].name);
+    out->name = find_list_value(p.v[0].value, "name");
+    out->mechanism = parse_scram_mechanism(t, p.v[0].name);
     if (t->ended || !password_read(t, p.v[0].name, p.v[0].value, &t->arena, &s))
         return false;
     d = out->mechanism == SCRAM_SHA_512 ? DIGEST_SHA512 : DIGEST_SHA256;
@@ -134,7 +136,7 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
     }
     for (int i = 0; i < remove->n && !t->ended; i++) {
         in->deletions.v[i].name = SLICE(user);
-        in->deletions.v[i].mechanism = mechanism_of(t, remove->v[i].name);
+        in->deletions.v[i].mechanism = parse_scram_mechanism(t, remove->v[i].name);
     }
     if (t->ended)
         return;
@@ -142,7 +144,7 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
     for (int i = 0; out && i < out->results.n && !t->ended; i++)
         if (out->results.v[i].error_code)
             tool_fail(t, "nothing was changed: %s",
-                      tool_error(t, out->results.v[i].error_code, out->results.v[i].error_message));
+                      tool_error_text(t, out->results.v[i].error_code, out->results.v[i].error_message));
     if (t->ended)
         return;
     row_begin(&t->rows, NULL);
@@ -164,7 +166,7 @@ void scram_users_describe(struct tool *t, const char *user)
         session_send(t, client_any(), API_DescribeUserScramCredentials, in);
     if (out && out->error_code)
         tool_fail(t, "the SCRAM credentials can't be read: %s",
-                  tool_error(t, out->error_code, out->error_message));
+                  tool_error_text(t, out->error_code, out->error_message));
     for (int i = 0; out && i < out->results.n && !t->ended; i++) {
         const struct DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult *r =
             &out->results.v[i];

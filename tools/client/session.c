@@ -14,7 +14,7 @@ struct session {
     struct tool *t;
     struct arena arena;
     bool controllers;
-    bool retry;                       /* session_retry() has ended the action */
+    bool retry;                       /* session_schedule_retry() has ended the action */
     int64_t retry_until;              /* 0: no retry yet */
     struct queued_call *first, **end; /* calls that were added and not sent yet */
     sem_t loop_done; /* posted by the loop when the main thread may use the fields below again */
@@ -32,43 +32,43 @@ struct session {
 
 /* ---- the NET loop ---- */
 
-static void done(struct session *s)
+static void wake_main_thread(struct session *s)
 {
     s->now = loop_now(s->t->net);
     ASSERT(sem_post(&s->loop_done) == 0); /* after this, `s` belongs to the main thread */
 }
 
-static void call_done(struct client_call *call)
+static void on_call_done(struct client_call *call)
 {
     struct session *s = call->arg;
 
     if (--s->pending == 0)
-        done(s);
+        wake_main_thread(s);
 }
 
-static void run_begin(struct msg *msg)
+static void create_client_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
     s->err = client_new(&s->t->options, &s->t->client);
-    done(s);
+    wake_main_thread(s);
 }
 
-static void client_replace(void *arg)
+static void on_old_client_closed(void *arg)
 {
     struct session *s = arg;
 
-    run_begin(&s->msg);
+    create_client_on_loop(&s->msg);
 }
 
-static void run_reconnect(struct msg *msg)
+static void reconnect_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
-    client_close(s->t->client, client_replace, s);
+    client_close(s->t->client, on_old_client_closed, s);
 }
 
-static void run_calls(struct msg *msg)
+static void send_queued_calls_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
     struct queued_call *next;
@@ -81,7 +81,7 @@ static void run_calls(struct msg *msg)
     }
 }
 
-static void run_call(struct msg *msg)
+static void send_call_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
@@ -89,49 +89,49 @@ static void run_call(struct msg *msg)
     client_send(s->t->client, s->call);
 }
 
-static void run_place(struct msg *msg)
+static void set_address_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
     client_set_address(s->t->client, s->node, s->host, s->port);
-    done(s);
+    wake_main_thread(s);
 }
 
-static void run_disconnect(struct msg *msg)
+static void disconnect_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
     client_disconnect(s->t->client, s->node);
-    done(s);
+    wake_main_thread(s);
 }
 
-static void run_refresh(struct msg *msg)
+static void forget_leaders_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
     client_forget_leaders(s->t->client);
-    done(s);
+    wake_main_thread(s);
 }
 
-static void run_now(struct msg *msg)
+static void read_clock_on_loop(struct msg *msg)
 {
-    done(container_of(msg, struct session, msg));
+    wake_main_thread(container_of(msg, struct session, msg));
 }
 
-static void pause_over(struct timer *timer)
+static void on_pause_over(struct timer *timer)
 {
-    done(container_of(timer, struct session, timer));
+    wake_main_thread(container_of(timer, struct session, timer));
 }
 
-static void run_pause(struct msg *msg)
+static void start_pause_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
-    s->timer.fire = pause_over;
+    s->timer.fire = on_pause_over;
     timer_set(s->t->net, &s->timer, loop_now(s->t->net) + s->pause_ms * NS_PER_MS);
 }
 
-static void client_closed(void *arg)
+static void on_client_closed(void *arg)
 {
     struct session *s = arg;
 
@@ -139,14 +139,14 @@ static void client_closed(void *arg)
     loop_stop(s->t->net, NULL);
 }
 
-static void run_end(struct msg *msg)
+static void close_client_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
     if (s->t->client)
-        client_close(s->t->client, client_closed, s);
+        client_close(s->t->client, on_client_closed, s);
     else
-        client_closed(s);
+        on_client_closed(s);
 }
 
 /* ---- the main thread ---- */
@@ -162,12 +162,12 @@ static void run_on_loop(struct session *s, void (*run)(struct msg *msg))
             world->yield(world->arg);
 }
 
-static void end(struct tool *t, void *arg)
+static void close_session(struct tool *t, void *arg)
 {
     struct session *s = arg;
 
     arena_take(&t->arena, &s->arena);
-    loop_post(t->net, &s->msg, run_end);
+    loop_post(t->net, &s->msg, close_client_on_loop);
 }
 
 bool session_open(struct tool *t)
@@ -178,24 +178,24 @@ bool session_open(struct tool *t)
     s->end = &s->first;
     arena_init(&s->arena, t->heap, SIZE_MAX);
     ASSERT(sem_init(&s->loop_done, 0, 0) == 0);
-    tool_loops(t);
+    tool_start_net_loop(t);
     t->world->interruptible(t->world->arg);
     t->session = s;
-    t->cleanup = end;
+    t->cleanup = close_session;
     t->cleanup_arg = s;
-    run_on_loop(s, run_begin);
+    run_on_loop(s, create_client_on_loop);
     return s->err == E_OK;
 }
 
 bool session_begin(struct tool *t)
 {
     bool controllers =
-        flag_known(&t->flags, "bootstrap-controller") && flag_given(&t->flags, "bootstrap-controller");
+        flag_is_defined(&t->flags, "bootstrap-controller") && flag_given(&t->flags, "bootstrap-controller");
     const char *flag = controllers ? "bootstrap-controller" : "bootstrap-server";
 
     if (controllers && flag_given(&t->flags, "bootstrap-server"))
         tool_usage(t, "give either --bootstrap-server or --bootstrap-controller, not both");
-    if (t->ended || !tool_options(t, flag))
+    if (t->ended || !tool_read_client_options(t, flag))
         return false;
     if (!session_open(t))
         tool_usage(t, "--%s takes host:port, or several of them separated by commas, not \"%s\"", flag,
@@ -235,27 +235,28 @@ struct client_route session_controller_route(struct tool *t)
     if (!t->session->controllers)
         return client_any();
     in->endpoint_type = CONTROLLER_ENDPOINTS;
-    struct client_call *call = session_add(t, client_any(), API_DescribeCluster, in);
+    struct client_call *call = session_queue_call(t, client_any(), API_DescribeCluster, in);
     session_wait(t);
     const struct DescribeClusterResponse *out = call->err ? NULL : call->out;
     for (int i = 0; out && i < out->brokers.n; i++) {
         const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
 
         if (b->broker_id == out->controller_id) {
-            session_place(t, b->broker_id, b->host, (uint16_t)b->port);
+            session_set_node_address(t, b->broker_id, b->host, (uint16_t)b->port);
             return client_node(b->broker_id);
         }
     }
     return client_any(); /* no active controller: the request's response will report the error */
 }
 
-struct client_call *session_add(struct tool *t, struct client_route route, int16_t api_key, const void *in)
+struct client_call *session_queue_call(struct tool *t, struct client_route route, int16_t api_key,
+                                       const void *in)
 {
     struct session *s = t->session;
     struct queued_call *a = arena_alloc(&s->arena, sizeof(*a));
 
     client_call_init(&a->call, api_key, route, in, &s->arena);
-    a->call.done = call_done;
+    a->call.done = on_call_done;
     a->call.arg = s;
     *s->end = a;
     s->end = &a->next;
@@ -267,30 +268,30 @@ void session_wait(struct tool *t)
     struct session *s = t->session;
 
     if (s->first)
-        run_on_loop(s, run_calls);
+        run_on_loop(s, send_queued_calls_on_loop);
     s->first = NULL;
     s->end = &s->first;
 }
 
 const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in)
 {
-    struct client_call *call = session_add(t, route, api_key, in);
+    struct client_call *call = session_queue_call(t, route, api_key, in);
 
     session_wait(t);
-    return tool_response(t, call);
+    return tool_response_or_fail(t, call);
 }
 
 void session_call(struct tool *t, struct client_call *call)
 {
     struct session *s = t->session;
 
-    call->done = call_done;
+    call->done = on_call_done;
     call->arg = s;
     s->call = call;
-    run_on_loop(s, run_call);
+    run_on_loop(s, send_call_on_loop);
 }
 
-bool session_retry(struct tool *t)
+bool session_schedule_retry(struct tool *t)
 {
     struct session *s = t->session;
     int64_t now = session_now(t);
@@ -317,41 +318,41 @@ void session_restart(struct tool *t, int ms)
 {
     tool_flush(t);
     session_pause(t, ms);
-    run_on_loop(t->session, run_reconnect);
+    run_on_loop(t->session, reconnect_on_loop);
     session_reset_arena(t);
     t->ended = t->session->retry = false;
     t->exit = EXIT_OK;
 }
 
-void session_place(struct tool *t, int32_t node, struct slice host, uint16_t port)
+void session_set_node_address(struct tool *t, int32_t node, struct slice host, uint16_t port)
 {
     struct session *s = t->session;
 
     s->node = node;
     s->host = host;
     s->port = port;
-    run_on_loop(s, run_place);
+    run_on_loop(s, set_address_on_loop);
 }
 
 void session_disconnect(struct tool *t, int32_t node)
 {
     t->session->node = node;
-    run_on_loop(t->session, run_disconnect);
+    run_on_loop(t->session, disconnect_on_loop);
 }
 
-void session_refresh(struct tool *t)
+void session_forget_leaders(struct tool *t)
 {
-    run_on_loop(t->session, run_refresh);
+    run_on_loop(t->session, forget_leaders_on_loop);
 }
 
 void session_pause(struct tool *t, int ms)
 {
     t->session->pause_ms = ms;
-    run_on_loop(t->session, run_pause);
+    run_on_loop(t->session, start_pause_on_loop);
 }
 
 int64_t session_now(struct tool *t)
 {
-    run_on_loop(t->session, run_now);
+    run_on_loop(t->session, read_clock_on_loop);
     return t->session->now;
 }

@@ -33,9 +33,10 @@ void session_reset_arena(struct tool *t);
 
 /* Sends a request and returns the response. NULL after tool_fail(). */
 const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in);
-/* Sends several requests at once: call session_add() for each, then session_wait(). After that, tool_response() returns the
+/* Sends several requests at once: call session_queue_call() for each, then session_wait(). After that, tool_response_or_fail() returns the
  * responses. Read call->err instead if an error shouldn't end the command. */
-struct client_call *session_add(struct tool *t, struct client_route route, int16_t api_key, const void *in);
+struct client_call *session_queue_call(struct tool *t, struct client_route route, int16_t api_key,
+                                       const void *in);
 void session_wait(struct tool *t);
 /* Sends a call that the caller has initialised, and waits for the response. */
 void session_call(struct tool *t, struct client_call *call);
@@ -43,19 +44,19 @@ void session_call(struct tool *t, struct client_call *call);
 /* A temporary error, such as a coordinator that is moving, is handled by running the whole action again:
  *
  *     do
- *         action(t);                              // if (is_temporary(err) && session_retry(t)) return;
+ *         action(t);                              // if (is_temporary(err) && session_schedule_retry(t)) return;
  *     while (session_should_repeat(t));
  *
- * session_retry() ends the action as tool_fail() does, but prints nothing. false: the timeout is over, and the caller has to
- * report the error. session_should_repeat() returns true after session_retry(), when it has restarted the session. */
-bool session_retry(struct tool *t);
+ * session_schedule_retry() ends the action as tool_fail() does, but prints nothing. false: the timeout is over, and the caller has to
+ * report the error. session_should_repeat() returns true after session_schedule_retry(), when it has restarted the session. */
+bool session_schedule_retry(struct tool *t);
 bool session_should_repeat(struct tool *t);
 /* Prints t->out, waits, and starts afresh: with new connections, no requests or responses, and no error. */
 void session_restart(struct tool *t, int ms);
 
-void session_place(struct tool *t, int32_t node, struct slice host,
-                   uint16_t port);                     /* see client_set_address() */
+void session_set_node_address(struct tool *t, int32_t node, struct slice host,
+                              uint16_t port);          /* see client_set_address() */
 void session_disconnect(struct tool *t, int32_t node); /* see client_disconnect() */
-void session_refresh(struct tool *t);                  /* forgets the cached partition leaders */
+void session_forget_leaders(struct tool *t);           /* forgets the cached partition leaders */
 void session_pause(struct tool *t, int ms);
 int64_t session_now(struct tool *t); /* monotonic, in ns */

@@ -61,7 +61,7 @@ int64_t view_partition_size(const struct view_partition *p)
     return size;
 }
 
-int view_in_sync(const struct view_partition *p)
+int view_count_in_sync(const struct view_partition *p)
 {
     int n = 0;
 
@@ -72,15 +72,16 @@ int view_in_sync(const struct view_partition *p)
 
 /* ---- brokers and partitions ---- */
 
-static struct client_call *call_wait(struct tool *t, struct client_route to, int16_t api_key, const void *in)
+static struct client_call *send_and_wait(struct tool *t, struct client_route to, int16_t api_key,
+                                         const void *in)
 {
-    struct client_call *call = session_add(t, to, api_key, in);
+    struct client_call *call = session_queue_call(t, to, api_key, in);
 
     session_wait(t);
     return call;
 }
 
-static const char *no_response(struct tool *t, const struct client_call *call)
+static const char *no_response_text(struct tool *t, const struct client_call *call)
 {
     return arena_printf(session_arena(t), "no response to %s: %s", call->api->name, err_text(call->err));
 }
@@ -144,17 +145,17 @@ static const struct client_call *cluster_read(struct tool *t, struct client_rout
     const struct client_call *call;
 
     brokers->include_fenced_brokers = true;
-    call = call_wait(t, from, API_DescribeCluster, brokers);
+    call = send_and_wait(t, from, API_DescribeCluster, brokers);
     if (call->err == E_UNSUPPORTED_VERSION) { /* Kafka reports fenced brokers only since 4.0 */
         brokers->include_fenced_brokers = false;
-        call = call_wait(t, from, API_DescribeCluster, brokers);
+        call = send_and_wait(t, from, API_DescribeCluster, brokers);
     }
     if (call->err)
         return call;
     brokers_fill(t, v, call->out);
     topics->topics.n = -1;
     topics->allow_auto_topic_creation = false;
-    call = call_wait(t, from, API_Metadata, topics);
+    call = send_and_wait(t, from, API_Metadata, topics);
     if (call->err)
         return call;
     partitions_fill(t, v, call->out);
@@ -182,9 +183,9 @@ static const char *min_isr_read(struct tool *t, struct client_route from, struct
         r->configuration_keys.v = &key;
         r->configuration_keys.n = 1;
     }
-    const struct client_call *call = call_wait(t, from, API_DescribeConfigs, in);
+    const struct client_call *call = send_and_wait(t, from, API_DescribeConfigs, in);
     if (call->err)
-        return no_response(t, call);
+        return no_response_text(t, call);
     const struct DescribeConfigsResponse *out = call->out;
     for (int i = 0; i < out->results.n; i++) {
         const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
@@ -204,12 +205,12 @@ static const char *min_isr_read(struct tool *t, struct client_route from, struct
 
 /* ---- directories and moves ---- */
 
-static struct client_call *moves_request(struct tool *t, struct client_route to)
+static struct client_call *list_reassignments(struct tool *t, struct client_route to)
 {
     struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
 
     in->topics.n = -1;
-    return call_wait(t, to, API_ListPartitionReassignments, in);
+    return send_and_wait(t, to, API_ListPartitionReassignments, in);
 }
 
 static void moves_fill(struct view *v, const struct ListPartitionReassignmentsResponse *out)
@@ -257,7 +258,7 @@ static void dirs_read(struct tool *t, struct view *v)
 
         in->topics.n = -1;
         if (!v->brokers[i].fenced)
-            calls[i] = session_add(t, client_node(v->brokers[i].id), API_DescribeLogDirs, in);
+            calls[i] = session_queue_call(t, client_node(v->brokers[i].id), API_DescribeLogDirs, in);
     }
     session_wait(t);
     for (int i = 0; i < v->n_brokers; i++) {
@@ -293,23 +294,23 @@ static void broker_add(struct view *v, int32_t id)
     v->n_brokers++;
 }
 
-static bool moves_listed(struct tool *t, const struct ListPartitionReassignmentsResponse *out)
+static bool check_reassignments_response(struct tool *t, const struct ListPartitionReassignmentsResponse *out)
 {
     if (out && out->error_code)
         tool_fail(t,
                   "the moves in progress can't be listed: %s; `weir status` shows whether a controller leads",
-                  tool_error(t, out->error_code, out->error_message));
+                  tool_error_text(t, out->error_code, out->error_message));
     return out && !out->error_code;
 }
 
 /* Reads the view from controllers, which report only the partitions that are being moved, and their brokers. */
-static bool controllers_read(struct tool *t, struct view *v)
+static bool read_view_from_controllers(struct tool *t, struct view *v)
 {
     const struct ListPartitionReassignmentsResponse *out =
-        tool_response(t, moves_request(t, session_controller_route(t)));
+        tool_response_or_fail(t, list_reassignments(t, session_controller_route(t)));
     size_t partitions = 1, replicas = 1;
 
-    if (!moves_listed(t, out))
+    if (!check_reassignments_response(t, out))
         return false;
     for (int i = 0; i < out->topics.n; i++)
         for (int k = 0; k < out->topics.v[i].partitions.n; k++, partitions++)
@@ -346,7 +347,7 @@ static const struct DescribeQuorumResponse *quorum_read(struct tool *t, struct c
     PROTO_ARRAY_NEW(a, DescribeQuorumRequest_TopicData, in->topics, 1);
     in->topics.v[0].topic_name = SLICE(METADATA_TOPIC);
     PROTO_ARRAY_NEW(a, DescribeQuorumRequest_PartitionData, in->topics.v[0].partitions, 1);
-    struct client_call *call = call_wait(t, from, API_DescribeQuorum, in);
+    struct client_call *call = send_and_wait(t, from, API_DescribeQuorum, in);
     const struct DescribeQuorumResponse *out = call->err ? NULL : call->out;
     bool complete = out && !out->error_code && out->topics.n == 1 && out->topics.v[0].partitions.n == 1;
     int16_t code = complete ? out->topics.v[0].partitions.v[0].error_code : out ? out->error_code : 0;
@@ -354,13 +355,13 @@ static const struct DescribeQuorumResponse *quorum_read(struct tool *t, struct c
         return out;
     if (why)
         *why =
-            out ? tool_error(t, code,
-                             complete ? out->topics.v[0].partitions.v[0].error_message : out->error_message)
+            out ? tool_error_text(
+                      t, code, complete ? out->topics.v[0].partitions.v[0].error_message : out->error_message)
                 : err_text(call->err);
     return NULL;
 }
 
-const struct DescribeQuorumResponse *view_quorum(struct tool *t, const char **why)
+const struct DescribeQuorumResponse *view_describe_quorum(struct tool *t, const char **why)
 {
     return quorum_read(t, client_any(), why);
 }
@@ -394,22 +395,23 @@ static const char *voters_read(struct tool *t, struct client_route from, struct 
 /* ---- reading a view ---- */
 
 /* false after tool_fail(). */
-static bool cluster_require(struct tool *t, struct view *v)
+static bool read_cluster_or_fail(struct tool *t, struct view *v)
 {
     const struct client_call *failed = cluster_read(t, client_any(), v);
 
-    return !failed || tool_response(t, failed);
+    return !failed || tool_response_or_fail(t, failed);
 }
 
 bool view_read(struct tool *t, struct view *v)
 {
     *v = (struct view){.controller = -1};
     if (session_is_controller(t))
-        return controllers_read(t, v);
-    if (!cluster_require(t, v))
+        return read_view_from_controllers(t, v);
+    if (!read_cluster_or_fail(t, v))
         return false;
-    const struct ListPartitionReassignmentsResponse *moves = tool_response(t, moves_request(t, client_any()));
-    if (!moves_listed(t, moves))
+    const struct ListPartitionReassignmentsResponse *moves =
+        tool_response_or_fail(t, list_reassignments(t, client_any()));
+    if (!check_reassignments_response(t, moves))
         return false;
     moves_fill(v, moves);
     dirs_read(t, v);
@@ -419,9 +421,9 @@ bool view_read(struct tool *t, struct view *v)
 bool view_read_all(struct tool *t, struct view *v)
 {
     *v = (struct view){.controller = -1};
-    if (!cluster_require(t, v))
+    if (!read_cluster_or_fail(t, v))
         return false;
-    const struct client_call *moves = moves_request(t, client_any());
+    const struct client_call *moves = list_reassignments(t, client_any());
     if (!moves->err)
         moves_fill(v, moves->out);
     dirs_read(t, v);
@@ -438,6 +440,6 @@ const char *view_poll(struct tool *t, struct client_route from, struct view *v)
         return why;
     const struct client_call *failed = cluster_read(t, from, v);
     if (failed)
-        return no_response(t, failed);
+        return no_response_text(t, failed);
     return v->n_brokers ? min_isr_read(t, from, v) : "the response lists no brokers";
 }

@@ -81,11 +81,11 @@ const char *view_poll(struct tool *t, struct client_route from, struct view *out
 
 /* Sends DescribeQuorum. The state of the controllers is in topics.v[0].partitions.v[0]. On failure, returns NULL and sets *why,
  * unless `why` is NULL. */
-const struct DescribeQuorumResponse *view_quorum(struct tool *t, const char **why);
+const struct DescribeQuorumResponse *view_describe_quorum(struct tool *t, const char **why);
 const struct view_broker *view_broker(const struct view *v, int32_t id); /* NULL: there is none */
 const struct view_voter *view_voter(const struct view *v, int32_t id);
 struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id);
 int64_t view_partition_size(
     const struct view_partition *p); /* the bytes of its largest replica; 0: unknown */
 const struct view_replica *view_replica(const struct view_partition *p, int32_t broker);
-int view_in_sync(const struct view_partition *p); /* the size of its ISR */
+int view_count_in_sync(const struct view_partition *p); /* the size of its ISR */

@@ -44,7 +44,7 @@ void latency_window_print(struct latency *l, int64_t now_us, struct bytes *out)
     l->window = (struct latency_window){.start_us = now_us};
 }
 
-static int order(const void *a, const void *b)
+static int compare_samples(const void *a, const void *b)
 {
     int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
 
@@ -55,7 +55,7 @@ int64_t latency_percentile_us(struct latency *l, double part)
 {
     if (l->n_samples == 0)
         return 0;
-    qsort(l->samples_us, (size_t)l->n_samples, sizeof(*l->samples_us), order);
+    qsort(l->samples_us, (size_t)l->n_samples, sizeof(*l->samples_us), compare_samples);
     int64_t at = (int64_t)(part * (double)l->n_samples);
     return l->samples_us[at < l->n_samples ? at : l->n_samples - 1];
 }

@@ -31,7 +31,7 @@ const struct flag flags_dump[] = {
 
 enum { READ_AHEAD = 1 << 18 };
 
-void dump_fault(struct dump *d, const char *fmt, ...)
+void dump_report_fault(struct dump *d, const char *fmt, ...)
 {
     char text[1024];
     va_list args;
@@ -86,7 +86,7 @@ static enum err window_read(struct dump_reader *r, int64_t at, size_t len, struc
     return err;
 }
 
-enum err dump_batch(struct dump_reader *r, int64_t at, struct batch_view *v)
+enum err dump_read_batch(struct dump_reader *r, int64_t at, struct batch_view *v)
 {
     struct slice bytes;
     enum err err = at >= r->size ? E_EOF : window_read(r, at, BATCH_HEAD, &bytes);
@@ -121,13 +121,14 @@ static void file_dump(struct dump *d, const char *path)
             return;
         }
     }
-    dump_fault(d,
-               "%s can't be dumped: its name must end in .log, .checkpoint, .index, .timeindex, .txnindex or "
-               ".snapshot",
-               path);
+    dump_report_fault(
+        d,
+        "%s can't be dumped: its name must end in .log, .checkpoint, .index, .timeindex, .txnindex or "
+        ".snapshot",
+        path);
 }
 
-static enum dump_decoder decoder_of(const struct flags *f)
+static enum dump_decoder decoder_from_flags(const struct flags *f)
 {
     return flag_given(f, "cluster-metadata-decoder")    ? DUMP_METADATA
            : flag_given(f, "offsets-decoder")           ? DUMP_OFFSETS
@@ -144,7 +145,7 @@ void cmd_dump(struct tool *t)
                      .skip_metadata = flag_given(&t->flags, "skip-record-metadata"),
                      .max_bytes = flag_number(&t->flags, "max-bytes"),
                      .max_record = (size_t)flag_number(&t->flags, "max-message-size"),
-                     .decoder = decoder_of(&t->flags)};
+                     .decoder = decoder_from_flags(&t->flags)};
     const char *files = flag_text(&t->flags, "files");
     char *rest, *path;
 

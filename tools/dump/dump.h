@@ -36,7 +36,7 @@ struct dump_reader {
 enum err dump_open(struct dump *d, struct dump_reader *r, const char *path, int64_t end);
 /* Reads the batch at position `at`, which is valid until the next call. Returns E_EOF at the end of the file, and E_TRUNCATED or
  * E_CORRUPT_MESSAGE if no valid batch begins there. */
-enum err dump_batch(struct dump_reader *r, int64_t at, struct batch_view *v);
+enum err dump_read_batch(struct dump_reader *r, int64_t at, struct batch_view *v);
 void dump_close(struct dump_reader *r);
 
 void dump_log(struct dump *d, const char *path);
@@ -46,7 +46,7 @@ void dump_txnindex(struct dump *d, const char *path);
 void dump_snapshot(struct dump *d, const char *path);
 
 /* Prints an error in a file to stderr, and counts it. */
-void dump_fault(struct dump *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+void dump_report_fault(struct dump *d, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Appends " key: " and the key, " payload: " and the value, as the decoder reads them. */
 void dump_payload(struct dump *d, const struct record *r, struct bytes *out);
 void dump_control(struct slice key, struct slice value, struct arena *a,

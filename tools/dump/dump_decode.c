@@ -17,7 +17,7 @@ enum {
     CONTROL_KRAFT_VOTERS
 };
 
-static void message_json(const char *name, struct slice value, struct arena *a, struct bytes *out)
+static void print_message_json(const char *name, struct slice value, struct arena *a, struct bytes *out)
 {
     const struct proto_type *type = proto_type_find(SLICE(name));
     int16_t version = value.len >= 2 ? (int16_t)get_be16(value.p) : 0;
@@ -47,7 +47,7 @@ void dump_control(struct slice key, struct slice value, struct arena *a, struct 
                      kind == CONTROL_ABORT ? "ABORT" : "COMMIT", (int32_t)get_be32(value.p + 2));
     } else if (kind >= CONTROL_LEADER_CHANGE && kind <= CONTROL_KRAFT_VOTERS) {
         bytes_printf(out, "%s", kinds[kind].before);
-        message_json(kinds[kind].message, value, a, out);
+        print_message_json(kinds[kind].message, value, a, out);
     } else {
         bytes_printf(out, " controlType: UNKNOWN(%d)", kind);
     }
@@ -73,7 +73,8 @@ void dump_metadata(struct arena *a, struct slice value, struct bytes *out)
 
 /* ---- Records of coordinators ---- */
 
-static void coordinator_payload(struct dump *d, const char *topic, const struct record *r, struct bytes *out)
+static void print_coordinator_record(struct dump *d, const char *topic, const struct record *r,
+                                     struct bytes *out)
 {
     const struct proto_record *kind;
     struct arena *a = &d->arena;
@@ -103,7 +104,7 @@ static void coordinator_payload(struct dump *d, const char *topic, const struct 
     }
 }
 
-static void text_add(struct bytes *out, const char *label, struct slice text)
+static void print_labelled_text(struct bytes *out, const char *label, struct slice text)
 {
     bytes_printf(out, "%s", label);
     utf8_add(out, text);
@@ -114,22 +115,22 @@ void dump_payload(struct dump *d, const struct record *r, struct bytes *out)
     switch (d->decoder) {
     case DUMP_STRINGS:
         if (r->key.p)
-            text_add(out, " key: ", r->key);
+            print_labelled_text(out, " key: ", r->key);
         if (r->value.p)
-            text_add(out, " payload: ", r->value);
+            print_labelled_text(out, " payload: ", r->value);
         break;
     case DUMP_METADATA:
         bytes_printf(out, " payload: ");
         dump_metadata(&d->arena, r->value, out);
         break;
     case DUMP_OFFSETS:
-        coordinator_payload(d, "__consumer_offsets", r, out);
+        print_coordinator_record(d, "__consumer_offsets", r, out);
         break;
     case DUMP_TRANSACTIONS:
-        coordinator_payload(d, "__transaction_state", r, out);
+        print_coordinator_record(d, "__transaction_state", r, out);
         break;
     case DUMP_SHARE:
-        coordinator_payload(d, "__share_group_state", r, out);
+        print_coordinator_record(d, "__share_group_state", r, out);
         break;
     }
 }

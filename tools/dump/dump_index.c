@@ -37,21 +37,21 @@ static bool index_file_open(struct index_file *x, struct dump *d, const char *pa
     bytes_init(&x->rows, d->t->heap);
     enum err err = whole_file_read(d->t->io, path, FILE_MAX, &x->rows);
     if (err)
-        dump_fault(d, "%s can't be read: %s", path, err_text(err));
+        dump_report_fault(d, "%s can't be read: %s", path, err_text(err));
     else if (x->rows.len == 0)
         rows_printf(&d->t->rows, "%s is empty.\n", path);
     else if (x->rows.len % row)
-        dump_fault(d, "%s: its size of %zu bytes isn't a multiple of %zu, the size of a row", path,
-                   x->rows.len, row);
+        dump_report_fault(d, "%s: its size of %zu bytes isn't a multiple of %zu, the size of a row", path,
+                          x->rows.len, row);
     return !err && x->rows.len && x->rows.len % row == 0;
 }
 
-static bool log_open_for(struct index_file *x)
+static bool open_log_of_index(struct index_file *x)
 {
     enum err err = dump_open(x->d, &x->log, sibling_path(x->d, x->path, ".log"), INT64_MAX);
 
     if (err)
-        dump_fault(x->d, "%s: its log can't be read: %s", x->path, err_text(err));
+        dump_report_fault(x->d, "%s: its log can't be read: %s", x->path, err_text(err));
     x->has_log = true;
     return !err;
 }
@@ -64,12 +64,12 @@ static void index_file_close(struct index_file *x)
 }
 
 /* Reports the result of --index-sanity-check. `rising` is true if the offsets of the entries increase. */
-static void sanity(struct index_file *x, bool rising)
+static void report_sanity_check(struct index_file *x, bool rising)
 {
     struct rows *r = &x->d->t->rows;
 
     if (!rising)
-        dump_fault(x->d, "%s is damaged: its rows aren't in order", x->path);
+        dump_report_fault(x->d, "%s is damaged: its rows aren't in order", x->path);
     row_begin(r, NULL);
     row_str(r, "file", x->path);
     row_bool(r, "sane", rising);
@@ -80,17 +80,17 @@ static void sanity(struct index_file *x, bool rising)
 
 /* ---- .index ---- */
 
-static void index_row(struct index_file *x, int64_t offset, uint32_t position)
+static void check_and_print_index_entry(struct index_file *x, int64_t offset, uint32_t position)
 {
     struct rows *r = &x->d->t->rows;
     struct batch_view v;
-    enum err err = dump_batch(&x->log, position, &v);
+    enum err err = dump_read_batch(&x->log, position, &v);
 
     if (err)
-        dump_fault(x->d, "%s: there is no batch at position %u: %s", x->path, position, err_text(err));
+        dump_report_fault(x->d, "%s: there is no batch at position %u: %s", x->path, position, err_text(err));
     else if (v.last_offset != offset)
-        dump_fault(x->d, "%s: index offset: %" PRId64 ", log offset: %" PRId64, x->path, offset,
-                   v.last_offset);
+        dump_report_fault(x->d, "%s: index offset: %" PRId64 ", log offset: %" PRId64, x->path, offset,
+                          v.last_offset);
     if (x->d->verify)
         return;
     row_begin(r, NULL);
@@ -106,7 +106,7 @@ void dump_index(struct dump *d, const char *path)
     bool rising = true;
     uint32_t last = 0;
 
-    if (!index_file_open(&x, d, path, INDEX_ROW) || (!d->sanity && !log_open_for(&x))) {
+    if (!index_file_open(&x, d, path, INDEX_ROW) || (!d->sanity && !open_log_of_index(&x))) {
         index_file_close(&x);
         return;
     }
@@ -118,17 +118,17 @@ void dump_index(struct dump *d, const char *path)
         rising = rising && (at == 0 || relative > last);
         last = relative;
         if (!d->sanity)
-            index_row(&x, x.base + relative, get_be32(x.rows.p + at + 4));
+            check_and_print_index_entry(&x, x.base + relative, get_be32(x.rows.p + at + 4));
     }
     if (d->sanity)
-        sanity(&x, rising);
+        report_sanity_check(&x, rising);
     index_file_close(&x);
 }
 
 /* ---- .timeindex ---- */
 
 /* The position in the log at which to begin searching for the offset, from .index. */
-static int64_t position_of(const struct bytes *index, int64_t base, int64_t offset)
+static int64_t search_start_position(const struct bytes *index, int64_t base, int64_t offset)
 {
     int64_t position = 0;
 
@@ -142,7 +142,7 @@ static int64_t position_of(const struct bytes *index, int64_t base, int64_t offs
     return position;
 }
 
-static int64_t batch_time(struct dump *d, const struct batch_view *v)
+static int64_t batch_max_timestamp(struct dump *d, const struct batch_view *v)
 {
     struct record_iter it;
     struct record r;
@@ -157,23 +157,24 @@ static int64_t batch_time(struct dump *d, const struct batch_view *v)
     return max;
 }
 
-static void time_row(struct index_file *x, const struct bytes *index, int64_t timestamp, int64_t offset,
-                     int64_t before)
+static void check_and_print_time_entry(struct index_file *x, const struct bytes *index, int64_t timestamp,
+                                       int64_t offset, int64_t before)
 {
     struct rows *r = &x->d->t->rows;
-    int64_t at = position_of(index, x->base, offset);
+    int64_t at = search_start_position(index, x->base, offset);
     struct batch_view v;
     enum err err;
 
-    while (!(err = dump_batch(&x->log, at, &v)) && v.last_offset < offset)
+    while (!(err = dump_read_batch(&x->log, at, &v)) && v.last_offset < offset)
         at += (int64_t)v.len;
     if (err)
-        dump_fault(x->d, "%s: offset %" PRId64 " isn't in the log", x->path, offset);
-    else if (batch_time(x->d, &v) != timestamp)
-        dump_fault(x->d, "%s: index timestamp: %" PRId64 ", log timestamp: %" PRId64, x->path, timestamp,
-                   batch_time(x->d, &v));
+        dump_report_fault(x->d, "%s: offset %" PRId64 " isn't in the log", x->path, offset);
+    else if (batch_max_timestamp(x->d, &v) != timestamp)
+        dump_report_fault(x->d, "%s: index timestamp: %" PRId64 ", log timestamp: %" PRId64, x->path,
+                          timestamp, batch_max_timestamp(x->d, &v));
     if (before >= timestamp)
-        dump_fault(x->d, "%s: index timestamp: %" PRId64 " comes after %" PRId64, x->path, timestamp, before);
+        dump_report_fault(x->d, "%s: index timestamp: %" PRId64 " comes after %" PRId64, x->path, timestamp,
+                          before);
     if (x->d->verify)
         return;
     row_begin(r, NULL);
@@ -192,7 +193,7 @@ void dump_timeindex(struct dump *d, const char *path)
     int64_t before = -1;
 
     bytes_init(&index, d->t->heap);
-    if (!index_file_open(&x, d, path, TIME_ROW) || (!d->sanity && !log_open_for(&x)))
+    if (!index_file_open(&x, d, path, TIME_ROW) || (!d->sanity && !open_log_of_index(&x)))
         goto out;
     if (!d->sanity && whole_file_read(d->t->io, sibling_path(d, path, ".index"), FILE_MAX, &index))
         index.len = 0; /* .index only speeds up the search */
@@ -205,11 +206,11 @@ void dump_timeindex(struct dump *d, const char *path)
         rising = rising && (at == 0 || relative > last);
         last = relative;
         if (!d->sanity)
-            time_row(&x, &index, timestamp, x.base + relative, before);
+            check_and_print_time_entry(&x, &index, timestamp, x.base + relative, before);
         before = timestamp;
     }
     if (d->sanity)
-        sanity(&x, rising);
+        report_sanity_check(&x, rising);
 out:
     index_file_close(&x);
     bytes_drop(&index);
@@ -217,7 +218,7 @@ out:
 
 /* ---- .txnindex ---- */
 
-static void transaction_row(struct rows *r, const uint8_t *p)
+static void print_aborted_transaction(struct rows *r, const uint8_t *p)
 {
     row_begin(r, NULL);
     row_int(r, "version", get_be16(p));
@@ -237,13 +238,13 @@ void dump_txnindex(struct dump *d, const char *path)
 
     if (index_file_open(&x, d, path, TXN_ROW))
         for (size_t at = 0; at < x.rows.len; at += TXN_ROW)
-            transaction_row(&d->t->rows, x.rows.p + at);
+            print_aborted_transaction(&d->t->rows, x.rows.p + at);
     index_file_close(&x);
 }
 
 /* ---- .snapshot ---- */
 
-static void producer_row(struct rows *r, const struct producer *p)
+static void print_producer_state(struct rows *r, const struct producer *p)
 {
     row_begin(r, NULL);
     row_int(r, "producerId", p->id);
@@ -282,9 +283,9 @@ void dump_snapshot(struct dump *d, const char *path)
     if (!err)
         err = snapshot_decode(&producers, bytes_slice(&file));
     if (err)
-        dump_fault(d, "%s can't be read: %s", path, err_text(err));
+        dump_report_fault(d, "%s can't be read: %s", path, err_text(err));
     for (uint32_t i = 0; i < producers.n; i++)
-        producer_row(&d->t->rows, &producers.rows[i]);
+        print_producer_state(&d->t->rows, &producers.rows[i]);
     bytes_drop(&file);
     producers_drop(&producers);
 }

@@ -13,7 +13,7 @@ struct walk {
     int64_t last_offset; /* of the previous record; -1: none */
 };
 
-static const char *time_kind(const struct batch_view *v)
+static const char *timestamp_type_name(const struct batch_view *v)
 {
     return v->attributes & BATCH_APPEND_TIME ? "LogAppendTime" : "CreateTime";
 }
@@ -23,7 +23,7 @@ static int32_t sequence_at(const struct batch_view *v, int32_t delta)
     return v->base_sequence < 0 ? -1 : producer_sequence_add(v->base_sequence, delta);
 }
 
-static void batch_fields(struct walk *w, const struct batch_view *v, bool valid)
+static void print_batch_header(struct walk *w, const struct batch_view *v, bool valid)
 {
     struct rows *r = &w->d->t->rows;
 
@@ -43,7 +43,7 @@ static void batch_fields(struct walk *w, const struct batch_view *v, bool valid)
     row_label(r, "deleteHorizon",
               v->attributes & BATCH_DELETE_HORIZON ? "OptionalLong[%" PRId64 "]" : "OptionalLong.empty",
               v->base_timestamp);
-    row_str(r, "timestampType", time_kind(v));
+    row_str(r, "timestampType", timestamp_type_name(v));
     row_int(r, "maxTimestamp", v->max_timestamp);
     row_str(r, "codec", codec_name(batch_codec(v)));
     row_int(r, "crc", v->crc);
@@ -56,12 +56,12 @@ static void batch_fields(struct walk *w, const struct batch_view *v, bool valid)
               "size: {size} magic: 2 compresscodec: {codec} crc: {crc} isvalid: {valid}\n");
 }
 
-static int64_t size_or_null(struct slice s)
+static int64_t size_or_minus_one(struct slice s)
 {
     return s.p ? (int64_t)s.len : -1;
 }
 
-static void header_keys(const struct record *r, struct bytes *out)
+static void print_header_keys(const struct record *r, struct bytes *out)
 {
     struct slice rest = r->headers, key, value;
     const char *comma = "";
@@ -74,7 +74,7 @@ static void header_keys(const struct record *r, struct bytes *out)
 }
 
 /* Adds what the record contains, and prints it after a blank. */
-static void content_fields(struct dump *d, const struct record *record, bool control)
+static void print_record_content(struct dump *d, const struct record *record, bool control)
 {
     struct rows *r = &d->t->rows;
 
@@ -90,11 +90,11 @@ static void content_fields(struct dump *d, const struct record *record, bool con
     } else if (d->data) {
         row_binary(r, "key", record->key);
         row_binary(r, "value", record->value);
-        dump_payload(d, record, rows_text(r));
+        dump_payload(d, record, rows_text_buffer(r));
     }
 }
 
-static void record_row(struct dump *d, const struct batch_view *v, const struct record *record)
+static void print_record(struct dump *d, const struct batch_view *v, const struct record *record)
 {
     struct rows *r = &d->t->rows;
     bool control = v->attributes & BATCH_CONTROL;
@@ -102,31 +102,31 @@ static void record_row(struct dump *d, const struct batch_view *v, const struct 
     row_begin(r, NULL);
     row_int(r, "offset", record->offset);
     row_int(r, "timestamp", record->timestamp);
-    row_int(r, "keySize", size_or_null(record->key));
-    row_int(r, "valueSize", size_or_null(record->value));
+    row_int(r, "keySize", size_or_minus_one(record->key));
+    row_int(r, "valueSize", size_or_minus_one(record->value));
     row_int(r, "sequence", sequence_at(v, record->offset_delta));
     if (!d->skip_metadata) {
         row_print(r,
                   "| offset: {offset} {timestampType}: {timestamp} keySize: {keySize} valueSize: {valueSize} "
                   "sequence: {sequence} headerKeys: [");
-        header_keys(record, rows_text(r));
+        print_header_keys(record, rows_text_buffer(r));
         row_print(r, "]");
     } else if (d->data && !control) {
         row_print(r, "|");
     }
-    content_fields(d, record, control);
+    print_record_content(d, record, control);
     row_print(r, "\n");
     row_end(r);
 }
 
-static void output_done(struct dump *d)
+static void reset_arena_and_flush_if_full(struct dump *d)
 {
     arena_reset(&d->arena);
     if (d->t->out.len > FLUSH_BYTES)
         tool_flush(d->t);
 }
 
-static void records_walk(struct walk *w, const struct batch_view *v)
+static void check_and_print_records(struct walk *w, const struct batch_view *v)
 {
     struct record_iter it;
     struct record r;
@@ -136,32 +136,33 @@ static void records_walk(struct walk *w, const struct batch_view *v)
     record_iter_open(&it, w->d->t->heap, w->d->codecs, v, w->d->max_record);
     while (!(err = record_next(&it, &r))) {
         if (w->last_offset >= 0 && r.offset != w->last_offset + 1)
-            dump_fault(w->d, "%s: offset %" PRId64 " is followed by %" PRId64, w->path, w->last_offset,
-                       r.offset);
+            dump_report_fault(w->d, "%s: offset %" PRId64 " is followed by %" PRId64, w->path, w->last_offset,
+                              r.offset);
         w->last_offset = r.offset;
-        record_row(w->d, v, &r);
-        output_done(w->d); /* flush, because a small compressed batch may have millions of records */
+        print_record(w->d, v, &r);
+        reset_arena_and_flush_if_full(
+            w->d); /* flush, because a small compressed batch may have millions of records */
     }
     record_iter_close(&it);
     rows_end(&w->d->t->rows);
     if (err != E_EOF)
-        dump_fault(w->d, "%s: the records of the batch at offset %" PRId64 " can't be read: %s", w->path,
-                   v->base_offset, err_text(err));
+        dump_report_fault(w->d, "%s: the records of the batch at offset %" PRId64 " can't be read: %s",
+                          w->path, v->base_offset, err_text(err));
 }
 
-static void batch_walk(struct walk *w, const struct batch_view *v)
+static void check_and_print_batch(struct walk *w, const struct batch_view *v)
 {
     bool valid = batch_crc_ok(v);
 
     row_begin(&w->d->t->rows, NULL);
-    batch_fields(w, v, valid);
+    print_batch_header(w, v, valid);
     if (!valid)
-        dump_fault(w->d, "%s: the checksum of the batch at offset %" PRId64 " is wrong", w->path,
-                   v->base_offset);
+        dump_report_fault(w->d, "%s: the checksum of the batch at offset %" PRId64 " is wrong", w->path,
+                          v->base_offset);
     if (w->d->deep && valid)
-        records_walk(w, v);
+        check_and_print_records(w, v);
     row_end(&w->d->t->rows);
-    output_done(w->d);
+    reset_arena_and_flush_if_full(w->d);
 }
 
 /* Prints the start offset, which is taken from the file's name. */
@@ -187,16 +188,16 @@ void dump_log(struct dump *d, const char *path)
 
     if (!err)
         start_offset_print(d, path);
-    while (!err && !(err = dump_batch(&r, w.at, &v))) {
-        batch_walk(&w, &v);
+    while (!err && !(err = dump_read_batch(&r, w.at, &v))) {
+        check_and_print_batch(&w, &v);
         w.at += (int64_t)v.len;
     }
     if (r.file && err != E_EOF && d->max_bytes == INT32_MAX) {
         rows_printf(&d->t->rows, "Found %" PRId64 " invalid bytes at the end of %s\n", r.size - w.at,
                     strrchr(path, '/') ? strrchr(path, '/') + 1 : path);
-        dump_fault(d, "%s: there is no batch at position %" PRId64 ": %s", path, w.at, err_text(err));
+        dump_report_fault(d, "%s: there is no batch at position %" PRId64 ": %s", path, w.at, err_text(err));
     } else if (!r.file) {
-        dump_fault(d, "%s can't be read: %s", path, err_text(err));
+        dump_report_fault(d, "%s can't be read: %s", path, err_text(err));
     }
     dump_close(&r);
 }

@@ -43,7 +43,7 @@ const struct flag flags_consumer_groups[] = {
 
 /* ---- delete ---- */
 
-static const char *delete_error(struct tool *t, int16_t code)
+static const char *delete_error_text(struct tool *t, int16_t code)
 {
     switch (err_of_wire(code)) {
     case E_NON_EMPTY_GROUP:
@@ -51,7 +51,7 @@ static const char *delete_error(struct tool *t, int16_t code)
     case E_GROUP_ID_NOT_FOUND:
         return "there is no such group; `weir consumer-groups --list` shows all groups";
     default:
-        return tool_error(t, code, SLICE_NULL);
+        return tool_error_text(t, code, SLICE_NULL);
     }
 }
 
@@ -61,7 +61,7 @@ static void delete_groups(struct tool *t)
     struct groups g;
     struct bytes done;
 
-    if (!groups_locate(t, &g) ||
+    if (!groups_find_coordinators(t, &g) ||
         !screen_confirm(t, "The groups will be deleted with their committed offsets."))
         return;
     for (int i = 0; i < g.coordinators.n; i++) {
@@ -70,20 +70,21 @@ static void delete_groups(struct tool *t)
 
         in->groups_names.v = c->ids.v;
         in->groups_names.n = c->ids.n;
-        *vector_add(session_arena(t), &calls) = session_add(t, client_node(c->node), API_DeleteGroups, in);
+        *vector_add(session_arena(t), &calls) =
+            session_queue_call(t, client_node(c->node), API_DeleteGroups, in);
     }
     session_wait(t);
     bytes_init(&done, t->arena.heap);
     rows_begin(&t->rows, NULL, NULL);
     for (int i = 0; i < calls.n; i++) {
-        const struct DeleteGroupsResponse *out = tool_response(t, calls.v[i]);
+        const struct DeleteGroupsResponse *out = tool_response_or_fail(t, calls.v[i]);
 
         for (int k = 0; out && k < out->results.n; k++) {
             const struct DeleteGroupsResponse_DeletableGroupResult *r = &out->results.v[k];
 
             if (r->error_code) {
                 tool_fail(t, "group %.*s wasn't deleted: %s", (int)r->group_id.len, r->group_id.p,
-                          delete_error(t, r->error_code));
+                          delete_error_text(t, r->error_code));
                 continue;
             }
             row_text(&t->rows, NULL, r->group_id);
@@ -108,8 +109,8 @@ static void consumer_groups_delete(struct tool *t)
 
 /* ---- delete-offsets ---- */
 
-static struct OffsetDeleteRequest *offset_delete_request(struct tool *t, struct slice group,
-                                                         const struct positions *at)
+static struct OffsetDeleteRequest *build_offset_delete_request(struct tool *t, struct slice group,
+                                                               const struct positions *at)
 {
     struct OffsetDeleteRequest *in = session_request(t, API_OffsetDelete);
     struct OffsetDeleteRequest_OffsetDeleteRequestTopic *topic = NULL;
@@ -144,7 +145,7 @@ static const char *offset_delete_error(struct tool *t, const struct OffsetDelete
                 continue;
             if (err_of_wire(code) == E_GROUP_SUBSCRIBED_TO_TOPIC)
                 return "the group consumes this topic; stop its consumers first";
-            return code ? tool_error(t, code, SLICE_NULL) : NULL;
+            return code ? tool_error_text(t, code, SLICE_NULL) : NULL;
         }
     return "there is no such topic";
 }
@@ -188,16 +189,16 @@ static void delete_offsets(struct tool *t, const char *group, const struct posit
     const struct MetadataResponse *m;
     struct groups g;
 
-    if (!groups_locate(t, &g) || !(m = positions_metadata(t, named)))
+    if (!groups_find_coordinators(t, &g) || !(m = positions_fetch_metadata(t, named)))
         return;
-    struct positions at = positions_expand(t, named, m);
+    struct positions at = positions_expand_topics(t, named, m);
     const struct OffsetDeleteResponse *out =
         session_send(t, client_node(g.v[0].coordinator->node_id), API_OffsetDelete,
-                     offset_delete_request(t, SLICE(group), &at));
-    if (!out || coordinator_retry(t, out->error_code))
+                     build_offset_delete_request(t, SLICE(group), &at));
+    if (!out || coordinator_retry_if_unavailable(t, out->error_code))
         return;
     if (out->error_code)
-        tool_fail(t, "no offset of group %s was deleted: %s", group, delete_error(t, out->error_code));
+        tool_fail(t, "no offset of group %s was deleted: %s", group, delete_error_text(t, out->error_code));
     else
         offset_delete_print(t, group, &at, out);
 }

@@ -22,7 +22,7 @@ static const char *const states[] = {"PreparingRebalance", "CompletingRebalance"
                                      "Assigning",          "Reconciling",         NULL};
 
 /* Finds the word in the list, whatever its case. NULL: it isn't there. */
-static const char *word_of(const char *const *words, struct slice text)
+static const char *find_word_caseless(const char *const *words, struct slice text)
 {
     while (*words && !slice_is_caseless(text, *words))
         words++;
@@ -31,7 +31,7 @@ static const char *word_of(const char *const *words, struct slice text)
 
 static const char *name_or_unknown(const char *const *words, struct slice text)
 {
-    const char *word = word_of(words, text);
+    const char *word = find_word_caseless(words, text);
 
     return word ? word : "Unknown";
 }
@@ -52,7 +52,7 @@ static void groups_print(struct rows *r, const listed_groups *g, const struct la
 
 /* ---- groups ---- */
 
-static bool is_selected(const struct tool *t, const listed_group *l)
+static bool matches_group_filters(const struct tool *t, const listed_group *l)
 {
     const char *type = flag_text(&t->flags, "group-type"), *protocol = flag_text(&t->flags, "protocol");
 
@@ -66,7 +66,7 @@ static bool is_selected(const struct tool *t, const listed_group *l)
            (!protocol || slice_eq(l->protocol_type, SLICE(protocol)));
 }
 
-static void list_all(struct tool *t)
+static void list_groups(struct tool *t)
 {
     static const struct column columns[] = {
         COLUMN("GROUP", "{group}", 20), COLUMN("TYPE", "{type}"), COLUMN("PROTOCOL", "{protocol}"), {0}};
@@ -75,7 +75,7 @@ static void list_all(struct tool *t)
     if (!groups_read_list(t, &(struct group_filter){0}, &all))
         return;
     for (int i = 0; i < all.n; i++)
-        if (is_selected(t, &all.v[i]))
+        if (matches_group_filters(t, &all.v[i]))
             *vector_add(session_arena(t), &selected) = all.v[i];
     groups_print(&t->rows, &selected, &(struct layout){.columns = columns, .padding = PAD_EVEN});
 }
@@ -90,12 +90,12 @@ void cmd_groups(struct tool *t)
         tool_usage(t, "groups needs --list");
     else if (kinds > 1)
         tool_usage(t, "--consumer, --share, --streams, and --group-type with --protocol can't be combined");
-    else if (type && !word_of(types, SLICE(type)))
+    else if (type && !find_word_caseless(types, SLICE(type)))
         tool_usage(t, "--group-type takes classic, consumer, share or streams, not \"%s\"", type);
     if (t->ended || !session_begin(t))
         return;
     do
-        list_all(t);
+        list_groups(t);
     while (session_should_repeat(t));
 }
 
@@ -109,7 +109,7 @@ static bool filter_parse(struct tool *t, const char *flag, const char *const *wo
 
     *out = arena_alloc(&t->arena, (strlen(rest) + 1) * sizeof(**out));
     while ((one = strsep(&rest, ", ")) && !t->ended) {
-        const char *word = word_of(words, SLICE(one)), *all = "";
+        const char *word = find_word_caseless(words, SLICE(one)), *all = "";
 
         if (word) {
             (*out)[(*n)++] = SLICE(word);
@@ -122,7 +122,7 @@ static bool filter_parse(struct tool *t, const char *flag, const char *const *wo
     return !t->ended;
 }
 
-static void list_consumers(struct tool *t, const struct group_filter *filter)
+static void list_consumer_groups(struct tool *t, const struct group_filter *filter)
 {
     bool type = flag_given(&t->flags, "type"), state = flag_given(&t->flags, "state");
     struct column columns[] = {COLUMN("GROUP", "{group}", 25),
@@ -152,6 +152,6 @@ void consumer_groups_list(struct tool *t)
         !filter_parse(t, "type", types, &filter.types, &filter.n_types) || !session_begin(t))
         return;
     do
-        list_consumers(t, &filter);
+        list_consumer_groups(t, &filter);
     while (session_should_repeat(t));
 }

@@ -70,10 +70,10 @@ static bool lags_read(struct tool *t, const struct groups *g, struct lags *lags)
         *vector_add(session_arena(t), &ends) = (struct position){
             .topic = lags->v[i].topic, .partition = lags->v[i].partition, .leader = NO_PARTITION};
     positions_sort(&ends);
-    if (!(m = positions_metadata(t, &ends)))
+    if (!(m = positions_fetch_metadata(t, &ends)))
         return false;
     positions_set_leaders(&ends, m);
-    ends = positions_offsets(t, &ends, POSITION_LATEST);
+    ends = positions_list_offsets(t, &ends, POSITION_LATEST);
     for (int i = 0; i < lags->n; i++)
         lags->v[i].end = positions_find(&ends, lags->v[i].topic, lags->v[i].partition)->offset;
     return true;
@@ -89,7 +89,7 @@ static struct lags lags_take(struct lags *rest, const struct group *group)
     return own;
 }
 
-static int64_t committed_of(const struct lag *r)
+static int64_t committed_offset(const struct lag *r)
 {
     return r->committed ? r->committed->offset : -1;
 }
@@ -100,19 +100,19 @@ static bool has_lag(const struct lag *r)
 }
 
 /* Adds a number to the row, or null if it is negative (unknown). */
-static void row_known(struct rows *r, const char *key, int64_t number)
+static void row_number_if_known(struct rows *r, const char *key, int64_t number)
 {
     row_optional(r, key, number >= 0, number);
 }
 
-static void lag_fields(struct rows *r, const struct lag *l)
+static void add_lag_fields(struct rows *r, const struct lag *l)
 {
     row_text(r, "topic", l->topic);
     row_int(r, "partition", l->partition);
-    row_known(r, "leaderEpoch", l->committed ? l->committed->epoch : -1);
-    row_known(r, "currentOffset", committed_of(l));
-    row_known(r, "logEndOffset", l->end);
-    row_optional(r, "lag", has_lag(l), l->end - committed_of(l));
+    row_number_if_known(r, "leaderEpoch", l->committed ? l->committed->epoch : -1);
+    row_number_if_known(r, "currentOffset", committed_offset(l));
+    row_number_if_known(r, "logEndOffset", l->end);
+    row_optional(r, "lag", has_lag(l), l->end - committed_offset(l));
     row_text(r, "consumerId", l->member ? l->member->id : SLICE_NULL);
     row_text(r, "host", l->member ? l->member->host : SLICE_NULL);
     row_text(r, "clientId", l->member ? l->member->client : SLICE_NULL);
@@ -140,7 +140,7 @@ static void offsets_print(struct tool *t, struct lags lags)
     rows_begin(r, "partitions", &layout);
     for (int i = 0; i < lags.n; i++) {
         row_begin(r, NULL);
-        lag_fields(r, &lags.v[i]);
+        add_lag_fields(r, &lags.v[i]);
         row_end(r);
     }
     rows_end(r);
@@ -173,7 +173,7 @@ struct member_columns {
     bool upgraded; /* the group mixes classic and consumer protocol members */
 };
 
-static struct member_columns member_columns(const struct tool *t, const struct group *group)
+static struct member_columns choose_member_columns(const struct tool *t, const struct group *group)
 {
     struct member_columns c = {.verbose = flag_given(&t->flags, "verbose")};
     bool classic = false, consumer = false;
@@ -187,7 +187,7 @@ static struct member_columns member_columns(const struct tool *t, const struct g
     return c;
 }
 
-static void assignment_field(struct tool *t, const char *key, const struct positions *p)
+static void add_assignment_field(struct tool *t, const char *key, const struct positions *p)
 {
     struct rows *r = &t->rows;
 
@@ -205,7 +205,7 @@ static void assignment_field(struct tool *t, const char *key, const struct posit
 /* Adds the group's members. Text output shows them only with --members. */
 static void members_print(struct tool *t, const struct group *group)
 {
-    struct member_columns c = member_columns(t, group);
+    struct member_columns c = choose_member_columns(t, group);
     const struct column columns[] = {
         COLUMN("GROUP", "{group}", 15),
         COLUMN("CONSUMER-ID", "{consumerId}", 15),
@@ -234,9 +234,9 @@ static void members_print(struct tool *t, const struct group *group)
         row_text(r, "groupInstanceId", m->instance);
         row_text(r, "host", m->host);
         row_text(r, "clientId", m->client);
-        row_known(r, "epoch", m->epoch);
-        assignment_field(t, "assignment", &m->assigned);
-        assignment_field(t, "targetAssignment", &m->target);
+        row_number_if_known(r, "epoch", m->epoch);
+        add_assignment_field(t, "assignment", &m->assigned);
+        add_assignment_field(t, "targetAssignment", &m->target);
         row_label(r, "count", "%d", m->assigned.n);
         row_label(r, "upgraded", "%s", m->upgraded < 0 ? "-" : m->upgraded ? "true" : "false");
         row_end(r);
@@ -269,7 +269,7 @@ static void state_print(struct tool *t, const struct group *group)
 
 /* ---- All groups ---- */
 
-static void state_warn(struct tool *t, const struct group *group)
+static void warn_unless_stable(struct tool *t, const struct group *group)
 {
     if (slice_eq(group->state, SLICE("Empty")))
         tool_warn(t, "\nConsumer group '%.*s' has no active members.", (int)group->id.len, group->id.p);
@@ -282,14 +282,14 @@ static void group_print(struct tool *t, const struct group *group, struct lags l
     struct rows *r = &t->rows;
 
     if (rows_are_text(r))
-        state_warn(t, group);
+        warn_unless_stable(t, group);
     row_begin(r, NULL);
     row_text(r, "group", group->id);
     row_text(r, "state", group->state);
     row_int(r, "coordinator", group->coordinator->node_id);
     row_text(r, "assignmentStrategy", group->assignor.len ? group->assignor : SLICE_NULL);
-    row_known(r, "groupEpoch", group->epoch);
-    row_known(r, "targetAssignmentEpoch", group->target_epoch);
+    row_number_if_known(r, "groupEpoch", group->epoch);
+    row_number_if_known(r, "targetAssignmentEpoch", group->target_epoch);
     if (flag_given(&t->flags, "state")) {
         state_print(t, group);
     } else {
@@ -300,7 +300,7 @@ static void group_print(struct tool *t, const struct group *group, struct lags l
     row_end(r);
 }
 
-static void describe_print(struct tool *t, const struct groups *g, struct lags lags)
+static void print_described_groups(struct tool *t, const struct groups *g, struct lags lags)
 {
     rows_begin(&t->rows, NULL, NULL);
     for (const struct group *group = g->v; group < g->v + g->n; group++) {
@@ -358,13 +358,13 @@ static void samples_take(struct tool *t, struct watch *w, struct lags lags)
         w->v[i] = (struct sample){.group = arena_copy(a, lags.v[i].group->id),
                                   .at = {.topic = arena_copy(a, lags.v[i].topic),
                                          .partition = lags.v[i].partition,
-                                         .offset = committed_of(&lags.v[i])},
+                                         .offset = committed_offset(&lags.v[i])},
                                   .end = lags.v[i].end};
     qsort(w->v, (size_t)w->n, sizeof(*w->v), sample_order);
     w->taken = session_now(t);
 }
 
-static void rate_label(struct rows *r, const char *key, int64_t records, double seconds)
+static void add_rate_label(struct rows *r, const char *key, int64_t records, double seconds)
 {
     if (seconds > 0)
         row_label(r, key, "%.0f", (double)records / seconds);
@@ -378,7 +378,7 @@ struct progress {
     double seconds;
 };
 
-static struct progress progress_of(const struct watch *w, const struct lag *r, double seconds)
+static struct progress progress_since_sample(const struct watch *w, const struct lag *r, double seconds)
 {
     const struct sample *before = sample_find(w, r);
     struct progress p = {.lag = has_lag(r) ? r->end - r->committed->offset : 0};
@@ -392,8 +392,8 @@ static struct progress progress_of(const struct watch *w, const struct lag *r, d
     return p;
 }
 
-static void watch_groups(struct rows *r, const struct watch *w, const struct groups *g, struct lags lags,
-                         double seconds)
+static void print_group_rates(struct rows *r, const struct watch *w, const struct groups *g, struct lags lags,
+                              double seconds)
 {
     static const struct column columns[] = {COLUMN("GROUP", "{group}"),
                                             COLUMN("STATE", "{state}"),
@@ -410,7 +410,7 @@ static void watch_groups(struct rows *r, const struct watch *w, const struct gro
         struct progress sum = {0};
 
         for (int i = 0; i < own.n; i++) {
-            struct progress p = progress_of(w, &own.v[i], seconds);
+            struct progress p = progress_since_sample(w, &own.v[i], seconds);
 
             sum.lag += p.lag;
             sum.consumed += p.consumed;
@@ -420,15 +420,15 @@ static void watch_groups(struct rows *r, const struct watch *w, const struct gro
         row_text(r, "group", group->id);
         row_text(r, "state", group->exists ? group->state : SLICE("doesn't exist yet"));
         row_int(r, "members", group->n_members);
-        row_known(r, "lag", sum.lag);
-        rate_label(r, "consumed", sum.consumed, seconds);
-        rate_label(r, "written", sum.written, seconds);
+        row_number_if_known(r, "lag", sum.lag);
+        add_rate_label(r, "consumed", sum.consumed, seconds);
+        add_rate_label(r, "written", sum.written, seconds);
         row_end(r);
     }
     rows_end(r);
 }
 
-static void watch_partitions(struct rows *r, const struct watch *w, struct lags lags, double seconds)
+static void print_partition_rates(struct rows *r, const struct watch *w, struct lags lags, double seconds)
 {
     static const struct column columns[] = {COLUMN("GROUP", "{group}"),
                                             COLUMN("TOPIC", "{topic}"),
@@ -444,13 +444,13 @@ static void watch_partitions(struct rows *r, const struct watch *w, struct lags 
 
     rows_begin(r, NULL, &layout);
     for (const struct lag *l = lags.v; l < lags.v + lags.n; l++) {
-        struct progress p = progress_of(w, l, seconds);
+        struct progress p = progress_since_sample(w, l, seconds);
 
         row_begin(r, NULL);
         row_text(r, "group", l->group->id);
-        lag_fields(r, l);
-        rate_label(r, "consumed", p.consumed, p.seconds);
-        rate_label(r, "written", p.written, p.seconds);
+        add_lag_fields(r, l);
+        add_rate_label(r, "consumed", p.consumed, p.seconds);
+        add_rate_label(r, "written", p.written, p.seconds);
         row_end(r);
     }
     rows_end(r);
@@ -473,7 +473,7 @@ static void screen_draw(struct tool *t, int lines)
     }
     bytes_printf(&screen, "\033[J\033[?7h");
     t->out.len = 0;
-    tool_control(t, bytes_slice(&screen));
+    tool_write_terminal_codes(t, bytes_slice(&screen));
     bytes_drop(&screen);
 }
 
@@ -484,9 +484,9 @@ static void watch_print(struct tool *t, struct watch *w, const struct groups *g,
     struct rows plain; /* plain format, because screen_draw() truncates long lines */
 
     rows_init(&plain, &t->out, ROWS_PLAIN, 0);
-    watch_groups(&plain, w, g, lags, seconds);
+    print_group_rates(&plain, w, g, lags, seconds);
     rows_printf(&plain, "\n");
-    watch_partitions(&plain, w, lags, seconds);
+    print_partition_rates(&plain, w, lags, seconds);
     rows_drop(&plain);
     samples_take(t, w, lags);
     if (lines)
@@ -498,7 +498,7 @@ static void watch_print(struct tool *t, struct watch *w, const struct groups *g,
 /* ---- The action ---- */
 
 /* w: NULL without --watch. */
-static void describe(struct tool *t, struct watch *w)
+static void describe_groups(struct tool *t, struct watch *w)
 {
     struct lags lags = {0};
     struct groups g;
@@ -513,7 +513,7 @@ static void describe(struct tool *t, struct watch *w)
     if (w && rows_are_text(&t->rows))
         watch_print(t, w, &g, lags);
     else
-        describe_print(t, &g, lags);
+        print_described_groups(t, &g, lags);
 }
 
 /* Runs until Ctrl-C. It continues after an error, because the cluster may recover. */
@@ -524,7 +524,7 @@ static void watch_forever(struct tool *t)
     arena_init(&w.arenas[0], t->heap, SIZE_MAX);
     arena_init(&w.arenas[1], t->heap, SIZE_MAX);
     for (;;) {
-        describe(t, &w);
+        describe_groups(t, &w);
         if (!session_should_repeat(t))
             session_restart(t, WATCH_MS);
     }
@@ -545,6 +545,6 @@ void consumer_groups_describe(struct tool *t)
     if (watch)
         watch_forever(t);
     do
-        describe(t, NULL);
+        describe_groups(t, NULL);
     while (session_should_repeat(t));
 }

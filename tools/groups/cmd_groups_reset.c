@@ -52,15 +52,16 @@ static bool is_inactive(const struct group *group)
 }
 
 /* Returns the partitions whose offsets are reset for a group. With --from-file, they already carry their new offsets. */
-static struct positions scope_of(struct tool *t, const struct reset *r, const struct group *group,
-                                 const struct MetadataResponse *m)
+static struct positions partitions_to_reset(struct tool *t, const struct reset *r, const struct group *group,
+                                            const struct MetadataResponse *m)
 {
     struct positions out = {0};
 
     if (!is_inactive(group))
         return out;
     if (r->target != FROM_FILE)
-        return flag_given(&t->flags, "all-topics") ? group->committed : positions_expand(t, &r->named, m);
+        return flag_given(&t->flags, "all-topics") ? group->committed
+                                                   : positions_expand_topics(t, &r->named, m);
     for (int i = 0; i < r->file.n; i++)
         if (slice_eq(r->file.v[i].group, group->id))
             *vector_add(session_arena(t), &out) = r->file.v[i].to;
@@ -68,14 +69,14 @@ static struct positions scope_of(struct tool *t, const struct reset *r, const st
     return out;
 }
 
-/* Returns the union of scope_of() for all groups. */
-static struct positions scopes_join(struct tool *t, const struct reset *r, const struct groups *g,
-                                    const struct MetadataResponse *m)
+/* Returns the union of partitions_to_reset() for all groups. */
+static struct positions all_partitions_to_reset(struct tool *t, const struct reset *r, const struct groups *g,
+                                                const struct MetadataResponse *m)
 {
     struct positions out = {0};
 
     for (int i = 0; i < g->n; i++) {
-        struct positions scope = scope_of(t, r, &g->v[i], m);
+        struct positions scope = partitions_to_reset(t, r, &g->v[i], m);
 
         for (int k = 0; k < scope.n; k++)
             *vector_add(session_arena(t), &out) = (struct position){
@@ -104,7 +105,7 @@ static int active_groups_warn(struct tool *t, const struct groups *g)
 static bool log_offsets_read(struct tool *t, const struct reset *r, const struct groups *g,
                              const struct MetadataResponse *m, struct log_offsets *out)
 {
-    struct positions at = scopes_join(t, r, g, m);
+    struct positions at = all_partitions_to_reset(t, r, g, m);
 
     positions_set_leaders(&at, m);
     for (int i = 0; i < at.n && !t->ended; i++)
@@ -115,11 +116,11 @@ static bool log_offsets_read(struct tool *t, const struct reset *r, const struct
             tool_fail(t, "there is no partition %.*s-%d", (int)at.v[i].topic.len, at.v[i].topic.p,
                       at.v[i].partition);
     if (!t->ended)
-        out->first = positions_offsets(t, &at, POSITION_EARLIEST);
+        out->first = positions_list_offsets(t, &at, POSITION_EARLIEST);
     if (!t->ended)
-        out->last = positions_offsets(t, &at, POSITION_LATEST);
+        out->last = positions_list_offsets(t, &at, POSITION_LATEST);
     if (!t->ended && (r->target == TO_DATETIME || r->target == BY_DURATION))
-        out->timed = positions_offsets(t, &at, r->time);
+        out->timed = positions_list_offsets(t, &at, r->time);
     return !t->ended;
 }
 
@@ -137,8 +138,8 @@ static int64_t offset_clamp(struct tool *t, const struct position *p, int64_t of
     return out;
 }
 
-static int64_t target_of(struct tool *t, const struct reset *r, const struct log_offsets *log,
-                         const struct group *group, const struct position *p)
+static int64_t choose_new_offset(struct tool *t, const struct reset *r, const struct log_offsets *log,
+                                 const struct group *group, const struct position *p)
 {
     const struct position *committed = positions_find(&group->committed, p->topic, p->partition);
     int64_t first = positions_find(&log->first, p->topic, p->partition)->offset,
@@ -181,16 +182,16 @@ static int64_t target_of(struct tool *t, const struct reset *r, const struct log
     }
 }
 
-static bool moves_choose(struct tool *t, const struct reset *r, const struct groups *g, moves *out)
+static bool plan_new_offsets(struct tool *t, const struct reset *r, const struct groups *g, moves *out)
 {
-    struct positions topics = r->named.n ? r->named : scopes_join(t, r, g, NULL);
-    const struct MetadataResponse *m = positions_metadata(t, &topics);
+    struct positions topics = r->named.n ? r->named : all_partitions_to_reset(t, r, g, NULL);
+    const struct MetadataResponse *m = positions_fetch_metadata(t, &topics);
     struct log_offsets log = {0};
 
     if (!m || !log_offsets_read(t, r, g, m, &log))
         return false;
     for (const struct group *group = g->v; group < g->v + g->n && !t->ended; group++) {
-        const struct positions scope = scope_of(t, r, group, m);
+        const struct positions scope = partitions_to_reset(t, r, group, m);
 
         if (r->target == FROM_FILE && is_inactive(group) && scope.n == 0)
             tool_fail(t, "nothing was changed, because %s doesn't mention group %.*s",
@@ -199,7 +200,7 @@ static bool moves_choose(struct tool *t, const struct reset *r, const struct gro
             struct move *move = vector_add(session_arena(t), out);
 
             *move = (struct move){group->id, scope.v[k]};
-            move->to.offset = target_of(t, r, &log, group, &scope.v[k]);
+            move->to.offset = choose_new_offset(t, r, &log, group, &scope.v[k]);
         }
     }
     return !t->ended;
@@ -207,8 +208,8 @@ static bool moves_choose(struct tool *t, const struct reset *r, const struct gro
 
 /* ---- Committing ---- */
 
-static struct client_call *commit_request(struct tool *t, const struct group *group, const struct move *v,
-                                          int n)
+static struct client_call *queue_offset_commit(struct tool *t, const struct group *group,
+                                               const struct move *v, int n)
 {
     struct OffsetCommitRequest *in = session_request(t, API_OffsetCommit);
     struct OffsetCommitRequest_OffsetCommitRequestTopic *topic = NULL;
@@ -231,24 +232,26 @@ static struct client_call *commit_request(struct tool *t, const struct group *gr
         p->committed_offset = v[i].to.offset;
         p->committed_metadata = SLICE("");
     }
-    struct client_call *call = session_add(t, client_node(group->coordinator->node_id), API_OffsetCommit, in);
+    struct client_call *call =
+        session_queue_call(t, client_node(group->coordinator->node_id), API_OffsetCommit, in);
     call->version_max = 9; /* later versions identify topics by id */
     return call;
 }
 
-static bool moves_commit(struct tool *t, const struct groups *g, const moves *m)
+static bool commit_new_offsets(struct tool *t, const struct groups *g, const moves *m)
 {
     VECTOR(struct client_call *) calls = {0};
 
     for (int i = 0, n; i < m->n; i += n) {
         for (n = 0; i + n < m->n && slice_eq(m->v[i].group, m->v[i + n].group);)
             n++;
-        *vector_add(session_arena(t), &calls) = commit_request(t, group_named(g, m->v[i].group), &m->v[i], n);
+        *vector_add(session_arena(t), &calls) =
+            queue_offset_commit(t, group_named(g, m->v[i].group), &m->v[i], n);
     }
     session_wait(t);
     for (int c = 0; c < calls.n; c++) {
         const struct OffsetCommitRequest *in = calls.v[c]->in;
-        const struct OffsetCommitResponse *out = tool_response(t, calls.v[c]);
+        const struct OffsetCommitResponse *out = tool_response_or_fail(t, calls.v[c]);
 
         for (int i = 0; out && i < out->topics.n; i++)
             for (int k = 0; k < out->topics.v[i].partitions.n; k++) {
@@ -259,7 +262,7 @@ static bool moves_commit(struct tool *t, const struct groups *g, const moves *m)
                     tool_fail(t, "the offset of %.*s-%d in group %.*s wasn't changed: %s",
                               (int)out->topics.v[i].name.len, out->topics.v[i].name.p, p->partition_index,
                               (int)in->group_id.len, in->group_id.p,
-                              tool_error(t, p->error_code, SLICE_NULL));
+                              tool_error_text(t, p->error_code, SLICE_NULL));
             }
     }
     return !t->ended;
@@ -268,7 +271,7 @@ static bool moves_commit(struct tool *t, const struct groups *g, const moves *m)
 /* ---- Results ---- */
 
 /* Writes a CSV field as Kafka's tool does: in quotes if it has special characters or is long. */
-static void csv_field(struct bytes *out, struct slice text)
+static void write_csv_field(struct bytes *out, struct slice text)
 {
     bool quoted = text.len > 24;
 
@@ -283,7 +286,7 @@ static void csv_field(struct bytes *out, struct slice text)
 }
 
 /* With --export the text is CSV, which has a column for the group only if there are several. */
-static void moves_print(struct tool *t, const moves *m, bool one_group)
+static void print_new_offsets(struct tool *t, const moves *m, bool one_group)
 {
     static const struct column columns[] = {COLUMN("GROUP", "{group}", 15),
                                             COLUMN("TOPIC", "{topic}", 15),
@@ -303,8 +306,8 @@ static void moves_print(struct tool *t, const moves *m, bool one_group)
         row_int(r, "newOffset", move->to.offset);
         if (csv) {
             if (!one_group)
-                csv_field(rows_text(r), move->group);
-            csv_field(rows_text(r), move->to.topic);
+                write_csv_field(rows_text_buffer(r), move->group);
+            write_csv_field(rows_text_buffer(r), move->to.topic);
             row_print(r, "{partition},{newOffset}\n");
         }
         row_end(r);
@@ -313,7 +316,7 @@ static void moves_print(struct tool *t, const moves *m, bool one_group)
     rows_end(r);
 }
 
-static void reset(struct tool *t, const struct reset *r)
+static void reset_offsets(struct tool *t, const struct reset *r)
 {
     bool execute = flag_given(&t->flags, "execute");
     struct groups g;
@@ -322,9 +325,9 @@ static void reset(struct tool *t, const struct reset *r)
     if (!groups_read_details(t, &g))
         return;
     int skipped = active_groups_warn(t, &g);
-    if (!moves_choose(t, r, &g, &m) || (execute && !moves_commit(t, &g, &m)))
+    if (!plan_new_offsets(t, r, &g, &m) || (execute && !commit_new_offsets(t, &g, &m)))
         return;
-    moves_print(t, &m, r->groups->n == 1);
+    print_new_offsets(t, &m, r->groups->n == 1);
     if (!execute && !flag_given(&t->flags, "dry-run"))
         tool_warn(t, "nothing was changed, because --execute is missing; --dry-run hides this warning");
     if (skipped)
@@ -334,7 +337,7 @@ static void reset(struct tool *t, const struct reset *r)
 /* ---- Arguments ---- */
 
 /* Returns the next field of a line, quoted or not, and moves *at past its comma. */
-static struct slice csv_next(struct tool *t, const char **at)
+static struct slice read_csv_field(struct tool *t, const char **at)
 {
     struct bytes out;
     bool quoted = **at == '"';
@@ -360,7 +363,7 @@ static bool line_parse(struct tool *t, const struct reset *r, const char *line, 
     char *end[2];
 
     while (*line && n < 5)
-        fields[n++] = csv_next(t, &line);
+        fields[n++] = read_csv_field(t, &line);
     if (n != 4 && (n != 3 || r->groups->n != 1))
         return false;
     m->group = n == 4 ? fields[0] : SLICE(r->groups->list[0]);
@@ -370,7 +373,7 @@ static bool line_parse(struct tool *t, const struct reset *r, const char *line, 
     return fields[n - 2].len && fields[n - 1].len && *end[0] == 0 && *end[1] == 0 && m->to.partition >= 0;
 }
 
-static void plan_read(struct tool *t, struct reset *r)
+static void read_offsets_file(struct tool *t, struct reset *r)
 {
     const char *path = flag_text(&t->flags, "from-file");
     struct bytes text;
@@ -411,7 +414,7 @@ static bool target_parse(struct tool *t, struct reset *r)
             tool_usage(t, "--by-duration takes a duration as PT1H30M or P7D, not \"%s\"", text);
         r->time = io_wall_ms(t->io) - ago;
     } else if (r->target == FROM_FILE) {
-        plan_read(t, r);
+        read_offsets_file(t, r);
     }
     return !t->ended;
 }
@@ -432,6 +435,6 @@ void consumer_groups_reset(struct tool *t)
     if (t->ended || !positions_parse(t, flag_list(&t->flags, "topic"), &r.named) || !session_begin(t))
         return;
     do
-        reset(t, &r);
+        reset_offsets(t, &r);
     while (session_should_repeat(t));
 }

@@ -57,18 +57,19 @@ static bool transactions_list(struct tool *t, const struct MetadataResponse *m, 
     in->transactional_id_pattern = pattern ? SLICE(pattern) : SLICE_NULL;
     for (int i = 0; i < m->brokers.n; i++)
         *vector_add(session_arena(t), out) =
-            session_add(t, client_node(m->brokers.v[i].node_id), API_ListTransactions, in);
+            session_queue_call(t, client_node(m->brokers.v[i].node_id), API_ListTransactions, in);
     session_wait(t);
     for (int i = 0; i < out->n && !t->ended; i++) {
-        const struct ListTransactionsResponse *list = tool_response(t, out->v[i]);
+        const struct ListTransactionsResponse *list = tool_response_or_fail(t, out->v[i]);
 
-        if (list && list->error_code && !coordinator_retry(t, list->error_code))
-            tool_fail(t, "the transactions can't be listed: %s", tool_error(t, list->error_code, SLICE_NULL));
+        if (list && list->error_code && !coordinator_retry_if_unavailable(t, list->error_code))
+            tool_fail(t, "the transactions can't be listed: %s",
+                      tool_error_text(t, list->error_code, SLICE_NULL));
     }
     return !t->ended;
 }
 
-static void list(struct tool *t)
+static void print_transaction_list(struct tool *t)
 {
     static const struct column columns[] = {COLUMN("TransactionalId", "{transactionalId}"),
                                             COLUMN("Coordinator", "{coordinator}"),
@@ -76,7 +77,7 @@ static void list(struct tool *t)
                                             COLUMN("TransactionState", "{transactionState}"),
                                             {0}};
     static const struct layout layout = {.columns = columns, .padding = PAD_TABS};
-    const struct MetadataResponse *m = coordinator_brokers(t);
+    const struct MetadataResponse *m = coordinator_list_brokers(t);
     calls lists = {0};
     struct rows *r = &t->rows;
 
@@ -107,26 +108,28 @@ static bool coordinator_find(struct tool *t, struct slice id, struct client_rout
     in->key_type = COORDINATOR_OF_TRANSACTIONS;
     in->coordinator_keys.v = &id;
     in->coordinator_keys.n = 1;
-    struct client_call *call = session_add(t, client_any(), API_FindCoordinator, in);
+    struct client_call *call = session_queue_call(t, client_any(), API_FindCoordinator, in);
     session_wait(t);
-    const struct FindCoordinatorResponse *out = tool_response(t, call);
+    const struct FindCoordinatorResponse *out = tool_response_or_fail(t, call);
     if (!out || !tool_response_check(t, call, out->coordinators.n == 1) ||
-        coordinator_retry(t, out->coordinators.v[0].error_code))
+        coordinator_retry_if_unavailable(t, out->coordinators.v[0].error_code))
         return false;
     if (out->coordinators.v[0].error_code)
-        tool_fail(t, "%.*s has no coordinator: %s", (int)id.len, id.p,
-                  tool_error(t, out->coordinators.v[0].error_code, out->coordinators.v[0].error_message));
+        tool_fail(
+            t, "%.*s has no coordinator: %s", (int)id.len, id.p,
+            tool_error_text(t, out->coordinators.v[0].error_code, out->coordinators.v[0].error_message));
     *to = client_node(out->coordinators.v[0].node_id);
     return !t->ended;
 }
 
-static struct client_call *describe_request(struct tool *t, struct client_route to, struct slice *id)
+static struct client_call *queue_describe_transaction(struct tool *t, struct client_route to,
+                                                      struct slice *id)
 {
     struct DescribeTransactionsRequest *in = session_request(t, API_DescribeTransactions);
 
     in->transactional_ids.v = id;
     in->transactional_ids.n = 1;
-    return session_add(t, to, API_DescribeTransactions, in);
+    return session_queue_call(t, to, API_DescribeTransactions, in);
 }
 
 static struct slice partitions_text(struct tool *t, const description *d)
@@ -141,7 +144,7 @@ static struct slice partitions_text(struct tool *t, const description *d)
     return SLICE(text);
 }
 
-static void describe(struct tool *t)
+static void describe_transaction(struct tool *t)
 {
     static const struct column columns[] = {
         COLUMN("CoordinatorId", "{coordinatorId}"),
@@ -161,16 +164,16 @@ static void describe(struct tool *t)
 
     if (!coordinator_find(t, id, &to))
         return;
-    struct client_call *call = describe_request(t, to, &id);
+    struct client_call *call = queue_describe_transaction(t, to, &id);
     session_wait(t);
-    const struct DescribeTransactionsResponse *out = tool_response(t, call);
+    const struct DescribeTransactionsResponse *out = tool_response_or_fail(t, call);
     const description *d = out ? out->transaction_states.v : NULL;
     if (!out || !tool_response_check(t, call, out->transaction_states.n == 1) ||
-        coordinator_retry(t, d->error_code))
+        coordinator_retry_if_unavailable(t, d->error_code))
         return;
     if (d->error_code) {
         tool_fail(t, "%.*s can't be described: %s", (int)id.len, id.p,
-                  tool_error(t, d->error_code, SLICE_NULL));
+                  tool_error_text(t, d->error_code, SLICE_NULL));
         return;
     }
     bool begun = d->transaction_start_time_ms >= 0;
@@ -202,19 +205,19 @@ static void force_terminate(struct tool *t)
     in->transactional_id = id;
     in->transaction_timeout_ms = FENCE_TIMEOUT_MS;
     const struct InitProducerIdResponse *out = session_send(t, to, API_InitProducerId, in);
-    if (!out || coordinator_retry(t, out->error_code) ||
-        (err_of_wire(out->error_code) == E_CONCURRENT_TRANSACTIONS && session_retry(t)))
+    if (!out || coordinator_retry_if_unavailable(t, out->error_code) ||
+        (err_of_wire(out->error_code) == E_CONCURRENT_TRANSACTIONS && session_schedule_retry(t)))
         return;
     if (out->error_code)
         tool_fail(t, "the transaction of %.*s can't be ended: %s", (int)id.len, id.p,
-                  tool_error(t, out->error_code, SLICE_NULL));
+                  tool_error_text(t, out->error_code, SLICE_NULL));
 }
 
 /* ---- describe-producers ---- */
 
 /* Sends the request to --broker-id, or else to `leader`. leader -1: the client finds it. */
-static struct client_call *producers_request(struct tool *t, struct slice topic, int32_t partition,
-                                             int32_t leader)
+static struct client_call *queue_describe_producers(struct tool *t, struct slice topic, int32_t partition,
+                                                    int32_t leader)
 {
     struct DescribeProducersRequest *in = session_request(t, API_DescribeProducers);
     int32_t node = flag_given(&t->flags, "broker-id") ? (int32_t)flag_number(&t->flags, "broker-id") : leader;
@@ -225,12 +228,12 @@ static struct client_call *producers_request(struct tool *t, struct slice topic,
     in->topics.v[0].name = topic;
     in->topics.v[0].partition_indexes.v = index;
     in->topics.v[0].partition_indexes.n = 1;
-    return session_add(t, node >= 0 ? client_node(node) : client_leader(topic, partition),
-                       API_DescribeProducers, in);
+    return session_queue_call(t, node >= 0 ? client_node(node) : client_leader(topic, partition),
+                              API_DescribeProducers, in);
 }
 
-/* The partition that a call of producers_request() is about. */
-static struct open_transaction partition_of(const struct client_call *call)
+/* The partition that a call of queue_describe_producers() is about. */
+static struct open_transaction partition_of_call(const struct client_call *call)
 {
     const struct DescribeProducersRequest *in = call->in;
 
@@ -241,15 +244,15 @@ static struct open_transaction partition_of(const struct client_call *call)
 /* NULL after tool_fail(). */
 static const producers *producers_response(struct tool *t, const struct client_call *call)
 {
-    const struct DescribeProducersResponse *out = tool_response(t, call);
-    const struct open_transaction of = partition_of(call);
+    const struct DescribeProducersResponse *out = tool_response_or_fail(t, call);
+    const struct open_transaction of = partition_of_call(call);
 
     if (!out || !tool_response_check(t, call, out->topics.n == 1 && out->topics.v[0].partitions.n == 1))
         return NULL;
     const producers *p = &out->topics.v[0].partitions.v[0];
     if (p->error_code) {
         tool_fail(t, "the producers of %.*s-%d can't be described: %s", (int)of.topic.len, of.topic.p,
-                  of.partition, tool_error(t, p->error_code, p->error_message));
+                  of.partition, tool_error_text(t, p->error_code, p->error_message));
         return NULL;
     }
     return p;
@@ -258,8 +261,8 @@ static const producers *producers_response(struct tool *t, const struct client_c
 /* The producers of the partition that --topic and --partition name. NULL after tool_fail(). */
 static const producers *producers_read(struct tool *t)
 {
-    struct client_call *call = producers_request(t, SLICE(flag_text(&t->flags, "topic")),
-                                                 (int32_t)flag_number(&t->flags, "partition"), -1);
+    struct client_call *call = queue_describe_producers(t, SLICE(flag_text(&t->flags, "topic")),
+                                                        (int32_t)flag_number(&t->flags, "partition"), -1);
 
     session_wait(t);
     return producers_response(t, call);
@@ -301,7 +304,7 @@ static void describe_producers(struct tool *t)
 /* ---- abort ---- */
 
 /* Finds the producer of the transaction to abort. false after tool_fail(). */
-static bool aborted_producer(struct tool *t, producer *out)
+static bool find_producer_to_abort(struct tool *t, producer *out)
 {
     int64_t start = flag_number(&t->flags, "start-offset");
 
@@ -330,7 +333,7 @@ static void abort_transaction(struct tool *t)
     int32_t partition = (int32_t)flag_number(&t->flags, "partition");
     producer p;
 
-    if (!aborted_producer(t, &p))
+    if (!find_producer_to_abort(t, &p))
         return;
     PROTO_ARRAY_NEW(session_arena(t), WriteTxnMarkersRequest_WritableTxnMarker, in->markers, 1);
     struct WriteTxnMarkersRequest_WritableTxnMarker *marker = &in->markers.v[0];
@@ -350,7 +353,8 @@ static void abort_transaction(struct tool *t)
                 int16_t code = out->markers.v[i].topics.v[k].partitions.v[j].error_code;
 
                 if (code)
-                    tool_fail(t, "the transaction can't be aborted: %s", tool_error(t, code, SLICE_NULL));
+                    tool_fail(t, "the transaction can't be aborted: %s",
+                              tool_error_text(t, code, SLICE_NULL));
             }
 }
 
@@ -372,11 +376,12 @@ static const struct MetadataResponse *topics_read(struct tool *t)
     for (int i = 0; m && i < m->topics.n; i++)
         if (m->topics.v[i].error_code)
             tool_fail(t, "topic %.*s: %s", (int)m->topics.v[i].name.len, m->topics.v[i].name.p,
-                      tool_error(t, m->topics.v[i].error_code, SLICE_NULL));
+                      tool_error_text(t, m->topics.v[i].error_code, SLICE_NULL));
     return t->ended ? NULL : m;
 }
 
-static bool is_searched(struct tool *t, const struct MetadataResponse_MetadataResponsePartition *p)
+static bool matches_partition_flags(struct tool *t,
+                                    const struct MetadataResponse_MetadataResponsePartition *p)
 {
     if (flag_given(&t->flags, "partition") && p->partition_index != flag_number(&t->flags, "partition"))
         return false;
@@ -387,7 +392,7 @@ static bool is_searched(struct tool *t, const struct MetadataResponse_MetadataRe
 }
 
 /* Finds the transactions that have been open for so long that they may hang. */
-static bool suspects_find(struct tool *t, const struct MetadataResponse *m, open_transactions *out)
+static bool find_old_transactions(struct tool *t, const struct MetadataResponse *m, open_transactions *out)
 {
     int64_t before = io_wall_ms(t->io) - flag_number(&t->flags, "max-transaction-timeout") * MINUTE_MS;
     calls partitions = {0};
@@ -396,14 +401,14 @@ static bool suspects_find(struct tool *t, const struct MetadataResponse *m, open
         for (int k = 0; k < m->topics.v[i].partitions.n; k++) {
             const struct MetadataResponse_MetadataResponsePartition *p = &m->topics.v[i].partitions.v[k];
 
-            if (is_searched(t, p))
+            if (matches_partition_flags(t, p))
                 *vector_add(session_arena(t), &partitions) =
-                    producers_request(t, m->topics.v[i].name, p->partition_index, p->leader_id);
+                    queue_describe_producers(t, m->topics.v[i].name, p->partition_index, p->leader_id);
         }
     session_wait(t);
     for (int i = 0; i < partitions.n && !t->ended; i++) {
         const producers *in = producers_response(t, partitions.v[i]);
-        struct open_transaction open = partition_of(partitions.v[i]);
+        struct open_transaction open = partition_of_call(partitions.v[i]);
 
         for (int k = 0; in && k < in->active_producers.n; k++) {
             open.producer = &in->active_producers.v[k];
@@ -415,8 +420,8 @@ static bool suspects_find(struct tool *t, const struct MetadataResponse *m, open
 }
 
 /* Asks the coordinators to describe the transactions of these producers. true: all calls in `out` have a response. */
-static bool suspects_describe(struct tool *t, const struct MetadataResponse *m,
-                              const open_transactions *suspects, calls *out)
+static bool describe_old_transactions(struct tool *t, const struct MetadataResponse *m,
+                                      const open_transactions *suspects, calls *out)
 {
     int64_t *ids = arena_alloc(session_arena(t), (size_t)suspects->n * sizeof(*ids));
     calls lists = {0};
@@ -429,18 +434,18 @@ static bool suspects_describe(struct tool *t, const struct MetadataResponse *m,
         const struct ListTransactionsResponse *listed = lists.v[i]->out;
 
         for (int k = 0; k < listed->transaction_states.n; k++)
-            *vector_add(session_arena(t), out) =
-                describe_request(t, lists.v[i]->route, &listed->transaction_states.v[k].transactional_id);
+            *vector_add(session_arena(t), out) = queue_describe_transaction(
+                t, lists.v[i]->route, &listed->transaction_states.v[k].transactional_id);
     }
     session_wait(t);
     for (int i = 0; i < out->n; i++)
-        if (!tool_response(t, out->v[i]))
+        if (!tool_response_or_fail(t, out->v[i]))
             return false;
     return true;
 }
 
 /* True if the coordinator lists this partition in the producer's transaction, so it will write the marker there. */
-static bool is_coordinated(const calls *described, const struct open_transaction *open)
+static bool is_known_to_coordinator(const calls *described, const struct open_transaction *open)
 {
     for (int i = 0; i < described->n; i++) {
         const struct DescribeTransactionsResponse *out = described->v[i]->out;
@@ -475,14 +480,14 @@ static void find_hanging(struct tool *t)
     calls described = {0};
     struct rows *r = &t->rows;
 
-    if (!m || !suspects_find(t, m, &suspects) ||
-        (suspects.n && !suspects_describe(t, m, &suspects, &described)))
+    if (!m || !find_old_transactions(t, m, &suspects) ||
+        (suspects.n && !describe_old_transactions(t, m, &suspects, &described)))
         return;
     rows_begin(r, NULL, &layout);
     for (int i = 0; i < suspects.n; i++) {
         const producer *p = suspects.v[i].producer;
 
-        if (is_coordinated(&described, &suspects.v[i]))
+        if (is_known_to_coordinator(&described, &suspects.v[i]))
             continue;
         row_begin(r, NULL);
         row_text(r, "topic", suspects.v[i].topic);
@@ -505,8 +510,8 @@ static const struct action {
     const char *needs[3]; /* the flags that it requires */
     void (*run)(struct tool *t);
 } actions[] = {
-    {"list", {NULL}, list},
-    {"describe", {"transactional-id"}, describe},
+    {"list", {NULL}, print_transaction_list},
+    {"describe", {"transactional-id"}, describe_transaction},
     {"describe-producers", {"topic", "partition"}, describe_producers},
     {"find-hanging", {NULL}, find_hanging},
     {"abort", {"topic", "partition"}, abort_transaction},
@@ -538,7 +543,7 @@ static void action_flags_check(struct tool *t, const struct action *a)
 
 void cmd_transactions(struct tool *t)
 {
-    flag_renamed(&t->flags, "transactionalId", "transactional-id");
+    flag_apply_alias(&t->flags, "transactionalId", "transactional-id");
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
         if (strcmp(actions[i].name, tool_first_argument(t)) == 0) {
             action_flags_check(t, &actions[i]);

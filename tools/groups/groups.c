@@ -1,26 +1,26 @@
 #include "tools/groups/groups.h"
 #include <stdlib.h>
 
-bool coordinator_retry(struct tool *t, int16_t code)
+bool coordinator_retry_if_unavailable(struct tool *t, int16_t code)
 {
     enum err err = err_of_wire(code);
 
     return (err == E_COORDINATOR_LOAD_IN_PROGRESS || err == E_COORDINATOR_NOT_AVAILABLE ||
             err == E_NOT_COORDINATOR) &&
-           session_retry(t);
+           session_schedule_retry(t);
 }
 
 /* If the coordinator has just stopped, the action runs again, because another broker will soon be the coordinator. */
 static const void *coordinator_response(struct tool *t, const struct client_call *call)
 {
-    if ((call->err == E_REFUSED || call->err == E_RESET || call->err == E_EOF) && session_retry(t))
+    if ((call->err == E_REFUSED || call->err == E_RESET || call->err == E_EOF) && session_schedule_retry(t))
         return NULL;
-    return tool_response(t, call);
+    return tool_response_or_fail(t, call);
 }
 
 /* ---- Listing groups ---- */
 
-const struct MetadataResponse *coordinator_brokers(struct tool *t)
+const struct MetadataResponse *coordinator_list_brokers(struct tool *t)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);
 
@@ -36,7 +36,7 @@ static int listed_order(const void *a, const void *b)
 
 bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_groups *out)
 {
-    const struct MetadataResponse *m = coordinator_brokers(t);
+    const struct MetadataResponse *m = coordinator_list_brokers(t);
     struct ListGroupsRequest *in = session_request(t, API_ListGroups);
     VECTOR(struct client_call *) calls = {0};
 
@@ -49,15 +49,15 @@ bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_
     in->types_filter.n = filter->n_types;
     for (int i = 0; i < m->brokers.n; i++)
         *vector_add(session_arena(t), &calls) =
-            session_add(t, client_node(m->brokers.v[i].node_id), API_ListGroups, in);
+            session_queue_call(t, client_node(m->brokers.v[i].node_id), API_ListGroups, in);
     session_wait(t);
     for (int i = 0; i < calls.n; i++) {
         const struct ListGroupsResponse *list = coordinator_response(t, calls.v[i]);
 
-        if (!list || coordinator_retry(t, list->error_code))
+        if (!list || coordinator_retry_if_unavailable(t, list->error_code))
             return false;
         if (list->error_code) {
-            tool_fail(t, "the groups can't be listed: %s", tool_error(t, list->error_code, SLICE_NULL));
+            tool_fail(t, "the groups can't be listed: %s", tool_error_text(t, list->error_code, SLICE_NULL));
             return false;
         }
         for (int k = 0; k < list->groups.n; k++)
@@ -110,7 +110,7 @@ static bool groups_choose(struct tool *t, struct groups *g)
     return true;
 }
 
-static struct coordinator *coordinator_of(struct tool *t, struct groups *g, int32_t node)
+static struct coordinator *find_or_add_coordinator(struct tool *t, struct groups *g, int32_t node)
 {
     for (int i = 0; i < g->coordinators.n; i++)
         if (g->coordinators.v[i].node == node)
@@ -120,7 +120,7 @@ static struct coordinator *coordinator_of(struct tool *t, struct groups *g, int3
     return c;
 }
 
-bool groups_locate(struct tool *t, struct groups *g)
+bool groups_find_coordinators(struct tool *t, struct groups *g)
 {
     struct FindCoordinatorRequest *in = session_request(t, API_FindCoordinator);
 
@@ -130,21 +130,21 @@ bool groups_locate(struct tool *t, struct groups *g)
     in->coordinator_keys.v = arena_alloc(session_arena(t), (size_t)g->n * sizeof(struct slice));
     for (int i = 0; i < g->n; i++)
         in->coordinator_keys.v[in->coordinator_keys.n++] = g->v[i].id;
-    struct client_call *call = session_add(t, client_any(), API_FindCoordinator, in);
+    struct client_call *call = session_queue_call(t, client_any(), API_FindCoordinator, in);
     session_wait(t);
-    const struct FindCoordinatorResponse *out = tool_response(t, call);
+    const struct FindCoordinatorResponse *out = tool_response_or_fail(t, call);
     for (int i = 0; out && i < out->coordinators.n; i++) {
         const struct FindCoordinatorResponse_Coordinator *from = &out->coordinators.v[i];
         struct group *group = group_named(g, from->key);
 
-        if (coordinator_retry(t, from->error_code))
+        if (coordinator_retry_if_unavailable(t, from->error_code))
             return false;
         if (from->error_code)
             tool_fail(t, "group %.*s: %s", (int)from->key.len, from->key.p,
-                      tool_error(t, from->error_code, from->error_message));
+                      tool_error_text(t, from->error_code, from->error_message));
         if (from->error_code || !group || group->coordinator)
             continue;
-        struct coordinator *c = coordinator_of(t, g, from->node_id);
+        struct coordinator *c = find_or_add_coordinator(t, g, from->node_id);
         group->coordinator = from;
         *vector_add(session_arena(t), &c->ids) = group->id;
     }
@@ -159,7 +159,7 @@ struct describe_calls {
     struct client_call *members, *classic, *offsets;
 };
 
-static struct describe_calls describe_request(struct tool *t, const struct coordinator *c)
+static struct describe_calls queue_describe_calls(struct tool *t, const struct coordinator *c)
 {
     struct ConsumerGroupDescribeRequest *members = session_request(t, API_ConsumerGroupDescribe);
     struct DescribeGroupsRequest *classic = session_request(t, API_DescribeGroups);
@@ -173,9 +173,9 @@ static struct describe_calls describe_request(struct tool *t, const struct coord
         offsets->groups.v[k].group_id = c->ids.v[k];
         offsets->groups.v[k].topics.n = -1;
     }
-    calls.members = session_add(t, client_node(c->node), API_ConsumerGroupDescribe, members);
-    calls.classic = session_add(t, client_node(c->node), API_DescribeGroups, classic);
-    calls.offsets = session_add(t, client_node(c->node), API_OffsetFetch, offsets);
+    calls.members = session_queue_call(t, client_node(c->node), API_ConsumerGroupDescribe, members);
+    calls.classic = session_queue_call(t, client_node(c->node), API_DescribeGroups, classic);
+    calls.offsets = session_queue_call(t, client_node(c->node), API_OffsetFetch, offsets);
     calls.offsets->version_min = 8;
     calls.offsets->version_max = 9; /* later versions identify topics by id */
     return calls;
@@ -195,8 +195,8 @@ static struct positions assignment_read(struct tool *t,
     return out;
 }
 
-static void group_read(struct tool *t, struct group *group,
-                       const struct ConsumerGroupDescribeResponse_DescribedGroup *from)
+static void read_consumer_group(struct tool *t, struct group *group,
+                                const struct ConsumerGroupDescribeResponse_DescribedGroup *from)
 {
     group->exists = true;
     group->state = from->group_state;
@@ -221,7 +221,7 @@ static void group_read(struct tool *t, struct group *group,
 }
 
 /* Reads the assignment of a member: two bytes of version, then partitions. It is empty during a rebalance. */
-static struct positions classic_assignment(struct tool *t, struct slice bytes)
+static struct positions decode_classic_assignment(struct tool *t, struct slice bytes)
 {
     struct ConsumerProtocolAssignment in;
     struct positions out = {0};
@@ -240,8 +240,8 @@ static struct positions classic_assignment(struct tool *t, struct slice bytes)
     return out;
 }
 
-static void classic_read(struct tool *t, struct group *group,
-                         const struct DescribeGroupsResponse_DescribedGroup *from)
+static void read_classic_group(struct tool *t, struct group *group,
+                               const struct DescribeGroupsResponse_DescribedGroup *from)
 {
     if (from->protocol_type.len && !slice_eq(from->protocol_type, SLICE("consumer"))) {
         tool_fail(t, "%.*s isn't a consumer group: its protocol is %.*s", (int)group->id.len, group->id.p,
@@ -264,12 +264,12 @@ static void classic_read(struct tool *t, struct group *group,
                                   .host = m->client_host,
                                   .epoch = -1,
                                   .upgraded = -1,
-                                  .assigned = classic_assignment(t, m->member_assignment)};
+                                  .assigned = decode_classic_assignment(t, m->member_assignment)};
     }
 }
 
-static void committed_read(struct tool *t, struct group *group,
-                           const struct OffsetFetchResponse_OffsetFetchResponseGroup *from)
+static void read_committed_offsets(struct tool *t, struct group *group,
+                                   const struct OffsetFetchResponse_OffsetFetchResponseGroup *from)
 {
     struct positions *out = &group->committed;
 
@@ -297,7 +297,7 @@ static struct group *group_in_response(struct tool *t, const struct groups *g, c
 }
 
 /* Reads the responses of one coordinator. If it doesn't know a group, group.exists stays false. */
-static void describe_read(struct tool *t, const struct groups *g, const struct describe_calls *c)
+static void read_describe_responses(struct tool *t, const struct groups *g, const struct describe_calls *c)
 {
     const struct ConsumerGroupDescribeResponse *members =
         c->members->err == E_UNSUPPORTED_VERSION ? NULL : coordinator_response(t, c->members);
@@ -309,31 +309,31 @@ static void describe_read(struct tool *t, const struct groups *g, const struct d
         struct group *group = from->error_code ? NULL : group_in_response(t, g, c->members, from->group_id);
 
         if (group)
-            group_read(t, group, from);
+            read_consumer_group(t, group, from);
     }
     for (int i = 0; classic && !t->ended && i < classic->groups.n; i++) {
         const struct DescribeGroupsResponse_DescribedGroup *from = &classic->groups.v[i];
         struct group *group = group_in_response(t, g, c->classic, from->group_id);
 
-        if (!group || group->exists || coordinator_retry(t, from->error_code))
+        if (!group || group->exists || coordinator_retry_if_unavailable(t, from->error_code))
             continue;
         if (!from->error_code)
-            classic_read(t, group, from);
+            read_classic_group(t, group, from);
         else if (err_of_wire(from->error_code) != E_GROUP_ID_NOT_FOUND)
             tool_fail(t, "group %.*s: %s", (int)group->id.len, group->id.p,
-                      tool_error(t, from->error_code, from->error_message));
+                      tool_error_text(t, from->error_code, from->error_message));
     }
     for (int i = 0; offsets && !t->ended && i < offsets->groups.n; i++) {
         const struct OffsetFetchResponse_OffsetFetchResponseGroup *from = &offsets->groups.v[i];
         struct group *group = group_in_response(t, g, c->offsets, from->group_id);
 
-        if (!group || coordinator_retry(t, from->error_code))
+        if (!group || coordinator_retry_if_unavailable(t, from->error_code))
             return;
         if (!from->error_code)
-            committed_read(t, group, from);
+            read_committed_offsets(t, group, from);
         else if (err_of_wire(from->error_code) != E_GROUP_ID_NOT_FOUND)
             tool_fail(t, "the offsets of group %.*s: %s", (int)from->group_id.len, from->group_id.p,
-                      tool_error(t, from->error_code, SLICE_NULL));
+                      tool_error_text(t, from->error_code, SLICE_NULL));
     }
 }
 
@@ -341,12 +341,12 @@ bool groups_read_details(struct tool *t, struct groups *g)
 {
     VECTOR(struct describe_calls) calls = {0};
 
-    if (!groups_locate(t, g))
+    if (!groups_find_coordinators(t, g))
         return false;
     for (int i = 0; i < g->coordinators.n; i++)
-        *vector_add(session_arena(t), &calls) = describe_request(t, &g->coordinators.v[i]);
+        *vector_add(session_arena(t), &calls) = queue_describe_calls(t, &g->coordinators.v[i]);
     session_wait(t);
     for (int i = 0; i < calls.n && !t->ended; i++)
-        describe_read(t, g, &calls.v[i]);
+        read_describe_responses(t, g, &calls.v[i]);
     return !t->ended;
 }

@@ -3,7 +3,7 @@
  *
  * Loop:   the main thread, with a session.
  * Memory: from session_arena().
- * Errors: false or NULL after tool_fail(), or after session_retry() if a coordinator is moving. So callers loop with
+ * Errors: false or NULL after tool_fail(), or after session_schedule_retry() if a coordinator is moving. So callers loop with
  *         session_should_repeat(). */
 #pragma once
 #include "tools/client/positions.h"
@@ -51,15 +51,15 @@ bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_
 bool is_consumers_group(const listed_group *l);
 
 /* Finds the coordinators of the groups that --group names, or else of all consumer groups. */
-bool groups_locate(struct tool *t, struct groups *out);
-/* Like groups_locate(), and also reads the members and committed offsets of these groups. */
+bool groups_find_coordinators(struct tool *t, struct groups *out);
+/* Like groups_find_coordinators(), and also reads the members and committed offsets of these groups. */
 bool groups_read_details(struct tool *t, struct groups *out);
 struct group *group_named(const struct groups *g, struct slice id); /* NULL: not found */
 
 /* Requests the metadata of all brokers, without topics. */
-const struct MetadataResponse *coordinator_brokers(struct tool *t);
-/* Calls session_retry() if the error says that the coordinator is moving or loading, and returns its result. */
-bool coordinator_retry(struct tool *t, int16_t code);
+const struct MetadataResponse *coordinator_list_brokers(struct tool *t);
+/* Calls session_schedule_retry() if the error says that the coordinator is moving or loading, and returns its result. */
+bool coordinator_retry_if_unavailable(struct tool *t, int16_t code);
 
 /* Actions of consumer-groups. */
 void consumer_groups_list(struct tool *t);     /* cmd_groups.c */

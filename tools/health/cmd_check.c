@@ -75,7 +75,7 @@ static bool topic_create(struct check *k)
     const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
     if (out && out->topics.n == 1 && out->topics.v[0].error_code)
         tool_fail(t, "the test topic can't be created: %s",
-                  tool_error(t, out->topics.v[0].error_code, out->topics.v[0].error_message));
+                  tool_error_text(t, out->topics.v[0].error_code, out->topics.v[0].error_message));
     return !t->ended;
 }
 
@@ -87,7 +87,7 @@ static void topic_delete(struct check *k)
     in->timeout_ms = TOPIC_TIMEOUT_MS;
     PROTO_ARRAY_NEW(session_arena(t), DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
     in->topics.v[0].name = k->topic;
-    struct client_call *call = session_add(t, client_any(), API_DeleteTopics, in);
+    struct client_call *call = session_queue_call(t, client_any(), API_DeleteTopics, in);
     session_wait(t);
     const struct DeleteTopicsResponse *out = call->err ? NULL : call->out;
     if (!out || out->responses.n != 1 || out->responses.v[0].error_code)
@@ -96,7 +96,7 @@ static void topic_delete(struct check *k)
 }
 
 /* Tries again, because a cluster that has just started needs a moment before it gives out producer ids. */
-static bool producer_begin(struct check *k)
+static bool obtain_producer_id(struct check *k)
 {
     struct tool *t = k->t;
     int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * NS_PER_S;
@@ -116,7 +116,7 @@ static bool producer_begin(struct check *k)
         }
         if (out && (out->error_code != err_wire(E_COORDINATOR_LOAD_IN_PROGRESS) || session_now(t) > until))
             tool_fail(t, "the cluster refused to give a producer id: %s",
-                      tool_error(t, out->error_code, SLICE_NULL));
+                      tool_error_text(t, out->error_code, SLICE_NULL));
         session_pause(t, RETRY_MS);
     }
     return false;
@@ -124,7 +124,7 @@ static bool producer_begin(struct check *k)
 
 /* ---- values: "RUN PARTITION NUMBER", padded with dots ---- */
 
-static void batch_write(struct check *k, int partition, int64_t first, int n)
+static void build_test_batch(struct check *k, int partition, int64_t first, int n)
 {
     struct batch_record *v = arena_alloc(session_arena(k->t), (size_t)n * sizeof(*v));
     size_t size = (size_t)flag_number(&k->t->flags, "record-size");
@@ -165,7 +165,7 @@ static int64_t record_number(const struct check *k, int partition, struct slice 
 
 /* ---- one round: a Produce and a Fetch for each partition ---- */
 
-static void partition_request(struct check *k, int i, bool writing)
+static void queue_produce_and_fetch(struct check *k, int i, bool writing)
 {
     struct check_partition *l = &k->partitions[i];
     int64_t left = k->each - l->acked;
@@ -176,18 +176,18 @@ static void partition_request(struct check *k, int i, bool writing)
         if (l->checker.n < l->acked + n)
             checker_note_written(&l->checker, l->acked + n - l->checker.n);
         if (l->batch.len == 0)
-            batch_write(k, i, l->acked, n);
+            build_test_batch(k, i, l->acked, n);
         l->produce = record_log_produce(k->t, k->topic, i, bytes_slice(&l->batch), -1);
     }
     if (!writing || l->acked > 0)
         l->fetch = record_log_fetch(k->t, k->topic, i, l->offset, 0);
 }
 
-static void produced(struct check *k, int i)
+static void handle_produce_response(struct check *k, int i)
 {
     struct check_partition *l = &k->partitions[i];
     int64_t offset = -1, now = session_now(k->t);
-    enum err err = record_log_produced(l->produce, &offset);
+    enum err err = record_log_produce_result(l->produce, &offset);
     int64_t n = l->checker.n - l->acked;
 
     if (err == E_DUPLICATE_SEQUENCE_NUMBER)
@@ -195,7 +195,7 @@ static void produced(struct check *k, int i)
     else if (err) {
         l->refused_since = l->refused_since ? l->refused_since : now;
         k->refused = err;
-        session_refresh(k->t);
+        session_forget_leaders(k->t);
         return;
     }
     for (int64_t r = 0; r < n; r++)
@@ -207,16 +207,16 @@ static void produced(struct check *k, int i)
     l->refused_since = 0;
 }
 
-static void fetched(struct check *k, int i)
+static void handle_fetch_response(struct check *k, int i)
 {
     struct check_partition *l = &k->partitions[i];
     struct slice rest;
     struct batch_view view;
-    enum err err = record_log_fetched(l->fetch, &rest, &l->end);
+    enum err err = record_log_fetch_result(l->fetch, &rest, &l->end);
 
     if (err) {
         k->refused = err;
-        session_refresh(k->t);
+        session_forget_leaders(k->t);
         return;
     }
     while (rest.len && !batch_next(&rest, &view)) {
@@ -232,28 +232,28 @@ static void fetched(struct check *k, int i)
     }
 }
 
-static bool interrupted(void)
+static bool is_interrupted(void)
 {
     sigset_t pending;
 
     return sigpending(&pending) == 0 && (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
 }
 
-static bool round_run(struct check *k, bool writing)
+static bool produce_and_fetch_once(struct check *k, bool writing)
 {
     int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S;
     bool refused = false;
 
     session_reset_arena(k->t);
     for (int i = 0; i < k->n; i++)
-        partition_request(k, i, writing);
+        queue_produce_and_fetch(k, i, writing);
     session_wait(k->t);
     k->refused = E_OK;
     for (int i = 0; i < k->n; i++) {
         if (k->partitions[i].fetch)
-            fetched(k, i);
+            handle_fetch_response(k, i);
         if (k->partitions[i].produce)
-            produced(k, i);
+            handle_produce_response(k, i);
         if (k->partitions[i].refused_since && session_now(k->t) - k->partitions[i].refused_since > timeout) {
             tool_fail(k->t, "partition %d has accepted no record for %lld s: %s", i,
                       (long long)(timeout / NS_PER_S), err_text(k->refused));
@@ -266,12 +266,12 @@ static bool round_run(struct check *k, bool writing)
     return true;
 }
 
-static void writing(struct check *k)
+static void write_all_records(struct check *k)
 {
     int64_t acked = 0, all = k->each * k->n;
 
-    while (acked < all && !interrupted()) {
-        if (!round_run(k, true))
+    while (acked < all && !is_interrupted()) {
+        if (!produce_and_fetch_once(k, true))
             return;
         acked = 0;
         for (int i = 0; i < k->n; i++)
@@ -284,7 +284,7 @@ static void writing(struct check *k)
 
 /* True if the partition has been read to its high watermark. With `await_acked`, all acknowledged offsets must have been read as
  * well, because a new leader may report an old high watermark at first. */
-static bool is_read(const struct check_partition *l, bool await_acked)
+static bool is_read_to_end(const struct check_partition *l, bool await_acked)
 {
     return l->end >= 0 && l->offset >= l->end && (l->offset >= l->stored || !await_acked);
 }
@@ -301,12 +301,12 @@ static void records_read_all(struct check *k, const char *which)
     while (!all && !k->t->ended) {
         int64_t after = 0, now;
 
-        if (!round_run(k, false))
+        if (!produce_and_fetch_once(k, false))
             return;
         now = session_now(k->t);
         all = true;
         for (int i = 0; i < k->n; i++) {
-            all = all && is_read(&k->partitions[i], now - progress_at < MISSING_MS * NS_PER_MS);
+            all = all && is_read_to_end(&k->partitions[i], now - progress_at < MISSING_MS * NS_PER_MS);
             after += k->partitions[i].offset;
         }
         if (after > before)
@@ -324,7 +324,7 @@ static void records_read_all(struct check *k, const char *which)
 
 /* ---- the verdict ---- */
 
-static void verdict(struct check *k)
+static void print_check_result(struct check *k)
 {
     static const char *const names[] = {"lost", "duplicate", "reordered", "altered"};
     static const struct layout faults = {.line = "{}\n"};
@@ -405,15 +405,15 @@ void cmd_check(struct tool *t)
         bytes_init(&k.partitions[i].batch, t->heap);
     }
     k.codecs = codec_cache_new(t->heap);
-    if (producer_begin(&k))
-        writing(&k);
+    if (obtain_producer_id(&k))
+        write_all_records(&k);
     if (!t->ended)
         records_read_all(&k, "read once");
     if (!t->ended)
         records_read_all(&k, "read again");
     screen_progress_end(t);
     if (!t->ended)
-        verdict(&k);
+        print_check_result(&k);
     topic_delete(&k);
     signals_discard();
     codec_cache_drop(k.codecs);

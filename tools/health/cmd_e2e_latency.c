@@ -47,7 +47,7 @@ static bool positional_parse(struct tool *t)
     return !t->ended;
 }
 
-static bool parse(struct tool *t, struct latency_test *s)
+static bool parse_arguments(struct tool *t, struct latency_test *s)
 {
     if (!positional_parse(t))
         return false;
@@ -91,11 +91,11 @@ static bool topic_create(struct tool *t, const struct latency_test *s)
     const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
     if (out && out->topics.n == 1 && out->topics.v[0].error_code)
         tool_fail(t, "topic %.*s can't be created: %s", (int)s->topic.len, s->topic.p,
-                  tool_error(t, out->topics.v[0].error_code, out->topics.v[0].error_message));
+                  tool_error_text(t, out->topics.v[0].error_code, out->topics.v[0].error_message));
     return !t->ended;
 }
 
-static bool topic_find(struct tool *t, struct latency_test *s)
+static bool find_or_create_topic(struct tool *t, struct latency_test *s)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);
 
@@ -111,13 +111,13 @@ static bool topic_find(struct tool *t, struct latency_test *s)
         return topic_create(t, s);
     if (code && code != err_wire(E_LEADER_NOT_AVAILABLE))
         tool_fail(t, "topic %.*s can't be used: %s", (int)s->topic.len, s->topic.p,
-                  tool_error(t, code, SLICE_NULL));
+                  tool_error_text(t, code, SLICE_NULL));
     return !t->ended;
 }
 
 /* ---- producing and consuming one record ---- */
 
-static struct slice letters(struct arena *a, int64_t size, uint32_t seed)
+static struct slice repeated_letter(struct arena *a, int64_t size, uint32_t seed)
 {
     uint8_t *p = arena_alloc(a, (size_t)size + 1);
 
@@ -135,11 +135,11 @@ static void record_build(struct tool *t, const struct latency_test *s, struct by
     io_random(t->io, &seed, sizeof(seed));
     for (int64_t i = 0; i < s->headers; i++)
         headers[i] =
-            (struct batch_header){letters(a, s->header_key_size, seed),
-                                  s->header_size < 0 ? SLICE_NULL : letters(a, s->header_size, seed)};
+            (struct batch_header){repeated_letter(a, s->header_key_size, seed),
+                                  s->header_size < 0 ? SLICE_NULL : repeated_letter(a, s->header_size, seed)};
     struct batch_record r = {.timestamp = io_wall_ms(t->io),
-                             .key = s->key_size ? letters(a, s->key_size, seed) : SLICE_NULL,
-                             .value = letters(a, s->value_size, seed),
+                             .key = s->key_size ? repeated_letter(a, s->key_size, seed) : SLICE_NULL,
+                             .value = repeated_letter(a, s->value_size, seed),
                              .headers = headers,
                              .headers_n = (int32_t)s->headers};
     batch_spec_init(&spec);
@@ -159,13 +159,13 @@ static int64_t record_send(struct tool *t, const struct latency_test *s, int par
         struct client_call *call = record_log_produce(t, s->topic, partition, batch, s->acks);
 
         session_wait(t);
-        err = record_log_produced(call, &offset);
+        err = record_log_produce_result(call, &offset);
         if (!err)
             return offset;
         if (err != E_NOT_LEADER_OR_FOLLOWER && err != E_LEADER_NOT_AVAILABLE &&
             err != E_UNKNOWN_TOPIC_OR_PARTITION)
             break;
-        session_refresh(t); /* the topic is new, or its leader has changed */
+        session_forget_leaders(t); /* the topic is new, or its leader has changed */
         session_pause(t, FETCH_WAIT_MS / 10);
     }
     tool_fail(t, "a record was not written: %s", err_text(err));
@@ -182,13 +182,13 @@ static bool record_receive(struct tool *t, const struct latency_test *s, int par
         int64_t end;
 
         session_wait(t);
-        err = record_log_fetched(call, &batches, &end);
+        err = record_log_fetch_result(call, &batches, &end);
         if (!err && batches.len)
             return true;
         if (err && err != E_NOT_LEADER_OR_FOLLOWER && err != E_OFFSET_OUT_OF_RANGE)
             break;
         if (err)
-            session_refresh(t);
+            session_forget_leaders(t);
     }
     tool_fail(t, "the record at offset %lld of partition %d can't be read: %s", (long long)offset, partition,
               err_text(err ? err : E_TIMEOUT));
@@ -234,7 +234,7 @@ void cmd_e2e_latency(struct tool *t)
     struct latency_test s;
     struct bytes batch;
 
-    if (!parse(t, &s) || !session_begin(t) || !topic_find(t, &s))
+    if (!parse_arguments(t, &s) || !session_begin(t) || !find_or_create_topic(t, &s))
         return;
     int64_t *ns = arena_alloc(&t->arena, (size_t)s.records * sizeof(*ns));
     bytes_init(&batch, t->heap);

@@ -31,7 +31,7 @@ struct report {
     bool brokers, metrics;
 };
 
-static void file_add(struct report *r, const char *name)
+static void archive_text_as_file(struct report *r, const char *name)
 {
     if (r->text.len == 0)
         bytes_printf(&r->text, "\n");
@@ -47,7 +47,7 @@ static void response_add(struct report *r, const struct client_call *call, const
     else
         proto_json(call->api->response, call->version, call->out, &r->text);
     r->responses += !call->err;
-    file_add(r, name);
+    archive_text_as_file(r, name);
 }
 
 /* ---- each broker ---- */
@@ -69,7 +69,7 @@ static void settings_add(struct report *r, const struct client_call *call, const
 
         bytes_printf(&r->text, "%.*s=%.*s\n", (int)c->name.len, c->name.p, (int)value.len, value.p);
     }
-    file_add(r, name);
+    archive_text_as_file(r, name);
 }
 
 /* Adds the metrics that the broker serves at metrics.listener (HOST:PORT). An empty or wildcard host means the broker's advertised
@@ -95,7 +95,7 @@ static void metrics_add(struct report *r, const struct view_broker *b, const str
                                 b->host.p);
         if (http_get(arena_printf(a, "http://%s:%s/metrics", host, colon + 1), HTTP_S, &r->text)) {
             r->metrics = true;
-            file_add(r, name);
+            archive_text_as_file(r, name);
         }
         return;
     }
@@ -116,10 +116,10 @@ static void log_add(struct report *r, const struct client_call *call, const char
     else
         bytes_add(&r->text, out->lines.p, out->lines.len);
     r->logs += out && !out->error_code;
-    file_add(r, name);
+    archive_text_as_file(r, name);
 }
 
-static void brokers_add(struct report *r, const struct view *v)
+static void add_broker_files(struct report *r, const struct view *v)
 {
     struct tool *t = r->t;
     struct arena *a = session_arena(t);
@@ -141,10 +141,10 @@ static void brokers_add(struct report *r, const struct view *v)
         settings->resources.v[0].resource_name = SLICE(arena_printf(a, "%d", v->brokers[i].id));
         settings->resources.v[0].configuration_keys.n = -1;
         dirs->topics.n = -1;
-        calls[4 * i] = session_add(t, to, API_ApiVersions, versions);
-        calls[4 * i + 1] = session_add(t, to, API_DescribeConfigs, settings);
-        calls[4 * i + 2] = session_add(t, to, API_DescribeLogDirs, dirs);
-        calls[4 * i + 3] = session_add(t, to, API_NodeLog, session_request(t, API_NodeLog));
+        calls[4 * i] = session_queue_call(t, to, API_ApiVersions, versions);
+        calls[4 * i + 1] = session_queue_call(t, to, API_DescribeConfigs, settings);
+        calls[4 * i + 2] = session_queue_call(t, to, API_DescribeLogDirs, dirs);
+        calls[4 * i + 3] = session_queue_call(t, to, API_NodeLog, session_request(t, API_NodeLog));
     }
     session_wait(t);
     for (int i = 0; i < v->n_brokers; i++) {
@@ -161,7 +161,8 @@ static void brokers_add(struct report *r, const struct view *v)
 }
 
 /* Adds the log lines of the controllers that aren't brokers. */
-static void controllers_add(struct report *r, const struct view *v, const struct DescribeQuorumResponse *q)
+static void add_controller_logs(struct report *r, const struct view *v,
+                                const struct DescribeQuorumResponse *q)
 {
     struct tool *t = r->t;
     struct arena *a = session_arena(t);
@@ -172,8 +173,9 @@ static void controllers_add(struct report *r, const struct view *v, const struct
 
         if (view_broker(v, node->node_id) || node->listeners.n == 0)
             continue;
-        session_place(t, node->node_id, node->listeners.v[0].host, node->listeners.v[0].port);
-        calls[i] = session_add(t, client_node(node->node_id), API_NodeLog, session_request(t, API_NodeLog));
+        session_set_node_address(t, node->node_id, node->listeners.v[0].host, node->listeners.v[0].port);
+        calls[i] =
+            session_queue_call(t, client_node(node->node_id), API_NodeLog, session_request(t, API_NodeLog));
     }
     session_wait(t);
     for (int i = 0; i < q->nodes.n; i++)
@@ -183,7 +185,7 @@ static void controllers_add(struct report *r, const struct view *v, const struct
 
 /* ---- the cluster ---- */
 
-static void cluster_add(struct report *r)
+static void add_cluster_files(struct report *r)
 {
     static const struct {
         int16_t api;
@@ -204,32 +206,33 @@ static void cluster_add(struct report *r)
             ((struct MetadataRequest *)in)->topics.n = -1;
         if (requests[i].api == API_ListPartitionReassignments)
             ((struct ListPartitionReassignmentsRequest *)in)->topics.n = -1;
-        calls[i] = session_add(t, client_any(), requests[i].api, in);
+        calls[i] = session_queue_call(t, client_any(), requests[i].api, in);
     }
     session_wait(t);
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
         response_add(r, calls[i], requests[i].name);
     if (r->responses == 0 || !view_read_all(t, &v))
         return;
-    const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
+    const struct DescribeQuorumResponse *q = view_describe_quorum(t, NULL);
     const struct diagnosis d = diagnose(session_arena(t), &v);
     for (int i = 0; i < d.n; i++)
         bytes_printf(&r->text, "%s: %s\n", verdict_name(d.v[i].level), d.v[i].what);
-    file_add(r, "report/status.txt");
+    archive_text_as_file(r, "report/status.txt");
     if (q)
         proto_json(proto_api(API_DescribeQuorum)->response, 2, q, &r->text);
-    file_add(r, "report/quorum.json");
+    archive_text_as_file(r, "report/quorum.json");
     r->brokers = true;
-    brokers_add(r, &v);
+    add_broker_files(r, &v);
     if (q)
-        controllers_add(r, &v, q);
+        add_controller_logs(r, &v, q);
 }
 
 static void local_logs_add(struct report *r)
 {
-    for (const struct local_node *node = local_nodes(r->t); node; node = node->next, r->logs++) {
-        local_node_log(r->t, node, LOG_BYTES, &r->text);
-        file_add(r, arena_printf(&r->t->arena, "report/log-of-node-%.20s-%d.txt", node->id, node->pid));
+    for (const struct local_node *node = local_nodes_find(r->t); node; node = node->next, r->logs++) {
+        local_node_read_log(r->t, node, LOG_BYTES, &r->text);
+        archive_text_as_file(
+            r, arena_printf(&r->t->arena, "report/log-of-node-%.20s-%d.txt", node->id, node->pid));
     }
 }
 
@@ -248,7 +251,7 @@ static const char *output_path(struct tool *t)
 }
 
 /* Describes the archive's contents for the final message. */
-static const char *contents(const struct report *r)
+static const char *contents_summary(const struct report *r)
 {
     if (!r->brokers)
         return "only log lines, and the reasons why no broker responded";
@@ -267,11 +270,11 @@ static void result_print(const struct report *r, const char *path, size_t bytes)
     rows_printf(&t->rows,
                 "%s (%s) contains %s. It has the names of topics, groups and hosts, so look at it before you "
                 "send it to anybody.\n",
-                path, text_of_bytes(&t->arena, (int64_t)bytes), contents(r));
+                path, text_of_bytes(&t->arena, (int64_t)bytes), contents_summary(r));
     row_end(&t->rows);
 }
 
-static void write_out(struct report *r)
+static void write_archive_file(struct report *r)
 {
     struct tool *t = r->t;
     const char *path = output_path(t);
@@ -302,14 +305,14 @@ void cmd_report(struct tool *t)
     bytes_init(&r.text, t->heap);
     bytes_printf(&r.text, "weir %s (as Kafka %s)\nasked: %s\n", WEIR_VERSION_TEXT, KAFKA_VERSION_TEXT,
                  t->options.bootstrap);
-    file_add(&r, "report/tool.txt");
-    cluster_add(&r);
+    archive_text_as_file(&r, "report/tool.txt");
+    add_cluster_files(&r);
     local_logs_add(&r);
     if (r.responses == 0 && r.logs == 0)
         tool_fail(t, "there is nothing to report: no broker responds at %s, and no node runs on this machine",
                   t->options.bootstrap);
     else
-        write_out(&r);
+        write_archive_file(&r);
     bytes_drop(&r.text);
     archive_drop(&r.archive);
 }

@@ -48,7 +48,7 @@ static void throttles_read(struct tool *t, struct view *v)
         in->resources.v[0].resource_name = SLICE(arena_printf(session_arena(t), "%d", v->brokers[i].id));
         in->resources.v[0].configuration_keys.v = keys;
         in->resources.v[0].configuration_keys.n = THROTTLE_RATES;
-        calls[i] = session_add(t, client_node(v->brokers[i].id), API_DescribeConfigs, in);
+        calls[i] = session_queue_call(t, client_node(v->brokers[i].id), API_DescribeConfigs, in);
     }
     session_wait(t);
     for (int i = 0; i < v->n_brokers; i++)
@@ -68,7 +68,7 @@ static void limits_read(struct tool *t, struct view *v)
         in->node_id = v->brokers[i].id;
         in->limits_only = true;
         if (!v->brokers[i].fenced && !v->brokers[i].silent)
-            calls[i] = session_add(t, client_node(in->node_id), API_NodeStatus, in);
+            calls[i] = session_queue_call(t, client_node(in->node_id), API_NodeStatus, in);
     }
     session_wait(t);
     for (int i = 0; i < v->n_brokers; i++)
@@ -76,7 +76,7 @@ static void limits_read(struct tool *t, struct view *v)
             v->brokers[i].limits_reached = ((const struct NodeStatusResponse *)calls[i]->out)->limits_reached;
 }
 
-static const char *summary(struct tool *t, const struct view *v)
+static const char *cluster_summary_text(struct tool *t, const struct view *v)
 {
     int up = 0, topics = 0;
     int64_t bytes = 0;
@@ -103,9 +103,9 @@ static void findings_print(struct tool *t, const struct view *v, const struct di
     row_begin(r, NULL);
     row_str(r, "status", verdict_name(worst));
     row_text(r, "clusterId", v->cluster_id);
-    row_str(r, "summary", summary(t, v));
+    row_str(r, "summary", cluster_summary_text(t, v));
     if (worst == VERDICT_OK)
-        screen_text(t, arena_printf(session_arena(t), "OK: %s", summary(t, v)));
+        screen_print_wrapped(t, arena_printf(session_arena(t), "OK: %s", cluster_summary_text(t, v)));
     else if (!screen_is_terminal(t))
         rows_printf(r, "%s: %s\n", verdict_name(worst), f->v[0].what);
     table_init(&table, t->heap, 2);
@@ -122,10 +122,10 @@ static void findings_print(struct tool *t, const struct view *v, const struct di
         table_cell(&table, "-> %s", f->v[i].next);
     }
     rows_end(r);
-    screen_table(t, &table);
+    screen_print_table(t, &table);
     table_drop(&table);
     if (worst != VERDICT_OK)
-        screen_text(t, summary(t, v));
+        screen_print_wrapped(t, cluster_summary_text(t, v));
     row_end(r);
 }
 

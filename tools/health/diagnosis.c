@@ -25,13 +25,13 @@ static void subject_add(struct arena *a, struct subjects *s, const char *name)
         s->names = s->names ? arena_printf(a, "%s, %s", s->names, name) : name;
 }
 
-static void node_add(struct arena *a, struct subjects *s, int32_t id)
+static void add_node_subject(struct arena *a, struct subjects *s, int32_t id)
 {
     subject_add(a, s, arena_printf(a, "%d", id));
 }
 
 /* Fills in the placeholders of a template, which findings.def describes. */
-static const char *expand(struct arena *a, const char *template, const struct subjects *s)
+static const char *expand_template(struct arena *a, const char *template, const struct subjects *s)
 {
     char *rest = arena_str(a, SLICE(template));
     const char *out = strsep(&rest, "{");
@@ -55,7 +55,7 @@ static const char *expand(struct arena *a, const char *template, const struct su
 }
 
 /* Adds a finding unless it has no subjects. The list stays sorted by severity. */
-static void report(struct arena *a, struct diagnosis *f, enum finding_id id, const struct subjects *s)
+static void add_finding(struct arena *a, struct diagnosis *f, enum finding_id id, const struct subjects *s)
 {
     const struct finding_kind *kind = &finding_kinds[id];
     int at = 0;
@@ -64,13 +64,13 @@ static void report(struct arena *a, struct diagnosis *f, enum finding_id id, con
         return;
     while (at < f->n && f->v[at].level >= kind->severity)
         at++;
-    *vector_insert(a, f, at) = (struct finding){kind->severity, expand(a, kind->text, s),
-                                                s->advice ? s->advice : expand(a, kind->advice, s)};
+    *vector_insert(a, f, at) = (struct finding){kind->severity, expand_template(a, kind->text, s),
+                                                s->advice ? s->advice : expand_template(a, kind->advice, s)};
 }
 
 /* ---- partitions ---- */
 
-static bool is_up(const struct view *v, int32_t broker)
+static bool is_broker_up(const struct view *v, int32_t broker)
 {
     const struct view_broker *b = view_broker(v, broker);
 
@@ -80,11 +80,11 @@ static bool is_up(const struct view *v, int32_t broker)
 /* Returns the partition's problem, or FINDING_KINDS if it is healthy. */
 static enum finding_id partition_finding(const struct view *v, const struct view_partition *p)
 {
-    int in_sync = view_in_sync(p), adding = 0;
+    int in_sync = view_count_in_sync(p), adding = 0;
 
     for (int i = 0; i < p->n; i++)
         adding += p->v[i].adding;
-    if (p->leader < 0 || !is_up(v, p->leader))
+    if (p->leader < 0 || !is_broker_up(v, p->leader))
         return FINDING_PARTITIONS_OFFLINE;
     /* The effective min.insync.replicas is at most the number of replicas. */
     if (in_sync < (p->min_isr < p->n ? p->min_isr : p->n))
@@ -112,19 +112,19 @@ static void partitions_check(struct arena *a, const struct view *v, enum finding
     }
     for (int i = 0; i < v->n_brokers; i++)
         if (needed[i] && v->brokers[i].fenced)
-            node_add(a, &down, v->brokers[i].id);
+            add_node_subject(a, &down, v->brokers[i].id);
     if (down.n)
-        partitions.advice = expand(a, "start {broker|brokers} {names}", &down);
-    report(a, f, id, &partitions);
+        partitions.advice = expand_template(a, "start {broker|brokers} {names}", &down);
+    add_finding(a, f, id, &partitions);
 }
 
-static void leaders_check(struct arena *a, const struct view *v, struct diagnosis *f)
+static void check_preferred_leaders(struct arena *a, const struct view *v, struct diagnosis *f)
 {
     struct subjects s = {0};
 
     for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
         s.n += p->n && p->leader >= 0 && p->leader != p->v[0].broker && p->v[0].in_sync;
-    report(a, f, FINDING_NOT_PREFERRED, &s);
+    add_finding(a, f, FINDING_NOT_PREFERRED, &s);
 }
 
 /* ---- brokers and disks ---- */
@@ -135,13 +135,13 @@ static void brokers_check(struct arena *a, const struct view *v, struct diagnosi
 
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
         if (b->fenced)
-            node_add(a, &down, b->id);
+            add_node_subject(a, &down, b->id);
         else if (b->silent)
             subject_add(a, &silent,
                         arena_printf(a, "%d at %.*s:%d", b->id, (int)b->host.len, b->host.p, b->port));
-    report(a, f, FINDING_BROKER_DOWN, &down);
+    add_finding(a, f, FINDING_BROKER_DOWN, &down);
     /* Without an active controller, a broker that has stopped isn't fenced. */
-    report(a, f, v->controller >= 0 ? FINDING_BROKER_UNREACHABLE : FINDING_BROKER_SILENT, &silent);
+    add_finding(a, f, v->controller >= 0 ? FINDING_BROKER_UNREACHABLE : FINDING_BROKER_SILENT, &silent);
 }
 
 static void disks_check(struct arena *a, const struct view *v, struct diagnosis *f)
@@ -160,9 +160,9 @@ static void disks_check(struct arena *a, const struct view *v, struct diagnosis 
                 subject_add(a, percent >= finding_kinds[FINDING_DISK_FULL].limit ? &full : &almost_full,
                             arena_printf(a, "%s, %lld %%", name, (long long)percent));
         }
-    report(a, f, FINDING_DISK_FAILED, &failed);
-    report(a, f, FINDING_DISK_FULL, &full);
-    report(a, f, FINDING_DISK_ALMOST_FULL, &almost_full);
+    add_finding(a, f, FINDING_DISK_FAILED, &failed);
+    add_finding(a, f, FINDING_DISK_FULL, &full);
+    add_finding(a, f, FINDING_DISK_ALMOST_FULL, &almost_full);
 }
 
 /* Reports throttles that are set although no move is in progress. A tool that was killed during a move leaves its throttle behind,
@@ -180,9 +180,9 @@ static void throttles_check(struct arena *a, const struct view *v, struct diagno
             continue;
         if (s.n == 0)
             s.detail = arena_printf(a, "--broker %d --delete-config %s", b->id, b->throttles);
-        node_add(a, &s, b->id);
+        add_node_subject(a, &s, b->id);
     }
-    report(a, f, FINDING_THROTTLE_LEFT, &s);
+    add_finding(a, f, FINDING_THROTTLE_LEFT, &s);
 }
 
 static void limits_check(struct arena *a, const struct view *v, struct diagnosis *f)
@@ -201,8 +201,8 @@ static void limits_check(struct arena *a, const struct view *v, struct diagnosis
 
         for (int i = 0; i < v->n_brokers; i++)
             if (v->brokers[i].limits_reached & (int32_t)limits[k].limit)
-                node_add(a, &s, v->brokers[i].id);
-        report(a, f, limits[k].finding, &s);
+                add_node_subject(a, &s, v->brokers[i].id);
+        add_finding(a, f, limits[k].finding, &s);
     }
 }
 
@@ -214,7 +214,7 @@ static void quorum_check(struct arena *a, const struct view *v, struct diagnosis
     int64_t now = 0;
 
     if (v->controller < 0) {
-        report(a, f, FINDING_NO_CONTROLLER, &(struct subjects){.n = 1});
+        add_finding(a, f, FINDING_NO_CONTROLLER, &(struct subjects){.n = 1});
         return;
     }
     for (int i = 0; i < v->n_voters; i++)
@@ -222,10 +222,10 @@ static void quorum_check(struct arena *a, const struct view *v, struct diagnosis
             now = v->voters[i].caught_up_ms;
     for (int i = 0; i < v->n_voters; i++)
         if (now - v->voters[i].caught_up_ms > finding_kinds[FINDING_VOTER_BEHIND].limit)
-            node_add(a, &late, v->voters[i].id);
+            add_node_subject(a, &late, v->voters[i].id);
     late.detail = (v->n_voters - 1) / 2 > late.n ? "the cluster can still lose another one"
                                                  : "if one more fails, the metadata can't change any more";
-    report(a, f, FINDING_VOTER_BEHIND, &late);
+    add_finding(a, f, FINDING_VOTER_BEHIND, &late);
 }
 
 /* ---- all ---- */
@@ -242,7 +242,7 @@ struct diagnosis diagnose(struct arena *a, const struct view *v)
     brokers_check(a, v, &f);
     throttles_check(a, v, &f);
     limits_check(a, v, &f);
-    report(a, &f, FINDING_MOVING, &(struct subjects){.n = v->moving});
-    leaders_check(a, v, &f);
+    add_finding(a, &f, FINDING_MOVING, &(struct subjects){.n = v->moving});
+    check_preferred_leaders(a, v, &f);
     return f;
 }

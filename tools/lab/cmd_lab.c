@@ -50,7 +50,7 @@ static void status_print(const struct lab *lab)
 
 /* ---- start, stop ---- */
 
-static bool create(struct lab *lab)
+static bool create_lab_from_flags(struct lab *lab)
 {
     struct tool *t = lab->t;
     int64_t n = flag_number(&t->flags, "nodes"), port = flag_number(&t->flags, "port");
@@ -70,7 +70,7 @@ static bool create(struct lab *lab)
                 : lab_create(lab, (int)n, (uint16_t)port, flag_list(&t->flags, "set"));
 }
 
-static void guide(const struct lab *lab)
+static void print_getting_started(const struct lab *lab)
 {
     const char *at = lab_bootstrap(lab), *dir = flag_text(&lab->t->flags, "dir");
     const char *where =
@@ -86,7 +86,7 @@ static void guide(const struct lab *lab)
 void cmd_lab_start(struct tool *t)
 {
     const char *given = flag_text(&t->flags, "binary");
-    const char *program = given ? lab_program(t, given) : NULL;
+    const char *program = given ? lab_resolve_program(t, given) : NULL;
     struct lab_node *one = NULL;
     struct lab lab;
 
@@ -102,22 +102,24 @@ void cmd_lab_start(struct tool *t)
             lab.dir);
         return;
     }
-    if (is_new && !create(&lab))
+    if (is_new && !create_lab_from_flags(&lab))
         return;
     if (t->flags.n_rest > 0 && !(one = lab_node_named(&lab, t->flags.rest[0])))
         return;
     for (int i = 0; i < lab.n; i++) {
         struct lab_node *n = &lab.v[i];
-        const char *its = program ? program : n->program && n->program[0] ? n->program : lab_program(t, NULL);
+        const char *its = program                       ? program
+                          : n->program && n->program[0] ? n->program
+                                                        : lab_resolve_program(t, NULL);
 
         if ((!one || n == one) && n->state == PROCESS_GONE && !lab_node_start(&lab, n, its))
             return;
     }
-    if (!lab_await(&lab))
+    if (!lab_wait_until_ready(&lab))
         return;
     status_print(&lab);
     if (is_new)
-        guide(&lab);
+        print_getting_started(&lab);
 }
 
 void cmd_lab_stop(struct tool *t)
@@ -150,7 +152,7 @@ struct lab_roll {
     const char *program; /* NULL: the program that the node runs already */
 };
 
-static const char *restart(void *arg, int32_t id, struct slice host)
+static const char *restart_lab_node(void *arg, int32_t id, struct slice host)
 {
     struct lab_roll *r = arg;
 
@@ -169,17 +171,17 @@ static const char *restart(void *arg, int32_t id, struct slice host)
 void cmd_lab_roll(struct tool *t)
 {
     const char *given = flag_text(&t->flags, "binary");
-    struct lab_roll r = {.program = given ? lab_program(t, given) : NULL};
+    struct lab_roll r = {.program = given ? lab_resolve_program(t, given) : NULL};
     struct roll_options o;
 
-    if ((given && !r.program) || !roll_flags(t, &o) || !lab_open(&r.lab, t))
+    if ((given && !r.program) || !roll_parse_flags(t, &o) || !lab_open(&r.lab, t))
         return;
-    o.restart = restart;
+    o.restart = restart_lab_node;
     o.arg = &r;
     o.again =
         arena_printf(&t->arena, "weir lab roll --dir %s%s%s%s", r.lab.dir, r.program ? " --binary " : "",
                      r.program ? r.program : "", o.allow_unavailable ? " --allow-unavailable" : "");
-    tool_options_at(t, lab_bootstrap(&r.lab));
+    tool_init_client_options(t, lab_bootstrap(&r.lab));
     roll_run(t, &o);
 }
 
@@ -206,7 +208,7 @@ static void node_signal(struct tool *t, int signal, enum process_state until)
     }
     process_signal(n->pid, signal);
     while ((n->state = process_get_state(n->pid, n->settings)) != until && n->state != PROCESS_GONE)
-        process_pause(1);
+        process_sleep(1);
     status_print(&lab);
 }
 

@@ -11,7 +11,7 @@ enum { READY_MS = 60000, STOP_MS = 60000, POLL_MS = 50, LOG_BYTES_MAX = 1 << 30 
 
 /* ---- read an existing cluster ---- */
 
-static bool node_read(struct lab *lab, int32_t id)
+static bool read_node_state_file(struct lab *lab, int32_t id)
 {
     struct tool *t = lab->t;
     struct lab_node *n = &lab->v[lab->n];
@@ -24,7 +24,7 @@ static bool node_read(struct lab *lab, int32_t id)
     }
     *n = (struct lab_node){
         .id = id, .dir = dir, .settings = arena_printf(&t->arena, "%s/server.properties", dir)};
-    if (!tool_properties(t, arena_printf(&t->arena, "%s/" STATE, dir), &p))
+    if (!tool_read_properties(t, arena_printf(&t->arena, "%s/" STATE, dir), &p))
         return false;
     for (int i = 0; i < p.n; i++) {
         const char *name = p.v[i].name, *value = p.v[i].value;
@@ -43,7 +43,7 @@ static bool node_read(struct lab *lab, int32_t id)
     return true;
 }
 
-static bool node_write(struct lab *lab, const struct lab_node *n)
+static bool write_node_state_file(struct lab *lab, const struct lab_node *n)
 {
     struct tool *t = lab->t;
     const char *text = arena_printf(&t->arena, "port=%u\nvotes=%s\nprogram=%s\npid=%d\n", n->port,
@@ -60,7 +60,7 @@ struct ids_found {
     int n;
 };
 
-static void entry_found(void *arg, const char *name, bool is_dir)
+static void collect_node_id(void *arg, const char *name, bool is_dir)
 {
     struct ids_found *f = arg;
 
@@ -68,7 +68,7 @@ static void entry_found(void *arg, const char *name, bool is_dir)
         f->v[f->n++] = atoi(name);
 }
 
-static int by_id(const void *a, const void *b)
+static int compare_ids(const void *a, const void *b)
 {
     return *(const int32_t *)a - *(const int32_t *)b;
 }
@@ -88,14 +88,14 @@ bool lab_open(struct lab *lab, struct tool *t)
     whole = realpath(dir, NULL);
     *lab = (struct lab){.t = t, .dir = arena_str(&t->arena, SLICE(whole ? whole : dir))};
     free(whole);
-    err = dir_list(t->io, lab->dir, entry_found, &found);
+    err = dir_list(t->io, lab->dir, collect_node_id, &found);
     if (err) {
         tool_fail(t, "%s: %s", dir, err_text(err));
         return false;
     }
-    qsort(found.v, (size_t)found.n, sizeof(found.v[0]), by_id);
+    qsort(found.v, (size_t)found.n, sizeof(found.v[0]), compare_ids);
     for (int i = 0; i < found.n; i++)
-        if (!node_read(lab, found.v[i]))
+        if (!read_node_state_file(lab, found.v[i]))
             return false;
     return true;
 }
@@ -118,7 +118,7 @@ const char *lab_bootstrap(const struct lab *lab)
     return text;
 }
 
-const char *lab_program(struct tool *t, const char *path)
+const char *lab_resolve_program(struct tool *t, const char *path)
 {
     char *whole = realpath(path ? path : "/proc/self/exe", NULL);
     const char *copy = whole ? arena_str(&t->arena, SLICE(whole)) : NULL;
@@ -146,7 +146,7 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
     sets = arena_alloc(&t->arena, (size_t)p.n * sizeof(*sets));
     for (int i = 0; i < p.n; i++)
         sets[i] = arena_printf(&t->arena, "%s=%s", p.v[i].name, p.v[i].value);
-    c = storage_config(t, NULL, sets, p.n);
+    c = storage_load_config(t, NULL, sets, p.n);
     if (!c)
         return false;
     size_t printed = t->out.len;
@@ -158,7 +158,7 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
     err = whole_file_replace(t->io, n->dir, "server.properties", SLICE(plan->settings));
     if (err)
         tool_fail(t, "%s can't be written: %s", n->settings, err_text(err));
-    return !err && node_write(lab, n);
+    return !err && write_node_state_file(lab, n);
 }
 
 void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes)
@@ -168,8 +168,8 @@ void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t por
     n->settings = arena_printf(&lab->t->arena, "%s/server.properties", n->dir);
 }
 
-const char *lab_settings(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
-                         const struct flag_value *sets)
+const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
+                              const struct flag_value *sets)
 {
     struct arena *a = &lab->t->arena;
     int copies = nodes < 3 ? nodes : 3;
@@ -204,7 +204,7 @@ bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *
 
         lab_node_init(lab, v, i + 1, (uint16_t)(port + 2 * i), i < LAB_VOTERS);
         const struct lab_plan plan = {.cluster_id = cluster_id,
-                                      .settings = lab_settings(lab, v, n, quorum, sets)};
+                                      .settings = lab_settings_text(lab, v, n, quorum, sets)};
         if (!lab_node_create(lab, v, &plan))
             return false;
         lab->n = i + 1;
@@ -226,7 +226,7 @@ bool lab_node_start(struct lab *lab, struct lab_node *n, const char *program)
     }
     n->program = program;
     n->state = PROCESS_RUNS;
-    return node_write(lab, n);
+    return write_node_state_file(lab, n);
 }
 
 bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
@@ -246,7 +246,7 @@ bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
             left += nodes[i]->state != PROCESS_GONE;
         }
         if (left)
-            process_pause(POLL_MS);
+            process_sleep(POLL_MS);
     }
     if (left)
         tool_fail(lab->t,
@@ -306,7 +306,7 @@ static int serving_count(const struct lab *lab, const struct DescribeClusterResp
 }
 
 /* True if each running node lists all running nodes as brokers. A suspended node is skipped, because it can't respond. */
-static bool all_serve(struct lab *lab, int running)
+static bool are_all_nodes_serving(struct lab *lab, int running)
 {
     struct tool *t = lab->t;
     struct client_call *calls[LAB_NODES_MAX];
@@ -315,9 +315,9 @@ static bool all_serve(struct lab *lab, int running)
     session_reset_arena(t);
     for (const struct lab_node *node = lab->v; node < lab->v + lab->n; node++)
         if (node->state == PROCESS_RUNS) {
-            session_place(t, node->id, SLICE("127.0.0.1"), node->port);
-            calls[n++] = session_add(t, client_node(node->id), API_DescribeCluster,
-                                     session_request(t, API_DescribeCluster));
+            session_set_node_address(t, node->id, SLICE("127.0.0.1"), node->port);
+            calls[n++] = session_queue_call(t, client_node(node->id), API_DescribeCluster,
+                                            session_request(t, API_DescribeCluster));
         }
     session_wait(t);
     for (int i = 0; i < n; i++)
@@ -325,13 +325,13 @@ static bool all_serve(struct lab *lab, int running)
     return complete == running;
 }
 
-bool lab_await(struct lab *lab)
+bool lab_wait_until_ready(struct lab *lab)
 {
     struct tool *t = lab->t;
     int running, voters, voters_running;
 
     t->timeout_ms = 1000;
-    tool_options_at(t, lab_bootstrap(lab));
+    tool_init_client_options(t, lab_bootstrap(lab));
     (void)session_open(t); /* can't fail: the addresses are well-formed */
     for (int64_t end = io_wall_ms(t->io) + READY_MS; io_wall_ms(t->io) < end; session_pause(t, POLL_MS)) {
         if (!nodes_check_alive(lab, &running, &voters, &voters_running))
@@ -343,7 +343,7 @@ bool lab_await(struct lab *lab)
                       voters_running, voters);
             return true;
         }
-        if (all_serve(lab, running))
+        if (are_all_nodes_serving(lab, running))
             return true;
     }
     tool_fail(t, "not every node serves clients %d s after the start; the logs in %s/N/log say why",

@@ -58,15 +58,16 @@ struct lab_plan {
 void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes);
 /* Returns the text of a node's server.properties. `quorum` is the line that names the controllers, `nodes` the size of the
  * cluster, and `sets` the values of --set. */
-const char *lab_settings(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
-                         const struct flag_value *sets);
+const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
+                              const struct flag_value *sets);
 bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan *plan);
 
 bool lab_node_start(struct lab *lab, struct lab_node *node, const char *program);
 /* Shuts down these nodes, all at the same time. */
 bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n);
 /* Waits until every running node serves clients. */
-bool lab_await(struct lab *lab);
+bool lab_wait_until_ready(struct lab *lab);
 
-const char *lab_bootstrap(const struct lab *lab);          /* HOST:PORT,… of all nodes */
-const char *lab_program(struct tool *t, const char *path); /* its absolute path; path NULL: this program */
+const char *lab_bootstrap(const struct lab *lab); /* HOST:PORT,… of all nodes */
+const char *lab_resolve_program(struct tool *t,
+                                const char *path); /* its absolute path; path NULL: this program */

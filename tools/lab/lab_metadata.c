@@ -15,7 +15,7 @@
 
 /* ---- the nodes ---- */
 
-static void node_found(struct lab *lab, int32_t id, uint16_t port, bool votes)
+static void add_or_update_node(struct lab *lab, int32_t id, uint16_t port, bool votes)
 {
     for (int i = 0; i < lab->n; i++)
         if (lab->v[i].id == id) {
@@ -37,9 +37,9 @@ static bool nodes_find(struct lab *lab, const struct image *image, uint16_t port
     bool registered = image->controllers.count > 0;
 
     for (struct image_controllers w = image_controllers_all(image); (c = image_controllers_next(&w));)
-        node_found(lab, c->reg.id, port, true);
+        add_or_update_node(lab, c->reg.id, port, true);
     for (struct image_brokers w = image_brokers_all(image); (b = image_brokers_next(&w));)
-        node_found(lab, b->reg.id, port, !registered && lab->n < LAB_VOTERS);
+        add_or_update_node(lab, b->reg.id, port, !registered && lab->n < LAB_VOTERS);
     while ((f = image_features_next(&features)) && feature_find(f->name))
         continue;
     if (f)
@@ -61,7 +61,8 @@ static struct endpoint *local_endpoint(struct lab *lab, const char *name, int po
     return e;
 }
 
-static struct image *image_localize(struct lab *lab, const struct image *copy, struct free_list *g)
+static struct image *image_with_local_endpoints(struct lab *lab, const struct image *copy,
+                                                struct free_list *g)
 {
     struct image *draft = image_draft(copy, g);
     struct meta_record r;
@@ -130,7 +131,7 @@ static bool node_make(struct lab *lab, struct lab_node *n, const char *cluster_i
                       struct uuids dirs, const struct flag_value *sets)
 {
     struct tool *t = lab->t;
-    const char *settings = lab_settings(lab, n, lab->n, quorum, sets), *all = "log.dirs=";
+    const char *settings = lab_settings_text(lab, n, lab->n, quorum, sets), *all = "log.dirs=";
 
     for (int i = 0; i < dirs.n; i++)
         all = arena_printf(&t->arena, "%s%s%s", all, i ? "," : "", log_dir(lab, n, i));
@@ -154,8 +155,8 @@ static bool node_make(struct lab *lab, struct lab_node *n, const char *cluster_i
     return true;
 }
 
-static bool create(struct lab *lab, const struct image *copy, struct free_list *g,
-                   const struct flag_value *sets)
+static bool create_nodes_from_image(struct lab *lab, const struct image *copy, struct free_list *g,
+                                    const struct flag_value *sets)
 {
     struct tool *t = lab->t;
     char cluster_id[UUID_TEXT_LEN + 1];
@@ -174,7 +175,7 @@ static bool create(struct lab *lab, const struct image *copy, struct free_list *
         if (!node_make(lab, &lab->v[i], cluster_id, quorum, b ? b->reg.dirs : (struct uuids){0}, sets))
             return false;
     }
-    image = image_localize(lab, copy, g);
+    image = image_with_local_endpoints(lab, copy, g);
     done = snapshot_write(lab, first, image);
     image_unref(image, g);
     return done;
@@ -191,7 +192,7 @@ bool lab_create_from(struct lab *lab, const char *copy, uint16_t port, const str
         return false;
     image = meta_walk_to(&w, META_END);
     if (image) {
-        done = nodes_find(lab, image, port) && create(lab, image, &w.state.free_list, sets);
+        done = nodes_find(lab, image, port) && create_nodes_from_image(lab, image, &w.state.free_list, sets);
         image_unref(image, &w.state.free_list);
     }
     meta_walk_close(&w);

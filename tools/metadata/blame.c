@@ -17,13 +17,13 @@ struct meta_target meta_target(const char *word)
     return t;
 }
 
-static bool topic_of(const struct meta_target *t, struct slice name)
+static bool targets_topic(const struct meta_target *t, struct slice name)
 {
     return slice_eq(t->name, name) || (t->topic.p && slice_eq(t->topic, name));
 }
 
 /* True if the target names this partition or its whole topic. */
-static bool partition_of(const struct meta_target *t, const struct image *i, struct uuid id, int32_t n)
+static bool targets_partition(const struct meta_target *t, const struct image *i, struct uuid id, int32_t n)
 {
     const struct image_topic *topic = image_topic_by_id(i, id);
 
@@ -32,29 +32,29 @@ static bool partition_of(const struct meta_target *t, const struct image *i, str
 }
 
 /* True for a setting of the named resource, and for the named setting of any resource. */
-static bool config_of(const struct meta_target *t, const struct ConfigRecord *c)
+static bool targets_config(const struct meta_target *t, const struct ConfigRecord *c)
 {
     if (slice_eq(t->name, c->name))
         return true;
     if (c->resource_type == CONFIG_TOPIC)
-        return topic_of(t, c->resource_name);
+        return targets_topic(t, c->resource_name);
     return t->broker >= 0 && slice_eq(t->name, c->resource_name);
 }
 
-bool meta_names_partition(const struct meta_target *t, const char *partition)
+bool meta_targets_partition_name(const struct meta_target *t, const char *partition)
 {
     struct meta_target p = meta_target(partition);
 
     return slice_eq(t->name, p.name) || (p.topic.p && slice_eq(t->name, p.topic));
 }
 
-static bool acl_of(const struct meta_target *t, const struct AccessControlEntryRecord *a)
+static bool targets_acl(const struct meta_target *t, const struct AccessControlEntryRecord *a)
 {
     return slice_eq(t->name, a->resource_name) || slice_eq(t->name, a->principal) ||
            slice_eq(t->name, principal_split(a->principal).name);
 }
 
-static bool quota_of(const struct meta_target *t, const struct record_quota *q)
+static bool targets_quota(const struct meta_target *t, const struct record_quota *q)
 {
     for (int i = 0; i < QUOTA_ENTITIES; i++)
         if (q->of[i].how == QUOTA_NAMED && slice_eq(t->name, q->of[i].name))
@@ -77,30 +77,30 @@ bool meta_record_affects(const struct meta_target *t, const struct image *i, con
     case RECORD_REGISTER_CONTROLLER:
         return r->register_controller.id == t->broker;
     case RECORD_CLEAR_ELR:
-        return r->clear_elr.topic_name.len == 0 || topic_of(t, r->clear_elr.topic_name);
+        return r->clear_elr.topic_name.len == 0 || targets_topic(t, r->clear_elr.topic_name);
     case RECORD_TOPIC:
-        return topic_of(t, r->topic.name);
+        return targets_topic(t, r->topic.name);
     case RECORD_REMOVE_TOPIC:
         topic = image_topic_by_id(i, r->remove_topic.topic_id);
-        return topic && (topic_of(t, topic->name) || /* deleting a topic deletes its settings */
+        return topic && (targets_topic(t, topic->name) || /* deleting a topic deletes its settings */
                          image_config_slice(i, CONFIG_TOPIC, topic->name, t->name).p);
     case RECORD_PARTITION:
-        return partition_of(t, i, r->partition.topic, r->partition.index);
+        return targets_partition(t, i, r->partition.topic, r->partition.index);
     case RECORD_PARTITION_CHANGE:
-        return partition_of(t, i, r->partition_change.topic, r->partition_change.index);
+        return targets_partition(t, i, r->partition_change.topic, r->partition_change.index);
     case RECORD_CONFIG:
-        return config_of(t, &r->config);
+        return targets_config(t, &r->config);
     case RECORD_SCRAM:
         return slice_eq(t->name, r->scram.name);
     case RECORD_REMOVE_SCRAM:
         return slice_eq(t->name, r->remove_scram.name);
     case RECORD_ACL:
-        return acl_of(t, &r->acl);
+        return targets_acl(t, &r->acl);
     case RECORD_REMOVE_ACL:
         acl = image_acl(i, r->remove_acl.id);
-        return acl && acl_of(t, &acl->acl);
+        return acl && targets_acl(t, &acl->acl);
     case RECORD_QUOTA:
-        return quota_of(t, &r->quota);
+        return targets_quota(t, &r->quota);
     case RECORD_FEATURE:
         return slice_eq(t->name, r->feature.name);
     case RECORD_PRODUCER_IDS:

@@ -16,6 +16,6 @@ struct meta_target {
     int32_t broker; /* -1: not a number */
 };
 struct meta_target meta_target(const char *word);
-bool meta_names_partition(const struct meta_target *t, const char *partition); /* "orders-0" */
+bool meta_targets_partition_name(const struct meta_target *t, const char *partition); /* "orders-0" */
 /* True if the record affects the target. `i` is the image before the record. */
 bool meta_record_affects(const struct meta_target *t, const struct image *i, const struct meta_record *r);

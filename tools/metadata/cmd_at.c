@@ -14,7 +14,8 @@ const struct flag flags_metadata_at[] = {
 
 #define TEXT(s) (int)(s).len, (const char *)(s).p
 
-static void json_topic(struct tool *t, struct json *j, const struct image *i, const struct image_topic *topic)
+static void print_topic_json(struct tool *t, struct json *j, const struct image *i,
+                             const struct image_topic *topic)
 {
     struct image_partitions w = image_partitions_from(topic, 0);
     const struct image_partition *p;
@@ -25,13 +26,13 @@ static void json_topic(struct tool *t, struct json *j, const struct image *i, co
     json_text(j, "name", topic->name);
     json_str(j, "id", id);
     json_open(j, "partitions", '[');
-    for (; (p = image_partitions_next(&w)); meta_flush(t))
+    for (; (p = image_partitions_next(&w)); meta_flush_if_full(t))
         meta_json_partition(j, NULL, i, p);
     json_close(j, ']');
     json_close(j, '}');
 }
 
-static void json_image(struct tool *t, const struct image *i, const char *topic)
+static void print_image_json(struct tool *t, const struct image *i, const char *topic)
 {
     struct json j = {.out = &t->out};
     struct image_features features = image_features_all(i);
@@ -65,10 +66,10 @@ static void json_image(struct tool *t, const struct image *i, const char *topic)
     json_open(&j, "topics", '[');
     while ((each = image_topics_next(&topics)))
         if (!topic || slice_eq(each->name, SLICE(topic)))
-            json_topic(t, &j, i, each);
+            print_topic_json(t, &j, i, each);
     json_close(&j, ']');
     json_open(&j, "configs", '[');
-    for (; (c = image_configs_next(&configs)); meta_flush(t))
+    for (; (c = image_configs_next(&configs)); meta_flush_if_full(t))
         if (!topic || (c->type == CONFIG_TOPIC && slice_eq(c->resource, SLICE(topic))))
             meta_json_config(&j, NULL, c);
     json_close(&j, ']');
@@ -76,7 +77,7 @@ static void json_image(struct tool *t, const struct image *i, const char *topic)
     bytes_add(&t->out, "\n", 1);
 }
 
-static void text_head(struct tool *t, const struct image *i)
+static void print_features_and_nodes(struct tool *t, const struct image *i)
 {
     struct image_features features = image_features_all(i);
     struct image_brokers brokers = image_brokers_all(i);
@@ -97,10 +98,10 @@ static void text_head(struct tool *t, const struct image *i)
     }
     while ((r = image_controllers_next(&controllers)))
         bytes_printf(&t->out, "controller %d: %s\n", r->reg.id,
-                     meta_endpoints(r->reg.endpoints, r->reg.n_endpoints, &t->arena));
+                     meta_endpoints_text(r->reg.endpoints, r->reg.n_endpoints, &t->arena));
 }
 
-static void text_topic(struct tool *t, const struct image *i, const struct image_topic *topic)
+static void print_topic_text(struct tool *t, const struct image *i, const struct image_topic *topic)
 {
     struct image_partitions w = image_partitions_from(topic, 0);
     struct image_configs configs = image_configs_of(i, CONFIG_TOPIC, topic->name);
@@ -113,28 +114,28 @@ static void text_topic(struct tool *t, const struct image *i, const struct image
                  topic->partitions.count);
     while ((c = image_configs_next(&configs)))
         bytes_printf(&t->out, "  %.*s=%.*s\n", TEXT(c->name), TEXT(meta_config_value(c)));
-    for (; (p = image_partitions_next(&w)); meta_flush(t)) {
+    for (; (p = image_partitions_next(&w)); meta_flush_if_full(t)) {
         bytes_printf(&t->out, "  %d: ", partition_index(p));
         meta_text_partition(i, p, &t->out);
         bytes_printf(&t->out, "\n");
     }
 }
 
-static void text_access(struct tool *t, const struct image *i)
+static void print_acls_and_quotas(struct tool *t, const struct image *i)
 {
     struct image_acls acls = image_acls_all(i);
     struct image_quotas quotas = image_quotas_all(i);
     const struct image_acl *a;
     const struct image_quota *q;
 
-    for (; (a = image_acls_next(&acls)); meta_flush(t))
-        bytes_printf(&t->out, "acl: %s\n", meta_acl(&a->acl, &t->arena));
-    for (; (q = image_quotas_next(&quotas)); meta_flush(t))
-        bytes_printf(&t->out, "quota of %s: %.*s=%g\n", meta_quota_entity(&q->quota, &t->arena),
+    for (; (a = image_acls_next(&acls)); meta_flush_if_full(t))
+        bytes_printf(&t->out, "acl: %s\n", meta_acl_text(&a->acl, &t->arena));
+    for (; (q = image_quotas_next(&quotas)); meta_flush_if_full(t))
+        bytes_printf(&t->out, "quota of %s: %.*s=%g\n", meta_quota_entity_text(&q->quota, &t->arena),
                      TEXT(q->quota.name), q->quota.value);
 }
 
-static void text_image(struct tool *t, const struct image *i, const char *topic)
+static void print_image_text(struct tool *t, const struct image *i, const char *topic)
 {
     struct image_topics topics = image_topics_from(i, SLICE_NULL);
     struct image_configs configs = image_configs_all(i);
@@ -142,23 +143,24 @@ static void text_image(struct tool *t, const struct image *i, const char *topic)
     const struct image_config *c;
 
     if (!topic)
-        text_head(t, i);
+        print_features_and_nodes(t, i);
     while ((each = image_topics_next(&topics)))
         if (!topic || slice_eq(each->name, SLICE(topic)))
-            text_topic(t, i, each);
-    for (; !topic && (c = image_configs_next(&configs)); meta_flush(t))
+            print_topic_text(t, i, each);
+    for (; !topic && (c = image_configs_next(&configs)); meta_flush_if_full(t))
         if (c->type != CONFIG_TOPIC)
-            bytes_printf(&t->out, "config of %s: %.*s=%.*s\n", meta_resource(c->type, c->resource, &t->arena),
-                         TEXT(c->name), TEXT(meta_config_value(c)));
+            bytes_printf(&t->out, "config of %s: %.*s=%.*s\n",
+                         meta_resource_text(c->type, c->resource, &t->arena), TEXT(c->name),
+                         TEXT(meta_config_value(c)));
     if (!topic)
-        text_access(t, i);
+        print_acls_and_quotas(t, i);
 }
 
 void cmd_metadata_at(struct tool *t)
 {
     const char *topic = flag_text(&t->flags, "topic");
     struct meta_point point = META_END;
-    int words = meta_first_argument(t);
+    int words = meta_index_after_path(t);
     struct meta_location p;
     struct meta_walk w;
     struct image *i;
@@ -171,9 +173,9 @@ void cmd_metadata_at(struct tool *t)
         if (topic && !image_topic_by_name(i, SLICE(topic)))
             tool_fail(t, "there was no topic %s (%s)", topic, meta_image_position(i, &t->arena));
         else if (!rows_are_text(&t->rows)) /* JSON and text differ in content and order */
-            json_image(t, i, topic);
+            print_image_json(t, i, topic);
         else
-            text_image(t, i, topic);
+            print_image_text(t, i, topic);
         image_unref(i, &w.state.free_list);
     }
     meta_walk_close(&w);

@@ -13,7 +13,7 @@ struct blame {
     int printed;
 };
 
-static void print(void *arg, const struct meta_change *c)
+static void print_change(void *arg, const struct meta_change *c)
 {
     struct blame *b = arg;
     struct rows *r = &b->t->rows;
@@ -22,7 +22,7 @@ static void print(void *arg, const struct meta_change *c)
     int32_t epoch = b->item ? b->item->epoch : b->image->epoch;
     char time[META_TIME_LEN + 1];
 
-    if (strcmp(c->kind, "partition") == 0 && !meta_names_partition(&b->target, c->subject))
+    if (strcmp(c->kind, "partition") == 0 && !meta_targets_partition_name(&b->target, c->subject))
         return; /* the record also changed another partition */
     b->printed++;
     row_begin(r, NULL);
@@ -30,15 +30,15 @@ static void print(void *arg, const struct meta_change *c)
     row_int(r, "epoch", epoch);
     row_int(r, "timestamp", ms);
     row_bool(r, "snapshot", !b->item);
-    meta_change_fields(r, c);
-    row_label(r, "timestamp", "%s", meta_time(ms, time));
+    meta_add_change_fields(r, c);
+    row_label(r, "timestamp", "%s", meta_format_time(ms, time));
     row_label(r, "snapshot", "%s", b->item ? "" : "by ");
     row_print(r, "{snapshot}{offset}  epoch {epoch}  {timestamp}  {words}\n");
     row_end(r);
-    meta_flush(b->t);
+    meta_flush_if_full(b->t);
 }
 
-static bool concerns(struct blame *b, struct meta_walk *w, const struct meta_item *i)
+static bool affects_target(struct blame *b, struct meta_walk *w, const struct meta_item *i)
 {
     struct meta_record r;
 
@@ -58,7 +58,7 @@ static bool apply_and_print(struct blame *b, struct meta_walk *w)
     ok = meta_walk_apply(w);
     b->item = &item;
     if (ok)
-        meta_changes(before, s->draft, b->t->heap, print, b);
+        meta_report_changes(before, s->draft, b->t->heap, print_change, b);
     image_unref(before, &s->free_list);
     return ok;
 }
@@ -83,7 +83,7 @@ static void snapshot_print(struct blame *b, const struct image *i)
         image_seal(before);
         draft = image_draft(before, &g);
         image_replay(draft, &g, &r);
-        meta_changes(before, draft, b->t->heap, print, b);
+        meta_report_changes(before, draft, b->t->heap, print_change, b);
         image_unref(before, &g);
     }
     image_unref(draft, &g);
@@ -93,7 +93,7 @@ static void snapshot_print(struct blame *b, const struct image *i)
 void cmd_metadata_blame(struct tool *t)
 {
     struct blame b = {.t = t};
-    int words = meta_first_argument(t);
+    int words = meta_index_after_path(t);
     struct meta_location p;
     struct meta_walk w;
 
@@ -109,7 +109,7 @@ void cmd_metadata_blame(struct tool *t)
     if (w.state.header)
         snapshot_print(&b, w.state.draft);
     while ((b.item = meta_walk_peek(&w, META_END)))
-        if (!(concerns(&b, &w, b.item) ? apply_and_print(&b, &w) : meta_walk_apply(&w)))
+        if (!(affects_target(&b, &w, b.item) ? apply_and_print(&b, &w) : meta_walk_apply(&w)))
             break;
     if (!t->ended && b.printed == 0)
         tool_fail(t, "nothing here concerns %s: no topic, partition, broker or setting of that name",

@@ -5,22 +5,22 @@
 
 const struct flag flags_metadata_diff[] = {FLAGS_METADATA, {0}};
 
-static void print(void *arg, const struct meta_change *c)
+static void print_change(void *arg, const struct meta_change *c)
 {
     struct tool *t = arg;
 
     row_begin(&t->rows, NULL);
-    meta_change_fields(&t->rows, c);
+    meta_add_change_fields(&t->rows, c);
     row_print(&t->rows, "{words}\n");
     row_end(&t->rows);
-    meta_flush(t);
+    meta_flush_if_full(t);
 }
 
-static void compare(struct tool *t, const struct image *before, const struct image *after)
+static void print_differences(struct tool *t, const struct image *before, const struct image *after)
 {
     rows_printf(&t->rows, "from %s\nto   %s\n", meta_image_position(before, &t->arena),
                 meta_image_position(after, &t->arena));
-    meta_changes(before, after, t->heap, print, t);
+    meta_report_changes(before, after, t->heap, print_change, t);
 }
 
 /* One of the two images that are compared. */
@@ -41,20 +41,20 @@ static bool side_load(struct tool *t, struct side *s)
     return s->image != NULL;
 }
 
-static void side_end(struct side *s)
+static void side_close(struct side *s)
 {
     image_unref(s->image, &s->walk.state.free_list);
     meta_walk_close(&s->walk);
 }
 
 /* True if both sides are places in the same log, and `a` is the earlier one. Then the log is read only once. */
-static bool is_forward(const struct side *a, const struct side *b)
+static bool is_earlier_in_same_log(const struct side *a, const struct side *b)
 {
     return strcmp(a->place.path, b->place.path) == 0 && a->point.kind == b->point.kind &&
            a->point.value <= b->point.value;
 }
 
-static void diff_forward(struct tool *t, struct side *a, const struct side *b)
+static void diff_within_one_log(struct tool *t, struct side *a, const struct side *b)
 {
     struct image *after;
 
@@ -62,14 +62,14 @@ static void diff_forward(struct tool *t, struct side *a, const struct side *b)
         return;
     after = meta_walk_to(&a->walk, b->point);
     if (after) {
-        compare(t, a->image, after);
+        print_differences(t, a->image, after);
         image_unref(after, &a->walk.state.free_list);
     }
-    side_end(a);
+    side_close(a);
 }
 
 /* Lists the positional arguments in order. --bootstrap-controller replaces a path, so it is listed too, as NULL. */
-static int words(const struct tool *t, const char **out)
+static int list_positional_arguments(const struct tool *t, const char **out)
 {
     const char *live = flag_text(&t->flags, "bootstrap-controller");
     int n = 0, rest = 0;
@@ -86,10 +86,10 @@ static int words(const struct tool *t, const char **out)
 }
 
 /* Parses one of these forms, where A and B are offsets or times: PATH A B; PATH A (B is the end); PATH PATH; PATH A PATH B. */
-static bool parse(struct tool *t, struct side side[2])
+static bool parse_sides(struct tool *t, struct side side[2])
 {
     const char **word = arena_alloc(&t->arena, (size_t)(t->argc + 1) * sizeof(*word));
-    int n = words(t, word), paths = 0, points = 0;
+    int n = list_positional_arguments(t, word), paths = 0, points = 0;
 
     side[0].point = side[1].point = META_END;
     for (int i = 0; i < n; i++) {
@@ -121,17 +121,17 @@ void cmd_metadata_diff(struct tool *t)
     struct side side[2] = {0};
 
     t->world->interruptible(t->world->arg);
-    if (!parse(t, side))
+    if (!parse_sides(t, side))
         return;
-    if (is_forward(&side[0], &side[1])) {
-        diff_forward(t, &side[0], &side[1]);
+    if (is_earlier_in_same_log(&side[0], &side[1])) {
+        diff_within_one_log(t, &side[0], &side[1]);
         return;
     }
     if (!side_load(t, &side[0]))
         return;
     if (side_load(t, &side[1])) {
-        compare(t, side[0].image, side[1].image);
-        side_end(&side[1]);
+        print_differences(t, side[0].image, side[1].image);
+        side_close(&side[1]);
     }
-    side_end(&side[0]);
+    side_close(&side[0]);
 }

@@ -14,7 +14,7 @@ const struct flag flags_metadata_dump[] = {
 /* clang-format on */
 
 /* True if --type selects this record type. "topic" is short for "TOPIC_RECORD". */
-static bool is_type(const char *wanted, const char *name)
+static bool is_type_selected(const char *wanted, const char *name)
 {
     size_t len = strlen(wanted);
 
@@ -38,7 +38,7 @@ static void print_record(struct rows *r, const struct meta_item *i, const char *
     if (!i->is_control)
         row_int(r, "version", i->message.version);
     row_json(r, "data", bytes_slice(data));
-    row_label(r, "timestamp", "%s", meta_time(i->time_ms, time));
+    row_label(r, "timestamp", "%s", meta_format_time(i->time_ms, time));
     row_print(r, "{offset}  epoch {epoch}  {timestamp}  {type} {data}\n");
     row_end(r);
 }
@@ -55,7 +55,7 @@ static void print_batch(struct tool *t, const struct meta_item *i)
                 batch_codec(v) ? codec_name(batch_codec(v)) : "", i->batch.position, i->batch.where);
 }
 
-static void dump(struct tool *t, const struct meta_file *v, int n)
+static void dump_records(struct tool *t, const struct meta_file *v, int n)
 {
     int64_t from = flag_number(&t->flags, "from"), to = flag_number(&t->flags, "to");
     const char *type = flag_text(&t->flags, "type");
@@ -65,16 +65,16 @@ static void dump(struct tool *t, const struct meta_file *v, int n)
     struct bytes data;
 
     bytes_init(&data, t->heap);
-    meta_reader_open(&r, t, meta_files(t, v, n, from));
+    meta_reader_open(&r, t, meta_open_files(t, v, n, from));
     while (meta_reader_next(&r, &i) && i.offset <= to) {
         const char *name = meta_item_name(&i, &r.arena);
 
         if (i.first && batches)
             print_batch(t, &i);
-        if (i.offset < from || !is_type(type ? type : "", name))
+        if (i.offset < from || !is_type_selected(type ? type : "", name))
             continue;
         print_record(&t->rows, &i, name, &r.arena, &data);
-        meta_flush(t);
+        meta_flush_if_full(t);
     }
     if (r.why)
         tool_fail(t, "%s", r.why);
@@ -90,11 +90,11 @@ void cmd_metadata_dump(struct tool *t)
         return;
     if (p.n_logs && p.n_checkpoints && p.logs[0].live && p.logs[0].offset == p.checkpoints[0].offset &&
         flag_number(&t->flags, "from") == 0)
-        dump(t, p.checkpoints, 1); /* the cluster's log begins after this snapshot */
+        dump_records(t, p.checkpoints, 1); /* the cluster's log begins after this snapshot */
     if (t->ended)
         return;
     if (p.n_logs)
-        dump(t, p.logs, p.n_logs);
+        dump_records(t, p.logs, p.n_logs);
     else
-        dump(t, &p.checkpoints[p.n_checkpoints - 1], 1);
+        dump_records(t, &p.checkpoints[p.n_checkpoints - 1], 1);
 }

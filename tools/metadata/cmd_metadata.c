@@ -4,14 +4,14 @@
 #include "tools/metadata/live.h"
 #include <inttypes.h>
 
-int meta_first_argument(const struct tool *t)
+int meta_index_after_path(const struct tool *t)
 {
     return flag_text(&t->flags, "bootstrap-controller") ? 0 : 1;
 }
 
 bool meta_open(struct tool *t, struct meta_location *out)
 {
-    bool live = meta_first_argument(t) == 0;
+    bool live = meta_index_after_path(t) == 0;
 
     if (live && t->command && t->flags.n_rest == t->command->words) {
         tool_usage(t, "\"%s\" is one argument too many: --bootstrap-controller replaces the path",
@@ -41,7 +41,7 @@ bool meta_point(struct tool *t, const char *text, struct meta_point *out)
     return false;
 }
 
-void meta_change_fields(struct rows *r, const struct meta_change *c)
+void meta_add_change_fields(struct rows *r, const struct meta_change *c)
 {
     row_str(r, "kind", c->kind);
     row_str(r, "subject", c->subject);
@@ -51,7 +51,7 @@ void meta_change_fields(struct rows *r, const struct meta_change *c)
     row_label(r, "words", "%s", c->words);
 }
 
-void meta_flush(struct tool *t)
+void meta_flush_if_full(struct tool *t)
 {
     if (t->out.len > META_FLUSH_BYTES)
         tool_flush(t);
@@ -63,5 +63,5 @@ const char *meta_image_position(const struct image *i, struct arena *a)
 
     return i->offset < 0 ? "before the first record"
                          : arena_printf(a, "offset %" PRId64 ", epoch %d, %s", i->offset, i->epoch,
-                                        meta_time(i->append_ms, time));
+                                        meta_format_time(i->append_ms, time));
 }

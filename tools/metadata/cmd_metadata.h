@@ -19,11 +19,11 @@ enum { META_FLUSH_BYTES = 1 << 18 };
  * tool_fail() or tool_usage(). From then on Ctrl-C ends the process, because the work may take long. */
 bool meta_open(struct tool *t, struct meta_location *out);
 /* Returns the index of the first positional argument after the path: 1, or 0 if --bootstrap-controller replaces the path. */
-int meta_first_argument(const struct tool *t);
+int meta_index_after_path(const struct tool *t);
 /* Parses an offset or a time from the command line. false after tool_usage(). */
 bool meta_point(struct tool *t, const char *text, struct meta_point *out);
 /* Adds the fields of a change to the open row. Templates can print its description as {words}. */
-void meta_change_fields(struct rows *r, const struct meta_change *c);
-void meta_flush(struct tool *t); /* writes the output so far, if it is long */
+void meta_add_change_fields(struct rows *r, const struct meta_change *c);
+void meta_flush_if_full(struct tool *t); /* writes the output so far, if it is long */
 /* Describes the position of the image's last record: "offset 45, epoch 2, 2026-11-21T10:15:02.123Z", or "before the first record". */
 const char *meta_image_position(const struct image *i, struct arena *a);

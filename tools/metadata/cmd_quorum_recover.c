@@ -59,7 +59,7 @@ static void print_result(struct tool *t, const struct recovery *r, bool done)
     row_end(&t->rows);
 }
 
-static void print_log(struct tool *t, const struct recovery *r, const char *dir, int32_t node)
+static void print_log_summary(struct tool *t, const struct recovery *r, const char *dir, int32_t node)
 {
     rows_printf(&t->rows, "%s/__cluster_metadata-0 has offsets %" PRId64 " to %" PRId64 " and is intact.\n",
                 dir, r->log_start, r->end - 1);
@@ -106,8 +106,8 @@ struct unknown {
     int n;
 };
 
-static void partition_seen(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
-                           int32_t index)
+static void note_partition_if_unknown(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                                      int32_t index)
 {
     enum { NAMED_MAX = 20 };
     struct unknown *u = arg;
@@ -160,7 +160,7 @@ static void report_lost_end(struct tool *t, const struct config *c, const struct
     u.image = image = meta_walk_to(&w, META_END);
     bytes_init(&u.names, t->heap);
     for (int i = 0; i < dirs.n && image; i++)
-        if (log_dir_list(t->io, dirs.v[i], partition_seen, &u))
+        if (log_dir_list(t->io, dirs.v[i], note_partition_if_unknown, &u))
             tool_warn(t, "%s can't be read", dirs.v[i]);
     if (image) {
         print_lost_end(t, c, r, &u);
@@ -170,7 +170,7 @@ static void report_lost_end(struct tool *t, const struct config *c, const struct
     meta_walk_close(&w);
 }
 
-static struct quorum_settings settings_of(const struct config *c, const struct log_meta *meta)
+static struct quorum_settings recovery_settings(const struct config *c, const struct log_meta *meta)
 {
     return (struct quorum_settings){
         .dir = config_metadata_dir(c),
@@ -186,7 +186,7 @@ static struct quorum_settings settings_of(const struct config *c, const struct l
 /* The metadata directory must be locked. */
 static void recover_locked(struct tool *t, const struct config *c, const struct log_meta *meta)
 {
-    const struct quorum_settings settings = settings_of(c, meta);
+    const struct quorum_settings settings = recovery_settings(c, meta);
     bool write = flag_given(&t->flags, CONFIRM), ends = flag_given(&t->flags, CONFIRM_END);
     struct recovery r;
     enum err err = recover(t->io, &settings, (write ? RECOVER_VOTERS : 0) | (ends ? RECOVER_END : 0), &r);
@@ -222,7 +222,7 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
             r.end);
         return;
     }
-    print_log(t, &r, settings.dir, meta->node_id);
+    print_log_summary(t, &r, settings.dir, meta->node_id);
     if (write)
         print_next_steps(t, &r, meta->node_id);
     else
@@ -238,7 +238,8 @@ void cmd_quorum_recover(struct tool *t)
     const char *data = flag_text(&t->flags, "data");
     const struct node_source alone = {.sets = sets->list, .n_sets = sets->n, .data = data, .port = NODE_PORT};
     struct node_presets presets;
-    struct config *c = data ? storage_node(t, &alone, &presets) : storage_config_flags(t);
+    struct config *c =
+        data ? storage_load_node_config(t, &alone, &presets) : storage_load_config_from_flags(t);
     struct log_meta meta;
     struct file *lock = NULL;
     const char *dir;

@@ -5,12 +5,12 @@
 
 const struct flag flags_metadata_shell[] = {METADATA_SHELL_FLAGS, FLAGS_METADATA, {0}};
 
-static void written(void *arg)
+static void on_output_written(void *arg)
 {
-    meta_flush(arg);
+    meta_flush_if_full(arg);
 }
 
-static const char *path_of(struct tool *t)
+static const char *path_from_flags(struct tool *t)
 {
     const char *path = flag_text(&t->flags, "snapshot");
 
@@ -19,14 +19,14 @@ static const char *path_of(struct tool *t)
 
 bool metadata_shell_open(struct tool *t, struct metadata_shell *m)
 {
-    const char *at = flag_text(&t->flags, "at"), *path = path_of(t);
+    const char *at = flag_text(&t->flags, "at"), *path = path_from_flags(t);
     struct meta_point point = META_END;
 
     if (path && flag_text(&t->flags, "bootstrap-controller")) {
         tool_usage(t, "--bootstrap-controller replaces the path: give only one of them");
         return false;
     }
-    m->words = path ? 0 : meta_first_argument(t);
+    m->words = path ? 0 : meta_index_after_path(t);
     if (!(path ? meta_location_find(t, path, &m->place) : meta_open(t, &m->place)) ||
         (at && !meta_point(t, at, &point)) || !meta_walk_open(&m->walk, t, &m->place, point, false))
         return false;
@@ -35,7 +35,7 @@ bool metadata_shell_open(struct tool *t, struct metadata_shell *m)
         meta_walk_close(&m->walk);
         return false;
     }
-    meta_shell_init(&m->shell, t->heap, m->image, &t->out, written, t);
+    meta_shell_init(&m->shell, t->heap, m->image, &t->out, on_output_written, t);
     return true;
 }
 
@@ -61,7 +61,7 @@ static void run_script(struct tool *t, struct meta_shell *s, const char *path)
     bytes_drop(&text);
 }
 
-static const char *joined(struct tool *t, int from)
+static const char *join_arguments(struct tool *t, int from)
 {
     const char *line = "";
 
@@ -75,7 +75,7 @@ void cmd_metadata_shell(struct tool *t)
     const char *script = flag_text(&t->flags, "script");
     struct metadata_shell m;
 
-    if (t->flags.n_rest == (path_of(t) ? 0 : meta_first_argument(t)) && !script) {
+    if (t->flags.n_rest == (path_from_flags(t) ? 0 : meta_index_after_path(t)) && !script) {
         tool_exec(t, "weir-console", "metadata-shell");
         return;
     }
@@ -84,7 +84,7 @@ void cmd_metadata_shell(struct tool *t)
     if (script)
         run_script(t, &m.shell, script);
     else
-        meta_shell_run(&m.shell, joined(t, m.words));
+        meta_shell_run(&m.shell, join_arguments(t, m.words));
     if (m.shell.failed)
         t->exit = EXIT_FAILED;
     metadata_shell_close(&m);

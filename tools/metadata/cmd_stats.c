@@ -64,7 +64,7 @@ static bool count_log(struct stats *s, const struct meta_file *v, int n)
     struct meta_reader r;
     struct meta_item i;
 
-    meta_reader_open(&r, s->t, meta_files(s->t, v, n, 0));
+    meta_reader_open(&r, s->t, meta_open_files(s->t, v, n, 0));
     while (meta_reader_next(&r, &i))
         count_item(s, &i, &r.arena);
     if (r.why)
@@ -119,7 +119,7 @@ static void print_image(struct rows *r, const struct stats *s, const struct imag
 }
 
 /* Prints the statistics. `i` is NULL if no image could be built from the records. */
-static void print(const struct stats *s, const struct image *i)
+static void print_stats(const struct stats *s, const struct image *i)
 {
     static const struct column columns[] = {
         COLUMN("TYPE", "{type}"), COLUMN("RECORDS", "{records}"), COLUMN("BYTES", "{bytes}"), {0}};
@@ -138,8 +138,8 @@ static void print(const struct stats *s, const struct image *i)
     row_int(r, "lastTimestamp", s->last_ms);
     row_int(r, "epoch", s->epoch);
     row_int(r, "leaderChanges", s->leaders);
-    row_label(r, "firstTimestamp", "%s", meta_time(s->first_ms, time));
-    row_label(r, "lastTimestamp", "%s", meta_time(s->last_ms, time));
+    row_label(r, "firstTimestamp", "%s", meta_format_time(s->first_ms, time));
+    row_label(r, "lastTimestamp", "%s", meta_format_time(s->last_ms, time));
     row_print(r, "{records} records in {batches} batches, {bytes} bytes (the largest {largestBatch})\n");
     if (s->records)
         row_print(r, "offsets {firstOffset} to {lastOffset}, {firstTimestamp} to {lastTimestamp}, epoch "
@@ -173,13 +173,13 @@ void cmd_metadata_stats(struct tool *t)
         i = meta_walk_to(&w, META_END);
         if (i) {
             count_image(&s, i);
-            print(&s, i);
+            print_stats(&s, i);
             image_unref(i, &w.state.free_list);
         }
         meta_walk_close(&w);
     }
     if (!i)
-        print(&s, NULL);
+        print_stats(&s, NULL);
     if (!ok)
         t->exit = EXIT_FAILED;
 }

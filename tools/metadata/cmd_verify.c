@@ -31,7 +31,7 @@ struct verify {
     const char *where; /* the file to name in faults from image_report_faults() */
 };
 
-static void fault(struct verify *v, const char *where, const char *what, bool note)
+static void report_fault(struct verify *v, const char *where, const char *what, bool note)
 {
     struct rows *r = &v->t->rows;
 
@@ -48,11 +48,11 @@ static void fault(struct verify *v, const char *where, const char *what, bool no
     row_end(r);
 }
 
-static void image_fault(void *arg, const char *sentence, bool note)
+static void on_image_fault(void *arg, const char *sentence, bool note)
 {
     struct verify *v = arg;
 
-    fault(v, v->where, sentence, note);
+    report_fault(v, v->where, sentence, note);
 }
 
 /* ---- checkpoints ---- */
@@ -61,8 +61,8 @@ static void check_image(struct verify *v, const char *where, struct image *i)
 {
     v->where = where;
     if (i->before)
-        fault(v, where, "it ends inside a transaction, whose changes don't count", true);
-    image_report_faults(image_settled(i), v->t->heap, image_fault, v);
+        report_fault(v, where, "it ends inside a transaction, whose changes don't count", true);
+    image_report_faults(image_settled(i), v->t->heap, on_image_fault, v);
 }
 
 /* Checks a checkpoint by itself, and compares it with the log if that has reached the same offset. */
@@ -72,14 +72,14 @@ static void check_checkpoint(struct verify *v, const struct meta_file *f)
     const char *why;
 
     meta_state_init(&s, v->t->heap);
-    why = meta_checkpoint(v->t, f, &s);
+    why = meta_load_checkpoint(v->t, f, &s);
     if (why)
-        fault(v, f->path, why, false);
+        report_fault(v, f->path, why, false);
     else
         check_image(v, f->path, s.draft);
     if (!why && v->has_state && v->state.draft->offset == f->offset - 1 && !v->state.draft->before &&
         !image_equal(v->state.draft, s.draft, v->t->heap))
-        fault(v, f->path, "it differs from the state that the log has at its offset", false);
+        report_fault(v, f->path, "it differs from the state that the log has at its offset", false);
     if (!why && !v->has_state) {
         struct meta_state none = v->state;
 
@@ -92,7 +92,7 @@ static void check_checkpoint(struct verify *v, const struct meta_file *f)
 }
 
 /* Checks the checkpoints that end before the record at `offset`. */
-static void checkpoints_until(struct verify *v, int64_t offset)
+static void check_checkpoints_before(struct verify *v, int64_t offset)
 {
     for (; v->checked < v->place.n_checkpoints && v->place.checkpoints[v->checked].offset <= offset;
          v->checked++)
@@ -107,30 +107,31 @@ static void check_batch(struct verify *v, const struct meta_item *i, struct aren
     const char *where = meta_item_where(i, a);
 
     if (v->next >= 0 && b->base_offset != v->next)
-        fault(v, where,
-              arena_printf(a, "found offset %" PRId64 " where %" PRId64 " was expected", b->base_offset,
-                           v->next),
-              false);
+        report_fault(v, where,
+                     arena_printf(a, "found offset %" PRId64 " where %" PRId64 " was expected",
+                                  b->base_offset, v->next),
+                     false);
     if (v->file != i->batch.file &&
         strspn(strrchr(i->batch.where, '/') ? strrchr(i->batch.where, '/') + 1 : i->batch.where,
                "0123456789") == 20 &&
         v->place.logs[i->batch.file].offset != b->base_offset)
-        fault(v, where, "the segment's first offset differs from the offset in its name", false);
+        report_fault(v, where, "the segment's first offset differs from the offset in its name", false);
     if (b->leader_epoch < v->epoch)
-        fault(v, where, arena_printf(a, "epoch %d follows epoch %d", b->leader_epoch, v->epoch), false);
+        report_fault(v, where, arena_printf(a, "epoch %d follows epoch %d", b->leader_epoch, v->epoch),
+                     false);
     v->epoch = b->leader_epoch;
     v->next = b->last_offset + 1;
     v->file = i->batch.file;
     v->batches++;
 }
 
-static void check_backwards(struct verify *v, const struct meta_item *i, struct arena *a)
+static void check_nothing_goes_backwards(struct verify *v, const struct meta_item *i, struct arena *a)
 {
     struct meta_record r;
     const char *why = meta_item_record(i, a, &r) ? image_check_regression(v->state.draft, &r, a) : NULL;
 
     if (why)
-        fault(v, meta_item_where(i, a), why, false);
+        report_fault(v, meta_item_where(i, a), why, false);
 }
 
 static void check_record(struct verify *v, const struct meta_item *i, struct arena *a)
@@ -138,21 +139,22 @@ static void check_record(struct verify *v, const struct meta_item *i, struct are
     const char *why;
 
     v->records++;
-    checkpoints_until(v, i->offset);
+    check_checkpoints_before(v, i->offset);
     if (!v->has_state || i->offset < v->from)
         return;
     if (i->offset != v->state.draft->offset + 1) {
         v->has_state = false; /* until the next checkpoint is loaded */
-        fault(v, meta_item_where(i, a),
-              arena_printf(a, "the state isn't known from here on, because offset %" PRId64 " is missing",
-                           v->state.draft->offset + 1),
-              false);
+        report_fault(v, meta_item_where(i, a),
+                     arena_printf(a,
+                                  "the state isn't known from here on, because offset %" PRId64 " is missing",
+                                  v->state.draft->offset + 1),
+                     false);
         return;
     }
-    check_backwards(v, i, a);
+    check_nothing_goes_backwards(v, i, a);
     why = meta_state_apply(&v->state, i, a);
     if (why)
-        fault(v, meta_item_where(i, a), why, false);
+        report_fault(v, meta_item_where(i, a), why, false);
     v->state.draft->offset = i->offset;
 }
 
@@ -161,29 +163,29 @@ static void check_log(struct verify *v)
     struct meta_reader r;
     struct meta_item i;
 
-    meta_reader_open(&r, v->t, meta_files(v->t, v->place.logs, v->place.n_logs, 0));
+    meta_reader_open(&r, v->t, meta_open_files(v->t, v->place.logs, v->place.n_logs, 0));
     while (meta_reader_next(&r, &i)) {
         if (i.first)
             check_batch(v, &i, &r.arena);
         check_record(v, &i, &r.arena);
-        meta_flush(v->t);
+        meta_flush_if_full(v->t);
     }
     if (r.why && r.torn && r.batch.file == v->place.n_logs - 1)
-        fault(v, r.why, "the log ends inside a batch: it is being written, or was truncated", true);
+        report_fault(v, r.why, "the log ends inside a batch: it is being written, or was truncated", true);
     else if (r.why)
-        fault(v, r.why, "the log after it was not read", false);
+        report_fault(v, r.why, "the log after it was not read", false);
     meta_reader_close(&r);
 }
 
 /* The number of snapshots. The checkpoint at offset 0 isn't one: it only names the first voters. */
-static int snapshots(const struct verify *v)
+static int count_snapshots(const struct verify *v)
 {
     int n = v->place.n_checkpoints;
 
     return v->place.directory && n > 0 && v->place.checkpoints[0].offset == 0 ? n - 1 : n;
 }
 
-static void summary(struct verify *v)
+static void print_summary(struct verify *v)
 {
     struct rows *r = &v->t->rows;
 
@@ -192,7 +194,7 @@ static void summary(struct verify *v)
     row_begin(r, NULL);
     row_int(r, "batches", v->batches);
     row_int(r, "records", v->records);
-    row_int(r, "checkpoints", snapshots(v));
+    row_int(r, "checkpoints", count_snapshots(v));
     row_int(r, "offset", v->state.draft->offset);
     row_int(r, "faults", v->faults);
     row_int(r, "notes", v->notes);
@@ -211,10 +213,10 @@ void cmd_metadata_verify(struct tool *t)
     meta_state_init(&v.state, t->heap);
     v.has_state = v.place.n_logs && v.place.logs[0].offset == 0;
     check_log(&v);
-    checkpoints_until(&v, INT64_MAX);
+    check_checkpoints_before(&v, INT64_MAX);
     if (v.has_state && v.place.n_logs)
         check_image(&v, v.place.logs[v.place.n_logs - 1].path, v.state.draft);
-    summary(&v);
+    print_summary(&v);
     meta_state_drop(&v.state);
     t->exit = v.faults ? EXIT_FAILED : EXIT_OK;
 }

@@ -21,7 +21,7 @@ static enum err controller_call(const struct meta_live *l, int16_t api_key, cons
 }
 
 /* Explains why a request got no response. */
-static const char *no_response(const struct meta_live *l, enum err err)
+static const char *no_response_text(const struct meta_live *l, enum err err)
 {
     struct arena *a = &l->t->arena;
 
@@ -73,7 +73,7 @@ static const char *error_explain(const struct meta_live *l, enum err err)
 }
 
 /* Reads the leader from a response. true: it has changed. */
-static bool leader_learn(struct meta_live *l, int32_t leader, int32_t epoch, const struct FetchResponse *out)
+static bool update_leader(struct meta_live *l, int32_t leader, int32_t epoch, const struct FetchResponse *out)
 {
     bool changed = epoch >= 0 && epoch != l->leader_epoch;
 
@@ -84,7 +84,7 @@ static bool leader_learn(struct meta_live *l, int32_t leader, int32_t epoch, con
 
         if (e->node_id != leader || leader < 0 || leader == l->node || e->port <= 0 || e->port > UINT16_MAX)
             continue;
-        session_place(l->t, leader, e->host, (uint16_t)e->port);
+        session_set_node_address(l->t, leader, e->host, (uint16_t)e->port);
         l->node = leader;
         changed = true;
     }
@@ -93,8 +93,8 @@ static bool leader_learn(struct meta_live *l, int32_t leader, int32_t epoch, con
 
 static const struct metadata_reader reader = {.node = -1};
 
-static const struct FetchRequest *fetch_request(const struct meta_live *l, int64_t offset, int32_t epoch,
-                                                int32_t max, struct arena *a)
+static const struct FetchRequest *build_fetch_request(const struct meta_live *l, int64_t offset,
+                                                      int32_t epoch, int32_t max, struct arena *a)
 {
     struct FetchRequest *in = metadata_fetch_request(a, &reader, offset, epoch, max);
 
@@ -110,8 +110,9 @@ static bool is_temporary(enum err err)
 
 /* Retries Fetch until a leader responds. If the leader can't be reached, falls back to the controllers of --bootstrap-controller.
  * On failure, returns NULL and sets l->why. */
-static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int64_t offset, int32_t epoch,
-                                                       int32_t max, struct arena *a)
+static const struct FetchResponse_PartitionData *fetch_from_leader(struct meta_live *l, int64_t offset,
+                                                                   int32_t epoch, int32_t max,
+                                                                   struct arena *a)
 {
     const struct FetchResponse_PartitionData *p = NULL;
     enum err err = E_OK, refusal = E_OK;
@@ -121,9 +122,9 @@ static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int6
         bool changed = false;
 
         arena_reset(a);
-        err = controller_call(l, API_Fetch, fetch_request(l, offset, epoch, max, a), a, &out);
+        err = controller_call(l, API_Fetch, build_fetch_request(l, offset, epoch, max, a), a, &out);
         if (err && (l->node < 0 || !is_temporary(err))) {
-            l->why = no_response(l, err);
+            l->why = no_response_text(l, err);
             return NULL;
         }
         p = NULL;
@@ -132,7 +133,7 @@ static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int6
         else
             refusal = err = metadata_fetch_read(out, &p);
         if (p)
-            changed = leader_learn(l, p->current_leader.leader_id, p->current_leader.leader_epoch, out);
+            changed = update_leader(l, p->current_leader.leader_id, p->current_leader.leader_epoch, out);
         if (!err && (l->end >= 0 || (p->current_leader.leader_id >= 0 && p->high_watermark >= 0)))
             return p;
         if (err && !is_temporary(err))
@@ -142,28 +143,28 @@ static const struct FetchResponse_PartitionData *fetch(struct meta_live *l, int6
         if (!changed || i > 3)
             session_pause(l->t, LIVE_PAUSE_MS);
     }
-    l->why = refusal ? error_explain(l, refusal) : no_response(l, err);
+    l->why = refusal ? error_explain(l, refusal) : no_response_text(l, err);
     return NULL;
 }
 
 /* ---- finding the start and the end of the log ---- */
 
-static bool begins_later(const struct FetchResponse_PartitionData *p)
+static bool redirects_to_snapshot(const struct FetchResponse_PartitionData *p)
 {
     return p->snapshot_id.end_offset >= 0;
 }
 
 /* Begins at the start of the log, even if there is a later snapshot, provided that the node still has these records. */
-static bool start_find(struct meta_live *l, int64_t log_start, struct arena *a)
+static bool find_start_offset(struct meta_live *l, int64_t log_start, struct arena *a)
 {
     const struct FetchResponse_PartitionData *p;
 
     if (log_start < 0 || log_start >= l->start)
         return true;
-    p = fetch(l, log_start, 0, 1, a);
+    p = fetch_from_leader(l, log_start, 0, 1, a);
     if (!p)
         return false;
-    if (!begins_later(p) && p->diverging_epoch.end_offset < 0 && p->records.len > 0) {
+    if (!redirects_to_snapshot(p) && p->diverging_epoch.end_offset < 0 && p->records.len > 0) {
         l->start = log_start;
         l->start_epoch = 0;
     }
@@ -179,10 +180,10 @@ bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct
     *l = (struct meta_live){.t = t, .at = at, .node = -1, .end = -1};
     *out = (struct meta_location){.path = at, .logs = &f[0], .n_logs = 1};
     arena_init(&a, t->heap, SIZE_MAX);
-    p = fetch(l, 0, 0, LIVE_FETCH_BYTES, &a);
+    p = fetch_from_leader(l, 0, 0, LIVE_FETCH_BYTES, &a);
     if (p)
         l->end = p->high_watermark;
-    if (p && begins_later(p)) {
+    if (p && redirects_to_snapshot(p)) {
         int64_t log_start = p->log_start_offset;
 
         l->start = p->snapshot_id.end_offset;
@@ -194,7 +195,7 @@ bool meta_live_begin(struct meta_live *l, struct tool *t, const char *at, struct
                                   .live = l};
         out->checkpoints = &f[1];
         out->n_checkpoints = 1;
-        p = start_find(l, log_start, &a) ? p : NULL;
+        p = find_start_offset(l, log_start, &a) ? p : NULL;
     }
     f[0] = (struct meta_file){.path = at, .offset = l->start, .epoch = -1, .live = l};
     arena_drop(&a);
@@ -205,7 +206,7 @@ bool meta_live_open(struct tool *t, struct meta_location *out)
 {
     struct meta_live *l = arena_alloc(&t->arena, sizeof(*l));
 
-    if (!tool_options(t, "bootstrap-controller"))
+    if (!tool_read_client_options(t, "bootstrap-controller"))
         return false;
     if (!session_open(t))
         tool_usage(t, "--bootstrap-controller takes host:port, or several separated by commas, not \"%s\"",
@@ -243,11 +244,11 @@ static enum err live_fail(struct live *s, const char *why)
 static enum err log_fetch(struct live *s)
 {
     struct meta_live *l = s->l;
-    const struct FetchResponse_PartitionData *p = fetch(l, s->next, s->epoch, s->max, &s->arena);
+    const struct FetchResponse_PartitionData *p = fetch_from_leader(l, s->next, s->epoch, s->max, &s->arena);
 
     if (!p)
         return live_fail(s, l->why);
-    if (begins_later(p) || p->log_start_offset > s->next)
+    if (redirects_to_snapshot(p) || p->log_start_offset > s->next)
         return live_fail(s, arena_printf(&l->t->arena,
                                          "%s: the records from offset %" PRId64
                                          " on were deleted meanwhile; run the command again",
@@ -263,7 +264,7 @@ static enum err log_fetch(struct live *s)
 
 /* Returns the next batch. If the response has no complete one, sends a larger request. If it has no records, waits a moment,
  * because a new leader may be behind the controller that responded first. */
-static enum err log_batch(struct live *s, struct batch_view *v)
+static enum err read_log_batch(struct live *s, struct batch_view *v)
 {
     struct meta_live *l = s->l;
     enum err err;
@@ -284,7 +285,7 @@ static enum err log_batch(struct live *s, struct batch_view *v)
     return err;
 }
 
-static enum err log_next(struct meta_source *source, struct meta_batch *out)
+static enum err next_log_batch(struct meta_source *source, struct meta_batch *out)
 {
     struct live *s = container_of(source, struct live, source);
 
@@ -294,7 +295,7 @@ static enum err log_next(struct meta_source *source, struct meta_batch *out)
         out->where = s->file->path;
         out->position = s->position;
         out->file = 0;
-        err = log_batch(s, &out->view);
+        err = read_log_batch(s, &out->view);
         if (err)
             return err;
         if (out->view.last_offset >= s->l->end)
@@ -313,7 +314,8 @@ static enum err log_next(struct meta_source *source, struct meta_batch *out)
 /* ---- the snapshot ---- */
 
 /* Kafka's controllers need the current leader epoch in the request. */
-static const struct FetchSnapshotRequest *piece_request(struct live *s, struct snapshot_id id, int64_t at)
+static const struct FetchSnapshotRequest *build_snapshot_request(struct live *s, struct snapshot_id id,
+                                                                 int64_t at)
 {
     struct FetchSnapshotRequest *in = snapshot_fetch_request(&s->arena, &reader, id, at, LIVE_FETCH_BYTES);
 
@@ -321,8 +323,8 @@ static const struct FetchSnapshotRequest *piece_request(struct live *s, struct s
     return in;
 }
 
-static enum err piece_append(struct live *s, const struct FetchSnapshotResponse *out, struct snapshot_id id,
-                             int64_t at)
+static enum err append_snapshot_piece(struct live *s, const struct FetchSnapshotResponse *out,
+                                      struct snapshot_id id, int64_t at)
 {
     struct slice piece;
     enum err err = snapshot_piece_read(out, id, at, &s->size, &piece);
@@ -335,7 +337,7 @@ static enum err piece_append(struct live *s, const struct FetchSnapshotResponse 
 }
 
 /* Drops the bytes that were used, and appends the next piece of the snapshot. */
-static enum err piece_fetch(struct live *s)
+static enum err fetch_snapshot_piece(struct live *s)
 {
     struct meta_live *l = s->l;
     size_t left = s->have.len - s->used;
@@ -351,10 +353,10 @@ static enum err piece_fetch(struct live *s)
         const void *out;
 
         arena_reset(&s->arena);
-        err = controller_call(l, API_FetchSnapshot, piece_request(s, id, at), &s->arena, &out);
+        err = controller_call(l, API_FetchSnapshot, build_snapshot_request(s, id, at), &s->arena, &out);
         if (err)
-            return live_fail(s, no_response(l, err));
-        err = piece_append(s, out, id, at);
+            return live_fail(s, no_response_text(l, err));
+        err = append_snapshot_piece(s, out, id, at);
         if (!is_temporary(err))
             break;
         session_pause(l->t, LIVE_PAUSE_MS);
@@ -369,7 +371,7 @@ static enum err piece_fetch(struct live *s)
                          : error_explain(l, err));
 }
 
-static enum err snapshot_next(struct meta_source *source, struct meta_batch *out)
+static enum err next_snapshot_batch(struct meta_source *source, struct meta_batch *out)
 {
     struct live *s = container_of(source, struct live, source);
     enum err err;
@@ -384,7 +386,7 @@ static enum err snapshot_next(struct meta_source *source, struct meta_batch *out
         err = batch_next(&rest, &out->view);
         if ((err != E_EOF && err != E_TRUNCATED) || all || rest.len > META_BATCH_MAX)
             break;
-        err = piece_fetch(s);
+        err = fetch_snapshot_piece(s);
         if (err)
             return err;
     }
@@ -413,7 +415,7 @@ struct meta_source *meta_live_source(const struct meta_file *f, int64_t from)
     bool is_log = f->epoch < 0;
 
     ASSERT(l->end >= 0);
-    *s = (struct live){.source = {.next = is_log ? log_next : snapshot_next, .close = live_close},
+    *s = (struct live){.source = {.next = is_log ? next_log_batch : next_snapshot_batch, .close = live_close},
                        .l = l,
                        .file = f,
                        .from = from,

@@ -16,7 +16,7 @@ static bool parse_number(const char *text, struct meta_point *out)
     return true;
 }
 
-static bool parse_ago(const char *text, int64_t now_ms, struct meta_point *out)
+static bool parse_relative_time(const char *text, int64_t now_ms, struct meta_point *out)
 {
     static const struct {
         const char *unit;
@@ -43,13 +43,13 @@ bool meta_point_parse(const char *text, int64_t now_ms, struct meta_point *out)
         *out = META_END;
         return true;
     }
-    if (parse_ago(text, now_ms, out) || parse_number(text, out))
+    if (parse_relative_time(text, now_ms, out) || parse_number(text, out))
         return true;
     out->kind = META_TIME;
     return date_parse(text, &out->value);
 }
 
-const char *meta_time(int64_t ms, char text[META_TIME_LEN + 1])
+const char *meta_format_time(int64_t ms, char text[META_TIME_LEN + 1])
 {
     time_t s = (time_t)(ms / 1000);
     struct tm tm;

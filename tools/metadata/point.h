@@ -17,4 +17,4 @@ bool meta_point_parse(const char *text, int64_t now_ms, struct meta_point *out);
 
 enum { META_TIME_LEN = 24 };
 /* Formats a timestamp as 2026-11-21T10:15:02.123Z, or as "-" if it is out of range. */
-const char *meta_time(int64_t ms, char text[META_TIME_LEN + 1]);
+const char *meta_format_time(int64_t ms, char text[META_TIME_LEN + 1]);

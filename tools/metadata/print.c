@@ -146,7 +146,7 @@ void meta_json_config(struct json *j, const char *name, const struct image_confi
 
 /* ---- text ---- */
 
-static void text_ids(const char *name, struct ids ids, struct bytes *out)
+static void print_ids(const char *name, struct ids ids, struct bytes *out)
 {
     bytes_printf(out, "  %s ", name);
     for (int i = 0; i < ids.n; i++)
@@ -156,8 +156,8 @@ static void text_ids(const char *name, struct ids ids, struct bytes *out)
 }
 
 /* Lists the replicas that aren't Online, in brackets. */
-static void text_states(const struct image *i, const struct image_partition *p, struct ids replicas,
-                        struct bytes *out)
+static void print_replica_states(const struct image *i, const struct image_partition *p, struct ids replicas,
+                                 struct bytes *out)
 {
     const char *before = " (";
 
@@ -186,17 +186,17 @@ void meta_text_partition(const struct image *i, const struct image_partition *p,
     else
         bytes_printf(out, "  leader %d", r->leader);
     bytes_printf(out, "  epoch %d", r->leader_epoch);
-    text_ids("replicas", r->replicas, out);
-    text_states(i, p, r->replicas, out);
-    text_ids("ISR", r->isr, out);
+    print_ids("replicas", r->replicas, out);
+    print_replica_states(i, p, r->replicas, out);
+    print_ids("ISR", r->isr, out);
     if (r->adding.n)
-        text_ids("adding", r->adding, out);
+        print_ids("adding", r->adding, out);
     if (r->removing.n)
-        text_ids("removing", r->removing, out);
+        print_ids("removing", r->removing, out);
     if (r->elr.n)
-        text_ids("ELR", r->elr, out);
+        print_ids("ELR", r->elr, out);
     if (r->last_elr.n)
-        text_ids("last ELR", r->last_elr, out);
+        print_ids("last ELR", r->last_elr, out);
     if (r->recovering)
         bytes_printf(out, "  recovering");
 }
@@ -211,6 +211,7 @@ void meta_text_broker(const struct image_broker *b, struct bytes *out)
                  r->in_controlled_shutdown ? ", about to shut down" : "");
     if (r->rack.p)
         bytes_printf(out, "  rack %.*s", TEXT(r->rack));
-    bytes_printf(out, "  epoch %" PRId64 "  %s", r->epoch, meta_endpoints(r->endpoints, r->n_endpoints, &a));
+    bytes_printf(out, "  epoch %" PRId64 "  %s", r->epoch,
+                 meta_endpoints_text(r->endpoints, r->n_endpoints, &a));
     arena_drop(&a);
 }

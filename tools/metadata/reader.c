@@ -21,7 +21,7 @@ void meta_reader_close(struct meta_reader *r)
 }
 
 /* Sets r->why and returns false. The message is allocated from the tool's arena, so it outlives the reader. */
-static bool fail(struct meta_reader *r, const char *what, enum err err)
+static bool set_read_error(struct meta_reader *r, const char *what, enum err err)
 {
     struct arena *a = &r->t->arena;
 
@@ -43,9 +43,10 @@ static bool batch_begin(struct meta_reader *r)
     if (err == E_EOF)
         return false;
     if (err)
-        return fail(r, r->batch.position ? "there is no complete batch here" : "can't be read", err);
+        return set_read_error(r, r->batch.position ? "there is no complete batch here" : "can't be read",
+                              err);
     if (!batch_crc_ok(&r->batch.view))
-        return fail(r, "the checksum of the batch is wrong", E_OK);
+        return set_read_error(r, "the checksum of the batch is wrong", E_OK);
     arena_reset(&r->arena);
     record_iter_open(&r->it, r->t->heap, r->codecs, &r->batch.view, META_RECORD_MAX);
     r->in_batch = true;
@@ -58,7 +59,7 @@ static bool batch_end(struct meta_reader *r)
     record_iter_close(&r->it);
     r->in_batch = false;
     if (r->seen != r->batch.view.last_offset_delta + 1)
-        return fail(r, "the batch doesn't have a record for each of its offsets", E_OK);
+        return set_read_error(r, "the batch doesn't have a record for each of its offsets", E_OK);
     return true;
 }
 
@@ -88,9 +89,9 @@ bool meta_reader_next(struct meta_reader *r, struct meta_item *out)
     if (r->why)
         return false;
     if (err)
-        return fail(r, "a record can't be read", err);
+        return set_read_error(r, "a record can't be read", err);
     if (rec.offset_delta != r->seen++)
-        return fail(r, "the offsets in the batch aren't consecutive", E_OK);
+        return set_read_error(r, "the offsets in the batch aren't consecutive", E_OK);
     *out = (struct meta_item){.batch = r->batch,
                               .offset = rec.offset,
                               .time_ms = rec.timestamp,
@@ -102,7 +103,7 @@ bool meta_reader_next(struct meta_reader *r, struct meta_item *out)
                               .value = rec.value};
     err = item_decode(r, out);
     if (err)
-        return fail(
+        return set_read_error(
             r, arena_printf(&r->t->arena, "the record at offset %" PRId64 " can't be decoded", rec.offset),
             err);
     return true;
@@ -181,7 +182,7 @@ const char *meta_item_name(const struct meta_item *i, struct arena *a)
 }
 
 /* The JSON of a control record, without the name that `weir dump` prints before it. */
-static void control_json(const struct meta_item *i, struct arena *a, struct bytes *out)
+static void print_control_json(const struct meta_item *i, struct arena *a, struct bytes *out)
 {
     struct bytes text;
     uint8_t *brace;
@@ -217,7 +218,7 @@ static const void *without_secrets(const struct record_message *m, struct arena 
 void meta_item_json(const struct meta_item *i, struct arena *a, struct bytes *out)
 {
     if (i->is_control)
-        control_json(i, a, out);
+        print_control_json(i, a, out);
     else
         proto_json(i->message.schema, i->message.version, without_secrets(&i->message, a), out);
 }

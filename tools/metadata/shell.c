@@ -9,7 +9,7 @@ void meta_shell_init(struct meta_shell *s, struct heap *h, const struct image *i
 {
     *s = (struct meta_shell){.tree = {image, h}, .out = out, .written = written, .arg = arg};
     bytes_init(&s->cwd, h);
-    tree_path("", "/", &s->cwd);
+    tree_resolve_path("", "/", &s->cwd);
 }
 
 void meta_shell_drop(struct meta_shell *s)
@@ -37,8 +37,8 @@ struct match {
     int found;
 };
 
-static int match_from(struct meta_shell *s, const char *base, const struct tree_node *dir, const char *rest,
-                      path_fn each, void *arg);
+static int visit_matches_below(struct meta_shell *s, const char *base, const struct tree_node *dir,
+                               const char *rest, path_fn each, void *arg);
 
 static bool match_child(void *arg, const char *name, const struct tree_node *n)
 {
@@ -50,15 +50,15 @@ static bool match_child(void *arg, const char *name, const struct tree_node *n)
     bytes_init(&path, m->s->tree.heap);
     bytes_printf(&path, "%s/%s", m->base, name);
     bytes_add(&path, "", 1);
-    m->found += match_from(m->s, (char *)path.p, n, m->rest, m->each, m->arg);
+    m->found += visit_matches_below(m->s, (char *)path.p, n, m->rest, m->each, m->arg);
     bytes_drop(&path);
     m->s->written(m->s->arg);
     return true;
 }
 
 /* Calls `each` for all matching paths, and returns their number. rest: "" or "/part/part…". */
-static int match_from(struct meta_shell *s, const char *base, const struct tree_node *dir, const char *rest,
-                      path_fn each, void *arg)
+static int visit_matches_below(struct meta_shell *s, const char *base, const struct tree_node *dir,
+                               const char *rest, path_fn each, void *arg)
 {
     size_t len = *rest ? strcspn(rest + 1, "/") : 0;
     struct match m = {.s = s, .base = base, .rest = rest + 1 + len, .each = each, .arg = arg};
@@ -75,29 +75,30 @@ static int match_from(struct meta_shell *s, const char *base, const struct tree_
     m.pattern = (char *)part.p;
     if (strpbrk(m.pattern, "*?[")) {
         if (dir->directory)
-            tree_children(&s->tree, dir, match_child, &m);
-    } else if (tree_child(&s->tree, dir, m.pattern, &n)) {
+            tree_visit_children(&s->tree, dir, match_child, &m);
+    } else if (tree_find_child(&s->tree, dir, m.pattern, &n)) {
         (void)match_child(&m, m.pattern, &n);
     }
     bytes_drop(&part);
     return m.found;
 }
 
-static void each_path(struct meta_shell *s, const char *command, const char *path, path_fn each, void *arg)
+static void visit_matching_paths(struct meta_shell *s, const char *command, const char *path, path_fn each,
+                                 void *arg)
 {
     struct tree_node root = tree_root();
     struct bytes full;
 
     bytes_init(&full, s->tree.heap);
-    tree_path((char *)s->cwd.p, path, &full);
-    if (match_from(s, "", &root, full.len > 1 ? (char *)full.p : "", each, arg) == 0)
+    tree_resolve_path((char *)s->cwd.p, path, &full);
+    if (visit_matches_below(s, "", &root, full.len > 1 ? (char *)full.p : "", each, arg) == 0)
         error_print(s, command, path, "no such file or directory");
     bytes_drop(&full);
 }
 
 /* ---- commands ---- */
 
-static bool list_name(void *arg, const char *name, const struct tree_node *n)
+static bool print_child_name(void *arg, const char *name, const struct tree_node *n)
 {
     struct meta_shell *s = arg;
 
@@ -107,7 +108,7 @@ static bool list_name(void *arg, const char *name, const struct tree_node *n)
     return true;
 }
 
-static void ls_one(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
+static void ls_path(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
 {
     const int *many = arg;
 
@@ -117,10 +118,10 @@ static void ls_one(struct meta_shell *s, const char *path, const struct tree_nod
     }
     if (*many > 1)
         bytes_printf(s->out, "%s:\n", path);
-    tree_children(&s->tree, n, list_name, s);
+    tree_visit_children(&s->tree, n, print_child_name, s);
 }
 
-static void cat_one(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
+static void cat_path(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
 {
     (void)arg;
     if (n->directory)
@@ -129,11 +130,11 @@ static void cat_one(struct meta_shell *s, const char *path, const struct tree_no
         tree_cat(&s->tree, n, s->out);
 }
 
-static void cd_one(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
+static void cd_to_path(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
 {
     (void)arg;
     if (n->directory)
-        tree_path("", path, &s->cwd);
+        tree_resolve_path("", path, &s->cwd);
     else
         error_print(s, "cd", path, "not a directory");
 }
@@ -144,7 +145,7 @@ struct descent {
     int depth;         /* for `tree`: the nesting depth */
 };
 
-static bool tree_line(void *arg, const char *name, const struct tree_node *n)
+static bool print_subtree(void *arg, const char *name, const struct tree_node *n)
 {
     struct descent *d = arg;
 
@@ -152,20 +153,20 @@ static bool tree_line(void *arg, const char *name, const struct tree_node *n)
     d->s->written(d->s->arg);
     d->depth++;
     if (n->directory)
-        tree_children(&d->s->tree, n, tree_line, d);
+        tree_visit_children(&d->s->tree, n, print_subtree, d);
     d->depth--;
     return true;
 }
 
-static void tree_one(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
+static void print_tree_at_path(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
 {
     struct descent d = {.s = s};
 
     (void)arg;
-    (void)tree_line(&d, path, n);
+    (void)print_subtree(&d, path, n);
 }
 
-static bool find_line(void *arg, const char *name, const struct tree_node *n)
+static bool print_descendant_paths(void *arg, const char *name, const struct tree_node *n)
 {
     struct descent *d = arg;
     size_t len = d->path.len;
@@ -175,12 +176,12 @@ static bool find_line(void *arg, const char *name, const struct tree_node *n)
     bytes_printf(d->s->out, "\n");
     d->s->written(d->s->arg);
     if (n->directory)
-        tree_children(&d->s->tree, n, find_line, d);
+        tree_visit_children(&d->s->tree, n, print_descendant_paths, d);
     d->path.len = len;
     return true;
 }
 
-static void find_one(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
+static void find_below_path(struct meta_shell *s, const char *path, const struct tree_node *n, void *arg)
 {
     struct descent d = {.s = s};
 
@@ -189,7 +190,7 @@ static void find_one(struct meta_shell *s, const char *path, const struct tree_n
     bytes_printf(s->out, "%s\n", path);
     bytes_printf(&d.path, "%s", strcmp(path, "/") == 0 ? "" : path);
     if (n->directory)
-        tree_children(&s->tree, n, find_line, &d);
+        tree_visit_children(&s->tree, n, print_descendant_paths, &d);
     bytes_drop(&d.path);
 }
 
@@ -197,15 +198,15 @@ static const struct {
     const char *name, *help;
     path_fn each; /* called for each path; NULL: the command takes none */
     bool needs;   /* it needs at least one path */
-} commands[] = {{"cat", "cat PATH…   print files", cat_one, true},
-                {"cd", "cd [PATH]   change the directory", cd_one, false},
+} commands[] = {{"cat", "cat PATH…   print files", cat_path, true},
+                {"cd", "cd [PATH]   change the directory", cd_to_path, false},
                 {"exit", "exit        leave the shell", NULL, false},
-                {"find", "find [PATH…]  list all paths below a directory", find_one, false},
+                {"find", "find [PATH…]  list all paths below a directory", find_below_path, false},
                 {"help", "help        this text; paths may have * ? []", NULL, false},
-                {"ls", "ls [PATH…]  list a directory", ls_one, false},
+                {"ls", "ls [PATH…]  list a directory", ls_path, false},
                 {"pwd", "pwd         print the current directory", NULL, false},
                 {"quit", "quit        leave the shell", NULL, false},
-                {"tree", "tree [PATH…]  print a directory as an indented tree", tree_one, false}};
+                {"tree", "tree [PATH…]  print a directory as an indented tree", print_tree_at_path, false}};
 
 enum { COMMANDS_N = sizeof(commands) / sizeof(commands[0]) };
 
@@ -220,7 +221,7 @@ static void run_without_paths(struct meta_shell *s, const char *name)
             bytes_printf(s->out, "%s\n", commands[i].help);
 }
 
-static void run_words(struct meta_shell *s, char **words, int n)
+static void run_command(struct meta_shell *s, char **words, int n)
 {
     for (int i = 0; i < COMMANDS_N; i++) {
         const char *home = strcmp(words[0], "cd") == 0 ? "/" : "";
@@ -232,9 +233,9 @@ static void run_words(struct meta_shell *s, char **words, int n)
         else if (n == 1 && commands[i].needs)
             error_print(s, words[0], "a path is missing", "help shows the usage");
         else if (n == 1)
-            each_path(s, words[0], home, commands[i].each, &n);
+            visit_matching_paths(s, words[0], home, commands[i].each, &n);
         for (int k = 1; k < n && commands[i].each; k++)
-            each_path(s, words[0], words[k], commands[i].each, &(int){n - 1});
+            visit_matching_paths(s, words[0], words[k], commands[i].each, &(int){n - 1});
         return;
     }
     error_print(s, words[0], "no such command", "help lists them");
@@ -249,7 +250,7 @@ void meta_shell_run(struct meta_shell *s, const char *line)
         if (*word)
             words[n++] = word;
     if (n > 0 && words[0][0] != '#')
-        run_words(s, words, n);
+        run_command(s, words, n);
     heap_free(s->tree.heap, copy);
     s->written(s->arg);
 }
@@ -264,7 +265,7 @@ struct completion {
     void *arg;
 };
 
-static bool complete_name(void *arg, const char *name, const struct tree_node *n)
+static bool offer_completion(void *arg, const char *name, const struct tree_node *n)
 {
     struct completion *c = arg;
 
@@ -302,9 +303,9 @@ void meta_shell_complete(struct meta_shell *s, const char *line, size_t *from,
     c.head = c.word.len;
     bytes_add(&path, c.word.p, c.word.len);
     bytes_add(&path, "", 1);
-    tree_path((char *)s->cwd.p, (char *)path.p, &full);
+    tree_resolve_path((char *)s->cwd.p, (char *)path.p, &full);
     if (tree_find(&s->tree, (char *)full.p, &dir) && dir.directory)
-        tree_children(&s->tree, &dir, complete_name, &c);
+        tree_visit_children(&s->tree, &dir, offer_completion, &c);
     bytes_drop(&full);
     bytes_drop(&path);
     bytes_drop(&c.word);

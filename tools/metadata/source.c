@@ -31,7 +31,7 @@ struct listing {
     bool nested;
 };
 
-static void add(struct tool *t, struct meta_file **v, int *n, int *capacity, struct meta_file f)
+static void append_file(struct tool *t, struct meta_file **v, int *n, int *capacity, struct meta_file f)
 {
     if (*n == *capacity) {
         struct meta_file *more;
@@ -46,7 +46,7 @@ static void add(struct tool *t, struct meta_file **v, int *n, int *capacity, str
 }
 
 /* Files are listed by name, so their offsets are in order, too. */
-static void listed(void *arg, const char *name, bool is_dir)
+static void on_directory_entry(void *arg, const char *name, bool is_dir)
 {
     struct listing *l = arg;
     struct meta_location *p = l->place;
@@ -60,21 +60,21 @@ static void listed(void *arg, const char *name, bool is_dir)
     if (metadata_snapshot_parse(name, &id)) {
         f.offset = id.offset;
         f.epoch = id.epoch;
-        add(l->t, &p->checkpoints, &p->n_checkpoints, &l->checkpoints_capacity, f);
+        append_file(l->t, &p->checkpoints, &p->n_checkpoints, &l->checkpoints_capacity, f);
     } else if (ends_with(name, ".log") && strspn(name, "0123456789") == strlen(name) - 4) {
         f.offset = strtoll(name, NULL, 10);
-        add(l->t, &p->logs, &p->n_logs, &l->logs_capacity, f);
+        append_file(l->t, &p->logs, &p->n_logs, &l->logs_capacity, f);
     }
 }
 
-static bool list(struct tool *t, const char *dir, struct meta_location *out)
+static bool list_metadata_files(struct tool *t, const char *dir, struct meta_location *out)
 {
     struct listing l = {.t = t, .dir = dir, .place = out};
-    enum err err = dir_list(t->io, dir, listed, &l);
+    enum err err = dir_list(t->io, dir, on_directory_entry, &l);
 
     if (!err && l.nested && out->n_logs == 0 && out->n_checkpoints == 0) {
         l.dir = arena_printf(&t->arena, "%s/" LOG_NAME, dir);
-        err = dir_list(t->io, l.dir, listed, &l);
+        err = dir_list(t->io, l.dir, on_directory_entry, &l);
     }
     if (err && strchr(dir, ':'))
         tool_fail(t,
@@ -91,7 +91,7 @@ static bool list(struct tool *t, const char *dir, struct meta_location *out)
 }
 
 /* A segment that doesn't begin at 0 isn't enough for an image, so the checkpoints beside it are listed, too. */
-static void place_segment(struct tool *t, const char *path, struct meta_location *out)
+static void locate_segment_and_checkpoints(struct tool *t, const char *path, struct meta_location *out)
 {
     struct meta_file f = {.path = path};
     const char *name = base_name(path);
@@ -102,12 +102,12 @@ static void place_segment(struct tool *t, const char *path, struct meta_location
     if (f.offset > 0) {
         if (name != path)
             l.dir = arena_str(&t->arena, slice_of(path, (size_t)(name - path)));
-        if (dir_list(t->io, l.dir, listed, &l))
+        if (dir_list(t->io, l.dir, on_directory_entry, &l))
             out->n_checkpoints = 0;
     }
     out->logs = NULL;
     out->n_logs = l.logs_capacity = 0;
-    add(t, &out->logs, &out->n_logs, &l.logs_capacity, f);
+    append_file(t, &out->logs, &out->n_logs, &l.logs_capacity, f);
 }
 
 bool meta_location_find(struct tool *t, const char *path, struct meta_location *out)
@@ -122,12 +122,12 @@ bool meta_location_find(struct tool *t, const char *path, struct meta_location *
             f.offset = id.offset;
             f.epoch = id.epoch;
         }
-        add(t, &out->checkpoints, &out->n_checkpoints, &capacity, f);
+        append_file(t, &out->checkpoints, &out->n_checkpoints, &capacity, f);
     } else if (ends_with(path, ".log")) {
-        place_segment(t, path, out);
+        locate_segment_and_checkpoints(t, path, out);
     } else {
         out->directory = true;
-        return list(t, path, out);
+        return list_metadata_files(t, path, out);
     }
     return true;
 }
@@ -145,7 +145,7 @@ struct files {
     int64_t position;
 };
 
-static enum err file_step(struct files *f, struct meta_batch *out)
+static enum err read_batch_from_file(struct files *f, struct meta_batch *out)
 {
     enum err err = E_OK;
 
@@ -158,18 +158,18 @@ static enum err file_step(struct files *f, struct meta_batch *out)
         f->reader.batch_max = META_BATCH_MAX;
     }
     if (!err)
-        err = dump_batch(&f->reader, f->position, &out->view);
+        err = dump_read_batch(&f->reader, f->position, &out->view);
     if (!err)
         f->position += (int64_t)out->view.len;
     return err;
 }
 
-static enum err files_next(struct meta_source *s, struct meta_batch *out)
+static enum err next_batch_from_files(struct meta_source *s, struct meta_batch *out)
 {
     struct files *f = container_of(s, struct files, source);
 
     while (f->at < f->n) {
-        enum err err = file_step(f, out);
+        enum err err = read_batch_from_file(f, out);
 
         if (!err && out->view.last_offset < f->from)
             continue;
@@ -192,7 +192,7 @@ static void files_close(struct meta_source *s)
     heap_free(f->dump.t->heap, f);
 }
 
-struct meta_source *meta_files(struct tool *t, const struct meta_file *v, int n, int64_t from)
+struct meta_source *meta_open_files(struct tool *t, const struct meta_file *v, int n, int64_t from)
 {
     struct files *f;
 
@@ -203,7 +203,10 @@ struct meta_source *meta_files(struct tool *t, const struct meta_file *v, int n,
         v++;
         n--;
     }
-    *f = (struct files){
-        .source = {.next = files_next, .close = files_close}, .dump = {.t = t}, .v = v, .n = n, .from = from};
+    *f = (struct files){.source = {.next = next_batch_from_files, .close = files_close},
+                        .dump = {.t = t},
+                        .v = v,
+                        .n = n,
+                        .from = from};
     return &f->source;
 }

@@ -44,4 +44,4 @@ struct meta_location {
 bool meta_location_find(struct tool *t, const char *path, struct meta_location *out);
 
 /* Reads these files, from the batch with the offset `from` on. n must be 1 for a running cluster. Borrows v. */
-struct meta_source *meta_files(struct tool *t, const struct meta_file *v, int n, int64_t from);
+struct meta_source *meta_open_files(struct tool *t, const struct meta_file *v, int n, int64_t from);

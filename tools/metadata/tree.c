@@ -67,19 +67,19 @@ static const struct {
 
 enum { FIXED_N = sizeof(fixed) / sizeof(fixed[0]) };
 
-static struct tree_node node(enum kind kind)
+static struct tree_node make_node(enum kind kind)
 {
     return (struct tree_node){.kind = kind, .directory = kind < VERSION};
 }
 
 struct tree_node tree_root(void)
 {
-    return node(ROOT);
+    return make_node(ROOT);
 }
 
 /* ---- names ---- */
 
-static const char *encode(struct slice name, struct bytes *to)
+static const char *percent_encode(struct slice name, struct bytes *to)
 {
     to->len = 0;
     for (size_t i = 0; i < name.len; i++) {
@@ -104,11 +104,11 @@ static const char *resource_name(const struct image_config *c, struct bytes *to)
     struct bytes text;
 
     if (c->resource.len == 0)
-        return encode(SLICE(type), to);
+        return percent_encode(SLICE(type), to);
     bytes_init(&text, to->heap);
     bytes_printf(&text, "%s:", type);
     bytes_add(&text, c->resource.p, c->resource.len);
-    encode(bytes_slice(&text), to);
+    percent_encode(bytes_slice(&text), to);
     bytes_drop(&text);
     return (char *)to->p;
 }
@@ -122,12 +122,12 @@ struct listing {
     void *arg;
 };
 
-static bool emit(struct listing *l, struct slice name, struct tree_node n)
+static bool emit_child(struct listing *l, struct slice name, struct tree_node n)
 {
-    return l->each(l->arg, encode(name, &l->name), &n);
+    return l->each(l->arg, percent_encode(name, &l->name), &n);
 }
 
-static bool emit_number(struct listing *l, int32_t number, struct tree_node n)
+static bool emit_numbered_child(struct listing *l, int32_t number, struct tree_node n)
 {
     char text[16];
 
@@ -138,12 +138,12 @@ static bool emit_number(struct listing *l, int32_t number, struct tree_node n)
 static void list_topics(struct listing *l, enum kind kind)
 {
     struct image_topics w = image_topics_from(l->image, SLICE_NULL);
-    struct tree_node n = node(kind);
+    struct tree_node n = make_node(kind);
     char id[UUID_TEXT_LEN + 1];
 
     while ((n.topic = image_topics_next(&w))) {
         uuid_text(n.topic->id, id);
-        if (!emit(l, kind == TOPIC_BY_ID ? SLICE(id) : n.topic->name, n))
+        if (!emit_child(l, kind == TOPIC_BY_ID ? SLICE(id) : n.topic->name, n))
             return;
     }
 }
@@ -151,41 +151,41 @@ static void list_topics(struct listing *l, enum kind kind)
 static void list_partitions(struct listing *l, const struct image_topic *t)
 {
     struct image_partitions w = image_partitions_from(t, 0);
-    struct tree_node n = node(PARTITION);
+    struct tree_node n = make_node(PARTITION);
 
     n.topic = t;
     while ((n.partition = image_partitions_next(&w)))
-        if (!emit_number(l, partition_index(n.partition), n))
+        if (!emit_numbered_child(l, partition_index(n.partition), n))
             return;
 }
 
 static void list_brokers(struct listing *l)
 {
     struct image_brokers w = image_brokers_all(l->image);
-    struct tree_node n = node(BROKER);
+    struct tree_node n = make_node(BROKER);
 
     while ((n.broker = image_brokers_next(&w)))
-        if (!emit_number(l, n.broker->reg.id, n))
+        if (!emit_numbered_child(l, n.broker->reg.id, n))
             return;
 }
 
 static void list_controllers(struct listing *l)
 {
     struct image_controllers w = image_controllers_all(l->image);
-    struct tree_node n = node(CONTROLLER);
+    struct tree_node n = make_node(CONTROLLER);
 
     while ((n.controller = image_controllers_next(&w)))
-        if (!emit_number(l, n.controller->reg.id, n))
+        if (!emit_numbered_child(l, n.controller->reg.id, n))
             return;
 }
 
 static void list_features(struct listing *l)
 {
     struct image_features w = image_features_all(l->image);
-    struct tree_node n = node(FEATURE);
+    struct tree_node n = make_node(FEATURE);
 
     while ((n.feature = image_features_next(&w)))
-        if (!emit(l, n.feature->name, n))
+        if (!emit_child(l, n.feature->name, n))
             return;
 }
 
@@ -198,7 +198,7 @@ static void list_resources(struct listing *l)
 {
     struct image_configs w = image_configs_all(l->image);
     const struct image_config *last = NULL;
-    struct tree_node n = node(RESOURCE);
+    struct tree_node n = make_node(RESOURCE);
 
     while ((n.config = image_configs_next(&w))) {
         if (last && same_resource(last, n.config))
@@ -212,22 +212,22 @@ static void list_resources(struct listing *l)
 static void list_configs(struct listing *l, const struct image_config *of)
 {
     struct image_configs w = image_configs_of(l->image, (enum config_resource)of->type, of->resource);
-    struct tree_node n = node(CONFIG);
+    struct tree_node n = make_node(CONFIG);
 
     while ((n.config = image_configs_next(&w)))
-        if (!emit(l, n.config->name, n))
+        if (!emit_child(l, n.config->name, n))
             return;
 }
 
 static void list_acls(struct listing *l)
 {
     struct image_acls w = image_acls_all(l->image);
-    struct tree_node n = node(ACL);
+    struct tree_node n = make_node(ACL);
     char id[UUID_TEXT_LEN + 1];
 
     while ((n.acl = image_acls_next(&w))) {
         uuid_text(n.acl->acl.id, id);
-        if (!emit(l, SLICE(id), n))
+        if (!emit_child(l, SLICE(id), n))
             return;
     }
 }
@@ -237,22 +237,22 @@ static void list_quotas(struct listing *l, const struct image_quota *of)
 {
     struct image_quotas w = image_quotas_all(l->image);
     const struct image_quota *last = NULL;
-    struct tree_node n = node(of ? QUOTA : QUOTA_ENTITY);
+    struct tree_node n = make_node(of ? QUOTA : QUOTA_ENTITY);
     struct arena a;
     bool go = true;
 
     arena_init(&a, l->name.heap, SIZE_MAX);
     while (go && (n.quota = image_quotas_next(&w))) {
         if (of && image_quota_same_entity(of, n.quota))
-            go = emit(l, n.quota->quota.name, n);
+            go = emit_child(l, n.quota->quota.name, n);
         else if (!of && !(last && image_quota_same_entity(last, n.quota)))
-            go = emit(l, SLICE(meta_quota_entity(&n.quota->quota, &a)), n);
+            go = emit_child(l, SLICE(meta_quota_entity_text(&n.quota->quota, &a)), n);
         last = n.quota;
     }
     arena_drop(&a);
 }
 
-static void list_own(struct listing *l, const struct tree_node *dir)
+static void list_children_from_image(struct listing *l, const struct tree_node *dir)
 {
     switch ((enum kind)dir->kind) {
     case BROKERS:
@@ -294,13 +294,13 @@ static void list_own(struct listing *l, const struct tree_node *dir)
     }
 }
 
-void tree_children(const struct tree *t, const struct tree_node *dir, tree_fn each, void *arg)
+void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree_fn each, void *arg)
 {
     struct listing l = {.image = t->image, .each = each, .arg = arg};
     bool go = true;
 
     for (int k = 0; k < FIXED_N && go; k++) {
-        struct tree_node n = node(fixed[k].kind);
+        struct tree_node n = make_node(fixed[k].kind);
 
         n.topic = dir->topic;
         if ((int)fixed[k].parent == dir->kind)
@@ -308,7 +308,7 @@ void tree_children(const struct tree *t, const struct tree_node *dir, tree_fn ea
     }
     bytes_init(&l.name, t->heap);
     if (go)
-        list_own(&l, dir);
+        list_children_from_image(&l, dir);
     bytes_drop(&l.name);
 }
 
@@ -320,7 +320,7 @@ struct search {
     bool found;
 };
 
-static bool compare(void *arg, const char *name, const struct tree_node *n)
+static bool stop_at_matching_child(void *arg, const char *name, const struct tree_node *n)
 {
     struct search *s = arg;
 
@@ -340,24 +340,24 @@ static bool number_parse(const char *name, int32_t *out)
 }
 
 /* Looks up a topic or partition by its key instead of scanning the directory, which may have a million entries. */
-static bool child_directly(const struct tree *t, const struct tree_node *dir, const char *name,
-                           struct tree_node *out)
+static bool find_child_by_key(const struct tree *t, const struct tree_node *dir, const char *name,
+                              struct tree_node *out)
 {
     struct uuid id;
     int32_t n;
 
     if (dir->kind == BY_NAME) {
-        *out = node(TOPIC_BY_NAME);
+        *out = make_node(TOPIC_BY_NAME);
         out->topic = image_topic_by_name(t->image, SLICE(name));
         return out->topic != NULL;
     }
     if (dir->kind == BY_ID && uuid_parse(SLICE(name), &id)) {
-        *out = node(TOPIC_BY_ID);
+        *out = make_node(TOPIC_BY_ID);
         out->topic = image_topic_by_id(t->image, id);
         return out->topic != NULL;
     }
     if ((dir->kind == TOPIC_BY_NAME || dir->kind == TOPIC_BY_ID) && number_parse(name, &n)) {
-        *out = node(PARTITION);
+        *out = make_node(PARTITION);
         out->topic = dir->topic;
         out->partition = image_partition(dir->topic, n);
         return out->partition != NULL;
@@ -365,18 +365,19 @@ static bool child_directly(const struct tree *t, const struct tree_node *dir, co
     return false;
 }
 
-bool tree_child(const struct tree *t, const struct tree_node *dir, const char *name, struct tree_node *out)
+bool tree_find_child(const struct tree *t, const struct tree_node *dir, const char *name,
+                     struct tree_node *out)
 {
     struct search s = {.name = name, .out = out};
 
-    if (child_directly(t, dir, name, out))
+    if (find_child_by_key(t, dir, name, out))
         return true;
     if (dir->directory)
-        tree_children(t, dir, compare, &s);
+        tree_visit_children(t, dir, stop_at_matching_child, &s);
     return s.found;
 }
 
-void tree_path(const char *cwd, const char *path, struct bytes *out)
+void tree_resolve_path(const char *cwd, const char *path, struct bytes *out)
 {
     const char *parts[] = {*path == '/' ? "" : cwd, path};
 
@@ -415,7 +416,7 @@ bool tree_find(const struct tree *t, const char *path, struct tree_node *out)
         name.len = 0;
         bytes_add(&name, at, len);
         bytes_add(&name, "", 1);
-        found = tree_child(t, out, (char *)name.p, &child);
+        found = tree_find_child(t, out, (char *)name.p, &child);
         if (found)
             *out = child;
         at += len + (at[len] == '/');
@@ -444,7 +445,7 @@ static void cat_acl(const struct image_acl *acl, struct bytes *out)
     struct arena a;
 
     arena_init(&a, out->heap, SIZE_MAX);
-    bytes_printf(out, "%s\n", meta_acl(&acl->acl, &a));
+    bytes_printf(out, "%s\n", meta_acl_text(&acl->acl, &a));
     arena_drop(&a);
 }
 
@@ -458,7 +459,7 @@ void tree_cat(const struct tree *t, const struct tree_node *f, struct bytes *out
         break;
     case PROVENANCE:
         bytes_printf(out, "offset %" PRId64 ", epoch %d, %s\n", t->image->offset, t->image->epoch,
-                     meta_time(t->image->append_ms, text));
+                     meta_format_time(t->image->append_ms, text));
         break;
     case NEXT_PRODUCER_ID:
         bytes_printf(out, "%" PRId64 "\n", t->image->next_producer_id);

@@ -30,14 +30,15 @@ struct tree {
 };
 
 struct tree_node tree_root(void);
-bool tree_child(const struct tree *t, const struct tree_node *dir, const char *name, struct tree_node *out);
+bool tree_find_child(const struct tree *t, const struct tree_node *dir, const char *name,
+                     struct tree_node *out);
 /* false from `each` ends the walk. */
 typedef bool (*tree_fn)(void *arg, const char *name, const struct tree_node *node);
-void tree_children(const struct tree *t, const struct tree_node *dir, tree_fn each, void *arg);
+void tree_visit_children(const struct tree *t, const struct tree_node *dir, tree_fn each, void *arg);
 /* Appends the content of a file, and a newline. */
 void tree_cat(const struct tree *t, const struct tree_node *file, struct bytes *out);
 
 /* Makes `path` absolute, without "." and "..", and without a '/' at its end unless it is the root. */
-void tree_path(const char *cwd, const char *path, struct bytes *out);
-/* Finds a path that tree_path() has made. false: it doesn't exist. */
+void tree_resolve_path(const char *cwd, const char *path, struct bytes *out);
+/* Finds a path that tree_resolve_path() has made. false: it doesn't exist. */
 bool tree_find(const struct tree *t, const char *path, struct tree_node *out);

@@ -1,14 +1,14 @@
 #include "tools/metadata/walk.h"
 #include <inttypes.h>
 
-const char *meta_checkpoint(struct tool *t, const struct meta_file *f, struct meta_state *s)
+const char *meta_load_checkpoint(struct tool *t, const struct meta_file *f, struct meta_state *s)
 {
     struct meta_reader r;
     struct meta_item i;
     const char *why = NULL;
 
     s->header_ms = -1;
-    meta_reader_open(&r, t, meta_files(t, f, 1, 0));
+    meta_reader_open(&r, t, meta_open_files(t, f, 1, 0));
     while (!why && meta_reader_next(&r, &i)) {
         why = s->footer ? "there are records after the footer" : meta_state_apply(s, &i, &r.arena);
         if (!why && !s->header)
@@ -38,7 +38,7 @@ static int64_t checkpoint_ms(struct tool *t, const struct meta_file *f)
     int64_t ms = INT64_MAX;
 
     meta_state_init(&s, t->heap);
-    meta_reader_open(&r, t, meta_files(t, f, 1, 0));
+    meta_reader_open(&r, t, meta_open_files(t, f, 1, 0));
     if (meta_reader_next(&r, &i) && !meta_state_apply(&s, &i, &r.arena) && s.header)
         ms = s.header_ms;
     meta_reader_close(&r);
@@ -46,14 +46,14 @@ static int64_t checkpoint_ms(struct tool *t, const struct meta_file *f)
     return ms;
 }
 
-static bool before(struct tool *t, const struct meta_file *f, struct meta_point point)
+static bool is_checkpoint_at_or_before(struct tool *t, const struct meta_file *f, struct meta_point point)
 {
     return point.kind == META_OFFSET ? f->offset - 1 <= point.value : checkpoint_ms(t, f) <= point.value;
 }
 
-static bool load(struct meta_walk *w, const struct meta_file *f)
+static bool load_checkpoint(struct meta_walk *w, const struct meta_file *f)
 {
-    const char *why = meta_checkpoint(w->t, f, &w->state);
+    const char *why = meta_load_checkpoint(w->t, f, &w->state);
 
     if (!why)
         return true;
@@ -69,18 +69,19 @@ static int64_t load_newest(struct meta_walk *w, struct meta_point point)
     const struct meta_location *p = w->place;
 
     for (int i = p->n_checkpoints - 1; i >= 0; i--)
-        if (before(w->t, &p->checkpoints[i], point) && load(w, &p->checkpoints[i]))
+        if (is_checkpoint_at_or_before(w->t, &p->checkpoints[i], point) &&
+            load_checkpoint(w, &p->checkpoints[i]))
             return p->checkpoints[i].offset;
     return -1;
 }
 
-static int64_t load_oldest(struct meta_walk *w)
+static int64_t load_oldest_checkpoint(struct meta_walk *w)
 {
     const struct meta_location *p = w->place;
     int64_t first = p->n_logs ? p->logs[0].offset : 0;
 
     for (int i = 0; i < p->n_checkpoints; i++)
-        if (p->checkpoints[i].offset >= first && load(w, &p->checkpoints[i]))
+        if (p->checkpoints[i].offset >= first && load_checkpoint(w, &p->checkpoints[i]))
             return p->checkpoints[i].offset;
     return -1;
 }
@@ -93,10 +94,10 @@ bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_locat
     *w = (struct meta_walk){.t = t, .place = place};
     meta_state_init(&w->state, t->heap);
     if (!oldest || first != 0)
-        from = oldest ? load_oldest(w) : load_newest(w, point);
+        from = oldest ? load_oldest_checkpoint(w) : load_newest(w, point);
     if (from < 0)
         from = 0;
-    meta_reader_open(&w->reader, t, meta_files(t, place->logs, place->n_logs, from));
+    meta_reader_open(&w->reader, t, meta_open_files(t, place->logs, place->n_logs, from));
     if (first < 0 && !w->state.header)
         tool_fail(t, "%s: there is no readable snapshot up to that point", place->path);
     else if (first > from)

@@ -29,4 +29,4 @@ struct image *meta_walk_to(
 void meta_walk_close(struct meta_walk *w);
 
 /* Loads a checkpoint into an empty state. Returns NULL, or why it isn't complete. */
-const char *meta_checkpoint(struct tool *t, const struct meta_file *f, struct meta_state *s);
+const char *meta_load_checkpoint(struct tool *t, const struct meta_file *f, struct meta_state *s);

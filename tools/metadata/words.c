@@ -16,7 +16,7 @@ struct words {
 
 /* ---- formatting helpers ---- */
 
-const char *meta_ids(struct ids ids, struct arena *a)
+const char *meta_ids_text(struct ids ids, struct arena *a)
 {
     char *text = arena_alloc(a, (size_t)ids.n * 12 + 8), *at = text;
 
@@ -27,7 +27,7 @@ const char *meta_ids(struct ids ids, struct arena *a)
     return text;
 }
 
-const char *meta_resource(int8_t type, struct slice name, struct arena *a)
+const char *meta_resource_text(int8_t type, struct slice name, struct arena *a)
 {
     const char *kind = type == CONFIG_TOPIC            ? "topic"
                        : type == CONFIG_BROKER         ? "broker"
@@ -42,7 +42,7 @@ const char *meta_resource(int8_t type, struct slice name, struct arena *a)
                 : arena_printf(a, "resource %d %.*s", type, TEXT(name));
 }
 
-const char *meta_endpoints(const struct endpoint *v, int32_t n, struct arena *a)
+const char *meta_endpoints_text(const struct endpoint *v, int32_t n, struct arena *a)
 {
     const char *text = "no endpoint";
 
@@ -70,8 +70,8 @@ static const char *text_or(struct slice s, const char *none, struct arena *a)
     return s.p ? arena_str(a, s) : none;
 }
 
-static void emit(struct words *w, const char *kind, const char *subject, const char *what, const char *before,
-                 const char *after, const char *words)
+static void report_change(struct words *w, const char *kind, const char *subject, const char *what,
+                          const char *before, const char *after, const char *words)
 {
     const char *head = strcmp(kind, "config") == 0 ? "config of" : kind;
     struct meta_change c = {.kind = kind, .subject = subject, .what = what, .before = before, .after = after};
@@ -81,15 +81,17 @@ static void emit(struct words *w, const char *kind, const char *subject, const c
 }
 
 /* Reports a change in the form "leader 1 -> 2". */
-static void emit_change(struct words *w, const char *kind, const char *subject, const char *what,
-                        const char *before, const char *after)
+static void report_old_and_new(struct words *w, const char *kind, const char *subject, const char *what,
+                               const char *before, const char *after)
 {
-    emit(w, kind, subject, what, before, after, arena_printf(&w->arena, "%s %s -> %s", what, before, after));
+    report_change(w, kind, subject, what, before, after,
+                  arena_printf(&w->arena, "%s %s -> %s", what, before, after));
 }
 
 /* ---- features ---- */
 
-static void feature(void *arg, const struct image_feature *before, const struct image_feature *after)
+static void report_feature_change(void *arg, const struct image_feature *before,
+                                  const struct image_feature *after)
 {
     struct words *w = arg;
     struct arena *a = &w->arena;
@@ -99,16 +101,16 @@ static void feature(void *arg, const struct image_feature *before, const struct 
 
     if (before && after && before->level == after->level)
         return;
-    emit(w, "feature", name, "level", was, is,
-         was && is ? arena_printf(a, "level %s -> %s", was, is)
-         : is      ? arena_printf(a, "finalized at level %s", is)
-                   : arena_printf(a, "not finalized any more (was level %s)", was));
+    report_change(w, "feature", name, "level", was, is,
+                  was && is ? arena_printf(a, "level %s -> %s", was, is)
+                  : is      ? arena_printf(a, "finalized at level %s", is)
+                            : arena_printf(a, "not finalized any more (was level %s)", was));
     arena_reset(a);
 }
 
 /* ---- users ---- */
 
-static void scram(void *arg, const struct image_scram *before, const struct image_scram *after)
+static void report_scram_change(void *arg, const struct image_scram *before, const struct image_scram *after)
 {
     struct words *w = arg;
     const struct UserScramCredentialRecord *r = before ? &before->scram : &after->scram;
@@ -117,32 +119,33 @@ static void scram(void *arg, const struct image_scram *before, const struct imag
     if (before && after && slice_eq(r->salt, after->scram.salt) &&
         slice_eq(r->stored_key, after->scram.stored_key))
         return;
-    emit(w, "user", arena_str(&w->arena, r->name), what, before ? "a password" : NULL,
-         after ? "a password" : NULL,
-         arena_printf(&w->arena, "%s: %s", what,
-                      !before  ? "got a password"
-                      : !after ? "has no password any more"
-                               : "got another password"));
+    report_change(w, "user", arena_str(&w->arena, r->name), what, before ? "a password" : NULL,
+                  after ? "a password" : NULL,
+                  arena_printf(&w->arena, "%s: %s", what,
+                               !before  ? "got a password"
+                               : !after ? "has no password any more"
+                                        : "got another password"));
     arena_reset(&w->arena);
 }
 
 /* ---- brokers ---- */
 
-static const char *endpoints_of(const struct record_register_broker *r, struct arena *a)
+static const char *broker_endpoints_text(const struct record_register_broker *r, struct arena *a)
 {
-    return meta_endpoints(r->endpoints, r->n_endpoints, a);
+    return meta_endpoints_text(r->endpoints, r->n_endpoints, a);
 }
 
-static void broker_flags(struct words *w, const char *id, const struct record_register_broker *was,
-                         const struct record_register_broker *is)
+static void report_broker_state_change(struct words *w, const char *id,
+                                       const struct record_register_broker *was,
+                                       const struct record_register_broker *is)
 {
     if (was->fenced != is->fenced)
-        emit(w, "broker", id, "fenced", was->fenced ? "true" : "false", is->fenced ? "true" : "false",
-             is->fenced ? "fenced" : "unfenced");
+        report_change(w, "broker", id, "fenced", was->fenced ? "true" : "false",
+                      is->fenced ? "true" : "false", is->fenced ? "fenced" : "unfenced");
     if (was->in_controlled_shutdown != is->in_controlled_shutdown)
-        emit(w, "broker", id, "controlled-shutdown", was->in_controlled_shutdown ? "true" : "false",
-             is->in_controlled_shutdown ? "true" : "false",
-             is->in_controlled_shutdown ? "about to shut down" : "no longer about to shut down");
+        report_change(w, "broker", id, "controlled-shutdown", was->in_controlled_shutdown ? "true" : "false",
+                      is->in_controlled_shutdown ? "true" : "false",
+                      is->in_controlled_shutdown ? "about to shut down" : "no longer about to shut down");
 }
 
 static bool uuids_eq(struct uuids a, struct uuids b)
@@ -163,72 +166,78 @@ static const char *uuids_text(struct uuids ids, struct arena *a)
     return text;
 }
 
-static void broker_changed(struct words *w, const char *id, const struct record_register_broker *was,
-                           const struct record_register_broker *is)
+static void report_registration_changes(struct words *w, const char *id,
+                                        const struct record_register_broker *was,
+                                        const struct record_register_broker *is)
 {
     struct arena *a = &w->arena;
     const char *from, *to;
 
     if (was->epoch != is->epoch)
-        emit(w, "broker", id, "epoch", arena_printf(a, "%" PRId64, was->epoch),
-             arena_printf(a, "%" PRId64, is->epoch),
-             arena_printf(a, "registered again, epoch %" PRId64 " -> %" PRId64 "%s", was->epoch, is->epoch,
-                          uuid_eq(was->incarnation, is->incarnation) ? "" : " (a new process)"));
-    broker_flags(w, id, was, is);
-    from = endpoints_of(was, a);
-    to = endpoints_of(is, a);
+        report_change(w, "broker", id, "epoch", arena_printf(a, "%" PRId64, was->epoch),
+                      arena_printf(a, "%" PRId64, is->epoch),
+                      arena_printf(a, "registered again, epoch %" PRId64 " -> %" PRId64 "%s", was->epoch,
+                                   is->epoch,
+                                   uuid_eq(was->incarnation, is->incarnation) ? "" : " (a new process)"));
+    report_broker_state_change(w, id, was, is);
+    from = broker_endpoints_text(was, a);
+    to = broker_endpoints_text(is, a);
     if (strcmp(from, to) != 0)
-        emit_change(w, "broker", id, "endpoints", from, to);
+        report_old_and_new(w, "broker", id, "endpoints", from, to);
     if (!slice_eq(was->rack, is->rack))
-        emit_change(w, "broker", id, "rack", text_or(was->rack, "none", a), text_or(is->rack, "none", a));
+        report_old_and_new(w, "broker", id, "rack", text_or(was->rack, "none", a),
+                           text_or(is->rack, "none", a));
     if (!uuids_eq(was->dirs, is->dirs))
-        emit_change(w, "broker", id, "directories", uuids_text(was->dirs, a), uuids_text(is->dirs, a));
+        report_old_and_new(w, "broker", id, "directories", uuids_text(was->dirs, a), uuids_text(is->dirs, a));
     if (!uuids_eq(was->cordoned, is->cordoned))
-        emit_change(w, "broker", id, "cordoned", uuids_text(was->cordoned, a), uuids_text(is->cordoned, a));
+        report_old_and_new(w, "broker", id, "cordoned", uuids_text(was->cordoned, a),
+                           uuids_text(is->cordoned, a));
 }
 
-static void broker(void *arg, const struct image_broker *before, const struct image_broker *after)
+static void report_broker_change(void *arg, const struct image_broker *before,
+                                 const struct image_broker *after)
 {
     struct words *w = arg;
     struct arena *a = &w->arena;
     const char *id = arena_printf(a, "%d", before ? before->reg.id : after->reg.id);
 
     if (before && after)
-        broker_changed(w, id, &before->reg, &after->reg);
+        report_registration_changes(w, id, &before->reg, &after->reg);
     else if (after)
-        emit(w, "broker", id, "created", NULL, endpoints_of(&after->reg, a),
-             arena_printf(a, "registered at %s, rack %s, epoch %" PRId64 "%s", endpoints_of(&after->reg, a),
-                          text_or(after->reg.rack, "none", a), after->reg.epoch,
-                          after->reg.fenced ? ", fenced" : ""));
+        report_change(w, "broker", id, "created", NULL, broker_endpoints_text(&after->reg, a),
+                      arena_printf(a, "registered at %s, rack %s, epoch %" PRId64 "%s",
+                                   broker_endpoints_text(&after->reg, a), text_or(after->reg.rack, "none", a),
+                                   after->reg.epoch, after->reg.fenced ? ", fenced" : ""));
     else
-        emit(w, "broker", id, "deleted", endpoints_of(&before->reg, a), NULL,
-             arena_printf(a, "unregistered (epoch %" PRId64 ")", before->reg.epoch));
+        report_change(w, "broker", id, "deleted", broker_endpoints_text(&before->reg, a), NULL,
+                      arena_printf(a, "unregistered (epoch %" PRId64 ")", before->reg.epoch));
     arena_reset(a);
 }
 
-static void controller(void *arg, const struct image_controller *before, const struct image_controller *after)
+static void report_controller_change(void *arg, const struct image_controller *before,
+                                     const struct image_controller *after)
 {
     struct words *w = arg;
     struct arena *a = &w->arena;
     const char *id = arena_printf(a, "%d", before ? before->reg.id : after->reg.id);
-    const char *was = before ? meta_endpoints(before->reg.endpoints, before->reg.n_endpoints, a) : NULL;
-    const char *is = after ? meta_endpoints(after->reg.endpoints, after->reg.n_endpoints, a) : NULL;
+    const char *was = before ? meta_endpoints_text(before->reg.endpoints, before->reg.n_endpoints, a) : NULL;
+    const char *is = after ? meta_endpoints_text(after->reg.endpoints, after->reg.n_endpoints, a) : NULL;
 
     if (!was)
-        emit(w, "controller", id, "created", NULL, is, arena_printf(a, "registered at %s", is));
+        report_change(w, "controller", id, "created", NULL, is, arena_printf(a, "registered at %s", is));
     else if (!is)
-        emit(w, "controller", id, "deleted", was, NULL, "unregistered");
+        report_change(w, "controller", id, "deleted", was, NULL, "unregistered");
     else if (strcmp(was, is) != 0)
-        emit_change(w, "controller", id, "endpoints", was, is);
+        report_old_and_new(w, "controller", id, "endpoints", was, is);
     else if (!uuid_eq(before->reg.incarnation, after->reg.incarnation))
-        emit(w, "controller", id, "incarnation", id_text(before->reg.incarnation, a),
-             id_text(after->reg.incarnation, a), "registered again (a new process)");
+        report_change(w, "controller", id, "incarnation", id_text(before->reg.incarnation, a),
+                      id_text(after->reg.incarnation, a), "registered again (a new process)");
     arena_reset(a);
 }
 
 /* ---- topics ---- */
 
-static void topic(void *arg, const struct image_topic *before, const struct image_topic *after)
+static void report_topic_change(void *arg, const struct image_topic *before, const struct image_topic *after)
 {
     struct words *w = arg;
     struct arena *a = &w->arena;
@@ -236,18 +245,18 @@ static void topic(void *arg, const struct image_topic *before, const struct imag
     const char *name = arena_str(a, t->name), *id = id_text(t->id, a);
 
     if (!before && after->partitions.count == 0)
-        emit(w, "topic", name, "created", NULL, id, arena_printf(a, "created, id %s", id));
+        report_change(w, "topic", name, "created", NULL, id, arena_printf(a, "created, id %s", id));
     else if (!before)
-        emit(w, "topic", name, "created", NULL, id,
-             arena_printf(a, "created with %u partition%s, id %s", t->partitions.count,
-                          t->partitions.count == 1 ? "" : "s", id));
+        report_change(w, "topic", name, "created", NULL, id,
+                      arena_printf(a, "created with %u partition%s, id %s", t->partitions.count,
+                                   t->partitions.count == 1 ? "" : "s", id));
     else if (!after)
-        emit(w, "topic", name, "deleted", id, NULL,
-             arena_printf(a, "deleted, with %u partition%s, id %s", t->partitions.count,
-                          t->partitions.count == 1 ? "" : "s", id));
+        report_change(w, "topic", name, "deleted", id, NULL,
+                      arena_printf(a, "deleted, with %u partition%s, id %s", t->partitions.count,
+                                   t->partitions.count == 1 ? "" : "s", id));
     else if (before->partitions.count != after->partitions.count)
-        emit_change(w, "topic", name, "partitions", arena_printf(a, "%u", before->partitions.count),
-                    arena_printf(a, "%u", after->partitions.count));
+        report_old_and_new(w, "topic", name, "partitions", arena_printf(a, "%u", before->partitions.count),
+                           arena_printf(a, "%u", after->partitions.count));
     arena_reset(a);
 }
 
@@ -256,21 +265,22 @@ static const char *leader_text(int32_t id, struct arena *a)
     return id < 0 ? "none" : arena_printf(a, "%d", id);
 }
 
-static void partition_leader(struct words *w, const char *name, const struct record_partition *was,
-                             const struct record_partition *is)
+static void report_leader_change(struct words *w, const char *name, const struct record_partition *was,
+                                 const struct record_partition *is)
 {
     struct arena *a = &w->arena;
     const char *from = leader_text(was->leader, a), *to = leader_text(is->leader, a);
 
     if (was->leader == is->leader && was->leader_epoch == is->leader_epoch)
         return;
-    emit(w, "partition", name, "leader", from, to,
-         arena_printf(a, "leader %s -> %s (leader epoch %d -> %d)%s", from, to, was->leader_epoch,
-                      is->leader_epoch, is->recovering && !was->recovering ? ", elected uncleanly" : ""));
+    report_change(w, "partition", name, "leader", from, to,
+                  arena_printf(a, "leader %s -> %s (leader epoch %d -> %d)%s", from, to, was->leader_epoch,
+                               is->leader_epoch,
+                               is->recovering && !was->recovering ? ", elected uncleanly" : ""));
 }
 
-static void partition_lists(struct words *w, const char *name, const struct record_partition *was,
-                            const struct record_partition *is)
+static void report_replica_list_changes(struct words *w, const char *name, const struct record_partition *was,
+                                        const struct record_partition *is)
 {
     const struct {
         const char *what;
@@ -284,12 +294,12 @@ static void partition_lists(struct words *w, const char *name, const struct reco
 
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
         if (!ids_eq(lists[i].was, lists[i].is))
-            emit_change(w, "partition", name, lists[i].what, meta_ids(lists[i].was, &w->arena),
-                        meta_ids(lists[i].is, &w->arena));
+            report_old_and_new(w, "partition", name, lists[i].what, meta_ids_text(lists[i].was, &w->arena),
+                               meta_ids_text(lists[i].is, &w->arena));
 }
 
-static void partition_changed(struct words *w, const struct image_topic *t, const char *name,
-                              const struct image_partition *before, const struct image_partition *after)
+static void report_partition_fields(struct words *w, const struct image_topic *t, const char *name,
+                                    const struct image_partition *before, const struct image_partition *after)
 {
     struct meta_record was, is;
     enum partition_state from = w->before ? partition_state(w->before, before) : PARTITION_NONEXISTENT;
@@ -297,21 +307,22 @@ static void partition_changed(struct words *w, const struct image_topic *t, cons
 
     partition_record(t, before, &was);
     partition_record(t, after, &is);
-    partition_leader(w, name, &was.partition, &is.partition);
-    partition_lists(w, name, &was.partition, &is.partition);
+    report_leader_change(w, name, &was.partition, &is.partition);
+    report_replica_list_changes(w, name, &was.partition, &is.partition);
     if (was.partition.recovering && !is.partition.recovering)
-        emit(w, "partition", name, "recovery", "recovering", "recovered",
-             "recovered from an unclean election");
+        report_change(w, "partition", name, "recovery", "recovering", "recovered",
+                      "recovered from an unclean election");
     if (!uuids_eq(was.partition.dirs, is.partition.dirs))
-        emit_change(w, "partition", name, "directories", uuids_text(was.partition.dirs, &w->arena),
-                    uuids_text(is.partition.dirs, &w->arena));
+        report_old_and_new(w, "partition", name, "directories", uuids_text(was.partition.dirs, &w->arena),
+                           uuids_text(is.partition.dirs, &w->arena));
     if (from != to)
-        emit_change(w, "partition", name, "state", partition_state_name(from), partition_state_name(to));
+        report_old_and_new(w, "partition", name, "state", partition_state_name(from),
+                           partition_state_name(to));
 }
 
 /* The partitions of a deleted topic aren't reported one by one. */
-static void partition(void *arg, const struct image_topic *t, const struct image_partition *before,
-                      const struct image_partition *after)
+static void report_partition_change(void *arg, const struct image_topic *t,
+                                    const struct image_partition *before, const struct image_partition *after)
 {
     struct words *w = arg;
     struct arena *a = &w->arena;
@@ -319,67 +330,70 @@ static void partition(void *arg, const struct image_topic *t, const struct image
     struct meta_record is;
 
     if (before && after) {
-        partition_changed(w, t, name, before, after);
+        report_partition_fields(w, t, name, before, after);
     } else if (after) {
         const char *state = partition_state_name(partition_state(w->after, after));
 
         partition_record(t, after, &is);
-        emit(w, "partition", name, "created", NULL, state,
-             arena_printf(a, "created %s: leader %s, replicas %s, ISR %s", state,
-                          leader_text(is.partition.leader, a), meta_ids(is.partition.replicas, a),
-                          meta_ids(is.partition.isr, a)));
+        report_change(w, "partition", name, "created", NULL, state,
+                      arena_printf(a, "created %s: leader %s, replicas %s, ISR %s", state,
+                                   leader_text(is.partition.leader, a),
+                                   meta_ids_text(is.partition.replicas, a),
+                                   meta_ids_text(is.partition.isr, a)));
     }
     arena_reset(a);
 }
 
 /* ---- configs and others ---- */
 
-static void config(void *arg, const struct image_config *before, const struct image_config *after)
+static void report_config_change(void *arg, const struct image_config *before,
+                                 const struct image_config *after)
 {
     struct words *w = arg;
     struct arena *a = &w->arena;
     const struct image_config *c = before ? before : after;
-    const char *of = meta_resource(c->type, c->resource, a), *name = arena_str(a, c->name);
+    const char *of = meta_resource_text(c->type, c->resource, a), *name = arena_str(a, c->name);
     const char *was = before ? arena_str(a, meta_config_value(before)) : NULL,
                *is = after ? arena_str(a, meta_config_value(after)) : NULL;
 
     if (was && is && slice_eq(before->value, after->value))
         return;
-    emit(w, "config", of, name, was, is,
-         !is    ? arena_printf(a, "%s back to its default (was %s)", name, was)
-         : !was ? arena_printf(a, "%s = %s (was not set)", name, is)
-                : arena_printf(a, "%s = %s (was %s)", name, is, was));
+    report_change(w, "config", of, name, was, is,
+                  !is    ? arena_printf(a, "%s back to its default (was %s)", name, was)
+                  : !was ? arena_printf(a, "%s = %s (was not set)", name, is)
+                         : arena_printf(a, "%s = %s (was %s)", name, is, was));
     arena_reset(a);
 }
 
-static const char *acl_number(const char *name, int number, struct arena *a)
+static const char *name_or_number(const char *name, int number, struct arena *a)
 {
     return name ? name : arena_printf(a, "%d", number);
 }
 
-const char *meta_acl(const struct AccessControlEntryRecord *acl, struct arena *a)
+const char *meta_acl_text(const struct AccessControlEntryRecord *acl, struct arena *a)
 {
-    return arena_printf(
-        a, "%s %.*s from %.*s: %s on %s%s %.*s",
-        acl_number(acl_permission_name(acl->permission_type), acl->permission_type, a), TEXT(acl->principal),
-        TEXT(acl->host), acl_number(acl_operation_name(acl->operation), acl->operation, a),
-        acl->pattern_type == ACL_PREFIXED ? "PREFIXED " : "",
-        acl_number(acl_resource_name(acl->resource_type), acl->resource_type, a), TEXT(acl->resource_name));
+    return arena_printf(a, "%s %.*s from %.*s: %s on %s%s %.*s",
+                        name_or_number(acl_permission_name(acl->permission_type), acl->permission_type, a),
+                        TEXT(acl->principal), TEXT(acl->host),
+                        name_or_number(acl_operation_name(acl->operation), acl->operation, a),
+                        acl->pattern_type == ACL_PREFIXED ? "PREFIXED " : "",
+                        name_or_number(acl_resource_name(acl->resource_type), acl->resource_type, a),
+                        TEXT(acl->resource_name));
 }
 
-static void acl(void *arg, const struct image_acl *before, const struct image_acl *after)
+static void report_acl_change(void *arg, const struct image_acl *before, const struct image_acl *after)
 {
     struct words *w = arg;
-    const char *text = meta_acl(before ? &before->acl : &after->acl, &w->arena);
+    const char *text = meta_acl_text(before ? &before->acl : &after->acl, &w->arena);
 
     if (!before || !after)
-        emit(w, "acl", id_text(before ? before->acl.id : after->acl.id, &w->arena),
-             before ? "deleted" : "created", before ? text : NULL, after ? text : NULL,
-             arena_printf(&w->arena, "%s %s", before ? "deleted" : "created", text));
+        report_change(w, "acl", id_text(before ? before->acl.id : after->acl.id, &w->arena),
+                      before ? "deleted" : "created", before ? text : NULL, after ? text : NULL,
+                      arena_printf(&w->arena, "%s %s", before ? "deleted" : "created", text));
     arena_reset(&w->arena);
 }
 
-const char *meta_quota_entity(const struct record_quota *q, struct arena *a)
+const char *meta_quota_entity_text(const struct record_quota *q, struct arena *a)
 {
     const char *text = "";
 
@@ -391,7 +405,7 @@ const char *meta_quota_entity(const struct record_quota *q, struct arena *a)
     return text;
 }
 
-static void quota(void *arg, const struct image_quota *before, const struct image_quota *after)
+static void report_quota_change(void *arg, const struct image_quota *before, const struct image_quota *after)
 {
     if (before && after && before->quota.value == after->quota.value)
         return;
@@ -403,41 +417,41 @@ static void quota(void *arg, const struct image_quota *before, const struct imag
     const char *is = after ? arena_printf(a, "%g", after->quota.value) : NULL;
     const char *name = arena_str(a, q->name);
 
-    emit(w, "quota", meta_quota_entity(q, a), name, was, is,
-         !is    ? arena_printf(a, "%s has no limit any more (was %s)", name, was)
-         : !was ? arena_printf(a, "%s = %s (had no limit)", name, is)
-                : arena_printf(a, "%s = %s (was %s)", name, is, was));
+    report_change(w, "quota", meta_quota_entity_text(q, a), name, was, is,
+                  !is    ? arena_printf(a, "%s has no limit any more (was %s)", name, was)
+                  : !was ? arena_printf(a, "%s = %s (had no limit)", name, is)
+                         : arena_printf(a, "%s = %s (was %s)", name, is, was));
     arena_reset(a);
 }
 
-static void producer_ids_compare(struct words *w)
+static void report_producer_id_change(struct words *w)
 {
     struct arena *a = &w->arena;
     int64_t from = w->before ? w->before->next_producer_id : 0, to = w->after->next_producer_id;
 
     if (from != to)
-        emit_change(w, "producer-ids", "", "next", arena_printf(a, "%" PRId64, from),
-                    arena_printf(a, "%" PRId64, to));
+        report_old_and_new(w, "producer-ids", "", "next", arena_printf(a, "%" PRId64, from),
+                           arena_printf(a, "%" PRId64, to));
     arena_reset(a);
 }
 
-void meta_changes(const struct image *before, const struct image *after, struct heap *h, meta_change_fn each,
-                  void *arg)
+void meta_report_changes(const struct image *before, const struct image *after, struct heap *h,
+                         meta_change_fn each, void *arg)
 {
     struct words w = {.before = before, .after = after, .each = each, .arg = arg};
-    const struct image_diff ops = {.feature = feature,
-                                   .broker = broker,
-                                   .controller = controller,
-                                   .topic = topic,
-                                   .partition = partition,
-                                   .config = config,
-                                   .scram = scram,
-                                   .acl = acl,
-                                   .quota = quota,
+    const struct image_diff ops = {.feature = report_feature_change,
+                                   .broker = report_broker_change,
+                                   .controller = report_controller_change,
+                                   .topic = report_topic_change,
+                                   .partition = report_partition_change,
+                                   .config = report_config_change,
+                                   .scram = report_scram_change,
+                                   .acl = report_acl_change,
+                                   .quota = report_quota_change,
                                    .arg = &w};
 
     arena_init(&w.arena, h, SIZE_MAX);
-    producer_ids_compare(&w);
+    report_producer_id_change(&w);
     image_diff(before, after, &ops);
     arena_drop(&w.arena);
 }

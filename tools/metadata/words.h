@@ -19,15 +19,15 @@ struct meta_change {
 };
 typedef void (*meta_change_fn)(void *arg, const struct meta_change *c);
 /* Calls `each` for every difference between the images. If `before` is NULL, it counts as empty. */
-void meta_changes(const struct image *before, const struct image *after, struct heap *h, meta_change_fn each,
-                  void *arg);
+void meta_report_changes(const struct image *before, const struct image *after, struct heap *h,
+                         meta_change_fn each, void *arg);
 
-const char *meta_ids(struct ids ids, struct arena *a); /* 1,2,3; "none" */
-const char *meta_resource(int8_t type, struct slice name,
-                          struct arena *a); /* "topic orders", "all brokers" */
-const char *meta_acl(const struct AccessControlEntryRecord *acl, struct arena *a);
-const char *meta_quota_entity(const struct record_quota *q,
-                              struct arena *a); /* "user alice, client-id default" */
-const char *meta_endpoints(const struct endpoint *v, int32_t n, struct arena *a);
+const char *meta_ids_text(struct ids ids, struct arena *a); /* 1,2,3; "none" */
+const char *meta_resource_text(int8_t type, struct slice name,
+                               struct arena *a); /* "topic orders", "all brokers" */
+const char *meta_acl_text(const struct AccessControlEntryRecord *acl, struct arena *a);
+const char *meta_quota_entity_text(const struct record_quota *q,
+                                   struct arena *a); /* "user alice, client-id default" */
+const char *meta_endpoints_text(const struct endpoint *v, int32_t n, struct arena *a);
 /* The value of a setting; "(hidden)" for a secret. */
 struct slice meta_config_value(const struct image_config *c);

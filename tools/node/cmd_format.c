@@ -29,7 +29,7 @@ const struct flag flags_random_uuid[] = {FLAGS_TOOL, {0}};
 
 /* ---- Directories ---- */
 
-void storage_standalone_voter(struct tool *t, const struct config *c, struct formatted *out)
+void storage_make_standalone_voter(struct tool *t, const struct config *c, struct formatted *out)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
     struct formatted_voter *v = &out->v[0];
@@ -55,7 +55,8 @@ void storage_standalone_voter(struct tool *t, const struct config *c, struct for
 }
 
 /* The directory id that the list of voters has for this node, or a new one. */
-static struct uuid directory_id(struct tool *t, const struct formatted *first, int32_t node, bool *votes)
+static struct uuid choose_directory_id(struct tool *t, const struct formatted *first, int32_t node,
+                                       bool *votes)
 {
     char text[UUID_TEXT_LEN + 1];
     struct uuid id = {{0}};
@@ -83,7 +84,7 @@ static bool dir_format(struct tool *t, const struct config *c, const char *dir, 
     enum err err = log_dir_make(t->io, dir);
     bool votes;
 
-    meta.directory_id = directory_id(t, first, like->node_id, &votes);
+    meta.directory_id = choose_directory_id(t, first, like->node_id, &votes);
     if (!err && metadata && (plan->users.n > 0 || memcmp(&plan->features, &usual, sizeof(usual)) != 0))
         err = bootstrap_write(t->io, dir, &plan->features, &plan->users);
     if (!err && first->n > 0)
@@ -149,7 +150,7 @@ bool storage_format(struct tool *t, const struct config *c, const struct storage
 static int release_level(struct tool *t)
 {
     const char *text = flag_text(&t->flags, "release-version");
-    int level = text ? features_find(text) : METADATA_VERSION;
+    int level = text ? features_find_metadata_version(text) : METADATA_VERSION;
 
     if (level < METADATA_VERSION_MIN)
         tool_usage(t, "there is no release version \"%s\"; the versions are %s to %s", text,
@@ -157,7 +158,7 @@ static int release_level(struct tool *t)
     return level;
 }
 
-static int metadata_level(struct tool *t, const char *text)
+static int parse_metadata_level(struct tool *t, const char *text)
 {
     char *end;
     long level = strtol(text, &end, 10);
@@ -210,7 +211,7 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
     for (int i = 0; i < list->n && !t->ended; i++)
         if (property_parse(&t->arena, list->list[i], &p) && strcmp(p.name, FEATURE_METADATA) == 0 &&
             !flag_given(&t->flags, "release-version"))
-            *out = initial_features_of((int16_t)metadata_level(t, p.value));
+            *out = initial_features_of((int16_t)parse_metadata_level(t, p.value));
     for (int i = 0; i < list->n && !t->ended; i++) {
         if (!property_parse(&t->arena, list->list[i], &p))
             tool_usage(t, "--feature takes name=level, not \"%s\"", list->list[i]);
@@ -237,7 +238,7 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
     return !t->ended;
 }
 
-static void formatted_row(struct tool *t, const struct config *c)
+static void print_format_result(struct tool *t, const struct config *c)
 {
     const char **dirs;
     struct rows *r = &t->rows;
@@ -276,7 +277,7 @@ static bool voter_flags_check(struct tool *t)
     return !t->ended;
 }
 
-static bool voters_find(struct tool *t, const struct config *c, struct formatted *out)
+static bool initial_voters_from_flags(struct tool *t, const struct config *c, struct formatted *out)
 {
     bool fixed = config_list(c, C_controller_quorum_voters).n > 0,
          alone = flag_given(&t->flags, "standalone");
@@ -300,7 +301,7 @@ static bool voters_find(struct tool *t, const struct config *c, struct formatted
     else if (list && !voter_list_parse(list, out, why))
         tool_fail(t, "%s", why);
     else if (alone)
-        storage_standalone_voter(t, c, out);
+        storage_make_standalone_voter(t, c, out);
     return !t->ended;
 }
 
@@ -318,11 +319,11 @@ void cmd_format(struct tool *t)
         return;
     }
     plan.features = initial_features_of((int16_t)release_level(t));
-    if (t->ended || !voter_flags_check(t) || !(c = storage_config_flags(t)))
+    if (t->ended || !voter_flags_check(t) || !(c = storage_load_config_from_flags(t)))
         return;
     if (scram_users_parse(t, flag_list(&t->flags, "add-scram"), &plan.users) &&
-        voters_find(t, c, &plan.first) && features_choose(t, c, &plan.features) &&
+        initial_voters_from_flags(t, c, &plan.first) && features_choose(t, c, &plan.features) &&
         storage_format(t, c, &plan))
-        formatted_row(t, c);
+        print_format_result(t, c);
     config_drop(c);
 }

@@ -35,7 +35,7 @@ struct server {
     bool embedded;
 };
 
-static void guide(struct server *s, unsigned port)
+static void print_getting_started(struct server *s, unsigned port)
 {
     struct tool *t = s->tool;
     const char *client = s->presets.secured.client, *host = s->presets.host;
@@ -60,8 +60,8 @@ static void guide(struct server *s, unsigned port)
     rows_printf(&t->rows, "Ctrl-C stops it; what it stores stays in %s.\n", flag_text(&t->flags, "data"));
 }
 
-/* Prints how to connect as admin. A single node started without --config prints guide() instead. */
-static void secure_hint(struct server *s)
+/* Prints how to connect as admin. A single node started without --config prints print_getting_started() instead. */
+static void print_admin_hint(struct server *s)
 {
     rows_printf(
         &s->tool->rows,
@@ -70,7 +70,7 @@ static void secure_hint(struct server *s)
         s->presets.secured.client);
 }
 
-static void ready(void *arg, const struct addr *bound, int n_bound)
+static void on_node_ready(void *arg, const struct addr *bound, int n_bound)
 {
     struct server *s = arg;
     struct tool *t = s->tool;
@@ -84,9 +84,9 @@ static void ready(void *arg, const struct addr *bound, int n_bound)
     rows_end(&t->rows);
     row_end(&t->rows);
     if (s->embedded && s->presets.kind == NODE_ALONE && n_bound)
-        guide(s, bound[0].port);
+        print_getting_started(s, bound[0].port);
     else if (s->presets.secured.client)
-        secure_hint(s);
+        print_admin_hint(s);
     tool_flush(t);
 }
 
@@ -94,11 +94,11 @@ static void ready(void *arg, const struct addr *bound, int n_bound)
 static bool is_misconfigured(struct tool *t, const struct config *c, enum err why)
 {
     return why == E_INVALID_CONFIG || why == E_INCONSISTENT_CLUSTER_ID ||
-           (why == E_NOENT && !storage_ready(t, c));
+           (why == E_NOENT && !storage_is_formatted(t, c));
 }
 
 /* The node has ended. Its log has the reason. */
-static void stopped(void *arg, enum err why, const char *text)
+static void on_node_stopped(void *arg, enum err why, const char *text)
 {
     struct server *s = arg;
 
@@ -107,7 +107,7 @@ static void stopped(void *arg, enum err why, const char *text)
     config_drop(s->config);
 }
 
-static void restart(void *arg)
+static void on_restart_requested(void *arg)
 {
     struct server *s = arg;
 
@@ -150,7 +150,7 @@ static bool admin_make(struct server *s, struct initial_users *out)
 }
 
 /* Formats the log directories. If cluster_id is NULL, uses the id of an already formatted directory, or a new one. */
-static bool format(struct server *s, const char *cluster_id)
+static bool format_log_dirs(struct server *s, const char *cluster_id)
 {
     struct storage_plan plan = {
         .cluster_id = cluster_id, .features = initial_features_of(METADATA_VERSION), .again = true};
@@ -159,25 +159,28 @@ static bool format(struct server *s, const char *cluster_id)
         plan.features.kraft = KRAFT_VERSION; /* so that voters can be replaced and added */
     if (is_standalone(s->tool, s->config, s->presets.kind) && config_is_controller(s->config) &&
         config_list(s->config, C_controller_quorum_voters).n == 0)
-        storage_standalone_voter(s->tool, s->config, &plan.first);
+        storage_make_standalone_voter(s->tool, s->config, &plan.first);
     return admin_make(s, &plan.users) && storage_format(s->tool, s->config, &plan);
 }
 
-static void start(struct server *s)
+static void start_node(struct server *s)
 {
-    struct server_options options = {
-        .config = s->config, .ready = ready, .stopped = stopped, .restart = restart, .arg = s};
+    struct server_options options = {.config = s->config,
+                                     .ready = on_node_ready,
+                                     .stopped = on_node_stopped,
+                                     .restart = on_restart_requested,
+                                     .arg = s};
 
     tool_flush(s->tool);
     s->tool->running = server_start(s->tool->io, &options) != NULL;
 }
 
-static void formed(void *arg, enum err err, const char *cluster_id)
+static void on_cluster_formed(void *arg, enum err err, const char *cluster_id)
 {
     struct server *s = arg;
 
-    if (!err && format(s, *cluster_id ? cluster_id : NULL)) {
-        start(s);
+    if (!err && format_log_dirs(s, *cluster_id ? cluster_id : NULL)) {
+        start_node(s);
         return;
     }
     s->tool->exit = err == E_CANCELED ? EXIT_OK : err ? EXIT_FAILED : EXIT_CONFIG;
@@ -198,10 +201,10 @@ static bool has_cluster(struct tool *t, const struct config *c)
 
 static void format_and_start(struct server *s)
 {
-    const struct forming_options forming = {.config = s->config, .done = formed, .arg = s};
+    const struct forming_options forming = {.config = s->config, .done = on_cluster_formed, .arg = s};
 
     if (is_standalone(s->tool, s->config, s->presets.kind) || has_cluster(s->tool, s->config)) {
-        formed(s, E_OK, "");
+        on_cluster_formed(s, E_OK, "");
         return;
     }
     s->tool->running = true;
@@ -209,13 +212,13 @@ static void format_and_start(struct server *s)
 }
 
 /* Implements --check. If the directories are locked (E_BUSY), a running node has already checked them. */
-static void check(struct tool *t, const struct config *c, bool formats)
+static void check_settings_and_dirs(struct tool *t, const struct config *c, bool formats)
 {
     struct log_dirs log_dirs;
     struct initial_state initial;
     enum err err = E_OK;
 
-    if (!formats || storage_ready(t, c)) {
+    if (!formats || storage_is_formatted(t, c)) {
         err = log_dirs_open(&log_dirs, t->io, c);
         if (!err) {
             err = initial_state_read(t->io, log_dirs.metadata.path, &t->arena, &initial, log_dirs.why,
@@ -237,7 +240,7 @@ static void check(struct tool *t, const struct config *c, bool formats)
 }
 
 /* Translates --cluster, --join, --node-id and --secure into the settings that they stand for. */
-static const char **sets_of(struct tool *t, int *n)
+static const char **settings_from_flags(struct tool *t, int *n)
 {
     const struct flag_value *a = flag_list(&t->flags, "set"), *b = flag_list(&t->flags, "override");
     const char **all = arena_alloc(&t->arena, ((size_t)a->n + (size_t)b->n + 5) * sizeof(*all));
@@ -263,7 +266,7 @@ void cmd_server(struct tool *t)
     const char *path = flag_text(&t->flags, "config");
     struct node_source from;
     int n;
-    const char **sets = sets_of(t, &n);
+    const char **sets = settings_from_flags(t, &n);
 
     if (!path && t->flags.n_rest) /* kafka-server-start.sh takes the file as a positional argument */
         path = t->flags.rest[0];
@@ -284,7 +287,7 @@ void cmd_server(struct tool *t)
                                 .data = path ? NULL : flag_text(&t->flags, "data"),
                                 .port = path ? NODE_PORT : flag_number(&t->flags, "port"),
                                 .starts = !flag_given(&t->flags, "check")};
-    s->config = storage_node(t, &from, &s->presets);
+    s->config = storage_load_node_config(t, &from, &s->presets);
     if (!s->config) {
         if (t->exit == EXIT_FAILED)
             t->exit = EXIT_CONFIG;
@@ -293,11 +296,11 @@ void cmd_server(struct tool *t)
     bool formats = s->embedded || flag_given(&t->flags, "format") || s->presets.kind == NODE_CLUSTER ||
                    s->presets.kind == NODE_JOINS;
     if (flag_given(&t->flags, "check")) {
-        check(t, s->config, formats);
+        check_settings_and_dirs(t, s->config, formats);
         config_drop(s->config);
-    } else if (formats && !storage_ready(t, s->config)) {
+    } else if (formats && !storage_is_formatted(t, s->config)) {
         format_and_start(s);
     } else {
-        start(s);
+        start_node(s);
     }
 }

@@ -15,7 +15,7 @@ const struct flag flags_server_stop[] = {
 };
 /* clang-format on */
 
-static bool is_selected(struct tool *t, const struct local_node *p)
+static bool matches_node_flags(struct tool *t, const struct local_node *p)
 {
     const char *role = flag_text(&t->flags, "process-role");
 
@@ -24,7 +24,7 @@ static bool is_selected(struct tool *t, const struct local_node *p)
     return !role || strcmp(role, p->roles) == 0;
 }
 
-static void stop(struct tool *t, const struct local_node *p)
+static void stop_node(struct tool *t, const struct local_node *p)
 {
     bool dry = flag_given(&t->flags, "dry-run");
 
@@ -46,10 +46,10 @@ void cmd_server_stop(struct tool *t)
 
     if (flag_given(&t->flags, "node-id") && flag_given(&t->flags, "process-role"))
         tool_warn(t, "--process-role is ignored, because --node-id names the node");
-    for (const struct local_node *p = local_nodes(t); p; p = p->next)
-        if (is_selected(t, p)) {
+    for (const struct local_node *p = local_nodes_find(t); p; p = p->next)
+        if (matches_node_flags(t, p)) {
             found++;
-            stop(t, p);
+            stop_node(t, p);
         }
     if (found)
         return;

@@ -9,26 +9,28 @@
 
 /* ---- Settings ---- */
 
-static enum err world_read(void *arg, const char *path, struct bytes *to)
+static enum err read_file_for_config(void *arg, const char *path, struct bytes *to)
 {
     return config_read_file(((struct tool *)arg)->io, path, to);
 }
 
-static const char *world_env(void *arg, const char *name)
+static const char *getenv_for_config(void *arg, const char *name)
 {
     struct tool *t = arg;
 
     return t->world->env(t->world->arg, name);
 }
 
-static void world_warn(void *arg, const char *line)
+static void print_config_warning(void *arg, const char *line)
 {
     tool_warn(arg, "%s", line);
 }
 
-struct config *storage_node(struct tool *t, const struct node_source *node, struct node_presets *presets)
+struct config *storage_load_node_config(struct tool *t, const struct node_source *node,
+                                        struct node_presets *presets)
 {
-    struct config_world world = {.env = world_env, .read = world_read, .warn = world_warn, .arg = t};
+    struct config_world world = {
+        .env = getenv_for_config, .read = read_file_for_config, .warn = print_config_warning, .arg = t};
     struct config_load from = {
         .world = &world, .path = node->path, .sets = node->sets, .n_sets = node->n_sets};
     struct config *c = NULL;
@@ -54,15 +56,15 @@ struct config *storage_node(struct tool *t, const struct node_source *node, stru
     return err ? NULL : c;
 }
 
-struct config *storage_config(struct tool *t, const char *path, const char *const *sets, int n_sets)
+struct config *storage_load_config(struct tool *t, const char *path, const char *const *sets, int n_sets)
 {
     struct node_presets presets;
 
-    return storage_node(
+    return storage_load_node_config(
         t, &(struct node_source){.path = path, .sets = sets, .n_sets = n_sets, .port = NODE_PORT}, &presets);
 }
 
-struct config *storage_config_flags(struct tool *t)
+struct config *storage_load_config_from_flags(struct tool *t)
 {
     const char *path = flag_text(&t->flags, "config");
     const struct flag_value *sets = flag_list(&t->flags, "set");
@@ -71,7 +73,7 @@ struct config *storage_config_flags(struct tool *t)
         tool_usage(t, "--config FILE is missing: the server.properties of the node");
         return NULL;
     }
-    return storage_config(t, path, sets->list, sets->n);
+    return storage_load_config(t, path, sets->list, sets->n);
 }
 
 /* ---- Directories ---- */
@@ -102,7 +104,7 @@ void storage_random_uuid(struct tool *t, char text[])
     } while (text[0] == '-');
 }
 
-bool storage_ready(struct tool *t, const struct config *c)
+bool storage_is_formatted(struct tool *t, const struct config *c)
 {
     const char **dirs;
     struct log_meta meta;
@@ -115,8 +117,8 @@ bool storage_ready(struct tool *t, const struct config *c)
 
 /* ---- info ---- */
 
-static const char *problem_of(struct tool *t, const char *dir, const struct log_meta *first,
-                              struct log_meta *meta)
+static const char *dir_problem_text(struct tool *t, const char *dir, const struct log_meta *first,
+                                    struct log_meta *meta)
 {
     enum err err = log_meta_read(t->io, dir, meta);
     int64_t ignored;
@@ -165,9 +167,9 @@ static void info_print(struct rows *r, const char **dirs, const char *const *pro
     rows_printf(r, "\n");
 }
 
-static void info(struct tool *t)
+static void show_storage_info(struct tool *t)
 {
-    struct config *c = storage_config_flags(t);
+    struct config *c = storage_load_config_from_flags(t);
     struct log_meta first = {.cluster_id = ""}, meta;
     const char **dirs;
 
@@ -176,7 +178,7 @@ static void info(struct tool *t)
     int n = storage_dirs(t, c, &dirs), faults = 0;
     const char **problems = arena_alloc(&t->arena, (size_t)n * sizeof(*problems));
     for (int i = 0; i < n; i++) {
-        problems[i] = problem_of(t, dirs[i], &first, &meta);
+        problems[i] = dir_problem_text(t, dirs[i], &first, &meta);
         faults += problems[i] != NULL;
         if (!problems[i] && !first.cluster_id[0])
             first = meta;
@@ -188,10 +190,10 @@ static void info(struct tool *t)
 
 /* ---- version-mapping, feature-dependencies ---- */
 
-void storage_version_mapping(struct tool *t)
+void storage_print_version_mapping(struct tool *t)
 {
     const char *text = flag_text(&t->flags, "release-version");
-    int level = features_find(text ? text : features_version_name(FEATURES_LAST));
+    int level = features_find_metadata_version(text ? text : features_version_name(FEATURES_LAST));
     struct rows *r = &t->rows;
 
     if (level < 0) {
@@ -203,8 +205,8 @@ void storage_version_mapping(struct tool *t)
     row_int(r, FEATURE_METADATA, level);
     rows_printf(r, "%s=%d (%s)\n", FEATURE_METADATA, level, text ? text : features_version_name(level));
     for (int i = 0; i < FEATURES_N; i++) {
-        row_int(r, features_names[i], features_level(i, level));
-        rows_printf(r, "%s=%d\n", features_names[i], features_level(i, level));
+        row_int(r, features_names[i], features_default_level(i, level));
+        rows_printf(r, "%s=%d\n", features_names[i], features_default_level(i, level));
     }
     row_end(r);
 }
@@ -229,7 +231,7 @@ static void dependencies_print(struct rows *r, const char *name, int level)
     row_end(r);
 }
 
-void storage_feature_dependencies(struct tool *t)
+void storage_print_feature_dependencies(struct tool *t)
 {
     const struct flag_value *list = flag_list(&t->flags, "feature");
     struct property p;
@@ -249,7 +251,7 @@ void storage_feature_dependencies(struct tool *t)
         if (feature < 0 && strcmp(p.name, FEATURE_METADATA) != 0)
             tool_fail(t, "there is no feature \"%s\"", p.name);
         else if (feature < 0 ? level < FEATURES_FIRST || level > FEATURES_LAST
-                             : level < 0 || level > features_max(feature))
+                             : level < 0 || level > features_max_level(feature))
             tool_fail(t, "%s has no level %s", p.name, p.value);
         else
             dependencies_print(&t->rows, p.name, level);
@@ -271,9 +273,9 @@ void cmd_storage(struct tool *t)
         const char *name;
         void (*run)(struct tool *t);
     } actions[] = {{"format", cmd_format},
-                   {"info", info},
-                   {"version-mapping", storage_version_mapping},
-                   {"feature-dependencies", storage_feature_dependencies},
+                   {"info", show_storage_info},
+                   {"version-mapping", storage_print_version_mapping},
+                   {"feature-dependencies", storage_print_feature_dependencies},
                    {"random-uuid", cmd_random_uuid}};
     const char *word = t->flags.n_rest == 1 ? t->flags.rest[0] : "";
 

@@ -16,7 +16,7 @@ static const struct {
     int level, from;
 } steps[FEATURES_N] = {{1, 21}, {2, 24}, {1, 22}, {1, 26}, {1, 28}, {1, 29}};
 
-int features_find(const char *text)
+int features_find_metadata_version(const char *text)
 {
     int found = -1;
     size_t len = strlen(text);
@@ -34,12 +34,12 @@ const char *features_version_name(int level)
     return versions[level - FEATURES_FIRST];
 }
 
-int features_level(int feature, int metadata_version)
+int features_default_level(int feature, int metadata_version)
 {
     return metadata_version >= steps[feature].from ? steps[feature].level : 0;
 }
 
-int features_max(int feature)
+int features_max_level(int feature)
 {
     return steps[feature].level;
 }

@@ -9,7 +9,7 @@ enum { FEATURES_FIRST = 7, FEATURES_LAST = 30, FEATURES_N = 6 };
 extern const char *const features_names[FEATURES_N];
 
 /* Returns the level of a metadata version such as "4.3-IV0", or of the last one of a release such as "4.3". -1: no such version. */
-int features_find(const char *text);
+int features_find_metadata_version(const char *text);
 const char *features_version_name(int level);
-int features_level(int feature, int metadata_version); /* the default level for that version */
-int features_max(int feature);
+int features_default_level(int feature, int metadata_version); /* the default level for that version */
+int features_max_level(int feature);

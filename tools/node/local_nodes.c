@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 /* Reads the command line of a process. Returns the number of arguments, or 0 if the process has ended or belongs to another user. */
-static int words_read(struct tool *t, int pid, char ***out)
+static int read_command_line(struct tool *t, int pid, char ***out)
 {
     char path[64];
     struct bytes text;
@@ -33,7 +33,7 @@ static int words_read(struct tool *t, int pid, char ***out)
     return n;
 }
 
-static const char *last_part(const char *path)
+static const char *base_name(const char *path)
 {
     const char *slash = strrchr(path, '/');
 
@@ -87,14 +87,14 @@ static void settings_read(struct tool *t, struct local_node *p, char **words, in
         }
 }
 
-static struct local_node *node_inspect(struct tool *t, int pid)
+static struct local_node *node_from_process(struct tool *t, int pid)
 {
     char **words;
-    int n = words_read(t, pid, &words), from;
+    int n = read_command_line(t, pid, &words), from;
 
-    if (n >= 2 && strcmp(last_part(words[0]), "weir") == 0 && strcmp(words[1], "server") == 0)
+    if (n >= 2 && strcmp(base_name(words[0]), "weir") == 0 && strcmp(words[1], "server") == 0)
         from = 2;
-    else if (n >= 1 && strncmp(last_part(words[0]), "kafka-server-start", 18) == 0)
+    else if (n >= 1 && strncmp(base_name(words[0]), "kafka-server-start", 18) == 0)
         from = 1;
     else
         return NULL;
@@ -104,7 +104,7 @@ static struct local_node *node_inspect(struct tool *t, int pid)
     return p;
 }
 
-struct local_node *local_nodes(struct tool *t)
+struct local_node *local_nodes_find(struct tool *t)
 {
     DIR *dir = opendir("/proc");
     struct local_node *first = NULL, **end = &first;
@@ -112,7 +112,7 @@ struct local_node *local_nodes(struct tool *t)
     for (struct dirent *e = dir ? readdir(dir) : NULL; e; e = readdir(dir)) {
         int pid = atoi(e->d_name);
 
-        if (pid > 0 && pid != getpid() && (*end = node_inspect(t, pid)))
+        if (pid > 0 && pid != getpid() && (*end = node_from_process(t, pid)))
             end = &(*end)->next;
     }
     if (dir)
@@ -120,7 +120,7 @@ struct local_node *local_nodes(struct tool *t)
     return first;
 }
 
-void local_node_log(struct tool *t, const struct local_node *node, size_t max, struct bytes *out)
+void local_node_read_log(struct tool *t, const struct local_node *node, size_t max, struct bytes *out)
 {
     char path[64], command[96];
     struct stat st;

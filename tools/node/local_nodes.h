@@ -10,6 +10,6 @@ struct local_node {
 };
 
 /* NULL: no node runs here, or its process belongs to another user. */
-struct local_node *local_nodes(struct tool *t);
+struct local_node *local_nodes_find(struct tool *t);
 /* Appends the node's last log lines, at most `max` bytes, from its log file or from the journal. */
-void local_node_log(struct tool *t, const struct local_node *node, size_t max, struct bytes *out);
+void local_node_read_log(struct tool *t, const struct local_node *node, size_t max, struct bytes *out);

@@ -62,7 +62,7 @@ static const char *replicas_parse(struct arena *a, struct assignment *p, json_t 
     return NULL;
 }
 
-static const char *list_parse(struct arena *a, json_t *root, struct assignments *out)
+static const char *parse_partition_list(struct arena *a, json_t *root, struct assignments *out)
 {
     json_t *list = json_object_get(root, "partitions"), *version = json_object_get(root, "version");
     const char *why = NULL;
@@ -110,7 +110,7 @@ bool assignments_parse(struct arena *a, struct slice json, struct assignments *o
     *out = (struct assignments){0};
     if (!root)
         return false;
-    *why = list_parse(a, root, out);
+    *why = parse_partition_list(a, root, out);
     json_decref(root);
     return !*why;
 }
@@ -142,7 +142,7 @@ bool topics_parse(struct arena *a, struct slice json, struct slice **topics, int
 
 /* ---- writing ---- */
 
-void assignments_json(const struct assignments *s, struct bytes *out)
+void assignments_write_json(const struct assignments *s, struct bytes *out)
 {
     struct json j = {.out = out};
 
@@ -174,8 +174,8 @@ static int text_order(const void *a, const void *b)
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-const char *throttled_replicas(struct arena *a, const struct copy *v, int n, struct slice topic,
-                               bool followers)
+const char *throttled_replicas_text(struct arena *a, const struct copy *v, int n, struct slice topic,
+                                    bool followers)
 {
     size_t capacity = 1, n_words = 0, len = 1;
 

@@ -24,7 +24,7 @@ struct assignments {
 bool assignments_parse(struct arena *a, struct slice json, struct assignments *out, const char **why);
 /* Parses {"topics": [{"topic": "t"}], "version": 1}, the format of --topics-to-move-json-file. */
 bool topics_parse(struct arena *a, struct slice json, struct slice **topics, int *n, const char **why);
-void assignments_json(const struct assignments *s, struct bytes *out);
+void assignments_write_json(const struct assignments *s, struct bytes *out);
 void assignments_sort(struct assignments *s);
 const struct assignment *assignments_find(const struct assignments *sorted, struct slice topic,
                                           int32_t partition);
@@ -40,5 +40,5 @@ struct copy {
 
 /* The value of leader.replication.throttled.replicas for one topic, or of follower.replication.throttled.replicas: a list
  * of partition:broker, such as "0:1,0:2,1:3", sorted as text. */
-const char *throttled_replicas(struct arena *a, const struct copy *v, int n, struct slice topic,
-                               bool followers);
+const char *throttled_replicas_text(struct arena *a, const struct copy *v, int n, struct slice topic,
+                                    bool followers);

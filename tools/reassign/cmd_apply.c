@@ -40,12 +40,12 @@ static bool topics_read(struct tool *t, struct apply *s)
     named->allow_auto_topic_creation = all->allow_auto_topic_creation = false;
     all->topics.n = -1;
     if (s->want.n)
-        calls[0] = session_add(t, client_any(), API_Metadata, named);
+        calls[0] = session_queue_call(t, client_any(), API_Metadata, named);
     if (flag_given(&t->flags, "prune"))
-        calls[1] = session_add(t, client_any(), API_Metadata, all);
+        calls[1] = session_queue_call(t, client_any(), API_Metadata, all);
     session_wait(t);
     for (int c = 0; c < 2; c++) {
-        const struct MetadataResponse *m = calls[c] ? tool_response(t, calls[c]) : NULL;
+        const struct MetadataResponse *m = calls[c] ? tool_response_or_fail(t, calls[c]) : NULL;
         struct present_topic *v =
             arena_alloc(&t->arena, ((size_t)s->n_have + (size_t)(m ? m->topics.n : 0) + 1) * sizeof(*v));
 
@@ -64,7 +64,7 @@ static bool topics_read(struct tool *t, struct apply *s)
                 continue;
             if (topic->error_code && topic->error_code != err_wire(E_LEADER_NOT_AVAILABLE)) {
                 tool_fail(t, "topic %s can't be described: %s; nothing was changed", name,
-                          tool_error(t, topic->error_code, SLICE_NULL));
+                          tool_error_text(t, topic->error_code, SLICE_NULL));
                 return false;
             }
             s->have[s->n_have++] = (struct present_topic){
@@ -96,7 +96,7 @@ static bool settings_read(struct tool *t, struct apply *s)
         if (r->error_code) {
             tool_fail(t, "the settings of %.*s can't be read: %s; nothing was changed",
                       (int)r->resource_name.len, r->resource_name.p,
-                      tool_error(t, r->error_code, r->error_message));
+                      tool_error_text(t, r->error_code, r->error_message));
             return false;
         }
         for (int k = 0; k < s->n_have; k++) {
@@ -166,7 +166,7 @@ static int differences_print(struct tool *t, const struct differences *d)
 
 /* ---- make the changes ---- */
 
-static int count(const struct differences *d, int kind)
+static int count_differences(const struct differences *d, int kind)
 {
     int n = 0;
 
@@ -175,18 +175,20 @@ static int count(const struct differences *d, int kind)
     return n;
 }
 
-static void failed(struct tool *t, struct slice topic, const char *what, int16_t code, struct slice message)
+static void fail_if_topic_error(struct tool *t, struct slice topic, const char *what, int16_t code,
+                                struct slice message)
 {
     if (code)
-        tool_fail(t, "topic %.*s %s: %s", (int)topic.len, topic.p, what, tool_error(t, code, message));
+        tool_fail(t, "topic %.*s %s: %s", (int)topic.len, topic.p, what, tool_error_text(t, code, message));
 }
 
-static void create(struct tool *t, const struct differences *d, bool check)
+static void create_topics(struct tool *t, const struct differences *d, bool check)
 {
     struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);
     int at = 0;
 
-    PROTO_ARRAY_NEW(session_arena(t), CreateTopicsRequest_CreatableTopic, in->topics, count(d, TOPIC_CREATE));
+    PROTO_ARRAY_NEW(session_arena(t), CreateTopicsRequest_CreatableTopic, in->topics,
+                    count_differences(d, TOPIC_CREATE));
     in->timeout_ms = TIMEOUT_MS;
     in->validate_only = check;
     for (int i = 0; i < d->n; i++) {
@@ -208,17 +210,17 @@ static void create(struct tool *t, const struct differences *d, bool check)
     }
     const struct CreateTopicsResponse *out = at ? session_send(t, client_any(), API_CreateTopics, in) : NULL;
     for (int i = 0; out && i < out->topics.n; i++)
-        failed(t, out->topics.v[i].name, "can't be created", out->topics.v[i].error_code,
-               out->topics.v[i].error_message);
+        fail_if_topic_error(t, out->topics.v[i].name, "can't be created", out->topics.v[i].error_code,
+                            out->topics.v[i].error_message);
 }
 
-static void grow(struct tool *t, const struct differences *d, bool check)
+static void add_partitions(struct tool *t, const struct differences *d, bool check)
 {
     struct CreatePartitionsRequest *in = session_request(t, API_CreatePartitions);
     int at = 0;
 
     PROTO_ARRAY_NEW(session_arena(t), CreatePartitionsRequest_CreatePartitionsTopic, in->topics,
-                    count(d, TOPIC_GROW));
+                    count_differences(d, TOPIC_GROW));
     in->timeout_ms = TIMEOUT_MS;
     in->validate_only = check;
     for (int i = 0; i < d->n; i++)
@@ -230,11 +232,11 @@ static void grow(struct tool *t, const struct differences *d, bool check)
     const struct CreatePartitionsResponse *out =
         at ? session_send(t, client_any(), API_CreatePartitions, in) : NULL;
     for (int i = 0; out && i < out->results.n; i++)
-        failed(t, out->results.v[i].name, "can't get more partitions", out->results.v[i].error_code,
-               out->results.v[i].error_message);
+        fail_if_topic_error(t, out->results.v[i].name, "can't get more partitions",
+                            out->results.v[i].error_code, out->results.v[i].error_message);
 }
 
-static void set(struct tool *t, const struct differences *d, bool check)
+static void alter_topic_settings(struct tool *t, const struct differences *d, bool check)
 {
     struct setting_change *c = arena_alloc(&t->arena, ((size_t)d->n + 1) * sizeof(*c));
     int n = 0;
@@ -246,43 +248,43 @@ static void set(struct tool *t, const struct differences *d, bool check)
     settings_change(t, c, n, check);
 }
 
-static void delete (struct tool *t, const struct differences *d)
+static void delete_pruned_topics(struct tool *t, const struct differences *d)
 {
     struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
     int at = 0;
 
     PROTO_ARRAY_NEW(session_arena(t), DeleteTopicsRequest_DeleteTopicState, in->topics,
-                    count(d, TOPIC_DELETE));
+                    count_differences(d, TOPIC_DELETE));
     in->timeout_ms = TIMEOUT_MS;
     for (int i = 0; i < d->n; i++)
         if (d->v[i].kind == TOPIC_DELETE)
             in->topics.v[at++].name = SLICE(d->v[i].topic);
     const struct DeleteTopicsResponse *out = at ? session_send(t, client_any(), API_DeleteTopics, in) : NULL;
     for (int i = 0; out && i < out->responses.n; i++)
-        failed(t, out->responses.v[i].name, "can't be deleted", out->responses.v[i].error_code,
-               out->responses.v[i].error_message);
+        fail_if_topic_error(t, out->responses.v[i].name, "can't be deleted", out->responses.v[i].error_code,
+                            out->responses.v[i].error_message);
 }
 
 /* The cluster validates all changes before it makes the first one. */
 static void differences_apply(struct tool *t, const struct differences *d, bool dry, int deleted)
 {
-    create(t, d, true);
+    create_topics(t, d, true);
     if (!t->ended)
-        grow(t, d, true);
+        add_partitions(t, d, true);
     if (!t->ended)
-        set(t, d, true);
+        alter_topic_settings(t, d, true);
     if (t->ended || dry)
         return;
     if (deleted &&
         !screen_confirm(t, "%d topic%s will be deleted, with all records.", deleted, deleted == 1 ? "" : "s"))
         return;
-    create(t, d, false);
+    create_topics(t, d, false);
     if (!t->ended)
-        grow(t, d, false);
+        add_partitions(t, d, false);
     if (!t->ended)
-        set(t, d, false);
+        alter_topic_settings(t, d, false);
     if (!t->ended)
-        delete (t, d);
+        delete_pruned_topics(t, d);
     if (!t->ended && d->n)
         rows_printf(&t->rows, "Done.\n");
 }

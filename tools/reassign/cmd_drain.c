@@ -18,7 +18,7 @@ const struct flag flags_drain[] = {
 /* clang-format on */
 
 /* Forbids or allows new replicas on the broker. Returns NULL, or why that failed. */
-static const char *cordon(struct tool *t, int32_t id, bool on)
+static const char *set_cordoned(struct tool *t, int32_t id, bool on)
 {
     const struct setting_change c = {SETTING_BROKER, SLICE(arena_printf(&t->arena, "%d", id)),
                                      SLICE("cordoned.log.dirs"), on ? SLICE("*") : SLICE_NULL};
@@ -29,7 +29,7 @@ static const char *cordon(struct tool *t, int32_t id, bool on)
 /* ---- --cancel ---- */
 
 /* The moves in progress that remove a replica from the broker. */
-static struct assignments leaving(struct tool *t, const struct view *v, int32_t id)
+static struct assignments moves_off_broker(struct tool *t, const struct view *v, int32_t id)
 {
     struct assignments out = {.v = arena_alloc(&t->arena, ((size_t)v->n_partitions + 1) * sizeof(*out.v))};
 
@@ -43,9 +43,9 @@ static struct assignments leaving(struct tool *t, const struct view *v, int32_t 
     return out;
 }
 
-static void cancel(struct tool *t, const struct view *v, const struct view_broker *b)
+static void cancel_drain(struct tool *t, const struct view *v, const struct view_broker *b)
 {
-    struct assignments moves = leaving(t, v, b->id);
+    struct assignments moves = moves_off_broker(t, v, b->id);
 
     if (b->fenced) {
         tool_fail(
@@ -57,7 +57,7 @@ static void cancel(struct tool *t, const struct view *v, const struct view_broke
     }
     if (moves.n && (!moves_cancel(t, &moves) || !moves_unthrottle(t, v, &moves)))
         return;
-    const char *why = cordon(t, b->id, false);
+    const char *why = set_cordoned(t, b->id, false);
     if (why) {
         tool_fail(t, "%s", why);
         return;
@@ -71,7 +71,7 @@ static void cancel(struct tool *t, const struct view *v, const struct view_broke
 
 /* ---- what the operator does next ---- */
 
-static const struct DescribeQuorumResponse_ReplicaState *voter_of(
+static const struct DescribeQuorumResponse_ReplicaState *find_voter(
     const struct DescribeQuorumResponse_PartitionData *q, int32_t id)
 {
     for (int i = 0; q && i < q->current_voters.n; i++)
@@ -121,17 +121,17 @@ static struct view_broker broker_copy(struct tool *t, const struct view_broker *
     return copy;
 }
 
-static bool moves_finish(struct tool *t, struct view *v, const struct assignments *moves)
+static bool start_moves_and_wait(struct tool *t, struct view *v, const struct assignments *moves)
 {
     int64_t rate = flag_number(&t->flags, "throttle");
 
     if ((rate >= 0 && !moves_throttle(t, v, moves, rate)) || !moves_start(t, moves, false))
         return false;
     tool_flush(t);
-    return moves_follow(t, moves);
+    return moves_wait_until_done(t, moves);
 }
 
-static void drain(struct tool *t, struct view *v, struct view_broker b)
+static void drain_broker(struct tool *t, struct view *v, struct view_broker b)
 {
     struct plan plan = plan_drain(&t->arena, v, b.id);
 
@@ -144,7 +144,7 @@ static void drain(struct tool *t, struct view *v, struct view_broker b)
     if (plan.moves.n &&
         !screen_confirm(t, "All replicas will be moved off broker %d, and it will get no new ones.", b.id))
         return;
-    const char *why = plan.why ? NULL : b.fenced ? "it isn't running" : cordon(t, b.id, true);
+    const char *why = plan.why ? NULL : b.fenced ? "it isn't running" : set_cordoned(t, b.id, true);
     if (why)
         tool_warn(t, "The replicas are moved, but broker %d can't be cordoned, so it may get new ones: %s",
                   b.id, why);
@@ -153,7 +153,7 @@ static void drain(struct tool *t, struct view *v, struct view_broker b)
                     "Ctrl-C ends this display, not the moves. `weir drain %d --cancel` stops them.\n", b.id);
     /* Topics that were created before the broker was cordoned may have replicas on it, too. */
     while (!plan.why) {
-        if ((plan.moves.n && !moves_finish(t, v, &plan.moves)) || !view_read(t, v))
+        if ((plan.moves.n && !start_moves_and_wait(t, v, &plan.moves)) || !view_read(t, v))
             return;
         plan = plan_drain(&t->arena, v, b.id);
         if (!plan.why && plan.moves.n == 0)
@@ -166,8 +166,8 @@ static void drain(struct tool *t, struct view *v, struct view_broker b)
     if (!moves_unthrottle(
             t, v, &plan.moves)) /* an earlier run may have been killed before it removed its throttle */
         return;
-    const struct DescribeQuorumResponse *q = view_quorum(t, NULL);
-    next_steps_print(t, &b, voter_of(q ? &q->topics.v[0].partitions.v[0] : NULL, b.id));
+    const struct DescribeQuorumResponse *q = view_describe_quorum(t, NULL);
+    next_steps_print(t, &b, find_voter(q ? &q->topics.v[0].partitions.v[0] : NULL, b.id));
 }
 
 void cmd_drain(struct tool *t)
@@ -190,7 +190,7 @@ void cmd_drain(struct tool *t)
             t, "there is no broker %ld; `weir cluster list-endpoints --include-fenced-brokers` shows the ids",
             id);
     else if (flag_given(&t->flags, "cancel"))
-        cancel(t, &v, b);
+        cancel_drain(t, &v, b);
     else
-        drain(t, &v, broker_copy(t, b));
+        drain_broker(t, &v, broker_copy(t, b));
 }

@@ -9,13 +9,13 @@ const char *assignments_text(struct tool *t,
 
 /* ---- cmd_reassign_dirs.c: moves to the "log_dirs" in a file. Functions return false after tool_fail(). ---- */
 
-bool dirs_throttle(struct tool *t, const struct assignments *target, int64_t rate);
+bool dirs_throttle_moves(struct tool *t, const struct assignments *target, int64_t rate);
 /* Starts the moves. Retries until --timeout, because a replica that is being moved to a broker may not exist there yet. */
-bool dirs_start(struct tool *t, const struct assignments *target);
-bool dirs_cancel(struct tool *t, const struct view *v, const struct assignments *target);
+bool dirs_start_moves(struct tool *t, const struct assignments *target);
+bool dirs_cancel_moves(struct tool *t, const struct view *v, const struct assignments *target);
 /* Prints the state of each move. true: at least one is still in progress. */
-bool dirs_verify(struct tool *t, const struct view *v, const struct assignments *target);
+bool dirs_report_moves(struct tool *t, const struct view *v, const struct assignments *target);
 
 /* ---- cmd_reassign_balance.c ---- */
 
-void reassign_planned(struct tool *t); /* --balance and --replication-factor */
+void reassign_plan_and_execute(struct tool *t); /* --balance and --replication-factor */

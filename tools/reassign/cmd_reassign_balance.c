@@ -38,11 +38,11 @@ static void loads_print(struct tool *t, const char *key, const struct load *v, c
 }
 
 /* The bytes that the busiest broker receives. All brokers copy at the same time, so this determines how long it takes. */
-static int64_t most_received(struct tool *t, const struct view *v, const struct plan *plan)
+static int64_t max_bytes_per_broker(struct tool *t, const struct view *v, const struct plan *plan)
 {
     int64_t most = 0;
     int n;
-    const struct copy *copies = moves_copies(t, v, &plan->moves, &n);
+    const struct copy *copies = moves_list_copies(t, v, &plan->moves, &n);
 
     for (int b = 0; b < v->n_brokers; b++) {
         int64_t bytes = 0;
@@ -63,10 +63,10 @@ static void cost_print(struct tool *t, const struct view *v, const struct plan *
                 plan->moves.n == 1 ? "" : "s", plan->moves.n == 1 ? "s" : "", plan->copies,
                 plan->copies == 1 ? " is" : "s are", text_of_bytes(&t->arena, plan->bytes));
     if (plan->bytes)
-        rows_printf(
-            &t->rows, ": about %s at %s a second for each broker",
-            text_of_duration(&t->arena, most_received(t, v, plan) / (rate > 0 ? rate : GUESSED_RATE) + 1),
-            text_of_bytes(&t->arena, rate > 0 ? rate : GUESSED_RATE));
+        rows_printf(&t->rows, ": about %s at %s a second for each broker",
+                    text_of_duration(&t->arena,
+                                     max_bytes_per_broker(t, v, plan) / (rate > 0 ? rate : GUESSED_RATE) + 1),
+                    text_of_bytes(&t->arena, rate > 0 ? rate : GUESSED_RATE));
     rows_printf(&t->rows, ".\n");
 }
 
@@ -109,7 +109,7 @@ static const char *rollback_write(struct tool *t, const struct assignments *befo
     }
     FILE *f = tool_file_create(path);
     bytes_init(&text, t->heap);
-    assignments_json(before, &text);
+    assignments_write_json(before, &text);
     bytes_add(&text, "\n", 1);
     bool ok = f && fwrite(text.p, 1, text.len, f) == text.len;
     int error = errno;
@@ -125,7 +125,7 @@ static const char *rollback_write(struct tool *t, const struct assignments *befo
     return ok ? path : NULL;
 }
 
-static void start(struct tool *t, const struct view *v, const struct plan *plan)
+static void execute_plan(struct tool *t, const struct view *v, const struct plan *plan)
 {
     int64_t rate = flag_number(&t->flags, "throttle");
     const char *path = rollback_write(t, &plan->before);
@@ -142,7 +142,7 @@ static void start(struct tool *t, const struct view *v, const struct plan *plan)
     if (!screen_is_terminal(t))
         return;
     rows_printf(&t->rows, "Ctrl-C ends this display, not the moves.\n");
-    if (moves_follow(t, &plan->moves))
+    if (moves_wait_until_done(t, &plan->moves))
         rows_printf(&t->rows, "All replicas are in place.\n");
 }
 
@@ -161,7 +161,7 @@ static struct plan plan_from_flags(struct tool *t, const struct view *v)
     return plan_replicas(&t->arena, v, (int)replicas, topics->list, topics->n);
 }
 
-void reassign_planned(struct tool *t)
+void reassign_plan_and_execute(struct tool *t)
 {
     struct view v;
 
@@ -182,5 +182,5 @@ void reassign_planned(struct tool *t)
     if (plan.moves.n == 0 || flag_given(&t->flags, "dry-run") ||
         !screen_confirm(t, "\nThe cluster will copy these replicas now."))
         return;
-    start(t, &v, &plan);
+    execute_plan(t, &v, &plan);
 }

@@ -24,7 +24,7 @@ static int move_order(const void *a, const void *b)
     return by_topic ? by_topic : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-static struct dir_move *moves_of(struct tool *t, const struct assignments *target, int *n)
+static struct dir_move *list_dir_moves(struct tool *t, const struct assignments *target, int *n)
 {
     size_t capacity = 1;
 
@@ -43,10 +43,10 @@ static struct dir_move *moves_of(struct tool *t, const struct assignments *targe
     return v;
 }
 
-bool dirs_throttle(struct tool *t, const struct assignments *target, int64_t rate)
+bool dirs_throttle_moves(struct tool *t, const struct assignments *target, int64_t rate)
 {
     int n, n_changes = 0;
-    const struct dir_move *v = moves_of(t, target, &n);
+    const struct dir_move *v = list_dir_moves(t, target, &n);
     struct setting_change *c = arena_alloc(&t->arena, ((size_t)n + 1) * sizeof(*c));
 
     for (int i = 0; i < n; i++)
@@ -58,7 +58,7 @@ bool dirs_throttle(struct tool *t, const struct assignments *target, int64_t rat
     return settings_change(t, c, n_changes, false);
 }
 
-static struct client_call *move_add(struct tool *t, const struct dir_move *m)
+static struct client_call *queue_dir_move(struct tool *t, const struct dir_move *m)
 {
     struct AlterReplicaLogDirsRequest *in = session_request(t, API_AlterReplicaLogDirs);
     struct arena *a = session_arena(t);
@@ -70,20 +70,20 @@ static struct client_call *move_add(struct tool *t, const struct dir_move *m)
     in->dirs.v[0].topics.v[0].partitions.v = arena_alloc(a, sizeof(int32_t));
     in->dirs.v[0].topics.v[0].partitions.v[0] = m->partition;
     in->dirs.v[0].topics.v[0].partitions.n = 1;
-    return session_add(t, client_node(m->broker), API_AlterReplicaLogDirs, in);
+    return session_queue_call(t, client_node(m->broker), API_AlterReplicaLogDirs, in);
 }
 
 /* Tries to start all moves. Returns the number of those that have to wait because the broker doesn't have the replica yet. */
-static int moves_try(struct tool *t, struct dir_move *v, int n)
+static int try_start_moves(struct tool *t, struct dir_move *v, int n)
 {
     struct client_call **calls = arena_alloc(&t->arena, ((size_t)n + 1) * sizeof(struct client_call *));
     int left = 0;
 
     for (int i = 0; i < n; i++)
-        calls[i] = v[i].started ? NULL : move_add(t, &v[i]);
+        calls[i] = v[i].started ? NULL : queue_dir_move(t, &v[i]);
     session_wait(t);
     for (int i = 0; i < n && !t->ended; i++) {
-        const struct AlterReplicaLogDirsResponse *out = calls[i] ? tool_response(t, calls[i]) : NULL;
+        const struct AlterReplicaLogDirsResponse *out = calls[i] ? tool_response_or_fail(t, calls[i]) : NULL;
 
         if (!out || out->results.n != 1 || out->results.v[0].partitions.n != 1)
             continue;
@@ -93,7 +93,7 @@ static int moves_try(struct tool *t, struct dir_move *v, int n)
         if (code && code != err_wire(E_REPLICA_NOT_AVAILABLE))
             tool_fail(t, "%.*s-%d on broker %d can't be moved to %.*s: %s", (int)v[i].topic.len, v[i].topic.p,
                       v[i].partition, v[i].broker, (int)v[i].dir.len, v[i].dir.p,
-                      tool_error(t, code, SLICE_NULL));
+                      tool_error_text(t, code, SLICE_NULL));
         if (v[i].started)
             rows_printf(
                 &t->rows,
@@ -107,7 +107,7 @@ static int moves_try(struct tool *t, struct dir_move *v, int n)
 static bool moves_start_all(struct tool *t, struct dir_move *v, int n)
 {
     int64_t until = session_now(t) + flag_number(&t->flags, "timeout") * NS_PER_MS;
-    int left = n ? moves_try(t, v, n) : 0;
+    int left = n ? try_start_moves(t, v, n) : 0;
 
     while (left && !t->ended) {
         if (session_now(t) >= until) {
@@ -119,33 +119,33 @@ static bool moves_start_all(struct tool *t, struct dir_move *v, int n)
             break;
         }
         session_pause(t, TRY_AGAIN_MS);
-        left = moves_try(t, v, n);
+        left = try_start_moves(t, v, n);
     }
     return !t->ended;
 }
 
-bool dirs_start(struct tool *t, const struct assignments *target)
+bool dirs_start_moves(struct tool *t, const struct assignments *target)
 {
     int n;
-    struct dir_move *v = moves_of(t, target, &n);
+    struct dir_move *v = list_dir_moves(t, target, &n);
 
     return moves_start_all(t, v, n);
 }
 
-static const struct view_replica *replica_seen(const struct view *v, const struct dir_move *m)
+static const struct view_replica *find_moved_replica(const struct view *v, const struct dir_move *m)
 {
     const struct view_partition *p = view_partition(v, m->topic, m->partition);
 
     return p ? view_replica(p, m->broker) : NULL;
 }
 
-bool dirs_cancel(struct tool *t, const struct view *view, const struct assignments *target)
+bool dirs_cancel_moves(struct tool *t, const struct view *view, const struct assignments *target)
 {
     int n, active = 0;
-    struct dir_move *v = moves_of(t, target, &n);
+    struct dir_move *v = list_dir_moves(t, target, &n);
 
     for (int i = 0; i < n; i++) {
-        const struct view_replica *r = replica_seen(view, &v[i]);
+        const struct view_replica *r = find_moved_replica(view, &v[i]);
 
         if (r && r->next.p) {
             v[active] = v[i];
@@ -159,14 +159,14 @@ bool dirs_cancel(struct tool *t, const struct view *view, const struct assignmen
     return true;
 }
 
-bool dirs_verify(struct tool *t, const struct view *view, const struct assignments *target)
+bool dirs_report_moves(struct tool *t, const struct view *view, const struct assignments *target)
 {
     int n;
-    struct dir_move *v = moves_of(t, target, &n);
+    struct dir_move *v = list_dir_moves(t, target, &n);
     bool moving = false;
 
     for (int i = 0; i < n; i++) {
-        const struct view_replica *r = replica_seen(view, &v[i]);
+        const struct view_replica *r = find_moved_replica(view, &v[i]);
         const char *name =
             arena_printf(&t->arena, "%.*s-%d", (int)v[i].topic.len, v[i].topic.p, v[i].partition);
         const char *to = arena_str(&t->arena, v[i].dir);

@@ -37,7 +37,7 @@ const struct flag flags_reassign_partitions[] = {
 
 /* ---- files ---- */
 
-static bool file_text(struct tool *t, const char *path, struct slice *out)
+static bool read_whole_file(struct tool *t, const char *path, struct slice *out)
 {
     struct bytes text;
 
@@ -50,12 +50,12 @@ static bool file_text(struct tool *t, const char *path, struct slice *out)
     return !err;
 }
 
-static bool target_read(struct tool *t, struct assignments *out)
+static bool read_target_assignment(struct tool *t, struct assignments *out)
 {
     const char *path = flag_text(&t->flags, "reassignment-json-file"), *why;
     struct slice text;
 
-    if (!file_text(t, path, &text))
+    if (!read_whole_file(t, path, &text))
         return false;
     if (!assignments_parse(&t->arena, text, out, &why))
         tool_fail(t, "%s: %s", path, why);
@@ -87,7 +87,8 @@ static const char *ids_text(struct arena *a, const int32_t *v, int n)
 }
 
 /* The present assignment of the partitions in `of`. NULL after tool_fail(), if one of them doesn't exist. */
-static struct assignments *assignments_now(struct tool *t, const struct view *v, const struct assignments *of)
+static struct assignments *current_assignments(struct tool *t, const struct view *v,
+                                               const struct assignments *of)
 {
     struct assignments *now = arena_alloc(&t->arena, sizeof(*now));
 
@@ -117,7 +118,7 @@ const char *assignments_text(struct tool *t, const struct assignments *s)
     struct bytes text;
 
     bytes_init(&text, t->heap);
-    assignments_json(s, &text);
+    assignments_write_json(s, &text);
     char *out = arena_str(&t->arena, bytes_slice(&text));
     bytes_drop(&text);
     return out;
@@ -133,7 +134,7 @@ static void count_print(struct tool *t, const char *key, int64_t n)
 
 /* ---- --list ---- */
 
-static void list(struct tool *t)
+static void list_reassignments(struct tool *t)
 {
     static const struct layout layout = {.line =
                                              "{topic}-{partition}: replicas: {replicas}.{adding}{removing}\n",
@@ -148,7 +149,7 @@ static void list(struct tool *t)
     if (!out)
         return;
     if (out->error_code) {
-        tool_fail(t, "moves can't be listed: %s", tool_error(t, out->error_code, out->error_message));
+        tool_fail(t, "moves can't be listed: %s", tool_error_text(t, out->error_code, out->error_message));
         return;
     }
     int n = 0;
@@ -180,7 +181,7 @@ static void list(struct tool *t)
 
 /* ---- --generate ---- */
 
-static bool racks_known(struct tool *t, const struct view *v, const int32_t *ids, int n)
+static bool check_racks_all_or_none(struct tool *t, const struct view *v, const int32_t *ids, int n)
 {
     int with = 0, without = 0;
 
@@ -196,7 +197,7 @@ static bool racks_known(struct tool *t, const struct view *v, const int32_t *ids
     return !t->ended;
 }
 
-static void generate(struct tool *t)
+static void generate_reassignment(struct tool *t)
 {
     const char *path = flag_text(&t->flags, "topics-to-move-json-file"), *why;
     struct slice text, *topics;
@@ -214,13 +215,13 @@ static void generate(struct tool *t)
             tool_usage(t, "--broker-list names broker %d twice", ids[i]);
             return;
         }
-    if (!file_text(t, path, &text))
+    if (!read_whole_file(t, path, &text))
         return;
     if (!topics_parse(&t->arena, text, &topics, &n, &why)) {
         tool_fail(t, "%s: %s", path, why);
         return;
     }
-    if (!view_read(t, &v) || (racks && !racks_known(t, &v, ids, n_ids)))
+    if (!view_read(t, &v) || (racks && !check_racks_all_or_none(t, &v, ids, n_ids)))
         return;
     struct assignments of = {.v = arena_alloc(&t->arena, ((size_t)v.n_partitions + 1) * sizeof(*of.v))};
     int replicas = 0;
@@ -242,7 +243,7 @@ static void generate(struct tool *t)
     }
     io_random(t->io, &random, sizeof(random));
     struct assignments proposed = plan_generate(&t->arena, &v, topics, n, ids, n_ids, racks, random % 1000);
-    const struct assignments *now = assignments_now(t, &v, &of);
+    const struct assignments *now = current_assignments(t, &v, &of);
     if (!now)
         return;
     const char *proposal = assignments_text(t, &proposed);
@@ -255,7 +256,7 @@ static void generate(struct tool *t)
 
 /* ---- --execute ---- */
 
-static bool brokers_exist(struct tool *t, const struct view *v, const struct assignments *target)
+static bool check_target_brokers(struct tool *t, const struct view *v, const struct assignments *target)
 {
     for (int i = 0; i < target->n; i++)
         for (int k = 0; k < target->v[i].n; k++) {
@@ -286,19 +287,19 @@ static bool throttles_set(struct tool *t, const struct view *v, const struct ass
         rows_printf(&t->rows, "The inter-broker throttle limit was set to %" PRId64 " B/s\n", rate);
     }
     if (dir_rate >= 0) {
-        if (!dirs_throttle(t, target, dir_rate))
+        if (!dirs_throttle_moves(t, target, dir_rate))
             return false;
         rows_printf(&t->rows, "The replica-alter-dir throttle limit was set to %" PRId64 " B/s\n", dir_rate);
     }
     return true;
 }
 
-static void execute(struct tool *t)
+static void execute_reassignment(struct tool *t)
 {
     struct assignments target, *now;
     struct view v;
 
-    if (!target_read(t, &target) || !view_read(t, &v))
+    if (!read_target_assignment(t, &target) || !view_read(t, &v))
         return;
     if (v.moving && !flag_given(&t->flags, "additional")) {
         tool_fail(t,
@@ -307,14 +308,14 @@ static void execute(struct tool *t)
                   v.moving);
         return;
     }
-    if (!brokers_exist(t, &v, &target) || !(now = assignments_now(t, &v, &target)))
+    if (!check_target_brokers(t, &v, &target) || !(now = current_assignments(t, &v, &target)))
         return;
     rows_printf(&t->rows,
                 "Current partition replica assignment\n\n%s\n\nSave this to use as the "
                 "--reassignment-json-file option during rollback\n",
                 assignments_text(t, now));
     if (flag_given(&t->flags, "dry-run")) {
-        int64_t bytes = moves_bytes(&v, &target);
+        int64_t bytes = moves_bytes_left(&v, &target);
 
         count_print(t, "bytes", bytes);
         rows_printf(&t->rows, "%s would be copied.\n", text_of_bytes(&t->arena, bytes));
@@ -326,10 +327,10 @@ static void execute(struct tool *t)
     count_print(t, "started", target.n);
     rows_printf(&t->rows, "Successfully started partition reassignment%s for %s\n", target.n == 1 ? "" : "s",
                 partitions_text(t, &target));
-    if (!dirs_start(t, &target) || !screen_is_terminal(t))
+    if (!dirs_start_moves(t, &target) || !screen_is_terminal(t))
         return;
     rows_printf(&t->rows, "Ctrl-C ends this display, not the moves.\n");
-    if (moves_follow(t, &target))
+    if (moves_wait_until_done(t, &target))
         rows_printf(&t->rows, "All replicas are in place.\n");
 }
 
@@ -370,7 +371,8 @@ static bool is_moving(const struct view_partition *p)
 }
 
 /* p: NULL if there is no such partition. */
-static void state_print(struct tool *t, const struct view_partition *p, const struct assignment *to)
+static void print_reassignment_state(struct tool *t, const struct view_partition *p,
+                                     const struct assignment *to)
 {
     int32_t *now = arena_alloc(&t->arena, ((size_t)(p ? p->n : 0) + 1) * sizeof(*now));
     bool completed = p && moves_are_done(p, to);
@@ -395,31 +397,31 @@ static void state_print(struct tool *t, const struct view_partition *p, const st
     row_end(r);
 }
 
-static void verify(struct tool *t)
+static void verify_reassignment(struct tool *t)
 {
     struct assignments target;
     struct view v;
     struct rows *r = &t->rows;
     bool dirs_moving;
 
-    if (!target_read(t, &target) || !view_read(t, &v))
+    if (!read_target_assignment(t, &target) || !view_read(t, &v))
         return;
     rows_printf(r, "Status of partition reassignment:\n");
     rows_begin(r, NULL, NULL);
     for (const struct assignment *to = target.v; to < target.v + target.n; to++)
-        state_print(t, view_partition(&v, to->topic, to->partition), to);
+        print_reassignment_state(t, view_partition(&v, to->topic, to->partition), to);
     rows_end(r);
-    dirs_moving = dirs_verify(t, &v, &target);
+    dirs_moving = dirs_report_moves(t, &v, &target);
     if (!v.moving && !dirs_moving)
         throttles_clear(t, &v, &target);
 }
 
-static void cancel(struct tool *t)
+static void cancel_reassignment(struct tool *t)
 {
     struct assignments target, active = {0};
     struct view v;
 
-    if (!target_read(t, &target) || !view_read(t, &v))
+    if (!read_target_assignment(t, &target) || !view_read(t, &v))
         return;
     active.v = arena_alloc(&t->arena, ((size_t)target.n + 1) * sizeof(*active.v));
     for (int i = 0; i < target.n; i++)
@@ -433,7 +435,7 @@ static void cancel(struct tool *t)
                     active.n == 1 ? "" : "s", partitions_text(t, &active));
     else
         rows_printf(&t->rows, "None of the specified partition reassignments are active.\n");
-    if (dirs_cancel(t, &v, &target))
+    if (dirs_cancel_moves(t, &v, &target))
         throttles_clear(t, &v, &target);
 }
 
@@ -466,13 +468,13 @@ void cmd_reassign_partitions(struct tool *t)
     static const struct {
         const char *name;
         void (*run)(struct tool *t);
-    } actions[] = {{"generate", generate},
-                   {"execute", execute},
-                   {"verify", verify},
-                   {"cancel", cancel},
-                   {"list", list},
-                   {"balance", reassign_planned},
-                   {"replication-factor", reassign_planned}};
+    } actions[] = {{"generate", generate_reassignment},
+                   {"execute", execute_reassignment},
+                   {"verify", verify_reassignment},
+                   {"cancel", cancel_reassignment},
+                   {"list", list_reassignments},
+                   {"balance", reassign_plan_and_execute},
+                   {"replication-factor", reassign_plan_and_execute}};
     int action = -1, n = 0;
 
     for (int i = 0; i < 7; i++)

@@ -92,12 +92,12 @@ bool declared_parse(struct arena *a, struct slice json, struct declared *out, co
 
 /* ---- the differences ---- */
 
-static void add(struct differences *d, struct difference one)
+static void add_difference(struct differences *d, struct difference one)
 {
     d->v[d->n++] = one;
 }
 
-static const struct present_setting *present_of(const struct present_topic *have, const char *name)
+static const struct present_setting *find_present_setting(const struct present_topic *have, const char *name)
 {
     for (int i = 0; i < have->n_settings; i++)
         if (strcmp(have->settings[i].name, name) == 0)
@@ -110,14 +110,14 @@ static void settings_compare(const struct declared_topic *want, const struct pre
 {
     for (int i = 0; i < want->settings.n; i++) {
         const struct property *p = &want->settings.v[i];
-        const struct present_setting *now = present_of(have, p->name);
+        const struct present_setting *now = find_present_setting(have, p->name);
 
         if (!now || !now->value || strcmp(now->value, p->value) != 0)
-            add(d, (struct difference){.kind = SETTING_SET,
-                                       .topic = want->name,
-                                       .name = p->name,
-                                       .from = now ? now->value : NULL,
-                                       .to = p->value});
+            add_difference(d, (struct difference){.kind = SETTING_SET,
+                                                  .topic = want->name,
+                                                  .name = p->name,
+                                                  .from = now ? now->value : NULL,
+                                                  .to = p->value});
     }
     for (int i = 0; i < have->n_settings; i++) {
         bool wanted = false;
@@ -125,10 +125,10 @@ static void settings_compare(const struct declared_topic *want, const struct pre
         for (int k = 0; k < want->settings.n; k++)
             wanted = wanted || strcmp(want->settings.v[k].name, have->settings[i].name) == 0;
         if (have->settings[i].own && !wanted)
-            add(d, (struct difference){.kind = SETTING_UNSET,
-                                       .topic = want->name,
-                                       .name = have->settings[i].name,
-                                       .from = have->settings[i].value});
+            add_difference(d, (struct difference){.kind = SETTING_UNSET,
+                                                  .topic = want->name,
+                                                  .name = have->settings[i].name,
+                                                  .from = have->settings[i].value});
     }
 }
 
@@ -145,15 +145,16 @@ static void topic_compare(struct arena *a, const struct declared_topic *want,
             "--replication-factor %d --topic %s` changes that",
             want->name, have->replicas, want->replicas, want->replicas, want->name);
     else if (want->partitions > have->partitions)
-        add(d, (struct difference){.kind = TOPIC_GROW,
-                                   .topic = want->name,
-                                   .declared = want,
-                                   .from = arena_printf(a, "%d", have->partitions),
-                                   .to = arena_printf(a, "%d", want->partitions)});
+        add_difference(d, (struct difference){.kind = TOPIC_GROW,
+                                              .topic = want->name,
+                                              .declared = want,
+                                              .from = arena_printf(a, "%d", have->partitions),
+                                              .to = arena_printf(a, "%d", want->partitions)});
     settings_compare(want, have, d);
 }
 
-static const struct present_topic *present_find(const struct present_topic *have, int n, const char *name)
+static const struct present_topic *find_present_topic(const struct present_topic *have, int n,
+                                                      const char *name)
 {
     for (int i = 0; i < n; i++)
         if (strcmp(have[i].name, name) == 0)
@@ -173,11 +174,11 @@ struct differences differences_find(struct arena *a, const struct declared *want
         capacity += (size_t)have[i].n_settings + 1;
     d.v = arena_alloc(a, capacity * sizeof(*d.v));
     for (int i = 0; i < want->n; i++)
-        if (!present_find(have, n, want->v[i].name))
-            add(&d,
-                (struct difference){.kind = TOPIC_CREATE, .topic = want->v[i].name, .declared = &want->v[i]});
+        if (!find_present_topic(have, n, want->v[i].name))
+            add_difference(&d, (struct difference){
+                                   .kind = TOPIC_CREATE, .topic = want->v[i].name, .declared = &want->v[i]});
     for (int i = 0; i < want->n && !d.why; i++) {
-        const struct present_topic *there = present_find(have, n, want->v[i].name);
+        const struct present_topic *there = find_present_topic(have, n, want->v[i].name);
 
         if (there)
             topic_compare(a, &want->v[i], there, &d);
@@ -186,7 +187,7 @@ struct differences differences_find(struct arena *a, const struct declared *want
         const struct declared_topic key = {.name = have[i].name};
 
         if (!want->n || !bsearch(&key, want->v, (size_t)want->n, sizeof(key), declared_order))
-            add(&d, (struct difference){.kind = TOPIC_DELETE, .topic = have[i].name});
+            add_difference(&d, (struct difference){.kind = TOPIC_DELETE, .topic = have[i].name});
     }
     return d;
 }

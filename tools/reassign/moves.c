@@ -8,7 +8,8 @@ enum { TIMEOUT_MS = 60000, POLL_MS = 500, OP_SET = 0, OP_DELETE = 1 };
 
 /* ---- settings ---- */
 
-static struct client_call *change_add(struct tool *t, const struct setting_change *v, int n, bool check)
+static struct client_call *queue_setting_changes(struct tool *t, const struct setting_change *v, int n,
+                                                 bool check)
 {
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
     /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the active controller. */
@@ -27,7 +28,7 @@ static struct client_call *change_add(struct tool *t, const struct setting_chang
         in->resources.v[0].configs.v[i].value = v[i].value;
         in->resources.v[0].configs.v[i].config_operation = v[i].value.p ? OP_SET : OP_DELETE;
     }
-    return session_add(t, to, API_IncrementalAlterConfigs, in);
+    return session_queue_call(t, to, API_IncrementalAlterConfigs, in);
 }
 
 const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool check)
@@ -40,7 +41,7 @@ const char *settings_try_change(struct tool *t, const struct setting_change *v, 
     for (int i = 0, next; i < n; i = next) {
         for (next = i + 1; next < n && v[next].type == v[i].type && slice_eq(v[next].of, v[i].of); next++)
             ;
-        calls[n_calls++] = change_add(t, v + i, next - i, check);
+        calls[n_calls++] = queue_setting_changes(t, v + i, next - i, check);
     }
     session_wait(t);
     for (int i = 0; i < n_calls && !why; i++) {
@@ -54,7 +55,7 @@ const char *settings_try_change(struct tool *t, const struct setting_change *v, 
                     &t->arena, "the settings of %s %.*s can't be changed: %s",
                     out->responses.v[k].resource_type == SETTING_TOPIC ? "topic" : "broker",
                     (int)out->responses.v[k].resource_name.len, out->responses.v[k].resource_name.p,
-                    tool_error(t, out->responses.v[k].error_code, out->responses.v[k].error_message));
+                    tool_error_text(t, out->responses.v[k].error_code, out->responses.v[k].error_message));
     }
     return why;
 }
@@ -70,7 +71,7 @@ bool settings_change(struct tool *t, const struct setting_change *v, int n, bool
 
 /* ---- throttles ---- */
 
-struct copy *moves_copies(struct tool *t, const struct view *v, const struct assignments *target, int *n)
+struct copy *moves_list_copies(struct tool *t, const struct view *v, const struct assignments *target, int *n)
 {
     struct copy *copies = arena_alloc(&t->arena, ((size_t)target->n + 1) * sizeof(*copies));
 
@@ -93,7 +94,7 @@ struct copy *moves_copies(struct tool *t, const struct view *v, const struct ass
     return copies;
 }
 
-static bool takes_part(const struct copy *v, int n, int32_t broker)
+static bool is_source_or_target(const struct copy *v, int n, int32_t broker)
 {
     for (int i = 0; i < n; i++)
         if (replicas_contain(v[i].sources, v[i].n_sources, broker) ||
@@ -110,7 +111,7 @@ static struct slice id_text(struct tool *t, int32_t id)
 bool moves_throttle(struct tool *t, const struct view *v, const struct assignments *target, int64_t rate)
 {
     int n_copies, n = 0;
-    struct copy *copies = moves_copies(t, v, target, &n_copies);
+    struct copy *copies = moves_list_copies(t, v, target, &n_copies);
     struct setting_change *c =
         arena_alloc(&t->arena, (size_t)(target->n + v->n_brokers + 1) * 2 * sizeof(*c));
     struct slice text = SLICE(arena_printf(&t->arena, "%" PRId64, rate));
@@ -120,17 +121,17 @@ bool moves_throttle(struct tool *t, const struct view *v, const struct assignmen
 
         if (i && slice_eq(topic, target->v[i - 1].topic))
             continue;
-        c[n++] =
-            (struct setting_change){SETTING_TOPIC, topic, SLICE("leader.replication.throttled.replicas"),
-                                    SLICE(throttled_replicas(&t->arena, copies, n_copies, topic, false))};
+        c[n++] = (struct setting_change){
+            SETTING_TOPIC, topic, SLICE("leader.replication.throttled.replicas"),
+            SLICE(throttled_replicas_text(&t->arena, copies, n_copies, topic, false))};
         c[n++] =
             (struct setting_change){SETTING_TOPIC, topic, SLICE("follower.replication.throttled.replicas"),
-                                    SLICE(throttled_replicas(&t->arena, copies, n_copies, topic, true))};
+                                    SLICE(throttled_replicas_text(&t->arena, copies, n_copies, topic, true))};
     }
     for (int i = 0; i < v->n_brokers; i++) {
         struct slice id = id_text(t, v->brokers[i].id);
 
-        if (v->brokers[i].fenced || !takes_part(copies, n_copies, v->brokers[i].id))
+        if (v->brokers[i].fenced || !is_source_or_target(copies, n_copies, v->brokers[i].id))
             continue;
         c[n++] =
             (struct setting_change){SETTING_BROKER, id, SLICE("leader.replication.throttled.rate"), text};
@@ -166,7 +167,8 @@ bool moves_unthrottle(struct tool *t, const struct view *v, const struct assignm
 
 /* ---- moves ---- */
 
-static bool reassign(struct tool *t, const struct assignments *target, bool keep_factor, bool cancel)
+static bool alter_reassignments(struct tool *t, const struct assignments *target, bool keep_factor,
+                                bool cancel)
 {
     struct AlterPartitionReassignmentsRequest *in = session_request(t, API_AlterPartitionReassignments);
     struct bytes failed;
@@ -196,7 +198,7 @@ static bool reassign(struct tool *t, const struct assignments *target, bool keep
     if (!out)
         return false;
     if (out->error_code) {
-        tool_fail(t, "no replica was moved: %s", tool_error(t, out->error_code, out->error_message));
+        tool_fail(t, "no replica was moved: %s", tool_error_text(t, out->error_code, out->error_message));
         return false;
     }
     bytes_init(&failed, t->heap);
@@ -208,7 +210,7 @@ static bool reassign(struct tool *t, const struct assignments *target, bool keep
             if (p->error_code && failures++ < 20)
                 bytes_printf(&failed, "\n%.*s-%d: %s", (int)out->responses.v[i].name.len,
                              out->responses.v[i].name.p, p->partition_index,
-                             tool_error(t, p->error_code, p->error_message));
+                             tool_error_text(t, p->error_code, p->error_message));
         }
     if (failures)
         tool_fail(t, "%d of %d partitions %s:%.*s", failures, target->n,
@@ -221,7 +223,7 @@ bool moves_start(struct tool *t, const struct assignments *target, bool keep_fac
 {
     struct view v;
 
-    if (reassign(t, target, keep_factor, false))
+    if (alter_reassignments(t, target, keep_factor, false))
         return true;
     if (flag_number(&t->flags, "throttle") >= 0 && view_read(t, &v) && !v.moving)
         (void)moves_unthrottle(t, &v, target);
@@ -230,7 +232,7 @@ bool moves_start(struct tool *t, const struct assignments *target, bool keep_fac
 
 bool moves_cancel(struct tool *t, const struct assignments *target)
 {
-    return reassign(t, target, false, true);
+    return alter_reassignments(t, target, false, true);
 }
 
 bool moves_are_done(const struct view_partition *p, const struct assignment *target)
@@ -243,7 +245,7 @@ bool moves_are_done(const struct view_partition *p, const struct assignment *tar
     return true;
 }
 
-int64_t moves_bytes(const struct view *v, const struct assignments *target)
+int64_t moves_bytes_left(const struct view *v, const struct assignments *target)
 {
     int64_t bytes = 0;
 
@@ -280,7 +282,7 @@ static const struct view_partition *progress_read(const struct view *v, const st
     return stalled;
 }
 
-bool moves_follow(struct tool *t, const struct assignments *target)
+bool moves_wait_until_done(struct tool *t, const struct assignments *target)
 {
     int64_t began = session_now(t), first = -1;
     int left = 1;
@@ -307,7 +309,7 @@ bool moves_follow(struct tool *t, const struct assignments *target)
             return false;
         }
         was_stalled = stalled != NULL;
-        int64_t bytes = moves_bytes(&v, target), seconds = (session_now(t) - began) / NS_PER_S;
+        int64_t bytes = moves_bytes_left(&v, target), seconds = (session_now(t) - began) / NS_PER_S;
         if (first < 0)
             first = bytes;
         const char *rest =

@@ -1,7 +1,7 @@
 /* Starts, throttles and follows moves of replicas on a running cluster. `weir reassign-partitions` and `weir drain` use it.
  *
  * Loop:   the main thread, with a session (session.h).
- * Memory: arguments must be allocated from t->arena, because moves_follow() calls session_reset_arena().
+ * Memory: arguments must be allocated from t->arena, because moves_wait_until_done() calls session_reset_arena().
  * Errors: each function returns false after tool_fail(). */
 #pragma once
 #include "tools/client/view.h"
@@ -19,7 +19,8 @@ bool settings_change(struct tool *t, const struct setting_change *v, int n, bool
 const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool check);
 
 /* Returns, for each partition of the target, the brokers that send and those that receive its records. */
-struct copy *moves_copies(struct tool *t, const struct view *v, const struct assignments *target, int *n);
+struct copy *moves_list_copies(struct tool *t, const struct view *v, const struct assignments *target,
+                               int *n);
 /* Limits the copying to `rate` bytes per second, by the settings (leader|follower).replication.throttled.(replicas|rate). */
 bool moves_throttle(struct tool *t, const struct view *v, const struct assignments *target, int64_t rate);
 /* The settings of a broker that limit the copying. */
@@ -33,8 +34,8 @@ bool moves_start(struct tool *t, const struct assignments *target, bool keep_fac
 bool moves_cancel(struct tool *t, const struct assignments *target);
 /* Waits until all replicas are on the brokers that `target` names, and shows the progress. Then it removes the throttles, also if
  * the moves were cancelled. */
-bool moves_follow(struct tool *t, const struct assignments *target);
+bool moves_wait_until_done(struct tool *t, const struct assignments *target);
 
 /* True if the partition has the replicas of the target in the same order, and none is being moved. */
 bool moves_are_done(const struct view_partition *p, const struct assignment *target);
-int64_t moves_bytes(const struct view *v, const struct assignments *target); /* still to be copied */
+int64_t moves_bytes_left(const struct view *v, const struct assignments *target); /* still to be copied */

@@ -33,7 +33,7 @@ struct draft {
 
 /* ---- begin with the present assignment ---- */
 
-static struct candidate *candidate_of(const struct draft *d, int32_t broker)
+static struct candidate *find_candidate(const struct draft *d, int32_t broker)
 {
     const struct view_broker *b = view_broker(d->view, broker);
 
@@ -76,7 +76,7 @@ static void candidates_init(struct draft *d)
 }
 
 /* Starts from the current assignment. A move in progress counts as finished, with its replicas on their new brokers. */
-static void parts_init(struct draft *d)
+static void init_planned_partitions(struct draft *d)
 {
     const struct view *v = d->view;
 
@@ -88,7 +88,7 @@ static void parts_init(struct draft *d)
         *p = (struct planned){.seen = seen, .size = view_partition_size(seen)};
         p->replicas = arena_alloc(d->a, ((size_t)seen->n + 1) * sizeof(*p->replicas));
         for (int k = 0; k < seen->n; k++) {
-            struct candidate *candidate = candidate_of(d, seen->v[k].broker);
+            struct candidate *candidate = find_candidate(d, seen->v[k].broker);
 
             p->fixed = p->fixed || seen->v[k].adding || seen->v[k].removing;
             if (seen->v[k].removing)
@@ -108,23 +108,24 @@ static struct draft draft_begin(struct arena *a, const struct view *v)
     struct draft d = {.a = a, .view = v};
 
     candidates_init(&d);
-    parts_init(&d);
+    init_planned_partitions(&d);
     return d;
 }
 
 /* ---- one replica ---- */
 
 /* The number of racks that the partition would use if its replica `at` were on `to`. */
-static int racks_with(const struct draft *d, const struct planned *p, int at, const struct candidate *to)
+static int count_racks_if_moved(const struct draft *d, const struct planned *p, int at,
+                                const struct candidate *to)
 {
     int n = 0;
 
     for (int i = 0; i < p->n; i++) {
-        const struct candidate *x = i == at ? to : candidate_of(d, p->replicas[i]);
+        const struct candidate *x = i == at ? to : find_candidate(d, p->replicas[i]);
         bool first = x != NULL;
 
         for (int k = 0; k < i && first; k++) {
-            const struct candidate *y = k == at ? to : candidate_of(d, p->replicas[k]);
+            const struct candidate *y = k == at ? to : find_candidate(d, p->replicas[k]);
 
             first = !y || y->rack != x->rack;
         }
@@ -133,15 +134,15 @@ static int racks_with(const struct draft *d, const struct planned *p, int at, co
     return n;
 }
 
-static int racks_now(const struct draft *d, const struct planned *p)
+static int count_racks(const struct draft *d, const struct planned *p)
 {
-    return racks_with(d, p, -1, NULL);
+    return count_racks_if_moved(d, p, -1, NULL);
 }
 
 static bool can_move_to(const struct draft *d, const struct planned *p, int at, const struct candidate *to)
 {
     return to->usable && !replicas_contain(p->replicas, p->n, to->broker->id) && to->free_bytes >= p->size &&
-           racks_with(d, p, at, to) >= racks_now(d, p);
+           count_racks_if_moved(d, p, at, to) >= count_racks(d, p);
 }
 
 /* Adds replica `at` of the partition to the load of a broker, or subtracts it (sign = -1). */
@@ -156,15 +157,15 @@ static void load_add(struct candidate *candidate, const struct planned *p, int a
         candidate->free_bytes -= sign * p->size;
 }
 
-static void replica_put(struct draft *d, struct planned *p, int at, struct candidate *to)
+static void move_replica(struct draft *d, struct planned *p, int at, struct candidate *to)
 {
-    load_add(candidate_of(d, p->replicas[at]), p, at, -1);
+    load_add(find_candidate(d, p->replicas[at]), p, at, -1);
     load_add(to, p, at, 1);
     p->replicas[at] = to->broker->id;
     p->changed = true;
 }
 
-static int replica_at(const struct planned *p, int32_t broker)
+static int replica_index(const struct planned *p, int32_t broker)
 {
     for (int i = 0; i < p->n; i++)
         if (p->replicas[i] == broker)
@@ -186,12 +187,12 @@ static void racks_spread(struct draft *d)
             for (int k = 0; k < d->n_candidates; k++) {
                 struct candidate *to = &d->candidates[k];
 
-                if (can_move_to(d, p, at, to) && racks_with(d, p, at, to) > racks_now(d, p) &&
+                if (can_move_to(d, p, at, to) && count_racks_if_moved(d, p, at, to) > count_racks(d, p) &&
                     (!best || to->bytes < best->bytes))
                     best = to;
             }
             if (best)
-                replica_put(d, p, at, best);
+                move_replica(d, p, at, best);
         }
     }
 }
@@ -205,7 +206,7 @@ static struct planned *pick_by_bytes(const struct draft *d, const struct candida
 
     for (int i = 0; i < d->n_parts; i++) {
         struct planned *p = &d->parts[i];
-        int at = replica_at(p, from->broker->id);
+        int at = replica_index(p, from->broker->id);
         int64_t miss = llabs(gap / 2 - p->size);
 
         if (at >= 0 && !p->fixed && p->size > 0 && miss < best_miss && can_move_to(d, p, at, to)) {
@@ -225,7 +226,7 @@ static struct planned *pick_by_count(const struct draft *d, const struct candida
 
     for (int i = 0; i < d->n_parts; i++) {
         struct planned *p = &d->parts[i];
-        int at = replica_at(p, from->broker->id);
+        int at = replica_index(p, from->broker->id);
 
         /* `to` must not end up with more bytes than `from` had. */
         if (at >= 0 && !p->fixed && (p->size <= most || p->size == 0) && (!best || p->size < best->size) &&
@@ -235,13 +236,13 @@ static struct planned *pick_by_count(const struct draft *d, const struct candida
     return best;
 }
 
-static int64_t load(const struct candidate *p, bool bytes)
+static int64_t broker_load(const struct candidate *p, bool bytes)
 {
     return bytes ? p->bytes : p->replicas;
 }
 
 /* Moves one replica from a broker with a high load to one with a low load. false: no move would improve the balance. */
-static bool balance_step(struct draft *d, bool bytes, int64_t tolerance)
+static bool move_one_replica_for_balance(struct draft *d, bool bytes, int64_t tolerance)
 {
     struct candidate *from = NULL, *to = NULL;
     struct planned *part = NULL;
@@ -249,7 +250,7 @@ static bool balance_step(struct draft *d, bool bytes, int64_t tolerance)
 
     for (int i = 0; i < d->n_candidates; i++)
         for (int k = 0; k < d->n_candidates; k++) {
-            int64_t gap = load(&d->candidates[i], bytes) - load(&d->candidates[k], bytes);
+            int64_t gap = broker_load(&d->candidates[i], bytes) - broker_load(&d->candidates[k], bytes);
 
             if (gap <= best || !d->candidates[k].usable)
                 continue;
@@ -263,16 +264,16 @@ static bool balance_step(struct draft *d, bool bytes, int64_t tolerance)
             }
         }
     if (part)
-        replica_put(d, part, replica_at(part, from->broker->id), to);
+        move_replica(d, part, replica_index(part, from->broker->id), to);
     return part != NULL;
 }
 
-static int64_t average(const struct draft *d, bool bytes)
+static int64_t average_load(const struct draft *d, bool bytes)
 {
     int64_t sum = 0, n = 0;
 
     for (int i = 0; i < d->n_candidates; i++) {
-        sum += load(&d->candidates[i], bytes);
+        sum += broker_load(&d->candidates[i], bytes);
         n += d->candidates[i].usable;
     }
     return n ? sum / n : 0;
@@ -281,11 +282,11 @@ static int64_t average(const struct draft *d, bool bytes)
 /* Makes another replica the preferred leader, which copies nothing. false: that wouldn't improve the balance. */
 static bool leader_change(const struct draft *d, struct planned *p)
 {
-    struct candidate *from = p->n && !p->fixed ? candidate_of(d, p->replicas[0]) : NULL, *best = NULL;
+    struct candidate *from = p->n && !p->fixed ? find_candidate(d, p->replicas[0]) : NULL, *best = NULL;
     int at = 0;
 
     for (int i = 1; from && i < p->n; i++) {
-        struct candidate *to = candidate_of(d, p->replicas[i]);
+        struct candidate *to = find_candidate(d, p->replicas[i]);
 
         if (to && to->usable && from->leaders - to->leaders >= 2 && (!best || to->leaders < best->leaders)) {
             best = to;
@@ -302,7 +303,7 @@ static bool leader_change(const struct draft *d, struct planned *p)
     return true;
 }
 
-static bool leader_step(const struct draft *d)
+static bool rebalance_one_leader(const struct draft *d)
 {
     for (int i = 0; i < d->n_parts; i++)
         if (leader_change(d, &d->parts[i]))
@@ -322,7 +323,7 @@ static void assignment_add(struct arena *a, struct assignments *to, const struct
     memcpy(x->replicas, replicas, (size_t)n * sizeof(*replicas));
 }
 
-static struct plan plan_of(struct draft *d)
+static struct plan plan_from_draft(struct draft *d)
 {
     struct plan plan = {.why = NULL};
 
@@ -354,18 +355,18 @@ static struct plan plan_of(struct draft *d)
 struct plan plan_balance(struct arena *a, const struct view *v)
 {
     struct draft d = draft_begin(a, v);
-    int64_t tolerance = average(&d, true) * TOLERANCE_PERCENT / 100;
+    int64_t tolerance = average_load(&d, true) * TOLERANCE_PERCENT / 100;
     /* Each step improves the balance, so the loops end. The limit only guards against a bug. */
     int steps = 4 * d.n_parts + 16;
 
     racks_spread(&d);
-    while (steps-- > 0 && balance_step(&d, true, tolerance))
+    while (steps-- > 0 && move_one_replica_for_balance(&d, true, tolerance))
         ;
-    while (steps-- > 0 && balance_step(&d, false, 1))
+    while (steps-- > 0 && move_one_replica_for_balance(&d, false, 1))
         ;
-    while (steps-- > 0 && leader_step(&d))
+    while (steps-- > 0 && rebalance_one_leader(&d))
         ;
-    return plan_of(&d);
+    return plan_from_draft(&d);
 }
 
 /* ---- drain, and another number of replicas ---- */
@@ -380,7 +381,7 @@ static struct candidate *broker_choose(const struct draft *d, const struct plann
 
     for (int i = 0; i < d->n_candidates; i++) {
         struct candidate *to = &d->candidates[i];
-        int racks = racks_with(d, p, at, to);
+        int racks = count_racks_if_moved(d, p, at, to);
 
         if (!to->usable || to->broker->id == leaving || replicas_contain(p->replicas, p->n, to->broker->id) ||
             to->free_bytes < p->size)
@@ -429,7 +430,7 @@ static const char *no_broker_reason(struct arena *a, const struct draft *d, cons
 /* True if the records can't be copied, because the broker is down and no other replica is in sync. */
 static bool is_only_copy_offline(const struct draft *d, const struct planned *p, int32_t broker)
 {
-    const struct candidate *candidate = candidate_of(d, broker);
+    const struct candidate *candidate = find_candidate(d, broker);
 
     for (int i = 0; i < p->seen->n; i++)
         if (p->seen->v[i].in_sync && p->seen->v[i].broker != broker)
@@ -443,7 +444,7 @@ struct plan plan_drain(struct arena *a, const struct view *v, int32_t broker)
 
     for (int i = 0; i < d.n_parts; i++) {
         struct planned *p = &d.parts[i];
-        int at = replica_at(p, broker);
+        int at = replica_index(p, broker);
         const struct view_replica *now = view_replica(p->seen, broker);
 
         if (at < 0) {
@@ -458,9 +459,9 @@ struct plan plan_drain(struct arena *a, const struct view *v, int32_t broker)
         struct candidate *to = broker_choose(&d, p, at, broker);
         if (!to)
             return (struct plan){.why = no_broker_reason(a, &d, p, broker)};
-        replica_put(&d, p, at, to);
+        move_replica(&d, p, at, to);
     }
-    return plan_of(&d);
+    return plan_from_draft(&d);
 }
 
 /* Removes one replica: an out-of-sync one if there is any, or else the last one whose removal keeps the most racks. */
@@ -473,13 +474,13 @@ static void replica_remove(struct draft *d, struct planned *p)
             at = i;
             break;
         }
-        if (racks_with(d, p, i, NULL) > racks_with(d, p, at, NULL))
+        if (count_racks_if_moved(d, p, i, NULL) > count_racks_if_moved(d, p, at, NULL))
             at = i;
     }
-    load_add(candidate_of(d, p->replicas[at]), p, at, -1);
+    load_add(find_candidate(d, p->replicas[at]), p, at, -1);
     p->n--;
     memmove(p->replicas + at, p->replicas + at + 1, (size_t)(p->n - at) * sizeof(*p->replicas));
-    struct candidate *first = candidate_of(d, p->replicas[0]);
+    struct candidate *first = find_candidate(d, p->replicas[0]);
     if (at == 0 && first)
         first->leaders++;
     p->changed = true;
@@ -512,11 +513,11 @@ struct plan plan_replicas(struct arena *a, const struct view *v, int replicas, c
 
             if (!to)
                 return (struct plan){.why = no_broker_reason(a, &d, p, -1)};
-            replica_put(&d, p, at, to);
+            move_replica(&d, p, at, to);
         }
         leader_change(&d, p);
     }
-    return plan_of(&d);
+    return plan_from_draft(&d);
 }
 
 /* ---- generate ---- */
@@ -534,7 +535,7 @@ static int brokers_interleave(const struct draft *d, const int32_t *brokers, int
             int nth = 0;
 
             for (int i = 0; i < n; i++) {
-                struct candidate *p = candidate_of(d, brokers[i]);
+                struct candidate *p = find_candidate(d, brokers[i]);
 
                 if (p && (!racks || p->rack == rack) && nth++ == round)
                     out[found++] = p;
@@ -576,7 +577,7 @@ struct assignments plan_generate(struct arena *a, const struct view *v, const st
                     continue;
                 p->replicas[p->n] = to->broker->id;
                 p->n++;
-                bool new_rack = racks && racks_now(&d, p) == p->n;
+                bool new_rack = racks && count_racks(&d, p) == p->n;
                 p->n--;
                 if (!best || new_rack)
                     best = to;
@@ -601,9 +602,9 @@ struct load *plan_loads(struct arena *a, const struct view *v, const struct assi
         const struct assignment *to = assignments_find(moved, p->seen->topic, p->seen->id);
 
         for (int k = 0; k < p->n && to; k++)
-            load_add(candidate_of(&d, p->replicas[k]), p, k, -1);
+            load_add(find_candidate(&d, p->replicas[k]), p, k, -1);
         for (int k = 0; to && k < to->n; k++)
-            load_add(candidate_of(&d, to->replicas[k]), p, k, 1);
+            load_add(find_candidate(&d, to->replicas[k]), p, k, 1);
     }
     *n = d.n_candidates;
     for (int i = 0; i < d.n_candidates; i++)

@@ -19,7 +19,7 @@ static bool is_shell_safe(struct slice host)
     return host.len > 0 && host.p[0] != '-';
 }
 
-static const char *command_for(struct tool *t, const char *text, int32_t id, struct slice host)
+static const char *expand_restart_command(struct tool *t, const char *text, int32_t id, struct slice host)
 {
     struct bytes out;
     char *command;
@@ -41,20 +41,20 @@ static const char *command_for(struct tool *t, const char *text, int32_t id, str
     return command;
 }
 
-static const char *restart(void *arg, int32_t id, struct slice host)
+static const char *run_restart_command(void *arg, int32_t id, struct slice host)
 {
     struct tool *t = arg;
-    const char *command = command_for(t, flag_text(&t->flags, "exec"), id, host);
+    const char *command = expand_restart_command(t, flag_text(&t->flags, "exec"), id, host);
     int code;
 
     if (!is_shell_safe(host))
         return "its host name has characters that have a special meaning in a shell";
-    code = process_shell(command);
+    code = process_run_shell(command);
     return code ? arena_printf(&t->arena, "`%s` exited with code %d", command, code) : NULL;
 }
 
 /* Quotes a text for the shell. */
-static const char *quoted(struct tool *t, const char *text)
+static const char *shell_quote(struct tool *t, const char *text)
 {
     const char *out = "'";
 
@@ -69,7 +69,7 @@ void cmd_roll(struct tool *t)
     struct roll_options o;
 
     t->world->interruptible(t->world->arg);
-    if (!roll_flags(t, &o) || !tool_options(t, "bootstrap-server"))
+    if (!roll_parse_flags(t, &o) || !tool_read_client_options(t, "bootstrap-server"))
         return;
     if (!exec && !o.dry_run) {
         tool_usage(
@@ -78,12 +78,12 @@ void cmd_roll(struct tool *t)
             "--dry-run only prints the order");
         return;
     }
-    o.restart = restart;
+    o.restart = run_restart_command;
     o.arg = t;
     if (exec)
         o.again = arena_printf(&t->arena, "weir roll --bootstrap-server %s%s%s%s --timeout %d --exec %s",
                                t->options.bootstrap, config ? " --command-config " : "", config ? config : "",
                                o.allow_unavailable ? " --allow-unavailable" : "", (int)(o.timeout_ms / 1000),
-                               quoted(t, exec));
+                               shell_quote(t, exec));
     roll_run(t, &o);
 }

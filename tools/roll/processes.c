@@ -54,12 +54,12 @@ int process_start(char *const *argv, const char *output, pid_t *out)
     for (int ms = 0; !err && ms < EXEC_MS && process_get_state(*out, *argv) == PROCESS_GONE; ms++) {
         if (!process_signal(*out, 0))
             break; /* it has ended */
-        process_pause(1);
+        process_sleep(1);
     }
     return err;
 }
 
-int process_shell(const char *command)
+int process_run_shell(const char *command)
 {
     char *argv[] = {"/bin/sh", "-c", (char *)command, NULL};
     int status;
@@ -73,7 +73,7 @@ int process_shell(const char *command)
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
-static size_t file_of(pid_t pid, const char *name, char *to, size_t size)
+static size_t read_proc_file(pid_t pid, const char *name, char *to, size_t size)
 {
     char path[64];
     size_t len;
@@ -98,12 +98,12 @@ enum process_state process_get_state(pid_t pid, const char *word)
     if (pid <= 0)
         return PROCESS_GONE;
     (void)waitpid(pid, NULL, WNOHANG); /* reaps the process if it is a child that has ended */
-    len = file_of(pid, "cmdline", text, sizeof(text));
+    len = read_proc_file(pid, "cmdline", text, sizeof(text));
     while (at < len && strcmp(text + at, word) != 0)
         at += strlen(text + at) + 1;
     if (at >= len)
         return PROCESS_GONE;
-    file_of(pid, "stat", text, sizeof(text)); /* "PID (NAME) STATE …" */
+    read_proc_file(pid, "stat", text, sizeof(text)); /* "PID (NAME) STATE …" */
     state = strrchr(text, ')');
     return state && (state[2] == 'T' || state[2] == 't') ? PROCESS_PAUSED : PROCESS_RUNS;
 }
@@ -113,7 +113,7 @@ bool process_signal(pid_t pid, int signal)
     return kill(pid, signal) == 0;
 }
 
-void process_pause(int ms)
+void process_sleep(int ms)
 {
     const struct timespec time = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * NS_PER_MS};
 

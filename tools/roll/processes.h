@@ -8,11 +8,11 @@
  * Returns 0 or an errno. On return, process_get_state() finds the process unless it has ended. */
 int process_start(char *const *argv, const char *output, pid_t *out);
 /* Runs the command in a shell on this terminal and waits for it. Returns its exit code; from 128 on, a signal ended it. */
-int process_shell(const char *command);
+int process_run_shell(const char *command);
 
 enum process_state { PROCESS_GONE, PROCESS_PAUSED, PROCESS_RUNS };
 /* Returns the state of a process. The kernel may have reused the pid, so a process that doesn't have `word` among its arguments
  * counts as PROCESS_GONE. */
 enum process_state process_get_state(pid_t pid, const char *word);
 bool process_signal(pid_t pid, int signal);
-void process_pause(int ms); /* sleeps */
+void process_sleep(int ms); /* sleeps */

@@ -2,18 +2,18 @@
 #include "base/check.h"
 #include <stdio.h>
 
-static int32_t min_isr_of(const struct view_partition *p)
+static int32_t effective_min_isr(const struct view_partition *p)
 {
     return p->min_isr > 1 ? p->min_isr : 1;
 }
 
-bool roll_unavailable(const struct view_partition *p, int32_t node)
+bool roll_makes_unavailable(const struct view_partition *p, int32_t node)
 {
-    return view_replica(p, node) && p->n - 1 < min_isr_of(p);
+    return view_replica(p, node) && p->n - 1 < effective_min_isr(p);
 }
 
 /* The next node to restart: the one with the lowest id, but the active controller last. -1: no node is left. */
-static int32_t choose(const struct roll *r, const struct view *v)
+static int32_t choose_next_node(const struct roll *r, const struct view *v)
 {
     int32_t best = -1;
 
@@ -26,7 +26,7 @@ static int32_t choose(const struct roll *r, const struct view *v)
     return best < 0 && r->n_left > 0 ? v->controller : best;
 }
 
-static void restarted(struct roll *r, int32_t id)
+static void mark_restarted(struct roll *r, int32_t id)
 {
     for (int i = 0; i < r->n_left; i++)
         if (r->left[i] == id)
@@ -39,8 +39,8 @@ int roll_order(const struct roll *r, const struct view *v, int32_t order[ROLL_NO
     int n = 0;
 
     while (rest.n_left > 0) {
-        order[n] = choose(&rest, v);
-        restarted(&rest, order[n++]);
+        order[n] = choose_next_node(&rest, v);
+        mark_restarted(&rest, order[n++]);
     }
     return n;
 }
@@ -69,13 +69,13 @@ static bool partitions_allow_restart(const struct view *v, int32_t id, struct ro
     for (int i = 0; i < v->n_partitions; i++) {
         const struct view_partition *p = &v->partitions[i];
         const struct view_replica *own = view_replica(p, id);
-        int32_t others = view_in_sync(p) - (own && own->in_sync);
+        int32_t others = view_count_in_sync(p) - (own && own->in_sync);
 
-        if (!own || roll_unavailable(p, id) || others >= min_isr_of(p))
+        if (!own || roll_makes_unavailable(p, id) || others >= effective_min_isr(p))
             continue;
         snprintf(out->why, sizeof(out->why),
                  "partition %.*s-%d has %d in-sync replicas without node %d, and needs %d", (int)p->topic.len,
-                 p->topic.p, p->id, others, id, min_isr_of(p));
+                 p->topic.p, p->id, others, id, effective_min_isr(p));
         return false;
     }
     return true;
@@ -83,7 +83,7 @@ static bool partitions_allow_restart(const struct view *v, int32_t id, struct ro
 
 /* ---- is the node back? ---- */
 
-static bool is_back(const struct roll *r, const struct view *v, struct roll_step *out)
+static bool is_restarted_node_ready(const struct roll *r, const struct view *v, struct roll_step *out)
 {
     const struct view_broker *b = view_broker(v, r->restarting);
     const struct view_voter *voter = view_voter(v, r->restarting);
@@ -121,16 +121,16 @@ void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
     if (r->restarting >= 0) {
         if (r->since_ms < 0)
             r->since_ms = v->now_ms;
-        if (!is_back(r, v, out))
+        if (!is_restarted_node_ready(r, v, out))
             return;
-        restarted(r, r->restarting);
+        mark_restarted(r, r->restarting);
         r->restarting = -1;
     }
     if (r->n_left == 0) {
         out->action = ROLL_FINISHED;
         return;
     }
-    out->node = choose(r, v);
+    out->node = choose_next_node(r, v);
     if (!quorum_allows_restart(v, out->node, out) || !partitions_allow_restart(v, out->node, out))
         return;
     b = view_broker(v, out->node);

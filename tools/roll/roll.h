@@ -5,7 +5,7 @@
  * 1. Only one node restarts at a time. The active controller comes last.
  * 2. A node restarts only if the other voters are a majority that has all committed metadata, and if each of its
  *    partitions keeps min.insync.replicas in-sync replicas without it. There are two exceptions. The caller has accepted
- *    that partitions which need all their replicas (roll_unavailable()) are unavailable meanwhile. And a quorum of one or
+ *    that partitions which need all their replicas (roll_makes_unavailable()) are unavailable meanwhile. And a quorum of one or
  *    two controllers needs all of them, so waiting for a majority would be in vain.
  * 3. A node is back when it has caught up with the metadata after its restart. A broker has also registered again (a
  *    new broker epoch), is unfenced, which needs current metadata, and is in the ISR of all its partitions.
@@ -43,4 +43,4 @@ void roll_next(struct roll *r, const struct view *v, struct roll_step *out);
 int roll_order(const struct roll *r, const struct view *v, int32_t order[ROLL_NODES_MAX]);
 
 /* True if the partition can't be read or written while this node restarts, even if all its other replicas are in sync. */
-bool roll_unavailable(const struct view_partition *p, int32_t node);
+bool roll_makes_unavailable(const struct view_partition *p, int32_t node);

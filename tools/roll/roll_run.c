@@ -21,7 +21,7 @@ struct run {
     struct roll roll;
 };
 
-bool roll_flags(struct tool *t, struct roll_options *out)
+bool roll_parse_flags(struct tool *t, struct roll_options *out)
 {
     *out = (struct roll_options){.nodes = flag_text(&t->flags, "nodes"),
                                  .dry_run = flag_given(&t->flags, "dry-run"),
@@ -35,7 +35,7 @@ bool roll_flags(struct tool *t, struct roll_options *out)
 /* ---- reading the view ---- */
 
 /* Remembers the addresses of all brokers, because the one that responds now may be the next to restart. */
-static void sources_update(struct run *r)
+static void remember_broker_addresses(struct run *r)
 {
     for (const struct view_broker *b = r->view.brokers; b < r->view.brokers + r->view.n_brokers; b++) {
         int i = 0;
@@ -54,11 +54,11 @@ static bool view_update(struct run *r)
     session_reset_arena(r->t);
     r->why =
         view_poll(r->t, r->source < 0 ? client_any() : client_node(r->sources.v[r->source].id), &r->view);
-    sources_update(r);
+    remember_broker_addresses(r);
     if (r->why && r->sources.n) {
         r->source = (r->source + 1) % r->sources.n;
         const struct source *next = &r->sources.v[r->source];
-        session_place(r->t, next->id, next->host, next->port);
+        session_set_node_address(r->t, next->id, next->host, next->port);
     }
     return !r->why;
 }
@@ -71,7 +71,7 @@ static bool has_node(const struct view *v, int32_t id)
 }
 
 /* Returns the advertised host of a node, which must be in the view. */
-static struct slice host_of(const struct view *v, int32_t id)
+static struct slice node_host(const struct view *v, int32_t id)
 {
     const struct view_broker *b = view_broker(v, id);
 
@@ -114,18 +114,18 @@ static bool nodes_choose(struct run *r)
 
 /* ---- what would be unavailable ---- */
 
-static bool is_unavailable(const struct run *r, const struct view_partition *p)
+static bool would_be_unavailable(const struct run *r, const struct view_partition *p)
 {
     for (int i = 0; i < r->roll.n_left; i++)
-        if (roll_unavailable(p, r->roll.left[i]))
+        if (roll_makes_unavailable(p, r->roll.left[i]))
             return true;
     return false;
 }
 
-static bool any_unavailable(const struct run *r)
+static bool would_any_be_unavailable(const struct run *r)
 {
     for (int i = 0; i < r->view.n_partitions; i++)
-        if (is_unavailable(r, &r->view.partitions[i]))
+        if (would_be_unavailable(r, &r->view.partitions[i]))
             return true;
     return false;
 }
@@ -140,7 +140,7 @@ static void unavailable_print(struct run *r)
     for (int i = 0; i < r->view.n_partitions; i++) {
         const struct view_partition *p = &r->view.partitions[i];
 
-        if ((last && slice_eq(p->topic, last->topic)) || !is_unavailable(r, p))
+        if ((last && slice_eq(p->topic, last->topic)) || !would_be_unavailable(r, p))
             continue;
         if (!last)
             rows_printf(rows, "These topics are unavailable while one of their replicas restarts:\n");
@@ -169,7 +169,7 @@ static void plan_print(struct run *r)
     row_begin(rows, NULL);
     row_ids(rows, "order", order, n);
     for (int i = 0; i < n; i++) {
-        struct slice host = host_of(&r->view, order[i]);
+        struct slice host = node_host(&r->view, order[i]);
 
         rows_printf(rows, "%d. node %d, %.*s%s\n", i + 1, order[i], (int)host.len, host.p,
                     order[i] == r->view.controller ? ", the active controller" : "");
@@ -180,7 +180,7 @@ static void plan_print(struct run *r)
 
 /* ---- the roll ---- */
 
-static void stopped(struct run *r, const char *what, const char *why)
+static void fail_with_resume_hint(struct run *r, const char *what, const char *why)
 {
     const char *left = "";
 
@@ -190,7 +190,7 @@ static void stopped(struct run *r, const char *what, const char *why)
               left);
 }
 
-static void back_print(struct tool *t, int32_t id, int64_t ms)
+static void print_node_is_back(struct tool *t, int32_t id, int64_t ms)
 {
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "node", id);
@@ -200,24 +200,24 @@ static void back_print(struct tool *t, int32_t id, int64_t ms)
     tool_flush(t);
 }
 
-static bool restart(struct run *r, int32_t id)
+static bool restart_node(struct run *r, int32_t id)
 {
     const char *why;
 
     if (!has_node(&r->view, id)) {
-        stopped(r, arena_printf(&r->t->arena, "node %d ", id), "is no longer in the cluster");
+        fail_with_resume_hint(r, arena_printf(&r->t->arena, "node %d ", id), "is no longer in the cluster");
         return false;
     }
-    struct slice host = host_of(&r->view, id);
+    struct slice host = node_host(&r->view, id);
     rows_printf(&r->t->rows, "Restarting node %d, %.*s.\n", id, (int)host.len, host.p);
     tool_flush(r->t);
     why = r->o->restart(r->o->arg, id, host);
     if (why)
-        stopped(r, arena_printf(&r->t->arena, "node %d wasn't restarted: ", id), why);
+        fail_with_resume_hint(r, arena_printf(&r->t->arena, "node %d wasn't restarted: ", id), why);
     return !why;
 }
 
-static void roll_all(struct run *r)
+static void restart_all_nodes(struct run *r)
 {
     struct tool *t = r->t;
     struct roll_step step = {.action = ROLL_WAIT};
@@ -230,13 +230,13 @@ static void roll_all(struct run *r)
         if (seen)
             roll_next(&r->roll, &r->view, &step);
         if (restarting >= 0 && r->roll.restarting != restarting)
-            back_print(t, restarting, io_wall_ms(t->io) - began);
+            print_node_is_back(t, restarting, io_wall_ms(t->io) - began);
         if (seen && step.action == ROLL_FINISHED)
             return;
         if (seen && step.action == ROLL_RESTART) {
             restarting = step.node;
             began = io_wall_ms(t->io);
-            if (!restart(r, restarting))
+            if (!restart_node(r, restarting))
                 return;
             continue;
         }
@@ -246,15 +246,15 @@ static void roll_all(struct run *r)
             began = io_wall_ms(t->io);
         }
         if (io_wall_ms(t->io) - began > r->o->timeout_ms) {
-            stopped(r, arena_printf(&t->arena, "for %d s, ", (int)(r->o->timeout_ms / 1000)),
-                    seen ? step.why : r->why);
+            fail_with_resume_hint(r, arena_printf(&t->arena, "for %d s, ", (int)(r->o->timeout_ms / 1000)),
+                                  seen ? step.why : r->why);
             return;
         }
         session_pause(r->t, POLL_MS);
     }
 }
 
-static bool first_view(struct run *r)
+static bool wait_for_first_view(struct run *r)
 {
     for (int64_t end = io_wall_ms(r->t->io) + REQUEST_TIMEOUT_MS; !view_update(r);) {
         if (io_wall_ms(r->t->io) > end) {
@@ -283,16 +283,16 @@ void roll_run(struct tool *t, const struct roll_options *o)
                    t->options.bootstrap);
         return;
     }
-    if (!first_view(&r) || !nodes_choose(&r))
+    if (!wait_for_first_view(&r) || !nodes_choose(&r))
         return;
     if (o->dry_run) {
         plan_print(&r);
-    } else if (any_unavailable(&r) && !o->allow_unavailable) {
+    } else if (would_any_be_unavailable(&r) && !o->allow_unavailable) {
         plan_print(&r);
         tool_fail(
             t,
             "nothing was restarted, because topics would be unavailable; --allow-unavailable accepts that");
     } else {
-        roll_all(&r);
+        restart_all_nodes(&r);
     }
 }

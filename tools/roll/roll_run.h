@@ -27,4 +27,4 @@ void roll_run(struct tool *t, const struct roll_options *o);
     {"timeout", 0, FLAG_NUMBER, "SECONDS", "300", NULL, "stop if a node isn't back in time"}
 /* clang-format on */
 /* Reads these flags. false after tool_usage(). */
-bool roll_flags(struct tool *t, struct roll_options *out);
+bool roll_parse_flags(struct tool *t, struct roll_options *out);

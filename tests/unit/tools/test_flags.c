@@ -117,13 +117,13 @@ TEST(flags, a_dash_may_begin_a_value)
     heap_drop(w.heap);
 }
 
-/* For a misspelled word, nearest() suggests the candidate with the smallest edit distance, or none if no candidate is similar. */
+/* For a misspelled word, closest_spelling() suggests the candidate with the smallest edit distance, or none if no candidate is similar. */
 TEST(flags, suggests_the_most_similar_word)
 {
     static const char *const words[] = {"topics", "configs", "consume", "produce"};
 
-    CHECK_STR(nearest("topcs", words, 4), "topics");
-    CHECK_STR(nearest("config", words, 4), "configs");
-    CHECK_STR(nearest("prodcue", words, 4), "produce");
-    CHECK(!nearest("xyzzy", words, 4));
+    CHECK_STR(closest_spelling("topcs", words, 4), "topics");
+    CHECK_STR(closest_spelling("config", words, 4), "configs");
+    CHECK_STR(closest_spelling("prodcue", words, 4), "produce");
+    CHECK(!closest_spelling("xyzzy", words, 4));
 }

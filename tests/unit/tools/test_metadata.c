@@ -40,9 +40,9 @@ TEST_EACH(metadata, parses_offsets_and_times, POINTS)
         return;
     CHECK_EQ(p.kind, row->kind);
     CHECK_EQ(p.value, row->value);
-    CHECK_STR(meta_time(1795272593869, text), "2026-11-21T14:49:53.869Z");
-    CHECK_STR(meta_time(-1, text), "-");
-    CHECK_STR(meta_time(INT64_MAX, text), "-");
+    CHECK_STR(meta_format_time(1795272593869, text), "2026-11-21T14:49:53.869Z");
+    CHECK_STR(meta_format_time(-1, text), "-");
+    CHECK_STR(meta_format_time(INT64_MAX, text), "-");
 }
 
 /* Two images: before and after a few changes. */
@@ -132,7 +132,7 @@ TEST(metadata, diff_describes_each_change)
         }
         image_replay(p.after, &p.g, &r);
     }
-    meta_changes(p.before, p.after, p.heap, change_append, &p);
+    meta_report_changes(p.before, p.after, p.heap, change_append, &p);
     CHECK_STR(output(&p), "feature weir.version: level 1 -> 2\n"
                           "broker 1: fenced\n"
                           "partition a-0: leader 1 -> 2 (leader epoch 0 -> 1)\n"
@@ -150,9 +150,9 @@ TEST(metadata, diff_of_equal_images_is_empty)
 
     pair_start(&p);
     pair_start(&q);
-    meta_changes(p.before, q.before, p.heap, change_append, &p);
+    meta_report_changes(p.before, q.before, p.heap, change_append, &p);
     CHECK_EQ(p.output.len, 0);
-    meta_changes(NULL, p.before, p.heap, change_append, &p);
+    meta_report_changes(NULL, p.before, p.heap, change_append, &p);
     CHECK(strstr(output(&p), "partition a-0: created Online: leader 1, replicas 1,2, ISR 1,2\n"));
     pair_end(&q);
     pair_end(&p);
@@ -178,8 +178,8 @@ TEST(metadata, blame_matches_records_by_name)
     CHECK(meta_record_affects(&setting, p.before, &config) && meta_record_affects(&a, p.before, &config));
     CHECK(!meta_record_affects(&one, p.before, &config));
     CHECK(meta_record_affects(&setting, p.before, &removal)); /* deleting the topic deletes its setting */
-    CHECK(meta_names_partition(&a, "a-0") && meta_names_partition(&a0, "a-0") &&
-          !meta_names_partition(&a1, "a-0"));
+    CHECK(meta_targets_partition_name(&a, "a-0") && meta_targets_partition_name(&a0, "a-0") &&
+          !meta_targets_partition_name(&a1, "a-0"));
     pair_end(&p);
 }
 

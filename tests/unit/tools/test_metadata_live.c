@@ -203,7 +203,7 @@ static void cluster_start_at(struct cluster *c, const char *bootstrap)
     }
     tool_init(&c->t, sim_node(c->sim, TOOL_NODE), &c->tool_world);
     c->t.timeout_ms = TIMEOUT_MS;
-    tool_options_at(&c->t, bootstrap);
+    tool_init_client_options(&c->t, bootstrap);
     CHECK(session_open(&c->t));
     bytes_init(&c->log, c->t.heap);
     bytes_init(&c->snapshot, c->t.heap);
@@ -229,7 +229,7 @@ static void cluster_end(struct cluster *c)
 /* Reads the whole log, and checks that its batches cover exactly the offsets from `first` to `end` (exclusive). */
 static void read_log(struct cluster *c, const struct meta_location *p, int64_t first, int64_t end)
 {
-    struct meta_source *s = meta_files(&c->t, p->logs, p->n_logs, 0);
+    struct meta_source *s = meta_open_files(&c->t, p->logs, p->n_logs, 0);
     struct meta_batch b = {0};
     enum err err;
 
@@ -280,7 +280,7 @@ TEST(meta_live, reading_may_begin_inside_the_log)
 
     cluster_start(&c);
     CHECK(meta_live_begin(&l, &c.t, "here", &p));
-    s = meta_files(&c.t, p.logs, 1, 55);
+    s = meta_open_files(&c.t, p.logs, 1, 55);
     CHECK_OK(s->next(s, &b));
     CHECK_EQ(b.view.base_offset, 50);
     s->close(s);
@@ -306,7 +306,7 @@ TEST_EACH(meta_live, reads_the_snapshot_if_the_log_start_was_deleted, PIECES)
         CHECK_EQ(p.logs[0].offset, strict ? SNAPSHOT_AT : 50);
         c.max_bytes = row->max_bytes < SIZE_MAX ? row->max_bytes / 50 : SIZE_MAX;
         meta_state_init(&s, c.t.heap);
-        CHECK(!meta_checkpoint(&c.t, &p.checkpoints[0], &s));
+        CHECK(!meta_load_checkpoint(&c.t, &p.checkpoints[0], &s));
         CHECK_EQ(s.draft->offset, SNAPSHOT_AT - 1);
         meta_state_drop(&s);
         c.max_bytes = row->max_bytes;
@@ -378,7 +378,7 @@ static void read_fails(struct cluster *c, const struct meta_file *f, const char 
     struct meta_reader r;
     struct meta_item i;
 
-    meta_reader_open(&r, &c->t, meta_files(&c->t, f, 1, 0));
+    meta_reader_open(&r, &c->t, meta_open_files(&c->t, f, 1, 0));
     CHECK(!meta_reader_next(&r, &i));
     CHECK(r.why && strstr(r.why, words) && !r.torn);
     meta_reader_close(&r);

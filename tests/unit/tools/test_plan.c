@@ -260,7 +260,7 @@ TEST(plan, assignment_json_round_trip)
 
     bytes_init(&out, w->heap);
     CHECK(assignments_parse(&w->arena, SLICE(text), &s, &why));
-    assignments_json(&s, &out);
+    assignments_write_json(&s, &out);
     CHECK(slice_eq(bytes_slice(&out), SLICE(text)));
     world_drop(w);
 }
@@ -302,7 +302,7 @@ TEST(plan, throttles_list_source_and_target_replicas)
     const struct copy v[] = {
         {SLICE("a"), 10, one, two, 2, 1}, {SLICE("b"), 0, one, two, 2, 1}, {SLICE("a"), 2, one, two, 1, 1}};
 
-    CHECK_STR(throttled_replicas(&w->arena, v, 3, SLICE("a"), false), "10:1,10:2,2:1");
-    CHECK_STR(throttled_replicas(&w->arena, v, 3, SLICE("a"), true), "10:3,2:3");
+    CHECK_STR(throttled_replicas_text(&w->arena, v, 3, SLICE("a"), false), "10:1,10:2,2:1");
+    CHECK_STR(throttled_replicas_text(&w->arena, v, 3, SLICE("a"), true), "10:3,2:3");
     world_drop(w);
 }

@@ -130,13 +130,13 @@ TEST(tools_roll, does_not_wait_for_partitions_that_need_every_replica)
     struct cluster c;
 
     cluster_init(&c);
-    CHECK(!roll_unavailable(&c.partition, 2));
+    CHECK(!roll_makes_unavailable(&c.partition, 2));
     c.partition.min_isr = 3;
-    CHECK(roll_unavailable(&c.partition, 2) && !roll_unavailable(&c.partition, 4));
+    CHECK(roll_makes_unavailable(&c.partition, 2) && !roll_makes_unavailable(&c.partition, 4));
     CHECK(next(&c) == ROLL_RESTART);
     c.partition.min_isr = 1;
     c.partition.n = 1;
-    CHECK(roll_unavailable(&c.partition, 1) && !roll_unavailable(&c.partition, 2));
+    CHECK(roll_makes_unavailable(&c.partition, 1) && !roll_makes_unavailable(&c.partition, 2));
 }
 
 /* A controller doesn't restart until the other controllers are a caught-up majority. A broker-only node may restart regardless. */

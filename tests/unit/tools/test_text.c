@@ -113,15 +113,15 @@ TEST(properties, brackets_protect_commas)
 {
     struct props w = props_new();
 
-    CHECK(properties_inline(&w.arena, "a=1, cleanup.policy=[compact,delete],c=x=y,d=", &w.p, &w.why));
+    CHECK(properties_parse_inline(&w.arena, "a=1, cleanup.policy=[compact,delete],c=x=y,d=", &w.p, &w.why));
     CHECK_EQ(w.p.n, 4);
     CHECK_STR(w.p.v[1].name, "cleanup.policy");
     CHECK_STR(w.p.v[1].value, "compact,delete");
     CHECK_STR(w.p.v[2].value, "x=y");
     CHECK_STR(w.p.v[3].value, "");
-    CHECK(!properties_inline(&w.arena, "a=1,b", &w.p, &w.why));
+    CHECK(!properties_parse_inline(&w.arena, "a=1,b", &w.p, &w.why));
     CHECK(memmem(w.why.p, w.why.len, "\"b\"", 3));
-    properties_names(&w.arena, " a, b ,,c", &w.p);
+    properties_parse_names(&w.arena, " a, b ,,c", &w.p);
     CHECK_EQ(w.p.n, 3);
     CHECK_STR(w.p.v[1].name, "b");
     heap_drop(w.heap);
@@ -209,15 +209,15 @@ TEST(lines, invalid_properties_are_rejected)
 /* A metadata version can be looked up by its name (3.3-IV3) or its release (3.7), and it determines the default feature levels. */
 TEST(features, levels_of_a_release)
 {
-    CHECK_EQ(features_find("3.3-IV3"), 7);
-    CHECK_EQ(features_find("3.7"), 19);
-    CHECK_EQ(features_find("4.3-IV0"), 30);
-    CHECK_EQ(features_find("4.4-IV0"), -1);
-    CHECK_EQ(features_find("3"), -1);
+    CHECK_EQ(features_find_metadata_version("3.3-IV3"), 7);
+    CHECK_EQ(features_find_metadata_version("3.7"), 19);
+    CHECK_EQ(features_find_metadata_version("4.3-IV0"), 30);
+    CHECK_EQ(features_find_metadata_version("4.4-IV0"), -1);
+    CHECK_EQ(features_find_metadata_version("3"), -1);
     CHECK_STR(features_version_name(25), "4.0-IV3");
     CHECK_STR(features_names[1], "transaction.version");
-    CHECK_EQ(features_level(1, 23), 0);
-    CHECK_EQ(features_level(1, 24), 2);
+    CHECK_EQ(features_default_level(1, 23), 0);
+    CHECK_EQ(features_default_level(1, 24), 2);
 }
 
 /* Latency percentiles don't depend on the order of the samples. Printing a reporting window resets it but keeps the totals. */

@@ -44,7 +44,7 @@ bool console_conf_set(struct console *c, const char *name, const char *value)
             value = arena_printf(&c->arena, "%lld", atoll(value) / names[i].divide);
         break;
     }
-    if (console_security_keep(c, name, value))
+    if (console_security_save_setting(c, name, value))
         return true;
     if (strcmp(name, "ssl.endpoint.identification.algorithm") == 0 && !value[0])
         value = "none";
@@ -59,7 +59,7 @@ bool console_conf_set(struct console *c, const char *name, const char *value)
     return true;
 }
 
-bool console_conf_flag(struct console *c, const char *name, const char *flag)
+bool console_conf_set_from_flag(struct console *c, const char *name, const char *flag)
 {
     return !flag_given(&c->flags, flag) || console_conf_set(c, name, flag_text(&c->flags, flag));
 }
@@ -79,7 +79,7 @@ static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
     (void)rk;
     (void)reason;
     if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
-        c->exit = EXIT_FAILED; /* console_metadata() checks this */
+        c->exit = EXIT_FAILED; /* console_fetch_metadata() checks this */
 }
 
 bool console_conf_begin(struct console *c)
@@ -92,7 +92,7 @@ bool console_conf_begin(struct console *c)
            console_conf_set(c, "client.id", "weir-console");
 }
 
-bool console_file(struct console *c, const char *path, struct slice *out)
+bool console_read_file(struct console *c, const char *path, struct slice *out)
 {
     char *text = arena_alloc(&c->arena, FILE_MAX);
     FILE *f = fopen(path, "r");
@@ -111,7 +111,7 @@ static bool properties_read(struct console *c, const char *path, struct properti
     struct slice text;
     const char *fault;
 
-    if (!console_file(c, path, &text))
+    if (!console_read_file(c, path, &text))
         return false;
     fault = properties_parse(&c->arena, text, out);
     if (fault)
@@ -132,8 +132,8 @@ static bool properties_add(struct console *c, const char *flag, struct propertie
     return true;
 }
 
-bool console_properties(struct console *c, const char *file_flag, const char *list_flag,
-                        const char *older_list_flag, struct properties *out)
+bool console_read_properties(struct console *c, const char *file_flag, const char *list_flag,
+                             const char *older_list_flag, struct properties *out)
 {
     const char *path = flag_text(&c->flags, file_flag);
 
@@ -154,7 +154,7 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
     for (int i = 0; i < older.n; i++)
         if (!console_conf_set(c, older.v[i].name, older.v[i].value))
             return false;
-    if (!console_properties(c, file_flag, list_flag, older_list_flag, &p))
+    if (!console_read_properties(c, file_flag, list_flag, older_list_flag, &p))
         return false;
     for (int i = 0; i < p.n; i++)
         if (!console_conf_set(c, p.v[i].name, p.v[i].value))
@@ -162,7 +162,7 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
     return console_security_apply(c);
 }
 
-bool console_conf_idempotent(struct console *c)
+bool console_conf_default_idempotence(struct console *c)
 {
     static const struct {
         const char *name, *without;
@@ -180,7 +180,7 @@ bool console_conf_idempotent(struct console *c)
     return console_conf_set(c, "enable.idempotence", "true");
 }
 
-bool console_start(struct console *c, rd_kafka_type_t type)
+bool console_create_client(struct console *c, rd_kafka_type_t type)
 {
     char why[512];
 
@@ -191,7 +191,7 @@ bool console_start(struct console *c, rd_kafka_type_t type)
 }
 
 /* Requests the metadata once. Returns NULL if it isn't available yet, or after console_fail(). */
-static const struct rd_kafka_metadata *metadata_try(struct console *c, rd_kafka_topic_t *topic)
+static const struct rd_kafka_metadata *try_fetch_metadata(struct console *c, rd_kafka_topic_t *topic)
 {
     const struct rd_kafka_metadata *m;
 
@@ -207,7 +207,7 @@ static const struct rd_kafka_metadata *metadata_try(struct console *c, rd_kafka_
     return NULL;
 }
 
-const struct rd_kafka_metadata *console_metadata(struct console *c, const char *name)
+const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const char *name)
 {
     rd_kafka_topic_t *topic = name ? rd_kafka_topic_new(c->rk, name, NULL) : NULL;
     const struct rd_kafka_metadata *m = NULL;
@@ -217,7 +217,7 @@ const struct rd_kafka_metadata *console_metadata(struct console *c, const char *
     c->exit = EXIT_OK;
     if (name && !topic)
         console_fail(c, "%s isn't a valid topic name", name);
-    while (!c->failed && !console_stopped() && !(m = metadata_try(c, topic))) {
+    while (!c->failed && !console_is_interrupted() && !(m = try_fetch_metadata(c, topic))) {
         rd_kafka_poll(c->rk, 10);
         if (c->exit == EXIT_FAILED && !c->failed)
             console_fail(

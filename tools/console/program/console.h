@@ -44,35 +44,35 @@ void console_usage(struct console *c, const char *fmt, ...) __attribute__((forma
 /* Prints a line to stderr. Control characters are escaped, because the text may come from a broker. Any thread. */
 void console_warn(const char *from, const char *text);
 void console_flush(struct console *c);
-bool console_stopped(void);   /* true after Ctrl-C or SIGTERM */
-int64_t console_now_us(void); /* monotonic */
+bool console_is_interrupted(void); /* true after Ctrl-C or SIGTERM */
+int64_t console_now_us(void);      /* monotonic */
 int64_t console_wall_ms(void);
 
 /* Stores a TLS or SASL setting that needs translation for librdkafka. Returns false for any other setting. */
-bool console_security_keep(struct console *c, const char *name, const char *value);
+bool console_security_save_setting(struct console *c, const char *name, const char *value);
 /* Translates the remembered settings into those of librdkafka. false after console_fail(). */
 bool console_security_apply(struct console *c);
 /* Reads a file. false after console_fail(). */
-bool console_file(struct console *c, const char *path, struct slice *out);
+bool console_read_file(struct console *c, const char *path, struct slice *out);
 
 /* These functions fill c->conf. Settings have Kafka's names, and a later value overrides an earlier one. console_conf_end() reads
  * the config file and the properties. false after console_fail(). */
 bool console_conf_begin(struct console *c);
 bool console_conf_set(struct console *c, const char *name, const char *value); /* name: Kafka's */
-bool console_conf_flag(struct console *c, const char *name,
-                       const char *flag); /* sets it to the flag's value, if the flag was given */
+bool console_conf_set_from_flag(struct console *c, const char *name,
+                                const char *flag); /* sets it to the flag's value, if the flag was given */
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
                       const char *list_flag, const char *older_list_flag);
 /* Turns on idempotence, as Java's producer does, unless a flag or setting excludes it. After console_conf_end(). */
-bool console_conf_idempotent(struct console *c);
-bool console_start(struct console *c, rd_kafka_type_t type);
+bool console_conf_default_idempotence(struct console *c);
+bool console_create_client(struct console *c, rd_kafka_type_t type);
 /* Reads the properties that say how lines are read or written: from a file flag, then from two list flags. */
-bool console_properties(struct console *c, const char *file_flag, const char *list_flag,
-                        const char *older_list_flag, struct properties *out);
+bool console_read_properties(struct console *c, const char *file_flag, const char *list_flag,
+                             const char *older_list_flag, struct properties *out);
 
 /* Returns the partitions of a topic, and waits if it is just being created. topic NULL: all topics. NULL after console_fail().
  * Free the result with rd_kafka_metadata_destroy(). */
-const struct rd_kafka_metadata *console_metadata(struct console *c, const char *topic);
+const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const char *topic);
 
 /* Reads topics as a member of c->group. Without a group, or if a partition is named, reads the partitions directly. */
 struct feed {

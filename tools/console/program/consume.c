@@ -10,7 +10,7 @@ struct format {
     const char *key_separator, *line_separator, *headers_separator, *null_literal;
 };
 
-static const char *format_set(struct format *f, const char *name, const char *value)
+static const char *set_format_property(struct format *f, const char *name, const char *value)
 {
     const struct {
         const char *name;
@@ -45,7 +45,7 @@ static const char *format_set(struct format *f, const char *name, const char *va
     return "there is no such property; `weir consume --help` lists them";
 }
 
-static void bytes_or_null(struct bytes *out, const struct format *f, const void *p, size_t len)
+static void print_bytes_or_null(struct bytes *out, const struct format *f, const void *p, size_t len)
 {
     if (p)
         bytes_add(out, p, len);
@@ -66,12 +66,12 @@ static void headers_print(struct bytes *out, const struct format *f, const rd_ka
     }
     for (size_t i = 0; !rd_kafka_header_get_all(headers, i, &name, &value, &len); i++) {
         bytes_printf(out, "%s%s:", i ? f->headers_separator : "", name);
-        bytes_or_null(out, f, value, len);
+        print_bytes_or_null(out, f, value, len);
     }
 }
 
 /* Ends a part of the line. more: another part follows. */
-static void separate(struct bytes *out, const struct format *f, bool more)
+static void print_separator(struct bytes *out, const struct format *f, bool more)
 {
     bytes_printf(out, "%s", more ? f->key_separator : f->line_separator);
 }
@@ -90,40 +90,40 @@ static void message_print(struct bytes *out, const struct format *f, const rd_ka
             bytes_printf(out, "%s:%lld",
                          type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? "CreateTime" : "LogAppendTime",
                          (long long)timestamp);
-        separate(out, f, f->partition || after_partition);
+        print_separator(out, f, f->partition || after_partition);
     }
     if (f->partition) {
         bytes_printf(out, "Partition:%d", m->partition);
-        separate(out, f, after_partition);
+        print_separator(out, f, after_partition);
     }
     if (f->offset) {
         bytes_printf(out, "Offset:%lld", (long long)m->offset);
-        separate(out, f, after_offset);
+        print_separator(out, f, after_offset);
     }
     if (f->epoch) {
         bytes_printf(out, "Epoch:NOT_PRESENT"); /* librdkafka 2.0 doesn't report it */
-        separate(out, f, after_epoch);
+        print_separator(out, f, after_epoch);
     }
     if (f->headers) {
         headers_print(out, f, m);
-        separate(out, f, after_headers);
+        print_separator(out, f, after_headers);
     }
     if (f->key) {
-        bytes_or_null(out, f, m->key, m->key_len);
-        separate(out, f, f->value);
+        print_bytes_or_null(out, f, m->key, m->key_len);
+        print_separator(out, f, f->value);
     }
     if (f->value) {
-        bytes_or_null(out, f, m->payload, m->len);
-        separate(out, f, false);
+        print_bytes_or_null(out, f, m->payload, m->len);
+        print_separator(out, f, false);
     }
 }
 
-static struct slice bytes_of(const void *p, size_t len)
+static struct slice slice_or_null(const void *p, size_t len)
 {
     return p ? slice_of(p, len) : SLICE_NULL;
 }
 
-static void message_row(struct rows *r, const rd_kafka_message_t *m)
+static void print_message_json(struct rows *r, const rd_kafka_message_t *m)
 {
     rd_kafka_timestamp_type_t type;
     rd_kafka_headers_t *headers;
@@ -137,14 +137,14 @@ static void message_row(struct rows *r, const rd_kafka_message_t *m)
     row_int(r, "offset", m->offset);
     row_int(r, "timestamp", rd_kafka_message_timestamp(m, &type));
     row_str(r, "timestampType", type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME ? "LogAppendTime" : "CreateTime");
-    row_binary(r, "key", bytes_of(m->key, m->key_len));
-    row_binary(r, "value", bytes_of(m->payload, m->len));
+    row_binary(r, "key", slice_or_null(m->key, m->key_len));
+    row_binary(r, "value", slice_or_null(m->payload, m->len));
     rows_begin(r, "headers", NULL);
     if (!rd_kafka_message_headers(m, &headers))
         for (size_t i = 0; !rd_kafka_header_get_all(headers, i, &name, &value, &len); i++) {
             row_begin(r, NULL);
             row_str(r, "key", name);
-            row_binary(r, "value", bytes_of(value, len));
+            row_binary(r, "value", slice_or_null(value, len));
             row_end(r);
         }
     rows_end(r);
@@ -152,7 +152,7 @@ static void message_row(struct rows *r, const rd_kafka_message_t *m)
 }
 
 /* Prints records until --max-messages, --timeout-ms or Ctrl-C. Returns their number. */
-static int64_t messages_read(struct console *c, struct feed *f, const struct format *format)
+static int64_t consume_and_print(struct console *c, struct feed *f, const struct format *format)
 {
     int64_t max = flag_given(&c->flags, "max-messages") ? flag_number(&c->flags, "max-messages") : INT64_MAX;
     int64_t timeout_us =
@@ -160,13 +160,13 @@ static int64_t messages_read(struct console *c, struct feed *f, const struct for
     int64_t n = 0, last = console_now_us();
     rd_kafka_message_t *v[BATCH];
 
-    while (n < max && !console_stopped() && !c->failed && console_now_us() - last < timeout_us) {
+    while (n < max && !console_is_interrupted() && !c->failed && console_now_us() - last < timeout_us) {
         ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)(max - n < BATCH ? max - n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
             if (feed_is_record(c, v[i])) {
                 if (!rows_are_text(&c->rows)) /* the text needs no row, and building one would slow it down */
-                    message_row(&c->rows, v[i]);
+                    print_message_json(&c->rows, v[i]);
                 else
                     message_print(&c->out, format, v[i]);
                 n++;
@@ -221,13 +221,13 @@ static bool format_read(struct console *c, struct format *f)
                          .line_separator = "\n",
                          .headers_separator = ",",
                          .null_literal = "null"};
-    if (!console_properties(c, "formatter-config", "formatter-property", "property", &p))
+    if (!console_read_properties(c, "formatter-config", "formatter-property", "property", &p))
         return false;
     for (int i = 0; i < p.n && !why; i++)
-        if ((why = format_set(f, p.v[i].name, p.v[i].value)))
+        if ((why = set_format_property(f, p.v[i].name, p.v[i].value)))
             console_usage(c, "%s: %s", p.v[i].name, why);
     for (int i = 0; i < 2 && !why; i++)
-        if (java[i] && (why = format_set(f, "deserializer", java[i])))
+        if (java[i] && (why = set_format_property(f, "deserializer", java[i])))
             console_usage(c, "%s", why);
     return !why;
 }
@@ -256,10 +256,10 @@ int console_consume(struct console *c)
         !console_conf_set(c, "auto.offset.reset",
                           offset == RD_KAFKA_OFFSET_BEGINNING ? "earliest" : "latest") ||
         !console_conf_end(c, "command-config", "consumer.config", "command-property", "consumer-property") ||
-        !console_conf_flag(c, "group.id", "group") || !console_start(c, RD_KAFKA_CONSUMER))
+        !console_conf_set_from_flag(c, "group.id", "group") || !console_create_client(c, RD_KAFKA_CONSUMER))
         return c->exit;
     if (feed_open(c, &f, topic, include, partition, offset))
-        n = messages_read(c, &f, &format);
+        n = consume_and_print(c, &f, &format);
     feed_close(c, &f);
     rd_kafka_destroy(c->rk);
     if (rows_are_text(&c->rows) && !c->failed)

@@ -7,8 +7,8 @@
 
 enum { REFRESH_US = 30000000, REFRESH_WAIT_MS = 1000 };
 
-static bool feed_start(struct console *c, struct feed *f, const struct rd_kafka_metadata_topic *t,
-                       int32_t partition, int64_t offset)
+static bool start_consuming_topic(struct console *c, struct feed *f, const struct rd_kafka_metadata_topic *t,
+                                  int32_t partition, int64_t offset)
 {
     rd_kafka_topic_t *topic = rd_kafka_topic_new(c->rk, t->topic, NULL);
 
@@ -85,7 +85,7 @@ bool feed_open(struct console *c, struct feed *f, const char *topic, const char 
         console_usage(c, "\"%s\" is an invalid or unsupported regular expression", include);
         return false;
     }
-    m = console_metadata(c, include ? NULL : topic);
+    m = console_fetch_metadata(c, include ? NULL : topic);
     if (!m)
         return false;
     f->member = c->group && partition < 0;
@@ -96,7 +96,7 @@ bool feed_open(struct console *c, struct feed *f, const char *topic, const char 
         feed_allocate(c, f, m);
         for (int i = 0; i < m->topic_cnt && !c->failed; i++)
             if (is_included(c, f, m->topics[i].topic))
-                (void)feed_start(c, f, &m->topics[i], partition, offset);
+                (void)start_consuming_topic(c, f, &m->topics[i], partition, offset);
         if (!c->failed && f->n_parts == 0)
             console_fail(c, "no topic matches \"%s\"", include ? include : topic);
     }

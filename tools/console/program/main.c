@@ -20,7 +20,7 @@ static void on_signal(int number)
     stopped = 1;
 }
 
-bool console_stopped(void)
+bool console_is_interrupted(void)
 {
     return stopped;
 }
@@ -54,7 +54,7 @@ void console_warn(const char *from, const char *text)
     heap_drop(heap);
 }
 
-static void message_write(struct console *c, const char *fmt, va_list args)
+static void report_failure(struct console *c, const char *fmt, va_list args)
 {
     char text[4096];
 
@@ -69,7 +69,7 @@ void console_fail(struct console *c, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    message_write(c, fmt, args);
+    report_failure(c, fmt, args);
     va_end(args);
     c->exit = EXIT_FAILED;
 }
@@ -79,7 +79,7 @@ void console_usage(struct console *c, const char *fmt, ...)
     va_list args;
 
     va_start(args, fmt);
-    message_write(c, fmt, args);
+    report_failure(c, fmt, args);
     va_end(args);
     c->exit = EXIT_USAGE;
 }

@@ -23,43 +23,43 @@ static void time_text(int64_t ms, char text[64])
     snprintf(text + len, 8, ":%03d", (int)(ms % 1000));
 }
 
-static double mb(int64_t bytes)
+static double to_megabytes(int64_t bytes)
 {
     return (double)bytes / (1 << 20);
 }
 
-static void detail_print(struct perf *p, int64_t now)
+static void print_interval_stats(struct perf *p, int64_t now)
 {
     double seconds = (double)(now - p->last_us) / 1e6;
     char text[64];
 
     time_text(console_wall_ms(), text);
-    rows_printf(&p->c->rows, "%s, 0, %.4f, %.4f, %lld, %.4f, %d, %lld, %.4f, %.4f\n", text, mb(p->bytes),
-                mb(p->bytes - p->last_bytes) / seconds, (long long)p->n, (double)(p->n - p->last_n) / seconds,
-                0, (long long)((now - p->last_us) / 1000), mb(p->bytes - p->last_bytes) / seconds,
-                (double)(p->n - p->last_n) / seconds);
+    rows_printf(&p->c->rows, "%s, 0, %.4f, %.4f, %lld, %.4f, %d, %lld, %.4f, %.4f\n", text,
+                to_megabytes(p->bytes), to_megabytes(p->bytes - p->last_bytes) / seconds, (long long)p->n,
+                (double)(p->n - p->last_n) / seconds, 0, (long long)((now - p->last_us) / 1000),
+                to_megabytes(p->bytes - p->last_bytes) / seconds, (double)(p->n - p->last_n) / seconds);
     console_flush(p->c);
 }
 
-static void report(struct perf *p)
+static void report_if_interval_over(struct perf *p)
 {
     int64_t now = console_now_us();
 
     if (now - p->last_us < flag_number(&p->c->flags, "reporting-interval") * 1000)
         return;
     if (flag_given(&p->c->flags, "show-detailed-stats"))
-        detail_print(p, now);
+        print_interval_stats(p, now);
     p->last_us = now;
     p->last_n = p->n;
     p->last_bytes = p->bytes;
 }
 
-static void messages_read(struct perf *p, struct feed *f, int64_t max)
+static void consume_and_count(struct perf *p, struct feed *f, int64_t max)
 {
     int64_t timeout = flag_number(&p->c->flags, "timeout"), last = console_now_us();
     rd_kafka_message_t *v[BATCH];
 
-    while (p->n < max && !console_stopped() && !p->c->failed) {
+    while (p->n < max && !console_is_interrupted() && !p->c->failed) {
         ssize_t got = feed_read(p->c, f, TURN_MS, v, (size_t)(max - p->n < BATCH ? max - p->n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
@@ -71,7 +71,7 @@ static void messages_read(struct perf *p, struct feed *f, int64_t max)
         }
         if (got > 0)
             last = console_now_us();
-        report(p);
+        report_if_interval_over(p);
         if (console_now_us() - last > timeout * 1000) {
             fprintf(stderr, "weir: gave up after %lld ms without a record; raise --timeout to wait longer\n",
                     (long long)timeout);
@@ -89,8 +89,8 @@ static void total_print(struct perf *p)
 
     row_begin(r, NULL);
     row_int(r, "records", p->n);
-    row_number(r, "megabytes", mb(p->bytes), 4);
-    row_number(r, "megabytesPerSecond", mb(p->bytes) / seconds, 4);
+    row_number(r, "megabytes", to_megabytes(p->bytes), 4);
+    row_number(r, "megabytesPerSecond", to_megabytes(p->bytes) / seconds, 4);
     row_number(r, "recordsPerSecond", (double)p->n / seconds, 4);
     row_number(r, "fetchSeconds", fetch, 3);
     row_end(r);
@@ -98,10 +98,11 @@ static void total_print(struct perf *p)
         return; /* like Kafka, print no total with --show-detailed-stats */
     time_text(p->start_ms, from);
     time_text(console_wall_ms(), to);
-    rows_printf(r, "%s, %s, %.4f, %.4f, %lld, %.4f, %lld, %lld, %.4f, %.4f\n", from, to, mb(p->bytes),
-                mb(p->bytes) / seconds, (long long)p->n, (double)p->n / seconds,
-                (long long)((p->joined_us - p->start_us) / 1000), (long long)((end_us - p->joined_us) / 1000),
-                mb(p->bytes) / fetch, (double)p->n / fetch);
+    rows_printf(r, "%s, %s, %.4f, %.4f, %lld, %.4f, %lld, %lld, %.4f, %.4f\n", from, to,
+                to_megabytes(p->bytes), to_megabytes(p->bytes) / seconds, (long long)p->n,
+                (double)p->n / seconds, (long long)((p->joined_us - p->start_us) / 1000),
+                (long long)((end_us - p->joined_us) / 1000), to_megabytes(p->bytes) / fetch,
+                (double)p->n / fetch);
 }
 
 static void header_print(struct console *c)
@@ -152,11 +153,11 @@ int console_perf_consume(struct console *c)
         !console_conf_set(c, "auto.offset.reset",
                           flag_given(&c->flags, "from-latest") ? "latest" : "earliest") ||
         !console_conf_end(c, "command-config", "consumer.config", "command-property", NULL) ||
-        !console_conf_flag(c, "group.id", "group"))
+        !console_conf_set_from_flag(c, "group.id", "group"))
         return c->exit;
     c->user = &p;
     rd_kafka_conf_set_rebalance_cb(c->conf, on_rebalance);
-    if (!console_start(c, RD_KAFKA_CONSUMER))
+    if (!console_create_client(c, RD_KAFKA_CONSUMER))
         return c->exit;
     header_print(c);
     p.start_ms = console_wall_ms();
@@ -165,7 +166,7 @@ int console_perf_consume(struct console *c)
                   flag_given(&c->flags, "from-latest") ? RD_KAFKA_OFFSET_END : RD_KAFKA_OFFSET_BEGINNING)) {
         p.last_us = console_now_us();
         p.joined_us = f.member ? 0 : p.last_us;
-        messages_read(&p, &f, max);
+        consume_and_count(&p, &f, max);
         if (p.joined_us == 0)
             p.joined_us = p.start_us; /* no partition was assigned */
         total_print(&p);

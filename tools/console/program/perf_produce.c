@@ -24,7 +24,7 @@ struct perf {
     int64_t failed;
 };
 
-static void delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
+static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
 {
     struct perf *p = ((struct console *)opaque)->user;
     int64_t us = console_now_us() - (int64_t)(intptr_t)m->_private;
@@ -107,7 +107,7 @@ static bool payloads_init(struct console *c, struct payloads *p)
     return true;
 }
 
-static struct slice payload_of(struct payloads *p, int64_t i, char number[32])
+static struct slice next_payload(struct payloads *p, int64_t i, char number[32])
 {
     if (p->v)
         return p->v[random() % p->n];
@@ -118,24 +118,24 @@ static struct slice payload_of(struct payloads *p, int64_t i, char number[32])
 
 /* ---- The run ---- */
 
-static void progress(struct perf *p)
+static void print_progress_if_due(struct perf *p)
 {
     int64_t now = console_now_us();
 
     if (now - p->all.window.start_us < p->interval_us)
         return;
-    latency_window_print(&p->all, now, rows_text(&p->c->rows));
+    latency_window_print(&p->all, now, rows_text_buffer(&p->c->rows));
     console_flush(p->c);
 }
 
 /* Waits until record i is due, so that the rate doesn't exceed --throughput. */
-static void pace(struct perf *p, int64_t i, double per_second)
+static void wait_until_record_due(struct perf *p, int64_t i, double per_second)
 {
     int64_t due = p->all.all.start_us + (int64_t)((double)i / per_second * 1e6), now;
 
-    while ((now = console_now_us()) < due && !console_stopped()) {
+    while ((now = console_now_us()) < due && !console_is_interrupted()) {
         rd_kafka_poll(p->c->rk, due - now >= 2000 ? 1 : 0);
-        progress(p);
+        print_progress_if_due(p);
         now = console_now_us();
         if (now < due && due - now < 2000) {
             struct timespec rest = {.tv_nsec = (due - now) * 1000};
@@ -147,7 +147,7 @@ static void pace(struct perf *p, int64_t i, double per_second)
 
 /* ---- Transactions ---- */
 
-static bool transaction_ok(struct perf *p, rd_kafka_error_t *error)
+static bool check_transaction_result(struct perf *p, rd_kafka_error_t *error)
 {
     if (error)
         console_fail(p->c, "the transaction failed: %s", rd_kafka_error_string(error));
@@ -161,7 +161,7 @@ static bool transaction_begin(struct perf *p)
     if (!p->transaction_us || p->begun_us)
         return true;
     p->begun_us = console_now_us();
-    return transaction_ok(p, rd_kafka_begin_transaction(p->c->rk));
+    return check_transaction_result(p, rd_kafka_begin_transaction(p->c->rk));
 }
 
 /* Commits the transaction if its time is over. last: the last record was sent. */
@@ -170,7 +170,7 @@ static void transaction_commit(struct perf *p, bool last)
     if (!p->begun_us || p->c->failed || (!last && console_now_us() - p->begun_us < p->transaction_us))
         return;
     p->begun_us = 0;
-    (void)transaction_ok(p, rd_kafka_commit_transaction(p->c->rk, -1));
+    (void)check_transaction_result(p, rd_kafka_commit_transaction(p->c->rk, -1));
 }
 
 static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payloads *payloads, int64_t n,
@@ -178,11 +178,11 @@ static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payload
 {
     char number[32];
 
-    for (int64_t i = 0; i < n && !console_stopped() && !p->c->failed; i++) {
-        struct slice value = payload_of(payloads, i, number);
+    for (int64_t i = 0; i < n && !console_is_interrupted() && !p->c->failed; i++) {
+        struct slice value = next_payload(payloads, i, number);
 
         if (per_second > 0)
-            pace(p, i, per_second);
+            wait_until_record_due(p, i, per_second);
         if (!transaction_begin(p))
             return;
         while (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value.p, value.len, NULL,
@@ -193,18 +193,18 @@ static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payload
                 return;
             }
             rd_kafka_poll(p->c->rk, 10);
-            progress(p);
+            print_progress_if_due(p);
         }
         if (i % 64 == 0) {
             rd_kafka_poll(p->c->rk, 0);
-            progress(p);
+            print_progress_if_due(p);
         }
         transaction_commit(p, false);
     }
     transaction_commit(p, true);
-    while (rd_kafka_outq_len(p->c->rk) > 0 && !console_stopped()) {
+    while (rd_kafka_outq_len(p->c->rk) > 0 && !console_is_interrupted()) {
         rd_kafka_poll(p->c->rk, 50);
-        progress(p);
+        print_progress_if_due(p);
     }
 }
 
@@ -239,17 +239,17 @@ static void total_print(struct perf *p, struct latency *l, const char *which, in
 }
 
 /* Turns on transactions if --transactional-id or --transaction-duration-ms is given, or if transactional.id is set. */
-static bool transactions_conf(struct console *c)
+static bool configure_transactions(struct console *c)
 {
     if (flag_given(&c->flags, "transaction-duration-ms") && !c->transactional &&
         !flag_given(&c->flags, "transactional-id"))
         return console_conf_set(c, "transactional.id",
                                 arena_printf(&c->arena, "performance-producer-%lld-%d",
                                              (long long)console_wall_ms(), (int)getpid()));
-    return console_conf_flag(c, "transactional.id", "transactional-id");
+    return console_conf_set_from_flag(c, "transactional.id", "transactional-id");
 }
 
-static bool perf_check(struct console *c, struct payloads *payloads, double *per_second)
+static bool check_flags_and_configure(struct console *c, struct payloads *payloads, double *per_second)
 {
     char *end;
 
@@ -265,7 +265,7 @@ static bool perf_check(struct console *c, struct payloads *payloads, double *per
            console_conf_set(c, "linger.ms", "5") && console_conf_set(c, "batch.size", "16384") &&
            console_conf_set(c, "queue.buffering.max.kbytes", "32768") &&
            console_conf_end(c, "command-config", "producer.config", "command-property", "producer-props") &&
-           transactions_conf(c) && console_conf_idempotent(c);
+           configure_transactions(c) && console_conf_default_idempotence(c);
 }
 
 int console_perf_produce(struct console *c)
@@ -279,15 +279,15 @@ int console_perf_produce(struct console *c)
     struct payloads payloads;
     double per_second;
 
-    if (!perf_check(c, &payloads, &per_second))
+    if (!check_flags_and_configure(c, &payloads, &per_second))
         return c->exit;
-    rd_kafka_conf_set_dr_msg_cb(c->conf, delivered);
-    if (!console_start(c, RD_KAFKA_PRODUCER))
+    rd_kafka_conf_set_dr_msg_cb(c->conf, on_delivery_report);
+    if (!console_create_client(c, RD_KAFKA_PRODUCER))
         return c->exit;
     if (c->transactional)
         p.transaction_us = flag_number(&c->flags, "transaction-duration-ms") * 1000;
-    m = console_metadata(c, name);
-    if (m && (!c->transactional || transaction_ok(&p, rd_kafka_init_transactions(c->rk, -1)))) {
+    m = console_fetch_metadata(c, name);
+    if (m && (!c->transactional || check_transaction_result(&p, rd_kafka_init_transactions(c->rk, -1)))) {
         rd_kafka_topic_t *topic = rd_kafka_topic_new(c->rk, name, NULL);
 
         c->user = &p;

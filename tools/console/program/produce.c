@@ -15,7 +15,7 @@ struct produce {
     bool sync;
 };
 
-static void delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
+static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
 {
     struct produce *p = m->_private;
 
@@ -29,7 +29,7 @@ static void delivered(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
         console_fail(p->c, "a record was not stored: %s", rd_kafka_err2str(m->err));
 }
 
-static rd_kafka_headers_t *headers_of(const struct line_parts *parts)
+static rd_kafka_headers_t *build_headers(const struct line_parts *parts)
 {
     rd_kafka_headers_t *headers = parts->n_headers ? rd_kafka_headers_new((size_t)parts->n_headers) : NULL;
 
@@ -43,7 +43,7 @@ static rd_kafka_headers_t *headers_of(const struct line_parts *parts)
 /* If the queue is full, waits until the broker has taken some records. */
 static bool record_send(struct produce *p, const struct line_parts *parts)
 {
-    rd_kafka_headers_t *headers = headers_of(parts);
+    rd_kafka_headers_t *headers = build_headers(parts);
     rd_kafka_resp_err_t err;
 
     do {
@@ -53,7 +53,7 @@ static bool record_send(struct produce *p, const struct line_parts *parts)
                                 RD_KAFKA_V_HEADERS(headers), RD_KAFKA_V_OPAQUE(p), RD_KAFKA_V_END);
         if (err == RD_KAFKA_RESP_ERR__QUEUE_FULL)
             rd_kafka_poll(p->c->rk, 100);
-    } while (err == RD_KAFKA_RESP_ERR__QUEUE_FULL && !console_stopped());
+    } while (err == RD_KAFKA_RESP_ERR__QUEUE_FULL && !console_is_interrupted());
     if (err && headers)
         rd_kafka_headers_destroy(headers);
     if (err)
@@ -64,7 +64,7 @@ static bool record_send(struct produce *p, const struct line_parts *parts)
     return !err;
 }
 
-static void lines_read(struct produce *p)
+static void produce_lines_from_stdin(struct produce *p)
 {
     char *line = NULL;
     size_t capacity = 0;
@@ -73,7 +73,7 @@ static void lines_read(struct produce *p)
     ssize_t len;
 
     arena_init(&arena, p->c->heap, SIZE_MAX);
-    while (!console_stopped()) {
+    while (!console_is_interrupted()) {
         struct line_parts parts;
         const char *why;
 
@@ -99,7 +99,7 @@ static void lines_read(struct produce *p)
     arena_drop(&arena);
 }
 
-static bool produce_conf(struct console *c)
+static bool configure_producer(struct console *c)
 {
     const char *codec = flag_text(&c->flags, "compression-codec");
 
@@ -108,18 +108,18 @@ static bool produce_conf(struct console *c)
            console_conf_set(c, "linger.ms",
                             flag_given(&c->flags, "sync") ? "0" : flag_text(&c->flags, "timeout")) &&
            (!codec || console_conf_set(c, "compression.type", codec)) &&
-           console_conf_flag(c, "request.timeout.ms", "request-timeout-ms") &&
-           console_conf_flag(c, "retries", "message-send-max-retries") &&
-           console_conf_flag(c, "retry.backoff.ms", "retry-backoff-ms") &&
-           console_conf_flag(c, "metadata.max.age.ms", "metadata-expiry-ms") &&
-           console_conf_flag(c, "delivery.timeout.ms", "max-block-ms") &&
-           console_conf_flag(c, "buffer.memory", "max-memory-bytes") &&
-           console_conf_flag(c, "batch.size", "max-partition-memory-bytes") &&
-           console_conf_flag(c, "batch.size", "batch-size") &&
-           console_conf_flag(c, "send.buffer.bytes", "socket-buffer-size") &&
+           console_conf_set_from_flag(c, "request.timeout.ms", "request-timeout-ms") &&
+           console_conf_set_from_flag(c, "retries", "message-send-max-retries") &&
+           console_conf_set_from_flag(c, "retry.backoff.ms", "retry-backoff-ms") &&
+           console_conf_set_from_flag(c, "metadata.max.age.ms", "metadata-expiry-ms") &&
+           console_conf_set_from_flag(c, "delivery.timeout.ms", "max-block-ms") &&
+           console_conf_set_from_flag(c, "buffer.memory", "max-memory-bytes") &&
+           console_conf_set_from_flag(c, "batch.size", "max-partition-memory-bytes") &&
+           console_conf_set_from_flag(c, "batch.size", "batch-size") &&
+           console_conf_set_from_flag(c, "send.buffer.bytes", "socket-buffer-size") &&
            console_conf_end(c, "command-config", "producer.config", "command-property",
                             "producer-property") &&
-           console_conf_idempotent(c);
+           console_conf_default_idempotence(c);
 }
 
 static bool rules_read(struct console *c, struct line_rules *rules)
@@ -128,7 +128,7 @@ static bool rules_read(struct console *c, struct line_rules *rules)
     const char *why = NULL;
 
     line_rules_init(rules);
-    if (!console_properties(c, "reader-config", "reader-property", "property", &p))
+    if (!console_read_properties(c, "reader-config", "reader-property", "property", &p))
         return false;
     for (int i = 0; i < p.n && !why; i++)
         if ((why = line_rules_set(rules, p.v[i].name, p.v[i].value)))
@@ -138,7 +138,7 @@ static bool rules_read(struct console *c, struct line_rules *rules)
     return !why;
 }
 
-static int produce_end(struct produce *p, const char *name)
+static int flush_and_report(struct produce *p, const char *name)
 {
     struct console *c = p->c;
 
@@ -163,19 +163,19 @@ int console_produce(struct console *c)
         console_usage(c, "--topic NAME is missing");
         return c->exit;
     }
-    if (!rules_read(c, &p.rules) || !produce_conf(c))
+    if (!rules_read(c, &p.rules) || !configure_producer(c))
         return c->exit;
     if (c->transactional) {
         console_usage(c, "produce doesn't support transactions: leave out transactional.id");
         return c->exit;
     }
-    rd_kafka_conf_set_dr_msg_cb(c->conf, delivered);
-    if (!console_start(c, RD_KAFKA_PRODUCER))
+    rd_kafka_conf_set_dr_msg_cb(c->conf, on_delivery_report);
+    if (!console_create_client(c, RD_KAFKA_PRODUCER))
         return c->exit;
-    if ((m = console_metadata(c, name))) {
+    if ((m = console_fetch_metadata(c, name))) {
         p.topic = rd_kafka_topic_new(c->rk, name, NULL);
-        lines_read(&p);
-        code = produce_end(&p, name);
+        produce_lines_from_stdin(&p);
+        code = flush_and_report(&p, name);
         rd_kafka_topic_destroy(p.topic);
         rd_kafka_metadata_destroy(m);
     } else {

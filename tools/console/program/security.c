@@ -25,7 +25,7 @@ static const char *const kept[] = {"sasl.jaas.config",
                                    "ssl.trustmanager.algorithm",
                                    "ssl.secure.random.implementation"};
 
-bool console_security_keep(struct console *c, const char *name, const char *value)
+bool console_security_save_setting(struct console *c, const char *name, const char *value)
 {
     struct console_setting *s;
 
@@ -41,7 +41,7 @@ bool console_security_keep(struct console *c, const char *name, const char *valu
     return false;
 }
 
-static const char *find(const struct console *c, const char *name)
+static const char *find_security_setting(const struct console *c, const char *name)
 {
     for (const struct console_setting *s = c->security; s; s = s->older)
         if (strcmp(s->name, name) == 0 && s->value[0])
@@ -50,7 +50,8 @@ static const char *find(const struct console *c, const char *name)
 }
 
 /* Reads a key store or trust store and sets its certificates and its key as PEM text. */
-static bool store_set(struct console *c, const char *kind, const char *certificates_to, const char *key_to)
+static bool set_pem_from_store(struct console *c, const char *kind, const char *certificates_to,
+                               const char *key_to)
 {
     const char *location = arena_printf(&c->arena, "ssl.%s.location", kind);
     const char *password = arena_printf(&c->arena, "ssl.%s.password", kind);
@@ -59,14 +60,15 @@ static bool store_set(struct console *c, const char *kind, const char *certifica
     bool ok;
     char why[300];
 
-    if (!find(c, location))
+    if (!find_security_setting(c, location))
         return true;
-    if (!console_file(c, find(c, location), &store))
+    if (!console_read_file(c, find_security_setting(c, location), &store))
         return false;
     bytes_init(&certificates, c->heap);
     bytes_init(&key, c->heap);
-    ok = tls_store_as_pem(store, find(c, password), find(c, "ssl.key.password"), &certificates,
-                          key_to ? &key : NULL, why, sizeof(why));
+    ok = tls_store_as_pem(store, find_security_setting(c, password),
+                          find_security_setting(c, "ssl.key.password"), &certificates, key_to ? &key : NULL,
+                          why, sizeof(why));
     if (!ok)
         console_usage(c, "%s: %s", location, why);
     bytes_add(&certificates, "", 1);
@@ -78,9 +80,9 @@ static bool store_set(struct console *c, const char *kind, const char *certifica
     return ok;
 }
 
-static bool text_set(struct console *c, const char *from, const char *to)
+static bool copy_setting_if_given(struct console *c, const char *from, const char *to)
 {
-    return !find(c, from) || console_conf_set(c, to, find(c, from));
+    return !find_security_setting(c, from) || console_conf_set(c, to, find_security_setting(c, from));
 }
 
 /* Sets the Kerberos options. librdkafka runs kinit with the keytab, which is turned off here if the ticket cache is used. */
@@ -101,9 +103,9 @@ static bool kerberos_set(struct console *c, const struct jaas *module)
            (!principal || console_conf_set(c, "sasl.kerberos.principal", principal));
 }
 
-static bool login_set(struct console *c)
+static bool apply_jaas_config(struct console *c)
 {
-    const char *text = find(c, "sasl.jaas.config"), *user, *password;
+    const char *text = find_security_setting(c, "sasl.jaas.config"), *user, *password;
     struct jaas module;
     char why[300];
 
@@ -113,7 +115,7 @@ static bool login_set(struct console *c)
         console_usage(c, "sasl.jaas.config: %s", why);
         return false;
     }
-    if (jaas_is(&module, "Krb5LoginModule"))
+    if (jaas_is_module(&module, "Krb5LoginModule"))
         return kerberos_set(c, &module);
     user = jaas_option(&module, "username");
     password = jaas_option(&module, "password");
@@ -123,11 +125,12 @@ static bool login_set(struct console *c)
 
 bool console_security_apply(struct console *c)
 {
-    return store_set(c, "truststore", "ssl.ca.pem", NULL) &&
-           store_set(c, "keystore", "ssl.certificate.pem", "ssl.key.pem") &&
-           text_set(c, "ssl.truststore.certificates", "ssl.ca.pem") &&
-           text_set(c, "ssl.keystore.certificate.chain", "ssl.certificate.pem") &&
-           text_set(c, "ssl.keystore.key", "ssl.key.pem") &&
-           (!find(c, "ssl.keystore.key") || text_set(c, "ssl.key.password", "ssl.key.password")) &&
-           login_set(c);
+    return set_pem_from_store(c, "truststore", "ssl.ca.pem", NULL) &&
+           set_pem_from_store(c, "keystore", "ssl.certificate.pem", "ssl.key.pem") &&
+           copy_setting_if_given(c, "ssl.truststore.certificates", "ssl.ca.pem") &&
+           copy_setting_if_given(c, "ssl.keystore.certificate.chain", "ssl.certificate.pem") &&
+           copy_setting_if_given(c, "ssl.keystore.key", "ssl.key.pem") &&
+           (!find_security_setting(c, "ssl.keystore.key") ||
+            copy_setting_if_given(c, "ssl.key.password", "ssl.key.password")) &&
+           apply_jaas_config(c);
 }

@@ -26,7 +26,7 @@ static void terminal_write(void *arg, int fd, struct slice bytes)
     }
 }
 
-static void nothing(void *arg)
+static void do_nothing(void *arg)
 {
     (void)arg;
 }
@@ -45,7 +45,7 @@ struct candidates {
     int n;
 };
 
-static void candidate(void *arg, const char *word)
+static void add_completion_candidate(void *arg, const char *word)
 {
     struct candidates *c = arg;
     size_t same = 0;
@@ -59,7 +59,7 @@ static void candidate(void *arg, const char *word)
     bytes_printf(&c->list, "%s\n", word);
 }
 
-static unsigned char complete(EditLine *el, int key)
+static unsigned char on_tab_key(EditLine *el, int key)
 {
     struct candidates c = {0};
     struct session *s;
@@ -73,7 +73,7 @@ static unsigned char complete(EditLine *el, int key)
     bytes_init(&c.common, s->tool.heap);
     bytes_init(&c.list, s->tool.heap);
     line = heap_str(s->tool.heap, slice_of(info->buffer, (size_t)(info->cursor - info->buffer)));
-    meta_shell_complete(&s->m.shell, line, &from, candidate, &c);
+    meta_shell_complete(&s->m.shell, line, &from, add_completion_candidate, &c);
     typed = strlen(line) - from;
     if (c.n == 1 && c.common.len > 0 && c.common.p[c.common.len - 1] != '/')
         bytes_add(&c.common, " ", 1);
@@ -91,7 +91,7 @@ static unsigned char complete(EditLine *el, int key)
     return done;
 }
 
-static char *prompt(EditLine *el)
+static char *prompt_text(EditLine *el)
 {
     static char text[] = "metadata> ";
 
@@ -101,7 +101,7 @@ static char *prompt(EditLine *el)
 
 /* ---- lines ---- */
 
-static void edit_lines(struct session *s)
+static void run_interactive_shell(struct session *s)
 {
     HistEvent event;
     const char *line;
@@ -112,10 +112,10 @@ static void edit_lines(struct session *s)
     history(s->history, &event, H_SETSIZE, 1000);
     history(s->history, &event, H_SETUNIQUE, 1);
     el_set(s->el, EL_CLIENTDATA, s);
-    el_set(s->el, EL_PROMPT, prompt);
+    el_set(s->el, EL_PROMPT, prompt_text);
     el_set(s->el, EL_EDITOR, "emacs");
     el_set(s->el, EL_HIST, history, s->history);
-    el_set(s->el, EL_ADDFN, "weir-complete", "complete a command or path", complete);
+    el_set(s->el, EL_ADDFN, "weir-complete", "complete a command or path", on_tab_key);
     el_set(s->el, EL_BIND, "^I", "weir-complete", NULL);
     while (!s->m.shell.ended && (line = el_gets(s->el, &len)) && len > 0) {
         if (len > 1)
@@ -126,7 +126,7 @@ static void edit_lines(struct session *s)
     el_end(s->el);
 }
 
-static void plain_lines(struct session *s)
+static void run_lines_from_stdin(struct session *s)
 {
     char *line = NULL;
     size_t capacity = 0;
@@ -141,7 +141,7 @@ static void plain_lines(struct session *s)
 int console_metadata_shell(int argc, char **argv)
 {
     static const struct flag flags[] = {METADATA_SHELL_FLAGS, FLAGS_METADATA, {0}};
-    static const struct tool_world world = {.write = terminal_write, .interruptible = nothing};
+    static const struct tool_world world = {.write = terminal_write, .interruptible = do_nothing};
     struct io *io = io_uv_new();
     struct session s = {0};
     struct bytes why;
@@ -154,9 +154,9 @@ int console_metadata_shell(int argc, char **argv)
         tool_usage(&s.tool, "%.*s", (int)why.len, (char *)why.p);
     } else if (metadata_shell_open(&s.tool, &s.m)) {
         if (isatty(0))
-            edit_lines(&s);
+            run_interactive_shell(&s);
         else
-            plain_lines(&s);
+            run_lines_from_stdin(&s);
         metadata_shell_close(&s.m);
     }
     if (s.tool.cleanup)

@@ -369,7 +369,7 @@ TEST(monitor, forgets_deleted_topics)
     image_replay(image, &free_list, &kept);
     net_counts_init(&counts, heap, 1);
     for (int i = 0; i < 200; i++) {
-        net_counts_read(&counts, image, &id, 10, false);
+        net_counts_add_read(&counts, image, &id, 10, false);
         id = (struct uuid){{(uint8_t)i, 1}};
     }
     CHECK(counts.topics.count < 5);
@@ -383,12 +383,12 @@ TEST(monitor, escapes_labels)
 {
     struct topic_numbers t = {.name = SLICE("a\"b\\c\nd"), .led = 3};
     struct numbers n = {.topics = &t, .n_topics = 1, .quorum.leader = -1};
-    struct exposition e = exposition_of(&n, false);
+    struct exposition e = exposition_begin(&n, false);
     struct heap *heap = heap_new(true);
     struct bytes text;
 
     bytes_init(&text, heap);
-    while (exposition_more(&e, &text, 100))
+    while (exposition_write_next(&e, &text, 100))
         ;
     bytes_add(&text, "", 1);
     CHECK(strstr((const char *)text.p, "\nweir_topic_partitions_led{topic=\"a\\\"b\\\\c\\nd\"} 3\n"));

@@ -381,7 +381,7 @@ static void spread_run(struct loop *loop, void *arg)
     struct net_world *w = arg;
 
     (void)loop;
-    listeners_spread(w->shared, w->loop_ptrs, NET_WORLD_LOOPS);
+    listeners_set_net_loops(w->shared, w->loop_ptrs, NET_WORLD_LOOPS);
 }
 
 /* Connections are spread evenly over the network loops, including loops that were added later. */

@@ -128,11 +128,11 @@ static enum err login(struct exchange *x, enum sasl_mechanism m, const char *use
         err = sasl_client_step(&client, response.token, random, &token, &done);
         if (err || done)
             break;
-        err = authentication_token(&x->auth, token, &world, x->heap, max_ms, now, &response);
+        err = authentication_process_token(&x->auth, token, &world, x->heap, max_ms, now, &response);
     }
     if (!err)
         CHECK_EQ(x->auth.state, AUTH_READY);
-    authentication_settle(&x->auth, x->heap);
+    authentication_free_finished_exchange(&x->auth, x->heap);
     return err;
 }
 
@@ -175,7 +175,8 @@ TEST(sasl, an_unknown_user_gets_a_salt_too)
 
         w.arg = x;
         CHECK_OK(authentication_handshake(&x->auth, x->rules, x->heap, SLICE("SCRAM-SHA-256"), false, 1));
-        CHECK_OK(authentication_token(&x->auth, SLICE("n,,n=mallory,r=abc"), &w, x->heap, 0, 1, &response));
+        CHECK_OK(authentication_process_token(&x->auth, SLICE("n,,n=mallory,r=abc"), &w, x->heap, 0, 1,
+                                              &response));
         CHECK(memmem(response.token.p, response.token.len, ",i=4096", 7) != NULL);
         salt[i] = slice_of(strndup((char *)response.token.p, response.token.len), response.token.len);
         exchange_drop(x);

@@ -110,7 +110,7 @@ void net_world_respond(struct net_world *w, int i)
 
 void net_world_skip(struct net_world *w, int i)
 {
-    net_world_end(w, i, request_skip);
+    net_world_end(w, i, request_end_without_response);
 }
 
 void net_world_abort(struct net_world *w, int i)
@@ -170,7 +170,7 @@ static void start_run(struct loop *loop, void *arg)
         l->net = net_new(w->shared, l);
         w->loop_ptrs[i] = l;
     }
-    listeners_spread(w->shared, w->loop_ptrs, 1);
+    listeners_set_net_loops(w->shared, w->loop_ptrs, 1);
     CHECK_OK(listeners_open(w->shared, &w->loops[0], &at, 1));
 }
 

@@ -50,6 +50,7 @@ int64_t health_fenced_since(const struct health *h, int32_t broker)
     return 0;
 }
 
+/* When a problem began: `before` if it existed already, else now. 0: there is no problem. */
 static int64_t trouble_start_ms(int64_t before, bool trouble, int64_t now_ms)
 {
     return !trouble ? 0 : before ? before : now_ms;

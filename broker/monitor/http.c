@@ -187,6 +187,7 @@ void http_respond(struct http_request *r, int status, const char *type, struct h
     piece_send(c);
 }
 
+/* Writes the whole text at once. Returns false: no piece follows. */
 static bool write_static_body(struct http_body *body, struct bytes *to)
 {
     const struct conn *c = container_of(body, struct conn, static_body);

@@ -65,6 +65,7 @@ struct metrics_response {
     struct exposition exposition;
 };
 
+/* True: more pieces follow. */
 static bool write_next_metrics(struct http_body *body, struct bytes *to)
 {
     return exposition_write_next(&container_of(body, struct metrics_response, body)->exposition, to,
@@ -190,6 +191,7 @@ struct status_get {
     struct msg stop;
 };
 
+/* Writes the whole text at once. Returns false: no piece follows. */
 static bool write_status_body(struct http_body *body, struct bytes *to)
 {
     const struct status_get *g = container_of(body, struct status_get, body);

@@ -186,6 +186,7 @@ static void start_reading_frame(struct conn *c, struct account *account, int64_t
     conn_read_frame(c, q);
 }
 
+/* Reserves memory for the next frame and starts to read it. False: the connection has to wait for memory. */
 static bool try_admit_frame(struct conn *c)
 {
     struct net *net = c->net;

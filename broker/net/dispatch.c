@@ -26,6 +26,7 @@ static void drop_request(struct net_request *q)
     request_free(q);
 }
 
+/* Always returns false, for dispatch() to return. */
 static bool log_and_drop_request(struct net_request *q, enum err err, int16_t key, int16_t version)
 {
     if (err == E_NOT_CONTROLLER)

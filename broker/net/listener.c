@@ -55,6 +55,7 @@ static int32_t max_conns_for_ip(const struct net_limits *l, const struct addr *p
     return l->per_ip_max;
 }
 
+/* Counts one more connection of the address. False: the address has reached its limit. */
 static bool ip_count_add(const struct net_listener *d, const struct addr *peer)
 {
     struct net_shared *s = d->shared;

@@ -472,6 +472,7 @@ static const struct proto_field *find_long_array(const struct request *r)
     return longest;
 }
 
+/* False: no element was left. */
 static bool encode_next_element(struct long_response *a, struct request *r, void *state)
 {
     struct listed *l = state;

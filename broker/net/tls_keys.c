@@ -30,6 +30,7 @@ static bool is_java_store(struct slice s)
     return starts_with(s, "\xfe\xed\xfe\xed", 4) || starts_with(s, "\xce\xce\xce\xce", 4);
 }
 
+/* Writes the reason to `why`, and returns false. */
 static bool reject_java_store(char *why, size_t why_size)
 {
     (void)snprintf(
@@ -52,6 +53,7 @@ static int supply_key_password(char *to, int size, int writing, void *password)
     return (int)len;
 }
 
+/* False: the store has none. */
 static bool read_pem_certificates(struct slice store, STACK_OF(X509) * to)
 {
     BIO *in = BIO_new_mem_buf(store.p, (int)store.len);

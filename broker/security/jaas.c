@@ -43,6 +43,7 @@ static const char *word_read(struct reader *r)
     return word;
 }
 
+/* Writes the reason to `why`, and returns false. */
 static bool report_syntax_error(const char *what, char *why, size_t why_size)
 {
     (void)snprintf(why, why_size, "%s; it must be: CLASS required name=\"value\" ... ;", what);

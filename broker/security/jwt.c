@@ -192,6 +192,7 @@ void jwt_rules_drop(struct jwt_rules *r)
 
 /* ---- A token: header.claims.signature, each in base64 ---- */
 
+/* Moves the text before the next dot, or all of it, from `rest` to `part`. True: there was a dot. */
 static bool take_dotted_part(struct slice *rest, struct slice *part)
 {
     uint8_t *dot = rest->len ? memchr(rest->p, '.', rest->len) : NULL;

@@ -296,6 +296,7 @@ static void replace_matches(const struct kerberos_rule *r, struct slice name, st
         bytes_add(to, name.p + at, name.len - at);
 }
 
+/* Appends the user name that the rule makes of the principal's parts. False: the rule doesn't match. */
 static bool kerberos_rule_apply(const struct kerberos_rule *r, const struct slice v[PARTS_MAX],
                                 struct regex_matcher *m, struct bytes *to)
 {

@@ -11,7 +11,7 @@ const struct flag flags_leader_election[] = {
     {"election-type", 0, FLAG_TEXT, "preferred|unclean", NULL, NULL, "preferred: the first replica leads again, if it is in sync; unclean: where no replica in sync is alive, another one leads, and records may be lost"},
     {"topic", 0, FLAG_TEXT, "NAME", NULL, NULL, "the topic of --partition"},
     {"partition", 0, FLAG_NUMBER, "N", NULL, NULL, "the partition of --topic"},
-    {"path-to-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "{\"partitions\": [{\"topic\": \"t\", \"partition\": 0}]}"},
+    {"path-to-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "a file such as {\"partitions\": [{\"topic\": \"t\", \"partition\": 0}]}"},
     {"all-topic-partitions", 0, FLAG_BOOL, NULL, NULL, NULL, "all partitions that need such an election"},
     FLAG_DRY_RUN,
     FLAG_YES,

@@ -6,7 +6,7 @@
 
 /* clang-format off */
 const struct flag flags_delete_records[] = {
-    {"offset-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "{\"partitions\": [{\"topic\": \"t\", \"partition\": 0, \"offset\": 5}], \"version\": 1}; -1: up to the end"},
+    {"offset-json-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "a file such as {\"partitions\": [{\"topic\": \"t\", \"partition\": 0, \"offset\": 5}], \"version\": 1}; -1: up to the end"},
     FLAG_DRY_RUN,
     FLAG_YES,
     FLAGS_CLIENT,

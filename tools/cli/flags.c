@@ -82,6 +82,7 @@ static const struct flag *find_flag_by_name(const struct flag *rows, const char 
     return several || len < 2 ? NULL : found;
 }
 
+/* Writes the reason to `why`, with the most similar flag if there is one, and returns false. */
 static bool reject_unknown_flag(const struct flag *rows, const char *word, struct arena *a, struct bytes *why)
 {
     int n = count_flags(rows);

@@ -56,6 +56,7 @@ static void print_batch_header(struct walk *w, const struct batch_view *v, bool 
               "size: {size} magic: 2 compresscodec: {codec} crc: {crc} isvalid: {valid}\n");
 }
 
+/* -1: the slice is null. */
 static int64_t size_or_minus_one(struct slice s)
 {
     return s.p ? (int64_t)s.len : -1;

@@ -7,7 +7,7 @@ const struct flag flags_metadata_dump[] = {
     {"from", 0, FLAG_NUMBER, "OFFSET", "0", NULL, "the first offset to print"},
     {"to", 0, FLAG_NUMBER, "OFFSET", "9223372036854775807", NULL, "the last offset to print"},
     {"type", 0, FLAG_TEXT, "NAME", NULL, NULL, "only records of this type: TOPIC_RECORD, or topic"},
-    {"batches", 0, FLAG_BOOL, NULL, NULL, NULL, "a line for each batch too"},
+    {"batches", 0, FLAG_BOOL, NULL, NULL, NULL, "also print a line for each batch"},
     FLAGS_METADATA,
     {0},
 };

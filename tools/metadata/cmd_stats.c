@@ -59,6 +59,7 @@ static void count_item(struct stats *s, const struct meta_item *i, struct arena 
     count_type(s, name, i->value.len);
 }
 
+/* False: the log couldn't be read to its end. */
 static bool count_log(struct stats *s, const struct meta_file *v, int n)
 {
     struct meta_reader r;

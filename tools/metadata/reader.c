@@ -36,6 +36,7 @@ static bool set_read_error(struct meta_reader *r, const char *what, enum err err
     return false;
 }
 
+/* Reads the next batch and starts to iterate over its records. False at the end, or after an error, which sets r->why. */
 static bool batch_begin(struct meta_reader *r)
 {
     enum err err = r->source->next(r->source, &r->batch);

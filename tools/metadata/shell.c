@@ -40,6 +40,7 @@ struct match {
 static int visit_matches_below(struct meta_shell *s, const char *base, const struct tree_node *dir,
                                const char *rest, path_fn each, void *arg);
 
+/* Follows the rest of the pattern below a child whose name matches. Returns true, so that the listing continues. */
 static bool match_child(void *arg, const char *name, const struct tree_node *n)
 {
     struct match *m = arg;
@@ -98,6 +99,7 @@ static void visit_matching_paths(struct meta_shell *s, const char *command, cons
 
 /* ---- commands ---- */
 
+/* Returns true, so that the listing continues. */
 static bool print_child_name(void *arg, const char *name, const struct tree_node *n)
 {
     struct meta_shell *s = arg;

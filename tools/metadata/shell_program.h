@@ -8,8 +8,8 @@
 #define METADATA_SHELL_FLAGS                                                                                   \
     {"at", 0, FLAG_TEXT, "OFFSET|TIME", NULL, NULL, "show the metadata as it was at this offset or time"},                               \
     {"script", 0, FLAG_TEXT, "FILE", NULL, NULL, "run the commands in this file, one per line"},                                      \
-    {"snapshot", 's', FLAG_TEXT, "FILE", NULL, NULL, "the path, as Kafka's shell takes it"},                   \
-    {"directory", 'd', FLAG_TEXT, "DIR", NULL, NULL, "the path, as Kafka's shell takes it"}
+    {"snapshot", 's', FLAG_TEXT, "FILE", NULL, NULL, "the metadata to read; Kafka's shell takes the path with this flag"},                   \
+    {"directory", 'd', FLAG_TEXT, "DIR", NULL, NULL, "the metadata to read; Kafka's shell takes the path with this flag"}
 /* clang-format on */
 
 struct metadata_shell {

@@ -122,6 +122,7 @@ struct listing {
     void *arg;
 };
 
+/* Passes a child to the listing's callback. False: the callback wants no more. */
 static bool emit_child(struct listing *l, struct slice name, struct tree_node n)
 {
     return l->each(l->arg, percent_encode(name, &l->name), &n);

@@ -51,6 +51,7 @@ static bool is_checkpoint_at_or_before(struct tool *t, const struct meta_file *f
     return point.kind == META_OFFSET ? f->offset - 1 <= point.value : checkpoint_ms(t, f) <= point.value;
 }
 
+/* False, after a warning: the checkpoint is unusable, and the state is empty again. */
 static bool load_checkpoint(struct meta_walk *w, const struct meta_file *f)
 {
     const char *why = meta_load_checkpoint(w->t, f, &w->state);

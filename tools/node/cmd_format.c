@@ -12,11 +12,11 @@
 
 /* clang-format off */
 #define FLAGS_FORMAT                                                                                                        \
-    {"config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "server.properties"},                                                   \
+    {"config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "the node's server.properties"},                                                   \
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting, which overrides the file; may be repeated"},                                   \
     {"cluster-id", 't', FLAG_TEXT, "ID", NULL, NULL, "the id of the cluster, 22 characters; the default is a random id"}, \
     {"ignore-formatted", 'g', FLAG_BOOL, NULL, NULL, NULL, "skip directories that are already formatted"},           \
-    {"release-version", 'r', FLAG_TEXT, "VERSION", NULL, NULL, "4.3-IV0"},                                                  \
+    {"release-version", 'r', FLAG_TEXT, "VERSION", NULL, NULL, "the release whose feature levels to use, such as 4.3-IV0"},                                                  \
     {"feature", 'f', FLAG_LIST, "NAME=LEVEL", NULL, NULL, "a feature and its level"},                                       \
     {"add-scram", 'S', FLAG_LIST, "CREDENTIAL", NULL, NULL, "a user of a new cluster: SCRAM-SHA-256=[name=NAME,password=SECRET]"},                                                    \
     {"standalone", 's', FLAG_BOOL, NULL, NULL, NULL, "this controller is the first one of a new quorum; others can join later"},                                                         \

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 static bool reject(char *why, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* Writes the reason to `why`, and returns false. */
 static bool reject(char *why, const char *fmt, ...)
 {
     va_list args;
@@ -93,7 +94,7 @@ static bool voter_parse(struct slice s, struct formatted_voter *v, char *why)
     return true;
 }
 
-static bool voter_check_start(const struct formatted *f, const struct formatted_voter *v, char *why)
+static bool check_voter_can_be_added(const struct formatted *f, const struct formatted_voter *v, char *why)
 {
     for (int i = 0; i < f->n; i++) {
         if (f->v[i].node == v->node)
@@ -117,7 +118,7 @@ bool voter_list_parse(const char *text, struct formatted *out, char why[VOTER_LI
             rest.len = 0;
         if (trim(one).len == 0)
             continue;
-        if (!voter_parse(one, &v, why) || !voter_check_start(out, &v, why))
+        if (!voter_parse(one, &v, why) || !check_voter_can_be_added(out, &v, why))
             return false;
         out->v[out->n++] = v;
     }

@@ -303,6 +303,7 @@ static bool leader_change(const struct draft *d, struct planned *p)
     return true;
 }
 
+/* False: no change of a preferred leader would improve the balance. */
 static bool rebalance_one_leader(const struct draft *d)
 {
     for (int i = 0; i < d->n_parts; i++)

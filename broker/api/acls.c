@@ -8,19 +8,19 @@
 
 #define NO_AUTHORIZER SLICE("No Authorizer is configured.")
 
-static struct slice text_of(enum err err)
+static struct slice acl_error_text(enum err err)
 {
     return err == E_SECURITY_DISABLED ? NO_AUTHORIZER : SLICE_NULL;
 }
 
 /* ---- DescribeAcls ---- */
 
-static void describe_failed(struct request *r, enum err err)
+static void set_describe_error(struct request *r, enum err err)
 {
     struct DescribeAclsResponse *out = r->out;
 
     out->error_code = err_wire(err);
-    out->error_message = text_of(err);
+    out->error_message = acl_error_text(err);
 }
 
 struct describing {
@@ -29,7 +29,7 @@ struct describing {
     const struct image_acl *next; /* the first matching ACL of the next resource */
 };
 
-static const struct image_acl *next_match(struct describing *d)
+static const struct image_acl *next_matching_acl(struct describing *d)
 {
     const struct image_acl *a;
 
@@ -46,7 +46,7 @@ static bool same_resource(const struct AccessControlEntryRecord *a, const struct
 }
 
 /* Adds one resource with its ACLs, which are adjacent in acl_names. */
-static bool describe_step(struct long_response *response, struct request *r, void *state)
+static bool add_next_resource(struct long_response *response, struct request *r, void *state)
 {
     struct describing *d = state;
     const struct image_acl *first = d->next, *a = first;
@@ -58,7 +58,7 @@ static bool describe_step(struct long_response *response, struct request *r, voi
     one.resource_type = first->acl.resource_type;
     one.resource_name = first->acl.resource_name;
     one.pattern_type = first->acl.pattern_type;
-    for (; a && same_resource(&a->acl, &first->acl); a = next_match(d))
+    for (; a && same_resource(&a->acl, &first->acl); a = next_matching_acl(d))
         *vector_add(long_scratch(response), &acls) =
             (struct DescribeAclsResponse_AclDescription){.principal = a->acl.principal,
                                                          .host = a->acl.host,
@@ -72,7 +72,7 @@ static bool describe_step(struct long_response *response, struct request *r, voi
     return d->next != NULL;
 }
 
-static void describe_begin(struct request *r, struct long_plan *plan)
+static void begin_describe_response(struct request *r, struct long_plan *plan)
 {
     const struct DescribeAclsRequest *in = r->in;
     struct DescribeAclsResponse *out = r->out;
@@ -86,25 +86,25 @@ static void describe_begin(struct request *r, struct long_plan *plan)
                                     .operation = in->operation,
                                     .permission = in->permission_type};
     d->it = pmap_first(&r->net->image->acl_names);
-    d->next = next_match(d);
-    *plan = (struct long_plan){.array = (void *)&out->resources, .step = describe_step, .state = d};
+    d->next = next_matching_acl(d);
+    *plan = (struct long_plan){.array = (void *)&out->resources, .step = add_next_resource, .state = d};
 }
 
 void describe_acls(struct request *r)
 {
-    if (!cluster_allowed(r, OP_DESCRIBE, describe_failed))
+    if (!cluster_authorize_or_respond(r, OP_DESCRIBE, set_describe_error))
         return;
     if (r->net->node->authorizer) {
-        request_respond_long(r, describe_begin);
+        request_respond_long(r, begin_describe_response);
         return;
     }
-    describe_failed(r, E_SECURITY_DISABLED);
+    set_describe_error(r, E_SECURITY_DISABLED);
     request_respond(r);
 }
 
 /* ---- CreateAcls and DeleteAcls: an error is reported for each element of the request ---- */
 
-static void create_failed(struct request *r, enum err err)
+static void set_create_error(struct request *r, enum err err)
 {
     const struct CreateAclsRequest *in = r->in;
     struct CreateAclsResponse *out = r->out;
@@ -112,23 +112,23 @@ static void create_failed(struct request *r, enum err err)
     PROTO_ARRAY_NEW(&r->arena, CreateAclsResponse_AclCreationResult, out->results, in->creations.n);
     for (int i = 0; i < out->results.n; i++) {
         out->results.v[i].error_code = err_wire(err);
-        out->results.v[i].error_message = text_of(err);
+        out->results.v[i].error_message = acl_error_text(err);
     }
 }
 
 void create_acls(struct request *r)
 {
-    if (!cluster_allowed(r, OP_ALTER, create_failed))
+    if (!cluster_authorize_or_respond(r, OP_ALTER, set_create_error))
         return;
     if (r->net->node->authorizer) {
-        control_decide(r, decide_create_acls, create_failed);
+        control_decide(r, decide_create_acls, set_create_error);
         return;
     }
-    create_failed(r, E_SECURITY_DISABLED);
+    set_create_error(r, E_SECURITY_DISABLED);
     request_respond(r);
 }
 
-static void delete_failed(struct request *r, enum err err)
+static void set_delete_error(struct request *r, enum err err)
 {
     const struct DeleteAclsRequest *in = r->in;
     struct DeleteAclsResponse *out = r->out;
@@ -136,18 +136,18 @@ static void delete_failed(struct request *r, enum err err)
     PROTO_ARRAY_NEW(&r->arena, DeleteAclsResponse_DeleteAclsFilterResult, out->filter_results, in->filters.n);
     for (int i = 0; i < out->filter_results.n; i++) {
         out->filter_results.v[i].error_code = err_wire(err);
-        out->filter_results.v[i].error_message = text_of(err);
+        out->filter_results.v[i].error_message = acl_error_text(err);
     }
 }
 
 void delete_acls(struct request *r)
 {
-    if (!cluster_allowed(r, OP_ALTER, delete_failed))
+    if (!cluster_authorize_or_respond(r, OP_ALTER, set_delete_error))
         return;
     if (r->net->node->authorizer) {
-        control_decide(r, decide_delete_acls, delete_failed);
+        control_decide(r, decide_delete_acls, set_delete_error);
         return;
     }
-    delete_failed(r, E_SECURITY_DISABLED);
+    set_delete_error(r, E_SECURITY_DISABLED);
     request_respond(r);
 }

@@ -13,13 +13,13 @@ struct moved_part {
     struct AlterReplicaLogDirsResponse_AlterReplicaLogDirPartitionResult *out;
 };
 
-static void part_process(struct shard *shard, struct scatter_item *it)
+static void request_replica_move(struct shard *shard, struct scatter_item *it)
 {
     it->err =
         directory_move_request(shard->disk->store, &it->id, container_of(it, struct moved_part, item)->dir);
 }
 
-static void done(struct scatter *s)
+static void respond_with_results(struct scatter *s)
 {
     scatter_each(it, s)
     {
@@ -28,7 +28,7 @@ static void done(struct scatter *s)
     request_respond(s->request);
 }
 
-static int dir_find(const struct request *r, struct slice path)
+static int find_log_dir_index(const struct request *r, struct slice path)
 {
     struct config_list dirs = config_log_dirs(r->net->node->config);
 
@@ -51,13 +51,14 @@ static enum err part_check(const struct request *r, struct slice name, bool allo
         return E_LOG_DIR_NOT_FOUND;
     if (!topic || !image_partition(topic, part->item.id.index))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    scatter_aim(r, &part->item, topic);
+    scatter_set_destination(r, &part->item, topic);
     return E_OK;
 }
 
-static void topic_add(struct scatter *s, const struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic *in,
-                      int dir, bool allowed,
-                      struct AlterReplicaLogDirsResponse_AlterReplicaLogDirTopicResult *out)
+static void add_topic_partitions(struct scatter *s,
+                                 const struct AlterReplicaLogDirsRequest_AlterReplicaLogDirTopic *in, int dir,
+                                 bool allowed,
+                                 struct AlterReplicaLogDirsResponse_AlterReplicaLogDirTopicResult *out)
 {
     struct request *r = s->request;
     struct moved_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
@@ -83,7 +84,7 @@ void alter_replica_log_dirs(struct request *r)
 {
     const struct AlterReplicaLogDirsRequest *in = r->in;
     struct AlterReplicaLogDirsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, part_process, shard_return, done);
+    struct scatter *s = scatter_new(r, request_replica_move, shard_return, respond_with_results);
     bool allowed = authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
     int32_t n = 0, at = 0;
 
@@ -91,10 +92,10 @@ void alter_replica_log_dirs(struct request *r)
         n += in->dirs.v[i].topics.n;
     PROTO_ARRAY_NEW(&r->arena, AlterReplicaLogDirsResponse_AlterReplicaLogDirTopicResult, out->results, n);
     for (int32_t i = 0; i < in->dirs.n; i++) {
-        int dir = dir_find(r, in->dirs.v[i].path);
+        int dir = find_log_dir_index(r, in->dirs.v[i].path);
 
         for (int32_t j = 0; j < in->dirs.v[i].topics.n; j++)
-            topic_add(s, &in->dirs.v[i].topics.v[j], dir, allowed, &out->results.v[at++]);
+            add_topic_partitions(s, &in->dirs.v[i].topics.v[j], dir, allowed, &out->results.v[at++]);
     }
-    scatter_go(s);
+    scatter_send(s);
 }

@@ -87,7 +87,7 @@ static void add_features(struct request *r, struct ApiVersionsResponse *out)
 }
 
 /* As in Kafka: the response lists only ApiVersions, so that the client retries in a version that we support. */
-static void unsupported(struct request *r)
+static void respond_unsupported_version(struct request *r)
 {
     struct ApiVersionsResponse *out = r->out;
 
@@ -105,7 +105,7 @@ void api_versions(struct request *r)
     struct ApiVersionsResponse *out = r->out;
 
     if (!in) {
-        unsupported(r);
+        respond_unsupported_version(r);
         return;
     }
     if (r->version >= 3 && (!is_valid_software_name(in->client_software_name) ||

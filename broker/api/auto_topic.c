@@ -70,8 +70,8 @@ struct auto_topics *auto_topics_new(struct request *r, int max)
     return a;
 }
 
-static void settings_fill(struct auto_topics *a, const struct coordinator_topic *from,
-                          struct CreateTopicsRequest_CreatableTopic *t)
+static void fill_coordinator_topic_settings(struct auto_topics *a, const struct coordinator_topic *from,
+                                            struct CreateTopicsRequest_CreatableTopic *t)
 {
     const struct config *config = a->r->net->config;
     int32_t n = 0;
@@ -98,7 +98,7 @@ static void add_topic(struct auto_topics *a, struct slice name)
     t->replication_factor = (int16_t)config_int(a->r->net->config, C_default_replication_factor);
     for (int i = 0; i < COORDINATOR_TOPICS; i++)
         if (slice_eq(name, SLICE(coordinator_topics[i].name)))
-            settings_fill(a, &coordinator_topics[i], t);
+            fill_coordinator_topic_settings(a, &coordinator_topics[i], t);
 }
 
 enum err auto_topics_add(struct auto_topics *a, struct slice name)
@@ -126,7 +126,7 @@ static void on_decided(struct control_call *c)
     a->done(a->r);
 }
 
-void auto_topics_go(struct auto_topics *a, void (*done)(struct request *r))
+void auto_topics_create(struct auto_topics *a, void (*done)(struct request *r))
 {
     int16_t min = 0, max = CREATE_TOPICS_VERSION;
 

@@ -19,4 +19,4 @@ struct auto_topics *auto_topics_new(struct request *r, int max);
 enum err auto_topics_add(struct auto_topics *a, struct slice name);
 /* Adds a coordinator's internal topic. The client needs no permission to create it. */
 void auto_topics_add_internal(struct auto_topics *a, struct slice name);
-void auto_topics_go(struct auto_topics *a, void (*done)(struct request *r));
+void auto_topics_create(struct auto_topics *a, void (*done)(struct request *r));

@@ -25,27 +25,27 @@ FAILED(assign_failed, AssignReplicasToDirsResponse)
 
 void unregister_broker(struct request *r)
 {
-    cluster_request(r, OP_ALTER, decide_unregister_broker, unregister_failed);
+    cluster_authorize_and_decide(r, OP_ALTER, decide_unregister_broker, unregister_failed);
 }
 
 void controller_registration(struct request *r)
 {
-    cluster_request(r, OP_CLUSTER_ACTION, decide_controller_registration, controller_failed);
+    cluster_authorize_and_decide(r, OP_CLUSTER_ACTION, decide_controller_registration, controller_failed);
 }
 
 void allocate_producer_ids(struct request *r)
 {
-    cluster_request(r, OP_CLUSTER_ACTION, decide_allocate_producer_ids, producer_ids_failed);
+    cluster_authorize_and_decide(r, OP_CLUSTER_ACTION, decide_allocate_producer_ids, producer_ids_failed);
 }
 
 void alter_partition(struct request *r)
 {
-    cluster_request(r, OP_CLUSTER_ACTION, decide_alter_partition, alter_partition_failed);
+    cluster_authorize_and_decide(r, OP_CLUSTER_ACTION, decide_alter_partition, alter_partition_failed);
 }
 
 void assign_replicas_to_dirs(struct request *r)
 {
-    cluster_request(r, OP_CLUSTER_ACTION, decide_assign_replicas, assign_failed);
+    cluster_authorize_and_decide(r, OP_CLUSTER_ACTION, decide_assign_replicas, assign_failed);
 }
 
 /* ---- decisions that need to know whether the broker is alive ---- */
@@ -55,7 +55,7 @@ void broker_registration(struct request *r)
     struct broker_registration *in = arena_alloc(&r->arena, sizeof(*in));
 
     in->request = r->in;
-    if (cluster_allowed(r, OP_CLUSTER_ACTION, registration_failed))
+    if (cluster_authorize_or_respond(r, OP_CLUSTER_ACTION, registration_failed))
         control_decide_with_input(r, decide_broker_registration, in, registration_failed);
 }
 
@@ -64,7 +64,7 @@ void broker_heartbeat(struct request *r)
     struct broker_heartbeat *in = arena_alloc(&r->arena, sizeof(*in));
 
     in->request = r->in;
-    if (!cluster_allowed(r, OP_CLUSTER_ACTION, heartbeat_failed))
+    if (!cluster_authorize_or_respond(r, OP_CLUSTER_ACTION, heartbeat_failed))
         return;
     track_broker_connection(r, in->request->broker_id, in->request->broker_epoch,
                             in->request->current_metadata_offset < 0);

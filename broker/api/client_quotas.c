@@ -18,7 +18,7 @@ struct filter {
     bool strict; /* only quotas without entities of the kinds that aren't named */
 };
 
-static enum err refuse(struct request *r, enum err err, const char *why)
+static enum err set_describe_error(struct request *r, enum err err, const char *why)
 {
     struct DescribeClientQuotasResponse *out = r->out;
 
@@ -35,19 +35,21 @@ static enum err read_component(struct request *r, const struct DescribeClientQuo
     uint8_t ip[IP_BYTES];
 
     if (c->entity_type.len == 0)
-        return refuse(r, E_INVALID_REQUEST, "Invalid empty entity type.");
+        return set_describe_error(r, E_INVALID_REQUEST, "Invalid empty entity type.");
     if (!quota_entity_find(c->entity_type, &type))
-        return refuse(r, E_UNSUPPORTED_VERSION,
-                      arena_printf(&r->arena, "Unsupported entity type %.*s", (int)c->entity_type.len,
-                                   c->entity_type.p));
+        return set_describe_error(r, E_UNSUPPORTED_VERSION,
+                                  arena_printf(&r->arena, "Unsupported entity type %.*s",
+                                               (int)c->entity_type.len, c->entity_type.p));
     if (f->how[type] >= 0)
-        return refuse(r, E_INVALID_REQUEST,
-                      arena_printf(&r->arena, "Entity type %s cannot appear more than once in the filter.",
-                                   quota_entity_name(type)));
+        return set_describe_error(r, E_INVALID_REQUEST,
+                                  arena_printf(&r->arena,
+                                               "Entity type %s cannot appear more than once in the filter.",
+                                               quota_entity_name(type)));
     if (c->match_type < MATCH_EXACT || c->match_type > MATCH_SPECIFIED)
-        return refuse(r, E_INVALID_REQUEST, arena_printf(&r->arena, "Unknown match type %d", c->match_type));
+        return set_describe_error(r, E_INVALID_REQUEST,
+                                  arena_printf(&r->arena, "Unknown match type %d", c->match_type));
     if ((c->match_type == MATCH_EXACT) != (c->match.p != NULL))
-        return refuse(r, E_INVALID_REQUEST, "Only an exact match has a match string.");
+        return set_describe_error(r, E_INVALID_REQUEST, "Only an exact match has a match string.");
     f->how[type] = c->match_type;
     f->name[type] = c->match;
     if (type == QUOTA_IP && c->match.p && ip_parse(c->match, ip)) {
@@ -70,13 +72,14 @@ static enum err read_filter(struct request *r, struct filter *f)
     for (int i = 0; i < in->components.n && !err; i++)
         err = read_component(r, &in->components.v[i], f);
     if (!err && f->how[QUOTA_IP] >= 0 && (f->how[QUOTA_USER] >= 0 || f->how[QUOTA_CLIENT] >= 0))
-        err = refuse(r, E_INVALID_REQUEST,
-                     "Invalid entity filter component combination. IP filter component should not be used "
-                     "with user or clientId filter component.");
+        err = set_describe_error(
+            r, E_INVALID_REQUEST,
+            "Invalid entity filter component combination. IP filter component should not be used "
+            "with user or clientId filter component.");
     return err;
 }
 
-static bool matches(const struct filter *f, const struct record_quota *q)
+static bool quota_matches_filter(const struct filter *f, const struct record_quota *q)
 {
     for (int i = 0; i < QUOTA_ENTITIES; i++) {
         if (f->how[i] < 0 ? f->strict && q->of[i].how != QUOTA_ANY : q->of[i].how == QUOTA_ANY)
@@ -91,7 +94,7 @@ static bool matches(const struct filter *f, const struct record_quota *q)
 
 typedef struct DescribeClientQuotasResponse_EntryData entry;
 
-static void entry_begin(struct request *r, entry *e, const struct record_quota *q)
+static void init_response_entry(struct request *r, entry *e, const struct record_quota *q)
 {
     PROTO_ARRAY_NEW(&r->arena, DescribeClientQuotasResponse_EntityData, e->entity, QUOTA_ENTITIES);
     e->entity.n = 0;
@@ -105,7 +108,7 @@ static void entry_begin(struct request *r, entry *e, const struct record_quota *
 }
 
 /* The image has the quotas of one entity next to each other. */
-static void describe(struct request *r, const struct filter *f)
+static void add_matching_quotas(struct request *r, const struct filter *f)
 {
     struct DescribeClientQuotasResponse *out = r->out;
     struct image_quotas w = image_quotas_all(r->net->image);
@@ -116,11 +119,11 @@ static void describe(struct request *r, const struct filter *f)
                     (int32_t)r->net->image->quotas.count);
     out->entries.n = 0;
     while ((q = image_quotas_next(&w))) {
-        if (!matches(f, &q->quota))
+        if (!quota_matches_filter(f, &q->quota))
             continue;
         if (!last || !image_quota_same_entity(last, q)) {
             e = &out->entries.v[out->entries.n++];
-            entry_begin(r, e, &q->quota);
+            init_response_entry(r, e, &q->quota);
         }
         last = q;
         if (e->values.n < QUOTAS_OF_ENTITY_MAX)
@@ -134,15 +137,15 @@ void describe_client_quotas(struct request *r)
     struct filter f;
 
     if (!authorize(r, OP_DESCRIBE_CONFIGS, RES_CLUSTER, CLUSTER_NAME))
-        (void)refuse(r, E_CLUSTER_AUTHORIZATION_FAILED, NULL);
+        (void)set_describe_error(r, E_CLUSTER_AUTHORIZATION_FAILED, NULL);
     else if (!read_filter(r, &f))
-        describe(r, &f);
+        add_matching_quotas(r, &f);
     request_respond(r);
 }
 
 /* ---- AlterClientQuotas ---- */
 
-static void alter_failed(struct request *r, enum err err)
+static void set_alter_error(struct request *r, enum err err)
 {
     const struct AlterClientQuotasRequest *in = r->in;
     struct AlterClientQuotasResponse *out = r->out;
@@ -163,5 +166,5 @@ static void alter_failed(struct request *r, enum err err)
 
 void alter_client_quotas(struct request *r)
 {
-    cluster_request(r, OP_ALTER_CONFIGS, decide_alter_client_quotas, alter_failed);
+    cluster_authorize_and_decide(r, OP_ALTER_CONFIGS, decide_alter_client_quotas, set_alter_error);
 }

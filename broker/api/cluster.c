@@ -20,7 +20,7 @@ static const struct endpoint *endpoint_named(const struct endpoint *v, int32_t n
     return NULL;
 }
 
-static const struct endpoint *endpoint_of(const struct image_broker *b, struct slice listener)
+static const struct endpoint *broker_endpoint(const struct image_broker *b, struct slice listener)
 {
     return endpoint_named(b->reg.endpoints, b->reg.n_endpoints, listener);
 }
@@ -35,7 +35,7 @@ void cluster_view_init(struct cluster_view *c, struct request *r)
     c->n = 0;
     c->v = arena_alloc(&r->arena, image->brokers.count * sizeof(*c->v));
     while ((b = image_brokers_next(&walk)))
-        c->v[c->n++] = (struct node_view){.id = b->reg.id, .broker = b, .at = endpoint_of(b, listener)};
+        c->v[c->n++] = (struct node_view){.id = b->reg.id, .broker = b, .at = broker_endpoint(b, listener)};
     ASSERT(c->n == (int)image->brokers.count);
 }
 
@@ -79,7 +79,7 @@ int32_t cluster_controller(const struct cluster_view *c, struct request *r)
 
 /* ---- partitions ---- */
 
-static bool dir_online(const struct image_broker *b, const struct uuid *dir)
+static bool is_dir_online(const struct image_broker *b, const struct uuid *dir)
 {
     if (uuid_eq(*dir, dir_unassigned) || uuid_eq(*dir, dir_migrating))
         return true;
@@ -91,15 +91,16 @@ static bool dir_online(const struct image_broker *b, const struct uuid *dir)
     return b->reg.dirs.n == 0;
 }
 
-static bool replica_offline(const struct cluster_view *c, struct ids replicas, struct uuids dirs, int32_t i)
+static bool is_replica_offline(const struct cluster_view *c, struct ids replicas, struct uuids dirs,
+                               int32_t i)
 {
     const struct node_view *n = cluster_node(c, replicas.v[i]);
 
-    return !node_alive(n) || (i < dirs.n && !dir_online(n->broker, &dirs.v[i]));
+    return !node_alive(n) || (i < dirs.n && !is_dir_online(n->broker, &dirs.v[i]));
 }
 
-static struct ids offline_of(const struct cluster_view *c, struct arena *arena,
-                             const struct image_partition *ip)
+static struct ids list_offline_replicas(const struct cluster_view *c, struct arena *arena,
+                                        const struct image_partition *ip)
 {
     struct ids replicas = partition_replicas(ip);
     struct uuids dirs = partition_dirs(ip);
@@ -107,18 +108,18 @@ static struct ids offline_of(const struct cluster_view *c, struct arena *arena,
     int32_t *v;
 
     for (int32_t i = 0; i < replicas.n; i++)
-        n += replica_offline(c, replicas, dirs, i);
+        n += is_replica_offline(c, replicas, dirs, i);
     if (n == 0)
         return (struct ids){0};
     v = arena_alloc(arena, (size_t)n * sizeof(*v));
     n = 0;
     for (int32_t i = 0; i < replicas.n; i++)
-        if (replica_offline(c, replicas, dirs, i))
+        if (is_replica_offline(c, replicas, dirs, i))
             v[n++] = replicas.v[i];
     return (struct ids){v, n};
 }
 
-static struct ids alive_of(const struct cluster_view *c, struct arena *arena, struct ids all)
+static struct ids filter_alive_brokers(const struct cluster_view *c, struct arena *arena, struct ids all)
 {
     int32_t *v = arena_alloc(arena, (size_t)all.n * sizeof(*v));
     int32_t n = 0;
@@ -135,10 +136,10 @@ void partition_view_init(struct partition_view *p, const struct cluster_view *c,
     const struct node_view *leader = cluster_node(c, ip->leader);
 
     *p = (struct partition_view){.leader = -1, .replicas = partition_replicas(ip), .isr = partition_isr(ip)};
-    p->offline = offline_of(c, arena, ip);
+    p->offline = list_offline_replicas(c, arena, ip);
     if (rules->alive_only) {
-        p->replicas = alive_of(c, arena, p->replicas);
-        p->isr = alive_of(c, arena, p->isr);
+        p->replicas = filter_alive_brokers(c, arena, p->replicas);
+        p->isr = filter_alive_brokers(c, arena, p->isr);
     }
     if (!leader)
         p->err = E_LEADER_NOT_AVAILABLE;
@@ -189,7 +190,7 @@ int32_t authorized_operations(const struct request *r, enum acl_resource type, s
 
 enum endpoint_type { ENDPOINT_BROKER = 1, ENDPOINT_CONTROLLER = 2 };
 
-static void endpoint_refuse(struct request *r, enum endpoint_type here, int8_t type)
+static void set_endpoint_type_error(struct request *r, enum endpoint_type here, int8_t type)
 {
     static const char *const names[] = {[ENDPOINT_BROKER] = "BROKER", [ENDPOINT_CONTROLLER] = "CONTROLLER"};
     struct DescribeClusterResponse *out = r->out;
@@ -258,7 +259,7 @@ static void add_controllers(struct request *r)
     out->brokers.n = n;
 }
 
-static void add_operations(struct request *r)
+static void add_authorized_operations(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;
     struct DescribeClusterResponse *out = r->out;
@@ -280,11 +281,11 @@ static void describe_controllers(struct msg *call)
     if (r->version >= 1)
         out->endpoint_type = ENDPOINT_CONTROLLER;
     add_controllers(r);
-    add_operations(r);
+    add_authorized_operations(r);
     request_respond(r);
 }
 
-static void describe_failed(struct request *r, enum err err)
+static void set_describe_error(struct request *r, enum err err)
 {
     struct DescribeClusterResponse *out = r->out;
 
@@ -293,7 +294,7 @@ static void describe_failed(struct request *r, enum err err)
         SLICE("Controllers describe the cluster only with the permission ALTER on the cluster.");
 }
 
-static void brokers_describe(struct request *r)
+static void describe_brokers(struct request *r)
 {
     const struct DescribeClusterRequest *in = r->in;
     struct DescribeClusterResponse *out = r->out;
@@ -305,7 +306,7 @@ static void brokers_describe(struct request *r)
     out->cluster_id = SLICE(r->net->node->cluster_id);
     controller = cluster_node(&view, cluster_controller(&view, r));
     out->controller_id = node_alive(controller) ? controller->id : -1; /* only if it is in the list above */
-    add_operations(r);
+    add_authorized_operations(r);
     request_respond(r);
 }
 
@@ -316,19 +317,20 @@ void describe_cluster(struct request *r)
     const struct DescribeClusterRequest *in = r->in;
     enum endpoint_type here = r->listener && r->listener->controller ? ENDPOINT_CONTROLLER : ENDPOINT_BROKER;
 
-    if (here == ENDPOINT_CONTROLLER && !cluster_allowed(r, OP_ALTER, describe_failed))
+    if (here == ENDPOINT_CONTROLLER && !cluster_authorize_or_respond(r, OP_ALTER, set_describe_error))
         return;
     if (in->endpoint_type != (int8_t)here) {
-        endpoint_refuse(r, here, in->endpoint_type);
+        set_endpoint_type_error(r, here, in->endpoint_type);
         request_respond(r);
     } else if (here == ENDPOINT_CONTROLLER) {
         control_query_quorum(r, describe_controllers);
     } else {
-        brokers_describe(r);
+        describe_brokers(r);
     }
 }
 
-bool cluster_allowed(struct request *r, enum acl_operation op, cluster_failed_fn failed)
+/* Returns false after sending the error response, if the client may not do `op` on the cluster. */
+bool cluster_authorize_or_respond(struct request *r, enum acl_operation op, cluster_failed_fn failed)
 {
     if (authorize(r, op, RES_CLUSTER, CLUSTER_NAME))
         return true;
@@ -337,8 +339,9 @@ bool cluster_allowed(struct request *r, enum acl_operation op, cluster_failed_fn
     return false;
 }
 
-void cluster_request(struct request *r, enum acl_operation op, ctl_decide_fn decide, cluster_failed_fn failed)
+void cluster_authorize_and_decide(struct request *r, enum acl_operation op, ctl_decide_fn decide,
+                                  cluster_failed_fn failed)
 {
-    if (cluster_allowed(r, op, failed))
+    if (cluster_authorize_or_respond(r, op, failed))
         control_decide(r, decide, failed);
 }

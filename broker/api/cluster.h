@@ -53,7 +53,7 @@ const char *peer_ip_text(struct request *r);
 int32_t authorized_operations(const struct request *r, enum acl_resource type, struct slice name);
 /* Returns true if the client may do `op` on the cluster. Otherwise `failed` fills r->out, and the response is sent. */
 typedef void (*cluster_failed_fn)(struct request *r, enum err err);
-bool cluster_allowed(struct request *r, enum acl_operation op, cluster_failed_fn failed);
-/* Calls cluster_allowed(), then lets the controller decide (control.h). */
-void cluster_request(struct request *r, enum acl_operation op, ctl_decide_fn decide,
-                     cluster_failed_fn failed);
+bool cluster_authorize_or_respond(struct request *r, enum acl_operation op, cluster_failed_fn failed);
+/* Calls cluster_authorize_or_respond(), then lets the controller decide (control.h). */
+void cluster_authorize_and_decide(struct request *r, enum acl_operation op, ctl_decide_fn decide,
+                                  cluster_failed_fn failed);

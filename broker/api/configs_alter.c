@@ -68,7 +68,7 @@ static bool changes_security(const struct altering *x, const struct alter *a)
 }
 
 /* A user who can change the login settings can become any user. So this needs ALTER on the cluster, like changing ACLs and passwords. */
-static bool security_allowed(struct altering *x, struct alter *a)
+static bool authorize_security_change(struct altering *x, struct alter *a)
 {
     if (!changes_security(x, a) || authorize(x->r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME))
         return true;
@@ -77,7 +77,8 @@ static bool security_allowed(struct altering *x, struct alter *a)
     return false;
 }
 
-static bool allowed(struct request *r, struct alter *a)
+/* Returns false after refusing the resource, if the client may not alter it. */
+static bool authorize_resource(struct request *r, struct alter *a)
 {
     enum acl_resource on = a->type == CONFIG_TOPIC   ? RES_TOPIC
                            : a->type == CONFIG_GROUP ? RES_GROUP
@@ -93,21 +94,21 @@ static bool allowed(struct request *r, struct alter *a)
     return false;
 }
 
-static int by_name(const void *a, const void *b)
+static int compare_names(const void *a, const void *b)
 {
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
 static bool has_duplicates(struct slice *v, int n)
 {
-    qsort(v, (size_t)n, sizeof(*v), by_name);
+    qsort(v, (size_t)n, sizeof(*v), compare_names);
     for (int i = 1; i < n; i++)
         if (slice_eq(v[i - 1], v[i]))
             return true;
     return false;
 }
 
-static int by_resource(const void *a, const void *b)
+static int compare_resources(const void *a, const void *b)
 {
     const struct alter *x = *(struct alter *const *)a, *y = *(struct alter *const *)b;
 
@@ -121,16 +122,16 @@ static void refuse_duplicates(struct altering *x)
 
     for (int i = 0; i < x->n; i++)
         v[i] = &x->v[i];
-    qsort(v, (size_t)x->n, sizeof(struct alter *), by_resource);
+    qsort(v, (size_t)x->n, sizeof(struct alter *), compare_resources);
     for (int i = 1; i < x->n; i++)
-        if (by_resource(&v[i - 1], &v[i]) == 0) {
+        if (compare_resources(&v[i - 1], &v[i]) == 0) {
             refuse(v[i - 1], E_INVALID_REQUEST, "Each resource must appear once");
             refuse(v[i], E_INVALID_REQUEST, "Each resource must appear once");
         }
 }
 
 /* Checks that don't depend on the type of the resource. */
-static bool well_formed(struct altering *x, struct alter *a)
+static bool check_well_formed(struct altering *x, struct alter *a)
 {
     struct slice *names = arena_alloc(&x->r->arena, (size_t)(a->n + 1) * sizeof(*names));
 
@@ -149,7 +150,8 @@ static bool well_formed(struct altering *x, struct alter *a)
     return !a->err;
 }
 
-static bool is_this_broker(struct altering *x, struct alter *a)
+/* Returns false after refusing the resource, if it names another broker. */
+static bool require_this_broker(struct altering *x, struct alter *a)
 {
     char mine[16];
     int len = snprintf(mine, sizeof(mine), "%d", x->r->net->node->id);
@@ -172,7 +174,8 @@ static int logger_find(struct slice name)
     return -1;
 }
 
-static bool logger_change_ok(struct altering *x, struct alter *a, const struct change *c)
+/* Returns false after refusing the resource, if the change is invalid. */
+static bool check_logger_change(struct altering *x, struct alter *a, const struct change *c)
 {
     enum trace_level level;
 
@@ -201,10 +204,10 @@ static void alter_loggers(struct altering *x, struct alter *a)
         refuse(a, E_INVALID_REQUEST, "Loggers are changed by IncrementalAlterConfigs");
         return;
     }
-    if (!is_this_broker(x, a))
+    if (!require_this_broker(x, a))
         return;
     for (int i = 0; i < a->n; i++)
-        if (!logger_change_ok(x, a, &a->changes[i]))
+        if (!check_logger_change(x, a, &a->changes[i]))
             return;
     for (int i = 0; i < a->n && !x->validate_only; i++) {
         if (a->changes[i].op == SET_ && trace_level_find(a->changes[i].value, &level))
@@ -216,7 +219,7 @@ static void alter_loggers(struct altering *x, struct alter *a)
 
 /* ---- Brokers ---- */
 
-static uint64_t hash_seed(const struct altering *x)
+static uint64_t random_hash_seed(const struct altering *x)
 {
     uint64_t seed;
 
@@ -253,7 +256,7 @@ static void settings_init(struct altering *x, const struct alter *a, struct dyna
     *o = (struct dynamic_settings){
         .names = arena_alloc(&x->r->arena, (size_t)(n + a->n + 1) * sizeof(*o->names)),
         .values = arena_alloc(&x->r->arena, (size_t)(n + a->n + 1) * sizeof(*o->values))};
-    map_init(&o->at, x->r->net->node->heap, hash_seed(x));
+    map_init(&o->at, x->r->net->node->heap, random_hash_seed(x));
     if (!x->incremental)
         return;
     for (struct image_configs it = image_configs_of(x->r->net->image, CONFIG_BROKER, a->name);
@@ -261,8 +264,8 @@ static void settings_init(struct altering *x, const struct alter *a, struct dyna
         settings_put(o, c->name, c->value);
 }
 
-static void settings_apply(struct altering *x, struct alter *a, const struct change *c,
-                           struct dynamic_settings *o)
+static void apply_setting_change(struct altering *x, struct alter *a, const struct change *c,
+                                 struct dynamic_settings *o)
 {
     struct arena *mem = &x->r->arena;
     const char *preset = config_default(CONFIG_BROKER, c->name);
@@ -277,7 +280,7 @@ static void settings_apply(struct altering *x, struct alter *a, const struct cha
                                 c->name.p));
             return;
         }
-        value = list_value_change(mem, hash_seed(x), at ? *at : SLICE(preset ? preset : ""), value,
+        value = list_value_change(mem, random_hash_seed(x), at ? *at : SLICE(preset ? preset : ""), value,
                                   c->op == APPEND_);
     }
     a->err = config_check(x->r->net->config, CONFIG_BROKER, a->name, c->name, value, why, sizeof(why));
@@ -294,11 +297,11 @@ static void check_broker(struct altering *x, struct alter *a)
     char why[512];
 
     if (request_is_embedded(x->r) ||
-        (a->name.len > 0 && !x->r->listener->controller && !is_this_broker(x, a)))
+        (a->name.len > 0 && !x->r->listener->controller && !require_this_broker(x, a)))
         return;
     settings_init(x, a, &o);
     for (int i = 0; i < a->n && !a->err; i++)
-        settings_apply(x, a, &a->changes[i], &o);
+        apply_setting_change(x, a, &a->changes[i], &o);
     map_drop(&o.at);
     if (a->err)
         return;
@@ -313,10 +316,11 @@ static void check_broker(struct altering *x, struct alter *a)
 
 /* ---- All resources ---- */
 
-static void decide_here(struct altering *x, struct alter *a)
+static void decide_or_mark_forwarded(struct altering *x, struct alter *a)
 {
     a->forwarded = -1;
-    if (a->err || !well_formed(x, a) || !allowed(x->r, a) || !security_allowed(x, a))
+    if (a->err || !check_well_formed(x, a) || !authorize_resource(x->r, a) ||
+        !authorize_security_change(x, a))
         return;
     switch (a->type) {
     case CONFIG_BROKER_LOGGER:
@@ -339,7 +343,7 @@ static void decide_here(struct altering *x, struct alter *a)
         a->forwarded = x->n_forwarded++;
 }
 
-static void respond(struct altering *x)
+static void respond_with_results(struct altering *x)
 {
     struct arena *mem = &x->r->arena;
 
@@ -370,7 +374,7 @@ static void respond(struct altering *x)
 }
 
 /* The controller's results are in the order of the forwarded request. */
-static void alter_done(struct control_call *call)
+static void on_controller_response(struct control_call *call)
 {
     struct altering *x = call->arg;
 
@@ -395,11 +399,11 @@ static void alter_done(struct control_call *call)
             COPY_RESULT(AlterConfigs);
     }
 #undef COPY_RESULT
-    respond(x);
+    respond_with_results(x);
 }
 
-static void forward(struct altering *x, const struct proto_type *in, const struct proto_type *out,
-                    ctl_decide_fn decide)
+static void forward_to_controller(struct altering *x, const struct proto_type *in,
+                                  const struct proto_type *out, ctl_decide_fn decide)
 {
     void *request = proto_new(in, &x->r->arena, 1);
 
@@ -418,12 +422,12 @@ static void forward(struct altering *x, const struct proto_type *in, const struc
     else
         FILL_REQUEST(AlterConfigs);
 #undef FILL_REQUEST
-    x->call = control_call_for_request(x->r, decide, request, alter_done, x);
+    x->call = control_call_for_request(x->r, decide, request, on_controller_response, x);
     x->call.out = proto_new(out, &x->r->arena, 1);
     control_start_call(&x->call);
 }
 
-static struct altering *begin(struct request *r, int n, bool validate_only, bool incremental)
+static struct altering *altering_new(struct request *r, int n, bool validate_only, bool incremental)
 {
     struct altering *x = arena_alloc(&r->arena, sizeof(*x));
 
@@ -435,7 +439,7 @@ static struct altering *begin(struct request *r, int n, bool validate_only, bool
 void alter_configs(struct request *r)
 {
     const struct AlterConfigsRequest *in = r->in;
-    struct altering *x = begin(r, in->resources.n, in->validate_only, false);
+    struct altering *x = altering_new(r, in->resources.n, in->validate_only, false);
 
     for (int i = 0; i < x->n; i++) {
         const struct AlterConfigsRequest_AlterConfigsResource *from = &in->resources.v[i];
@@ -448,17 +452,17 @@ void alter_configs(struct request *r)
     }
     refuse_duplicates(x);
     for (int i = 0; i < x->n; i++)
-        decide_here(x, &x->v[i]);
+        decide_or_mark_forwarded(x, &x->v[i]);
     if (x->n_forwarded)
-        forward(x, &AlterConfigsRequest_type, &AlterConfigsResponse_type, decide_alter_configs);
+        forward_to_controller(x, &AlterConfigsRequest_type, &AlterConfigsResponse_type, decide_alter_configs);
     else
-        respond(x);
+        respond_with_results(x);
 }
 
 void incremental_alter_configs(struct request *r)
 {
     const struct IncrementalAlterConfigsRequest *in = r->in;
-    struct altering *x = begin(r, in->resources.n, in->validate_only, true);
+    struct altering *x = altering_new(r, in->resources.n, in->validate_only, true);
 
     for (int i = 0; i < x->n; i++) {
         const struct IncrementalAlterConfigsRequest_AlterConfigsResource *from = &in->resources.v[i];
@@ -472,10 +476,10 @@ void incremental_alter_configs(struct request *r)
     }
     refuse_duplicates(x);
     for (int i = 0; i < x->n; i++)
-        decide_here(x, &x->v[i]);
+        decide_or_mark_forwarded(x, &x->v[i]);
     if (x->n_forwarded)
-        forward(x, &IncrementalAlterConfigsRequest_type, &IncrementalAlterConfigsResponse_type,
-                decide_incremental_alter_configs);
+        forward_to_controller(x, &IncrementalAlterConfigsRequest_type, &IncrementalAlterConfigsResponse_type,
+                              decide_incremental_alter_configs);
     else
-        respond(x);
+        respond_with_results(x);
 }

@@ -23,7 +23,7 @@ static void refuse(result_t *to, enum err err, const char *why)
     to->error_message = SLICE(why ? why : err_text(err));
 }
 
-static bool is_wanted(const wanted_t *w, const char *name)
+static bool is_setting_requested(const wanted_t *w, const char *name)
 {
     for (int i = 0; i < w->configuration_keys.n; i++)
         if (w->configuration_keys.v[i].len == strlen(name) &&
@@ -32,7 +32,7 @@ static bool is_wanted(const wanted_t *w, const char *name)
     return w->configuration_keys.n <= 0; /* null or empty: all */
 }
 
-static struct slice text_of(const char *s)
+static struct slice slice_or_null(const char *s)
 {
     return s ? SLICE(s) : SLICE_NULL;
 }
@@ -41,10 +41,10 @@ static void fill_synonyms(struct arena *a, const struct config_described *d, set
 {
     PROTO_ARRAY_NEW(a, DescribeConfigsResponse_DescribeConfigsSynonym, to->synonyms, d->n_synonyms);
     for (int i = 0; i < d->n_synonyms; i++)
-        to->synonyms.v[i] =
-            (struct DescribeConfigsResponse_DescribeConfigsSynonym){.name = SLICE(d->synonyms[i].name),
-                                                                    .value = text_of(d->synonyms[i].value),
-                                                                    .source = (int8_t)d->synonyms[i].source};
+        to->synonyms.v[i] = (struct DescribeConfigsResponse_DescribeConfigsSynonym){
+            .name = SLICE(d->synonyms[i].name),
+            .value = slice_or_null(d->synonyms[i].value),
+            .source = (int8_t)d->synonyms[i].source};
 }
 
 /* Returns the number of running threads if a changed thread setting awaits the next restart, else 0. */
@@ -59,17 +59,18 @@ static int threads_running(const struct node *n, const struct config_described *
     return running && atoi(d->value) != running ? running : 0;
 }
 
-static struct slice documentation(const struct request *r, struct arena *a, const struct config_described *d)
+static struct slice setting_documentation(const struct request *r, struct arena *a,
+                                          const struct config_described *d)
 {
     int running = threads_running(r->net->node, d);
 
     if (running)
         return SLICE(arena_printf(a, "%s " CONFIG_WAITS "; %d are running.", d->doc, running));
-    return text_of(d->doc);
+    return slice_or_null(d->doc);
 }
 
-static void fill(const struct request *r, struct arena *a, const wanted_t *w,
-                 const struct config_described *v, int n, result_t *to)
+static void fill_requested_settings(const struct request *r, struct arena *a, const wanted_t *w,
+                                    const struct config_described *v, int n, result_t *to)
 {
     const struct DescribeConfigsRequest *in = r->in;
     int n_out = 0;
@@ -77,16 +78,16 @@ static void fill(const struct request *r, struct arena *a, const wanted_t *w,
     PROTO_ARRAY_NEW(a, DescribeConfigsResponse_DescribeConfigsResourceResult, to->configs, n);
     for (int i = 0; i < n; i++) {
         setting_t *s = &to->configs.v[n_out];
-        if (!is_wanted(w, v[i].name))
+        if (!is_setting_requested(w, v[i].name))
             continue;
         n_out++;
         s->name = SLICE(v[i].name);
-        s->value = text_of(v[i].value);
+        s->value = slice_or_null(v[i].value);
         s->read_only = v[i].read_only;
         s->config_source = (int8_t)v[i].source;
         s->is_sensitive = v[i].sensitive;
         s->config_type = v[i].type;
-        s->documentation = in->include_documentation ? documentation(r, a, &v[i]) : SLICE_NULL;
+        s->documentation = in->include_documentation ? setting_documentation(r, a, &v[i]) : SLICE_NULL;
         if (in->include_synonyms)
             fill_synonyms(a, &v[i], s);
     }
@@ -94,7 +95,8 @@ static void fill(const struct request *r, struct arena *a, const wanted_t *w,
 }
 
 /* The dynamic entries of a resource in the image. */
-static struct config_entry *own_entries(const struct request *r, struct arena *a, const wanted_t *w, int *n)
+static struct config_entry *dynamic_entries(const struct request *r, struct arena *a, const wanted_t *w,
+                                            int *n)
 {
     enum config_resource type = (enum config_resource)w->resource_type;
     const struct image_config *c;
@@ -112,20 +114,20 @@ static struct config_entry *own_entries(const struct request *r, struct arena *a
     return own;
 }
 
-static void describe_own(const struct request *r, struct arena *a, const wanted_t *w, result_t *to)
+static void describe_settings(const struct request *r, struct arena *a, const wanted_t *w, result_t *to)
 {
     const struct config_described *v;
     struct config_entry *own;
     int n_own, n;
 
-    own = own_entries(r, a, w, &n_own);
+    own = dynamic_entries(r, a, w, &n_own);
     v = config_describe(r->net->config, (enum config_resource)w->resource_type, w->resource_name.len == 0,
                         own, n_own, a, &n);
-    fill(r, a, w, v, n, to);
+    fill_requested_settings(r, a, w, v, n, to);
 }
 
 /* A broker describes only itself. */
-static bool is_this_broker(const struct request *r, struct arena *a, struct slice name, result_t *to)
+static bool require_this_broker(const struct request *r, struct arena *a, struct slice name, result_t *to)
 {
     char mine[16];
     int len = snprintf(mine, sizeof(mine), "%d", r->net->node->id);
@@ -143,17 +145,18 @@ static void describe_loggers(const struct request *r, struct arena *a, const wan
     const struct trace *t = io_trace(r->net->node->io);
     struct config_described *v = arena_alloc(a, (size_t)trace_logger_count() * sizeof(*v));
 
-    if (!is_this_broker(r, a, w->resource_name, to))
+    if (!require_this_broker(r, a, w->resource_name, to))
         return;
     for (int i = 0; i < trace_logger_count(); i++)
         v[i] = (struct config_described){.name = trace_logger_name(i),
                                          .value = trace_level_name(trace_logger_level(t, i)),
                                          .source = CONFIG_FROM_LOGGER,
                                          .doc = "The lowest level that this logger writes."};
-    fill(r, a, w, v, trace_logger_count(), to);
+    fill_requested_settings(r, a, w, v, trace_logger_count(), to);
 }
 
-static bool allowed(const struct request *r, const wanted_t *w, result_t *to)
+/* Returns false after setting the error in `to`, if the client may not describe the resource. */
+static bool authorize_resource(const struct request *r, const wanted_t *w, result_t *to)
 {
     enum acl_resource on = RES_CLUSTER;
     enum err err = E_CLUSTER_AUTHORIZATION_FAILED;
@@ -170,12 +173,12 @@ static bool allowed(const struct request *r, const wanted_t *w, result_t *to)
     return false;
 }
 
-static void describe_one(const struct request *r, struct arena *a, size_t response_bytes, const wanted_t *w,
-                         result_t *to)
+static void describe_resource(const struct request *r, struct arena *a, size_t response_bytes,
+                              const wanted_t *w, result_t *to)
 {
     to->resource_type = w->resource_type;
     to->resource_name = w->resource_name;
-    if (!allowed(r, w, to))
+    if (!authorize_resource(r, w, to))
         return;
     if (response_bytes > RESPONSE_BYTES_MAX) {
         refuse(to, E_INVALID_REQUEST, "The response would be too large: request fewer resources at a time");
@@ -188,11 +191,11 @@ static void describe_one(const struct request *r, struct arena *a, size_t respon
         else if (!image_topic_by_name(r->net->image, w->resource_name))
             refuse(to, E_UNKNOWN_TOPIC_OR_PARTITION, NULL);
         else
-            describe_own(r, a, w, to);
+            describe_settings(r, a, w, to);
         return;
     case CONFIG_BROKER:
-        if (w->resource_name.len == 0 || is_this_broker(r, a, w->resource_name, to))
-            describe_own(r, a, w, to);
+        if (w->resource_name.len == 0 || require_this_broker(r, a, w->resource_name, to))
+            describe_settings(r, a, w, to);
         return;
     case CONFIG_BROKER_LOGGER:
         describe_loggers(r, a, w, to);
@@ -202,14 +205,15 @@ static void describe_one(const struct request *r, struct arena *a, size_t respon
         if (w->resource_name.len == 0)
             refuse(to, E_INVALID_REQUEST, "The name of the group or client metrics subscription is missing");
         else
-            describe_own(r, a, w, to);
+            describe_settings(r, a, w, to);
         return;
     default:
         refuse(to, E_INVALID_REQUEST, arena_printf(a, "Unknown resource type %d", w->resource_type));
     }
 }
 
-static bool describe_step(struct long_response *to, struct request *r, void *state)
+/* Returns false when no resource is left. */
+static bool describe_next_resource(struct long_response *to, struct request *r, void *state)
 {
     const struct DescribeConfigsRequest *in = r->in;
     int *at = state;
@@ -218,23 +222,23 @@ static bool describe_step(struct long_response *to, struct request *r, void *sta
     if (*at == in->resources.n)
         return false;
     proto_defaults(&DescribeConfigsResponse_DescribeConfigsResult_type, &result);
-    describe_one(r, long_scratch(to), long_bytes(to), &in->resources.v[(*at)++], &result);
+    describe_resource(r, long_scratch(to), long_bytes(to), &in->resources.v[(*at)++], &result);
     long_count_work(to, RESOURCE_WORK);
     long_add(to, &DescribeConfigsResponse_DescribeConfigsResult_type, &result);
     return true;
 }
 
-static void describe_begin(struct request *r, struct long_plan *plan)
+static void begin_describe_response(struct request *r, struct long_plan *plan)
 {
     struct DescribeConfigsResponse *out = r->out;
 
     *plan = (struct long_plan){
-        .array = &out->results, .step = describe_step, .state = arena_alloc(&r->arena, sizeof(int))};
+        .array = &out->results, .step = describe_next_resource, .state = arena_alloc(&r->arena, sizeof(int))};
 }
 
 void describe_configs(struct request *r)
 {
-    request_respond_long(r, describe_begin);
+    request_respond_long(r, begin_describe_response);
 }
 
 /* ---- ListConfigResources ---- */
@@ -252,7 +256,7 @@ struct listing {
     struct slice last;
 };
 
-static void list_add_one(struct long_response *to, enum config_resource type, struct slice name)
+static void add_resource(struct long_response *to, enum config_resource type, struct slice name)
 {
     const struct ListConfigResourcesResponse_ConfigResource result = {.resource_name = name,
                                                                       .resource_type = (int8_t)type};
@@ -260,26 +264,28 @@ static void list_add_one(struct long_response *to, enum config_resource type, st
     long_add(to, &ListConfigResourcesResponse_ConfigResource_type, &result);
 }
 
-static bool list_topic(struct long_response *to, struct listing *l)
+/* Returns false when no topic is left. */
+static bool list_next_topic(struct long_response *to, struct listing *l)
 {
     const struct image_topic *t = image_topics_next(&l->topics);
 
     if (t)
-        list_add_one(to, CONFIG_TOPIC, t->name);
+        add_resource(to, CONFIG_TOPIC, t->name);
     return t != NULL;
 }
 
-static bool list_broker(struct long_response *to, struct listing *l, enum config_resource type)
+/* Returns false when no broker is left. */
+static bool list_next_broker(struct long_response *to, struct listing *l, enum config_resource type)
 {
     const struct image_broker *b = image_brokers_next(&l->brokers);
 
     if (b)
-        list_add_one(to, type, SLICE(arena_printf(long_scratch(to), "%d", (int)b->reg.id)));
+        add_resource(to, type, SLICE(arena_printf(long_scratch(to), "%d", (int)b->reg.id)));
     return b != NULL;
 }
 
 /* The entries of a resource are adjacent. */
-static bool list_configured(struct long_response *to, struct listing *l, enum config_resource type)
+static bool list_next_configured(struct long_response *to, struct listing *l, enum config_resource type)
 {
     const struct image_config *c = image_configs_next(&l->configs);
 
@@ -287,7 +293,7 @@ static bool list_configured(struct long_response *to, struct listing *l, enum co
         return false;
     if (c->type == (int8_t)type && (!l->last.p || !slice_eq(l->last, c->resource))) {
         l->last = c->resource;
-        list_add_one(to, type, c->resource);
+        add_resource(to, type, c->resource);
     }
     return true;
 }
@@ -298,16 +304,17 @@ static const enum config_resource listed_type[LIST_END] = {[LIST_TOPICS] = CONFI
                                                            [LIST_METRICS] = CONFIG_CLIENT_METRICS,
                                                            [LIST_GROUPS] = CONFIG_GROUP};
 
-static bool list_one(struct long_response *to, struct listing *l)
+/* Returns false when the current resource type has no more resources. */
+static bool list_next_of_stage(struct long_response *to, struct listing *l)
 {
     enum config_resource type = listed_type[l->stage];
 
-    return type == CONFIG_TOPIC                                    ? list_topic(to, l)
-           : type == CONFIG_BROKER || type == CONFIG_BROKER_LOGGER ? list_broker(to, l, type)
-                                                                   : list_configured(to, l, type);
+    return type == CONFIG_TOPIC                                    ? list_next_topic(to, l)
+           : type == CONFIG_BROKER || type == CONFIG_BROKER_LOGGER ? list_next_broker(to, l, type)
+                                                                   : list_next_configured(to, l, type);
 }
 
-static bool type_wanted(const struct request *r, enum config_resource type)
+static bool is_type_requested(const struct request *r, enum config_resource type)
 {
     const struct ListConfigResourcesRequest *in = r->in;
 
@@ -319,7 +326,8 @@ static bool type_wanted(const struct request *r, enum config_resource type)
     return in->resource_types.n == 0;
 }
 
-static bool list_step(struct long_response *to, struct request *r, void *state)
+/* Returns false when all resource types are listed. */
+static bool list_next_resource(struct long_response *to, struct request *r, void *state)
 {
     struct listing *l = state;
 
@@ -330,22 +338,22 @@ static bool list_step(struct long_response *to, struct request *r, void *state)
         l->configs = image_configs_all(l->image);
         l->last = SLICE_NULL;
     }
-    if (type_wanted(r, listed_type[l->stage]) && list_one(to, l))
+    if (is_type_requested(r, listed_type[l->stage]) && list_next_of_stage(to, l))
         return true;
     l->begun = false;
     return ++l->stage < LIST_END;
 }
 
-static void list_begin(struct request *r, struct long_plan *plan)
+static void begin_list_response(struct request *r, struct long_plan *plan)
 {
     struct ListConfigResourcesResponse *out = r->out;
     struct listing *l = arena_alloc(&r->arena, sizeof(*l));
 
     l->image = r->net->image;
-    *plan = (struct long_plan){.array = &out->config_resources, .step = list_step, .state = l};
+    *plan = (struct long_plan){.array = &out->config_resources, .step = list_next_resource, .state = l};
 }
 
-static bool types_known(const struct ListConfigResourcesRequest *in)
+static bool are_types_known(const struct ListConfigResourcesRequest *in)
 {
     for (int i = 0; i < in->resource_types.n; i++)
         switch (in->resource_types.v[i]) {
@@ -367,10 +375,10 @@ void list_config_resources(struct request *r)
 
     if (!authorize(r, OP_DESCRIBE_CONFIGS, RES_CLUSTER, CLUSTER_NAME))
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
-    else if (!types_known(r->in))
+    else if (!are_types_known(r->in))
         out->error_code = err_wire(E_UNSUPPORTED_VERSION);
     if (out->error_code)
         request_respond(r);
     else
-        request_respond_long(r, list_begin);
+        request_respond_long(r, begin_list_response);
 }

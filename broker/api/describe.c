@@ -16,7 +16,7 @@ struct producers_part {
     struct DescribeProducersResponse_PartitionResponse *out;
 };
 
-static void producers_process(struct shard *shard, struct scatter_item *it)
+static void describe_partition_producers(struct shard *shard, struct scatter_item *it)
 {
     struct DescribeProducersResponse_PartitionResponse *to =
         container_of(it, struct producers_part, item)->out;
@@ -43,7 +43,7 @@ static void producers_process(struct shard *shard, struct scatter_item *it)
     }
 }
 
-static void producers_done(struct scatter *s)
+static void on_producers_described(struct scatter *s)
 {
     request_respond(s->request);
 }
@@ -52,7 +52,7 @@ void describe_producers(struct request *r)
 {
     const struct DescribeProducersRequest *in = r->in;
     struct DescribeProducersResponse *out = r->out;
-    struct scatter *s = scatter_new(r, producers_process, shard_return, producers_done);
+    struct scatter *s = scatter_new(r, describe_partition_producers, shard_return, on_producers_described);
 
     PROTO_ARRAY_NEW(&r->arena, DescribeProducersResponse_TopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++) {
@@ -78,7 +78,7 @@ void describe_producers(struct request *r)
                 scatter_add(s, &p->item);
         }
     }
-    scatter_go(s);
+    scatter_send(s);
 }
 
 /* ---- DescribeLogDirs ---- */
@@ -106,7 +106,7 @@ struct log_dirs_call {
 
 typedef struct DescribeLogDirsRequest_DescribableLogDirTopic requested_topic;
 
-static int by_partition(const void *a, const void *b)
+static int compare_partitions(const void *a, const void *b)
 {
     const requested_topic *x = a, *y = b;
     int32_t i = x->partitions.v[0], j = y->partitions.v[0];
@@ -114,8 +114,8 @@ static int by_partition(const void *a, const void *b)
     return i != j ? (i > j) - (i < j) : slice_cmp(x->topic, y->topic);
 }
 
-/* Returns a copy of the request that wanted() can search: one entry for each requested partition that exists, sorted. */
-static const struct DescribeLogDirsRequest *request_sort(struct request *r)
+/* Returns a copy of the request that is_partition_requested() can search: one entry for each requested partition that exists, sorted. */
+static const struct DescribeLogDirsRequest *sorted_request_copy(struct request *r)
 {
     const struct DescribeLogDirsRequest *in = r->in;
     struct DescribeLogDirsRequest *sorted;
@@ -136,17 +136,17 @@ static const struct DescribeLogDirsRequest *request_sort(struct request *r)
                 sorted->topics.v[sorted->topics.n++] =
                     (requested_topic){.topic = t->topic, .partitions = {&t->partitions.v[j], 1}};
     }
-    qsort(sorted->topics.v, (size_t)sorted->topics.n, sizeof(requested_topic), by_partition);
+    qsort(sorted->topics.v, (size_t)sorted->topics.n, sizeof(requested_topic), compare_partitions);
     return sorted;
 }
 
-static bool wanted(const struct DescribeLogDirsRequest *in, struct slice topic, int32_t index)
+static bool is_partition_requested(const struct DescribeLogDirsRequest *in, struct slice topic, int32_t index)
 {
     const requested_topic key = {.topic = topic, .partitions = {&index, 1}};
 
     if (in->topics.n <= 0)
         return in->topics.n < 0;
-    return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), by_partition) != NULL;
+    return bsearch(&key, in->topics.v, (size_t)in->topics.n, sizeof(key), compare_partitions) != NULL;
 }
 
 /* Adds a replica, leader or not. A replica that was never used has no directory yet, and size 0. */
@@ -180,7 +180,8 @@ static void collect_replicas(struct disk_loop *disk, const struct DescribeLogDir
         struct image_partitions all = image_partitions_from(t, 0);
         while ((p = image_partitions_next(&all)))
             if (partition_loop(disk->node, t->name, partition_index(p)) == disk &&
-                ids_has(partition_replicas(p), disk->node->id) && wanted(in, t->name, partition_index(p)))
+                ids_has(partition_replicas(p), disk->node->id) &&
+                is_partition_requested(in, t->name, partition_index(p)))
                 add_replica(disk->store, t, partition_index(p), list);
     }
 }
@@ -206,7 +207,7 @@ static void add_space(const struct disk_loop *disk, struct log_dirs_call *c)
     }
 }
 
-static void log_dirs_pass(struct shard *shard)
+static void describe_loop_replicas(struct shard *shard)
 {
     struct log_dirs_call *c = shard->scatter->state;
     struct found_list *list = &c->shards[shard->disk->index];
@@ -218,7 +219,7 @@ static void log_dirs_pass(struct shard *shard)
     shard_return(shard);
 }
 
-static int by_location(const void *a, const void *b)
+static int compare_locations(const void *a, const void *b)
 {
     const struct replica_info *x = a, *y = b;
     int c = x->dir != y->dir ? (x->dir > y->dir) - (x->dir < y->dir) : slice_cmp(x->topic, y->topic);
@@ -227,8 +228,8 @@ static int by_location(const void *a, const void *b)
 }
 
 /* `all` is sorted by directory, topic and partition. */
-static void result_fill(struct request *r, const struct replica_info *all, int32_t n,
-                        struct DescribeLogDirsResponse_DescribeLogDirsResult *out)
+static void fill_dir_result(struct request *r, const struct replica_info *all, int32_t n,
+                            struct DescribeLogDirsResponse_DescribeLogDirsResult *out)
 {
     struct DescribeLogDirsResponse_DescribeLogDirsTopic *topic = NULL;
     struct DescribeLogDirsResponse_DescribeLogDirsPartition *p =
@@ -249,7 +250,7 @@ static void result_fill(struct request *r, const struct replica_info *all, int32
     }
 }
 
-static void log_dirs_done(struct scatter *s)
+static void respond_log_dirs(struct scatter *s)
 {
     struct request *r = s->request;
     struct log_dirs_call *c = s->state;
@@ -264,11 +265,11 @@ static void log_dirs_done(struct scatter *s)
             memcpy(all + at, c->shards[i].replica_info.v, (size_t)c->shards[i].replica_info.n * sizeof(*all));
         at += c->shards[i].replica_info.n;
     }
-    qsort(all, (size_t)n, sizeof(*all), by_location);
+    qsort(all, (size_t)n, sizeof(*all), compare_locations);
     for (int32_t from = 0, to; from < n; from = to) {
         for (to = from; to < n && all[to].dir == all[from].dir; to++)
             ;
-        result_fill(r, all + from, to - from, &c->results[all[from].dir]);
+        fill_dir_result(r, all + from, to - from, &c->results[all[from].dir]);
     }
     request_respond(r);
 }
@@ -277,7 +278,7 @@ void describe_log_dirs(struct request *r)
 {
     struct DescribeLogDirsResponse *out = r->out;
     struct config_list dirs = config_log_dirs(r->net->node->config);
-    struct scatter *s = scatter_new(r, NULL, log_dirs_pass, log_dirs_done);
+    struct scatter *s = scatter_new(r, NULL, describe_loop_replicas, respond_log_dirs);
     struct log_dirs_call *c = arena_alloc(&r->arena, sizeof(*c));
 
     if (!authorize(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME)) {
@@ -286,11 +287,11 @@ void describe_log_dirs(struct request *r)
         return;
     }
     s->state = c;
-    c->in = request_sort(r);
+    c->in = sorted_request_copy(r);
     c->shards = arena_alloc(&r->arena, (size_t)s->n_shards * sizeof(*c->shards));
     PROTO_ARRAY_NEW(&r->arena, DescribeLogDirsResponse_DescribeLogDirsResult, out->results, dirs.n);
     c->results = out->results.v;
     for (int i = 0; i < dirs.n; i++)
         out->results.v[i].log_dir = SLICE(dirs.v[i]);
-    scatter_go_all(s);
+    scatter_send_to_all(s);
 }

@@ -105,6 +105,7 @@ static struct config_voter own_endpoint(const struct node *node)
     return v;
 }
 
+/* Returns false if the controller hasn't registered. */
 static bool add_registered_endpoints(const struct image *tip, int32_t id, struct arena *a,
                                      struct DescribeQuorumResponse_Node *to)
 {
@@ -182,7 +183,7 @@ void decide_describe_quorum(const struct image *tip, const void *in, void *respo
         add_nodes(tip, d->call.node, &v, o, out);
 }
 
-static void described(struct control_call *call)
+static void on_quorum_described(struct control_call *call)
 {
     struct request *r = call->arg;
     struct DescribeQuorumResponse *out = r->out;
@@ -208,6 +209,6 @@ void describe_quorum(struct request *r)
     }
     d = arena_alloc(&r->arena, sizeof(*d));
     d->in = *(const struct DescribeQuorumRequest *)r->in;
-    d->call = control_call_for_request(r, decide_describe_quorum, &d->in, described, r);
+    d->call = control_call_for_request(r, decide_describe_quorum, &d->in, on_quorum_described, r);
     control_start_call(&d->call);
 }

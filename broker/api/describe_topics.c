@@ -36,7 +36,7 @@ static int compare_names(const void *a, const void *b)
     return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
 }
 
-static void names_collect(struct request *r, struct page *p)
+static void collect_requested_names(struct request *r, struct page *p)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
     int32_t n = 0;
@@ -52,7 +52,7 @@ static void names_collect(struct request *r, struct page *p)
 }
 
 /* The cursor must name a requested topic. */
-static bool cursor_ok(const struct request *r, const struct page *p)
+static bool is_cursor_valid(const struct request *r, const struct page *p)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
 
@@ -96,7 +96,7 @@ static void add_partition(struct long_response *to, struct page *p)
     long_add(to, &DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition_type, &result);
 }
 
-static void cursor_set(struct request *r, struct slice topic, int32_t partition)
+static void set_next_cursor(struct request *r, struct slice topic, int32_t partition)
 {
     struct DescribeTopicPartitionsResponse *out = r->out;
 
@@ -106,7 +106,7 @@ static void cursor_set(struct request *r, struct slice topic, int32_t partition)
 }
 
 /* Adds a topic without partitions. If `operations` is 0, no authorized operations are sent. */
-static void topic_add(struct long_response *to, struct slice name, enum err err, int32_t operations)
+static void add_topic_error(struct long_response *to, struct slice name, enum err err, int32_t operations)
 {
     topic_result result;
 
@@ -120,8 +120,8 @@ static void topic_add(struct long_response *to, struct slice name, enum err err,
 }
 
 /* Begins a topic, whose partitions follow in the next steps. Returns false if the response ends inside this topic. */
-static bool add_topic(struct long_response *to, struct request *r, struct page *p,
-                      const struct image_topic *t)
+static bool begin_topic(struct long_response *to, struct request *r, struct page *p,
+                        const struct image_topic *t)
 {
     bool at_cursor = p->cursor && slice_eq(p->cursor->topic_name, t->name);
     int32_t first = at_cursor ? p->cursor->partition_index : 0;
@@ -143,12 +143,12 @@ static bool add_topic(struct long_response *to, struct request *r, struct page *
     p->left -= n;
     if (first + n >= count)
         return true;
-    cursor_set(r, t->name, first + n);
+    set_next_cursor(r, t->name, first + n);
     return false;
 }
 
-/* Each step_*() function adds one element, and returns false after its last one. */
-static bool step_all(struct long_response *to, struct request *r, struct page *p)
+/* Each of the next four functions adds one element, and returns false after its last one. */
+static bool add_next_of_all(struct long_response *to, struct request *r, struct page *p)
 {
     const struct image_topic *t = image_topics_next(&p->walk);
 
@@ -157,12 +157,12 @@ static bool step_all(struct long_response *to, struct request *r, struct page *p
     if (!authorize(r, OP_DESCRIBE, RES_TOPIC, t->name))
         return true;
     if (p->left > 0)
-        return add_topic(to, r, p, t);
-    cursor_set(r, t->name, 0);
+        return begin_topic(to, r, p, t);
+    set_next_cursor(r, t->name, 0);
     return false;
 }
 
-static bool step_named(struct long_response *to, struct request *r, struct page *p)
+static bool add_next_named(struct long_response *to, struct request *r, struct page *p)
 {
     struct slice name;
     const struct image_topic *t;
@@ -174,39 +174,40 @@ static bool step_named(struct long_response *to, struct request *r, struct page 
     if (!authorize(r, OP_DESCRIBE, RES_TOPIC, name))
         return true;
     if (p->left == 0) {
-        cursor_set(r, name, 0);
+        set_next_cursor(r, name, 0);
         return false;
     }
     if (t)
-        return add_topic(to, r, p, t);
-    topic_add(to, name, topic_name_ok(name) ? E_UNKNOWN_TOPIC_OR_PARTITION : E_INVALID_TOPIC_EXCEPTION,
-              authorized_operations(r, RES_TOPIC, name));
+        return begin_topic(to, r, p, t);
+    add_topic_error(to, name, topic_name_ok(name) ? E_UNKNOWN_TOPIC_OR_PARTITION : E_INVALID_TOPIC_EXCEPTION,
+                    authorized_operations(r, RES_TOPIC, name));
     return true;
 }
 
 /* Topics that the client may not describe come last, whatever the limit is. */
-static bool step_refused(struct long_response *to, struct request *r, struct page *p)
+static bool add_next_refused(struct long_response *to, struct request *r, struct page *p)
 {
     if (p->at == p->n_names)
         return false;
     if (!authorize(r, OP_DESCRIBE, RES_TOPIC, p->names[p->at]))
-        topic_add(to, p->names[p->at], E_TOPIC_AUTHORIZATION_FAILED, 0);
+        add_topic_error(to, p->names[p->at], E_TOPIC_AUTHORIZATION_FAILED, 0);
     p->at++;
     return true;
 }
 
 /* For an invalid cursor, lists only the requested topics, each with INVALID_REQUEST, as in Kafka. */
-static bool step_invalid(struct long_response *to, struct request *r, struct page *p)
+static bool add_next_invalid(struct long_response *to, struct request *r, struct page *p)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
 
     if (p->at == in->topics.n)
         return false;
-    topic_add(to, in->topics.v[p->at++].name, E_INVALID_REQUEST, 0);
+    add_topic_error(to, in->topics.v[p->at++].name, E_INVALID_REQUEST, 0);
     return true;
 }
 
-static bool step(struct long_response *to, struct request *r, void *state)
+/* Adds the next topic or partition. Returns false when the response is complete. */
+static bool add_next_element(struct long_response *to, struct request *r, void *state)
 {
     struct page *p = state;
 
@@ -216,19 +217,19 @@ static bool step(struct long_response *to, struct request *r, void *state)
     }
     switch (p->stage) {
     case ADD_ALL:
-        if (!step_all(to, r, p))
+        if (!add_next_of_all(to, r, p))
             p->stage = ADD_REFUSED; /* no topic was named */
         return true;
     case ADD_NAMED:
-        if (!step_named(to, r, p)) {
+        if (!add_next_named(to, r, p)) {
             p->stage = ADD_REFUSED;
             p->at = 0;
         }
         return true;
     case ADD_REFUSED:
-        return step_refused(to, r, p);
+        return add_next_refused(to, r, p);
     case ADD_INVALID:
-        return step_invalid(to, r, p);
+        return add_next_invalid(to, r, p);
     }
     return false;
 }
@@ -243,7 +244,7 @@ static int32_t partitions_max(const struct request *r)
     return limit < 1 ? 1 : (int32_t)limit;
 }
 
-static void begin(struct request *r, struct long_plan *plan)
+static void begin_response(struct request *r, struct long_plan *plan)
 {
     const struct DescribeTopicPartitionsRequest *in = r->in;
     struct DescribeTopicPartitionsResponse *out = r->out;
@@ -253,13 +254,13 @@ static void begin(struct request *r, struct long_plan *plan)
     p->cursor = in->cursor;
     p->left = partitions_max(r);
     p->walk = image_topics_from(p->image, p->cursor ? p->cursor->topic_name : SLICE_NULL);
-    names_collect(r, p);
-    p->stage = !cursor_ok(r, p) ? ADD_INVALID : in->topics.n > 0 ? ADD_NAMED : ADD_ALL;
+    collect_requested_names(r, p);
+    p->stage = !is_cursor_valid(r, p) ? ADD_INVALID : in->topics.n > 0 ? ADD_NAMED : ADD_ALL;
     cluster_view_init(&p->cluster, r);
-    *plan = (struct long_plan){.array = &out->topics, .step = step, .state = p};
+    *plan = (struct long_plan){.array = &out->topics, .step = add_next_element, .state = p};
 }
 
 void describe_topic_partitions(struct request *r)
 {
-    request_respond_long(r, begin);
+    request_respond_long(r, begin_response);
 }

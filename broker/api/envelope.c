@@ -9,7 +9,7 @@
 
 enum { IPV4_BYTES = 4, IPV4_AT = 12 };
 
-static void refuse(struct request *r, enum err err)
+static void respond_with_error(struct request *r, enum err err)
 {
     struct EnvelopeResponse *out = r->out;
 
@@ -17,7 +17,7 @@ static void refuse(struct request *r, enum err err)
     request_respond(r);
 }
 
-static bool principal_read(struct request *r, struct slice in, struct principal *out)
+static bool parse_principal(struct request *r, struct slice in, struct principal *out)
 {
     struct DefaultPrincipalData d;
     int version = in.len >= 2 ? (int16_t)get_be16(in.p) : -1;
@@ -29,7 +29,7 @@ static bool principal_read(struct request *r, struct slice in, struct principal 
     return true;
 }
 
-static bool address_read(struct slice in, struct addr *out)
+static bool parse_address(struct slice in, struct addr *out)
 {
     *out = (struct addr){.ip = {[10] = 0xff, [11] = 0xff}};
     if (in.len != IPV4_BYTES && in.len != sizeof(out->ip))
@@ -53,7 +53,7 @@ static void on_inner_response(struct request *r, const struct request *inner, en
     request_respond(r);
 }
 
-static const struct handler *forwarded(int16_t key)
+static const struct handler *find_forwardable_handler(int16_t key)
 {
     const struct handler *h = handler_find_controller(key);
 
@@ -68,17 +68,18 @@ void envelope(struct request *r)
     const struct request_origin origin = {.time_left_ms = in->time_left_ms > 0 ? in->time_left_ms : 0,
                                           .principal = principal,
                                           .peer = peer,
-                                          .serves = forwarded};
+                                          .serves = find_forwardable_handler};
     enum err err = E_OK;
 
     if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
         err = E_CLUSTER_AUTHORIZATION_FAILED;
-    else if (!principal_read(r, in->request_principal, principal))
+    else if (!parse_principal(r, in->request_principal, principal))
         err = E_PRINCIPAL_DESERIALIZATION_FAILURE;
-    else if (!address_read(in->client_host_address, peer))
+    else if (!parse_address(in->client_host_address, peer))
         err = E_INVALID_REQUEST;
     else
         err = request_run_embedded(r, in->request_data, &origin, on_inner_response);
     if (err)
-        refuse(r, err == E_TRUNCATED || err == E_MALFORMED || err == E_NOMEM ? E_INVALID_REQUEST : err);
+        respond_with_error(r, err == E_TRUNCATED || err == E_MALFORMED || err == E_NOMEM ? E_INVALID_REQUEST
+                                                                                         : err);
 }

@@ -18,7 +18,7 @@ struct features_call {
     struct timer retry;
 };
 
-static void features_failed(struct request *r, enum err err)
+static void set_features_error(struct request *r, enum err err)
 {
     struct UpdateFeaturesResponse *out = r->out;
 
@@ -30,11 +30,11 @@ static void on_decided(struct control_call *call)
     struct request *r = call->arg;
 
     if (call->err)
-        features_failed(r, call->err);
+        set_features_error(r, call->err);
     request_respond(r);
 }
 
-static void upgraded(struct quorum_change *change, enum err err)
+static void on_upgrade_ended(struct quorum_change *change, enum err err)
 {
     struct features_call *f = container_of(change, struct features_call, change);
     struct UpdateFeaturesResponse *out = f->call.out;
@@ -55,7 +55,7 @@ static void upgraded(struct quorum_change *change, enum err err)
     control_call_end(&f->call, err); /* f may be freed */
 }
 
-static bool upgrade_wanted(const struct control_call *call)
+static bool is_upgrade_requested(const struct control_call *call)
 {
     return features_raised_kraft_version(call->in, call->out);
 }
@@ -63,18 +63,19 @@ static bool upgrade_wanted(const struct control_call *call)
 /* True once this node's ApiVersions response has the new version. */
 static bool upgrade_is_visible(const struct control_call *call)
 {
-    return !upgrade_wanted(call) || control_kraft_version(call->node->control) > 0;
+    return !is_upgrade_requested(call) || control_kraft_version(call->node->control) > 0;
 }
 
 static void try_upgrade(struct timer *timer)
 {
     struct features_call *f = container_of(timer, struct features_call, retry);
 
-    f->change = (struct quorum_change){.kind = QUORUM_UPGRADE, .node = f->call.node->id, .done = upgraded};
+    f->change =
+        (struct quorum_change){.kind = QUORUM_UPGRADE, .node = f->call.node->id, .done = on_upgrade_ended};
     control_change_voters(f->call.node->control, &f->change);
 }
 
-static void upgrade_here(struct control_call *call)
+static void start_kraft_upgrade(struct control_call *call)
 {
     struct features_call *f = container_of(call, struct features_call, call);
 
@@ -87,12 +88,12 @@ void update_features(struct request *r)
 {
     struct features_call *f;
 
-    if (!cluster_allowed(r, OP_ALTER, features_failed))
+    if (!cluster_authorize_or_respond(r, OP_ALTER, set_features_error))
         return;
     f = arena_alloc(&r->arena, sizeof(*f));
     f->call = control_call_for_request(r, decide_update_features, r->in, on_decided, r);
-    f->call.here = upgrade_here;
-    f->call.wants = upgrade_wanted;
+    f->call.here = start_kraft_upgrade;
+    f->call.wants = is_upgrade_requested;
     f->call.is_visible = upgrade_is_visible;
     control_start_call(&f->call);
 }

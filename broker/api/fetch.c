@@ -5,13 +5,13 @@
  * A shard is the part of a request that one DISK loop gets (replica/scatter.h). A pass visits all shards once.
  * If a pass finds less than min.bytes, the fetch waits without polling: its shards watch their partitions.
  *
- *   fetch_go(watch) ─► pass ─► fetch_done ─┬─ enough, or an error ─► fetch_leave
- *                                           └─ too little: wait ─► woken ─┬─ one shard ──────► fetch_leave
- *                                                                         └─ several shards ─► fetch_go(watch)
- *   the time is over ──────────► fetch_go(no watch) ─► pass ─► fetch_leave
- *   the connection has closed ─► fetch_leave
- *   fetch_leave ─┬─ no shard watches ─► end
- *                └─ a shard watches ──► fetch_go(no watch) ─► pass ─► end
+ *   start_pass(watch) ─► pass ─► on_pass_ended ─┬─ enough, or an error ─► finish_fetch
+ *                                               └─ too little: wait ─► on_shard_wake ─┬─ one shard ──────► finish_fetch
+ *                                                                                     └─ several shards ─► start_pass(watch)
+ *   the time is over ──────────► start_pass(no watch) ─► pass ─► finish_fetch
+ *   the connection has closed ─► finish_fetch
+ *   finish_fetch ─┬─ no shard watches ─► end
+ *                 └─ a shard watches ──► start_pass(no watch) ─► pass ─► end
  *
  * One shard:      when its partitions have grown, the DISK loop reads again by itself. It wakes the NET loop
  *                once there is enough. While the shard watches, only its DISK loop may use f->parts.
@@ -49,14 +49,15 @@ struct fetch_shard {
     struct watcher watcher;
     struct fetch *fetch;
     struct shard *shard;
-    struct msg wake;                            /* to the NET loop */
-    bool watching;                              /* `watches` of the last pass that has ended */
-    uint32_t wakes_received, wakes_before_pass; /* totals: now, and when the pass began */
-    bool watches;                               /* set by a pass: the shard watches its partitions */
+    struct msg wake;            /* tells the NET loop that a watched partition has grown */
+    bool is_watching;           /* the NET loop's copy of `pass_left_watching`; a wake clears it */
+    uint32_t wakes_received;    /* total of wake messages that reached the NET loop */
+    uint32_t wakes_before_pass; /* `wakes_received` when the current pass began */
+    bool pass_left_watching;    /* set by the DISK loop in each pass: the shard now watches its partitions */
     /* Used only by the DISK loop: */
     uint32_t wakes_sent; /* total of wake messages posted */
     bool counted;        /* the follower's fetch offset was recorded */
-    bool pass_waits;     /* the pass waits for on_partition_grown(), which is already queued */
+    bool pass_deferred;  /* the pass waits for on_partition_grown(), which is already queued */
 };
 
 struct fetch {
@@ -72,26 +73,26 @@ struct fetch {
     struct slice authorized_topic; /* the topic that the authorizer last decided about */
     bool allowed;                  /* its decision; for a follower, the decision about all topics */
     bool may_watch;                /* shards may watch during the current pass */
-    bool woken;                    /* a wake arrived during the pass */
+    bool woken_during_pass;        /* a wake arrived during the pass, so another pass may be needed */
     bool expired;                  /* max.wait is over */
-    bool leaving;
-    bool one_shard;    /* one shard has all partitions */
-    bool skips_idle;   /* unchanged partitions become idle in the session */
-    bool out;          /* a pass is under way */
-    _Atomic bool gone; /* the connection has closed, so read-ahead can stop */
-    struct msg warm;   /* call to the read-ahead loop */
+    bool finishing;                /* finish_fetch() has run: nothing more is read */
+    bool one_shard;                /* one shard has all partitions */
+    bool skips_idle;               /* unchanged partitions become idle in the session */
+    bool pass_running;             /* the shards are at their DISK loops */
+    _Atomic bool gone;             /* the connection has closed, so read-ahead can stop */
+    struct msg read_ahead;         /* call to the read-ahead loop */
 };
 
-static void fetch_woken(struct msg *msg);
+static void on_shard_wake(struct msg *msg);
 
-static bool isolation_known(const struct FetchRequest *in)
+static bool is_isolation_level_valid(const struct FetchRequest *in)
 {
     return in->isolation_level == 0 || in->isolation_level == 1;
 }
 
 /* ---- on the DISK loop ---- */
 
-static void shard_watch(struct shard *shard, int64_t need)
+static void watch_shard_partitions(struct shard *shard, int64_t need)
 {
     struct partitions *ps = shard->disk->partitions;
     struct fetch_shard *fs = shard->state;
@@ -101,7 +102,7 @@ static void shard_watch(struct shard *shard, int64_t need)
         return;
     for (struct scatter_item *it = shard->first; it; it = it->next) {
         struct fetch_part *part = container_of(it, struct fetch_part, item);
-        struct partition *p = partition_loaded(ps, &it->id);
+        struct partition *p = partition_find_loaded(ps, &it->id);
         if (p && !it->err)
             watcher_add(&fs->watcher, &part->watch, p);
     }
@@ -168,23 +169,23 @@ static int64_t shard_read(struct shard *shard)
     return news || found > f->in->min_bytes ? 0 : f->in->min_bytes - found;
 }
 
-static void fetch_pass(struct shard *shard)
+static void run_pass_on_shard(struct shard *shard)
 {
     struct fetch *f = shard->scatter->state;
     struct fetch_shard *fs = shard->state;
     bool wake_pending = fs->wakes_sent != fs->wakes_before_pass;
     int64_t need = 0;
 
-    fs->pass_waits = watcher_is_waking(&fs->watcher);
-    if (fs->pass_waits)
+    fs->pass_deferred = watcher_is_waking(&fs->watcher);
+    if (fs->pass_deferred)
         return;
     watcher_clear(&fs->watcher);
-    if (!f->leaving)
+    if (!f->finishing)
         need = shard_read(shard);
-    fs->watches = f->may_watch && !wake_pending && need > 0;
-    if (fs->watches)
-        shard_watch(shard, need);
-    if (fs->watches && f->one_shard)
+    fs->pass_left_watching = f->may_watch && !wake_pending && need > 0;
+    if (fs->pass_left_watching)
+        watch_shard_partitions(shard, need);
+    if (fs->pass_left_watching && f->one_shard)
         shard_return_quietly(shard);
     else
         shard_return(shard);
@@ -197,22 +198,22 @@ static void on_partition_grown(struct watcher *w)
     struct fetch *f = fs->fetch;
     int64_t need;
 
-    if (fs->pass_waits) {
-        fetch_pass(fs->shard);
+    if (fs->pass_deferred) {
+        run_pass_on_shard(fs->shard);
         return;
     }
     need = f->one_shard ? shard_read(fs->shard) : 0;
     if (need > 0) {
-        shard_watch(fs->shard, need);
+        watch_shard_partitions(fs->shard, need);
         return;
     }
     fs->wakes_sent++;
-    loop_post(f->r->net->loop, &fs->wake, fetch_woken);
+    loop_post(f->r->net->loop, &fs->wake, on_shard_wake);
 }
 
 /* ---- on the NET loop ---- */
 
-static struct fetch_shard *shard_of(const struct fetch *f, int i)
+static struct fetch_shard *fetch_shard_at(const struct fetch *f, int i)
 {
     return f->scatter->shards[i].state;
 }
@@ -228,15 +229,16 @@ static void shards_init(struct fetch *f)
     }
 }
 
-static void fetch_go(struct fetch *f, bool watch)
+/* Has all shards read their partitions. With `watch`, a shard that finds too little keeps watching them. */
+static void start_pass(struct fetch *f, bool watch)
 {
-    ASSERT(!f->out);
+    ASSERT(!f->pass_running);
     for (int i = 0; i < f->scatter->n_shards; i++)
-        shard_of(f, i)->wakes_before_pass = shard_of(f, i)->wakes_received;
+        fetch_shard_at(f, i)->wakes_before_pass = fetch_shard_at(f, i)->wakes_received;
     f->may_watch = watch;
-    f->woken = false;
-    f->out = true;
-    scatter_go(f->scatter);
+    f->woken_during_pass = false;
+    f->pass_running = true;
+    scatter_send(f->scatter);
 }
 
 static int16_t part_error(const struct fetch_part *p)
@@ -260,8 +262,8 @@ static size_t bytes_to_send(const struct fetch_part *p, int64_t left, bool first
 }
 
 /* Lists the aborted transactions in the response. The consumer skips their records. */
-static void aborted_add(struct request *r, const struct fetch_part *p,
-                        struct FetchResponse_PartitionData *out)
+static void add_aborted_transactions(struct request *r, const struct fetch_part *p,
+                                     struct FetchResponse_PartitionData *out)
 {
     PROTO_ARRAY_NEW(&r->arena, FetchResponse_AbortedTransaction, out->aborted_transactions, p->aborted.n);
     for (int i = 0; i < p->aborted.n; i++) {
@@ -270,15 +272,15 @@ static void aborted_add(struct request *r, const struct fetch_part *p,
     }
 }
 
-static void part_fill(struct fetch *f, struct fetch_part *p, struct new_leaders *leaders,
-                      struct FetchResponse_PartitionData *out)
+static void fill_partition_response(struct fetch *f, struct fetch_part *p, struct new_leaders *leaders,
+                                    struct FetchResponse_PartitionData *out)
 {
     struct request *r = f->r;
 
     out->partition_index = p->item.id.index;
     out->error_code = part_error(p);
     /* As in Kafka: empty if the partition wasn't read, else null. */
-    out->aborted_transactions.n = p->error || !isolation_known(f->in) ? 0 : -1;
+    out->aborted_transactions.n = p->error || !is_isolation_level_valid(f->in) ? 0 : -1;
     out->high_watermark = -1;
     out->records = SLICE(""); /* clients before Kafka 2.0 can't read null */
     if (out->error_code == 0 || out->error_code == err_wire(E_OFFSET_OUT_OF_RANGE)) {
@@ -291,7 +293,7 @@ static void part_fill(struct fetch *f, struct fetch_part *p, struct new_leaders 
         out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
     if (r->version >= 12 && (out->error_code == err_wire(E_NOT_LEADER_OR_FOLLOWER) ||
                              out->error_code == err_wire(E_FENCED_LEADER_EPOCH))) {
-        struct new_leader now = new_leader_of(leaders, &p->item.id.topic_id, p->item.id.index);
+        struct new_leader now = new_leaders_look_up(leaders, &p->item.id.topic_id, p->item.id.index);
 
         out->current_leader.leader_id = now.id;
         out->current_leader.leader_epoch = now.epoch;
@@ -301,7 +303,7 @@ static void part_fill(struct fetch *f, struct fetch_part *p, struct new_leaders 
         out->diverging_epoch.end_offset = p->diverging.end;
     }
     if (f->in->isolation_level == 1 && out->error_code == 0)
-        aborted_add(r, p, out);
+        add_aborted_transactions(r, p, out);
     if (p->nearest >= 0)
         out->preferred_read_replica = p->nearest;
     if (p->len > 0) {
@@ -352,7 +354,7 @@ static void response_build(struct fetch *f)
             topic->partitions.v = slots;
             topic->partitions.n = 0;
         }
-        part_fill(f, p, &leaders, slots++);
+        fill_partition_response(f, p, &leaders, slots++);
         net_counts_add_read(net_counts(f->r->net->net), f->r->net->image, &p->item.id.topic_id, p->len,
                             f->by.replica >= 0);
         topic->partitions.n++;
@@ -361,7 +363,7 @@ static void response_build(struct fetch *f)
         NEW_LEADERS_FILL(&leaders, FetchResponse_NodeEndpoint, out->node_endpoints);
 }
 
-static void fetch_end(struct fetch *f)
+static void respond_and_release(struct fetch *f)
 {
     struct request *r = f->r;
 
@@ -380,14 +382,14 @@ static void fetch_end(struct fetch *f)
 
 /* ---- read-ahead: a separate loop pages in ranges that may not be in memory, so that no NET loop blocks ---- */
 
-static void fetch_warmed(struct msg *msg)
+static void on_read_ahead_done(struct msg *msg)
 {
-    fetch_end(container_of(msg, struct fetch, warm));
+    respond_and_release(container_of(msg, struct fetch, read_ahead));
 }
 
-static void fetch_warm(struct msg *msg)
+static void read_ranges_ahead(struct msg *msg)
 {
-    struct fetch *f = container_of(msg, struct fetch, warm);
+    struct fetch *f = container_of(msg, struct fetch, read_ahead);
 
     for (struct fetch_part *p = f->parts; p; p = p->next)
         if (p->len > 0 && !p->warm && !atomic_load(&f->gone) &&
@@ -417,35 +419,36 @@ static bool divide_max_bytes(struct fetch *f)
     return warm;
 }
 
-static void fetch_respond(struct fetch *f)
+static void read_ahead_and_respond(struct fetch *f)
 {
     if (divide_max_bytes(f) || !f->r->conn) {
-        fetch_end(f);
+        respond_and_release(f);
         return;
     }
-    loop_call(f->r->net->loop, f->r->net->node->reader, &f->warm, fetch_warm, fetch_warmed);
+    loop_call(f->r->net->loop, f->r->net->node->reader, &f->read_ahead, read_ranges_ahead,
+              on_read_ahead_done);
 }
 
-static bool shards_watch(const struct fetch *f)
+static bool is_any_shard_watching(const struct fetch *f)
 {
     bool any = false;
 
     for (int i = 0; i < f->scatter->n_shards; i++)
-        any |= shard_of(f, i)->watching;
+        any |= fetch_shard_at(f, i)->is_watching;
     return any;
 }
 
 /* Ends the request, after one more pass if a shard still watches. */
-static void fetch_leave(struct fetch *f)
+static void finish_fetch(struct fetch *f)
 {
-    f->leaving = true;
-    if (shards_watch(f))
-        fetch_go(f, false);
+    f->finishing = true;
+    if (is_any_shard_watching(f))
+        start_pass(f, false);
     else
-        fetch_respond(f);
+        read_ahead_and_respond(f);
 }
 
-static bool fetch_enough(const struct fetch *f)
+static bool has_enough_to_respond(const struct fetch *f)
 {
     int64_t bytes = 0;
 
@@ -457,59 +460,59 @@ static bool fetch_enough(const struct fetch *f)
     return bytes >= f->in->min_bytes || f->n == 0;
 }
 
-static void fetch_done(struct scatter *sc)
+static void on_pass_ended(struct scatter *sc)
 {
     struct fetch *f = sc->state;
 
-    f->out = false;
+    f->pass_running = false;
     for (int i = 0; i < sc->n_shards; i++)
-        shard_of(f, i)->watching = shard_of(f, i)->watches;
-    if (f->leaving) {
-        fetch_respond(f);
+        fetch_shard_at(f, i)->is_watching = fetch_shard_at(f, i)->pass_left_watching;
+    if (f->finishing) {
+        read_ahead_and_respond(f);
         return;
     }
-    if (f->r->conn && f->one_shard && f->may_watch && !f->expired && shards_watch(f))
+    if (f->r->conn && f->one_shard && f->may_watch && !f->expired && is_any_shard_watching(f))
         return; /* the DISK loop uses the parts now */
-    if (!f->r->conn || fetch_enough(f) || !f->may_watch || f->expired)
-        fetch_leave(f);
-    else if (f->woken)
-        fetch_go(f, true);
+    if (!f->r->conn || has_enough_to_respond(f) || !f->may_watch || f->expired)
+        finish_fetch(f);
+    else if (f->woken_during_pass)
+        start_pass(f, true);
 }
 
-static void fetch_woken(struct msg *msg)
+static void on_shard_wake(struct msg *msg)
 {
     struct fetch_shard *fs = container_of(msg, struct fetch_shard, wake);
     struct fetch *f = fs->fetch;
 
     fs->wakes_received++;
-    fs->watching = false;
-    if (f->leaving)
+    fs->is_watching = false;
+    if (f->finishing)
         return;
-    if (f->out)
-        f->woken = true;
+    if (f->pass_running)
+        f->woken_during_pass = true;
     else if (f->one_shard)
-        fetch_leave(f);
+        finish_fetch(f);
     else
-        fetch_go(f, true);
+        start_pass(f, true);
 }
 
 /* max.wait is over: one last pass, without watching. */
-static void fetch_deadline(struct timer *t)
+static void on_max_wait_expired(struct timer *t)
 {
     struct fetch *f = container_of(t, struct fetch, deadline);
 
-    if (f->leaving)
+    if (f->finishing)
         return;
     f->expired = true;
-    if (!f->out)
-        fetch_go(f, false);
+    if (!f->pass_running)
+        start_pass(f, false);
 }
 
 static void on_shutdown_begun(struct request *r)
 {
     struct fetch *f = r->state;
 
-    fetch_deadline(&f->deadline);
+    on_max_wait_expired(&f->deadline);
 }
 
 static void on_connection_closed(struct request *r)
@@ -519,12 +522,12 @@ static void on_connection_closed(struct request *r)
     atomic_store(&f->gone, true);
     if (f->by.replica >= 0 && f->allowed)
         lost_brokers_add(r->net->node->lost_brokers, f->by.replica, loop_now(r->net->loop));
-    if (!f->out && !f->leaving)
-        fetch_leave(f);
+    if (!f->pass_running && !f->finishing)
+        finish_fetch(f);
 }
 
 /* Authorizes consecutive partitions of a topic only once, because a fetch may name a thousand of them. */
-static bool part_allowed(struct fetch *f, struct slice topic)
+static bool is_topic_authorized(struct fetch *f, struct slice topic)
 {
     if (f->by.replica < 0 && (!f->authorized_topic.p || !same_name(f->authorized_topic, topic))) {
         f->authorized_topic = topic;
@@ -533,7 +536,7 @@ static bool part_allowed(struct fetch *f, struct slice topic)
     return f->allowed;
 }
 
-static enum err part_find(struct request *r, bool replica, struct fetch_part *p)
+static enum err look_up_partition(struct request *r, bool replica, struct fetch_part *p)
 {
     const struct image *image = r->net->image;
     const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(image, p->requested->topic_id)
@@ -542,14 +545,14 @@ static enum err part_find(struct request *r, bool replica, struct fetch_part *p)
 
     if (!topic && r->version >= 13)
         return E_UNKNOWN_TOPIC_ID;
-    if (!part_allowed(r->state, topic ? topic->name : p->requested->topic))
+    if (!is_topic_authorized(r->state, topic ? topic->name : p->requested->topic))
         return E_TOPIC_AUTHORIZATION_FAILED;
     if (!topic)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     ip = image_partition(topic, p->item.id.index);
     if (!ip)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    scatter_aim(r, &p->item, topic);
+    scatter_set_destination(r, &p->item, topic);
     if (!replica && r->version >= FOLLOWERS_FROM && ids_has(partition_replicas(ip), r->net->node->id))
         return E_OK;
     return partition_check_leader(ip, r->net->node->id);
@@ -564,9 +567,9 @@ static enum err part_resolve(struct request *r, bool replica, struct fetch_part 
     if (replica && w->led_version == r->net->topics_version) {
         p->item.id.topic_id = w->topic_id;
         p->item.disk = w->disk;
-        return part_allowed(r->state, SLICE_NULL) ? E_OK : E_TOPIC_AUTHORIZATION_FAILED;
+        return is_topic_authorized(r->state, SLICE_NULL) ? E_OK : E_TOPIC_AUTHORIZATION_FAILED;
     }
-    err = part_find(r, replica, p);
+    err = look_up_partition(r, replica, p);
     if (!err && replica && r->version >= 13) {
         w->led_version = r->net->topics_version;
         w->disk = p->item.disk;
@@ -594,7 +597,7 @@ static bool has_one_shard(const struct scatter *s)
 }
 
 /* Adds the session's partitions. Idle ones are included periodically, because a follower's last fetch time keeps it in the ISR. */
-static void parts_of_session(struct fetch *f)
+static void add_session_partitions(struct fetch *f)
 {
     const struct net_loop *net = f->r->net;
     struct fetch_session *s = f->session;
@@ -614,7 +617,7 @@ static void parts_of_session(struct fetch *f)
     fetch_session_wake_all(s, now_ms);
 }
 
-static void parts_of_request(struct fetch *f)
+static void add_request_partitions(struct fetch *f)
 {
     for (int32_t i = 0; i < f->in->topics.n; i++) {
         const struct FetchRequest_FetchTopic *t = &f->in->topics.v[i];
@@ -640,17 +643,17 @@ static struct fetch *fetch_new(struct request *r)
     f->max_bytes = f->in->max_bytes < limit ? f->in->max_bytes : limit;
     f->by.may_read_followers = f->by.replica < 0 && r->version >= FOLLOWERS_FROM;
     f->by.rack = f->in->rack_id;
-    f->by.malformed = f->max_bytes < 0 || !isolation_known(f->in);
+    f->by.malformed = f->max_bytes < 0 || !is_isolation_level_valid(f->in);
     f->by.reads = f->by.replica >= 0            ? READS_ALL
                   : f->in->isolation_level == 1 ? READS_COMMITTED
                                                 : READS_REPLICATED;
     f->by.replica_epoch = r->version >= 15 ? f->in->replica_state.replica_epoch : -1;
-    f->scatter = scatter_new(r, NULL, fetch_pass, fetch_done);
+    f->scatter = scatter_new(r, NULL, run_pass_on_shard, on_pass_ended);
     f->scatter->must_finish = true;
     f->scatter->state = f;
     shards_init(f);
     list_init(&f->deadline.link);
-    f->deadline.fire = fetch_deadline;
+    f->deadline.fire = on_max_wait_expired;
     r->state = f;
     r->on_close = on_connection_closed;
     r->on_shutdown = on_shutdown_begun;
@@ -663,7 +666,7 @@ static struct fetch *fetch_new(struct request *r)
 }
 
 /* Aligns the deadlines of one follower's fetches, so that one wake-up of a loop serves several. That shortens the first waits. */
-static int64_t deadline_of(const struct fetch *f)
+static int64_t aligned_deadline(const struct fetch *f)
 {
     const int64_t wait = f->in->max_wait_ms * NS_PER_MS, end = loop_now(f->r->net->loop) + wait;
 
@@ -689,7 +692,7 @@ void fetch(struct request *r)
     const struct fetch_user user = {.name = r->principal->name, .follower = f->by.replica >= 0 && f->allowed};
     err = fetch_session_open(r->net->sessions, user, f->in, r->version, new_id,
                              loop_now(r->net->loop) / NS_PER_MS, &f->session);
-    if (!err && r->version >= 7 && !isolation_known(f->in)) {
+    if (!err && r->version >= 7 && !is_isolation_level_valid(f->in)) {
         if (f->session)
             fetch_session_close(r->net->sessions, f->session);
         err = E_UNKNOWN_SERVER_ERROR;
@@ -701,14 +704,14 @@ void fetch(struct request *r)
         return;
     }
     if (f->session)
-        parts_of_session(f);
+        add_session_partitions(f);
     else
-        parts_of_request(f);
+        add_request_partitions(f);
     f->one_shard = has_one_shard(f->scatter);
     wait = f->in->max_wait_ms > 0 && f->in->min_bytes > 0 && request_may_wait(r);
     for (const struct fetch_part *p = f->parts; p; p = p->next)
         wait &= p->error == 0;
     if (wait)
-        timer_set(r->net->loop, &f->deadline, deadline_of(f));
-    fetch_go(f, wait);
+        timer_set(r->net->loop, &f->deadline, aligned_deadline(f));
+    start_pass(f, wait);
 }

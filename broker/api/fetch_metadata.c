@@ -19,7 +19,7 @@ struct metadata_fetch {
     struct FetchResponse_PartitionData *out;
 };
 
-static bool is_metadata(const struct request *r, const struct FetchRequest_FetchTopic *t)
+static bool is_metadata_topic(const struct request *r, const struct FetchRequest_FetchTopic *t)
 {
     const struct uuid id = METADATA_TOPIC_ID;
 
@@ -41,7 +41,7 @@ static enum err partition_check(const struct request *r, const struct FetchReque
 {
     if (t->partitions.v[0].fetch_offset < 0)
         return E_OFFSET_OUT_OF_RANGE;
-    if (!is_metadata(r, t) || t->partitions.v[0].partition != 0)
+    if (!is_metadata_topic(r, t) || t->partitions.v[0].partition != 0)
         return r->version >= 13 ? E_UNKNOWN_TOPIC_ID : E_UNKNOWN_TOPIC_OR_PARTITION;
     return r->version < VERSION_MIN ? E_UNSUPPORTED_VERSION : E_OK;
 }
@@ -96,7 +96,7 @@ static void on_fetched(struct observer_fetch *x)
     request_respond(f->r);
 }
 
-static void fetch_begin(struct metadata_fetch *f)
+static void start_observer_fetch(struct metadata_fetch *f)
 {
     const struct FetchRequest *in = f->r->in;
     int32_t max = f->requested->partition_max_bytes;
@@ -145,5 +145,5 @@ void fetch_metadata(struct request *r)
     if (f->out->error_code)
         request_respond(r);
     else
-        fetch_begin(f);
+        start_observer_fetch(f);
 }

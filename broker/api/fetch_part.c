@@ -6,7 +6,8 @@ enum { WARM_BYTES = 16 << 20 };
 /* A fetch stops waiting once it holds more aborted transactions than this for a partition, because no memory budget covers them. */
 enum { WAITING_ABORTED_MAX = 32 };
 
-static enum err part_diverges(struct partition *p, struct fetch_part *part)
+/* Sets part->diverging if the reader's log differs from this one, judging by its last fetched epoch. */
+static enum err find_divergence(struct partition *p, struct fetch_part *part)
 {
     const struct requested_partition *w = part->requested;
     struct epoch_end end;
@@ -21,7 +22,8 @@ static enum err part_diverges(struct partition *p, struct fetch_part *part)
     return E_OK;
 }
 
-static void part_take_range(struct partition *p, struct fetch_part *part)
+/* Sets part->warm if the range is probably in the page cache. */
+static void estimate_if_cached(struct partition *p, struct fetch_part *part)
 {
     int64_t size;
 
@@ -31,7 +33,7 @@ static void part_take_range(struct partition *p, struct fetch_part *part)
 }
 
 /* True if the follower gets no records for now, because leader.replication.throttled.rate is used up. */
-static bool must_wait(const struct disk_loop *disk, const struct fetch_part *part)
+static bool is_throttle_exceeded(const struct disk_loop *disk, const struct fetch_part *part)
 {
     struct throttle_rate rate = throttle_rate(disk->config, C_leader_replication_throttled_rate);
 
@@ -39,8 +41,8 @@ static bool must_wait(const struct disk_loop *disk, const struct fetch_part *par
 }
 
 /* Reads for a follower, which also gets uncommitted records. Its fetch offset acknowledges all records before it. */
-static enum err replica_read(struct disk_loop *disk, const struct fetch_reader *by, struct fetch_part *part,
-                             struct partition *p, bool counted)
+static enum err read_for_follower(struct disk_loop *disk, const struct fetch_reader *by,
+                                  struct fetch_part *part, struct partition *p, bool counted)
 {
     const struct requested_partition *w = part->requested;
     struct log_limits limits = {
@@ -50,24 +52,25 @@ static enum err replica_read(struct disk_loop *disk, const struct fetch_reader *
     if (w->offset < log_start(partition_log(p)) || w->offset > log_end(partition_log(p)))
         return E_OFFSET_OUT_OF_RANGE;
     if (!counted)
-        err = partition_fetched(disk->partitions, p, by->replica, by->replica_epoch, w->own_start, w->offset);
+        err = partition_on_follower_fetch(disk->partitions, p, by->replica, by->replica_epoch, w->own_start,
+                                          w->offset);
     part->hw = partition_hw(p);
     /* A follower's high watermark can't pass its own end: one that lags needs records first. */
     part->risen = part->hw > w->known_hw && w->offset > w->known_hw && !partition_hw_is_held_back(p);
     part->last_stable = partition_last_stable(p);
     part->in_sync = partition_in_sync(p, by->replica);
     part->throttled = partition_leader_throttled(p) && !part->in_sync;
-    if (err || must_wait(disk, part))
+    if (err || is_throttle_exceeded(disk, part))
         return err;
     err = log_read(partition_log(p), w->offset, &limits, &part->range);
     if (!err)
-        part_take_range(p, part);
+        estimate_if_cached(p, part);
     return err;
 }
 
 /* A leader sends consumers to a replica in their rack, if replica.selector.class says so. */
-static bool is_nearer_elsewhere(const struct disk_loop *disk, const struct fetch_reader *by,
-                                struct fetch_part *part, const struct partition *p)
+static bool redirect_to_nearer_replica(const struct disk_loop *disk, const struct fetch_reader *by,
+                                       struct fetch_part *part, const struct partition *p)
 {
     const char *selector = config_str(disk->config, C_replica_selector_class);
     int32_t nearest;
@@ -75,7 +78,7 @@ static bool is_nearer_elsewhere(const struct disk_loop *disk, const struct fetch
     if (!selector || !*selector || !by->may_read_followers || by->rack.len == 0 ||
         partition_replication(p)->role != ROLE_LEADER)
         return false;
-    nearest = partition_nearest(disk->partitions, p, by->rack, part->requested->offset);
+    nearest = partition_nearest_replica(disk->partitions, p, by->rack, part->requested->offset);
     if (nearest == partition_replication(p)->self)
         return false;
     part->nearest = nearest;
@@ -99,11 +102,11 @@ enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, 
     part->log_start = log_start(partition_log(p));
     err = partition_epoch_check(p, part->requested->leader_epoch);
     if (!err)
-        err = part_diverges(p, part);
+        err = find_divergence(p, part);
     if (err || part->diverging.epoch >= 0)
         return err;
     if (by->replica >= 0)
-        return replica_read(disk, by, part, p, counted);
+        return read_for_follower(disk, by, part, p, counted);
     if (partition_replication(p)->role == ROLE_FOLLOWER &&
         (part->requested->offset < log_start(partition_log(p)) ||
          part->requested->offset > log_end(partition_log(p))))
@@ -111,7 +114,7 @@ enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, 
     if (part->requested->offset > partition_hw(p) && part->requested->offset <= log_end(partition_log(p)))
         return E_OK; /* the records haven't committed, so consumers don't see them yet */
     part->nearest = -1;
-    if (is_nearer_elsewhere(disk, by, part, p) || part->no_space)
+    if (redirect_to_nearer_replica(disk, by, part, p) || part->no_space)
         return E_OK;
     limits.up_to = part->hw;
     if (by->reads == READS_COMMITTED) {
@@ -125,10 +128,11 @@ enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, 
     }
     err = log_read(partition_log(p), part->requested->offset, &limits, &part->range);
     if (!err)
-        part_take_range(p, part);
+        estimate_if_cached(p, part);
     return err;
 }
 
+/* True if the reader must get a response at once, even without records. */
 bool fetch_part_has_news(const struct fetch_reader *by, const struct fetch_part *part)
 {
     return part->diverging.epoch >= 0 || part->nearest >= 0 || part->risen ||

@@ -16,6 +16,7 @@ int64_t fetch_quota_max_bytes(const struct request *r, int64_t limit)
     return max < limit ? max : limit;
 }
 
+/* Charges `bytes` to the client's quota. Returns false if the client is throttled, and must get no records. */
 bool fetch_quota_take(struct request *r, int64_t bytes)
 {
     const struct quota_client c = {r->principal->name, r->client_id};

@@ -49,12 +49,12 @@ struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int slo
     return s;
 }
 
-static struct pool *pool_of(struct fetch_sessions *s, struct fetch_user user)
+static struct pool *pool_for_user(struct fetch_sessions *s, struct fetch_user user)
 {
     return user.follower ? &s->followers : &s->clients;
 }
 
-static void session_count(struct fetch_session *session, size_t bytes)
+static void set_session_bytes(struct fetch_session *session, size_t bytes)
 {
     struct fetch_owner *o = session->owner;
 
@@ -77,7 +77,7 @@ static struct slice id_key(const int32_t *id)
     return slice_of(id, sizeof(*id));
 }
 
-static void requested_free(struct fetch_sessions *s, struct fetch_session *session,
+static void free_partition(struct fetch_sessions *s, struct fetch_session *session,
                            struct requested_partition *w)
 {
     map_remove(&session->partitions, w->key);
@@ -93,11 +93,11 @@ static void session_free(struct fetch_sessions *s, struct fetch_session *session
     ASSERT(!session->busy);
     list_take(&session->order, &session->idle);
     list_each_safe (it, &session->order)
-        requested_free(s, session, container_of(it, struct requested_partition, link));
+        free_partition(s, session, container_of(it, struct requested_partition, link));
     map_drop(&session->partitions);
     map_remove(&s->by_id, id_key(&session->id));
     list_remove(&session->lru);
-    session_count(session, 0);
+    set_session_bytes(session, 0);
     heap_free(s->heap, session);
     o->pool->n--;
     if (--o->n > 0)
@@ -142,7 +142,7 @@ void requested_partition_init(const struct FetchRequest_FetchTopic *topic,
 }
 
 /* Writes the key into the caller's buffer: the topic's id or name, and the index. */
-static struct slice requested_key(uint8_t *buf, bool by_id, struct uuid id, struct slice topic,
+static struct slice partition_key(uint8_t *buf, bool by_id, struct uuid id, struct slice topic,
                                   int32_t partition)
 {
     size_t len = by_id ? sizeof(id.b) : topic.len;
@@ -153,7 +153,7 @@ static struct slice requested_key(uint8_t *buf, bool by_id, struct uuid id, stru
     return slice_of(buf, len + sizeof(partition));
 }
 
-static void requested_wake(struct fetch_session *session, struct requested_partition *w)
+static void mark_partition_active(struct fetch_session *session, struct requested_partition *w)
 {
     if (!w->idle)
         return;
@@ -174,23 +174,23 @@ struct requested_partition *fetch_session_wake(struct fetch_session *session, st
 {
     uint8_t buf[sizeof(topic_id.b) + sizeof(partition)];
     struct requested_partition *w =
-        map_get(&session->partitions, requested_key(buf, true, topic_id, SLICE_NULL, partition));
+        map_get(&session->partitions, partition_key(buf, true, topic_id, SLICE_NULL, partition));
 
     if (!w || !w->idle)
         return NULL;
-    requested_wake(session, w);
+    mark_partition_active(session, w);
     return w;
 }
 
 void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms)
 {
     list_each_safe (it, &session->idle)
-        requested_wake(session, container_of(it, struct requested_partition, link));
+        mark_partition_active(session, container_of(it, struct requested_partition, link));
     session->all_active_ms = now_ms;
 }
 
 /* Adds or updates a partition of the session. A name that is too long for a topic isn't stored. */
-static void requested_put(struct fetch_sessions *s, struct fetch_session *session,
+static void put_partition(struct fetch_sessions *s, struct fetch_session *session,
                           const struct FetchRequest_FetchTopic *t,
                           const struct FetchRequest_FetchPartition *p)
 {
@@ -201,7 +201,7 @@ static void requested_put(struct fetch_sessions *s, struct fetch_session *sessio
     if (t->topic.len > TOPIC_NAME_MAX)
         return;
     requested_partition_init(t, p, &now);
-    key = requested_key(buf, session->by_id, now.topic_id, now.topic, now.partition);
+    key = partition_key(buf, session->by_id, now.topic_id, now.topic, now.partition);
     w = map_get(&session->partitions, key);
     if (!w) {
         w = heap_alloc(s->heap, sizeof(*w) + key.len);
@@ -215,7 +215,7 @@ static void requested_put(struct fetch_sessions *s, struct fetch_session *sessio
         session->requested_bytes += sizeof(*w) + key.len;
         return;
     }
-    requested_wake(session, w);
+    mark_partition_active(session, w);
     w->leader_epoch = now.leader_epoch;
     w->last_fetched_epoch = now.last_fetched_epoch;
     w->max_bytes = now.max_bytes;
@@ -224,16 +224,16 @@ static void requested_put(struct fetch_sessions *s, struct fetch_session *sessio
     w->known_hw = now.known_hw;
 }
 
-static void partitions_put(struct fetch_sessions *s, struct fetch_session *session,
-                           const struct FetchRequest *in)
+static void put_request_partitions(struct fetch_sessions *s, struct fetch_session *session,
+                                   const struct FetchRequest *in)
 {
     for (int32_t i = 0; i < in->topics.n; i++)
         for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
-            requested_put(s, session, &in->topics.v[i], &in->topics.v[i].partitions.v[j]);
+            put_partition(s, session, &in->topics.v[i], &in->topics.v[i].partitions.v[j]);
 }
 
-static void partitions_forget(struct fetch_sessions *s, struct fetch_session *session,
-                              const struct FetchRequest *in)
+static void remove_forgotten_partitions(struct fetch_sessions *s, struct fetch_session *session,
+                                        const struct FetchRequest *in)
 {
     uint8_t buf[TOPIC_NAME_MAX + sizeof(int32_t)];
 
@@ -242,16 +242,16 @@ static void partitions_forget(struct fetch_sessions *s, struct fetch_session *se
         if (t->topic.len > TOPIC_NAME_MAX)
             continue;
         for (int32_t j = 0; j < t->partitions.n; j++) {
-            struct slice key = requested_key(buf, session->by_id, t->topic_id, t->topic, t->partitions.v[j]);
+            struct slice key = partition_key(buf, session->by_id, t->topic_id, t->topic, t->partitions.v[j]);
             struct requested_partition *w = map_get(&session->partitions, key);
             if (w)
-                requested_free(s, session, w);
+                free_partition(s, session, w);
         }
     }
 }
 
 /* The memory for the request's partitions if all are new to the session. A map has capacity for twice its rows. */
-static size_t bytes_wanted(const struct FetchRequest *in)
+static size_t session_bytes_needed(const struct FetchRequest *in)
 {
     const size_t each = sizeof(struct requested_partition) + sizeof(struct uuid) + sizeof(int32_t) +
                         2 * (sizeof(struct map_row) + 2 * sizeof(uint32_t));
@@ -278,7 +278,7 @@ static bool user_has_capacity(const struct pool *p, struct slice user, size_t by
 static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
                           int64_t now_ms)
 {
-    struct pool *p = pool_of(s, user);
+    struct pool *p = pool_for_user(s, user);
 
     list_each_safe (it, &p->lru) {
         struct fetch_session *old = container_of(it, struct fetch_session, lru);
@@ -298,14 +298,15 @@ static struct fetch_session *session_find(struct fetch_sessions *s, struct fetch
 {
     struct fetch_session *session = map_get(&s->by_id, id_key(&id));
 
-    return session && session->owner->pool == pool_of(s, user) && slice_eq(session->owner->name, user.name)
+    return session && session->owner->pool == pool_for_user(s, user) &&
+                   slice_eq(session->owner->name, user.name)
                ? session
                : NULL;
 }
 
-static struct fetch_owner *owner_of(struct fetch_sessions *s, struct fetch_user user)
+static struct fetch_owner *find_or_add_owner(struct fetch_sessions *s, struct fetch_user user)
 {
-    struct pool *p = pool_of(s, user);
+    struct pool *p = pool_for_user(s, user);
     struct fetch_owner *o = map_get(&p->owners, user.name);
 
     if (o)
@@ -339,20 +340,21 @@ static struct fetch_session *session_new(struct fetch_sessions *s, struct fetch_
     return session;
 }
 
-static enum err session_begin(struct fetch_sessions *s, struct fetch_user user, const struct FetchRequest *in,
-                              int version, int32_t new_id, int64_t now_ms, struct fetch_session **out)
+static enum err replace_session(struct fetch_sessions *s, struct fetch_user user,
+                                const struct FetchRequest *in, int version, int32_t new_id, int64_t now_ms,
+                                struct fetch_session **out)
 {
     struct fetch_session *old = session_find(s, user, in->session_id);
-    size_t bytes = bytes_wanted(in);
+    size_t bytes = session_bytes_needed(in);
 
     if (old && !old->busy)
         session_free(s, old);
     if (in->session_epoch == FETCH_SESSION_FINAL || bytes == 0 || !make_capacity(s, user, 1, bytes, now_ms) ||
         map_get(&s->by_id, id_key(&new_id)))
         return E_OK;
-    *out = session_new(s, owner_of(s, user), new_id, version >= 13, now_ms);
-    partitions_put(s, *out, in);
-    session_count(*out, session_bytes(*out));
+    *out = session_new(s, find_or_add_owner(s, user), new_id, version >= 13, now_ms);
+    put_request_partitions(s, *out, in);
+    set_session_bytes(*out, session_bytes(*out));
     (*out)->busy = true;
     return E_OK;
 }
@@ -364,7 +366,7 @@ enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, co
 
     *out = NULL;
     if (in->session_epoch == FETCH_SESSION_FINAL || in->session_epoch == FETCH_SESSION_INITIAL)
-        return session_begin(s, user, in, version, new_id, now_ms, out);
+        return replace_session(s, user, in, version, new_id, now_ms, out);
     session = session_find(s, user, in->session_id);
     if (!session)
         return E_FETCH_SESSION_ID_NOT_FOUND;
@@ -375,13 +377,13 @@ enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, co
     session->used_ms = now_ms;
     list_remove(&session->lru);
     list_add(&session->owner->pool->lru, &session->lru);
-    if (!make_capacity(s, user, 0, bytes_wanted(in), now_ms)) {
+    if (!make_capacity(s, user, 0, session_bytes_needed(in), now_ms)) {
         session_free(s, session);
         return E_FETCH_SESSION_ID_NOT_FOUND;
     }
-    partitions_forget(s, session, in);
-    partitions_put(s, session, in);
-    session_count(session, session_bytes(session));
+    remove_forgotten_partitions(s, session, in);
+    put_request_partitions(s, session, in);
+    set_session_bytes(session, session_bytes(session));
     session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
     session->busy = true;
     *out = session;

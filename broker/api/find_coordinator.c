@@ -28,8 +28,8 @@ static enum err key_authorize(const struct request *r, int8_t type, struct slice
 }
 
 /* Returns the leader of the key's partition, or NULL if there is none that this client can reach. */
-static const struct node_view *coordinator_of(const struct request *r, const struct cluster_view *view,
-                                              int8_t type, struct slice key)
+static const struct node_view *find_coordinator_node(const struct request *r, const struct cluster_view *view,
+                                                     int8_t type, struct slice key)
 {
     const struct coordinator_kind *kind = coordinator_kind_by_key_type(type);
     const struct image_partition *ip = kind ? coordinator_partition(r->net->image, kind, key) : NULL;
@@ -38,11 +38,11 @@ static const struct node_view *coordinator_of(const struct request *r, const str
     return node_alive(leader) ? leader : NULL;
 }
 
-static void locate_key(struct request *r, const struct cluster_view *view, int8_t type,
-                       struct FindCoordinatorResponse_Coordinator *out)
+static void fill_key_coordinator(struct request *r, const struct cluster_view *view, int8_t type,
+                                 struct FindCoordinatorResponse_Coordinator *out)
 {
     enum err err = key_authorize(r, type, out->key);
-    const struct node_view *node = !err ? coordinator_of(r, view, type, out->key) : NULL;
+    const struct node_view *node = !err ? find_coordinator_node(r, view, type, out->key) : NULL;
 
     if (!err && !node)
         err = E_COORDINATOR_NOT_AVAILABLE;
@@ -57,7 +57,7 @@ static void locate_key(struct request *r, const struct cluster_view *view, int8_
     out->port = node->at->port;
 }
 
-static void respond(struct request *r)
+static void respond_with_coordinators(struct request *r)
 {
     const struct FindCoordinatorRequest *in = r->in;
     struct FindCoordinatorResponse *out = r->out;
@@ -68,7 +68,7 @@ static void respond(struct request *r)
     if (r->version < 4) {
         proto_defaults(&FindCoordinatorResponse_Coordinator_type, &one);
         one.key = in->key;
-        locate_key(r, &view, in->key_type, &one);
+        fill_key_coordinator(r, &view, in->key_type, &one);
         out->error_code = one.error_code;
         out->error_message = one.error_code ? one.error_message : SLICE("NONE");
         out->node_id = one.node_id;
@@ -79,14 +79,14 @@ static void respond(struct request *r)
                         in->coordinator_keys.n);
         for (int32_t i = 0; i < in->coordinator_keys.n; i++) {
             out->coordinators.v[i].key = in->coordinator_keys.v[i];
-            locate_key(r, &view, in->key_type, &out->coordinators.v[i]);
+            fill_key_coordinator(r, &view, in->key_type, &out->coordinators.v[i]);
         }
     }
     request_respond(r);
 }
 
 /* Returns true if the client may know the coordinator of one of the keys. */
-static bool some_allowed(const struct request *r)
+static bool is_any_key_authorized(const struct request *r)
 {
     const struct FindCoordinatorRequest *in = r->in;
 
@@ -104,11 +104,11 @@ void find_coordinator(struct request *r)
     const struct coordinator_kind *kind = coordinator_kind_by_key_type(in->key_type);
     struct auto_topics *a;
 
-    if (!kind || image_topic_by_name(r->net->image, SLICE(kind->topic)) || !some_allowed(r)) {
-        respond(r);
+    if (!kind || image_topic_by_name(r->net->image, SLICE(kind->topic)) || !is_any_key_authorized(r)) {
+        respond_with_coordinators(r);
         return;
     }
     a = auto_topics_new(r, 1);
     auto_topics_add_internal(a, SLICE(kind->topic));
-    auto_topics_go(a, respond);
+    auto_topics_create(a, respond_with_coordinators);
 }

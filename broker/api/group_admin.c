@@ -16,7 +16,7 @@ struct described {
     struct DescribeGroupsResponse out;
 };
 
-static void describe_done(struct request *r)
+static void respond_describe_groups(struct request *r)
 {
     const struct DescribeGroupsRequest *in = r->in;
     struct DescribeGroupsResponse *out = r->out;
@@ -36,7 +36,7 @@ void describe_groups(struct request *r)
 {
     const struct DescribeGroupsRequest *in = r->in;
     struct described *d = arena_alloc(&r->arena, (size_t)in->groups.n * sizeof(*d));
-    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, describe_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_describe_groups);
 
     r->state = d;
     for (int32_t i = 0; i < in->groups.n; i++) {
@@ -74,7 +74,7 @@ static bool may_describe_topics(const struct request *r,
     return true;
 }
 
-static void consumers_done(struct request *r)
+static void respond_consumer_group_describe(struct request *r)
 {
     const struct ConsumerGroupDescribeRequest *in = r->in;
     struct ConsumerGroupDescribeResponse *out = r->out;
@@ -100,14 +100,15 @@ void consumer_group_describe(struct request *r)
 {
     const struct ConsumerGroupDescribeRequest *in = r->in;
     struct consumers_described *d = arena_alloc(&r->arena, (size_t)in->group_ids.n * sizeof(*d));
-    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, consumers_done);
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &group_coordinator, respond_consumer_group_describe);
 
     r->state = d;
     for (int32_t i = 0; i < in->group_ids.n; i++) {
         d[i].in.group_ids.v = &in->group_ids.v[i];
         d[i].in.group_ids.n = 1;
         proto_defaults(&ConsumerGroupDescribeResponse_type, &d[i].out);
-        if (!consumer_protocol_on(r))
+        if (!is_consumer_protocol_enabled(r))
             coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_UNSUPPORTED_VERSION);
         else if (in->group_ids.v[i].len == 0)
             coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_INVALID_GROUP_ID);
@@ -126,7 +127,7 @@ struct deleted {
     struct DeleteGroupsResponse out;
 };
 
-static void delete_done(struct request *r)
+static void respond_delete_groups(struct request *r)
 {
     struct DeleteGroupsResponse *out = r->out;
     const struct deleted *d = r->state;
@@ -142,7 +143,7 @@ void delete_groups(struct request *r)
     const struct DeleteGroupsRequest *in = r->in;
     struct DeleteGroupsResponse *out = r->out;
     struct deleted *d = arena_alloc(&r->arena, (size_t)in->groups_names.n * sizeof(*d));
-    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, delete_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_delete_groups);
     struct map seen;
 
     r->state = d;
@@ -169,7 +170,7 @@ void delete_groups(struct request *r)
 
 /* ---- ListGroups ---- */
 
-static void list_done(struct request *r)
+static void respond_list_groups(struct request *r)
 {
     struct ListGroupsResponse *out = r->out;
     const struct coordinator_calls *calls = r->state;
@@ -195,7 +196,7 @@ static void list_done(struct request *r)
 /* Lists the groups that this broker coordinates. If some of them are still being loaded, the response is only that error. */
 void list_groups(struct request *r)
 {
-    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, list_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_list_groups);
 
     r->state = calls;
     coordinator_calls_add_all(calls, groups_list_prepare(r->in, &r->arena));

@@ -32,7 +32,7 @@ static void call_coordinator(struct request *r, struct slice group, enum err err
 
 /* ---- The classic protocol ---- */
 
-static void classic_request(struct request *r, struct slice group)
+static void handle_classic_request(struct request *r, struct slice group)
 {
     if (!authorize(r, OP_READ, RES_GROUP, group))
         call_coordinator(r, group, E_GROUP_AUTHORIZATION_FAILED);
@@ -42,27 +42,27 @@ static void classic_request(struct request *r, struct slice group)
 
 void join_group(struct request *r)
 {
-    classic_request(r, ((const struct JoinGroupRequest *)r->in)->group_id);
+    handle_classic_request(r, ((const struct JoinGroupRequest *)r->in)->group_id);
 }
 
 void sync_group(struct request *r)
 {
-    classic_request(r, ((const struct SyncGroupRequest *)r->in)->group_id);
+    handle_classic_request(r, ((const struct SyncGroupRequest *)r->in)->group_id);
 }
 
 void heartbeat(struct request *r)
 {
-    classic_request(r, ((const struct HeartbeatRequest *)r->in)->group_id);
+    handle_classic_request(r, ((const struct HeartbeatRequest *)r->in)->group_id);
 }
 
 void leave_group(struct request *r)
 {
-    classic_request(r, ((const struct LeaveGroupRequest *)r->in)->group_id);
+    handle_classic_request(r, ((const struct LeaveGroupRequest *)r->in)->group_id);
 }
 
 /* ---- The new protocol ---- */
 
-bool consumer_protocol_on(const struct request *r)
+bool is_consumer_protocol_enabled(const struct request *r)
 {
     struct config_list protocols = config_list(r->net->config, C_group_coordinator_rebalance_protocols);
 
@@ -77,7 +77,7 @@ static enum err subscription_check(const struct request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
 
-    if (!consumer_protocol_on(r))
+    if (!is_consumer_protocol_enabled(r))
         return E_UNSUPPORTED_VERSION;
     if (!authorize(r, OP_READ, RES_GROUP, in->group_id))
         return E_GROUP_AUTHORIZATION_FAILED;

@@ -3,4 +3,4 @@
 #include "broker/net/request.h"
 
 /* True if the new group protocol (KIP-848) is on. group.version and group.coordinator.rebalance.protocols decide that. */
-bool consumer_protocol_on(const struct request *r);
+bool is_consumer_protocol_enabled(const struct request *r);

@@ -7,14 +7,14 @@
 #include "broker/coordinator/transaction_check.h"
 #include "proto_gen.h"
 
-/* The partitions that are forwarded to the coordinator. errors[i] points to the i-th one's error code in the client's response. */
-struct forwarded {
+/* The partitions that are sent to the group's coordinator. errors[i] points to the i-th one's error code in the client's response. */
+struct accepted_partitions {
     int16_t **errors;
     int32_t n;
     int32_t results; /* received from the coordinator so far */
 };
 
-static void forwarded_result(struct forwarded *a, int16_t error)
+static void store_next_result(struct accepted_partitions *a, int16_t error)
 {
     ASSERT(a->results < a->n);
     *a->errors[a->results++] = error;
@@ -27,9 +27,9 @@ static enum err topic_check(const struct request *r, const struct image_topic *t
     return topic ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
 }
 
-/* Returns true if the partition is forwarded to the coordinator. `err` is the error of the whole topic, if any. */
-static bool forward_partition(struct forwarded *a, enum err err, const struct image_topic *topic,
-                              int32_t partition, int16_t *error)
+/* Returns true if the partition passes the checks and is sent to the coordinator. `err` is the error of the whole topic, if any. */
+static bool accept_partition(struct accepted_partitions *a, enum err err, const struct image_topic *topic,
+                             int32_t partition, int16_t *error)
 {
     if (!err && !image_partition(topic, partition))
         err = E_UNKNOWN_TOPIC_OR_PARTITION;
@@ -45,24 +45,24 @@ struct commit {
     struct OffsetCommitResponse *out;     /* the client's response */
     struct OffsetCommitRequest known;     /* the topics and partitions that exist, for the coordinator */
     struct OffsetCommitResponse response; /* the coordinator's */
-    struct forwarded forwarded;
+    struct accepted_partitions accepted;
     void (*done)(struct request *r);
 };
 
-static void commit_returned(struct request *r)
+static void on_commit_returned(struct request *r)
 {
     struct commit *c = r->state;
 
     for (int32_t i = 0; i < c->response.topics.n; i++)
         for (int32_t j = 0; j < c->response.topics.v[i].partitions.n; j++)
-            forwarded_result(&c->forwarded, c->response.topics.v[i].partitions.v[j].error_code);
-    ASSERT(c->forwarded.results == c->forwarded.n);
+            store_next_result(&c->accepted, c->response.topics.v[i].partitions.v[j].error_code);
+    ASSERT(c->accepted.results == c->accepted.n);
     c->done(r);
 }
 
-static void commit_topic(struct request *r, struct commit *c,
-                         const struct OffsetCommitRequest_OffsetCommitRequestTopic *in,
-                         struct OffsetCommitResponse_OffsetCommitResponseTopic *out)
+static void add_commit_topic(struct request *r, struct commit *c,
+                             const struct OffsetCommitRequest_OffsetCommitRequestTopic *in,
+                             struct OffsetCommitResponse_OffsetCommitResponseTopic *out)
 {
     const struct image *image = r->net->image;
     const struct image_topic *topic =
@@ -87,7 +87,7 @@ static void commit_topic(struct request *r, struct commit *c,
         int32_t partition = in->partitions.v[i].partition_index;
 
         out->partitions.v[i].partition_index = partition;
-        if (forward_partition(&c->forwarded, err, topic, partition, &out->partitions.v[i].error_code))
+        if (accept_partition(&c->accepted, err, topic, partition, &out->partitions.v[i].error_code))
             known.partitions.v[known.partitions.n++] = in->partitions.v[i];
     }
     if (known.partitions.n > 0)
@@ -95,15 +95,15 @@ static void commit_topic(struct request *r, struct commit *c,
 }
 
 /* `done` runs when `out` has the result for each partition. */
-static struct coordinator_calls *commit_new(struct request *r, struct OffsetCommitResponse *out,
-                                            void (*done)(struct request *r))
+static struct coordinator_calls *commit_calls_new(struct request *r, struct OffsetCommitResponse *out,
+                                                  void (*done)(struct request *r))
 {
     struct commit *c = arena_alloc(&r->arena, sizeof(*c));
 
     c->out = out;
     c->done = done;
     r->state = c;
-    return coordinator_calls_new(r, &group_coordinator, commit_returned);
+    return coordinator_calls_new(r, &group_coordinator, on_commit_returned);
 }
 
 /* Sends the commit to the coordinator. If `err` is set, refuses the whole request with it instead. */
@@ -122,14 +122,14 @@ static void commit_send(struct coordinator_calls *calls, const struct OffsetComm
     }
     for (int32_t i = 0; i < in->topics.n; i++)
         n += (size_t)in->topics.v[i].partitions.n;
-    c->forwarded.errors = arena_alloc(&r->arena, n * sizeof(*c->forwarded.errors));
+    c->accepted.errors = arena_alloc(&r->arena, n * sizeof(*c->accepted.errors));
     proto_defaults(&OffsetCommitResponse_type, &c->response);
     PROTO_ARRAY_NEW(&r->arena, OffsetCommitRequest_OffsetCommitRequestTopic, c->known.topics, in->topics.n);
     c->known.topics.n = 0;
     PROTO_ARRAY_NEW(&r->arena, OffsetCommitResponse_OffsetCommitResponseTopic, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
-        commit_topic(r, c, &in->topics.v[i], &out->topics.v[i]);
-    if (c->forwarded.n == 0) {
+        add_commit_topic(r, c, &in->topics.v[i], &out->topics.v[i]);
+    if (c->accepted.n == 0) {
         c->done(r);
         return;
     }
@@ -142,7 +142,8 @@ void offset_commit(struct request *r)
     const struct OffsetCommitRequest *in = r->in;
     bool allowed = authorize(r, OP_READ, RES_GROUP, in->group_id);
 
-    commit_send(commit_new(r, r->out, request_respond), in, allowed ? E_OK : E_GROUP_AUTHORIZATION_FAILED);
+    commit_send(commit_calls_new(r, r->out, request_respond), in,
+                allowed ? E_OK : E_GROUP_AUTHORIZATION_FAILED);
 }
 
 /* ---- TxnOffsetCommit: an OffsetCommit with a producer ---- */
@@ -150,7 +151,7 @@ void offset_commit(struct request *r)
 /* The transaction coordinator must know that the transaction writes to the group's partition, because it ends the transaction only in
  * partitions that it knows. So the call takes a detour on its DISK loop:
  *
- *     partition_verify() ─► transaction_check_start() ─► transaction coordinator ─► coordinator_call_run() */
+ *     partition_verify() ─► transaction_check_start() ─► transaction coordinator ─► coordinator_call_decide() */
 struct commit_transaction {
     struct coordinator_call *call;
     struct step_producer producer;
@@ -160,7 +161,7 @@ struct commit_transaction {
 };
 
 /* Translates errors of transaction coordinators and partitions into those that clients of a group coordinator know. */
-static enum err transaction_err(enum err err)
+static enum err to_group_error(enum err err)
 {
     switch (err) {
     case E_NETWORK_EXCEPTION:
@@ -177,22 +178,22 @@ static enum err transaction_err(enum err err)
     }
 }
 
-static void transaction_verified(struct verification_wait *w, enum err err)
+static void on_transaction_verified(struct verification_wait *w, enum err err)
 {
     struct coordinator_call *call = container_of(w, struct commit_transaction, verify)->call;
 
     if (err)
-        coordinator_call_return(call, transaction_err(err));
+        coordinator_call_return(call, to_group_error(err));
     else
-        coordinator_call_run(call);
+        coordinator_call_decide(call);
 }
 
-static void transaction_checked(struct transaction_check *c)
+static void on_transaction_check_ended(struct transaction_check *c)
 {
     shard_release(container_of(c, struct commit_transaction, check)->call->shard);
 }
 
-static void transaction_verify(struct coordinator_call *call)
+static void verify_transaction(struct coordinator_call *call)
 {
     struct commit_transaction *t = container_of(call->request.producer, struct commit_transaction, producer);
     struct partitions *ps = call->shard->disk->partitions;
@@ -200,22 +201,22 @@ static void transaction_verify(struct coordinator_call *call)
     enum err err = partition_find(ps, &call->item.id, &p);
 
     t->call = call;
-    t->verify.done = transaction_verified;
+    t->verify.done = on_transaction_verified;
     if (err) {
-        transaction_verified(&t->verify, err);
+        on_transaction_verified(&t->verify, err);
     } else if (partition_verify(ps, p, &t->verify)) {
         shard_hold(call->shard); /* the check may end after the wait has ended */
         t->partition = (struct transaction_check_partition){
             .topic = SLICE(group_coordinator.topic), .id = call->item.id, .verify_id = t->verify.verify_id};
         t->check.disk = call->shard->disk;
-        t->check.done = transaction_checked;
+        t->check.done = on_transaction_check_ended;
         transaction_check_start(&t->check);
     }
 }
 
 /* For clients of transaction.version 2 the broker adds the group's partition to the transaction. Older clients add it themselves, and
  * the broker verifies that. */
-static void commit_in_transaction(struct coordinator_calls *calls)
+static void make_commit_transactional(struct coordinator_calls *calls)
 {
     struct request *r = calls->from;
     const struct TxnOffsetCommitRequest *in = r->in;
@@ -228,7 +229,7 @@ static void commit_in_transaction(struct coordinator_calls *calls)
     calls->common.producer = &t->producer;
     if (!add && !config_bool(r->net->config, C_transaction_partition_verification_enable))
         return;
-    calls->run = transaction_verify;
+    calls->run = verify_transaction;
     t->verify = (struct verification_wait){
         .producer_id = in->producer_id, .producer_epoch = in->producer_epoch, .sequence = -1, .add = add};
     t->check = (struct transaction_check){.transactional_id = in->transactional_id,
@@ -242,14 +243,14 @@ static void commit_in_transaction(struct coordinator_calls *calls)
 }
 
 /* Clients before Kafka 2.0 fail on COORDINATOR_LOAD_IN_PROGRESS, but retry after COORDINATOR_NOT_AVAILABLE. */
-static int16_t error_for(const struct request *r, int16_t error)
+static int16_t error_for_client_version(const struct request *r, int16_t error)
 {
     return r->version < 2 && error == err_wire(E_COORDINATOR_LOAD_IN_PROGRESS)
                ? err_wire(E_COORDINATOR_NOT_AVAILABLE)
                : error;
 }
 
-static void txn_commit_done(struct request *r)
+static void respond_txn_offset_commit(struct request *r)
 {
     const struct OffsetCommitResponse *from = ((const struct commit *)r->state)->out;
     struct TxnOffsetCommitResponse *out = r->out;
@@ -264,14 +265,15 @@ static void txn_commit_done(struct request *r)
                         from->topics.v[i].partitions.n);
         for (int32_t j = 0; j < t->partitions.n; j++) {
             t->partitions.v[j].partition_index = from->topics.v[i].partitions.v[j].partition_index;
-            t->partitions.v[j].error_code = error_for(r, from->topics.v[i].partitions.v[j].error_code);
+            t->partitions.v[j].error_code =
+                error_for_client_version(r, from->topics.v[i].partitions.v[j].error_code);
         }
     }
     request_respond(r);
 }
 
 /* Converts the request into an OffsetCommit. */
-static struct OffsetCommitRequest *txn_commit_of(struct request *r)
+static struct OffsetCommitRequest *to_offset_commit_request(struct request *r)
 {
     const struct TxnOffsetCommitRequest *from = r->in;
     struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &r->arena, 1);
@@ -301,7 +303,7 @@ void txn_offset_commit(struct request *r)
 {
     const struct TxnOffsetCommitRequest *in = r->in;
     struct coordinator_calls *calls =
-        commit_new(r, proto_new(&OffsetCommitResponse_type, &r->arena, 1), txn_commit_done);
+        commit_calls_new(r, proto_new(&OffsetCommitResponse_type, &r->arena, 1), respond_txn_offset_commit);
     enum err err = E_OK;
 
     if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id))
@@ -310,8 +312,8 @@ void txn_offset_commit(struct request *r)
         err = E_GROUP_AUTHORIZATION_FAILED;
     else if (in->group_id.len == 0)
         err = E_INVALID_GROUP_ID;
-    commit_in_transaction(calls);
-    commit_send(calls, txn_commit_of(r), err);
+    make_commit_transactional(calls);
+    commit_send(calls, to_offset_commit_request(r), err);
 }
 
 /* ---- OffsetDelete ---- */
@@ -319,10 +321,10 @@ void txn_offset_commit(struct request *r)
 struct offset_delete {
     struct OffsetDeleteRequest in;
     struct OffsetDeleteResponse out;
-    struct forwarded forwarded;
+    struct accepted_partitions accepted;
 };
 
-static void delete_done(struct request *r)
+static void respond_offset_delete(struct request *r)
 {
     struct OffsetDeleteResponse *out = r->out;
     struct offset_delete *d = r->state;
@@ -335,14 +337,14 @@ static void delete_done(struct request *r)
     }
     for (int32_t i = 0; i < d->out.topics.n; i++)
         for (int32_t j = 0; j < d->out.topics.v[i].partitions.n; j++)
-            forwarded_result(&d->forwarded, d->out.topics.v[i].partitions.v[j].error_code);
-    ASSERT(d->forwarded.results == d->forwarded.n);
+            store_next_result(&d->accepted, d->out.topics.v[i].partitions.v[j].error_code);
+    ASSERT(d->accepted.results == d->accepted.n);
     request_respond(r);
 }
 
-static void delete_topic(struct request *r, struct offset_delete *d,
-                         const struct OffsetDeleteRequest_OffsetDeleteRequestTopic *in,
-                         struct OffsetDeleteResponse_OffsetDeleteResponseTopic *out)
+static void add_delete_topic(struct request *r, struct offset_delete *d,
+                             const struct OffsetDeleteRequest_OffsetDeleteRequestTopic *in,
+                             struct OffsetDeleteResponse_OffsetDeleteResponseTopic *out)
 {
     const struct image_topic *topic = image_topic_by_name(r->net->image, in->name);
     struct OffsetDeleteRequest_OffsetDeleteRequestTopic known = *in;
@@ -358,7 +360,7 @@ static void delete_topic(struct request *r, struct offset_delete *d,
         int32_t partition = in->partitions.v[i].partition_index;
 
         out->partitions.v[i].partition_index = partition;
-        if (forward_partition(&d->forwarded, err, topic, partition, &out->partitions.v[i].error_code))
+        if (accept_partition(&d->accepted, err, topic, partition, &out->partitions.v[i].error_code))
             known.partitions.v[known.partitions.n++] = in->partitions.v[i];
     }
     if (known.partitions.n > 0)
@@ -382,15 +384,15 @@ void offset_delete(struct request *r)
     for (int32_t i = 0; i < in->topics.n; i++)
         n += (size_t)in->topics.v[i].partitions.n;
     r->state = d = arena_alloc(&r->arena, sizeof(*d));
-    d->forwarded.errors = arena_alloc(&r->arena, n * sizeof(*d->forwarded.errors));
+    d->accepted.errors = arena_alloc(&r->arena, n * sizeof(*d->accepted.errors));
     d->in = *in;
     proto_defaults(&OffsetDeleteResponse_type, &d->out);
     PROTO_ARRAY_NEW(&r->arena, OffsetDeleteRequest_OffsetDeleteRequestTopic, d->in.topics, in->topics.n);
     d->in.topics.n = 0;
     PROTO_ARRAY_NEW(&r->arena, OffsetDeleteResponse_OffsetDeleteResponseTopic, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
-        delete_topic(r, d, &in->topics.v[i], &out->topics.v[i]);
-    calls = coordinator_calls_new(r, &group_coordinator, delete_done);
+        add_delete_topic(r, d, &in->topics.v[i], &out->topics.v[i]);
+    calls = coordinator_calls_new(r, &group_coordinator, respond_offset_delete);
     coordinator_calls_add(calls, in->group_id, &d->in, &d->out);
     coordinator_calls_send(calls);
 }
@@ -416,7 +418,7 @@ struct offset_fetch {
 };
 
 /* Before version 8 a request is for one group. */
-static void fetch_groups_of(struct request *r, fetch_group **v, int32_t *n)
+static void get_requested_groups(struct request *r, fetch_group **v, int32_t *n)
 {
     const struct OffsetFetchRequest *in = r->in;
     fetch_group *g;
@@ -441,7 +443,7 @@ static void fetch_groups_of(struct request *r, fetch_group **v, int32_t *n)
     }
 }
 
-static void topic_refuse(struct request *r, const fetch_topic *t, enum err err, fetched_topic *out)
+static void fill_topic_error(struct request *r, const fetch_topic *t, enum err err, fetched_topic *out)
 {
     out->name = t->name;
     out->topic_id = t->topic_id;
@@ -455,7 +457,7 @@ static void topic_refuse(struct request *r, const fetch_topic *t, enum err err, 
     }
 }
 
-static void fetch_topics_split(struct request *r, struct group_fetch *f, const fetch_group *g)
+static void split_off_refused_topics(struct request *r, struct group_fetch *f, const fetch_group *g)
 {
     f->group = *g;
     if (g->topics.n < 0)
@@ -473,7 +475,7 @@ static void fetch_topics_split(struct request *r, struct group_fetch *f, const f
         if (!err && !authorize(r, OP_DESCRIBE, RES_TOPIC, t.name))
             err = E_TOPIC_AUTHORIZATION_FAILED;
         if (err)
-            topic_refuse(r, &t, err, &f->refused[f->n_refused++]);
+            fill_topic_error(r, &t, err, &f->refused[f->n_refused++]);
         else
             f->group.topics.v[f->group.topics.n++] = t;
     }
@@ -481,8 +483,8 @@ static void fetch_topics_split(struct request *r, struct group_fetch *f, const f
 
 /* Merges the coordinator's topics with the refused ones. If the client requested all topics, those that it may not describe are omitted.
  * From version 10 on, deleted topics are omitted too, because the response needs their ids. */
-static void fetched_topics_join(struct request *r, struct group_fetch *f,
-                                struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
+static void merge_fetched_topics(struct request *r, struct group_fetch *f,
+                                 struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
 {
     const struct OffsetFetchResponse_OffsetFetchResponseGroup *from = &f->out.groups.v[0];
     int32_t n = 0;
@@ -504,17 +506,18 @@ static void fetched_topics_join(struct request *r, struct group_fetch *f,
 }
 
 /* Version 1 has no place for an error of the whole group, so each partition has it. */
-static void fetched_refuse_each(struct request *r, struct group_fetch *f,
-                                struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
+static void copy_error_to_partitions(struct request *r, struct group_fetch *f,
+                                     struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
 {
     enum err err = err_of_wire(out->error_code);
 
     PROTO_ARRAY_NEW(&r->arena, OffsetFetchResponse_OffsetFetchResponseTopics, out->topics, f->group.topics.n);
     for (int32_t i = 0; i < f->group.topics.n; i++)
-        topic_refuse(r, &f->group.topics.v[i], err, &out->topics.v[i]);
+        fill_topic_error(r, &f->group.topics.v[i], err, &out->topics.v[i]);
 }
 
-static void fetched_one(struct request *r, const struct OffsetFetchResponse_OffsetFetchResponseGroup *g)
+static void fill_single_group_response(struct request *r,
+                                       const struct OffsetFetchResponse_OffsetFetchResponseGroup *g)
 {
     struct OffsetFetchResponse *out = r->out;
 
@@ -535,7 +538,7 @@ static void fetched_one(struct request *r, const struct OffsetFetchResponse_Offs
     }
 }
 
-static void fetch_done(struct request *r)
+static void respond_offset_fetch(struct request *r)
 {
     struct OffsetFetchResponse *out = r->out;
     struct offset_fetch *o = r->state;
@@ -548,12 +551,12 @@ static void fetch_done(struct request *r)
         g->group_id = f->group.group_id;
         g->error_code = f->out.groups.v[0].error_code;
         if (!g->error_code)
-            fetched_topics_join(r, f, g);
+            merge_fetched_topics(r, f, g);
         else if (r->version < 2)
-            fetched_refuse_each(r, f, g);
+            copy_error_to_partitions(r, f, g);
     }
     if (r->version < 8) {
-        fetched_one(r, &out->groups.v[0]);
+        fill_single_group_response(r, &out->groups.v[0]);
         out->groups.n = 0;
     }
     request_respond(r);
@@ -562,16 +565,16 @@ static void fetch_done(struct request *r)
 void offset_fetch(struct request *r)
 {
     const struct OffsetFetchRequest *in = r->in;
-    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, fetch_done);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_offset_fetch);
     struct offset_fetch *o = arena_alloc(&r->arena, sizeof(*o));
     fetch_group *groups;
 
     r->state = o;
-    fetch_groups_of(r, &groups, &o->n);
+    get_requested_groups(r, &groups, &o->n);
     o->groups = arena_alloc(&r->arena, (size_t)o->n * sizeof(*o->groups));
     for (int32_t i = 0; i < o->n; i++) {
         struct group_fetch *f = &o->groups[i];
-        fetch_topics_split(r, f, &groups[i]);
+        split_off_refused_topics(r, f, &groups[i]);
         proto_defaults(&OffsetFetchResponse_type, &f->out);
         f->in.require_stable = in->require_stable;
         f->in.groups.v = &f->group;

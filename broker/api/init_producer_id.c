@@ -38,7 +38,7 @@ void producer_ids_drop(struct producer_ids *ids)
 
 static void serve_waiting(struct producer_ids *ids);
 
-static void allocated(struct control_call *c)
+static void on_block_allocated(struct control_call *c)
 {
     struct producer_ids *ids = c->arg;
     enum err err = c->err ? c->err : err_of_wire(ids->response.error_code);
@@ -60,7 +60,7 @@ static void allocated(struct control_call *c)
     }
 }
 
-static void allocate(struct producer_ids *ids)
+static void request_id_block(struct producer_ids *ids)
 {
     const struct image_broker *self = image_broker(ids->net->image, ids->net->node->id);
 
@@ -77,7 +77,7 @@ static void allocate(struct producer_ids *ids)
                                       .in = &ids->request,
                                       .out = &ids->response,
                                       .arena = &ids->arena,
-                                      .done = allocated,
+                                      .done = on_block_allocated,
                                       .arg = ids};
     control_start_call(&ids->call);
 }
@@ -90,7 +90,7 @@ static void serve_waiting(struct producer_ids *ids)
         w->done(w, E_OK, ids->next++);
     }
     if (!list_empty(&ids->waiting) && !ids->allocating)
-        allocate(ids);
+        request_id_block(ids);
 }
 
 void producer_id_take(struct producer_ids *ids, struct producer_id_wait *w)
@@ -106,7 +106,7 @@ struct init {
     struct request *request;
 };
 
-static void respond(struct request *r, enum err err, int64_t id)
+static void respond_with_producer_id(struct request *r, enum err err, int64_t id)
 {
     struct InitProducerIdResponse *out = r->out;
 
@@ -116,9 +116,9 @@ static void respond(struct request *r, enum err err, int64_t id)
     request_respond(r);
 }
 
-static void id_taken(struct producer_id_wait *w, enum err err, int64_t id)
+static void on_producer_id_taken(struct producer_id_wait *w, enum err err, int64_t id)
 {
-    respond(container_of(w, struct init, wait)->request, err, id);
+    respond_with_producer_id(container_of(w, struct init, wait)->request, err, id);
 }
 
 void init_producer_id(struct request *r)
@@ -128,17 +128,17 @@ void init_producer_id(struct request *r)
     struct init *init;
 
     if (transactional && !authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id)) {
-        respond(r, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1);
+        respond_with_producer_id(r, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1);
         return;
     }
     if (!transactional && !may(r, OP_IDEMPOTENT_WRITE, RES_CLUSTER, CLUSTER_NAME) &&
         !may_some(r, OP_WRITE, RES_TOPIC)) {
-        respond(r, E_CLUSTER_AUTHORIZATION_FAILED, -1);
+        respond_with_producer_id(r, E_CLUSTER_AUTHORIZATION_FAILED, -1);
         return;
     }
     if ((r->version >= 3 && (in->producer_id == -1) != (in->producer_epoch == -1)) ||
         (transactional && in->transactional_id.len == 0)) {
-        respond(r, E_INVALID_REQUEST, -1);
+        respond_with_producer_id(r, E_INVALID_REQUEST, -1);
         return;
     }
     if (transactional) {
@@ -147,6 +147,6 @@ void init_producer_id(struct request *r)
     }
     init = arena_alloc(&r->arena, sizeof(*init));
     init->request = r;
-    init->wait.done = id_taken;
+    init->wait.done = on_producer_id_taken;
     producer_id_take(r->net->producer_ids, &init->wait);
 }

@@ -85,7 +85,8 @@ static void add_topic(struct long_response *to, const struct request *r, struct 
 }
 
 /* A topic with an error: by name, or by id without a name. */
-static void topic_refuse(struct long_response *to, const struct uuid *id, struct slice name, enum err err)
+static void add_refused_topic(struct long_response *to, const struct uuid *id, struct slice name,
+                              enum err err)
 {
     topic_result result;
 
@@ -97,8 +98,8 @@ static void topic_refuse(struct long_response *to, const struct uuid *id, struct
     long_add(to, &MetadataResponse_MetadataResponseTopic_type, &result);
 }
 
-static void topic_missing(struct long_response *to, const struct request *r, const struct response *a,
-                          struct slice name, enum err err)
+static void add_missing_topic(struct long_response *to, const struct request *r, const struct response *a,
+                              struct slice name, enum err err)
 {
     topic_result result;
 
@@ -130,7 +131,8 @@ static bool has_topic_ids(const struct request *r)
     return false;
 }
 
-static bool step_all(struct long_response *to, struct request *r, void *state)
+/* Adds the next topic or partition to a response that lists all topics. Returns false at the end. */
+static bool add_next_of_all(struct long_response *to, struct request *r, void *state)
 {
     struct response *a = state;
     const struct image_topic *t;
@@ -179,10 +181,10 @@ static void add_by_id(struct long_response *to, const struct request *r, struct 
     if (t && authorize(r, OP_DESCRIBE, RES_TOPIC, t->name))
         add_topic(to, r, a, t);
     else
-        topic_refuse(to, &id, SLICE_NULL, t ? E_TOPIC_AUTHORIZATION_FAILED : E_UNKNOWN_TOPIC_ID);
+        add_refused_topic(to, &id, SLICE_NULL, t ? E_TOPIC_AUTHORIZATION_FAILED : E_UNKNOWN_TOPIC_ID);
 }
 
-static enum err name_missing(struct slice name)
+static enum err missing_topic_error(struct slice name)
 {
     return topic_name_ok(name) ? E_UNKNOWN_TOPIC_OR_PARTITION : E_INVALID_TOPIC_EXCEPTION;
 }
@@ -193,16 +195,17 @@ static void add_by_name(struct long_response *to, const struct request *r, struc
     const struct image_topic *t = image_topic_by_name(a->image, name);
 
     if (!authorize(r, OP_DESCRIBE, RES_TOPIC, name))
-        topic_refuse(to, NULL, name, E_TOPIC_AUTHORIZATION_FAILED);
+        add_refused_topic(to, NULL, name, E_TOPIC_AUTHORIZATION_FAILED);
     else if (err)
-        topic_missing(to, r, a, name, err);
+        add_missing_topic(to, r, a, name, err);
     else if (t)
         add_topic(to, r, a, t);
     else
-        topic_missing(to, r, a, name, name_missing(name));
+        add_missing_topic(to, r, a, name, missing_topic_error(name));
 }
 
-static bool step_requested(struct long_response *to, struct request *r, void *state)
+/* Adds the next requested topic, or its next partition. Returns false at the end. */
+static bool add_next_requested(struct long_response *to, struct request *r, void *state)
 {
     struct response *a = state;
 
@@ -259,23 +262,23 @@ static struct response *response_start(struct request *r)
     return a;
 }
 
-static void begin_all(struct request *r, struct long_plan *plan)
+static void begin_all_topics_response(struct request *r, struct long_plan *plan)
 {
     struct MetadataResponse *out = r->out;
     struct response *a = response_start(r);
 
     a->walk = image_topics_from(a->image, SLICE_NULL);
     *plan = (struct long_plan){
-        .array = &out->topics, .step = step_all, .state = a, .shared = true, .flags = a->operations};
+        .array = &out->topics, .step = add_next_of_all, .state = a, .shared = true, .flags = a->operations};
 }
 
-static void begin_requested(struct request *r, struct long_plan *plan)
+static void begin_requested_topics_response(struct request *r, struct long_plan *plan)
 {
     struct MetadataResponse *out = r->out;
     struct response *a = response_start(r);
 
     a->requested = r->state;
-    *plan = (struct long_plan){.array = &out->topics, .step = step_requested, .state = a};
+    *plan = (struct long_plan){.array = &out->topics, .step = add_next_requested, .state = a};
 }
 
 /* The request uses a field that its version doesn't allow. As in Kafka, the response lists only the topics, each with INVALID_REQUEST. */
@@ -294,7 +297,7 @@ static void respond_invalid(struct request *r)
     request_respond(r);
 }
 
-static bool request_valid(const struct request *r, bool ids)
+static bool is_request_valid(const struct request *r, bool ids)
 {
     const struct MetadataRequest *in = r->in;
 
@@ -306,12 +309,12 @@ static bool request_valid(const struct request *r, bool ids)
 
 /* ---- automatic creation ---- */
 
-static void created(struct request *r)
+static void on_topics_created(struct request *r)
 {
-    request_respond_long(r, begin_requested);
+    request_respond_long(r, begin_requested_topics_response);
 }
 
-static void names_create(struct request *r, struct requested *requested)
+static void create_missing_topics(struct request *r, struct requested *requested)
 {
     struct auto_topics *create = auto_topics_new(r, requested->n);
 
@@ -320,7 +323,7 @@ static void names_create(struct request *r, struct requested *requested)
         if (may(r, OP_DESCRIBE, RES_TOPIC, name) && !image_topic_by_name(r->net->image, name))
             requested->errors[i] = auto_topics_add(create, name);
     }
-    auto_topics_go(create, created);
+    auto_topics_create(create, on_topics_created);
 }
 
 static void metadata_respond(struct request *r)
@@ -330,10 +333,10 @@ static void metadata_respond(struct request *r)
     struct requested *requested;
 
     if (wants_all_topics(r)) {
-        request_respond_long(r, begin_all);
+        request_respond_long(r, begin_all_topics_response);
         return;
     }
-    if (!request_valid(r, ids)) {
+    if (!is_request_valid(r, ids)) {
         respond_invalid(r);
         return;
     }
@@ -341,9 +344,9 @@ static void metadata_respond(struct request *r)
     collect_requested(r, ids, requested);
     r->state = requested;
     if (!ids && in->allow_auto_topic_creation && config_bool(r->net->config, C_auto_create_topics_enable))
-        names_create(r, requested);
+        create_missing_topics(r, requested);
     else
-        request_respond_long(r, begin_requested);
+        request_respond_long(r, begin_requested_topics_response);
 }
 
 /* ---- a leader has just died ---- */
@@ -355,7 +358,7 @@ struct election_wait {
     struct request *request;
 };
 
-static void wait_ended(struct request *r)
+static void end_election_wait(struct request *r)
 {
     struct election_wait *w = r->state;
 
@@ -366,7 +369,7 @@ static void wait_ended(struct request *r)
 
 static void on_connection_closed(struct request *r)
 {
-    wait_ended(r);
+    end_election_wait(r);
     request_respond(r);
 }
 
@@ -379,7 +382,7 @@ static void poll_election(struct timer *t)
         timer_set(r->net->loop, t, now + POLL_NS);
         return;
     }
-    wait_ended(r);
+    end_election_wait(r);
     metadata_respond(r);
 }
 

@@ -9,7 +9,7 @@ static void leader_add(struct new_leaders *l, const struct node_view *node)
     l->v[l->n++] = node;
 }
 
-struct new_leader new_leader_of(struct new_leaders *l, const struct uuid *topic_id, int32_t partition)
+struct new_leader new_leaders_look_up(struct new_leaders *l, const struct uuid *topic_id, int32_t partition)
 {
     const struct image *image = l->request->net->image;
     const struct image_topic *topic = image_topic_by_id(image, *topic_id);

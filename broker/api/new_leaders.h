@@ -6,7 +6,7 @@
 
 struct new_leaders {
     struct request *request;
-    struct cluster_view cluster; /* filled by the first new_leader_of() */
+    struct cluster_view cluster; /* filled by the first new_leaders_look_up() */
     const struct node_view **v;  /* the leaders that the response names, each once */
     int n;
 };
@@ -17,7 +17,7 @@ struct new_leader {
 };
 
 /* The leader in the newest image. */
-struct new_leader new_leader_of(struct new_leaders *l, const struct uuid *topic_id, int32_t partition);
+struct new_leader new_leaders_look_up(struct new_leaders *l, const struct uuid *topic_id, int32_t partition);
 
 /* Fills the field node_endpoints of a response. */
 #define NEW_LEADERS_FILL(l, type, array)                                                                     \

@@ -38,7 +38,7 @@ struct list_shard {
     atomic_bool gone; /* the connection has closed */
 };
 
-static bool special_known(int64_t timestamp, int16_t version)
+static bool is_timestamp_supported(int64_t timestamp, int16_t version)
 {
     switch (timestamp) {
     case MAX_TIMESTAMP:
@@ -60,8 +60,8 @@ static bool is_too_late(const struct list_shard *l, struct loop *loop)
            loop_now(loop) - l->shard->scatter->request->received_at > SEARCH_MS * NS_PER_MS;
 }
 
-static enum err list_search(struct list_shard *l, struct log *log, int64_t timestamp, int64_t end,
-                            struct log_at *at)
+static enum err search_timestamp(struct list_shard *l, struct log *log, int64_t timestamp, int64_t end,
+                                 struct log_at *at)
 {
     struct loop *loop = l->shard->disk->loop;
     enum err err;
@@ -77,8 +77,8 @@ static enum err list_search(struct list_shard *l, struct log *log, int64_t times
 }
 
 /* E_BUSY: a search isn't done yet. */
-static enum err list_one(struct list_shard *l, struct partition *p, struct list_part *part, int16_t version,
-                         bool committed)
+static enum err find_partition_offset(struct list_shard *l, struct partition *p, struct list_part *part,
+                                      int16_t version, bool committed)
 {
     int64_t end = committed ? partition_last_stable(p) : partition_hw(p);
     struct log_at at = {.offset = -1, .timestamp = -1, .leader_epoch = -1};
@@ -104,10 +104,10 @@ static enum err list_one(struct list_shard *l, struct partition *p, struct list_
     case EARLIEST_PENDING_UPLOAD:
         break; /* there is no tiered storage */
     case MAX_TIMESTAMP:
-        err = not_known ? not_known : list_search(l, partition_log(p), MAX_TIMESTAMP, end, &at);
+        err = not_known ? not_known : search_timestamp(l, partition_log(p), MAX_TIMESTAMP, end, &at);
         break;
     default:
-        err = list_search(l, partition_log(p), part->timestamp, end, &at);
+        err = search_timestamp(l, partition_log(p), part->timestamp, end, &at);
         if (!err && at.offset < 0)
             err = not_known;
     }
@@ -120,9 +120,9 @@ static enum err list_one(struct list_shard *l, struct partition *p, struct list_
     return E_OK;
 }
 
-static void list_step(struct msg *msg);
+static void find_shard_offsets(struct msg *msg);
 
-static void list_batch(struct unpack_job *job, struct codec_cache *codecs)
+static void search_batch_on_unpacker(struct unpack_job *job, struct codec_cache *codecs)
 {
     struct list_shard *l = container_of(job, struct list_shard, job);
 
@@ -134,12 +134,12 @@ static void list_batch(struct unpack_job *job, struct codec_cache *codecs)
     }
 }
 
-static void list_batch_done(struct msg *call)
+static void on_batch_searched(struct msg *call)
 {
-    list_step(&container_of(call, struct list_shard, job.call)->step);
+    find_shard_offsets(&container_of(call, struct list_shard, job.call)->step);
 }
 
-static void list_step(struct msg *msg)
+static void find_shard_offsets(struct msg *msg)
 {
     struct list_shard *l = container_of(msg, struct list_shard, step);
     struct shard *shard = l->shard;
@@ -158,7 +158,7 @@ static void list_step(struct msg *msg)
         if (!err)
             err = partition_epoch_check(p, part->current_leader_epoch);
         if (!err)
-            err = list_one(l, p, part, r->version, in->isolation_level == 1);
+            err = find_partition_offset(l, p, part, r->version, in->isolation_level == 1);
         if (err == E_BUSY)
             break;
         it->err = err;
@@ -168,20 +168,21 @@ static void list_step(struct msg *msg)
     if (!l->next)
         shard_return(shard);
     else if (l->search.batch.file)
-        unpacker_call(shard->disk->loop, shard->disk->node->unpacker, &l->job, list_batch, list_batch_done);
+        unpacker_call(shard->disk->loop, shard->disk->node->unpacker, &l->job, search_batch_on_unpacker,
+                      on_batch_searched);
     else
-        loop_post(shard->disk->loop, &l->step, list_step);
+        loop_post(shard->disk->loop, &l->step, find_shard_offsets);
 }
 
-static void list_pass(struct shard *shard)
+static void start_finding_offsets(struct shard *shard)
 {
     struct list_shard *l = shard->state;
 
     l->next = shard->first;
-    list_step(&l->step);
+    find_shard_offsets(&l->step);
 }
 
-static void list_on_close(struct request *r)
+static void on_list_connection_closed(struct request *r)
 {
     struct scatter *s = r->state;
 
@@ -189,7 +190,7 @@ static void list_on_close(struct request *r)
         atomic_store(&((struct list_shard *)s->shards[i].state)->gone, true);
 }
 
-static void list_done(struct scatter *s)
+static void respond_list_offsets(struct scatter *s)
 {
     scatter_each(it, s) container_of(it, struct list_part, item)->out->error_code = err_wire(it->err);
     request_respond(s->request);
@@ -219,9 +220,9 @@ static int32_t list_parts_fill(struct map *seen, const struct ListOffsetsRequest
     return n;
 }
 
-static void list_topic(struct request *r, struct scatter *s, struct map *seen,
-                       const struct ListOffsetsRequest_ListOffsetsTopic *in,
-                       struct ListOffsetsResponse_ListOffsetsTopicResponse *out)
+static void add_list_offsets_topic(struct request *r, struct scatter *s, struct map *seen,
+                                   const struct ListOffsetsRequest_ListOffsetsTopic *in,
+                                   struct ListOffsetsResponse_ListOffsetsTopicResponse *out)
 {
     int8_t isolation = ((const struct ListOffsetsRequest *)r->in)->isolation_level;
     struct list_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
@@ -238,7 +239,7 @@ static void list_topic(struct request *r, struct scatter *s, struct map *seen,
         p->out->partition_index = p->item.id.index;
         if (p->item.err)
             err = p->item.err;
-        else if (!err && !special_known(p->timestamp, r->version))
+        else if (!err && !is_timestamp_supported(p->timestamp, r->version))
             err = E_UNSUPPORTED_VERSION;
         else if (!err && (isolation < 0 || isolation > 1))
             err = E_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
@@ -252,7 +253,7 @@ void list_offsets(struct request *r)
 {
     const struct ListOffsetsRequest *in = r->in;
     struct ListOffsetsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, NULL, list_pass, list_done);
+    struct scatter *s = scatter_new(r, NULL, start_finding_offsets, respond_list_offsets);
     uint64_t user = request_user_hash(r);
     struct map seen;
 
@@ -263,12 +264,12 @@ void list_offsets(struct request *r)
         l->job.user = user;
     }
     r->state = s;
-    r->on_close = list_on_close;
+    r->on_close = on_list_connection_closed;
     request_map_init(r, &seen);
     PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsTopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
-        list_topic(r, s, &seen, &in->topics.v[i], &out->topics.v[i]);
-    scatter_go(s);
+        add_list_offsets_topic(r, s, &seen, &in->topics.v[i], &out->topics.v[i]);
+    scatter_send(s);
 }
 
 /* ---- OffsetForLeaderEpoch ---- */
@@ -280,7 +281,7 @@ struct epoch_part {
     struct OffsetForLeaderEpochResponse_EpochEndOffset *out;
 };
 
-static void epoch_process(struct shard *shard, struct scatter_item *it)
+static void find_epoch_end_offset(struct shard *shard, struct scatter_item *it)
 {
     struct epoch_part *part = container_of(it, struct epoch_part, item);
     struct partition *p;
@@ -296,15 +297,15 @@ static void epoch_process(struct shard *shard, struct scatter_item *it)
     part->out->end_offset = end.end;
 }
 
-static void epoch_done(struct scatter *s)
+static void respond_epoch_end_offsets(struct scatter *s)
 {
     scatter_each(it, s) container_of(it, struct epoch_part, item)->out->error_code = err_wire(it->err);
     request_respond(s->request);
 }
 
-static void epoch_topic(struct request *r, struct scatter *s,
-                        const struct OffsetForLeaderEpochRequest_OffsetForLeaderTopic *in,
-                        struct OffsetForLeaderEpochResponse_OffsetForLeaderTopicResult *out)
+static void add_epoch_topic(struct request *r, struct scatter *s,
+                            const struct OffsetForLeaderEpochRequest_OffsetForLeaderTopic *in,
+                            struct OffsetForLeaderEpochResponse_OffsetForLeaderTopicResult *out)
 {
     struct epoch_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
     struct named_topic topic = topic_resolve(r, in->topic, OP_CLUSTER_ACTION);
@@ -330,13 +331,13 @@ void offset_for_leader_epoch(struct request *r)
 {
     const struct OffsetForLeaderEpochRequest *in = r->in;
     struct OffsetForLeaderEpochResponse *out = r->out;
-    struct scatter *s = scatter_new(r, epoch_process, shard_return, epoch_done);
+    struct scatter *s = scatter_new(r, find_epoch_end_offset, shard_return, respond_epoch_end_offsets);
 
     PROTO_ARRAY_NEW(&r->arena, OffsetForLeaderEpochResponse_OffsetForLeaderTopicResult, out->topics,
                     in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
-        epoch_topic(r, s, &in->topics.v[i], &out->topics.v[i]);
-    scatter_go(s);
+        add_epoch_topic(r, s, &in->topics.v[i], &out->topics.v[i]);
+    scatter_send(s);
 }
 
 /* ---- DeleteRecords ---- */
@@ -349,7 +350,7 @@ struct delete_part {
     struct DeleteRecordsResponse_DeleteRecordsPartitionResult *out;
 };
 
-static enum err delete_one(struct partitions *ps, struct delete_part *part)
+static enum err delete_leader_records(struct partitions *ps, struct delete_part *part)
 {
     struct partition *p;
     enum err err = partition_find(ps, &part->item.id, &p);
@@ -365,7 +366,7 @@ static enum err delete_one(struct partitions *ps, struct delete_part *part)
     return err;
 }
 
-static void deleted_everywhere(struct hw_wait *w, enum err err)
+static void on_replicas_deleted(struct hw_wait *w, enum err err)
 {
     struct delete_part *part = container_of(w, struct delete_part, wait);
 
@@ -373,15 +374,15 @@ static void deleted_everywhere(struct hw_wait *w, enum err err)
     shard_release(part->shard);
 }
 
-static void delete_process(struct shard *shard, struct scatter_item *it)
+static void delete_and_await_replicas(struct shard *shard, struct scatter_item *it)
 {
     struct partitions *ps = shard->disk->partitions;
     const struct DeleteRecordsRequest *in = shard->scatter->request->in;
     struct delete_part *part = container_of(it, struct delete_part, item);
     struct partition *p;
 
-    it->err = delete_one(ps, part);
-    p = it->err ? NULL : partition_loaded(ps, &it->id);
+    it->err = delete_leader_records(ps, part);
+    p = it->err ? NULL : partition_find_loaded(ps, &it->id);
     if (!p || replication_low_watermark(partition_replication(p), log_start(partition_log(p))) >=
                   part->out->low_watermark)
         return;
@@ -389,11 +390,11 @@ static void delete_process(struct shard *shard, struct scatter_item *it)
     part->shard = shard;
     part->wait = (struct hw_wait){.last_offset = part->out->low_watermark,
                                   .deadline = loop_now(shard->disk->loop) + in->timeout_ms * NS_PER_MS,
-                                  .done = deleted_everywhere};
+                                  .done = on_replicas_deleted};
     partition_wait_deleted(ps, p, &part->wait);
 }
 
-static void delete_done(struct scatter *s)
+static void respond_delete_records(struct scatter *s)
 {
     scatter_each(it, s)
     {
@@ -405,9 +406,9 @@ static void delete_done(struct scatter *s)
     request_respond(s->request);
 }
 
-static void delete_topic(struct request *r, struct scatter *s,
-                         const struct DeleteRecordsRequest_DeleteRecordsTopic *in,
-                         struct DeleteRecordsResponse_DeleteRecordsTopicResult *out)
+static void add_delete_records_topic(struct request *r, struct scatter *s,
+                                     const struct DeleteRecordsRequest_DeleteRecordsTopic *in,
+                                     struct DeleteRecordsResponse_DeleteRecordsTopicResult *out)
 {
     struct delete_part *parts = arena_alloc(&r->arena, (size_t)in->partitions.n * sizeof(*parts));
     struct named_topic topic = topic_resolve(r, in->name, OP_DELETE);
@@ -435,10 +436,10 @@ void delete_records(struct request *r)
 {
     const struct DeleteRecordsRequest *in = r->in;
     struct DeleteRecordsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, delete_process, shard_release, delete_done);
+    struct scatter *s = scatter_new(r, delete_and_await_replicas, shard_release, respond_delete_records);
 
     PROTO_ARRAY_NEW(&r->arena, DeleteRecordsResponse_DeleteRecordsTopicResult, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
-        delete_topic(r, s, &in->topics.v[i], &out->topics.v[i]);
-    scatter_go(s);
+        add_delete_records_topic(r, s, &in->topics.v[i], &out->topics.v[i]);
+    scatter_send(s);
 }

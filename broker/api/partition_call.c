@@ -17,7 +17,7 @@ enum err partition_resolve(const struct request *r, struct named_topic t, struct
         return E_TOPIC_AUTHORIZATION_FAILED;
     if (!p)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    scatter_aim(r, item, t.topic);
+    scatter_set_destination(r, item, t.topic);
     return partition_check_leader(p, r->net->node->id);
 }
 

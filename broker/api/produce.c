@@ -2,13 +2,14 @@
  *
  *  1. NET   produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly checks run
  *           on the unpacker's thread.
- *  2. NET   batches_checked() sends each DISK loop its shard of the request (replica/scatter.h).
+ *  2. NET   on_batches_checked() sends each DISK loop its shard of the request (replica/scatter.h).
  *  3. DISK  part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
  *           Each follower appends what it receives and fetches again (replica/fetcher.c).
  *  4. DISK  With log.durable or flush.messages, the shard waits for a flush, which it shares with the loop's other appends.
  *  5. DISK  With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
- *           is its acknowledgement: api/fetch_part.c calls partition_fetched() in replica/isr.c, which may raise the high watermark.
- *  6. NET   When all shards are back, produce_done() sends the response.
+ *           is its acknowledgement: api/fetch_part.c calls partition_on_follower_fetch() in replica/isr.c, which may raise
+ *           the high watermark.
+ *  6. NET   When all shards are back, respond_to_produce() sends the response.
  *
  * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the
  * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
@@ -79,19 +80,19 @@ struct produce {
     struct frame_release release;
 };
 
-static void part_process(struct shard *shard, struct scatter_item *it);
-static void parts_processed(struct shard *shard);
+static void verify_or_append_part(struct shard *shard, struct scatter_item *it);
+static void on_parts_processed(struct shard *shard);
 static void part_verify(struct shard *shard, struct produce_part *part);
-static void batches_checked(struct produce_batches *batches);
+static void on_batches_checked(struct produce_batches *batches);
 static void verifications_prepare(struct request *r, struct scatter *sc);
 static void verification_add(struct produce *s, struct transaction_check *c);
-static void shard_appended(struct shard *shard);
+static void count_down_appends(struct shard *shard);
 static void await_flush(struct shard *shard);
 static void await_replicas(struct shard *shard);
-static void produce_done(struct scatter *sc);
+static void respond_to_produce(struct scatter *sc);
 
 /* Clients of transaction.version 2 leave it to the broker to add partitions to their transactions. */
-static bool adds_partitions(const struct request *r)
+static bool broker_adds_partitions(const struct request *r)
 {
     return r->version >= 12;
 }
@@ -138,7 +139,8 @@ static struct produce_transaction *transaction_new(struct request *r, struct pro
 {
     struct produce_transaction *t;
 
-    if (!adds_partitions(r) && !config_bool(r->net->config, C_transaction_partition_verification_enable))
+    if (!broker_adds_partitions(r) &&
+        !config_bool(r->net->config, C_transaction_partition_verification_enable))
         return NULL;
     t = arena_alloc(&r->arena, sizeof(*t));
     t->part = p;
@@ -146,7 +148,7 @@ static struct produce_transaction *transaction_new(struct request *r, struct pro
     t->verify = (struct verification_wait){.producer_id = b->producer_id,
                                            .producer_epoch = b->producer_epoch,
                                            .sequence = b->base_sequence,
-                                           .add = adds_partitions(r)};
+                                           .add = broker_adds_partitions(r)};
     return t;
 }
 
@@ -192,7 +194,7 @@ static enum err part_prepare(struct request *r, struct produce *s, struct named_
         return E_INVALID_TOPIC_EXCEPTION;
     if (s->acks < ACKS_ALL || s->acks > 1)
         return E_INVALID_REQUIRED_ACKS;
-    scatter_aim(r, &p->item, topic);
+    scatter_set_destination(r, &p->item, topic);
     err = partition_check_leader(ip, s->node_id);
     if (!err)
         batch_add(r, s, p, topic, records);
@@ -230,13 +232,13 @@ void produce(struct request *r)
 {
     const struct ProduceRequest *in = r->in;
     struct ProduceResponse *out = r->out;
-    struct scatter *sc = scatter_new(r, part_process, parts_processed, produce_done);
+    struct scatter *sc = scatter_new(r, verify_or_append_part, on_parts_processed, respond_to_produce);
     struct produce *s = arena_alloc(&r->arena, sizeof(*s));
 
-    sc->must_finish = true; /* produce_done() frees the recompressed batches */
+    sc->must_finish = true; /* respond_to_produce() frees the recompressed batches */
     s->scatter = sc;
     s->batches.request = r;
-    s->batches.done = batches_checked;
+    s->batches.done = on_batches_checked;
     s->acks = in->acks;
     s->timeout_ms = in->timeout_ms;
     s->now_ms = io_wall_ms(r->net->node->io);
@@ -259,7 +261,7 @@ void produce(struct request *r)
 
 /* ---- 2. send the shards ---- */
 
-static void batches_checked(struct produce_batches *batches)
+static void on_batches_checked(struct produce_batches *batches)
 {
     struct produce *s = container_of(batches, struct produce, batches);
     struct request *r = batches->request;
@@ -278,7 +280,7 @@ static void batches_checked(struct produce_batches *batches)
     for (int i = 0; i < s->scatter->n_shards && in->acks == ACKS_ALL && r->frame.len >= RELEASED_FRAME_MIN;
          i++)
         s->appending += s->scatter->shards[i].wanted;
-    scatter_go(s->scatter);
+    scatter_send(s->scatter);
 }
 
 /* ---- 3. on each DISK loop: append ---- */
@@ -309,7 +311,7 @@ static void part_append(struct shard *shard, struct produce_part *part)
     part->out->log_start_offset = log_start(partition_log(p));
 }
 
-static void part_process(struct shard *shard, struct scatter_item *it)
+static void verify_or_append_part(struct shard *shard, struct scatter_item *it)
 {
     struct produce_part *part = container_of(it, struct produce_part, item);
 
@@ -319,7 +321,7 @@ static void part_process(struct shard *shard, struct scatter_item *it)
         part_append(shard, part);
 }
 
-static void parts_processed(struct shard *shard)
+static void on_parts_processed(struct shard *shard)
 {
     struct produce_shard *state = shard->state;
 
@@ -327,11 +329,11 @@ static void parts_processed(struct shard *shard)
         state->pending += state->verification->check.partitions_n > 0;
         verification_add(shard->scatter->state, &state->verification->check);
     }
-    shard_appended(shard);
+    count_down_appends(shard);
 }
 
 /* Decrements produce_shard.pending. At zero, all batches of the shard are appended or refused. */
-static void shard_appended(struct shard *shard)
+static void count_down_appends(struct shard *shard)
 {
     struct produce_shard *state = shard->state;
     struct produce *s = shard->scatter->state;
@@ -352,7 +354,7 @@ static void shard_appended(struct shard *shard)
 /* ---- 4. wait for the flush ---- */
 
 /* The flush may have failed, so this checks that the batches are on disk. */
-static void shard_flushed(struct flush_wait *w)
+static void on_shard_flushed(struct flush_wait *w)
 {
     struct shard *shard = container_of(w, struct produce_shard, flush)->shard;
 
@@ -362,7 +364,7 @@ static void shard_flushed(struct flush_wait *w)
 
         if (it->err || !part->must_flush)
             continue;
-        p = partition_loaded(shard->disk->partitions, &it->id);
+        p = partition_find_loaded(shard->disk->partitions, &it->id);
         if (!p)
             it->err = E_UNKNOWN_TOPIC_OR_PARTITION;
         else if (log_synced(partition_log(p)) <= part->last_offset)
@@ -376,13 +378,13 @@ static void await_flush(struct shard *shard)
     struct produce_shard *state = shard->state;
 
     state->shard = shard;
-    state->flush.done = shard_flushed;
+    state->flush.done = on_shard_flushed;
     partitions_flush(shard->disk->partitions, &state->flush);
 }
 
 /* ---- 5. wait for the followers ---- */
 
-static void part_replicated(struct hw_wait *w, enum err err)
+static void on_part_replicated(struct hw_wait *w, enum err err)
 {
     struct produce_part *part = container_of(w, struct produce_part, hw);
 
@@ -391,7 +393,7 @@ static void part_replicated(struct hw_wait *w, enum err err)
 }
 
 /* After a change of the leader epoch, another leader may have overwritten the records. */
-static enum err still_leads(const struct partition *p, const struct produce_part *part)
+static enum err check_still_leader(const struct partition *p, const struct produce_part *part)
 {
     const struct replication *r = p ? partition_replication(p) : NULL;
 
@@ -408,31 +410,31 @@ static void await_replicas(struct shard *shard)
 
     for (struct scatter_item *it = shard->first; it && s->acks == ACKS_ALL; it = it->next) {
         struct produce_part *part = container_of(it, struct produce_part, item);
-        struct partition *p = partition_loaded(ps, &it->id);
+        struct partition *p = partition_find_loaded(ps, &it->id);
 
         if (!it->err)
-            it->err = still_leads(p, part);
+            it->err = check_still_leader(p, part);
         if (it->err || part->last_offset < partition_hw(p))
             continue;
         shard_hold(shard);
         part->shard = shard;
         part->hw.last_offset = part->last_offset;
         part->hw.deadline = loop_now(shard->disk->loop) + s->timeout_ms * NS_PER_MS;
-        part->hw.done = part_replicated;
-        partition_wait(ps, p, &part->hw);
+        part->hw.done = on_part_replicated;
+        partition_wait_for_hw(ps, p, &part->hw);
     }
     shard_release(shard);
 }
 
 /* ---- 6. back on the NET loop: respond ---- */
 
-static void leaders_add(struct request *r, const struct produce *s)
+static void add_new_leaders(struct request *r, const struct produce *s)
 {
     struct ProduceResponse *out = r->out;
     struct new_leaders leaders = {.request = r};
 
     for (struct produce_part *p = s->not_led; p; p = p->next) {
-        struct new_leader now = new_leader_of(&leaders, &p->item.id.topic_id, p->item.id.index);
+        struct new_leader now = new_leaders_look_up(&leaders, &p->item.id.topic_id, p->item.id.index);
 
         p->out->current_leader.leader_id = now.id;
         p->out->current_leader.leader_epoch = now.epoch;
@@ -449,7 +451,7 @@ static enum err verification_error(const struct request *r, struct produce_part 
         p->out->error_message = SLICE("This partition isn't in an open transaction of the producer");
         return E_INVALID_TXN_STATE;
     case E_CONCURRENT_TRANSACTIONS:
-        if (adds_partitions(r))
+        if (broker_adds_partitions(r))
             return E_CONCURRENT_TRANSACTIONS;
         break;
     case E_NETWORK_EXCEPTION:
@@ -465,7 +467,7 @@ static enum err verification_error(const struct request *r, struct produce_part 
     return E_NOT_ENOUGH_REPLICAS;
 }
 
-static void produce_done(struct scatter *sc)
+static void respond_to_produce(struct scatter *sc)
 {
     struct request *r = sc->request;
     struct produce *s = sc->state;
@@ -479,7 +481,7 @@ static void produce_done(struct scatter *sc)
                 part_fail(s, p, p->transaction ? verification_error(r, p) : it->err);
             }
     if (s->not_led && r->version >= 10)
-        leaders_add(r, s);
+        add_new_leaders(r, s);
     if (s->acks != 0)
         request_respond(r);
     else if (s->failed)
@@ -490,9 +492,9 @@ static void produce_done(struct scatter *sc)
 
 /* ---- the detour of transactions: partition_verify() ─► transaction_check_start() ─► coordinator ─► step 3 ---- */
 
-static void verification_returned(struct transaction_check *c)
+static void on_verification_returned(struct transaction_check *c)
 {
-    shard_appended(container_of(c, struct shard_verification, check)->shard);
+    count_down_appends(container_of(c, struct shard_verification, check)->shard);
 }
 
 /* On the NET loop: allocates the coordinator's requests, one for each shard. */
@@ -520,23 +522,23 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
             .transactional_id = in->transactional_id,
             .producer_id = t->verify.producer_id,
             .producer_epoch = t->verify.producer_epoch,
-            .add = adds_partitions(r),
+            .add = broker_adds_partitions(r),
             .old_client = r->version < 11,
             .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*state->verification->check.partitions)),
             .disk = sc->shards[i].disk,
             .net = r->net,
-            .done = verification_returned};
+            .done = on_verification_returned};
     }
 }
 
-static void part_verified(struct verification_wait *w, enum err err)
+static void on_part_verified(struct verification_wait *w, enum err err)
 {
     struct produce_part *part = container_of(w, struct produce_transaction, verify)->part;
 
     part->item.err = err;
     if (!err)
         part_append(part->shard, part);
-    shard_appended(part->shard);
+    count_down_appends(part->shard);
 }
 
 static void part_verify(struct shard *shard, struct produce_part *part)
@@ -552,7 +554,7 @@ static void part_verify(struct shard *shard, struct produce_part *part)
         return;
     state->pending++;
     part->shard = shard;
-    t->verify.done = part_verified;
+    t->verify.done = on_part_verified;
     if (partition_verify(ps, p, &t->verify))
         c->partitions[c->partitions_n++] = (struct transaction_check_partition){
             .topic = t->topic, .id = part->item.id, .verify_id = t->verify.verify_id};

@@ -38,7 +38,7 @@ static void add_record_errors(struct request *r, const struct batch_rules *rules
         out->error_message = SLICE(checked->why);
 }
 
-static enum err check(struct request *r, struct codec_cache *codecs, struct produce_batch *batch)
+static enum err check_batch(struct request *r, struct codec_cache *codecs, struct produce_batch *batch)
 {
     struct batch_checked checked;
     enum err err = batch_check(&batch->rules, codecs, batch->bytes, &checked);
@@ -75,11 +75,11 @@ static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct
 
 /* Checks a batch if it is unchecked, and recompresses it if necessary. E_BUSY: too expensive for the NET loop; the call may be
  * repeated. */
-static enum err prepare(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
-                        bool has_capacity)
+static enum err prepare_batch(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
+                              bool has_capacity)
 {
     struct node *node = r->net->node;
-    enum err err = batch->checked ? E_OK : check(r, codecs, batch);
+    enum err err = batch->checked ? E_OK : check_batch(r, codecs, batch);
 
     if (err || !batch->rules.recompress)
         return err;
@@ -104,7 +104,7 @@ static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *code
                 SLICE("The request has too much data to decompress; send this batch again");
             continue;
         }
-        batch->err = prepare(r, codecs, batch, true);
+        batch->err = prepare_batch(r, codecs, batch, true);
         results += batch->recompressed.len;
         used_up = codec_spent(codecs) > spent_max || results > RESULTS_BYTES_ANY + r->frame.len ||
                   unpack_job_spent(job) > LONG_NS;
@@ -112,7 +112,7 @@ static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *code
     unpacker_count_results(job->unpacker, (int64_t)results);
 }
 
-static void prepared_on_unpacker(struct msg *call)
+static void on_unpacker_done(struct msg *call)
 {
     struct unpack_job *job = container_of(call, struct unpack_job, call);
     struct produce_batches *b = container_of(job, struct produce_batches, job);
@@ -131,7 +131,7 @@ static void on_connection_closed(struct request *r)
 
 /* Prepares the batches on the NET loop. Returns false if that is too expensive. All results are freed then, because the unpacker may
  * wait for their memory before it runs this request. */
-static bool prepare_here(struct produce_batches *b)
+static bool try_prepare_on_net_loop(struct produce_batches *b)
 {
     struct request *r = b->request;
     struct unpacker *unpacker = r->net->node->unpacker;
@@ -140,7 +140,8 @@ static bool prepare_here(struct produce_batches *b)
     codec_short_begin(r->net->codecs, r->net->loop,
                       at_most(UNPACKED_PER_BYTE * r->frame.len, SHORT_BYTES_MAX));
     for (struct produce_batch *batch = b->first; batch && err != E_BUSY; batch = batch->next) {
-        err = prepare(r, r->net->codecs, batch, !batch->rules.recompress || unpacker_has_capacity(unpacker));
+        err = prepare_batch(r, r->net->codecs, batch,
+                            !batch->rules.recompress || unpacker_has_capacity(unpacker));
         batch->err = err == E_BUSY ? E_OK : err;
         if (batch->recompressed.p)
             unpacker_count_results(unpacker, (int64_t)batch->recompressed.len);
@@ -155,7 +156,7 @@ void produce_batches_check(struct produce_batches *b)
 {
     struct request *r = b->request;
 
-    if (!b->first || prepare_here(b)) {
+    if (!b->first || try_prepare_on_net_loop(b)) {
         b->done(b);
         return;
     }
@@ -163,7 +164,7 @@ void produce_batches_check(struct produce_batches *b)
     r->on_close = on_connection_closed;
     request_pause_connection(r);
     b->job = (struct unpack_job){.user = request_user_hash(r)};
-    unpacker_call(r->net->loop, r->net->node->unpacker, &b->job, prepare_on_unpacker, prepared_on_unpacker);
+    unpacker_call(r->net->loop, r->net->node->unpacker, &b->job, prepare_on_unpacker, on_unpacker_done);
 }
 
 void produce_batches_add(struct produce_batches *b, struct produce_batch *batch)

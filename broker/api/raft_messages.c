@@ -16,7 +16,7 @@
 #include "broker/voters/raft_transport_internal.h"
 #include "metadata/topic_name.h"
 
-static bool allowed(const struct request *r)
+static bool is_cluster_action_authorized(const struct request *r)
 {
     return authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
 }
@@ -36,7 +36,7 @@ struct inbound_connection {
 /* A live peer sends something at least every RAFT_PROBE_MS. */
 enum { SILENT_MS = 3 * RAFT_PROBE_MS };
 
-static void inbound_closed(struct conn_binding *binding)
+static void on_inbound_closed(struct conn_binding *binding)
 {
     struct inbound_connection *in = container_of(binding, struct inbound_connection, binding);
     struct transport_peer *p = in->peer;
@@ -48,14 +48,14 @@ static void inbound_closed(struct conn_binding *binding)
         transport_peer_disconnected(p);
 }
 
-static struct inbound_connection *inbound_of(const struct request *r)
+static struct inbound_connection *find_inbound_connection(const struct request *r)
 {
-    struct conn_binding *binding = request_binding(r, inbound_closed);
+    struct conn_binding *binding = request_binding(r, on_inbound_closed);
 
     return binding ? container_of(binding, struct inbound_connection, binding) : NULL;
 }
 
-static bool is_query(const struct request *r)
+static bool is_identity_query(const struct request *r)
 {
     return ((const struct RaftHelloRequest *)r->in)->voter_id == -1;
 }
@@ -71,7 +71,7 @@ static enum err identity_check(struct request *r, const char **why)
                             (int)in->cluster_id.len, (const char *)in->cluster_id.p, node->cluster_id);
         return E_INCONSISTENT_CLUSTER_ID;
     }
-    if (in->voter_id != node->id && !is_query(r)) {
+    if (in->voter_id != node->id && !is_identity_query(r)) {
         *why = arena_printf(&r->arena, "it expects node %d, this is node %d", in->voter_id, node->id);
         return E_INVALID_VOTER_KEY;
     }
@@ -89,7 +89,7 @@ static enum err identity_check(struct request *r, const char **why)
 }
 
 /* True if the peer is still connected with its known directory. After a power failure its connection may stay open here, but silent. */
-static bool connected(const struct transport_peer *p)
+static bool is_peer_connected(const struct transport_peer *p)
 {
     int64_t now = loop_now(p->transport->net);
 
@@ -115,14 +115,14 @@ static enum err peer_check(struct request *r, struct transport_peer **peer, cons
     *peer = NULL;
     if (in->node_id == r->net->node->id) {
         *why = "it is this node itself";
-        return is_query(r) ? E_OK : E_INVALID_VOTER_KEY;
+        return is_identity_query(r) ? E_OK : E_INVALID_VOTER_KEY;
     }
     *peer = p = transport_peer_add(l, in->node_id);
     if (!p) {
         *why = arena_printf(&r->arena, "there are %d other controllers already", RAFT_PEERS_MAX);
         return E_INVALID_REQUEST;
     }
-    if (p->known && !uuid_eq(p->directory_id, in->directory_id) && connected(p)) {
+    if (p->known && !uuid_eq(p->directory_id, in->directory_id) && is_peer_connected(p)) {
         transport_peer_verify(p);
         uuid_text(in->directory_id, a);
         uuid_text(p->directory_id, b);
@@ -151,11 +151,11 @@ static void set_incarnation(struct transport_peer *p, const struct uuid *incarna
 static void accept_hello(struct request *r, struct transport_peer *p)
 {
     const struct RaftHelloRequest *hello = r->in;
-    struct inbound_connection *in = r->conn ? inbound_of(r) : NULL;
+    struct inbound_connection *in = r->conn ? find_inbound_connection(r) : NULL;
 
     (void)peer_address_set(p, ADDRESS_FROM_ITSELF, hello->host.len ? hello->host : SLICE(peer_ip_text(r)),
                            hello->port);
-    if (is_query(r)) {
+    if (is_identity_query(r)) {
         transport_peer_connect(p);
         return;
     }
@@ -164,7 +164,7 @@ static void accept_hello(struct request *r, struct transport_peer *p)
     if (!r->conn || in)
         return;
     in = heap_alloc(p->transport->node->heap, sizeof(*in));
-    in->binding.cut = inbound_closed;
+    in->binding.cut = on_inbound_closed;
     in->peer = p;
     in->directory_id = hello->directory_id;
     in->last_request_ns = loop_now(p->transport->net);
@@ -177,7 +177,7 @@ static void accept_hello(struct request *r, struct transport_peer *p)
 /* A connection belongs to one peer. */
 static enum err binding_check(const struct request *r, const struct transport_peer *p, const char **why)
 {
-    const struct inbound_connection *in = inbound_of(r);
+    const struct inbound_connection *in = find_inbound_connection(r);
 
     if (in && in->peer != p) {
         *why = "its connection belongs to another controller";
@@ -197,11 +197,12 @@ static enum err hello_check(struct request *r, struct transport_peer **p, const 
     *why = "it isn't authorized as a controller";
     if (!control_transport(r->net->node->control))
         return E_BROKER_NOT_AVAILABLE;
-    if (allowed(r) && r->net->index == CLUSTER_LOOP) /* only there may the transport be used */
+    if (is_cluster_action_authorized(r) &&
+        r->net->index == CLUSTER_LOOP) /* only there may the transport be used */
         err = identity_check(r, why);
     if (!err)
         err = peer_check(r, p, why);
-    return err || is_query(r) ? err : binding_check(r, *p, why);
+    return err || is_identity_query(r) ? err : binding_check(r, *p, why);
 }
 
 void raft_hello(struct request *r)
@@ -256,10 +257,10 @@ static void deliver_message(struct msg *msg)
 void raft_message(struct request *r)
 {
     struct RaftResponse *out = r->out;
-    struct inbound_connection *binding = inbound_of(r);
+    struct inbound_connection *binding = find_inbound_connection(r);
     struct raft_in *in;
 
-    if (!binding || binding->old || !allowed(r) ||
+    if (!binding || binding->old || !is_cluster_action_authorized(r) ||
         !uuid_eq(binding->directory_id, binding->peer->directory_id)) {
         out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         request_respond(r);
@@ -287,7 +288,7 @@ static enum err epoch_check(int32_t requested, int32_t now)
                                              : E_UNKNOWN_LEADER_EPOCH;
 }
 
-static void snapshot_done(struct msg *call)
+static void on_snapshot_read(struct msg *call)
 {
     struct quorum_read *q = container_of(call, struct quorum_read, call);
     struct request *r = container_of(q, struct snapshot_read, read)->r;
@@ -320,7 +321,7 @@ static enum err snapshot_check(struct request *r)
 {
     const struct FetchSnapshotRequest *in = r->in;
 
-    if (!allowed(r))
+    if (!is_cluster_action_authorized(r))
         return E_CLUSTER_AUTHORIZATION_FAILED;
     if (in->cluster_id.p && !slice_eq(in->cluster_id, SLICE(r->net->node->cluster_id)))
         return E_INCONSISTENT_CLUSTER_ID;
@@ -364,6 +365,6 @@ void fetch_snapshot(struct request *r)
                                                                      : SNAPSHOT_PIECE_BYTES),
         .is_snapshot = true,
         .snapshot = {requested->snapshot_id.end_offset, requested->snapshot_id.epoch}};
-    call_begin(r->net->loop, &s->read.call, snapshot_done);
+    call_begin(r->net->loop, &s->read.call, on_snapshot_read);
     control_read_log(r->net->node->control, &s->read);
 }

@@ -27,7 +27,7 @@
 struct voter_change {
     struct quorum_change change;
     struct msg begun;
-    bool has_begun;            /* change_begun() has run */
+    bool has_begun;            /* on_change_begun() has run */
     struct control_call *call; /* NULL: the response has been sent */
     struct node *node;
     struct timer timeout; /* the request's timeout; the change goes on */
@@ -67,7 +67,7 @@ static void on_response(struct control_call *call)
 }
 
 /* Ends the call on the control loop. E_NOT_CONTROLLER makes it go to another node. */
-static void decided(struct voter_call *v, enum err err)
+static void end_voter_call(struct voter_call *v, enum err err)
 {
     if (err != E_NOT_CONTROLLER) {
         set_result(v, v->call.arena, err);
@@ -78,7 +78,7 @@ static void decided(struct voter_call *v, enum err err)
 
 /* ---- the change ---- */
 
-static void change_drop(struct voter_change *c)
+static void free_change_if_finished(struct voter_change *c)
 {
     if (!c->over || !c->has_begun)
         return;
@@ -95,27 +95,27 @@ static void change_respond(struct voter_change *c, enum err err)
     if (!v)
         return;
     snprintf(v->why, sizeof(v->why), "%s", c->over ? c->change.why : "");
-    decided(v, err);
+    end_voter_call(v, err);
 }
 
 /* The request has timed out, but the change may still commit. */
-static void change_timed_out(struct timer *timer)
+static void on_change_timeout(struct timer *timer)
 {
     change_respond(container_of(timer, struct voter_change, timeout), E_REQUEST_TIMED_OUT);
 }
 
-static void change_done(struct quorum_change *change, enum err err)
+static void on_change_ended(struct quorum_change *change, enum err err)
 {
     struct voter_change *c = container_of(change, struct voter_change, change);
 
     c->over = true;
     change_respond(c, err);
-    change_drop(c);
+    free_change_if_finished(c);
 }
 
 /* Runs after the quorum has seen the change: unless it was refused at once, it is in progress. The address is stored only now, because
  * the transport has few slots (RAFT_PEERS_MAX) and never frees one. */
-static void change_begun(struct msg *msg)
+static void on_change_begun(struct msg *msg)
 {
     struct voter_change *c = container_of(msg, struct voter_change, begun);
     struct raft_transport *link = control_transport(c->node->control);
@@ -125,38 +125,38 @@ static void change_begun(struct msg *msg)
         raft_transport_set_address(link, c->at.node, c->at.host, c->at.port);
     if (!c->waits && !c->over)
         change_respond(c, E_OK);
-    change_drop(c);
+    free_change_if_finished(c);
 }
 
-static struct voter_change *change(struct control_call *call, enum quorum_change_kind kind, int32_t node,
-                                   const struct uuid *directory_id, bool waits)
+static struct voter_change *start_voter_change(struct control_call *call, enum quorum_change_kind kind,
+                                               int32_t node, const struct uuid *directory_id, bool waits)
 {
     struct voter_change *c = heap_alloc(call->node->heap, sizeof(*c));
 
     c->change.kind = kind;
     c->change.node = node;
     c->change.directory_id = *directory_id;
-    c->change.done = change_done;
+    c->change.done = on_change_ended;
     c->call = call;
     c->node = call->node;
     c->waits = waits;
-    c->timeout.fire = change_timed_out;
+    c->timeout.fire = on_change_timeout;
     list_init(&c->timeout.link);
     timer_set(control_loop(call->node->control), &c->timeout, call->deadline);
     control_change_voters(call->node->control, &c->change);
-    loop_post(control_loop(call->node->control), &c->begun, change_begun);
+    loop_post(control_loop(call->node->control), &c->begun, on_change_begun);
     return c;
 }
 
 /* ---- on the active controller ---- */
 
-static enum err invalid(struct voter_call *v, const char *why)
+static enum err invalid_request_error(struct voter_call *v, const char *why)
 {
     snprintf(v->why, sizeof(v->why), "%s", why);
     return E_INVALID_REQUEST;
 }
 
-static bool is_key(int32_t node, const struct uuid *directory_id)
+static bool is_valid_voter_key(int32_t node, const struct uuid *directory_id)
 {
     return node >= 0 && !uuid_is_zero(*directory_id);
 }
@@ -182,16 +182,17 @@ static void on_voter_checked(struct voter_check *probe, enum err err)
 
     if (err) {
         snprintf(v->why, sizeof(v->why), "%s", probe->why);
-        decided(v, err);
+        end_voter_call(v, err);
         return;
     }
-    c = change(&v->call, QUORUM_ADD, in->voter_id, &in->voter_directory_id, in->ack_when_committed);
+    c = start_voter_change(&v->call, QUORUM_ADD, in->voter_id, &in->voter_directory_id,
+                           in->ack_when_committed);
     c->at =
         (struct controller_address){in->voter_id, heap_copy(v->call.node->heap, probe->host), probe->port};
 }
 
 /* True if the quorum would refuse the new voter anyway, so that it needn't be contacted. */
-static bool refused_anyway(const struct control_call *call)
+static bool would_quorum_refuse(const struct control_call *call)
 {
     const struct AddRaftVoterRequest *in = call->in;
     const struct quorum_view view = control_quorum_view(call->node->control);
@@ -216,7 +217,7 @@ static void probe_voter(struct control_call *call, const struct AddRaftVoterRequ
     voter_check_start(control_transport(call->node->control), &v->probe);
 }
 
-static void add_here(struct control_call *call)
+static void add_voter_on_leader(struct control_call *call)
 {
     struct voter_call *v = container_of(call, struct voter_call, call);
     const struct AddRaftVoterRequest *in = call->in;
@@ -225,36 +226,39 @@ static void add_here(struct control_call *call)
     for (int i = 0; i < in->listeners.n; i++)
         if (is_controller_listener(call->node, in->listeners.v[i].name))
             at = &in->listeners.v[i];
-    if (!is_key(in->voter_id, &in->voter_directory_id)) {
-        decided(v, invalid(v, "a voter needs a node id and a directory id"));
+    if (!is_valid_voter_key(in->voter_id, &in->voter_directory_id)) {
+        end_voter_call(v, invalid_request_error(v, "a voter needs a node id and a directory id"));
         return;
     }
     if (!at) {
         snprintf(v->why, sizeof(v->why), "the listener %s is missing", default_listener(call->node));
-        decided(v, E_INVALID_REQUEST);
+        end_voter_call(v, E_INVALID_REQUEST);
         return;
     }
-    if (control_transport(call->node->control) && !refused_anyway(call))
+    if (control_transport(call->node->control) && !would_quorum_refuse(call))
         probe_voter(call, at);
     else
-        (void)change(call, QUORUM_ADD, in->voter_id, &in->voter_directory_id, in->ack_when_committed);
+        (void)start_voter_change(call, QUORUM_ADD, in->voter_id, &in->voter_directory_id,
+                                 in->ack_when_committed);
 }
 
-static void remove_here(struct control_call *call)
+static void remove_voter_on_leader(struct control_call *call)
 {
     struct voter_call *v = container_of(call, struct voter_call, call);
     const struct RemoveRaftVoterRequest *in = call->in;
 
-    if (is_key(in->voter_id, &in->voter_directory_id))
-        (void)change(call, QUORUM_REMOVE, in->voter_id, &in->voter_directory_id, true);
+    if (is_valid_voter_key(in->voter_id, &in->voter_directory_id))
+        (void)start_voter_change(call, QUORUM_REMOVE, in->voter_id, &in->voter_directory_id, true);
     else
-        decided(v, invalid(v, "a voter needs a node id and a directory id"));
+        end_voter_call(v, invalid_request_error(v, "a voter needs a node id and a directory id"));
 }
 
+/* Writes no records: add_voter_on_leader() makes the change through the quorum. */
 void decide_add_voter(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
 }
 
+/* Writes no records: remove_voter_on_leader() makes the change through the quorum. */
 void decide_remove_voter(const struct image *tip, const void *in, void *out, struct ctl_out *o)
 {
 }
@@ -319,7 +323,7 @@ void add_raft_voter(struct request *r)
 
     if (in->ack_when_committed && redirect_client(r, in->voter_id))
         return;
-    forward_change(r, in->cluster_id, in->timeout_ms, decide_add_voter, add_here, &out->error_code,
+    forward_change(r, in->cluster_id, in->timeout_ms, decide_add_voter, add_voter_on_leader, &out->error_code,
                    &out->error_message);
 }
 
@@ -330,7 +334,7 @@ void remove_raft_voter(struct request *r)
 
     if (redirect_client(r, in->voter_id))
         return;
-    forward_change(r, in->cluster_id, 0, decide_remove_voter, remove_here, &out->error_code,
+    forward_change(r, in->cluster_id, 0, decide_remove_voter, remove_voter_on_leader, &out->error_code,
                    &out->error_message);
 }
 
@@ -356,7 +360,7 @@ static enum err update_check(const struct request *r, const struct quorum_view *
         return in->current_leader_epoch < view->epoch ? E_FENCED_LEADER_EPOCH : E_UNKNOWN_LEADER_EPOCH;
     if (view->leader != r->net->node->id)
         return E_NOT_LEADER_OR_FOLLOWER;
-    if (!is_key(in->voter_id, &in->voter_directory_id) || !controller_endpoint(r))
+    if (!is_valid_voter_key(in->voter_id, &in->voter_directory_id) || !controller_endpoint(r))
         return E_INVALID_REQUEST;
     if (in->kraft_version_feature.min_supported_version > view->kraft_version ||
         in->kraft_version_feature.max_supported_version < view->kraft_version)
@@ -366,7 +370,7 @@ static enum err update_check(const struct request *r, const struct quorum_view *
 }
 
 /* The response names the current leader. */
-static void update_with_quorum_view(struct msg *call)
+static void update_voter_address(struct msg *call)
 {
     const struct control_query *query = container_of(call, struct control_query, call);
     struct request *r = query->request;
@@ -402,5 +406,5 @@ void update_raft_voter(struct request *r)
         request_respond(r);
         return;
     }
-    control_query_quorum(r, update_with_quorum_view);
+    control_query_quorum(r, update_voter_address);
 }

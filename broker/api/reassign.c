@@ -6,7 +6,7 @@
 #include "proto_gen.h"
 
 /* Version 0 has no top-level error; each partition gets it. */
-static void elect_failed(struct request *r, enum err err)
+static void set_elect_error(struct request *r, enum err err)
 {
     const struct ElectLeadersRequest *in = r->in;
     struct ElectLeadersResponse *out = r->out;
@@ -31,10 +31,10 @@ static void elect_failed(struct request *r, enum err err)
 
 void elect_leaders(struct request *r)
 {
-    cluster_request(r, OP_ALTER, decide_elect_leaders, elect_failed);
+    cluster_authorize_and_decide(r, OP_ALTER, decide_elect_leaders, set_elect_error);
 }
 
-static void alter_failed(struct request *r, enum err err)
+static void set_alter_error(struct request *r, enum err err)
 {
     struct AlterPartitionReassignmentsResponse *out = r->out;
 
@@ -45,10 +45,10 @@ static void alter_failed(struct request *r, enum err err)
 
 void alter_partition_reassignments(struct request *r)
 {
-    cluster_request(r, OP_ALTER, decide_alter_reassignments, alter_failed);
+    cluster_authorize_and_decide(r, OP_ALTER, decide_alter_reassignments, set_alter_error);
 }
 
-static void list_failed(struct request *r, enum err err)
+static void set_list_error(struct request *r, enum err err)
 {
     struct ListPartitionReassignmentsResponse *out = r->out;
 
@@ -59,5 +59,5 @@ static void list_failed(struct request *r, enum err err)
 
 void list_partition_reassignments(struct request *r)
 {
-    cluster_request(r, OP_DESCRIBE, decide_list_reassignments, list_failed);
+    cluster_authorize_and_decide(r, OP_DESCRIBE, decide_list_reassignments, set_list_error);
 }

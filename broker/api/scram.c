@@ -8,12 +8,12 @@
 
 typedef struct DescribeUserScramCredentialsResponse_DescribeUserScramCredentialsResult user_result;
 
-static void describe_failed(struct request *r, enum err err)
+static void set_describe_error(struct request *r, enum err err)
 {
     ((struct DescribeUserScramCredentialsResponse *)r->out)->error_code = err_wire(err);
 }
 
-static void user_describe(struct request *r, struct slice user, user_result *out)
+static void describe_user(struct request *r, struct slice user, user_result *out)
 {
     out->user = user;
     PROTO_ARRAY_NEW(&r->arena, DescribeUserScramCredentialsResponse_CredentialInfo, out->credential_infos,
@@ -34,7 +34,7 @@ static void user_describe(struct request *r, struct slice user, user_result *out
         &r->arena, "Attempt to describe a user credential that does not exist: %.*s", SLICE_ARG(user)));
 }
 
-static void all_describe(struct request *r, struct DescribeUserScramCredentialsResponse *out)
+static void describe_all_users(struct request *r, struct DescribeUserScramCredentialsResponse *out)
 {
     struct image_scrams w = image_scrams_all(r->net->image);
     const struct image_scram *s;
@@ -48,7 +48,7 @@ static void all_describe(struct request *r, struct DescribeUserScramCredentialsR
     w = image_scrams_all(r->net->image);
     while ((s = image_scrams_next(&w)))
         if (out->results.n == 0 || !slice_eq(out->results.v[out->results.n - 1].user, s->scram.name))
-            user_describe(r, s->scram.name, &out->results.v[out->results.n++]);
+            describe_user(r, s->scram.name, &out->results.v[out->results.n++]);
 }
 
 void describe_user_scram_credentials(struct request *r)
@@ -57,10 +57,10 @@ void describe_user_scram_credentials(struct request *r)
     struct DescribeUserScramCredentialsResponse *out = r->out;
     struct map seen;
 
-    if (!cluster_allowed(r, OP_DESCRIBE, describe_failed))
+    if (!cluster_authorize_or_respond(r, OP_DESCRIBE, set_describe_error))
         return;
     if (in->users.n <= 0) {
-        all_describe(r, out);
+        describe_all_users(r, out);
         request_respond(r);
         return;
     }
@@ -73,7 +73,7 @@ void describe_user_scram_credentials(struct request *r)
 
         if (!u) {
             u = &out->results.v[out->results.n++];
-            user_describe(r, in->users.v[i].name, u);
+            describe_user(r, in->users.v[i].name, u);
             (void)map_put(&seen, u->user, u);
             continue;
         }
@@ -86,7 +86,7 @@ void describe_user_scram_credentials(struct request *r)
     request_respond(r);
 }
 
-static void alter_failed(struct request *r, enum err err)
+static void set_alter_error(struct request *r, enum err err)
 {
     const struct AlterUserScramCredentialsRequest *in = r->in;
     struct AlterUserScramCredentialsResponse *out = r->out;
@@ -104,5 +104,5 @@ static void alter_failed(struct request *r, enum err err)
 
 void alter_user_scram_credentials(struct request *r)
 {
-    cluster_request(r, OP_ALTER, decide_alter_scram, alter_failed);
+    cluster_authorize_and_decide(r, OP_ALTER, decide_alter_scram, set_alter_error);
 }

@@ -36,25 +36,25 @@ const struct topic_rules *topic_rules_get(struct topic_rules_cache *c, const str
     return row;
 }
 
-static void config_changed(void *arg, const struct image_config *before, const struct image_config *after)
+static void on_config_changed(void *arg, const struct image_config *before, const struct image_config *after)
 {
     (void)before, (void)after;
     *(bool *)arg = true;
 }
 
 /* The rows of deleted topics are dropped, too. */
-static void topic_changed(void *arg, const struct image_topic *before, const struct image_topic *after)
+static void on_topic_changed(void *arg, const struct image_topic *before, const struct image_topic *after)
 {
     (void)before;
     if (!after)
         *(bool *)arg = true;
 }
 
-void topic_rules_adopted(struct topic_rules_cache *c, const struct published *old,
-                         const struct published *now)
+void topic_rules_on_new_image(struct topic_rules_cache *c, const struct published *old,
+                              const struct published *now)
 {
     bool changed = !old || old->config != now->config;
-    struct image_diff ops = {.topic = topic_changed, .config = config_changed, .arg = &changed};
+    struct image_diff ops = {.topic = on_topic_changed, .config = on_config_changed, .arg = &changed};
 
     if (!changed && c->rows.count > 0)
         image_diff(old->image, now->image, &ops);

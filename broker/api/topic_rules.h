@@ -1,7 +1,7 @@
 /* Caches topic settings for produce requests, so that they needn't be looked up in the image each time.
  * Loop:   the NET loop that owns it.
  * Memory: one row for each topic that was produced to. All rows are dropped when any setting changes or a topic
- *         is deleted (topic_rules_adopted). */
+ *         is deleted (topic_rules_on_new_image). */
 #pragma once
 #include "base/map.h"
 #include "broker/node/node.h"
@@ -21,5 +21,5 @@ void topic_rules_init(struct topic_rules_cache *c, struct heap *h, uint64_t seed
 void topic_rules_drop(struct topic_rules_cache *c);
 const struct topic_rules *topic_rules_get(struct topic_rules_cache *c, const struct net_loop *net,
                                           const struct image_topic *topic);
-void topic_rules_adopted(struct topic_rules_cache *c, const struct published *old,
-                         const struct published *now);
+void topic_rules_on_new_image(struct topic_rules_cache *c, const struct published *old,
+                              const struct published *now);

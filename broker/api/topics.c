@@ -45,7 +45,7 @@ static struct change *change_new(struct request *r, ctl_decide_fn decide,
 }
 
 /* Sends the request to the controller, unless its timeout is 0 or less. */
-static void change_go(struct change *c, const void *allowed, int32_t timeout_ms)
+static void send_change(struct change *c, const void *allowed, int32_t timeout_ms)
 {
     c->call.in = allowed;
     c->call.timeout_ms = timeout_ms;
@@ -67,7 +67,7 @@ static bool may_create(const struct request *r, struct slice name)
     return slice_eq(name, SLICE(METADATA_TOPIC)) || authorize_topic_or_cluster(r, OP_CREATE, name);
 }
 
-static void create_failed(struct request *r, const struct change *c)
+static void set_create_errors(struct request *r, const struct change *c)
 {
     struct CreateTopicsResponse *out = r->out;
 
@@ -81,7 +81,7 @@ static void create_failed(struct request *r, const struct change *c)
 }
 
 /* A new topic's settings are shown only to clients that may read them. */
-static void configs_hide(const struct request *r, created_topic *t)
+static void hide_unauthorized_configs(const struct request *r, created_topic *t)
 {
     if (t->error_code || may(r, OP_DESCRIBE_CONFIGS, RES_TOPIC, t->name))
         return;
@@ -91,7 +91,7 @@ static void configs_hide(const struct request *r, created_topic *t)
     t->configs.n = 0;
 }
 
-static void create_done(struct control_call *call)
+static void respond_create_topics(struct control_call *call)
 {
     struct change *c = container_of(call, struct change, call);
     struct request *r = call->arg;
@@ -100,12 +100,12 @@ static void create_done(struct control_call *call)
     int32_t n;
 
     if (call->err)
-        create_failed(r, c);
+        set_create_errors(r, c);
     n = out->topics.n;
     all = proto_new(&CreateTopicsResponse_CreatableTopicResult_type, &r->arena, n + c->n_refused);
     for (int32_t i = 0; i < n; i++) {
         all[i] = out->topics.v[i];
-        configs_hide(r, &all[i]);
+        hide_unauthorized_configs(r, &all[i]);
     }
     for (int32_t i = 0; i < c->n_refused; i++) {
         all[n + i].name = c->create.refused[i];
@@ -121,7 +121,7 @@ static void create_done(struct control_call *call)
 void create_topics(struct request *r)
 {
     const struct CreateTopicsRequest *in = r->in;
-    struct change *c = change_new(r, decide_create_topics, create_done);
+    struct change *c = change_new(r, decide_create_topics, respond_create_topics);
     struct CreateTopicsRequest *allowed = &c->create.allowed;
 
     *allowed = *in;
@@ -134,7 +134,7 @@ void create_topics(struct request *r)
         else
             c->create.refused[c->n_refused++] = in->topics.v[i].name;
     }
-    change_go(c, allowed, in->timeout_ms);
+    send_change(c, allowed, in->timeout_ms);
 }
 
 /* ---- DeleteTopics ---- */
@@ -154,8 +154,9 @@ static enum err delete_error(const struct request *r, const struct DeleteTopicsR
 
 /* Returns true, and fills `result`, if the client may not delete the topic. A topic's name is hidden from clients that may not
  * describe it. An id that this loop doesn't know yet goes to the controller only if the client may delete all topics. */
-static bool delete_refused(const struct request *r, const struct DeleteTopicsRequest_DeleteTopicState *t,
-                           deleted_topic *result)
+static bool refuse_unauthorized_delete(const struct request *r,
+                                       const struct DeleteTopicsRequest_DeleteTopicState *t,
+                                       deleted_topic *result)
 {
     const struct image_topic *topic = t->name.p ? NULL : image_topic_by_id(r->net->image, t->topic_id);
     struct slice name = topic ? topic->name : t->name;
@@ -172,7 +173,7 @@ static bool delete_refused(const struct request *r, const struct DeleteTopicsReq
     return true;
 }
 
-static void delete_failed(struct request *r, const struct change *c)
+static void set_delete_errors(struct request *r, const struct change *c)
 {
     const struct DeleteTopicsRequest *allowed = &c->remove.allowed;
     struct DeleteTopicsResponse *out = r->out;
@@ -191,7 +192,7 @@ static void delete_failed(struct request *r, const struct change *c)
     }
 }
 
-static void delete_done(struct control_call *call)
+static void respond_delete_topics(struct control_call *call)
 {
     struct change *c = container_of(call, struct change, call);
     struct request *r = call->arg;
@@ -200,7 +201,7 @@ static void delete_done(struct control_call *call)
     int32_t n;
 
     if (call->err)
-        delete_failed(r, c);
+        set_delete_errors(r, c);
     n = out->responses.n;
     all = proto_new(&DeleteTopicsResponse_DeletableTopicResult_type, &r->arena, n + c->n_refused);
     for (int32_t i = 0; i < n; i++)
@@ -216,7 +217,7 @@ static void delete_done(struct control_call *call)
 void delete_topics(struct request *r)
 {
     const struct DeleteTopicsRequest *in = r->in;
-    struct change *c = change_new(r, decide_delete_topics, delete_done);
+    struct change *c = change_new(r, decide_delete_topics, respond_delete_topics);
     struct DeleteTopicsRequest *allowed = &c->remove.allowed;
 
     *allowed = *in;
@@ -225,26 +226,26 @@ void delete_topics(struct request *r)
     allowed->topics.n = allowed->topic_names.n = 0;
     c->remove.refused = alloc_array(r, in->topics.n + in->topic_names.n, sizeof(*c->remove.refused));
     for (int32_t i = 0; i < in->topics.n; i++) {
-        if (delete_refused(r, &in->topics.v[i], &c->remove.refused[c->n_refused]))
+        if (refuse_unauthorized_delete(r, &in->topics.v[i], &c->remove.refused[c->n_refused]))
             c->n_refused++;
         else
             allowed->topics.v[allowed->topics.n++] = in->topics.v[i];
     }
     for (int32_t i = 0; i < in->topic_names.n; i++) {
         const struct DeleteTopicsRequest_DeleteTopicState by_name = {.name = in->topic_names.v[i]};
-        if (delete_refused(r, &by_name, &c->remove.refused[c->n_refused]))
+        if (refuse_unauthorized_delete(r, &by_name, &c->remove.refused[c->n_refused]))
             c->n_refused++;
         else
             allowed->topic_names.v[allowed->topic_names.n++] = in->topic_names.v[i];
     }
-    change_go(c, allowed, in->timeout_ms);
+    send_change(c, allowed, in->timeout_ms);
 }
 
 /* ---- CreatePartitions ---- */
 
 typedef struct CreatePartitionsResponse_CreatePartitionsTopicResult grown_topic;
 
-static void grow_failed(struct request *r, const struct change *c)
+static void set_create_partitions_errors(struct request *r, const struct change *c)
 {
     struct CreatePartitionsResponse *out = r->out;
 
@@ -256,7 +257,7 @@ static void grow_failed(struct request *r, const struct change *c)
     }
 }
 
-static void grow_done(struct control_call *call)
+static void respond_create_partitions(struct control_call *call)
 {
     struct change *c = container_of(call, struct change, call);
     struct request *r = call->arg;
@@ -265,7 +266,7 @@ static void grow_done(struct control_call *call)
     int32_t n;
 
     if (call->err)
-        grow_failed(r, c);
+        set_create_partitions_errors(r, c);
     n = out->results.n;
     all = proto_new(&CreatePartitionsResponse_CreatePartitionsTopicResult_type, &r->arena, n + c->n_refused);
     for (int32_t i = 0; i < n; i++)
@@ -283,7 +284,7 @@ static void grow_done(struct control_call *call)
 void create_partitions(struct request *r)
 {
     const struct CreatePartitionsRequest *in = r->in;
-    struct change *c = change_new(r, decide_create_partitions, grow_done);
+    struct change *c = change_new(r, decide_create_partitions, respond_create_partitions);
     struct CreatePartitionsRequest *allowed = &c->grow.allowed;
 
     *allowed = *in;
@@ -296,5 +297,5 @@ void create_partitions(struct request *r)
         else
             c->grow.refused[c->n_refused++] = in->topics.v[i].name;
     }
-    change_go(c, allowed, in->timeout_ms);
+    send_change(c, allowed, in->timeout_ms);
 }

@@ -28,13 +28,13 @@ static void part_end(struct marker_part *part, enum err err)
     shard_release(part->shard);
 }
 
-static void part_replicated(struct hw_wait *w, enum err err)
+static void on_marker_replicated(struct hw_wait *w, enum err err)
 {
     part_end(container_of(w, struct marker_part, replicated), err);
 }
 
 /* The sender doesn't expect coordinator errors, so they become NOT_LEADER_OR_FOLLOWER, which it retries. */
-static void coordinator_committed(struct coordinator_wait *w, enum err err)
+static void on_coordinator_committed(struct coordinator_wait *w, enum err err)
 {
     bool not_ready = err == E_NOT_COORDINATOR || err == E_COORDINATOR_NOT_AVAILABLE ||
                      err == E_COORDINATOR_LOAD_IN_PROGRESS;
@@ -42,7 +42,7 @@ static void coordinator_committed(struct coordinator_wait *w, enum err err)
     part_end(container_of(w, struct marker_part, committed), not_ready ? E_NOT_LEADER_OR_FOLLOWER : err);
 }
 
-static struct marker marker_of(const marker_in *in)
+static struct marker marker_from_request(const marker_in *in)
 {
     return (struct marker){.producer_id = in->producer_id,
                            .producer_epoch = in->producer_epoch,
@@ -52,13 +52,13 @@ static struct marker marker_of(const marker_in *in)
 
 static void pass_to_coordinator(struct marker_part *part)
 {
-    struct marker marker = marker_of(part->in);
+    struct marker marker = marker_from_request(part->in);
     struct coordinator *c;
     enum err err = coordinator_find(part->shard->disk, part->kind, part->item.id.index, &c);
 
-    part->committed.done = coordinator_committed;
+    part->committed.done = on_coordinator_committed;
     if (err)
-        coordinator_committed(&part->committed, err);
+        on_coordinator_committed(&part->committed, err);
     else
         coordinator_end_transaction(c, &marker, part->in->transaction_version, &part->committed);
 }
@@ -69,7 +69,7 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
     struct log_append a = {.origin = LOG_FROM_COORDINATOR,
                            .now_ms = io_wall_ms(node->io),
                            .transaction_version = part->in->transaction_version};
-    struct marker marker = marker_of(part->in);
+    struct marker marker = marker_from_request(part->in);
     struct bytes batch;
     bool flush;
     enum err err = partition_find(ps, &part->item.id, p);
@@ -89,7 +89,7 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
     return err;
 }
 
-static void marker_process(struct shard *shard, struct scatter_item *it)
+static void write_partition_marker(struct shard *shard, struct scatter_item *it)
 {
     struct partitions *ps = shard->disk->partitions;
     int64_t deadline =
@@ -106,24 +106,24 @@ static void marker_process(struct shard *shard, struct scatter_item *it)
     }
     err = marker_append(ps, part, &p);
     part->replicated.deadline = deadline;
-    part->replicated.done = part_replicated;
+    part->replicated.done = on_marker_replicated;
     if (err || part->replicated.last_offset < partition_hw(p))
         part_end(part, err);
     else
-        partition_wait(ps, p, &part->replicated);
+        partition_wait_for_hw(ps, p, &part->replicated);
 }
 
 /* ---- on the NET loop ---- */
 
-static void markers_done(struct scatter *s)
+static void respond_with_results(struct scatter *s)
 {
     scatter_each(it, s) container_of(it, struct marker_part, item)->out->error_code = err_wire(it->err);
     request_respond(s->request);
 }
 
-static void topic_add(struct scatter *s, enum err refused, const marker_in *marker,
-                      const struct WriteTxnMarkersRequest_WritableTxnMarkerTopic *in,
-                      struct WriteTxnMarkersResponse_WritableTxnMarkerTopicResult *out)
+static void add_topic_partitions(struct scatter *s, enum err refused, const marker_in *marker,
+                                 const struct WriteTxnMarkersRequest_WritableTxnMarkerTopic *in,
+                                 struct WriteTxnMarkersResponse_WritableTxnMarkerTopicResult *out)
 {
     struct request *r = s->request;
     const struct image_topic *topic = image_topic_by_name(r->net->image, in->name);
@@ -149,7 +149,7 @@ static void topic_add(struct scatter *s, enum err refused, const marker_in *mark
         part->in = marker;
         part->kind = kind && kind->transaction_ended ? kind : NULL;
         part->out = &out->partitions.v[i];
-        scatter_aim(r, &part->item, topic);
+        scatter_set_destination(r, &part->item, topic);
         scatter_add(s, &part->item);
     }
 }
@@ -158,7 +158,7 @@ void write_txn_markers(struct request *r)
 {
     const struct WriteTxnMarkersRequest *in = r->in;
     struct WriteTxnMarkersResponse *out = r->out;
-    struct scatter *s = scatter_new(r, marker_process, shard_release, markers_done);
+    struct scatter *s = scatter_new(r, write_partition_marker, shard_release, respond_with_results);
     bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ||
                    authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
 
@@ -172,8 +172,8 @@ void write_txn_markers(struct request *r)
         PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerTopicResult,
                         out->markers.v[i].topics, m->topics.n);
         for (int32_t j = 0; j < m->topics.n; j++)
-            topic_add(s, allowed ? E_OK : E_CLUSTER_AUTHORIZATION_FAILED, m, &m->topics.v[j],
-                      &out->markers.v[i].topics.v[j]);
+            add_topic_partitions(s, allowed ? E_OK : E_CLUSTER_AUTHORIZATION_FAILED, m, &m->topics.v[j],
+                                 &out->markers.v[i].topics.v[j]);
     }
-    scatter_go(s);
+    scatter_send(s);
 }

@@ -21,7 +21,7 @@ struct producer_change {
     struct producer_id_wait wait;
 };
 
-static void producer_id_taken(struct producer_id_wait *w, enum err err, int64_t id)
+static void on_producer_id_taken(struct producer_id_wait *w, enum err err, int64_t id)
 {
     struct producer_change *c = container_of(w, struct producer_change, wait);
     struct request *r = c->call->calls->from;
@@ -35,13 +35,13 @@ static void producer_id_taken(struct producer_id_wait *w, enum err err, int64_t 
     coordinator_calls_send(c->call->calls);
 }
 
-static void producer_changed(struct request *r)
+static void on_producer_change_returned(struct request *r)
 {
     struct producer_change *c = r->state;
 
     if (c->call->request.wants_producer_id) {
         c->call->request.wants_producer_id = false;
-        c->wait.done = producer_id_taken;
+        c->wait.done = on_producer_id_taken;
         producer_id_take(r->net->producer_ids, &c->wait);
         return;
     }
@@ -49,9 +49,10 @@ static void producer_changed(struct request *r)
 }
 
 /* Sends r->in to the coordinator. If the coordinator needs a new producer id, gets one and sends the request again. */
-static void producer_change(struct request *r, struct slice transactional_id)
+static void send_producer_change(struct request *r, struct slice transactional_id)
 {
-    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, producer_changed);
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, on_producer_change_returned);
     struct producer_change *c = arena_alloc(&r->arena, sizeof(*c));
 
     r->state = c;
@@ -63,12 +64,12 @@ void transactional_producer_init(struct request *r)
 {
     const struct InitProducerIdRequest *in = r->in;
 
-    producer_change(r, in->transactional_id);
+    send_producer_change(r, in->transactional_id);
 }
 
 /* ---- AddPartitionsToTxn ---- */
 
-static struct named_topic topic_check(const struct request *r, struct slice name)
+static struct named_topic find_and_authorize_topic(const struct request *r, struct slice name)
 {
     return (struct named_topic){
         .topic = image_topic_by_name(r->net->image, name),
@@ -83,15 +84,15 @@ static enum err partition_check(struct named_topic t, int32_t partition)
 }
 
 /* If one partition can't be added, none is. */
-static bool partitions_check(struct request *r,
-                             const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in,
-                             struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out)
+static bool check_all_partitions(struct request *r,
+                                 const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in,
+                                 struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out)
 {
     struct named_topic *topics = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*topics));
     bool ok = true;
 
     for (int32_t i = 0; i < in->topics.n; i++) {
-        topics[i] = topic_check(r, in->topics.v[i].name);
+        topics[i] = find_and_authorize_topic(r, in->topics.v[i].name);
         for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
             ok = ok && !partition_check(topics[i], in->topics.v[i].partitions.v[j]);
     }
@@ -116,7 +117,7 @@ static bool partitions_check(struct request *r,
     return false;
 }
 
-static void add_partitions_done(struct request *r)
+static void respond_add_partitions(struct request *r)
 {
     struct AddPartitionsToTxnResponse *out = r->out;
     const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result = r->state;
@@ -135,7 +136,8 @@ void add_partitions_to_txn(struct request *r)
     struct AddPartitionsToTxnResponse *out = r->out;
     struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
     struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result;
-    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, add_partitions_done);
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, respond_add_partitions);
 
     if (r->version >= 4) {
         if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
@@ -148,7 +150,7 @@ void add_partitions_to_txn(struct request *r)
         for (int32_t i = 0; i < in->transactions.n; i++) {
             result = &out->results_by_transaction.v[i];
             result->transactional_id = in->transactions.v[i].transactional_id;
-            if (partitions_check(r, &in->transactions.v[i], result))
+            if (check_all_partitions(r, &in->transactions.v[i], result))
                 coordinator_calls_add(calls, result->transactional_id, &in->transactions.v[i], result);
         }
         coordinator_calls_send(calls);
@@ -163,14 +165,14 @@ void add_partitions_to_txn(struct request *r)
     r->state = result = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
     if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, one->transactional_id))
         coordinator_calls_refuse(calls, one, result, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    else if (partitions_check(r, one, result))
+    else if (check_all_partitions(r, one, result))
         coordinator_calls_add(calls, one->transactional_id, one, result);
     coordinator_calls_send(calls);
 }
 
 /* ---- AddOffsetsToTxn ---- */
 
-static void add_offsets_done(struct request *r)
+static void respond_add_offsets(struct request *r)
 {
     struct AddOffsetsToTxnResponse *out = r->out;
     const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result = r->state;
@@ -212,7 +214,7 @@ void add_offsets_to_txn(struct request *r)
         in->group_id, offsets ? (int32_t)offsets->partitions.count
                               : (int32_t)config_int(r->net->config, C_offsets_topic_num_partitions));
     r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
-    calls = coordinator_calls_new(r, &transaction_coordinator, add_offsets_done);
+    calls = coordinator_calls_new(r, &transaction_coordinator, respond_add_offsets);
     calls->common.api = API_AddPartitionsToTxn;
     coordinator_calls_add(calls, in->transactional_id, one, r->state);
     coordinator_calls_send(calls);
@@ -230,7 +232,7 @@ void end_txn(struct request *r)
         request_respond(r);
         return;
     }
-    producer_change(r, in->transactional_id);
+    send_producer_change(r, in->transactional_id);
 }
 
 /* ---- DescribeTransactions ---- */
@@ -240,7 +242,7 @@ struct described {
     struct DescribeTransactionsResponse out;
 };
 
-static void describe_done(struct request *r)
+static void respond_describe_transactions(struct request *r)
 {
     const struct DescribeTransactionsRequest *in = r->in;
     struct DescribeTransactionsResponse *out = r->out;
@@ -265,7 +267,8 @@ void describe_transactions(struct request *r)
 {
     const struct DescribeTransactionsRequest *in = r->in;
     struct described *d = arena_alloc(&r->arena, (size_t)in->transactional_ids.n * sizeof(*d));
-    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, describe_done);
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, respond_describe_transactions);
 
     r->state = d;
     for (int32_t i = 0; i < in->transactional_ids.n; i++) {
@@ -294,7 +297,7 @@ struct list_filter {
     int32_t kept;
 };
 
-static void list_filter_step(struct msg *msg)
+static void filter_next_ids(struct msg *msg)
 {
     struct list_filter *f = container_of(msg, struct list_filter, step);
     struct request *r = f->request;
@@ -304,7 +307,7 @@ static void list_filter_step(struct msg *msg)
         struct slice id = out->transaction_states.v[f->next].transactional_id;
 
         if (i == IDS_PER_STEP || regex_should_pause(f->matcher)) {
-            loop_post(r->net->loop, &f->step, list_filter_step);
+            loop_post(r->net->loop, &f->step, filter_next_ids);
             return;
         }
         if (may(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, id) &&
@@ -331,10 +334,10 @@ static void list_filter_start(struct request *r)
         out->error_code = err_wire(E_INVALID_REGULAR_EXPRESSION);
     if (out->error_code)
         out->transaction_states.n = 0;
-    list_filter_step(&f->step);
+    filter_next_ids(&f->step);
 }
 
-static void list_done(struct request *r)
+static void merge_listed_transactions(struct request *r)
 {
     struct ListTransactionsResponse *out = r->out;
     const struct coordinator_calls *calls = r->state;
@@ -358,7 +361,8 @@ static void list_done(struct request *r)
 
 void list_transactions(struct request *r)
 {
-    struct coordinator_calls *calls = coordinator_calls_new(r, &transaction_coordinator, list_done);
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, merge_listed_transactions);
 
     r->in = transactions_list_prepare(r->in, r->out, &r->arena);
     r->state = calls;

@@ -2,7 +2,7 @@
 
 /* ---- on the DISK loop ---- */
 
-void coordinator_call_run(struct coordinator_call *call)
+void coordinator_call_decide(struct coordinator_call *call)
 {
     struct coordinator *c;
     struct step_time now;
@@ -26,7 +26,7 @@ void coordinator_call_return(struct coordinator_call *call, enum err err)
     shard_release(call->shard);
 }
 
-static void call_arrived(struct shard *shard, struct scatter_item *item)
+static void on_call_arrived(struct shard *shard, struct scatter_item *item)
 {
     struct coordinator_call *call = container_of(item, struct coordinator_call, item);
 
@@ -36,7 +36,7 @@ static void call_arrived(struct shard *shard, struct scatter_item *item)
     call->calls->run(call);
 }
 
-static void all_arrived(struct shard *shard)
+static void on_all_calls_arrived(struct shard *shard)
 {
     struct coordinator_calls *calls = shard->scatter->state;
 
@@ -47,7 +47,7 @@ static void all_arrived(struct shard *shard)
 
 /* ---- on the NET loop ---- */
 
-static void all_returned(struct scatter *s)
+static void on_all_calls_returned(struct scatter *s)
 {
     const struct coordinator_calls *calls = s->state;
 
@@ -66,8 +66,8 @@ struct coordinator_calls *coordinator_calls_new(struct request *r, const struct 
                                           .arena = &r->arena,
                                           .client_id = r->client_id,
                                           .new_producer_id = -1};
-    calls->run = coordinator_call_run;
-    calls->scatter = scatter_new(r, call_arrived, all_arrived, all_returned);
+    calls->run = coordinator_call_decide;
+    calls->scatter = scatter_new(r, on_call_arrived, on_all_calls_arrived, on_all_calls_returned);
     calls->scatter->state = calls;
     calls->done = done;
     return calls;
@@ -85,7 +85,7 @@ static struct coordinator_call *call_new(struct coordinator_calls *calls, const 
     return call;
 }
 
-static const struct image_topic *topic_of(const struct coordinator_calls *calls)
+static const struct image_topic *coordinator_topic(const struct coordinator_calls *calls)
 {
     return image_topic_by_name(calls->from->net->image, SLICE(calls->kind->topic));
 }
@@ -95,10 +95,10 @@ static bool is_led_here(const struct coordinator_calls *calls, const struct imag
     return p && p->leader == calls->from->net->node->id;
 }
 
-static void route(struct coordinator_call *call, const struct image_partition *p)
+static void route_call(struct coordinator_call *call, const struct image_partition *p)
 {
     call->item.id.index = partition_index(p);
-    scatter_aim(call->calls->from, &call->item, topic_of(call->calls));
+    scatter_set_destination(call->calls->from, &call->item, coordinator_topic(call->calls));
     scatter_add(call->calls->scatter, &call->item);
 }
 
@@ -109,7 +109,7 @@ struct coordinator_call *coordinator_calls_add(struct coordinator_calls *calls, 
     struct coordinator_call *call = call_new(calls, in, out);
 
     if (is_led_here(calls, p))
-        route(call, p);
+        route_call(call, p);
     else
         calls->kind->refuse(&call->request, E_NOT_COORDINATOR);
     return call;
@@ -117,14 +117,14 @@ struct coordinator_call *coordinator_calls_add(struct coordinator_calls *calls, 
 
 void coordinator_calls_add_all(struct coordinator_calls *calls, const void *in)
 {
-    const struct image_topic *topic = topic_of(calls);
+    const struct image_topic *topic = coordinator_topic(calls);
     struct request *r = calls->from;
 
     for (int32_t i = 0; topic && i < (int32_t)topic->partitions.count; i++) {
         const struct image_partition *p = image_partition(topic, i);
 
         if (is_led_here(calls, p))
-            route(call_new(calls, in, proto_new(r->handler->out, &r->arena, 1)), p);
+            route_call(call_new(calls, in, proto_new(r->handler->out, &r->arena, 1)), p);
     }
 }
 
@@ -139,7 +139,7 @@ void coordinator_calls_refuse(const struct coordinator_calls *calls, const void 
 
 void coordinator_calls_send(struct coordinator_calls *calls)
 {
-    scatter_go(calls->scatter);
+    scatter_send(calls->scatter);
 }
 
 struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *calls,

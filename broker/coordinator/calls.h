@@ -2,7 +2,7 @@
  * that it names.
  *
  *     NET    coordinator_calls_new(), coordinator_calls_add() for each key, coordinator_calls_send()
- *     DISK   coordinator_call_run(): the core decides; coordinator_finish_step(): append, apply, wait for the high watermark
+ *     DISK   coordinator_call_decide(): the core decides; coordinator_finish_step(): append, apply, wait for the high watermark
  *     DISK   coordinator_call_return(), at once or minutes later
  *     NET    done(), when all calls have returned
  *
@@ -23,7 +23,8 @@ struct coordinator_calls {
     struct step_request
         common;         /* the template of each call's request; has the client's API, version and id */
     bool release_frame; /* the core copies what it needs, so a waiting call frees the request's bytes */
-    void (*run)(struct coordinator_call *call); /* the first step on the DISK loop: coordinator_call_run() */
+    void (*run)(
+        struct coordinator_call *call); /* the first step on the DISK loop: coordinator_call_decide() */
     /* private */
     struct scatter *scatter;
     struct frame_release release;
@@ -61,6 +62,6 @@ struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *
 /* ---- On the call's DISK loop ---- */
 
 /* Passes the call to the partition's coordinator, which decides and returns it. */
-void coordinator_call_run(struct coordinator_call *call);
+void coordinator_call_decide(struct coordinator_call *call);
 /* Returns the call to its NET loop, which may free it at once. An error replaces the response. */
 void coordinator_call_return(struct coordinator_call *call, enum err err);

@@ -64,7 +64,7 @@ const struct image_partition *coordinator_partition(const struct image *image,
     return topic ? image_partition(topic, key_partition(key, (int32_t)topic->partitions.count)) : NULL;
 }
 
-static struct coordinator_set *set_of(struct disk_loop *disk, const struct coordinator_kind *kind)
+static struct coordinator_set *set_for_kind(struct disk_loop *disk, const struct coordinator_kind *kind)
 {
     struct coordinator_set *set = disk->coordinators->sets;
 
@@ -73,7 +73,7 @@ static struct coordinator_set *set_of(struct disk_loop *disk, const struct coord
     return set;
 }
 
-static struct coordinator *set_find(struct coordinator_set *set, int32_t partition)
+static struct coordinator *find_in_set(struct coordinator_set *set, int32_t partition)
 {
     list_each (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
@@ -87,7 +87,7 @@ static struct coordinator *set_find(struct coordinator_set *set, int32_t partiti
 enum err coordinator_find(struct disk_loop *disk, const struct coordinator_kind *kind, int32_t partition,
                           struct coordinator **out)
 {
-    *out = set_find(set_of(disk, kind), partition);
+    *out = find_in_set(set_for_kind(disk, kind), partition);
     if (!*out || (*out)->phase == COORDINATOR_FAILED)
         return E_NOT_COORDINATOR;
     return (*out)->phase == COORDINATOR_LOADING ? E_COORDINATOR_LOAD_IN_PROGRESS : E_OK;
@@ -96,7 +96,7 @@ enum err coordinator_find(struct disk_loop *disk, const struct coordinator_kind 
 struct coordinator *coordinators_next(struct disk_loop *disk, const struct coordinator_kind *kind,
                                       struct coordinator *after)
 {
-    struct list *head = &set_of(disk, kind)->list;
+    struct list *head = &set_for_kind(disk, kind)->list;
 
     for (struct list *it = after ? after->link.next : head->next; it != head; it = it->next)
         if (container_of(it, struct coordinator, link)->core)
@@ -107,7 +107,7 @@ struct coordinator *coordinators_next(struct disk_loop *disk, const struct coord
 /* ---- the log ---- */
 
 /* Translates errors of Produce, which a coordinator's clients don't expect. */
-static enum err coordinator_err(enum err err)
+static enum err to_coordinator_error(enum err err)
 {
     switch (err) {
     case E_OK:
@@ -160,7 +160,7 @@ static enum err batch_append(struct coordinator *c, struct partition *p, struct 
 
 /* max.message.bytes limits each record, and not the batch: a group with very many offsets or members must be deleted or changed as
  * a whole. */
-static bool too_large(const struct partition *p, const struct step_effects *fx)
+static bool has_oversized_record(const struct partition *p, const struct step_effects *fx)
 {
     size_t most = (size_t)log_settings(partition_log(p))->max_message_bytes;
 
@@ -178,10 +178,10 @@ static enum err append_records(struct coordinator *c, const struct step_effects 
     struct bytes batch;
     enum err err = allowance_exceeded(fx->allowance) ? E_RECORD_LIST_TOO_LARGE : find_led_partition(c, &p);
 
-    if (!err && too_large(p, fx))
+    if (!err && has_oversized_record(p, fx))
         err = E_MESSAGE_TOO_LARGE;
     if (err)
-        return coordinator_err(err);
+        return to_coordinator_error(err);
     batch_spec_init(&spec);
     spec.codec = c->kind->codec ? c->kind->codec(c->disk->config) : CODEC_NONE;
     spec.v = fx->records.v;
@@ -194,7 +194,7 @@ static enum err append_records(struct coordinator *c, const struct step_effects 
     batch_build(c->set->codecs, &spec, &batch);
     err = batch_append(c, p, bytes_slice(&batch), 0);
     bytes_drop(&batch);
-    return coordinator_err(err);
+    return to_coordinator_error(err);
 }
 
 static enum err append_marker(struct coordinator *c, const struct marker *m, int8_t transaction_version)
@@ -205,19 +205,19 @@ static enum err append_marker(struct coordinator *c, const struct marker *m, int
     enum err err = find_led_partition(c, &p);
 
     if (err)
-        return coordinator_err(err);
+        return to_coordinator_error(err);
     bytes_init(&batch, node->heap);
     marker_build(m, io_wall_ms(node->io), &batch);
     err = batch_append(c, p, bytes_slice(&batch), transaction_version);
     bytes_drop(&batch);
-    return coordinator_err(err);
+    return to_coordinator_error(err);
 }
 
-static void committed(struct hw_wait *hw, enum err err)
+static void on_records_committed(struct hw_wait *hw, enum err err)
 {
     struct coordinator_wait *w = container_of(hw, struct coordinator_wait, hw);
 
-    w->done(w, coordinator_err(err));
+    w->done(w, to_coordinator_error(err));
 }
 
 void coordinator_wait(struct coordinator *c, struct coordinator_wait *w)
@@ -227,13 +227,13 @@ void coordinator_wait(struct coordinator *c, struct coordinator_wait *w)
     enum err err = find_led_partition(c, &p);
 
     if (err || c->end <= partition_hw(p)) {
-        w->done(w, coordinator_err(err));
+        w->done(w, to_coordinator_error(err));
         return;
     }
     w->hw.last_offset = c->end - 1;
     w->hw.deadline = loop_now(disk->loop) + config_int(disk->config, c->kind->commit_timeout) * NS_PER_MS;
-    w->hw.done = committed;
-    partition_wait(disk->partitions, p, &w->hw);
+    w->hw.done = on_records_committed;
+    partition_wait_for_hw(disk->partitions, p, &w->hw);
 }
 
 void coordinator_end_transaction(struct coordinator *c, const struct marker *m, int8_t transaction_version,
@@ -266,7 +266,7 @@ static struct coordinator_call *take_call(struct list *requests)
     return call;
 }
 
-static void call_committed(struct coordinator_wait *w, enum err err)
+static void on_call_committed(struct coordinator_wait *w, enum err err)
 {
     coordinator_call_return(container_of(w, struct coordinator_call, wait), err);
 }
@@ -278,7 +278,7 @@ static void send_responses(struct coordinator *c)
     while ((call = take_call(&c->fx->responses)))
         coordinator_call_return(call, E_OK);
     while ((call = take_call(&c->fx->responses_committed))) {
-        call->wait.done = call_committed;
+        call->wait.done = on_call_committed;
         coordinator_wait(c, &call->wait);
     }
 }
@@ -327,7 +327,7 @@ void coordinator_finish_step(struct coordinator *c, struct step_time now)
 }
 
 /* Runs only one step, so that the loop's other work isn't delayed. If more is due, the timer fires again at once. */
-static void tick(struct timer *timer)
+static void on_core_timer(struct timer *timer)
 {
     struct coordinator *c = container_of(timer, struct coordinator, timer);
     struct step_time now = coordinator_now(c);
@@ -349,7 +349,7 @@ static void close_core(struct coordinator *c)
 
 /* ---- loading ---- */
 
-static void load_step(struct msg *msg);
+static void load_next_chunk(struct msg *msg);
 
 /* Returns the next partition to load, or NULL. *later is then the time of the earliest retry. */
 static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *later)
@@ -367,17 +367,17 @@ static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *la
     return NULL;
 }
 
-static void load_more(struct coordinator_set *set)
+static void schedule_loading(struct coordinator_set *set)
 {
     if (set->posted || set->stopped)
         return;
     set->posted = true;
-    loop_post(set->disk->loop, &set->load, load_step);
+    loop_post(set->disk->loop, &set->load, load_next_chunk);
 }
 
 static void retry_load(struct timer *t)
 {
-    load_more(container_of(t, struct coordinator_set, retry));
+    schedule_loading(container_of(t, struct coordinator_set, retry));
 }
 
 static void buffer_drop(struct coordinator_set *set)
@@ -496,7 +496,7 @@ static enum err replay_chunk(struct coordinator *c)
     return err;
 }
 
-static void load_step(struct msg *msg)
+static void load_next_chunk(struct msg *msg)
 {
     struct coordinator_set *set = container_of(msg, struct coordinator_set, load);
     struct coordinator *c;
@@ -523,7 +523,7 @@ static void load_step(struct msg *msg)
         err = replay_chunk(c);
     if (err || c->end == log_end(partition_log(p)))
         load_end(c, err);
-    load_more(set);
+    schedule_loading(set);
 }
 
 /* ---- changes of leadership ---- */
@@ -543,12 +543,12 @@ static void coordinator_begin(struct coordinator_set *set, const struct image_to
     c->partition = partition_index(ip);
     c->leader_epoch = ip->leader_epoch;
     c->began_ns = loop_now(set->disk->loop);
-    c->timer.fire = tick;
+    c->timer.fire = on_core_timer;
     list_init(&c->timer.link);
     io_random(set->disk->node->io, &seed, sizeof(seed));
     c->core = c->kind->open(c, seed);
     list_add(&set->list, &c->link);
-    load_more(set);
+    schedule_loading(set);
 }
 
 static void coordinator_end(struct coordinator *c)
@@ -567,8 +567,8 @@ static void coordinator_end(struct coordinator *c)
 
 /* Returns the partition if this loop is to coordinate it, else NULL. Until this process has registered, the image shows the leaderships
  * of the previous process. They don't count, because after a power failure the log may lack records that the other replicas have. */
-static const struct image_partition *led_here(const struct coordinator_set *set,
-                                              const struct image_topic *topic, int32_t index)
+static const struct image_partition *partition_if_led_here(const struct coordinator_set *set,
+                                                           const struct image_topic *topic, int32_t index)
 {
     const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
 
@@ -590,13 +590,13 @@ static void follow_leaders(struct coordinator_set *set, const struct published *
     set->registered = partitions_registered(set->disk->partitions);
     list_each_safe (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
-        const struct image_partition *ip = led_here(set, topic, c->partition);
+        const struct image_partition *ip = partition_if_led_here(set, topic, c->partition);
         if (!ip || ip->leader_epoch != c->leader_epoch || !uuid_eq(topic->id, c->topic_id))
             coordinator_end(c);
     }
     for (int32_t i = 0; topic && i < (int32_t)topic->partitions.count; i++) {
-        const struct image_partition *ip = led_here(set, topic, i);
-        if (ip && !set_find(set, i))
+        const struct image_partition *ip = partition_if_led_here(set, topic, i);
+        if (ip && !find_in_set(set, i))
             coordinator_begin(set, topic, ip);
     }
 }
@@ -624,7 +624,8 @@ struct coordinators *coordinators_new(struct disk_loop *disk)
     return all;
 }
 
-void coordinators_adopted(struct coordinators *all, const struct published *old, const struct published *now)
+void coordinators_on_new_image(struct coordinators *all, const struct published *old,
+                               const struct published *now)
 {
     for (int i = 0; i < KINDS; i++) {
         struct coordinator_set *set = &all->sets[i];

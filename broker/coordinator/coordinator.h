@@ -76,8 +76,9 @@ const struct image_partition *coordinator_partition(const struct image *image,
 /* ---- All coordinators of a DISK loop ---- */
 
 struct coordinators *coordinators_new(struct disk_loop *disk);
-/* Starts and stops coordinators for a new metadata image. Call it after partitions_adopted(). */
-void coordinators_adopted(struct coordinators *all, const struct published *old, const struct published *now);
+/* Starts and stops coordinators for a new metadata image. Call it after partitions_on_new_image(). */
+void coordinators_on_new_image(struct coordinators *all, const struct published *old,
+                               const struct published *now);
 /* Drops all state. Waiting requests, and all later ones, get NOT_COORDINATOR. The NET loops must run until the call returns. */
 void coordinators_stop(struct coordinators *all, struct msg *call);
 void coordinators_drop(struct coordinators *all); /* after its loop has stopped */

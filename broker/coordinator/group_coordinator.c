@@ -50,14 +50,14 @@ static void search_end(struct group_shared *shared, struct searching_call *s, en
     } else {
         s->call->request.matched_earlier = s->search.image_offset != shared->disk->image->offset;
         shared->finished = &s->search;
-        coordinator_call_run(s->call);
+        coordinator_call_decide(s->call);
         shared->finished = NULL;
     }
     topic_search_drop(&s->search);
     heap_free(shared->disk->node->heap, s);
 }
 
-static struct searching_call *search_take(struct group_shared *shared)
+static struct searching_call *take_first_search(struct group_shared *shared)
 {
     struct searching_call *s = list_first(&shared->searches, struct searching_call, link);
 
@@ -65,7 +65,7 @@ static struct searching_call *search_take(struct group_shared *shared)
     return s;
 }
 
-static void search_step(struct group_shared *shared, struct searching_call *s)
+static void advance_search(struct group_shared *shared, struct searching_call *s)
 {
     if (topic_search_step(&s->search, shared->disk->image, may_describe, s->call))
         search_end(shared, s, s->search.err == E_NOMEM ? E_COORDINATOR_NOT_AVAILABLE : E_OK);
@@ -76,13 +76,14 @@ static void search_step(struct group_shared *shared, struct searching_call *s)
 }
 
 /* Runs one step of one search, so that many searches don't block the loop. */
-static void search_turn_fires(struct timer *timer)
+static void advance_next_search(struct timer *timer)
 {
     struct group_shared *shared = container_of(timer, struct group_shared, search_turn);
 
-    search_step(shared, search_take(shared));
+    advance_search(shared, take_first_search(shared));
 }
 
+/* Starts matching topics against a heartbeat's regular expression if that is due. Returns true if the search took over the call. */
 static bool search_if_due(struct coordinator *c, struct coordinator_call *call)
 {
     struct group_shared *shared = c->shared;
@@ -96,13 +97,13 @@ static bool search_if_due(struct coordinator *c, struct coordinator_call *call)
     s = heap_alloc(heap, sizeof(*s));
     s->call = call;
     topic_search_init(&s->search, heap, call->request.arena->allowance, regex, c->disk->image);
-    search_step(shared, s);
+    advance_search(shared, s);
     return true;
 }
 
-static enum err topics_matching(void *arg, const struct image *image, struct slice regex,
-                                const struct step_request *by, struct arena *a, struct slice **topics,
-                                int32_t *n)
+static enum err get_matching_topics(void *arg, const struct image *image, struct slice regex,
+                                    const struct step_request *by, struct arena *a, struct slice **topics,
+                                    int32_t *n)
 {
     struct group_shared *shared = arg;
     const struct topic_search *s = shared->finished;
@@ -125,7 +126,7 @@ static int32_t clamp_setting(int64_t value, int64_t min, int64_t max)
 }
 
 /* A group's own settings replace the broker's defaults, within the broker's bounds. */
-static void consumer_config_of(void *arg, struct slice group, struct group_consumer_config *out)
+static void read_group_overrides(void *arg, struct slice group, struct group_consumer_config *out)
 {
     const struct group_shared *shared = arg;
     const struct config *c = shared->disk->config;
@@ -149,7 +150,7 @@ static void consumer_config_of(void *arg, struct slice group, struct group_consu
                       config_int(c, C_group_consumer_max_assignment_interval_ms));
 }
 
-static struct group_config group_config_of(struct group_shared *shared)
+static struct group_config read_group_config(struct group_shared *shared)
 {
     const struct config *c = shared->disk->config;
     struct config_list assignors = config_list(c, C_group_consumer_assignors);
@@ -178,17 +179,17 @@ static struct group_config group_config_of(struct group_shared *shared)
                      .assignment_interval_ms =
                          (int32_t)config_int(c, C_group_consumer_assignment_interval_ms)},
         .regex_refresh_ms = REGEX_REFRESH_MS,
-        .topics_matching = topics_matching,
-        .consumer_of = consumer_config_of,
+        .topics_matching = get_matching_topics,
+        .consumer_of = read_group_overrides,
         .arg = shared};
 }
 
-static enum codec codec(const struct config *c)
+static enum codec offsets_topic_codec(const struct config *c)
 {
     return (enum codec)config_int(c, C_offsets_topic_compression_codec);
 }
 
-static void topic_changed(void *arg, const struct image_topic *before, const struct image_topic *after)
+static void on_topic_changed(void *arg, const struct image_topic *before, const struct image_topic *after)
 {
     struct group_shared *shared = arg;
 
@@ -198,11 +199,11 @@ static void topic_changed(void *arg, const struct image_topic *before, const str
         groups_topic_deleted(c->core, before->name, before->id);
 }
 
-static void adopted(void *arg, const struct published *old, const struct published *now)
+static void on_new_image(void *arg, const struct published *old, const struct published *now)
 {
     struct group_shared *shared = arg;
-    struct image_diff ops = {.topic = topic_changed, .arg = shared};
-    struct group_config config = group_config_of(shared);
+    struct image_diff ops = {.topic = on_topic_changed, .arg = shared};
+    struct group_config config = read_group_config(shared);
 
     coordinators_each(c, shared->disk, &group_coordinator)
     {
@@ -217,7 +218,7 @@ static void adopted(void *arg, const struct published *old, const struct publish
 
 static void *open_groups(struct coordinator *c, uint64_t seed)
 {
-    struct group_config config = group_config_of(c->shared);
+    struct group_config config = read_group_config(c->shared);
     struct groups *gs = groups_new(c->disk->node->state_memory.groups, seed, &config);
 
     groups_adopt_image(gs, c->disk->image);
@@ -231,17 +232,17 @@ static void *shared_new(struct disk_loop *disk)
     shared->disk = disk;
     list_init(&shared->searches);
     list_init(&shared->search_turn.link);
-    shared->search_turn.fire = search_turn_fires;
+    shared->search_turn.fire = advance_next_search;
     return shared;
 }
 
-static void stop(void *arg, struct msg *call)
+static void stop_searches(void *arg, struct msg *call)
 {
     struct group_shared *shared = arg;
 
     timer_stop(&shared->search_turn);
     while (!list_empty(&shared->searches))
-        search_end(shared, search_take(shared), E_NOT_COORDINATOR);
+        search_end(shared, take_first_search(shared), E_NOT_COORDINATOR);
     loop_return(call);
 }
 
@@ -256,7 +257,7 @@ const struct coordinator_kind group_coordinator = {
     .topic = "__consumer_offsets",
     .load_buffer_size = C_offsets_load_buffer_size,
     .commit_timeout = C_offsets_commit_timeout_ms,
-    .codec = codec,
+    .codec = offsets_topic_codec,
     .memory = STATE_GROUPS,
 
     .open = open_groups,
@@ -272,8 +273,8 @@ const struct coordinator_kind group_coordinator = {
     .transaction_ended = groups_transaction_ended,
 
     .shared_new = shared_new,
-    .adopted = adopted,
+    .adopted = on_new_image,
     .defer = search_if_due,
-    .stop = stop,
+    .stop = stop_searches,
     .shared_drop = shared_drop,
 };

@@ -60,7 +60,7 @@ struct marker_sender {
 /* ---- sending ---- */
 
 static void send_unsent(struct msg *msg);
-static void request_done(struct node_call *call);
+static void on_markers_response(struct node_call *call);
 
 static void send_soon(struct marker_sender *s)
 {
@@ -71,7 +71,7 @@ static void send_soon(struct marker_sender *s)
 }
 
 /* Removes a marker from the queue or the request that has it. */
-static void marker_take(struct ending_partition *m)
+static void unlink_marker(struct ending_partition *m)
 {
     list_remove(&m->link);
     if (m->slot)
@@ -81,36 +81,36 @@ static void marker_take(struct ending_partition *m)
 
 static void marker_resend(struct marker_sender *s, struct ending_partition *m)
 {
-    marker_take(m);
+    unlink_marker(m);
     list_add(&s->unsent, &m->link);
 }
 
-static void marker_written(struct marker_sender *s, struct ending_partition *m)
+static void finish_marker(struct marker_sender *s, struct ending_partition *m)
 {
-    marker_take(m);
+    unlink_marker(m);
     if (--m->ending->left == 0)
         s->written(m->ending); /* may drop it */
 }
 
-static void marker_wait(struct marker_sender *s, struct ending_partition *m, int64_t retry_ns)
+static void postpone_marker(struct marker_sender *s, struct ending_partition *m, int64_t retry_ns)
 {
-    marker_take(m);
+    unlink_marker(m);
     list_add(&s->waiting, &m->link);
     m->retry_ns = retry_ns;
     if (retry_ns != INT64_MAX && (list_empty(&s->retry.link) || retry_ns < s->retry.due))
         timer_set(s->disk->loop, &s->retry, retry_ns);
 }
 
-static void marker_failed(struct marker_sender *s, struct ending_partition *m)
+static void retry_marker_later(struct marker_sender *s, struct ending_partition *m)
 {
     int64_t delay_ms = backoff_ms(m->failures, BACKOFF_FIRST_MS, BACKOFF_MAX_MS);
 
     if (m->failures < INT8_MAX)
         m->failures++;
-    marker_wait(s, m, loop_now(s->disk->loop) + delay_ms * NS_PER_MS);
+    postpone_marker(s, m, loop_now(s->disk->loop) + delay_ms * NS_PER_MS);
 }
 
-static struct marker_target *target_of(struct marker_sender *s, int32_t broker)
+static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t broker)
 {
     struct marker_target *t;
 
@@ -140,16 +140,16 @@ static void marker_route(struct marker_sender *s, struct ending_partition *m)
     const struct image_partition *ip = find_partition(s, m);
 
     if (!ip) {
-        marker_written(s, m);
+        finish_marker(s, m);
         return;
     }
     m->leader_epoch = ip->leader_epoch;
     if (ip->leader < 0) {
-        marker_wait(s, m, INT64_MAX);
+        postpone_marker(s, m, INT64_MAX);
         return;
     }
-    marker_take(m);
-    list_add(&target_of(s, ip->leader)->queue, &m->link);
+    unlink_marker(m);
+    list_add(&find_or_add_target(s, ip->leader)->queue, &m->link);
 }
 
 /* Groups the partitions by transaction and by topic, as the request needs them. */
@@ -185,7 +185,7 @@ static void request_fill(struct marker_request *r)
     }
 }
 
-static struct channel *channel_of(struct marker_sender *s)
+static struct channel *get_or_open_channel(struct marker_sender *s)
 {
     const struct disk_loop *disk = s->disk;
     const struct channel_options o = {.home = disk->loop,
@@ -198,7 +198,7 @@ static struct channel *channel_of(struct marker_sender *s)
     return s->channel;
 }
 
-static void target_send(struct marker_target *t)
+static void send_queued_markers(struct marker_target *t)
 {
     struct marker_sender *s = t->sender;
     struct marker_request *r;
@@ -216,7 +216,7 @@ static void target_send(struct marker_target *t)
     r->markers = arena_alloc(&r->arena, (size_t)n * sizeof(*r->markers));
     while (r->n < n) {
         struct ending_partition *m = list_first(&t->queue, struct ending_partition, link);
-        marker_take(m);
+        unlink_marker(m);
         m->slot = &r->markers[r->n++];
         *m->slot = m;
     }
@@ -227,8 +227,8 @@ static void target_send(struct marker_target *t)
                                  .api_key = API_WriteTxnMarkers,
                                  .in = r->in,
                                  .arena = &r->arena,
-                                 .done = request_done};
-    channel_send(channel_of(s), &r->call);
+                                 .done = on_markers_response};
+    channel_send(get_or_open_channel(s), &r->call);
 }
 
 static void send_unsent(struct msg *msg)
@@ -239,7 +239,7 @@ static void send_unsent(struct msg *msg)
     while (!s->stopping && !list_empty(&s->unsent))
         marker_route(s, list_first(&s->unsent, struct ending_partition, link));
     list_each (it, &s->targets)
-        target_send(container_of(it, struct marker_target, link));
+        send_queued_markers(container_of(it, struct marker_target, link));
 }
 
 static void retry_waiting(struct timer *timer)
@@ -282,7 +282,7 @@ static enum err marker_error(const struct WriteTxnMarkersResponse *out, const st
     return E_UNKNOWN_SERVER_ERROR;
 }
 
-static void request_done(struct node_call *call)
+static void on_markers_response(struct node_call *call)
 {
     struct marker_request *r = container_of(call, struct marker_request, call);
     struct marker_sender *s = r->target->sender;
@@ -299,11 +299,11 @@ static void request_done(struct node_call *call)
         err = r->call.err ? r->call.err : marker_error(r->call.out, m, &at);
         /* The partition knows a later epoch of this producer, so this transaction has already ended there. */
         if (!err || err == E_INVALID_PRODUCER_EPOCH)
-            marker_written(s, m);
+            finish_marker(s, m);
         else
-            marker_failed(s, m);
+            retry_marker_later(s, m);
     }
-    target_send(r->target);
+    send_queued_markers(r->target);
     arena_drop(&r->arena);
     heap_free(s->disk->node->heap, r);
 }
@@ -316,7 +316,7 @@ static void resend_if_leader_changed(struct marker_sender *s, struct ending_part
         marker_resend(s, m);
 }
 
-void marker_sender_adopted(struct marker_sender *s)
+void marker_sender_on_new_image(struct marker_sender *s)
 {
     list_each_safe (it, &s->waiting)
         resend_if_leader_changed(s, container_of(it, struct ending_partition, link));
@@ -378,7 +378,7 @@ void ending_begin(struct marker_sender *s, struct ending *e)
 void ending_drop(struct ending *e)
 {
     for (int32_t i = 0; i < e->n; i++)
-        marker_take(&e->partitions[i]);
+        unlink_marker(&e->partitions[i]);
     arena_drop(&e->arena);
 }
 

@@ -44,7 +44,7 @@ void ending_begin(struct marker_sender *s, struct ending *e);
 void ending_drop(struct ending *e);
 
 /* Call this after a new image. Markers for a former leader are sent to the new one. */
-void marker_sender_adopted(struct marker_sender *s);
+void marker_sender_on_new_image(struct marker_sender *s);
 /* Stops sending. Returns `call` when the connections have closed. The NET loop must run
  * until then. */
 void marker_sender_stop(struct marker_sender *s, struct msg *call);

@@ -13,6 +13,7 @@ void topic_search_init(struct topic_search *s, struct heap *heap, struct allowan
     s->err = regex_new(heap, regex, REGEX_RE2, &s->regex);
 }
 
+/* Matches the next topics. Returns true when the search has ended. */
 bool topic_search_step(struct topic_search *s, const struct image *image,
                        bool (*visible)(const void *arg, struct slice topic), const void *arg)
 {

@@ -13,7 +13,7 @@ struct transaction_checks {
 
 /* ---- the response ---- */
 
-static void check_completed(struct msg *msg)
+static void on_check_completed(struct msg *msg)
 {
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
 
@@ -24,7 +24,7 @@ static void check_completed(struct msg *msg)
     c->done(c); /* may free c */
 }
 
-static void checks_end(struct transaction_check *first)
+static void return_checks(struct transaction_check *first)
 {
     arena_drop(&first->arena);
     for (struct transaction_check *c = first, *next; c; c = next) {
@@ -51,8 +51,8 @@ static enum err partition_error(const struct transaction_check *c, int16_t code)
 }
 
 /* The response has the partitions in the order of the request. */
-static void result_read(struct transaction_check *c,
-                        const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result)
+static void read_partition_results(struct transaction_check *c,
+                                   const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result)
 {
     int32_t at = 0;
 
@@ -69,7 +69,7 @@ static void result_read(struct transaction_check *c,
         }
 }
 
-static void call_done(struct node_call *call)
+static void on_coordinator_response(struct node_call *call)
 {
     struct transaction_check *first = container_of(call, struct transaction_check, call);
     const struct AddPartitionsToTxnResponse *out = call->out;
@@ -82,9 +82,9 @@ static void call_done(struct node_call *call)
     } else {
         set_all_errors(first, out->error_code ? err_of_wire(out->error_code) : E_UNKNOWN_SERVER_ERROR);
         if (out->results_by_transaction.n == 1)
-            result_read(first, &out->results_by_transaction.v[0]);
+            read_partition_results(first, &out->results_by_transaction.v[0]);
     }
-    checks_end(first);
+    return_checks(first);
 }
 
 /* ---- the request ---- */
@@ -107,7 +107,7 @@ static int32_t topics_add(struct arena *a, struct AddPartitionsToTxnRequest_AddP
     return n;
 }
 
-static const void *request_make(struct transaction_check *first)
+static const void *build_request(struct transaction_check *first)
 {
     struct arena *a = &first->arena;
     struct AddPartitionsToTxnRequest *in = proto_new(&AddPartitionsToTxnRequest_type, a, 1);
@@ -130,7 +130,8 @@ static const void *request_make(struct transaction_check *first)
 }
 
 /* Returns the broker that coordinates the transactional id, or NULL if its partition has no live leader. */
-static const struct image_broker *coordinator_of(const struct image *image, struct slice transactional_id)
+static const struct image_broker *find_coordinator_broker(const struct image *image,
+                                                          struct slice transactional_id)
 {
     const struct image_partition *p =
         image ? coordinator_partition(image, &transaction_coordinator, transactional_id) : NULL;
@@ -139,30 +140,30 @@ static const struct image_broker *coordinator_of(const struct image *image, stru
     return b && !b->reg.fenced ? b : NULL;
 }
 
-static void check_send(struct msg *msg)
+static void send_check(struct msg *msg)
 {
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
     struct transaction_checks *cs = c->net->transaction_checks;
-    const struct image_broker *b = coordinator_of(c->net->image, c->transactional_id);
+    const struct image_broker *b = find_coordinator_broker(c->net->image, c->transactional_id);
 
     arena_init(&c->arena, c->net->node->heap, SIZE_MAX);
     if (!cs->channel || !b) {
         set_all_errors(c, cs->channel ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
-        checks_end(c);
+        return_checks(c);
         return;
     }
     c->call = (struct node_call){.to = to_node(b->reg.id),
                                  .api_key = API_AddPartitionsToTxn,
                                  .version_min = VERSION_MIN,
-                                 .in = request_make(c),
+                                 .in = build_request(c),
                                  .arena = &c->arena,
-                                 .done = call_done};
+                                 .done = on_coordinator_response};
     channel_send(cs->channel, &c->call);
 }
 
 void transaction_check_start(struct transaction_check *c)
 {
-    loop_call(c->disk->loop, c->net->loop, &c->msg, check_send, check_completed);
+    loop_call(c->disk->loop, c->net->loop, &c->msg, send_check, on_check_completed);
 }
 
 /* ---- start and stop ---- */
@@ -180,7 +181,7 @@ struct transaction_checks *transaction_checks_new(struct net_loop *net)
     return cs;
 }
 
-void transaction_checks_adopted(struct transaction_checks *cs, const struct published *old)
+void transaction_checks_on_new_image(struct transaction_checks *cs, const struct published *old)
 {
     struct image_brokers w;
     const struct image_broker *b, *now;

@@ -34,18 +34,18 @@ static void prepared_drop(struct prepared *p)
     heap_free(heap, p);
 }
 
-static void markers_written(struct ending *e)
+static void on_markers_written(struct ending *e)
 {
     struct prepared *p = container_of(e, struct prepared, ending);
     struct coordinator *c = p->coordinator;
     struct step_time now = coordinator_now(c);
 
-    transactions_marked(c->core, e->transactional_id, e->producer_id, e->epoch, now, c->fx);
+    transactions_on_markers_written(c->core, e->transactional_id, e->producer_id, e->epoch, now, c->fx);
     prepared_drop(p);
     coordinator_finish_step(c, now);
 }
 
-static void prepare_committed(struct coordinator_wait *w, enum err err)
+static void on_prepare_committed(struct coordinator_wait *w, enum err err)
 {
     struct prepared *p = container_of(w, struct prepared, wait);
 
@@ -70,7 +70,7 @@ static void start_ending(struct coordinator *c, const void *task)
     p->coordinator = c;
     list_add(&shared->prepared, &p->link);
     ending_init(&p->ending, c->disk->node->heap, task, c->leader_epoch);
-    p->wait.done = prepare_committed;
+    p->wait.done = on_prepare_committed;
     p->waits = true;
     coordinator_wait(c, &p->wait);
 }
@@ -89,7 +89,7 @@ static void cancel_endings(struct coordinator *c)
 
 /* ---- settings and the image ---- */
 
-static struct transaction_config transaction_config_of(const struct disk_loop *disk)
+static struct transaction_config read_transaction_config(const struct disk_loop *disk)
 {
     const struct config *c = disk->config;
 
@@ -102,20 +102,20 @@ static struct transaction_config transaction_config_of(const struct disk_loop *d
         .two_phase_commit = config_bool(c, C_transaction_two_phase_commit_enable)};
 }
 
-static void adopted(void *arg, const struct published *old, const struct published *now)
+static void on_new_image(void *arg, const struct published *old, const struct published *now)
 {
     struct transaction_shared *shared = arg;
-    struct transaction_config config = transaction_config_of(shared->disk);
+    struct transaction_config config = read_transaction_config(shared->disk);
 
     coordinators_each(c, shared->disk, &transaction_coordinator) transactions_configure(c->core, &config);
-    marker_sender_adopted(shared->markers);
+    marker_sender_on_new_image(shared->markers);
 }
 
 /* ---- the coordinator kind ---- */
 
 static void *open_transactions(struct coordinator *c, uint64_t seed)
 {
-    struct transaction_config config = transaction_config_of(c->disk);
+    struct transaction_config config = read_transaction_config(c->disk);
 
     return transactions_new(c->disk->node->state_memory.transactions, seed, &config);
 }
@@ -125,12 +125,12 @@ static void *shared_new(struct disk_loop *disk)
     struct transaction_shared *shared = heap_alloc(disk->node->heap, sizeof(*shared));
 
     shared->disk = disk;
-    shared->markers = marker_sender_new(disk, markers_written);
+    shared->markers = marker_sender_new(disk, on_markers_written);
     list_init(&shared->prepared);
     return shared;
 }
 
-static void stop(void *arg, struct msg *call)
+static void stop_marker_sender(void *arg, struct msg *call)
 {
     struct transaction_shared *shared = arg;
 
@@ -162,9 +162,9 @@ const struct coordinator_kind transaction_coordinator = {
     .close = transactions_close,
 
     .shared_new = shared_new,
-    .adopted = adopted,
+    .adopted = on_new_image,
     .start_task = start_ending,
     .cancel_tasks = cancel_endings,
-    .stop = stop,
+    .stop = stop_marker_sender,
     .shared_drop = shared_drop,
 };

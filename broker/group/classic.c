@@ -29,7 +29,7 @@ enum {
 static void prepare_rebalance(struct step *s, struct group *g);
 
 /* Asserts the group's invariants from its counters only. Scanning all members on each heartbeat would be too slow. */
-static void check(const struct group *g)
+static void assert_invariants(const struct group *g)
 {
     bool settled = g->classic.state == GROUP_COMPLETING_REBALANCE || g->classic.state == GROUP_STABLE;
 
@@ -55,8 +55,8 @@ void classic_join_refuse(struct step *s, struct step_request *r, struct slice me
 }
 
 /* Responds with the current generation. The member that assigns partitions also gets the list of members. */
-static void join_fill(const struct group *g, const struct member *m, bool with_members,
-                      struct step_request *r)
+static void fill_join_response(const struct group *g, const struct member *m, bool with_members,
+                               struct step_request *r)
 {
     struct JoinGroupResponse *out = r->out;
     int32_t n = 0;
@@ -81,7 +81,7 @@ static void join_fill(const struct group *g, const struct member *m, bool with_m
 static void join_respond(struct step *s, const struct group *g, const struct member *m,
                          struct step_request *r)
 {
-    join_fill(g, m, m == g->classic.leader, r);
+    fill_join_response(g, m, m == g->classic.leader, r);
     group_respond(s, r);
 }
 
@@ -140,6 +140,7 @@ static void remove_member(struct step *s, struct group *g, struct member *m)
     group_member_remove(g, m);
 }
 
+/* Removes a member id that was issued and hasn't joined yet. Returns false if there is no such id. */
 static bool remove_joining(struct group *g, struct slice id)
 {
     struct joining *j = map_remove(&g->classic.joining, id);
@@ -151,7 +152,7 @@ static bool remove_joining(struct group *g, struct slice id)
 static void set_deadline(struct step *s, struct group *g, struct member *m, int32_t timeout_ms)
 {
     m->deadline = s->now.ms + timeout_ms;
-    group_wake(s->gs, g, m->deadline);
+    group_wake_no_later_than(s->gs, g, m->deadline);
 }
 
 void classic_renew_session(struct step *s, struct group *g, struct member *m)
@@ -186,10 +187,10 @@ static void set_protocol(struct group *g, struct slice protocol)
 static void set_join_deadline(struct step *s, struct group *g, int32_t ms)
 {
     g->classic.join_due = s->now.ms + ms;
-    group_wake(s->gs, g, g->classic.join_due);
+    group_wake_no_later_than(s->gs, g, g->classic.join_due);
 }
 
-static bool all_joined(const struct group *g)
+static bool have_all_joined(const struct group *g)
 {
     return g->classic.members.count == g->classic.waiting_to_join && g->classic.joining.count == 0;
 }
@@ -225,7 +226,7 @@ static void complete_join(struct step *s, struct group *g)
     if (g->classic.members.count == 0) {
         set_protocol(g, SLICE_NULL);
         set_state(s, g, GROUP_EMPTY);
-        classic_record(s, g, true);
+        classic_record_group(s, g, true);
         return;
     }
     set_protocol(g, group_choose_protocol(g));
@@ -240,7 +241,7 @@ static void complete_join(struct step *s, struct group *g)
     }
     g->classic.sync_pending = g->classic.members.count;
     g->classic.sync_due = s->now.ms + group_rebalance_timeout(g);
-    group_wake(s->gs, g, g->classic.sync_due);
+    group_wake_no_later_than(s->gs, g, g->classic.sync_due);
 }
 
 static void clear_assignments(struct step *s, struct group *g, enum err err)
@@ -270,7 +271,7 @@ static void prepare_rebalance(struct step *s, struct group *g)
         g->classic.initial_delay_ms = delay;
         g->classic.initial_left_ms = most > delay ? most - delay : 0;
         set_join_deadline(s, g, delay);
-    } else if (all_joined(g)) {
+    } else if (have_all_joined(g)) {
         complete_join(s, g);
     } else {
         set_join_deadline(s, g, group_rebalance_timeout(g));
@@ -282,11 +283,11 @@ void classic_rebalance(struct step *s, struct group *g)
 {
     if (g->classic.state != GROUP_PREPARING_REBALANCE)
         prepare_rebalance(s, g);
-    else if (!g->classic.initial && all_joined(g))
+    else if (!g->classic.initial && have_all_joined(g))
         complete_join(s, g);
 }
 
-static void join_deadline(struct step *s, struct group *g)
+static void on_join_deadline(struct step *s, struct group *g)
 {
     int32_t delay = g->classic.initial_delay_ms, left = g->classic.initial_left_ms;
 
@@ -373,11 +374,11 @@ static void replace_static_member(struct step *s, struct group *g, struct member
         classic_rebalance(s, g);
     } else {
         (void)take_join(g, m);
-        join_fill(g, m, leads && r->version >= 9, r);
+        fill_join_response(g, m, leads && r->version >= 9, r);
         out->skip_assignment = leads && r->version >= 9;
         if (r->version < 9) /* it can't skip the assignment, so hide that it is the leader */
             out->leader = leader;
-        classic_record(s, g, true);
+        classic_record_group(s, g, true);
         group_respond_committed(s, r);
     }
 }
@@ -392,7 +393,7 @@ static void issue_member_id(struct step *s, struct group *g, struct slice id, st
     j->id = slice_of(memcpy(j->text, id.p, id.len), id.len);
     j->deadline = s->now.ms + in->session_timeout_ms;
     ASSERT(!map_put(&g->classic.joining, j->id, j));
-    group_wake(s->gs, g, j->deadline);
+    group_wake_no_later_than(s->gs, g, j->deadline);
     classic_join_refuse(s, r, id, E_MEMBER_ID_REQUIRED);
 }
 
@@ -414,7 +415,7 @@ static struct slice new_member_id(const struct step_request *r)
     return slice_of(id, (size_t)(to - id));
 }
 
-static void join_new(struct step *s, struct group *g, struct step_request *r)
+static void join_without_member_id(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct slice id = new_member_id(r);
@@ -431,7 +432,7 @@ static void join_new(struct step *s, struct group *g, struct step_request *r)
         classic_join_refuse(s, r, SLICE(""), E_COORDINATOR_NOT_AVAILABLE); /* the client tries again */
 }
 
-static void join_known(struct step *s, struct group *g, struct step_request *r)
+static void join_with_member_id(struct step *s, struct group *g, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct member *m;
@@ -490,19 +491,19 @@ void classic_join(struct step *s, struct group *g, struct step_request *r)
             remove_member(s, g, m);
         (void)remove_joining(g, in->member_id);
         classic_join_refuse(s, r, SLICE(""), E_GROUP_MAX_SIZE_REACHED);
-    } else if (!group_supports(g, in->protocol_type, in->protocols.v, in->protocols.n)) {
+    } else if (!group_supports_protocols(g, in->protocol_type, in->protocols.v, in->protocols.n)) {
         classic_join_refuse(s, r, in->member_id, E_INCONSISTENT_GROUP_PROTOCOL);
     } else if (in->member_id.len == 0) {
-        join_new(s, g, r);
+        join_without_member_id(s, g, r);
     } else {
-        join_known(s, g, r);
+        join_with_member_id(s, g, r);
     }
-    check(g);
+    assert_invariants(g);
 }
 
 /* ---- SyncGroup ---- */
 
-static bool differs(struct slice requested, struct slice have)
+static bool both_set_and_differ(struct slice requested, struct slice have)
 {
     return requested.p && have.p && !slice_eq(requested, have);
 }
@@ -523,13 +524,13 @@ static enum err sync_check(const struct group *g, const struct step_request *r, 
         return err;
     if (in->generation_id != g->classic.generation)
         return E_ILLEGAL_GENERATION;
-    if (differs(in->protocol_type, g->classic.protocol_type) ||
-        differs(in->protocol_name, g->classic.protocol))
+    if (both_set_and_differ(in->protocol_type, g->classic.protocol_type) ||
+        both_set_and_differ(in->protocol_name, g->classic.protocol))
         return E_INCONSISTENT_GROUP_PROTOCOL;
     return g->classic.state == GROUP_PREPARING_REBALANCE ? E_REBALANCE_IN_PROGRESS : E_OK;
 }
 
-static void take_assignments(struct step *s, struct group *g, const struct SyncGroupRequest *in)
+static void store_leader_assignments(struct step *s, struct group *g, const struct SyncGroupRequest *in)
 {
     map_each (struct member, m, &g->classic.members)
         group_member_assign(g, m, SLICE(""));
@@ -538,7 +539,7 @@ static void take_assignments(struct step *s, struct group *g, const struct SyncG
         if (m)
             group_member_assign(g, m, in->assignments.v[i].assignment);
     }
-    classic_record(s, g, true);
+    classic_record_group(s, g, true);
     s->gs->unfinished.assigned = g;
 }
 
@@ -566,10 +567,10 @@ void classic_sync(struct step *s, struct group *g, struct step_request *r)
         sync_refuse(s, earlier, E_REBALANCE_IN_PROGRESS);
     m->sync = r;
     if (m == g->classic.leader)
-        take_assignments(s, g, in);
+        store_leader_assignments(s, g, in);
 }
 
-void classic_assigned(struct step *s, struct group *g, enum err err)
+void classic_on_assignments_appended(struct step *s, struct group *g, enum err err)
 {
     ASSERT(g->classic.state == GROUP_COMPLETING_REBALANCE);
     if (err) {
@@ -612,7 +613,8 @@ void classic_heartbeat(struct step *s, struct group *g, struct step_request *r)
 /* ---- LeaveGroup ---- */
 
 /* An admin removes a static member by its instance id alone. */
-static enum err leave(struct step *s, struct group *g, struct slice id, struct slice instance_id)
+static enum err remove_leaving_member(struct step *s, struct group *g, struct slice id,
+                                      struct slice instance_id)
 {
     struct member *m;
     enum err err;
@@ -641,13 +643,14 @@ void classic_leave(struct step *s, struct group *g, struct step_request *r)
     if (in->group_id.len == 0) {
         out->error_code = err_wire(E_INVALID_GROUP_ID);
     } else if (r->version < 3) {
-        enum err err = leave(s, g, in->member_id, SLICE_NULL);
+        enum err err = remove_leaving_member(s, g, in->member_id, SLICE_NULL);
         out->error_code = err_wire(err);
         left = !err;
     } else {
         PROTO_ARRAY_NEW(r->arena, LeaveGroupResponse_MemberResponse, out->members, in->members.n);
         for (int32_t i = 0; i < in->members.n; i++) {
-            enum err err = leave(s, g, in->members.v[i].member_id, in->members.v[i].group_instance_id);
+            enum err err =
+                remove_leaving_member(s, g, in->members.v[i].member_id, in->members.v[i].group_instance_id);
             out->members.v[i].member_id = in->members.v[i].member_id;
             out->members.v[i].group_instance_id = in->members.v[i].group_instance_id;
             out->members.v[i].error_code = err_wire(err);
@@ -656,7 +659,7 @@ void classic_leave(struct step *s, struct group *g, struct step_request *r)
     }
     if (left && g->classic.state != GROUP_EMPTY) {
         classic_rebalance(s, g);
-        check(g);
+        assert_invariants(g);
     }
     group_respond(s, r);
 }
@@ -669,7 +672,7 @@ static void after_session_expiry(struct step *s, struct group *g)
 {
     if (g->classic.state == GROUP_STABLE || g->classic.state == GROUP_COMPLETING_REBALANCE)
         prepare_rebalance(s, g);
-    else if (g->classic.state == GROUP_PREPARING_REBALANCE && all_joined(g))
+    else if (g->classic.state == GROUP_PREPARING_REBALANCE && have_all_joined(g))
         complete_join(s, g);
 }
 
@@ -695,7 +698,7 @@ static void remove_expired(struct step *s, struct group *g)
 }
 
 /* Removes members that haven't sent SyncGroup within the rebalance timeout. */
-static void sync_deadline(struct step *s, struct group *g)
+static void on_sync_deadline(struct step *s, struct group *g)
 {
     g->classic.sync_due = NEVER;
     if (g->classic.sync_pending == 0)
@@ -710,16 +713,16 @@ void classic_tick(struct step *s, struct group *g)
 {
     remove_expired(s, g);
     if (g->classic.join_due <= s->now.ms)
-        join_deadline(s, g);
+        on_join_deadline(s, g);
     if (g->classic.sync_due <= s->now.ms)
-        sync_deadline(s, g);
-    group_wake(s->gs, g, g->classic.join_due);
-    group_wake(s->gs, g, g->classic.sync_due);
+        on_sync_deadline(s, g);
+    group_wake_no_later_than(s->gs, g, g->classic.join_due);
+    group_wake_no_later_than(s->gs, g, g->classic.sync_due);
     map_each (struct joining, j, &g->classic.joining)
-        group_wake(s->gs, g, j->deadline);
+        group_wake_no_later_than(s->gs, g, j->deadline);
     map_each (struct member, m, &g->classic.members)
-        group_wake(s->gs, g, m->deadline);
-    check(g);
+        group_wake_no_later_than(s->gs, g, m->deadline);
+    assert_invariants(g);
 }
 
 /* ---- Loading and unloading ---- */
@@ -733,7 +736,7 @@ void classic_loaded(struct step *s, struct group *g)
         prepare_rebalance(s, g);
 }
 
-void classic_close(struct step *s, struct group *g, enum err err)
+void classic_refuse_waiting(struct step *s, struct group *g, enum err err)
 {
     map_each (struct member, m, &g->classic.members)
         refuse_waiting(s, g, m, m->id, err);

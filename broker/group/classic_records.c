@@ -2,7 +2,7 @@
 
 /* A classic group in the log: one record has its generation, its members and their assignments. */
 
-void classic_record(struct step *s, const struct group *g, bool members)
+void classic_record_group(struct step *s, const struct group *g, bool members)
 {
     struct GroupMetadataKey key = {.group = g->id};
     struct GroupMetadataValue value;

@@ -12,7 +12,7 @@ static const char *const states[] = {[GROUP_EMPTY] = "Empty",
                                      [GROUP_STABLE] = "Stable",
                                      NULL};
 
-static const char *state(const struct group *g)
+static const char *state_name(const struct group *g)
 {
     return states[g->classic.state];
 }
@@ -49,7 +49,7 @@ static void describe_members(struct arena *a, const struct group *g, described_g
     }
 }
 
-static void describe(struct step_request *r, const struct group *g, described_group *to)
+static void describe_group(struct step_request *r, const struct group *g, described_group *to)
 {
     if (!g || g->type != &classic_type) {
         to->group_state = SLICE("Dead");
@@ -77,7 +77,7 @@ void classic_describe(struct step *s, struct step_request *r)
     PROTO_ARRAY_NEW(r->arena, DescribeGroupsResponse_DescribedGroup, out->groups, in->groups.n);
     for (int32_t i = 0; i < in->groups.n; i++) {
         out->groups.v[i].group_id = in->groups.v[i];
-        describe(r, group_find(s->gs, in->groups.v[i]), &out->groups.v[i]);
+        describe_group(r, group_find(s->gs, in->groups.v[i]), &out->groups.v[i]);
     }
     group_respond_committed(s, r);
 }
@@ -114,7 +114,7 @@ static void read_subscription(const struct group *g, struct subscription *out)
     const struct classic_group *cg = &g->classic;
 
     out->consumers = cg->protocol_type.p && slice_eq(cg->protocol_type, SLICE("consumer"));
-    out->topics = group_subscription(g, &out->arena, &out->own) ? &out->own : NULL;
+    out->topics = group_collect_subscribed_topics(g, &out->arena, &out->own) ? &out->own : NULL;
     out->may_expire = is_empty(g) || (cg->state == GROUP_STABLE && out->topics);
     if (cg->protocol_type.p && is_empty(g))
         out->empty_since_ms = cg->state_since_ms;
@@ -159,7 +159,7 @@ static size_t sync_growth(const struct group *g, const struct SyncGroupRequest *
 }
 
 /* All members of a group are in one record. A group that is far too large for it could never become stable. */
-static bool exceeds_record(const struct groups *gs, const struct group *g, size_t bytes)
+static bool exceeds_record_limit(const struct groups *gs, const struct group *g, size_t bytes)
 {
     size_t record =
         gs->config.record_max_bytes > RECORD_USUAL ? (size_t)gs->config.record_max_bytes : RECORD_USUAL;
@@ -167,23 +167,23 @@ static bool exceeds_record(const struct groups *gs, const struct group *g, size_
     return bytes > 0 && (g ? heap_used(g->heap) : 0) + bytes > RECORD_FACTOR * record;
 }
 
-static enum err admit(const struct groups *gs, const struct group *g, const struct step_request *r,
-                      size_t *bytes)
+static enum err estimate_request_growth(const struct groups *gs, const struct group *g,
+                                        const struct step_request *r, size_t *bytes)
 {
     if (r->api == API_SyncGroup && g)
         *bytes = sync_growth(g, r->in);
     if (r->api != API_JoinGroup)
         return E_OK;
     *bytes = join_growth(g, r);
-    return exceeds_record(gs, g, *bytes) ? E_GROUP_MAX_SIZE_REACHED : E_OK;
+    return exceeds_record_limit(gs, g, *bytes) ? E_GROUP_MAX_SIZE_REACHED : E_OK;
 }
 
 /* ---- The group type ---- */
 
-static void appended(struct step *s, enum err err)
+static void on_records_appended(struct step *s, enum err err)
 {
     if (s->gs->unfinished.assigned)
-        classic_assigned(s, s->gs->unfinished.assigned, err);
+        classic_on_assignments_appended(s, s->gs->unfinished.assigned, err);
 }
 
 void classic_init(const struct groups *gs, struct group *g)
@@ -199,7 +199,7 @@ void classic_init(const struct groups *gs, struct group *g)
     map_init(&cg->votes.protocols, g->heap, gs->seed);
 }
 
-static void drop(struct groups *gs, struct group *g)
+static void drop_classic_state(struct groups *gs, struct group *g)
 {
     struct classic_group *cg = &g->classic;
 
@@ -219,7 +219,7 @@ static void drop(struct groups *gs, struct group *g)
 const struct group_type classic_type = {
     .name = "classic",
     .states = states,
-    .state = state,
+    .state = state_name,
     .protocol_type = protocol_type,
     .is_empty = is_empty,
 
@@ -236,11 +236,11 @@ const struct group_type classic_type = {
 
     .records = RECORD_BIT(GROUP_METADATA_RECORD),
     .replay = classic_replay,
-    .appended = appended,
+    .appended = on_records_appended,
     .record_end = classic_record_end,
 
-    .admit = admit,
+    .admit = estimate_request_growth,
 
-    .refuse_waiting = classic_close,
-    .drop = drop,
+    .refuse_waiting = classic_refuse_waiting,
+    .drop = drop_classic_state,
 };

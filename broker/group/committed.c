@@ -5,7 +5,7 @@
 /* The committed offsets of groups, and the offsets that open transactions will commit. They change only when
  * records are applied, by offsets_replay() and groups_transaction_ended(). */
 
-static struct slice key_of(const struct committed *c)
+static struct slice partition_key(const struct committed *c)
 {
     return slice_of((void *)c->key, sizeof(c->key));
 }
@@ -81,13 +81,13 @@ void offsets_move(struct group *from, struct group *to)
 
 static void partition_drop(struct groups *gs, struct topic_offsets *t, struct committed *c)
 {
-    map_remove(&t->partitions, key_of(c));
+    map_remove(&t->partitions, partition_key(c));
     partition_free(t->group->offsets_heap, c);
     if (t->partitions.count == 0)
         topic_drop(gs, t);
 }
 
-static struct topic_offsets *topic_get(struct groups *gs, struct group *g, struct slice name)
+static struct topic_offsets *find_or_add_topic(struct groups *gs, struct group *g, struct slice name)
 {
     struct topic_offsets *t = map_get(&g->topics, name), *oldest;
 
@@ -110,7 +110,7 @@ static struct topic_offsets *topic_get(struct groups *gs, struct group *g, struc
 /* Replaces the partition's committed offset. */
 static void committed_put(struct topic_offsets *t, struct committed *c)
 {
-    struct committed *old = map_put(&t->partitions, key_of(c), c);
+    struct committed *old = map_put(&t->partitions, partition_key(c), c);
 
     if (old)
         c->pending = old->pending;
@@ -120,7 +120,7 @@ static void committed_put(struct topic_offsets *t, struct committed *c)
 /* Stores a transaction's pending offset. A second offset for the same partition replaces the first. */
 static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t producer_id, struct committed *c)
 {
-    struct committed *partition = map_get(&t->partitions, key_of(c));
+    struct committed *partition = map_get(&t->partitions, partition_key(c));
     uint8_t key[8];
     struct transaction *txn;
     struct pending *p, **at;
@@ -136,7 +136,7 @@ static void pending_put(struct groups *gs, struct topic_offsets *t, int64_t prod
     if (!partition) {
         partition = heap_alloc(t->group->offsets_heap, sizeof(*partition));
         memcpy(partition->key, c->key, sizeof(c->key));
-        (void)map_put(&t->partitions, key_of(partition), partition);
+        (void)map_put(&t->partitions, partition_key(partition), partition);
     }
     at = &partition->pending;
     while (*at && (*at)->transaction != txn)
@@ -168,7 +168,7 @@ void offsets_replay(struct groups *gs, int64_t producer_id, const struct OffsetC
             partition_drop(gs, map_get(&g->topics, key->topic), c);
         return;
     }
-    t = topic_get(gs, g ? g : group_new(gs, key->group, -1), key->topic);
+    t = find_or_add_topic(gs, g ? g : group_new(gs, key->group, -1), key->topic);
     c = heap_alloc(t->group->offsets_heap, sizeof(*c) + v->metadata.len);
     put_be32(c->key, (uint32_t)key->partition);
     c->leader_epoch = v->leader_epoch;
@@ -198,7 +198,7 @@ void groups_transaction_ended(void *core, int64_t producer_id, bool commit)
     list_each_safe (it, &txn->pending) {
         struct pending *p = container_of(it, struct pending, link);
         struct topic_offsets *t = p->topic;
-        struct committed *c = p->commit, *partition = map_get(&t->partitions, key_of(c));
+        struct committed *c = p->commit, *partition = map_get(&t->partitions, partition_key(c));
 
         pending_remove(t->group->offsets_heap, partition, p);
         if (commit && c->count > partition->count)

@@ -66,7 +66,7 @@ static int uuid_order(const void *a, const void *b)
     return memcmp(a, b, sizeof(struct uuid));
 }
 
-static struct uuid *topic_ids(const struct step *s, const struct names *names, int32_t *n)
+static struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n)
 {
     struct uuid *ids = arena_alloc(&s->fx->arena, (size_t)names->n * sizeof(ids[0]));
 
@@ -82,7 +82,7 @@ static struct uuid *topic_ids(const struct step *s, const struct names *names, i
 
 /* ---- Target ---- */
 
-static struct group_consumer_config settings(const struct groups *gs, struct slice group)
+static struct group_consumer_config group_settings(const struct groups *gs, struct slice group)
 {
     struct group_consumer_config c = gs->config.consumer;
 
@@ -133,7 +133,7 @@ static int32_t *first_with_list(const struct step *s, struct consumer *const *me
 }
 
 /* Fills in the topics that exist, and which of them each member subscribes to. */
-static void task_topics(const struct step *s, struct consumer *const *members, struct assignor_task *t)
+static void fill_task_topics(const struct step *s, struct consumer *const *members, struct assignor_task *t)
 {
     struct map index; /* name → its entry in t->topics */
     struct arena *a = t->arena;
@@ -175,8 +175,8 @@ static void task_topics(const struct step *s, struct consumer *const *members, s
 
 /* Returns a copy of the member `it` that also subscribes to the topics in `matched`, as the member will once this step's records are
  * applied. `like` is the previous copy, or NULL. If it names the same topics, the two share one list. */
-static struct consumer *with_topics(struct arena *a, struct consumer *it, const struct names *matched,
-                                    const struct consumer *like)
+static struct consumer *copy_with_matched_topics(struct arena *a, struct consumer *it,
+                                                 const struct names *matched, const struct consumer *like)
 {
     struct consumer *copy = arena_alloc(a, sizeof(*copy));
 
@@ -187,9 +187,10 @@ static struct consumer *with_topics(struct arena *a, struct consumer *it, const 
 }
 
 /* Computes and records the epoch's target assignment, with `m` replacing `old` (NULL: m is new). Returns m's target. */
-static struct assignment make_target(struct step *s, struct slice group, const struct consumer_group *cg,
-                                     const struct consumer *old, struct consumer *m, int32_t epoch,
-                                     const struct names *matched)
+static struct assignment compute_target_assignment(struct step *s, struct slice group,
+                                                   const struct consumer_group *cg,
+                                                   const struct consumer *old, struct consumer *m,
+                                                   int32_t epoch, const struct names *matched)
 {
     struct arena *a = &s->fx->arena;
     int32_t most = cg ? (int32_t)cg->members.count + 1 : 1;
@@ -201,7 +202,7 @@ static struct assignment make_target(struct step *s, struct slice group, const s
     if (cg)
         map_each (struct consumer, it, &cg->members) {
             if (it != old && matched && slice_eq(it->regex, m->regex))
-                members[task.members_n++] = last = with_topics(a, it, matched, last);
+                members[task.members_n++] = last = copy_with_matched_topics(a, it, matched, last);
             else if (it != old)
                 members[task.members_n++] = it;
         }
@@ -209,7 +210,7 @@ static struct assignment make_target(struct step *s, struct slice group, const s
     for (int32_t i = 0; i < task.members_n; i++)
         task.members[i] = (struct assignor_member){
             .id = members[i]->id, .instance_id = members[i]->instance_id, .before = members[i]->target};
-    task_topics(s, members, &task);
+    fill_task_topics(s, members, &task);
     if (slice_eq(choose_assignor(s->gs, members, task.members_n), SLICE("range")))
         assign_range(&task);
     else
@@ -238,7 +239,7 @@ struct refusal {
 
 static const struct refusal NONE = {E_OK, NULL};
 
-static bool empty(struct slice s)
+static bool is_empty_string(struct slice s)
 {
     return s.p && s.len == 0;
 }
@@ -255,9 +256,9 @@ static struct refusal check_request(const struct groups *gs, const struct step_r
     const struct group_config *c = &gs->config;
 
     if ((r->version >= 1 || in->member_epoch > 0 || in->member_epoch == CONSUMER_LEFT) &&
-        empty(in->member_id))
+        is_empty_string(in->member_id))
         return (struct refusal){E_INVALID_REQUEST, "MemberId can't be empty."};
-    if (in->group_id.len == 0 || empty(in->instance_id) || empty(in->rack_id))
+    if (in->group_id.len == 0 || is_empty_string(in->instance_id) || is_empty_string(in->rack_id))
         return (struct refusal){E_INVALID_REQUEST, "GroupId, InstanceId and RackId can't be empty."};
     if (in->member_epoch < CONSUMER_LEFT_TEMPORARILY ||
         (in->member_epoch == CONSUMER_LEFT_TEMPORARILY && !in->instance_id.p))
@@ -337,7 +338,7 @@ static void put_assignment(struct step_request *r, struct assignment has)
 
     out->assignment = proto_new(&ConsumerGroupHeartbeatResponse_Assignment_type, r->arena, 1);
     PROTO_ARRAY_NEW(r->arena, ConsumerGroupHeartbeatResponse_TopicPartitions,
-                    out->assignment->topic_partitions, assignment_topics(has));
+                    out->assignment->topic_partitions, assignment_count_topics(has));
     for (int32_t i = 0; i < out->assignment->topic_partitions.n; i++) {
         struct assignment topic = assignment_next_topic(&has);
         struct ConsumerGroupHeartbeatResponse_TopicPartitions *to = &out->assignment->topic_partitions.v[i];
@@ -350,7 +351,7 @@ static void put_assignment(struct step_request *r, struct assignment has)
 /* ---- Heartbeat ---- */
 
 /* Updates the member from the request, keeping fields that the request omits. Returns true if anything changed. */
-static bool update(struct arena *a, const struct step_request *r, struct consumer *m)
+static bool update_member_from_request(struct arena *a, const struct step_request *r, struct consumer *m)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     const struct consumer old = *m;
@@ -375,11 +376,12 @@ static bool update(struct arena *a, const struct step_request *r, struct consume
            !slice_eq(old.client_id, m->client_id) || !slice_eq(old.client_host, m->client_host);
 }
 
-void consumer_advance(struct step *s, struct slice group, struct consumer_group *cg, struct consumer *old,
-                      const struct step_request *r, struct consumer *m, bool force_record)
+void consumer_update_and_reconcile(struct step *s, struct slice group, struct consumer_group *cg,
+                                   struct consumer *old, const struct step_request *r, struct consumer *m,
+                                   bool force_record)
 {
     struct consumer before = *m;
-    bool updated = update(&s->fx->arena, r, m);
+    bool updated = update_member_from_request(&s->fx->arena, r, m);
     const struct names *matched = pattern_resolve(s, group, cg, r, m);
     bool changed = !topic_names_same(&before.topics, &m->topics);
     int32_t epoch = cg ? cg->epoch : CONSUMER_NEW_GROUP_EPOCH, target_epoch = cg ? cg->assignment_epoch : -1;
@@ -403,8 +405,8 @@ void consumer_advance(struct step *s, struct slice group, struct consumer_group 
             cg->images = s->gs->images;
         }
     }
-    if (target_epoch < epoch && may_assign(s, cg, settings(s->gs, group).assignment_interval_ms)) {
-        target = make_target(s, group, cg, old, m, epoch, matched);
+    if (target_epoch < epoch && may_assign(s, cg, group_settings(s->gs, group).assignment_interval_ms)) {
+        target = compute_target_assignment(s, group, cg, old, m, epoch, matched);
         target_epoch = epoch;
     }
     if (changed || m->state != CONSUMER_STABLE || m->epoch != target_epoch) {
@@ -414,7 +416,7 @@ void consumer_advance(struct step *s, struct slice group, struct consumer_group 
                                 .subscription_changed = changed,
                                 .in = r->in,
                                 .arena = &s->fx->arena};
-        rec.topics = topic_ids(s, &m->topics, &rec.topics_n);
+        rec.topics = sorted_topic_ids(s, &m->topics, &rec.topics_n);
         reconcile(&rec, m);
     }
     if (!old || m->epoch != before.epoch || m->previous_epoch != before.previous_epoch ||
@@ -427,14 +429,14 @@ void consumer_start_rebalance_timeout(struct step *s, struct group *g, struct co
 {
     if (m->rebalance_due == NEVER)
         m->rebalance_due = s->now.ms + m->rebalance_timeout_ms;
-    group_wake(s->gs, g, m->rebalance_due);
+    group_wake_no_later_than(s->gs, g, m->rebalance_due);
 }
 
 void consumer_renew_session(struct step *s, struct group *g, struct consumer *m)
 {
     m->deadline =
-        s->now.ms + (m->classic ? m->classic_session_ms : settings(s->gs, g->id).session_timeout_ms);
-    group_wake(s->gs, g, m->deadline);
+        s->now.ms + (m->classic ? m->classic_session_ms : group_settings(s->gs, g->id).session_timeout_ms);
+    group_wake_no_later_than(s->gs, g, m->deadline);
     if (!m->classic && m->state == CONSUMER_UNREVOKED)
         consumer_start_rebalance_timeout(s, g, m);
 }
@@ -480,10 +482,10 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_
         consumer_renew_session(s, g, old);
     before = m.assigned;
     m.classic = NULL;
-    consumer_advance(s, in->group_id, cg, old, r, &m, old && old->classic);
+    consumer_update_and_reconcile(s, in->group_id, cg, old, r, &m, old && old->classic);
     out->member_id = arena_copy(r->arena, m.id);
     out->member_epoch = m.epoch;
-    out->heartbeat_interval_ms = settings(s->gs, in->group_id).heartbeat_interval_ms;
+    out->heartbeat_interval_ms = group_settings(s->gs, in->group_id).heartbeat_interval_ms;
     if (in->member_epoch == 0 || full || !assignment_same(before, m.assigned))
         put_assignment(r, m.assigned);
     if (s->fx->records.n > 0) {
@@ -510,7 +512,8 @@ void consumer_remove(struct step *s, struct group *g, struct consumer *const *go
 }
 
 /* A static member that leaves temporarily keeps its partitions until its session expires. */
-static void leave(struct step *s, struct group *g, struct consumer *m, struct step_request *r)
+static void handle_leave_heartbeat(struct step *s, struct group *g, struct consumer *m,
+                                   struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct ConsumerGroupHeartbeatResponse *out = r->out;
@@ -551,7 +554,7 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
     if (why.err) {
         refuse(s, r, why);
     } else if (in->member_epoch < 0) {
-        leave(s, g, m, r);
+        handle_leave_heartbeat(s, g, m, r);
     } else if (upgrades) {
         migration_upgrade(s, g, r);
     } else {
@@ -573,11 +576,11 @@ void consumer_tick(struct step *s, struct group *g)
         if (m->deadline <= s->now.ms || m->rebalance_due <= s->now.ms) {
             gone[n++] = m;
             /* the time of a retry if the records can't be appended */
-            m->deadline = s->now.ms + settings(s->gs, g->id).session_timeout_ms;
+            m->deadline = s->now.ms + group_settings(s->gs, g->id).session_timeout_ms;
             m->rebalance_due = NEVER;
         }
-        group_wake(s->gs, g, m->deadline);
-        group_wake(s->gs, g, m->rebalance_due);
+        group_wake_no_later_than(s->gs, g, m->deadline);
+        group_wake_no_later_than(s->gs, g, m->rebalance_due);
     }
     if (n > 0)
         consumer_remove(s, g, gone, n);
@@ -611,7 +614,7 @@ static void describe_assignment(const struct step *s, struct arena *a, struct as
     int32_t n = 0;
 
     PROTO_ARRAY_NEW(a, ConsumerGroupDescribeResponse_TopicPartitions, to->topic_partitions,
-                    assignment_topics(has));
+                    assignment_count_topics(has));
     while (has.n > 0) {
         struct assignment topic = assignment_next_topic(&has);
         const struct image_topic *t = group_topic_by_id(s->gs, topic.v[0].topic_id);
@@ -642,7 +645,7 @@ static void describe_member(const struct step *s, struct arena *a, const struct 
     to->subscribed_topic_names.n = m->own.n;
     for (int32_t i = 0; i < m->own.n; i++)
         to->subscribed_topic_names.v[i] = arena_copy(a, m->own.v[i]);
-    describe_assignment(s, a, assignment_of(a, m), &to->assignment);
+    describe_assignment(s, a, assignment_with_revoking(a, m), &to->assignment);
     describe_assignment(s, a, m->target, &to->target_assignment);
 }
 

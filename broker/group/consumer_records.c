@@ -71,7 +71,7 @@ void consumer_record_target(struct step *s, struct slice group, struct slice mem
     struct arena *a = &s->fx->arena;
 
     PROTO_ARRAY_NEW(a, ConsumerGroupTargetAssignmentMemberValue_TopicPartition, value.topic_partitions,
-                    assignment_topics(target));
+                    assignment_count_topics(target));
     for (int32_t i = 0; i < value.topic_partitions.n; i++) {
         struct assignment topic = assignment_next_topic(&target);
         value.topic_partitions.v[i].topic_id = topic.v[0].topic_id;
@@ -83,11 +83,11 @@ void consumer_record_target(struct step *s, struct slice group, struct slice mem
 
 typedef struct ConsumerGroupCurrentMemberAssignmentValue_TopicPartitions current_topic;
 
-static current_topic *current_topics(struct arena *a, struct assignment has, int32_t *n)
+static current_topic *encode_current_assignment(struct arena *a, struct assignment has, int32_t *n)
 {
     current_topic *v;
 
-    *n = assignment_topics(has);
+    *n = assignment_count_topics(has);
     v = proto_new(&ConsumerGroupCurrentMemberAssignmentValue_TopicPartitions_type, a, *n);
     for (int32_t i = 0; i < *n; i++) {
         struct assignment topic = assignment_next_topic(&has);
@@ -109,9 +109,9 @@ void consumer_record_current(struct step *s, struct slice group, const struct co
     value.member_epoch = m->epoch;
     value.previous_member_epoch = m->previous_epoch;
     value.state = (int8_t)m->state;
-    value.assigned_partitions.v = current_topics(a, m->assigned, &value.assigned_partitions.n);
+    value.assigned_partitions.v = encode_current_assignment(a, m->assigned, &value.assigned_partitions.n);
     value.partitions_pending_revocation.v =
-        current_topics(a, m->revoking, &value.partitions_pending_revocation.n);
+        encode_current_assignment(a, m->revoking, &value.partitions_pending_revocation.n);
     group_record_add(s, CONSUMER_CURRENT_RECORD, &key, 0, &value);
 }
 
@@ -136,7 +136,7 @@ void consumer_record_end(struct step *s, const struct group *g)
 
 /* ---- Memory ---- */
 
-static void count_topics(struct consumer_group *cg, const struct names *names, int by)
+static void adjust_topic_counts(struct consumer_group *cg, const struct names *names, int by)
 {
     for (int32_t i = 0; i < names->n; i++) {
         struct subscribed_topic *t = map_get(&cg->topics, names->v[i]);
@@ -154,7 +154,8 @@ static void count_topics(struct consumer_group *cg, const struct names *names, i
 }
 
 /* Finds the group's list with these topics, or creates it. */
-static struct topic_list *list_get(struct groups *gs, struct consumer_group *cg, const struct names *topics)
+static struct topic_list *find_or_add_topic_list(struct groups *gs, struct consumer_group *cg,
+                                                 const struct names *topics)
 {
     struct slice key = topic_names_key(&gs->scratch, topics);
     struct topic_list *l = map_get(&cg->lists, key);
@@ -172,7 +173,7 @@ static struct topic_list *list_get(struct groups *gs, struct consumer_group *cg,
     }
     (void)map_put(&cg->lists, l->key, l);
     cg->lists_weight += topic_names_weight(&l->topics);
-    count_topics(cg, &l->topics, 1);
+    adjust_topic_counts(cg, &l->topics, 1);
     return l;
 }
 
@@ -188,7 +189,7 @@ static void set_list(struct consumer_group *cg, struct consumer *m, struct topic
     if (list)
         list->members++;
     if (old && --old->members == 0) {
-        count_topics(cg, &old->topics, -1);
+        adjust_topic_counts(cg, &old->topics, -1);
         cg->lists_weight -= topic_names_weight(&old->topics);
         heap_free(cg->heap, map_remove(&cg->lists, old->key));
     }
@@ -205,7 +206,7 @@ void consumer_refresh_topics(struct groups *gs, struct consumer_group *cg, struc
         return;
     }
     all = p ? topic_names_union(&gs->scratch, &m->own, &p->topics) : m->own;
-    set_list(cg, m, list_get(gs, cg, &all));
+    set_list(cg, m, find_or_add_topic_list(gs, cg, &all));
 }
 
 static void held_key(const struct assigned *p, uint8_t key[HELD_KEY])
@@ -214,7 +215,7 @@ static void held_key(const struct assigned *p, uint8_t key[HELD_KEY])
     put_be32(key + sizeof(p->topic_id.b), (uint32_t)p->partition);
 }
 
-bool consumer_holds(const struct consumer_group *cg, const struct assigned *p)
+bool consumer_partition_is_held(const struct consumer_group *cg, const struct assigned *p)
 {
     uint8_t key[HELD_KEY];
 
@@ -222,7 +223,7 @@ bool consumer_holds(const struct consumer_group *cg, const struct assigned *p)
     return cg && map_get(&cg->held, slice_of(key, sizeof(key)));
 }
 
-static void count_held(struct consumer_group *cg, struct assignment a, int by)
+static void adjust_held_counts(struct consumer_group *cg, struct assignment a, int by)
 {
     for (int32_t i = 0; i < a.n; i++) {
         uint8_t key[HELD_KEY];
@@ -259,7 +260,7 @@ static void set_text(struct consumer_group *cg, struct slice *to, struct slice f
     *to = heap_copy(cg->heap, from);
 }
 
-static struct consumer *consumer_make(struct consumer_group *cg, struct slice id)
+static struct consumer *find_or_add_member(struct consumer_group *cg, struct slice id)
 {
     struct consumer *m = map_get(&cg->members, id);
 
@@ -276,8 +277,8 @@ static struct consumer *consumer_make(struct consumer_group *cg, struct slice id
 
 static void clear_assignment(struct consumer_group *cg, struct consumer *m)
 {
-    count_held(cg, m->assigned, -1);
-    count_held(cg, m->revoking, -1);
+    adjust_held_counts(cg, m->assigned, -1);
+    adjust_held_counts(cg, m->revoking, -1);
     set_assignment(cg, &m->assigned, (struct assignment){0});
     set_assignment(cg, &m->revoking, (struct assignment){0});
 }
@@ -327,7 +328,7 @@ void consumer_drop(struct groups *gs, struct group *g)
 /* ---- Replay ---- */
 
 /* Finds or creates the consumer group. Returns NULL if a group of another type has this id and has members. */
-static struct consumer_group *consumer_group_make(struct groups *gs, struct slice id)
+static struct consumer_group *find_or_add_consumer_group(struct groups *gs, struct slice id)
 {
     struct group *g = group_find(gs, id);
     struct consumer_group *cg;
@@ -356,8 +357,8 @@ static struct consumer_group *consumer_group_make(struct groups *gs, struct slic
     return cg;
 }
 
-static void replay_classic(struct groups *gs, struct consumer_group *cg, struct consumer *m,
-                           const struct ConsumerGroupMemberMetadataValue_ClassicMemberMetadata *v)
+static void replay_classic_metadata(struct groups *gs, struct consumer_group *cg, struct consumer *m,
+                                    const struct ConsumerGroupMemberMetadataValue_ClassicMemberMetadata *v)
 {
     int32_t n = v->supported_protocols.n;
     member_protocol *protocols = arena_alloc(&gs->scratch, (size_t)n * sizeof(protocols[0]));
@@ -373,7 +374,7 @@ static void replay_classic(struct groups *gs, struct consumer_group *cg, struct 
 static void replay_member(struct groups *gs, struct consumer_group *cg, struct slice id,
                           const struct ConsumerGroupMemberMetadataValue *v)
 {
-    struct consumer *m = consumer_make(cg, id);
+    struct consumer *m = find_or_add_member(cg, id);
 
     heap_free(cg->heap, m->own.v);
     m->own = topic_names_copy(cg->heap, v->subscribed_topic_names.v, v->subscribed_topic_names.n);
@@ -395,11 +396,12 @@ static void replay_member(struct groups *gs, struct consumer_group *cg, struct s
     heap_free(cg->heap, m->classic);
     m->classic = NULL;
     if (v->classic_member_metadata && v->classic_member_metadata->supported_protocols.n > 0)
-        replay_classic(gs, cg, m, v->classic_member_metadata);
+        replay_classic_metadata(gs, cg, m, v->classic_member_metadata);
 }
 
 /* Converts a stored assignment. Old records have no per-partition epochs, so the member's epoch is used. */
-static struct assignment read_current(struct arena *a, const current_topic *v, int32_t n, int32_t epoch)
+static struct assignment decode_current_assignment(struct arena *a, const current_topic *v, int32_t n,
+                                                   int32_t epoch)
 {
     struct assignment to = {0};
     int32_t sum = 0;
@@ -419,30 +421,30 @@ static struct assignment read_current(struct arena *a, const current_topic *v, i
     return assignment_normalize(to);
 }
 
-static void replay_current(struct groups *gs, struct consumer_group *cg, struct slice id,
-                           const struct ConsumerGroupCurrentMemberAssignmentValue *v)
+static void replay_current_assignment(struct groups *gs, struct consumer_group *cg, struct slice id,
+                                      const struct ConsumerGroupCurrentMemberAssignmentValue *v)
 {
-    struct consumer *m = consumer_make(cg, id);
+    struct consumer *m = find_or_add_member(cg, id);
 
     clear_assignment(cg, m);
     m->epoch = v->member_epoch;
     m->previous_epoch = v->previous_member_epoch;
     m->state = (enum consumer_state)v->state;
-    set_assignment(
-        cg, &m->assigned,
-        read_current(&gs->scratch, v->assigned_partitions.v, v->assigned_partitions.n, v->member_epoch));
+    set_assignment(cg, &m->assigned,
+                   decode_current_assignment(&gs->scratch, v->assigned_partitions.v, v->assigned_partitions.n,
+                                             v->member_epoch));
     set_assignment(cg, &m->revoking,
-                   read_current(&gs->scratch, v->partitions_pending_revocation.v,
-                                v->partitions_pending_revocation.n, v->member_epoch));
-    count_held(cg, m->assigned, 1);
-    count_held(cg, m->revoking, 1);
+                   decode_current_assignment(&gs->scratch, v->partitions_pending_revocation.v,
+                                             v->partitions_pending_revocation.n, v->member_epoch));
+    adjust_held_counts(cg, m->assigned, 1);
+    adjust_held_counts(cg, m->revoking, 1);
     m->rebalance_due = NEVER;
 }
 
 static void replay_target(struct groups *gs, struct consumer_group *cg, struct slice id,
                           const struct ConsumerGroupTargetAssignmentMemberValue *v)
 {
-    struct consumer *m = consumer_make(cg, id);
+    struct consumer *m = find_or_add_member(cg, id);
     struct assignment to = {0};
     int32_t sum = 0;
 
@@ -501,7 +503,7 @@ enum err consumer_replay(struct groups *gs, const struct proto_record *row, stru
     err = proto_record_value_read(row, value, &gs->scratch, v);
     if (err)
         return err;
-    cg = consumer_group_make(gs, k.group_id);
+    cg = find_or_add_consumer_group(gs, k.group_id);
     if (!cg)
         return E_MALFORMED;
     if (row->type == CONSUMER_GROUP_RECORD) {
@@ -518,7 +520,7 @@ enum err consumer_replay(struct groups *gs, const struct proto_record *row, stru
     } else if (row->type == CONSUMER_TARGET_RECORD) {
         replay_target(gs, cg, k.member_id, v);
     } else {
-        replay_current(gs, cg, k.member_id, v);
+        replay_current_assignment(gs, cg, k.member_id, v);
     }
     return E_OK;
 }

@@ -72,14 +72,14 @@ static void read_subscription(const struct group *g, struct subscription *out)
 /* ---- The group type ---- */
 
 /* A member exists only once its records are applied, so its session begins here. */
-static void appended(struct step *s, enum err err)
+static void on_records_appended(struct step *s, enum err err)
 {
     const struct unfinished *left = &s->gs->unfinished;
     struct consumer *m;
     struct group *g;
 
     if (left->downgraded)
-        migration_downgraded(s, err);
+        migration_finish_downgrade(s, err);
     g = !err && left->session_group.p ? group_find(s->gs, left->session_group) : NULL;
     if (!consumer_group_of(g))
         return;
@@ -122,7 +122,7 @@ const struct group_type consumer_type = {
                RECORD_BIT(CONSUMER_CURRENT_RECORD) | RECORD_BIT(CONSUMER_PATTERN_RECORD),
     .changed_by_records = true,
     .replay = consumer_replay,
-    .appended = appended,
+    .appended = on_records_appended,
     .record_end = consumer_record_end,
 
     .member_record = CONSUMER_MEMBER_RECORD,

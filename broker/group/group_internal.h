@@ -123,7 +123,7 @@ struct group *group_new(struct groups *gs, struct slice id, int64_t wall_ms);
 void group_drop(struct groups *gs, struct group *g);
 /* Schedules a tick for the group, unless an earlier one is scheduled. If a deadline is postponed, as with each heartbeat, the group gets
  * one early tick that does nothing. */
-void group_wake(struct groups *gs, struct group *g, int64_t ms);
+void group_wake_no_later_than(struct groups *gs, struct group *g, int64_t ms);
 
 /* Queue the response: to be sent at once, or after the high watermark has passed all records so far. */
 void group_respond(struct step *s, struct step_request *r);
@@ -193,13 +193,14 @@ struct slice group_member_metadata(const struct member *m, struct slice protocol
 void group_member_assign(struct group *g, struct member *m, struct slice assignment);
 
 /* True if the group has this protocol type, and all its members support one of the protocols in `v`. */
-bool group_supports(const struct group *g, struct slice protocol_type, const member_protocol *v, int32_t n);
+bool group_supports_protocols(const struct group *g, struct slice protocol_type, const member_protocol *v,
+                              int32_t n);
 /* Null if the members have no protocol in common. Members of a classic group have one, or they couldn't have joined. */
 struct slice group_choose_protocol(struct group *g);
 int32_t group_rebalance_timeout(const struct group *g);
 /* Adds the topics that members of a `consumer` group subscribe to; their names live in `arena`. false: unknown, because there was no
  * generation yet or a member's metadata can't be read. */
-bool group_subscription(const struct group *g, struct arena *arena, struct map *topics);
+bool group_collect_subscribed_topics(const struct group *g, struct arena *arena, struct map *topics);
 
 /* ---- classic.c ---- */
 
@@ -213,8 +214,8 @@ void classic_tick(struct step *s, struct group *g);
 void classic_loaded(struct step *s, struct group *g);
 void classic_rebalance(struct step *s, struct group *g);
 /* The record with the leader's assignments has been appended, or the append failed with `err`. */
-void classic_assigned(struct step *s, struct group *g, enum err err);
-void classic_close(struct step *s, struct group *g, enum err err);
+void classic_on_assignments_appended(struct step *s, struct group *g, enum err err);
+void classic_refuse_waiting(struct step *s, struct group *g, enum err err);
 /* E_FENCED_INSTANCE_ID, E_UNKNOWN_MEMBER_ID */
 enum err classic_member_find(const struct group *g, struct slice id, struct slice instance_id,
                              struct member **out);
@@ -224,7 +225,7 @@ void classic_renew_session(struct step *s, struct group *g,
 /* ---- classic_records.c ---- */
 
 /* Adds the group's metadata record to the step. members == false: the group has no generation yet. */
-void classic_record(struct step *s, const struct group *g, bool members);
+void classic_record_group(struct step *s, const struct group *g, bool members);
 void classic_record_end(struct step *s, const struct group *g);
 enum err classic_replay(struct groups *gs, const struct proto_record *row, struct slice key,
                         struct slice value);
@@ -361,7 +362,8 @@ void consumer_record_end(struct step *s, const struct group *g); /* its members 
 enum err consumer_replay(struct groups *gs, const struct proto_record *row, struct slice key,
                          struct slice value);
 void consumer_drop(struct groups *gs, struct group *g);
-bool consumer_holds(const struct consumer_group *cg, const struct assigned *p); /* cg == NULL: a new group */
+bool consumer_partition_is_held(const struct consumer_group *cg,
+                                const struct assigned *p); /* cg == NULL: a new group */
 bool topic_names_has(const struct names *names, struct slice name);
 bool topic_names_same(const struct names *a, const struct names *b);
 struct names topic_names_sorted(struct arena *a, const struct slice *v, int32_t n);
@@ -397,11 +399,11 @@ void patterns_replay(struct groups *gs, struct consumer_group *cg, struct slice 
 
 /* Removes the partitions of the first topic from `rest` and returns them. n == 0: none are left. */
 struct assignment assignment_next_topic(struct assignment *rest);
-int32_t assignment_topics(struct assignment a);
+int32_t assignment_count_topics(struct assignment a);
 /* Sorts an assignment in place, and drops negative and duplicate partitions. Required for every assignment from a client or the log. */
 struct assignment assignment_normalize(struct assignment a);
 /* Returns the member's partitions, including those that it still has to revoke. */
-struct assignment assignment_of(struct arena *a, const struct consumer *m);
+struct assignment assignment_with_revoking(struct arena *a, const struct consumer *m);
 int32_t *partition_numbers(struct arena *a, struct assignment topic);
 bool assignment_same(struct assignment a, struct assignment b); /* compares their epochs, too */
 const struct assigned *assignment_find(struct assignment a, struct uuid topic_id, int32_t partition);
@@ -427,8 +429,9 @@ void consumer_tick(struct step *s, struct group *g);
 /* Decides a heartbeat, or a JoinGroup in the form of one: r->in is a ConsumerGroupHeartbeatRequest. *m begins
  * as a copy of `old` (NULL: a new member), and gets the values that the step's records have. force_record: m's record
  * is written even if the request changes nothing. */
-void consumer_advance(struct step *s, struct slice group, struct consumer_group *cg, struct consumer *old,
-                      const struct step_request *r, struct consumer *m, bool force_record);
+void consumer_update_and_reconcile(struct step *s, struct slice group, struct consumer_group *cg,
+                                   struct consumer *old, const struct step_request *r, struct consumer *m,
+                                   bool force_record);
 /* Makes *m a new member with that id. old: the static member that it replaces, or NULL. */
 void consumer_init_member(struct step *s, struct slice group, const struct consumer *old, struct slice id,
                           struct consumer *m);
@@ -451,7 +454,7 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r);
  * have no assignor in common. */
 bool migration_downgrade(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
 /* Finishes a downgrade after its records have been appended, or the append has failed with `err`. */
-void migration_downgraded(struct step *s, enum err err);
+void migration_finish_downgrade(struct step *s, enum err err);
 /* Members of the classic protocol in a group of the new one. */
 void mixed_join(struct step *s, struct group *g, struct step_request *r);
 void mixed_sync(struct step *s, struct group *g, struct step_request *r);

@@ -46,7 +46,7 @@ struct group_type {
     /* Time */
     void (*loaded)(struct step *s, struct group *g); /* starts the members' sessions */
     void (*tick)(struct step *s,
-                 struct group *g); /* runs at the time set by group_wake(), and sets the next */
+                 struct group *g); /* runs at the time set by group_wake_no_later_than(), and sets the next */
 
     /* Records */
     uint64_t records; /* RECORD_BIT() of each type of record that it owns */

@@ -70,7 +70,7 @@ static int64_t deletion_due(const struct groups *gs)
     return list_empty(&gs->deleted_topics) ? NEVER : gs->deletion_due;
 }
 
-static void deletion_tick(struct step *s)
+static void delete_next_topic_offsets(struct step *s)
 {
     struct deleted_topic *t = list_first(&s->gs->deleted_topics, struct deleted_topic, link);
 
@@ -83,7 +83,7 @@ static void deletion_tick(struct step *s)
 
 /* ---- Deadlines ---- */
 
-void group_wake(struct groups *gs, struct group *g, int64_t ms)
+void group_wake_no_later_than(struct groups *gs, struct group *g, int64_t ms)
 {
     deadline_set_earlier(&gs->deadlines, &g->due, ms);
 }
@@ -104,7 +104,7 @@ void groups_tick(void *core, struct step_time now, struct step_effects *fx)
     struct step s = step_begin(gs, now, fx);
 
     if (deletion_due(gs) <= now.ms) {
-        deletion_tick(&s);
+        delete_next_topic_offsets(&s);
     } else if (deadlines_due(&gs->deadlines) <= now.ms) {
         struct group *g = container_of(deadlines_first(&gs->deadlines), struct group, due);
         deadline_set(&gs->deadlines, &g->due, NEVER);
@@ -259,8 +259,8 @@ const struct group_type *group_type_of_record(int16_t record)
 
 /* producer_id: the record's transaction; -1: in none. decided: the record comes from a step and not from the
  * log. */
-static enum err replay(struct groups *gs, int64_t producer_id, struct slice key, struct slice value,
-                       bool decided)
+static enum err apply_record(struct groups *gs, int64_t producer_id, struct slice key, struct slice value,
+                             bool decided)
 {
     const struct proto_record *row;
     const struct group_type *type;
@@ -279,12 +279,12 @@ static enum err replay(struct groups *gs, int64_t producer_id, struct slice key,
 
 enum err groups_replay(void *core, struct slice key, struct slice value)
 {
-    return replay(core, -1, key, value, false);
+    return apply_record(core, -1, key, value, false);
 }
 
 enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key, struct slice value)
 {
-    return replay(core, producer_id, key, value, false);
+    return apply_record(core, producer_id, key, value, false);
 }
 
 void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
@@ -311,7 +311,7 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
             gs->check_due = now.ms + gs->config.offsets_retention_check_ms;
     }
     for (int32_t i = 0; i < fx->records.n; i++)
-        ASSERT(!replay(gs, fx->producer.id, fx->records.v[i].key, fx->records.v[i].value, true));
+        ASSERT(!apply_record(gs, fx->producer.id, fx->records.v[i].key, fx->records.v[i].value, true));
     for (const struct group_type *const *type = group_types; *type; type++)
         (*type)->appended(&s, err);
     gs->unfinished = (struct unfinished){0};
@@ -320,13 +320,13 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
 /* ---- Requests of the classic protocol ---- */
 
 /* A missing group is treated as a classic one. */
-static const struct group_type *type_of(const struct group *g)
+static const struct group_type *type_or_classic(const struct group *g)
 {
     return g ? g->type : &classic_type;
 }
 
 /* The first member creates a classic group, which replaces an empty group of another type. */
-static void join(struct step *s, struct step_request *r)
+static void handle_join_group(struct step *s, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
@@ -348,28 +348,28 @@ static void join(struct step *s, struct step_request *r)
     }
     g->type->join(s, g, r);
     if (creates) /* so that the next coordinator knows the group, too */
-        classic_record(s, g, false);
+        classic_record_group(s, g, false);
 }
 
-static void sync_member(struct step *s, struct step_request *r)
+static void handle_sync_group(struct step *s, struct step_request *r)
 {
     struct group *g = group_find(s->gs, ((const struct SyncGroupRequest *)r->in)->group_id);
 
-    type_of(g)->sync(s, g, r);
+    type_or_classic(g)->sync(s, g, r);
 }
 
-static void heartbeat(struct step *s, struct step_request *r)
+static void handle_heartbeat(struct step *s, struct step_request *r)
 {
     struct group *g = group_find(s->gs, ((const struct HeartbeatRequest *)r->in)->group_id);
 
-    type_of(g)->heartbeat(s, g, r);
+    type_or_classic(g)->heartbeat(s, g, r);
 }
 
-static void leave(struct step *s, struct step_request *r)
+static void handle_leave_group(struct step *s, struct step_request *r)
 {
     struct group *g = group_find(s->gs, ((const struct LeaveGroupRequest *)r->in)->group_id);
 
-    type_of(g)->leave(s, g, r);
+    type_or_classic(g)->leave(s, g, r);
 }
 
 /* ---- All requests ---- */
@@ -384,16 +384,16 @@ void groups_request(void *core, struct step_request *r, struct step_time now, st
         return;
     switch (r->api) {
     case API_JoinGroup:
-        join(&s, r);
+        handle_join_group(&s, r);
         break;
     case API_SyncGroup:
-        sync_member(&s, r);
+        handle_sync_group(&s, r);
         break;
     case API_Heartbeat:
-        heartbeat(&s, r);
+        handle_heartbeat(&s, r);
         break;
     case API_LeaveGroup:
-        leave(&s, r);
+        handle_leave_group(&s, r);
         break;
     case API_OffsetCommit:
         offsets_commit(&s, r);

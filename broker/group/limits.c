@@ -80,6 +80,7 @@ static enum err estimate_growth(const struct groups *gs, const struct group *g, 
     return g->type->changed_by_records ? E_OK : g->type->admit(gs, g, r, bytes);
 }
 
+/* Returns false after refusing the request, if the group would grow too much. */
 bool limits_admit(struct step *s, struct step_request *r)
 {
     struct slice id = growing_group(r);

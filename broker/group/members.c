@@ -78,7 +78,8 @@ bool votes_agree(const struct votes *votes, const member_protocol *v, int32_t n)
     return false;
 }
 
-bool group_supports(const struct group *g, struct slice protocol_type, const member_protocol *v, int32_t n)
+bool group_supports_protocols(const struct group *g, struct slice protocol_type, const member_protocol *v,
+                              int32_t n)
 {
     if (g->classic.state == GROUP_EMPTY)
         return protocol_type.len > 0 && n > 0;
@@ -216,7 +217,7 @@ int32_t group_rebalance_timeout(const struct group *g)
 /* ---- What the members of a `consumer` group subscribe to ---- */
 
 /* The metadata begins with its version; every version begins with the topics. */
-static bool subscription_add(struct arena *arena, struct slice metadata, struct map *topics)
+static bool add_subscribed_topics(struct arena *arena, struct slice metadata, struct map *topics)
 {
     struct ConsumerProtocolSubscription in;
     size_t used;
@@ -230,14 +231,14 @@ static bool subscription_add(struct arena *arena, struct slice metadata, struct 
     return true;
 }
 
-bool group_subscription(const struct group *g, struct arena *arena, struct map *topics)
+bool group_collect_subscribed_topics(const struct group *g, struct arena *arena, struct map *topics)
 {
     if (!g->classic.protocol_type.p || !slice_eq(g->classic.protocol_type, SLICE("consumer")))
         return false;
     if (g->classic.members.count > 0 && !g->classic.protocol.p)
         return false;
     map_each (struct member, m, &g->classic.members)
-        if (!subscription_add(arena, group_member_metadata(m, g->classic.protocol), topics))
+        if (!add_subscribed_topics(arena, group_member_metadata(m, g->classic.protocol), topics))
             return false;
     return true;
 }

@@ -74,7 +74,7 @@ static struct slice write_assignment(const struct step *s, struct arena *a, stru
     version = version < 0 ? 0 : version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX;
     proto_defaults(&ConsumerProtocolAssignment_type, &out);
     PROTO_ARRAY_NEW(a, ConsumerProtocolAssignment_TopicPartition, out.assigned_partitions,
-                    assignment_topics(has));
+                    assignment_count_topics(has));
     while (has.n > 0) {
         struct assignment topic = assignment_next_topic(&has);
         const struct image_topic *t = group_topic_by_id(s->gs, topic.v[0].topic_id);
@@ -104,8 +104,8 @@ bool migration_may_upgrade(const struct groups *gs, const struct group *g)
            g->classic.members.count <= (uint32_t)gs->config.consumer_max_size;
 }
 
-static bool read_member(struct step *s, const struct group *g, struct slice protocol, const struct member *m,
-                        struct consumer *to)
+static bool to_consumer_member(struct step *s, const struct group *g, struct slice protocol,
+                               const struct member *m, struct consumer *to)
 {
     struct ConsumerProtocolSubscription sub;
 
@@ -138,7 +138,7 @@ static bool record_upgrade(struct step *s, struct group *g)
     map_init(&lists, s->gs->heap, s->gs->seed);
     map_each (struct member, m, &g->classic.members) {
         struct consumer c;
-        ok = read_member(s, g, protocol, m, &c);
+        ok = to_consumer_member(s, g, protocol, m, &c);
         if (ok) {
             weight +=
                 map_put(&lists, topic_names_key(&s->fx->arena, &c.own), m) ? 0 : topic_names_weight(&c.own);
@@ -180,7 +180,7 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
     consumer_decide_heartbeat(s, NULL, group_find(converted, g->id)->consumer, r);
     s->gs->unfinished.upgraded = s->gs->unfinished.session_member.p != NULL;
     if (s->gs->unfinished.upgraded)
-        classic_close(s, g, E_REBALANCE_IN_PROGRESS); /* members that wait must join again */
+        classic_refuse_waiting(s, g, E_REBALANCE_IN_PROGRESS); /* members that wait must join again */
     else
         fx->records.n = 0; /* the heartbeat was refused */
     groups_close(converted, E_NOT_COORDINATOR, fx);
@@ -209,7 +209,7 @@ static bool may_downgrade(const struct groups *gs, const struct consumer_group *
     return classic == left;
 }
 
-static struct member *classic_member(struct group *g, const struct consumer *c)
+static struct member *to_classic_member(struct group *g, const struct consumer *c)
 {
     struct member *m = group_member_new(g, c->id, c->instance_id, c->client_id, c->client_host);
 
@@ -240,7 +240,7 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
         (void)map_put(&leaving, gone[i]->id, gone[i]);
     map_each (struct consumer, c, &cg->members)
         if (!map_get(&leaving, c->id))
-            group_member_add(to, classic_member(to, c));
+            group_member_add(to, to_classic_member(to, c));
     map_drop(&leaving);
     to->classic.protocol = heap_copy(to->heap, group_choose_protocol(to));
     if (!to->classic.protocol.p) {
@@ -251,19 +251,19 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
         consumer_record_removal(s, g->id, c->id);
     patterns_record_unused(s, g->id, cg, gone, n, NULL);
     consumer_record_end(s, g);
-    classic_record(s, to, true);
+    classic_record_group(s, to, true);
     to->classic.generation = cg->epoch;
     map_each (struct member, m, &to->classic.members) {
         const struct consumer *c = map_get(&cg->members, m->id);
-        group_member_assign(
-            to, m,
-            write_assignment(s, &s->fx->arena, assignment_of(&s->fx->arena, c), c->classic->v[0].metadata));
+        group_member_assign(to, m,
+                            write_assignment(s, &s->fx->arena, assignment_with_revoking(&s->fx->arena, c),
+                                             c->classic->v[0].metadata));
     }
     s->gs->unfinished.downgraded = converted;
     return true;
 }
 
-void migration_downgraded(struct step *s, enum err err)
+void migration_finish_downgrade(struct step *s, enum err err)
 {
     struct groups *converted = s->gs->unfinished.downgraded;
     uint32_t first = 0;
@@ -298,8 +298,8 @@ static bool protocols_compatible(struct consumer_group *cg, const struct JoinGro
     return agree && slice_eq(in->protocol_type, SLICE("consumer"));
 }
 
-static enum err find_static(const struct consumer_group *cg, struct slice id, struct slice instance_id,
-                            struct consumer **out)
+static enum err find_static_member(const struct consumer_group *cg, struct slice id, struct slice instance_id,
+                                   struct consumer **out)
 {
     *out = map_get(&cg->static_members, instance_id);
     if (!*out)
@@ -308,10 +308,10 @@ static enum err find_static(const struct consumer_group *cg, struct slice id, st
 }
 
 /* Finds a member that uses the classic protocol. */
-static enum err find_classic(const struct consumer_group *cg, struct slice id, struct slice instance_id,
-                             struct consumer **out)
+static enum err find_classic_member(const struct consumer_group *cg, struct slice id,
+                                    struct slice instance_id, struct consumer **out)
 {
-    enum err err = instance_id.p ? find_static(cg, id, instance_id, out) : E_OK;
+    enum err err = instance_id.p ? find_static_member(cg, id, instance_id, out) : E_OK;
 
     if (!instance_id.p)
         *out = map_get(&cg->members, id);
@@ -319,9 +319,9 @@ static enum err find_classic(const struct consumer_group *cg, struct slice id, s
 }
 
 /* Translates a JoinGroup into a ConsumerGroupHeartbeat. */
-static void as_heartbeat(const struct step *s, const struct step_request *r,
-                         const struct ConsumerProtocolSubscription *sub,
-                         struct ConsumerGroupHeartbeatRequest *to)
+static void join_to_heartbeat(const struct step *s, const struct step_request *r,
+                              const struct ConsumerProtocolSubscription *sub,
+                              struct ConsumerGroupHeartbeatRequest *to)
 {
     const struct JoinGroupRequest *in = r->in;
 
@@ -344,7 +344,7 @@ static void as_heartbeat(const struct step *s, const struct step_request *r,
     }
 }
 
-static struct member_protocols *lent_protocols(struct arena *a, const struct JoinGroupRequest *in)
+static struct member_protocols *shallow_copy_protocols(struct arena *a, const struct JoinGroupRequest *in)
 {
     struct member_protocols *p = arena_alloc(a, sizeof(*p) + (size_t)in->protocols.n * sizeof(p->v[0]));
 
@@ -353,8 +353,8 @@ static struct member_protocols *lent_protocols(struct arena *a, const struct Joi
     return p;
 }
 
-static void join(struct step *s, struct group *g, struct consumer *old, struct slice id,
-                 const struct ConsumerProtocolSubscription *sub, struct step_request *r)
+static void join_classic_member(struct step *s, struct group *g, struct consumer *old, struct slice id,
+                                const struct ConsumerProtocolSubscription *sub, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct JoinGroupResponse *out = r->out;
@@ -366,13 +366,13 @@ static void join(struct step *s, struct group *g, struct consumer *old, struct s
 
     if (old)
         m = *old;
-    m.classic = lent_protocols(&s->fx->arena, in);
+    m.classic = shallow_copy_protocols(&s->fx->arena, in);
     m.classic_session_ms = in->session_timeout_ms;
     if (!old || !slice_eq(old->id, id))
         consumer_init_member(s, g->id, old, id, &m);
-    as_heartbeat(s, r, sub, &beat);
+    join_to_heartbeat(s, r, sub, &beat);
     as.in = &beat;
-    consumer_advance(s, in->group_id, g->consumer, old, &as, &m, force_record);
+    consumer_update_and_reconcile(s, in->group_id, g->consumer, old, &as, &m, force_record);
     out->generation_id = m.epoch;
     out->protocol_type = SLICE("consumer");
     out->protocol_name = arena_copy(r->arena, in->protocols.v[0].name);
@@ -404,7 +404,7 @@ void mixed_join(struct step *s, struct group *g, struct step_request *r)
     else if (unknown)
         old = map_get(&cg->static_members, in->group_instance_id); /* a static member has restarted */
     else
-        err = find_static(cg, id, in->group_instance_id, &old);
+        err = find_static_member(cg, id, in->group_instance_id, &old);
     if (!err && !old && cg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
         err = E_GROUP_MAX_SIZE_REACHED;
     if (!err && ((!s->gs->config.upgrade && !s->gs->config.downgrade) || !protocols_compatible(cg, in, old) ||
@@ -415,14 +415,14 @@ void mixed_join(struct step *s, struct group *g, struct step_request *r)
     if (err)
         classic_join_refuse(s, r, err == E_MEMBER_ID_REQUIRED ? id : SLICE(""), err);
     else
-        join(s, g, old, id, &sub, r);
+        join_classic_member(s, g, old, id, &sub, r);
 }
 
 static enum err sync_check(struct step *s, struct group *g, const struct step_request *r,
                            struct consumer **out)
 {
     const struct SyncGroupRequest *in = r->in;
-    enum err err = find_classic(g->consumer, in->member_id, in->group_instance_id, out);
+    enum err err = find_classic_member(g->consumer, in->member_id, in->group_instance_id, out);
 
     if (err)
         return err;
@@ -461,7 +461,7 @@ static bool waits_for_others(const struct consumer_group *cg, const struct consu
 {
     for (int32_t i = 0; i < m->target.n; i++)
         if (!assignment_find(m->assigned, m->target.v[i].topic_id, m->target.v[i].partition) &&
-            consumer_holds(cg, &m->target.v[i]))
+            consumer_partition_is_held(cg, &m->target.v[i]))
             return true;
     return false;
 }
@@ -471,7 +471,7 @@ void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
     const struct HeartbeatRequest *in = r->in;
     const struct consumer_group *cg = g->consumer;
     struct consumer *m;
-    enum err err = find_classic(cg, in->member_id, in->group_instance_id, &m);
+    enum err err = find_classic_member(cg, in->member_id, in->group_instance_id, &m);
 
     if (!err && in->generation_id != m->epoch)
         err = E_ILLEGAL_GENERATION;
@@ -488,8 +488,8 @@ void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
 }
 
 /* An admin removes a static member by its instance id alone, whatever its protocol. */
-static enum err leave(const struct consumer_group *cg, struct slice id, struct slice instance_id,
-                      struct map *gone)
+static enum err add_leaving_member(const struct consumer_group *cg, struct slice id, struct slice instance_id,
+                                   struct map *gone)
 {
     struct consumer *m =
         instance_id.p ? map_get(&cg->static_members, instance_id) : map_get(&cg->members, id);
@@ -512,14 +512,14 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r)
 
     map_init(&gone, s->gs->heap, s->gs->seed);
     if (r->version < 3) {
-        out->error_code = err_wire(leave(g->consumer, in->member_id, SLICE_NULL, &gone));
+        out->error_code = err_wire(add_leaving_member(g->consumer, in->member_id, SLICE_NULL, &gone));
     } else {
         PROTO_ARRAY_NEW(r->arena, LeaveGroupResponse_MemberResponse, out->members, in->members.n);
         for (int32_t i = 0; i < in->members.n; i++) {
             out->members.v[i].member_id = in->members.v[i].member_id;
             out->members.v[i].group_instance_id = in->members.v[i].group_instance_id;
-            out->members.v[i].error_code = err_wire(
-                leave(g->consumer, in->members.v[i].member_id, in->members.v[i].group_instance_id, &gone));
+            out->members.v[i].error_code = err_wire(add_leaving_member(
+                g->consumer, in->members.v[i].member_id, in->members.v[i].group_instance_id, &gone));
         }
     }
     list = arena_alloc(&s->fx->arena, gone.count * sizeof(list[0]));

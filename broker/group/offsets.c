@@ -31,10 +31,10 @@ static enum err check_commit(struct step *s, struct group *g, const struct step_
 }
 
 /* expire_ms: when the offset expires, which requests up to version 4 can set; else -1. */
-static enum err commit_one(struct step *s, const struct OffsetCommitRequest *in,
-                           const struct OffsetCommitRequest_OffsetCommitRequestTopic *topic,
-                           const struct OffsetCommitRequest_OffsetCommitRequestPartition *p,
-                           int64_t expire_ms)
+static enum err commit_partition_offset(struct step *s, const struct OffsetCommitRequest *in,
+                                        const struct OffsetCommitRequest_OffsetCommitRequestTopic *topic,
+                                        const struct OffsetCommitRequest_OffsetCommitRequestPartition *p,
+                                        int64_t expire_ms)
 {
     struct OffsetCommitKey key = {
         .group = in->group_id, .topic = topic->name, .partition = p->partition_index};
@@ -86,7 +86,7 @@ void offsets_commit(struct step *s, struct step_request *r)
         for (int32_t j = 0; j < from->partitions.n; j++) {
             to->partitions.v[j].partition_index = from->partitions.v[j].partition_index;
             to->partitions.v[j].error_code =
-                err_wire(commit_one(s, in, from, &from->partitions.v[j], expire_ms));
+                err_wire(commit_partition_offset(s, in, from, &from->partitions.v[j], expire_ms));
         }
     }
     if (r->producer)
@@ -99,7 +99,8 @@ void offsets_commit(struct step *s, struct step_request *r)
 typedef struct OffsetFetchResponse_OffsetFetchResponsePartitions fetched_partition;
 
 /* Fills in one partition of the response. c == NULL: nothing is committed. `stable`: pending offsets give an error. */
-static void fetched_fill(struct arena *a, const struct committed *c, bool stable, fetched_partition *to)
+static void fill_fetched_partition(struct arena *a, const struct committed *c, bool stable,
+                                   fetched_partition *to)
 {
     to->committed_offset = -1;
     to->metadata = SLICE("");
@@ -120,15 +121,15 @@ static bool is_other_topic(struct uuid have, struct uuid requested)
 
 /* Returns the id of the topic that has this name now, or zero. Offsets of earlier topics with the name may still be stored, if this
  * partition had no leader when they were deleted. */
-static struct uuid id_by_name(const struct groups *gs, struct slice name)
+static struct uuid topic_id_by_name(const struct groups *gs, struct slice name)
 {
     const struct image_topic *t = group_topic_by_name(gs, name);
 
     return t ? t->id : (struct uuid){{0}};
 }
 
-static void fetch_all(const struct groups *gs, struct arena *a, const struct group *g, bool stable,
-                      struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
+static void fetch_all_offsets(const struct groups *gs, struct arena *a, const struct group *g, bool stable,
+                              struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
 {
     int32_t n = 0;
 
@@ -138,7 +139,7 @@ static void fetch_all(const struct groups *gs, struct arena *a, const struct gro
         return;
     map_each (struct topic_offsets, t, &g->topics) {
         struct OffsetFetchResponse_OffsetFetchResponseTopics *to = &out->topics.v[n];
-        struct uuid id = id_by_name(gs, t->name);
+        struct uuid id = topic_id_by_name(gs, t->name);
         int32_t i = 0;
         PROTO_ARRAY_NEW(a, OffsetFetchResponse_OffsetFetchResponsePartitions, to->partitions,
                         (int32_t)t->partitions.count);
@@ -146,7 +147,7 @@ static void fetch_all(const struct groups *gs, struct arena *a, const struct gro
             if (c->count == 0 || is_other_topic(c->topic_id, id))
                 continue;
             to->partitions.v[i].partition_index = committed_partition(c);
-            fetched_fill(a, c, stable, &to->partitions.v[i++]);
+            fill_fetched_partition(a, c, stable, &to->partitions.v[i++]);
         }
         to->name = arena_copy(a, t->name);
         to->partitions.n = i;
@@ -155,15 +156,15 @@ static void fetch_all(const struct groups *gs, struct arena *a, const struct gro
     out->topics.n = n;
 }
 
-static void fetch_some(const struct groups *gs, struct arena *a, const struct group *g, bool stable,
-                       const struct OffsetFetchRequest_OffsetFetchRequestGroup *in,
-                       struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
+static void fetch_requested_offsets(const struct groups *gs, struct arena *a, const struct group *g,
+                                    bool stable, const struct OffsetFetchRequest_OffsetFetchRequestGroup *in,
+                                    struct OffsetFetchResponse_OffsetFetchResponseGroup *out)
 {
     PROTO_ARRAY_NEW(a, OffsetFetchResponse_OffsetFetchResponseTopics, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++) {
         const struct OffsetFetchRequest_OffsetFetchRequestTopics *from = &in->topics.v[i];
         struct OffsetFetchResponse_OffsetFetchResponseTopics *to = &out->topics.v[i];
-        struct uuid id = uuid_is_zero(from->topic_id) ? id_by_name(gs, from->name) : from->topic_id;
+        struct uuid id = uuid_is_zero(from->topic_id) ? topic_id_by_name(gs, from->name) : from->topic_id;
         bool any = g && map_get(&g->topics, from->name); /* a long name isn't hashed for each partition */
         to->name = from->name;
         to->topic_id = from->topic_id;
@@ -175,7 +176,7 @@ static void fetch_some(const struct groups *gs, struct arena *a, const struct gr
             if (c && is_other_topic(c->topic_id, id) && !(stable && c->pending))
                 c = NULL;
             to->partitions.v[j].partition_index = from->partition_indexes.v[j];
-            fetched_fill(a, c, stable, &to->partitions.v[j]);
+            fill_fetched_partition(a, c, stable, &to->partitions.v[j]);
         }
     }
 }
@@ -205,9 +206,10 @@ void offsets_fetch(struct step *s, struct step_request *r)
         if (err)
             continue;
         if (in->groups.v[i].topics.n < 0)
-            fetch_all(s->gs, r->arena, g, in->require_stable, &out->groups.v[i]);
+            fetch_all_offsets(s->gs, r->arena, g, in->require_stable, &out->groups.v[i]);
         else
-            fetch_some(s->gs, r->arena, g, in->require_stable, &in->groups.v[i], &out->groups.v[i]);
+            fetch_requested_offsets(s->gs, r->arena, g, in->require_stable, &in->groups.v[i],
+                                    &out->groups.v[i]);
     }
     group_respond_committed(s, r);
 }
@@ -246,7 +248,7 @@ bool groups_walk_offsets(const struct groups *gs, struct offsets_walk *walk, str
         walk->partition = 0;
     out->group = g->id;
     out->state = g->type->state(g);
-    out->topic_id = id_by_name(gs, t->name);
+    out->topic_id = topic_id_by_name(gs, t->name);
     while (!uuid_is_zero(out->topic_id) && out->seen < out->capacity &&
            (c = map_next(&t->partitions, &walk->partition))) {
         out->seen++;
@@ -268,7 +270,7 @@ static void subscription_read(const struct groups *gs, const struct group *g, st
     g->type->read_subscription(g, to);
 }
 
-static bool subscribed(const struct subscription *sub, struct slice topic)
+static bool is_subscribed(const struct subscription *sub, struct slice topic)
 {
     return sub->topics ? map_get(sub->topics, topic) != NULL : sub->consumers;
 }
@@ -286,11 +288,12 @@ static enum err delete_check(const struct group *g, const struct subscription *s
     return g->type->is_empty(g) || sub->consumers ? E_OK : E_NON_EMPTY_GROUP;
 }
 
-static void delete_topic(struct step *s, const struct group *g, const struct subscription *sub,
-                         const struct OffsetDeleteRequest_OffsetDeleteRequestTopic *from, struct arena *a,
-                         struct OffsetDeleteResponse_OffsetDeleteResponseTopic *to)
+static void delete_requested_offsets(struct step *s, const struct group *g, const struct subscription *sub,
+                                     const struct OffsetDeleteRequest_OffsetDeleteRequestTopic *from,
+                                     struct arena *a,
+                                     struct OffsetDeleteResponse_OffsetDeleteResponseTopic *to)
 {
-    bool keep = subscribed(sub, from->name);
+    bool keep = is_subscribed(sub, from->name);
 
     to->name = from->name;
     PROTO_ARRAY_NEW(a, OffsetDeleteResponse_OffsetDeleteResponsePartition, to->partitions,
@@ -324,7 +327,7 @@ void offsets_delete(struct step *s, struct step_request *r)
     if (!err)
         PROTO_ARRAY_NEW(r->arena, OffsetDeleteResponse_OffsetDeleteResponseTopic, out->topics, in->topics.n);
     for (int32_t i = 0; i < out->topics.n; i++)
-        delete_topic(s, g, &sub, &in->topics.v[i], r->arena, &out->topics.v[i]);
+        delete_requested_offsets(s, g, &sub, &in->topics.v[i], r->arena, &out->topics.v[i]);
     subscription_drop(&sub);
     group_respond_committed(s, r);
 }
@@ -352,7 +355,7 @@ void groups_delete(struct step *s, struct step_request *r)
 
 /* ---- Expired offsets, deleted topics ---- */
 
-static bool is_full(const struct step_effects *fx)
+static bool is_step_full(const struct step_effects *fx)
 {
     return fx->records.n >= STEP_RECORDS;
 }
@@ -367,7 +370,7 @@ static bool is_expired(const struct step *s, const struct subscription *sub, con
 }
 
 /* Deletes a group's expired offsets, up to the limit of one step. Returns true if the group has no offsets left. */
-static bool expire_topics(struct step *s, const struct group *g)
+static bool expire_group_offsets(struct step *s, const struct group *g)
 {
     struct subscription sub;
     bool all = true;
@@ -377,9 +380,9 @@ static bool expire_topics(struct step *s, const struct group *g)
         all = false;
     else
         map_each (struct topic_offsets, t, &g->topics) {
-            bool keep = subscribed(&sub, t->name);
+            bool keep = is_subscribed(&sub, t->name);
             map_each (struct committed, c, &t->partitions) {
-                if (keep || c->pending || !is_expired(s, &sub, c) || is_full(s->fx))
+                if (keep || c->pending || !is_expired(s, &sub, c) || is_step_full(s->fx))
                     all = false;
                 else
                     record_deletion(s, g, t->name, committed_partition(c));
@@ -389,6 +392,7 @@ static bool expire_topics(struct step *s, const struct group *g)
     return all;
 }
 
+/* Deletes expired offsets, up to the limit of one step. Returns true when all groups have been checked. */
 bool offsets_expire(struct step *s)
 {
     uint32_t from = s->gs->check_from;
@@ -396,9 +400,9 @@ bool offsets_expire(struct step *s)
     struct group *g;
 
     while ((g = map_next(&s->gs->by_id, &s->gs->check_from))) {
-        if (expire_topics(s, g) && g->type->is_empty(g))
+        if (expire_group_offsets(s, g) && g->type->is_empty(g))
             g->type->record_end(s, g);
-        if (is_full(s->fx)) {
+        if (is_step_full(s->fx)) {
             s->gs->check_from = from; /* the group may have more expired offsets */
             return false;
         }
@@ -412,7 +416,7 @@ bool offsets_expire(struct step *s)
 }
 
 /* Returns true if an open transaction commits an offset for a later topic of the same name. */
-static bool pending_for_another(const struct committed *c, struct uuid topic_id)
+static bool has_pending_for_other_topic(const struct committed *c, struct uuid topic_id)
 {
     for (const struct pending *p = c->pending; p; p = p->next)
         if (is_other_topic(p->commit->topic_id, topic_id))
@@ -429,9 +433,9 @@ void offsets_delete_topic(struct step *s, struct slice topic, struct uuid topic_
     do {
         map_each (struct committed, c, &t->partitions) {
             const struct committed *of = c->count > 0 ? c : c->pending->commit;
-            if (is_other_topic(of->topic_id, topic_id) || pending_for_another(c, topic_id))
+            if (is_other_topic(of->topic_id, topic_id) || has_pending_for_other_topic(c, topic_id))
                 continue;
-            if (is_full(s->fx))
+            if (is_step_full(s->fx))
                 return;
             record_deletion(s, t->group, topic, committed_partition(c));
         }

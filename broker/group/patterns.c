@@ -166,7 +166,7 @@ static void record_pattern(struct step *s, struct slice group, struct slice rege
     group_record_add(s, CONSUMER_PATTERN_RECORD, &key, 0, &value);
 }
 
-static bool is_due(const struct groups *gs, const struct pattern *p, struct step_time now)
+static bool is_resolution_due(const struct groups *gs, const struct pattern *p, struct step_time now)
 {
     int64_t age = p ? now.wall_ms - p->resolved_ms : 0;
 
@@ -186,11 +186,13 @@ struct slice groups_regex_due(const struct groups *gs, const struct step_request
     cg = consumer_group_of(group_find(gs, in->group_id));
     m = cg ? map_get(&cg->members, in->member_id) : NULL;
     regex = in->subscribed_topic_regex.p || !m ? in->subscribed_topic_regex : m->regex;
-    return regex.len > 0 && is_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now) ? regex : SLICE_NULL;
+    return regex.len > 0 && is_resolution_due(gs, cg ? map_get(&cg->patterns, regex) : NULL, now)
+               ? regex
+               : SLICE_NULL;
 }
 
 /* Returns an upper bound on the topic lists of an expression's subscribers. Members that also name the same topics share a list. */
-static size_t subscribers_lists(const struct consumer_group *cg, struct slice regex)
+static size_t count_subscriber_lists(const struct consumer_group *cg, struct slice regex)
 {
     const struct subscribers *all = map_get(&cg->subscribers, regex);
     const struct consumer *last = NULL;
@@ -211,7 +213,7 @@ static bool has_capacity(const struct step *s, struct slice group, const struct 
                          struct slice regex, const struct pattern *p, const struct names *found)
 {
     const struct names *had = p ? &p->topics : &(const struct names){0};
-    size_t lists = subscribers_lists(cg, regex);
+    size_t lists = count_subscriber_lists(cg, regex);
 
     if (group_may_grow(s->gs, group_find(s->gs, group),
                        lists * growth_between(topic_names_size(had), topic_names_size(found))) &&
@@ -234,7 +236,7 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
     int32_t n;
     enum err err = E_BUSY;
 
-    if (m->regex.len > 0 && c->topics_matching && s->gs->image && is_due(s->gs, p, s->now))
+    if (m->regex.len > 0 && c->topics_matching && s->gs->image && is_resolution_due(s->gs, p, s->now))
         err = c->topics_matching(c->arg, s->gs->image, m->regex, r, a, &v, &n);
     if (err != E_BUSY) {
         if (err) {
@@ -258,7 +260,7 @@ const struct names *pattern_resolve(struct step *s, struct slice group, const st
     return found;
 }
 
-static void count_user(const struct consumer_group *cg, const struct consumer *m, int by)
+static void adjust_pattern_users(const struct consumer_group *cg, const struct consumer *m, int by)
 {
     struct pattern *p = map_get(&cg->patterns, m->regex);
 
@@ -274,9 +276,9 @@ void patterns_record_unused(struct step *s, struct slice group, const struct con
     map_each (struct pattern, p, &cg->patterns)
         p->users = (int32_t)subscribers_count(cg, p->regex);
     for (int32_t i = 0; i < n; i++)
-        count_user(cg, gone[i], -1);
+        adjust_pattern_users(cg, gone[i], -1);
     if (m)
-        count_user(cg, m, 1);
+        adjust_pattern_users(cg, m, 1);
     map_each (struct pattern, p, &cg->patterns)
         if (p->users == 0)
             record_pattern(s, group, p->regex, NULL, false);

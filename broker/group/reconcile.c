@@ -33,7 +33,7 @@ struct assignment assignment_next_topic(struct assignment *rest)
     return first;
 }
 
-int32_t assignment_topics(struct assignment a)
+int32_t assignment_count_topics(struct assignment a)
 {
     int32_t n = 0;
 
@@ -89,7 +89,7 @@ struct assignment assignment_normalize(struct assignment a)
     return to;
 }
 
-struct assignment assignment_of(struct arena *a, const struct consumer *m)
+struct assignment assignment_with_revoking(struct arena *a, const struct consumer *m)
 {
     struct assignment all = {.v = arena_alloc(a, (size_t)(m->assigned.n + m->revoking.n) * sizeof(all.v[0]))};
     int32_t i = 0, j = 0;
@@ -102,7 +102,7 @@ struct assignment assignment_of(struct arena *a, const struct consumer *m)
     return all;
 }
 
-static void add(struct assignment *to, const struct assigned *p, int32_t epoch)
+static void append_partition(struct assignment *to, const struct assigned *p, int32_t epoch)
 {
     to->v[to->n] = *p;
     to->v[to->n++].epoch = epoch;
@@ -115,7 +115,7 @@ static struct assignment assignment_alloc(struct arena *a, int32_t n)
 
 /* ---- Reconciliation ---- */
 
-static bool subscribes(const struct reconcile *r, struct uuid topic)
+static bool is_subscribed(const struct reconcile *r, struct uuid topic)
 {
     int32_t low = 0, high = r->topics_n;
 
@@ -152,7 +152,7 @@ static void set_epoch(struct consumer *m, int32_t epoch)
 }
 
 /* Compares the member's assignment with its target; both are sorted. */
-static void next_assignment(const struct reconcile *r, struct consumer *m)
+static void advance_towards_target(const struct reconcile *r, struct consumer *m)
 {
     struct assignment keep = assignment_alloc(r->arena, m->assigned.n + r->target.n),
                       revoke = assignment_alloc(r->arena, m->assigned.n);
@@ -165,15 +165,15 @@ static void next_assignment(const struct reconcile *r, struct consumer *m)
         int c = !have ? 1 : !want ? -1 : assigned_cmp(have, want);
         i += c <= 0;
         j += c >= 0;
-        if (c < 0 || (c == 0 && !subscribes(r, have->topic_id)))
-            add(&revoke, have, have->epoch);
+        if (c < 0 || (c == 0 && !is_subscribed(r, have->topic_id)))
+            append_partition(&revoke, have, have->epoch);
         else if (c == 0)
-            add(&keep, have, have->epoch);
-        else if (subscribes(r, want->topic_id) && consumer_holds(r->group, want) &&
+            append_partition(&keep, have, have->epoch);
+        else if (is_subscribed(r, want->topic_id) && consumer_partition_is_held(r->group, want) &&
                  !assignment_find(m->revoking, want->topic_id, want->partition))
             unreleased = true;
-        else if (subscribes(r, want->topic_id))
-            add(&keep, want, r->target_epoch);
+        else if (is_subscribed(r, want->topic_id))
+            append_partition(&keep, want, r->target_epoch);
     }
     if (still_owns(r, revoke)) { /* the member gets new partitions only after revoking these */
         int32_t n = 0;
@@ -202,16 +202,16 @@ static void drop_unsubscribed(const struct reconcile *r, struct consumer *m)
 
     for (int32_t j = 0; j < m->assigned.n; j++) {
         const struct assigned *have = &m->assigned.v[j];
-        if (subscribes(r, have->topic_id)) {
-            add(&keep, have, have->epoch);
+        if (is_subscribed(r, have->topic_id)) {
+            append_partition(&keep, have, have->epoch);
             continue;
         }
         for (; i < m->revoking.n && assigned_cmp(&m->revoking.v[i], have) < 0; i++)
-            add(&revoke, &m->revoking.v[i], m->revoking.v[i].epoch);
-        add(&revoke, have, have->epoch);
+            append_partition(&revoke, &m->revoking.v[i], m->revoking.v[i].epoch);
+        append_partition(&revoke, have, have->epoch);
     }
     for (; i < m->revoking.n; i++)
-        add(&revoke, &m->revoking.v[i], m->revoking.v[i].epoch);
+        append_partition(&revoke, &m->revoking.v[i], m->revoking.v[i].epoch);
     if (keep.n == m->assigned.n)
         return;
     m->assigned = keep;
@@ -230,6 +230,6 @@ void reconcile(const struct reconcile *r, struct consumer *m)
         if (r->subscription_changed)
             drop_unsubscribed(r, m);
     } else {
-        next_assignment(r, m);
+        advance_towards_target(r, m);
     }
 }

@@ -66,7 +66,7 @@ static void work_init(struct work *w, struct assignor_task *t)
     }
 }
 
-static void take(struct work *w, int32_t m, int32_t share)
+static void give_partition(struct work *w, int32_t m, int32_t share)
 {
     struct share *s = &w->shares[share];
 
@@ -79,7 +79,7 @@ static void take(struct work *w, int32_t m, int32_t share)
 }
 
 /* The member keeps the partitions that it has. Both lists are sorted by topic id. */
-static void keep(struct work *w, int32_t m)
+static void keep_previous_partitions(struct work *w, int32_t m)
 {
     const struct assignor_member *member = &w->t->members[m];
     int32_t i = 0;
@@ -95,14 +95,14 @@ static void keep(struct work *w, int32_t m)
         if (c == 0 && had->partition < w->t->topics[member->topics[i]].partitions) {
             int32_t share = w->topics[member->topics[i]].first + had->partition;
             if (w->shares[share].owner == NOBODY)
-                take(w, m, share);
+                give_partition(w, m, share);
         }
     }
 }
 
 /* Finds a subscriber that has no more partitions than the last result had, or else the least loaded one. The search resumes where the
  * last one ended, so one pass gives a partition to each of the least loaded subscribers. */
-static int32_t least_loaded(struct work *w, struct topic *topic)
+static int32_t least_loaded_subscriber(struct work *w, struct topic *topic)
 {
     int32_t least = 0;
 
@@ -130,7 +130,7 @@ static void giver_remove(struct work *w, int32_t m)
     deadline_set(&w->givers, &w->giver_entries[m], INT64_MAX);
 }
 
-static void move(struct work *w, int32_t share, int32_t to)
+static void move_partition(struct work *w, int32_t share, int32_t to)
 {
     const struct share *s = &w->shares[share];
     int32_t from = s->owner;
@@ -140,7 +140,7 @@ static void move(struct work *w, int32_t share, int32_t to)
     /* move_directly() resumes here, so that it doesn't rescan the same partitions for each move */
     w->head[from] = s->next;
     w->load[from]--;
-    take(w, to, share);
+    give_partition(w, to, share);
     if (w->giver_entries[from].at)
         giver_add(w, from);
     if (w->giver_entries[to].at)
@@ -157,9 +157,9 @@ static bool move_directly(struct work *w, int32_t m)
 
         if (topic->low + 2 > w->load[m]) /* `low` is too high; a subscriber may have fewer by now */
             topic->low = w->load[m] - 2;
-        to = least_loaded(w, topic);
+        to = least_loaded_subscriber(w, topic);
         if (w->load[to] + 2 <= w->load[m]) {
-            move(w, share, to);
+            move_partition(w, share, to);
             return true;
         }
     }
@@ -201,7 +201,7 @@ static bool move_along_chain(struct work *w, int32_t m)
         }
     for (int32_t at = to; at != NOBODY && at != m;) {
         int32_t share = by[at], owner = w->shares[share].owner;
-        move(w, share, at);
+        move_partition(w, share, at);
         at = owner;
     }
     for (int32_t i = 0; to == NOBODY && i < tail; i++)
@@ -209,7 +209,7 @@ static bool move_along_chain(struct work *w, int32_t m)
     return to != NOBODY;
 }
 
-static void balance(struct work *w)
+static void balance_members(struct work *w)
 {
     bool moved = true;
 
@@ -240,13 +240,13 @@ void assign_uniform(struct assignor_task *t)
 
     work_init(&w, t);
     for (int32_t m = 0; m < t->members_n; m++)
-        keep(&w, m);
+        keep_previous_partitions(&w, m);
     for (int32_t i = 0; i < w.shares_n; i++) {
         w.look++;
         if (w.shares[i].owner == NOBODY && w.topics[w.shares[i].topic].subscribers_n > 0)
-            take(&w, least_loaded(&w, &w.topics[w.shares[i].topic]), i);
+            give_partition(&w, least_loaded_subscriber(&w, &w.topics[w.shares[i].topic]), i);
     }
-    balance(&w);
+    balance_members(&w);
     for (int32_t m = 0; m < t->members_n; m++)
         t->members[m].after =
             (struct assignment){.v = arena_alloc(t->arena, (size_t)w.load[m] * sizeof(struct assigned))};

@@ -1,7 +1,7 @@
 /* Takes a leader's records from the append to the high watermark:
  *
- *     partition_append() ─► the flush of this turn, if one is due ─► partition_advance() ─┬► partition_hw_rose()
- *                                      a follower's next fetch ─► partition_fetched() ───┘   (isr.c)
+ *     partition_append() ─► the flush of this turn, if one is due ─► partition_advance_hw() ─┬► partition_hw_rose()
+ *                                a follower's next fetch ─► partition_on_follower_fetch() ───┘   (isr.c)
  *
  * All appends of one turn of the DISK loop share one flush. replication.h decides how far the high watermark rises. */
 #include "broker/replica/partitions_internal.h"
@@ -12,7 +12,7 @@ void commit_init(struct partitions *ps)
     list_init(&ps->commit.flush_waits);
 }
 
-void commit_add(struct partition *p)
+void commit_init_partition(struct partition *p)
 {
     list_init(&p->commit.unsynced);
 }
@@ -44,7 +44,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
         commit_sync_later(ps, p);
         return E_OK;
     }
-    partition_advance(ps, p);
+    partition_advance_hw(ps, p);
     store_appended(ps->store, p->open);
     return E_OK;
 }
@@ -90,14 +90,14 @@ void commit_sync_now(struct partitions *ps)
             struct partition *p = container_of(it, struct partition, commit.unsynced);
 
             list_remove(it);
-            partition_advance(ps, p);
+            partition_advance_hw(ps, p);
             watchers_wake_all(ps, p);
             store_appended(ps->store, p->open);
         }
     } while (n == SYNC_MAX);
 }
 
-static void flush(struct msg *msg)
+static void sync_and_end_flush_waits(struct msg *msg)
 {
     struct partitions *ps = container_of(msg, struct partitions, commit.flush);
     struct list waits;
@@ -121,7 +121,7 @@ void partitions_flush(struct partitions *ps, struct flush_wait *w)
     if (ps->commit.flush_posted)
         return;
     ps->commit.flush_posted = true;
-    loop_post(ps->disk->loop, &ps->commit.flush, flush);
+    loop_post(ps->disk->loop, &ps->commit.flush, sync_and_end_flush_waits);
 }
 
 bool commit_is_pending(const struct partitions *ps)
@@ -138,14 +138,14 @@ static bool invariants_hold(const struct partition *p)
            (!log_settings(p->log)->durable || p->rep.hw <= log_synced(p->log));
 }
 
-void partition_advance(struct partitions *ps, struct partition *p)
+void partition_advance_hw(struct partitions *ps, struct partition *p)
 {
     int64_t to = log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log);
     bool not_synced = p->rep.role == ROLE_LEADER && to < p->rep.end; /* log.durable has just been set */
 
     if (not_synced) /* clients can still read what they could read before */
         to = p->rep.end;
-    if (replication_ends(&p->rep, to, partitions_now_ms(ps)))
+    if (replication_set_log_end(&p->rep, to, partitions_now_ms(ps)))
         partition_hw_rose(ps, p);
     ASSERT(not_synced || invariants_hold(p));
 }

@@ -49,13 +49,13 @@ struct fetchers {
     bool stopping;
 };
 
-static void stream_fetch(struct fetch_stream *s);
+static void send_fetch_if_ready(struct fetch_stream *s);
 static void on_response(struct node_call *call);
 
 /* ---- requests ---- */
 
 /* True if the partition's state is unchanged since the last request of the session. */
-static bool leader_knows(const struct fetch_stream *s, const struct partition *p)
+static bool leader_knows_fetch_state(const struct fetch_stream *s, const struct partition *p)
 {
     const struct following *f = &p->following;
 
@@ -91,7 +91,7 @@ static struct throttle_rate follower_rate(const struct fetch_stream *s)
 }
 
 /* A throttled stream asks for small responses, so that its records arrive evenly. */
-static int32_t bytes_max(const struct fetch_stream *s)
+static int32_t response_bytes_max(const struct fetch_stream *s)
 {
     int64_t max = config_int(s->fetchers->ps->disk->config, C_replica_fetch_response_max_bytes);
     int64_t part = s->kind == STREAM_THROTTLED ? follower_rate(s).bytes / THROTTLE_PARTS : max;
@@ -99,7 +99,7 @@ static int32_t bytes_max(const struct fetch_stream *s)
     return (int32_t)(part < max ? part : max);
 }
 
-static void request_make(struct fetch_stream *s)
+static void build_fetch_request(struct fetch_stream *s)
 {
     struct partitions *ps = s->fetchers->ps;
     const struct config *c = ps->disk->config;
@@ -114,7 +114,7 @@ static void request_make(struct fetch_stream *s)
     s->in->max_wait_ms =
         s->kind == STREAM_FRESH ? FRESH_WAIT_MS : (int32_t)config_int(c, C_replica_fetch_wait_max_ms);
     s->in->min_bytes = (int32_t)config_int(c, C_replica_fetch_min_bytes);
-    s->in->max_bytes = bytes_max(s);
+    s->in->max_bytes = response_bytes_max(s);
     s->left = false;
     if (s->session_epoch == 0) {
         list_take(&s->followed, &s->unchanged);
@@ -123,13 +123,13 @@ static void request_make(struct fetch_stream *s)
     s->in->session_id = steady ? s->session : 0;
     s->in->session_epoch = steady ? s->session_epoch : NO_SESSION;
     list_each (it, &s->followed)
-        n += !leader_knows(s, container_of(it, struct partition, following.link));
+        n += !leader_knows_fetch_state(s, container_of(it, struct partition, following.link));
     PROTO_ARRAY_NEW(&s->arena, FetchRequest_FetchTopic, s->in->topics, n);
     n = 0;
     list_each (it, &s->followed) {
         struct partition *p = container_of(it, struct partition, following.link);
 
-        if (!leader_knows(s, p))
+        if (!leader_knows_fetch_state(s, p))
             request_add_partition(ps, p, &s->in->topics.v[n++], &s->arena);
         if (log_settings(p->log)->max_message_bytes > s->batch_max)
             s->batch_max = log_settings(p->log)->max_message_bytes;
@@ -150,7 +150,7 @@ static void track_leader_connection(struct node_call *call)
         lost_brokers_remove(net->node->lost_brokers, s->leader);
 }
 
-static struct channel *channel_of(const struct fetch_stream *s)
+static struct channel *get_or_open_channel(const struct fetch_stream *s)
 {
     struct channel **channel = &s->fetchers->channels[s->kind];
     const struct disk_loop *disk = s->fetchers->ps->disk;
@@ -168,7 +168,7 @@ static struct channel *channel_of(const struct fetch_stream *s)
 }
 
 /* The leader sends its first batch whole, even if that is more than was asked for. */
-static void call_make(struct fetch_stream *s)
+static void prepare_fetch_call(struct fetch_stream *s)
 {
     const struct partitions *ps = s->fetchers->ps;
 
@@ -192,7 +192,7 @@ static void session_end(struct fetch_stream *s)
     s->left = true;
 }
 
-static struct fetch_stream *stream_of(struct fetchers *f, int32_t leader, enum stream_kind kind)
+static struct fetch_stream *find_stream(struct fetchers *f, int32_t leader, enum stream_kind kind)
 {
     struct fetch_stream *s;
 
@@ -215,7 +215,7 @@ static void stream_add_partition(struct fetch_stream *s, struct partition *p)
  * them. */
 static void take_ready_partitions(struct fetch_stream *steady)
 {
-    struct fetch_stream *fresh = stream_of(steady->fetchers, steady->leader, STREAM_FRESH);
+    struct fetch_stream *fresh = find_stream(steady->fetchers, steady->leader, STREAM_FRESH);
 
     if (!fresh)
         return;
@@ -235,7 +235,7 @@ static bool is_throttled(const struct partition *p)
 /* Partitions that are no longer throttled, because settings have changed, leave the throttled stream. */
 static void release_unthrottled(struct fetch_stream *throttled)
 {
-    struct fetch_stream *fresh = stream_of(throttled->fetchers, throttled->leader, STREAM_FRESH);
+    struct fetch_stream *fresh = find_stream(throttled->fetchers, throttled->leader, STREAM_FRESH);
 
     list_each_safe (it, &throttled->followed) {
         struct partition *p = container_of(it, struct partition, following.link);
@@ -243,7 +243,7 @@ static void release_unthrottled(struct fetch_stream *throttled)
         if (!is_throttled(p))
             stream_add_partition(fresh, p);
     }
-    stream_fetch(fresh);
+    send_fetch_if_ready(fresh);
 }
 
 static void stream_wait(struct fetch_stream *s, int64_t ns)
@@ -254,7 +254,7 @@ static void stream_wait(struct fetch_stream *s, int64_t ns)
 }
 
 /* Returns true if the rate is used up. A timer continues the stream then. */
-static bool throttle_waits(struct fetch_stream *s)
+static bool wait_if_throttled(struct fetch_stream *s)
 {
     const struct disk_loop *disk = s->fetchers->ps->disk;
     struct throttle_rate rate = follower_rate(s);
@@ -266,7 +266,7 @@ static bool throttle_waits(struct fetch_stream *s)
     return ns > 0;
 }
 
-static void stream_fetch(struct fetch_stream *s)
+static void send_fetch_if_ready(struct fetch_stream *s)
 {
     struct fetchers *f = s->fetchers;
 
@@ -276,7 +276,7 @@ static void stream_fetch(struct fetch_stream *s)
         take_ready_partitions(s);
     if (s->kind == STREAM_THROTTLED) {
         release_unthrottled(s);
-        if (!list_empty(&s->followed) && throttle_waits(s))
+        if (!list_empty(&s->followed) && wait_if_throttled(s))
             return;
     }
     if (list_empty(&s->followed) && list_empty(&s->unchanged))
@@ -285,10 +285,10 @@ static void stream_fetch(struct fetch_stream *s)
         stream_wait(s, (int64_t)LARGE_POLL_MS * NS_PER_MS);
         return;
     }
-    request_make(s);
-    call_make(s);
+    build_fetch_request(s);
+    prepare_fetch_call(s);
     s->busy = true;
-    channel_send(channel_of(s), &s->call);
+    channel_send(get_or_open_channel(s), &s->call);
 }
 
 /* ---- responses ---- */
@@ -306,7 +306,7 @@ static enum err truncate_to_leader(struct partitions *ps, struct partition *p, i
           p->rep.leader);
     err = log_truncate(p->log, to);
     store_truncated(ps->store, p->open);
-    partition_advance(ps, p);
+    partition_advance_hw(ps, p);
     return err;
 }
 
@@ -322,9 +322,9 @@ static enum err restart_log_at(struct partitions *ps, struct partition *p, int64
           p->rep.leader);
     err = log_restart_at(p->log, start, io_wall_ms(ps->io));
     store_truncated(ps->store, p->open);
-    partition_advance(ps, p);
-    if (!err &&
-        replication_followed(&p->rep, start)) /* the leader's high watermark is at least its log start */
+    partition_advance_hw(ps, p);
+    if (!err && replication_follow_leader_hw(
+                    &p->rep, start)) /* the leader's high watermark is at least its log start */
         partition_hw_rose(ps, p);
     return err;
 }
@@ -345,13 +345,13 @@ static enum err append_records(struct partitions *ps, struct partition *p, struc
     if (!err)
         err = log_append(p->log, &a);
     if (err && a.base_offset < 0) {
-        partition_advance(ps, p); /* the log may have been restarted */
+        partition_advance_hw(ps, p); /* the log may have been restarted */
         return err;
     }
     ps->fetchers->replicated_bytes += a.bytes.len;
     if (a.flush_due) /* even after an error: earlier batches stay appended */
         commit_sync_later(ps, p);
-    partition_advance(ps, p);
+    partition_advance_hw(ps, p);
     store_appended(ps->store, p->open);
     return err;
 }
@@ -371,7 +371,7 @@ static enum err apply_partition_response(struct partitions *ps, struct partition
     if (err)
         return err;
     p->following.lags = in->high_watermark > log_end(p->log);
-    if (replication_followed(&p->rep, in->high_watermark))
+    if (replication_follow_leader_hw(&p->rep, in->high_watermark))
         partition_hw_rose(ps, p); /* consumers may read from a follower */
     if (in->log_start_offset > log_start(p->log) && in->log_start_offset <= p->rep.hw)
         err = log_start_set(p->log, in->log_start_offset, p->rep.hw);
@@ -385,7 +385,7 @@ static bool is_stale_metadata_error(enum err err)
            err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_REPLICA_NOT_AVAILABLE;
 }
 
-static void throttle_count(const struct fetch_stream *s, struct slice records)
+static void charge_throttle(const struct fetch_stream *s, struct slice records)
 {
     const struct disk_loop *disk = s->fetchers->ps->disk;
     struct throttle_rate rate = follower_rate(s);
@@ -399,10 +399,10 @@ static bool on_partition_response(struct fetch_stream *s, const struct uuid *top
                                   const struct FetchResponse_PartitionData *in)
 {
     struct partitions *ps = s->fetchers->ps;
-    struct partition *p = partition_loaded(ps, &(struct partition_id){*topic, in->partition_index});
+    struct partition *p = partition_find_loaded(ps, &(struct partition_id){*topic, in->partition_index});
     enum err err;
 
-    throttle_count(s, in->records);
+    charge_throttle(s, in->records);
     if (!p || p->following.stream != s)
         return false;
     if (in->records.len > 0 || s->kind != STREAM_THROTTLED) {
@@ -415,20 +415,20 @@ static bool on_partition_response(struct fetch_stream *s, const struct uuid *top
     err = apply_partition_response(ps, p, in);
     p->following.ready = err == E_OK;
     if (!err && s->kind != STREAM_THROTTLED && is_throttled(p)) {
-        struct fetch_stream *throttled = stream_of(s->fetchers, s->leader, STREAM_THROTTLED);
+        struct fetch_stream *throttled = find_stream(s->fetchers, s->leader, STREAM_THROTTLED);
 
         stream_add_partition(throttled, p);
-        stream_fetch(throttled);
+        send_fetch_if_ready(throttled);
     }
     if (!err)
         return false;
     if (!is_stale_metadata_error(err))
         TRACE(ps->io, follower_failed, log_name(p->log), s->leader, err_text(err));
     if (s->kind == STREAM_STEADY) {
-        struct fetch_stream *fresh = stream_of(s->fetchers, s->leader, STREAM_FRESH);
+        struct fetch_stream *fresh = find_stream(s->fetchers, s->leader, STREAM_FRESH);
 
         stream_add_partition(fresh, p);
-        stream_fetch(fresh);
+        send_fetch_if_ready(fresh);
         return false;
     }
     return true;
@@ -436,7 +436,7 @@ static bool on_partition_response(struct fetch_stream *s, const struct uuid *top
 
 static void on_wait_ended(struct timer *t)
 {
-    stream_fetch(container_of(t, struct fetch_stream, backoff.timer));
+    send_fetch_if_ready(container_of(t, struct fetch_stream, backoff.timer));
 }
 
 /* Returns true if the leader has lost the session, so that the request must be repeated with all partitions. */
@@ -478,7 +478,7 @@ static void on_response(struct node_call *call)
         return;
     if (session_update(s, out)) {
         release_response(s);
-        stream_fetch(s);
+        send_fetch_if_ready(s);
         return;
     }
     for (int i = 0; !failed && i < out->responses.n; i++)
@@ -492,8 +492,8 @@ static void on_response(struct node_call *call)
     else
         backoff_reset(&s->backoff);
     if (s->kind != STREAM_STEADY)
-        stream_fetch(stream_of(f, s->leader, STREAM_STEADY));
-    stream_fetch(s);
+        send_fetch_if_ready(find_stream(f, s->leader, STREAM_STEADY));
+    send_fetch_if_ready(s);
 }
 
 uint64_t partitions_replicated_bytes(const struct partitions *ps)
@@ -534,15 +534,15 @@ void fetchers_update(struct fetchers *f, struct partition *p)
     fetchers_forget(p);
     if (p->rep.role != ROLE_FOLLOWER || f->stopping)
         return;
-    if (!stream_of(f, p->rep.leader, STREAM_STEADY))
+    if (!find_stream(f, p->rep.leader, STREAM_STEADY))
         for (int kind = 0; kind < STREAM_KINDS; kind++)
             stream_new(f, p->rep.leader, kind);
     p->following.ready = false;
     p->following.lags = true;
-    s = stream_of(f, p->rep.leader, is_throttled(p) ? STREAM_THROTTLED : STREAM_FRESH);
+    s = find_stream(f, p->rep.leader, is_throttled(p) ? STREAM_THROTTLED : STREAM_FRESH);
     stream_add_partition(s, p);
     backoff_reset(&s->backoff); /* the back-off was for other partitions */
-    stream_fetch(s);
+    send_fetch_if_ready(s);
 }
 
 /* ---- beginning and end ---- */

@@ -5,16 +5,17 @@
 
 enum { REPLICAS_MAX = 64 };
 
-static struct partition *loaded(struct partitions *ps, const struct image_topic *topic, int32_t index)
+static struct partition *find_loaded_partition(struct partitions *ps, const struct image_topic *topic,
+                                               int32_t index)
 {
     struct partition_id id = partition_id_of(topic, index);
 
-    return partition_loaded(ps, &id);
+    return partition_find_loaded(ps, &id);
 }
 
 /* ---- role, epochs, ISR ---- */
 
-static int64_t min_isr_of(const struct partitions *ps, struct slice topic)
+static int64_t min_isr_setting(const struct partitions *ps, struct slice topic)
 {
     return topic_min_isr(ps->disk->config, ps->disk->image, topic, ps->heap);
 }
@@ -28,7 +29,7 @@ static bool is_registered(const struct partitions *ps)
     return self && uuid_eq(self->reg.incarnation, n->incarnation);
 }
 
-void partition_adopt(struct partitions *ps, struct partition *p)
+void partition_apply_metadata(struct partitions *ps, struct partition *p)
 {
     const struct image *image = ps->disk->image;
     const struct image_topic *topic = image_topic_by_id(image, p->id.topic_id);
@@ -57,8 +58,8 @@ void partition_adopt(struct partitions *ps, struct partition *p)
                                              .active = b && !b->reg.fenced && !b->reg.in_controlled_shutdown,
                                              .image_epoch = b ? b->reg.epoch : -1};
     }
-    s.min_isr = s.n > 0 ? (int32_t)min_isr_of(ps, topic->name) : 1;
-    if (replication_adopt(&p->rep, ps->heap, &s, partitions_now_ms(ps))) {
+    s.min_isr = s.n > 0 ? (int32_t)min_isr_setting(ps, topic->name) : 1;
+    if (replication_apply_state(&p->rep, ps->heap, &s, partitions_now_ms(ps))) {
         if (led && p->rep.role != ROLE_LEADER)
             waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
         verifications_end(p, E_NOT_LEADER_OR_FOLLOWER); /* another leader may have written the marker */
@@ -69,31 +70,31 @@ void partition_adopt(struct partitions *ps, struct partition *p)
         partition_hw_rose(ps, p);
     if (p->rep.role == ROLE_LEADER && p->rep.n > 0) {
         watchers_mark_news(ps, p); /* a follower that has left the ISR may join with its next fetch */
-        isr_watch(ps);
+        isr_start_lag_timer(ps);
     }
 }
 
 /* A replica that follows another broker is loaded, because it has to fetch from now on. A leader is loaded when it is used. */
-static void replica_changed(struct partitions *ps, const struct image_topic *topic,
-                            const struct image_partition *ip, bool is_new)
+static void apply_replica_change(struct partitions *ps, const struct image_topic *topic,
+                                 const struct image_partition *ip, bool is_new)
 {
     const int32_t self = ps->disk->node->id, index = partition_index(ip);
-    struct partition *p = loaded(ps, topic, index);
+    struct partition *p = find_loaded_partition(ps, topic, index);
 
     if (ps->follow_metadata.has_image)
         store_report_dir(ps->store, topic, ip);
     if (ps->follow_metadata.has_image && is_new && ip->leader == self)
         store_place_new(ps->store, topic, index);
     if (p)
-        partition_adopt(ps, p);
+        partition_apply_metadata(ps, p);
     else if (ip->leader >= 0 && ip->leader != self)
         (void)partition_load(ps, topic, index, &p);
 }
 
 /* If the replica was moved to another broker while this one was down, its directory is left to the operator, as in Kafka. */
-static void replica_removed(struct partitions *ps, const struct image_topic *topic, int32_t index)
+static void remove_replica(struct partitions *ps, const struct image_topic *topic, int32_t index)
 {
-    struct partition *p = loaded(ps, topic, index);
+    struct partition *p = find_loaded_partition(ps, topic, index);
 
     if (p)
         partition_unload(ps, p, E_NOT_LEADER_OR_FOLLOWER);
@@ -103,42 +104,42 @@ static void replica_removed(struct partitions *ps, const struct image_topic *top
         store_set_aside(ps->store, topic, index);
 }
 
-static void partition_deleted(void *arg, const struct image_topic *topic,
-                              const struct image_partition *before, const struct image_partition *after)
+static void delete_if_gone(void *arg, const struct image_topic *topic, const struct image_partition *before,
+                           const struct image_partition *after)
 {
     struct partitions *ps = arg;
     struct partition *p;
 
     if (after)
         return;
-    p = loaded(ps, topic, partition_index(before));
+    p = find_loaded_partition(ps, topic, partition_index(before));
     if (p)
         partition_unload(ps, p, E_UNKNOWN_TOPIC_OR_PARTITION);
     store_delete(ps->store, topic, partition_index(before));
 }
 
-static void partition_changed(void *arg, const struct image_topic *topic,
-                              const struct image_partition *before, const struct image_partition *after)
+static void on_partition_changed(void *arg, const struct image_topic *topic,
+                                 const struct image_partition *before, const struct image_partition *after)
 {
     struct partitions *ps = arg;
 
     if (!after || partition_loop(ps->disk->node, topic->name, partition_index(after)) != ps->disk)
         return;
     if (ids_has(partition_replicas(after), ps->disk->node->id))
-        replica_changed(ps, topic, after, !before);
+        apply_replica_change(ps, topic, after, !before);
     else
-        replica_removed(ps, topic, partition_index(after));
+        remove_replica(ps, topic, partition_index(after));
 }
 
 /* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here. */
-static void broker_changed(void *arg, const struct image_broker *before, const struct image_broker *after)
+static void on_broker_changed(void *arg, const struct image_broker *before, const struct image_broker *after)
 {
     struct partitions *ps = arg;
     const int32_t id = (before ? before : after)->reg.id;
 
     map_each (struct partition, p, &ps->loaded)
         if (replication_follower(&p->rep, id))
-            partition_adopt(ps, p);
+            partition_apply_metadata(ps, p);
 }
 
 /* ---- settings ---- */
@@ -149,15 +150,15 @@ static void partition_reconfigure(struct partitions *ps, struct partition *p, st
     partition_configure(ps, p, topic);
     if (log_settings(p->log)->durable && log_synced(p->log) < log_end(p->log))
         commit_sync_later(ps, p);
-    partition_adopt(ps, p); /* min.insync.replicas may have changed */
-    partition_advance(ps, p);
+    partition_apply_metadata(ps, p); /* min.insync.replicas may have changed */
+    partition_advance_hw(ps, p);
 }
 
 /* Partitions that aren't loaded read their settings when they are. */
-static void settings_changed(struct partitions *ps, const struct image_topic *topic)
+static void reconfigure_topic(struct partitions *ps, const struct image_topic *topic)
 {
     for (int32_t i = 0; i < (int32_t)topic->partitions.count; i++) {
-        struct partition *p = loaded(ps, topic, i);
+        struct partition *p = find_loaded_partition(ps, topic, i);
         if (p)
             partition_reconfigure(ps, p, topic->name);
     }
@@ -169,7 +170,7 @@ struct configs_walk {
     const struct image_topic *last;
 };
 
-static void config_changed(void *arg, const struct image_config *before, const struct image_config *after)
+static void on_config_changed(void *arg, const struct image_config *before, const struct image_config *after)
 {
     struct configs_walk *w = arg;
     const struct image_config *c = before ? before : after;
@@ -179,11 +180,11 @@ static void config_changed(void *arg, const struct image_config *before, const s
         return;
     topic = image_topic_by_name(w->ps->disk->image, c->resource);
     if (topic && topic != w->last)
-        settings_changed(w->ps, topic);
+        reconfigure_topic(w->ps, topic);
     w->last = topic;
 }
 
-static void defaults_changed(struct partitions *ps)
+static void apply_new_defaults(struct partitions *ps)
 {
     store_configure_defaults(ps->store);
     map_each (struct partition, p, &ps->loaded) {
@@ -195,21 +196,22 @@ static void defaults_changed(struct partitions *ps)
 
 /* ---- a new image ---- */
 
-void partitions_adopted(struct partitions *ps, const struct published *old, const struct published *now)
+void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now)
 {
-    struct image_diff ops = {.broker = broker_changed, .partition = partition_changed, .arg = ps};
+    struct image_diff ops = {.broker = on_broker_changed, .partition = on_partition_changed, .arg = ps};
 
     if (!old || old->config != now->config)
-        defaults_changed(ps);
+        apply_new_defaults(ps);
     /* A topic may have been deleted and created again: its old directories must be gone first. */
     image_diff(old ? old->image : NULL, now->image,
-               &(struct image_diff){.partition = partition_deleted, .arg = ps});
+               &(struct image_diff){.partition = delete_if_gone, .arg = ps});
     store_sync_deletions(ps->store);
     image_diff(old ? old->image : NULL, now->image, &ops);
     store_sync_deletions(ps->store); /* of replicas that have moved away */
     if (old)
-        image_diff(old->image, now->image,
-                   &(struct image_diff){.config = config_changed, .arg = &(struct configs_walk){.ps = ps}});
+        image_diff(
+            old->image, now->image,
+            &(struct image_diff){.config = on_config_changed, .arg = &(struct configs_walk){.ps = ps}});
     ps->follow_metadata.has_image = true;
     ps->follow_metadata.registered |= is_registered(ps);
     commit_sync_now(ps);

@@ -10,23 +10,23 @@ enum {
 
 /* ---- proposing ---- */
 
-static void proposal_returned(struct msg *call)
+static void on_proposal_returned(struct msg *call)
 {
     struct isr_change *c = container_of(call, struct isr_change, report.call);
     struct partitions *ps = c->sender->partitions;
-    struct partition *p = partition_loaded(ps, &c->partition);
+    struct partition *p = partition_find_loaded(ps, &c->partition);
 
     if (p && c->refused && p->rep.leader_epoch == c->leader_epoch &&
         p->rep.partition_epoch == c->partition_epoch) {
-        replication_refused(&p->rep);
+        replication_on_proposal_refused(&p->rep);
         p->isr.backoff_until = loop_now(ps->disk->loop) + REFUSED_BACKOFF_MS * NS_PER_MS;
-        partition_advance(ps, p);
+        partition_advance_hw(ps, p);
     }
     heap_free(ps->heap, c);
 }
 
 /* A broker that restarts joins the ISRs of thousands of partitions at once. */
-static void proposal_log(struct partitions *ps, const struct partition *p, int size)
+static void log_proposal(struct partitions *ps, const struct partition *p, int size)
 {
     int old_size = replication_isr_size(&p->rep);
     int *count = size < old_size ? &ps->isr.shrinks : &ps->isr.expansions;
@@ -42,7 +42,7 @@ static void propose_if_due(struct partitions *ps, struct partition *p)
     struct isr_change *c;
 
     if (ps->stopping || loop_now(ps->disk->loop) < p->isr.backoff_until ||
-        !replication_propose(&p->rep, partitions_now_ms(ps)))
+        !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
     c = heap_alloc(ps->heap, sizeof(*c) + (size_t)(p->rep.n + 1) * sizeof(c->isr[0]));
     c->sender = ps->disk;
@@ -54,13 +54,13 @@ static void propose_if_due(struct partitions *ps, struct partition *p)
         if (p->rep.followers[i].proposed)
             c->isr[c->n++] =
                 (struct isr_member){.id = p->rep.followers[i].id, .epoch = p->rep.followers[i].broker_epoch};
-    proposal_log(ps, p, c->n);
-    report_isr_change(c, proposal_returned);
+    log_proposal(ps, p, c->n);
+    report_isr_change(c, on_proposal_returned);
 }
 
 /* ---- the timer that finds followers that have stopped fetching ---- */
 
-static void tick(struct timer *t)
+static void check_lagging_followers(struct timer *t)
 {
     struct partitions *ps = container_of(t, struct partitions, isr.timer);
     bool leads = false;
@@ -76,16 +76,16 @@ static void tick(struct timer *t)
     ps->isr.shrinks = ps->isr.expansions = 0;
     ps->isr.ticking = false;
     if (leads)
-        isr_watch(ps);
+        isr_start_lag_timer(ps);
 }
 
 void isr_init(struct partitions *ps)
 {
     list_init(&ps->isr.timer.link);
-    ps->isr.timer.fire = tick;
+    ps->isr.timer.fire = check_lagging_followers;
 }
 
-void isr_watch(struct partitions *ps)
+void isr_start_lag_timer(struct partitions *ps)
 {
     int64_t lag_ms = config_int(ps->disk->config, C_replica_lag_time_max_ms);
 
@@ -102,14 +102,14 @@ void isr_stop(struct partitions *ps)
 
 /* ---- a fetch ---- */
 
-enum err partition_fetched(struct partitions *ps, struct partition *p, int32_t replica, int64_t broker_epoch,
-                           int64_t log_start, int64_t offset)
+enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p, int32_t replica,
+                                     int64_t broker_epoch, int64_t log_start, int64_t offset)
 {
     struct replica *f = replication_follower(&p->rep, replica);
 
     if (!f || broker_epoch < f->image_epoch)
         return E_NOT_LEADER_OR_FOLLOWER;
-    if (replication_fetched(&p->rep, f, broker_epoch, log_start, offset, partitions_now_ms(ps)))
+    if (replication_on_follower_fetch(&p->rep, f, broker_epoch, log_start, offset, partitions_now_ms(ps)))
         partition_hw_rose(ps, p);
     waits_follower_fetched(p);
     if (!f->in_isr)
@@ -124,8 +124,8 @@ bool partition_in_sync(const struct partition *p, int32_t replica)
     return f && f->in_isr;
 }
 
-int32_t partition_nearest(const struct partitions *ps, const struct partition *p, struct slice rack,
-                          int64_t offset)
+int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
+                                  int64_t offset)
 {
     const struct image *image = ps->disk->image;
     const struct image_broker *self = image_broker(image, p->rep.self);

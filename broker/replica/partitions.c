@@ -4,7 +4,7 @@
 
 /* ---- loading ---- */
 
-static void throttles_read(const struct partitions *ps, struct partition *p, struct slice topic)
+static void read_throttle_settings(const struct partitions *ps, struct partition *p, struct slice topic)
 {
     const struct image *image = ps->disk->image;
     int32_t self = ps->disk->node->id;
@@ -17,7 +17,7 @@ static void throttles_read(const struct partitions *ps, struct partition *p, str
 
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic)
 {
-    throttles_read(ps, p, topic);
+    read_throttle_settings(ps, p, topic);
     store_configure(ps->store, p->open);
 }
 
@@ -34,19 +34,19 @@ enum err partition_load(struct partitions *ps, const struct image_topic *topic, 
     p->id = partition_id_of(topic, index);
     p->log = open_log_current(p->open);
     p->loaded_end = log_end(p->log);
-    throttles_read(ps, p, topic->name);
+    read_throttle_settings(ps, p, topic->name);
     replication_init(
         &p->rep, ps->disk->node->id, log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log),
         open_log_checkpointed_hw(p->open), (int32_t)config_int(ps->disk->config, C_replica_lag_time_max_ms));
     if (p->rep.hw < log_start(p->log))
         p->rep.hw = log_start(p->log);
-    commit_add(p);
-    waits_add(p);
-    watchers_add(p);
-    verifications_add(p);
+    commit_init_partition(p);
+    waits_init_partition(p);
+    watchers_init_partition(p);
+    verifications_init_partition(p);
     list_init(&p->following.link);
     map_put(&ps->loaded, partition_id_key(&p->id), p);
-    partition_adopt(ps, p);
+    partition_apply_metadata(ps, p);
     *out = p;
     return E_OK;
 }
@@ -71,7 +71,7 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
 
 /* ---- finding ---- */
 
-struct partition *partition_loaded(struct partitions *ps, const struct partition_id *id)
+struct partition *partition_find_loaded(struct partitions *ps, const struct partition_id *id)
 {
     return map_get(&ps->loaded, partition_id_key(id));
 }
@@ -81,7 +81,7 @@ enum err partition_find(struct partitions *ps, const struct partition_id *id, st
     const struct image_topic *topic;
     const struct image_partition *ip;
 
-    *out = partition_loaded(ps, id);
+    *out = partition_find_loaded(ps, id);
     if (*out && log_directory((*out)->log)->offline)
         return E_KAFKA_STORAGE_ERROR;
     if (*out)
@@ -99,7 +99,7 @@ enum err partition_find(struct partitions *ps, const struct partition_id *id, st
 
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out)
 {
-    struct partition *p = partition_loaded(ps, id);
+    struct partition *p = partition_find_loaded(ps, id);
 
     if (!p || p->rep.role != ROLE_FOLLOWER || log_directory(p->log)->offline)
         return partition_find(ps, id, out);
@@ -169,7 +169,7 @@ struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch)
 static enum err on_load(struct disk_loop *disk, const struct image_topic *topic, int32_t index)
 {
     struct partition_id id = partition_id_of(topic, index);
-    struct partition *p = partition_loaded(disk->partitions, &id);
+    struct partition *p = partition_find_loaded(disk->partitions, &id);
 
     return p ? E_OK : partition_load(disk->partitions, topic, index, &p);
 }
@@ -181,7 +181,7 @@ static void on_log_replaced(struct partition *p)
 
 static void on_log_synced(struct disk_loop *disk, struct partition *p)
 {
-    partition_advance(disk->partitions, p);
+    partition_advance_hw(disk->partitions, p);
 }
 
 static void on_dir_failed(struct disk_loop *disk, const struct log_dir *dir)
@@ -223,7 +223,7 @@ struct partitions *partitions_new(struct disk_loop *disk)
     return ps;
 }
 
-static void all_waits_end(struct partitions *ps)
+static void end_all_waits(struct partitions *ps)
 {
     map_each (struct partition, p, &ps->loaded)
         waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
@@ -232,16 +232,16 @@ static void all_waits_end(struct partitions *ps)
 void partitions_stop_replication(struct partitions *ps, struct msg *call)
 {
     ps->stopping = true;
-    all_waits_end(ps);
+    end_all_waits(ps);
     fetchers_stop(ps->fetchers, call);
 }
 
-static void close_all(struct msg *msg)
+static void close_all_partitions(struct msg *msg)
 {
     struct partitions *ps = container_of(msg, struct partitions, close);
 
     if (commit_is_pending(ps)) {
-        loop_post(ps->disk->loop, msg, close_all);
+        loop_post(ps->disk->loop, msg, close_all_partitions);
         return;
     }
     map_each (struct partition, p, &ps->loaded) {
@@ -255,12 +255,12 @@ static void close_all(struct msg *msg)
 void partitions_close(struct partitions *ps, struct msg *call)
 {
     ASSERT(ps->stopping);
-    all_waits_end(ps);
+    end_all_waits(ps);
     waits_stop(ps);
     watchers_stop(ps);
     isr_stop(ps);
     ps->closed = call;
-    loop_post(ps->disk->loop, &ps->close, close_all);
+    loop_post(ps->disk->loop, &ps->close, close_all_partitions);
 }
 
 void partitions_drop(struct partitions *ps)

@@ -20,7 +20,7 @@ struct partition;
 /* ---- start and stop (partitions.c, follow_metadata.c) ---- */
 
 struct partitions *partitions_new(struct disk_loop *disk); /* disk->store exists */
-void partitions_adopted(struct partitions *ps, const struct published *old, const struct published *now);
+void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now);
 /* True once an image shows this process as registered. Older images show what the previous process led. */
 bool partitions_registered(const struct partitions *ps);
 /* Stops following, and ends all waits for the high watermark: followers can't fetch from a broker that stops, so the stop would
@@ -36,7 +36,7 @@ void partitions_drop(struct partitions *ps);                    /* after its loo
 enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out);
 /* The same, but also finds a partition that this node follows. */
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out);
-struct partition *partition_loaded(struct partitions *ps, const struct partition_id *id); /* or NULL */
+struct partition *partition_find_loaded(struct partitions *ps, const struct partition_id *id); /* or NULL */
 
 /* ---- a partition's state (partitions.c) ---- */
 
@@ -90,7 +90,7 @@ struct hw_wait {
     void (*done)(struct hw_wait *w, enum err err);
 };
 /* Waits until the high watermark has passed w->last_offset, and the offsets of earlier waits. */
-void partition_wait(struct partitions *ps, struct partition *p, struct hw_wait *w);
+void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w);
 /* Waits until all live replicas have deleted the records before w->last_offset. */
 void partition_wait_deleted(struct partitions *ps, struct partition *p, struct hw_wait *w);
 
@@ -98,9 +98,9 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
 
 /* A follower fetches from `offset`, so it has all records before it. This is what raises the high watermark.
  * E_NOT_LEADER_OR_FOLLOWER: it isn't a replica, or that process isn't the registered one any more */
-enum err partition_fetched(struct partitions *ps, struct partition *p, int32_t replica, int64_t broker_epoch,
-                           int64_t log_start, int64_t offset);
+enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p, int32_t replica,
+                                     int64_t broker_epoch, int64_t log_start, int64_t offset);
 bool partition_in_sync(const struct partition *p, int32_t replica);
 /* Returns the preferred read replica (KIP-392): a live in-sync replica in `rack` that has `offset`, or else this broker. */
-int32_t partition_nearest(const struct partitions *ps, const struct partition *p, struct slice rack,
-                          int64_t offset);
+int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
+                                  int64_t offset);

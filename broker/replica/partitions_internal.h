@@ -131,23 +131,23 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err);
 
 /* follow_metadata.c */
 /* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */
-void partition_adopt(struct partitions *ps, struct partition *p);
+void partition_apply_metadata(struct partitions *ps, struct partition *p);
 
 /* commit.c */
 void commit_init(struct partitions *ps);
-void commit_add(struct partition *p);
+void commit_init_partition(struct partition *p);
 void commit_forget(struct partition *p);
 void commit_sync_later(struct partitions *ps, struct partition *p); /* by the next commit_sync_now() */
 void commit_sync_now(struct partitions *ps);
 bool commit_is_pending(const struct partitions *ps); /* a flush is queued but hasn't run yet */
 /* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
-void partition_advance(struct partitions *ps, struct partition *p);
+void partition_advance_hw(struct partitions *ps, struct partition *p);
 void partition_hw_rose(struct partitions *ps,
                        struct partition *p); /* notifies waiting requests and fetches */
 
 /* waits.c */
 void waits_init(struct partitions *ps);
-void waits_add(struct partition *p);
+void waits_init_partition(struct partition *p);
 void waits_hw_rose(struct partition *p);
 void waits_follower_fetched(struct partition *p);
 void waits_end(struct partition *p, enum err err); /* also ends waits for a verification */
@@ -155,7 +155,7 @@ void waits_stop(struct partitions *ps);
 
 /* watchers.c */
 void watchers_init(struct partitions *ps);
-void watchers_add(struct partition *p);
+void watchers_init_partition(struct partition *p);
 void watchers_forget(struct partition *p);
 void watchers_appended(struct partitions *ps, struct partition *p, int64_t bytes);
 void watchers_hw_rose(struct partitions *ps, struct partition *p);
@@ -166,12 +166,12 @@ void watchers_stop(struct partitions *ps);
 
 /* isr.c */
 void isr_init(struct partitions *ps);
-void isr_watch(struct partitions *ps); /* starts the periodic check for lagging followers */
+void isr_start_lag_timer(struct partitions *ps); /* starts the periodic check for lagging followers */
 void isr_stop(struct partitions *ps);
 
 /* verification.c */
 void verifications_init(struct partitions *ps);
-void verifications_add(struct partition *p);
+void verifications_init_partition(struct partition *p);
 void verifications_appended(struct partitions *ps, struct partition *p, struct slice batch);
 void verifications_end(struct partition *p,
                        enum err err); /* on a new leader epoch, or when the partition is unloaded */

@@ -50,12 +50,12 @@ int64_t replication_low_watermark(const struct replication *r, int64_t log_start
 }
 
 /* The follower must not have restarted since it fetched: it may have lost records. */
-static bool may_join(const struct replica *f)
+static bool may_join_isr(const struct replica *f)
 {
     return f->active && f->broker_epoch >= 0 && f->broker_epoch == f->image_epoch;
 }
 
-static bool caught_up(const struct replication *r, const struct replica *f, int64_t now_ms)
+static bool is_caught_up(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
     return f->end == r->end || now_ms - f->caught_up_ms <= r->lag_max_ms;
 }
@@ -66,9 +66,10 @@ static bool caught_up(const struct replication *r, const struct replica *f, int6
  * of it, and it could never join. */
 static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
-    return f->in_isr || f->proposed || (may_join(f) && caught_up(r, f, now_ms));
+    return f->in_isr || f->proposed || (may_join_isr(f) && is_caught_up(r, f, now_ms));
 }
 
+/* Returns true if the high watermark rose. */
 static bool hw_advance(struct replication *r, int64_t now_ms)
 {
     int64_t to = r->end;
@@ -88,8 +89,8 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
 
 /* Keeps the followers' state within a leader epoch. New followers that are in the ISR count as caught up, which gives them
  * replica.lag.time.max.ms to begin fetching. */
-static void followers_adopt(struct replication *r, struct heap *h, const struct replication_state *s,
-                            bool new_epoch, int64_t now_ms)
+static void update_followers(struct replication *r, struct heap *h, const struct replication_state *s,
+                             bool new_epoch, int64_t now_ms)
 {
     struct replica *v = heap_alloc(h, (size_t)(s->n + 1) * sizeof(*v));
 
@@ -115,8 +116,9 @@ static void followers_adopt(struct replication *r, struct heap *h, const struct 
     r->n = s->n;
 }
 
-bool replication_adopt(struct replication *r, struct heap *h, const struct replication_state *s,
-                       int64_t now_ms)
+/* Returns true if the role or the leader epoch changed. */
+bool replication_apply_state(struct replication *r, struct heap *h, const struct replication_state *s,
+                             int64_t now_ms)
 {
     enum partition_role role = s->leader == r->self              ? ROLE_LEADER
                                : s->leader >= 0 && s->is_replica ? ROLE_FOLLOWER
@@ -128,7 +130,7 @@ bool replication_adopt(struct replication *r, struct heap *h, const struct repli
         return false;
     if (new_epoch || s->partition_epoch > r->partition_epoch)
         r->proposing = false;
-    followers_adopt(r, h, s, new_epoch, now_ms);
+    update_followers(r, h, s, new_epoch, now_ms);
     if (role == ROLE_LEADER && new_epoch)
         r->epoch_start = s->log_end;
     r->role = role;
@@ -140,7 +142,8 @@ bool replication_adopt(struct replication *r, struct heap *h, const struct repli
     return changed;
 }
 
-bool replication_ends(struct replication *r, int64_t end, int64_t now_ms)
+/* Returns true if the high watermark rose. */
+bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms)
 {
     ASSERT(end >= r->end || r->role != ROLE_LEADER);
     r->end = end;
@@ -149,8 +152,9 @@ bool replication_ends(struct replication *r, int64_t end, int64_t now_ms)
     return hw_advance(r, now_ms);
 }
 
-bool replication_fetched(struct replication *r, struct replica *f, int64_t broker_epoch, int64_t log_start,
-                         int64_t offset, int64_t now_ms)
+/* Returns true if the high watermark rose. */
+bool replication_on_follower_fetch(struct replication *r, struct replica *f, int64_t broker_epoch,
+                                   int64_t log_start, int64_t offset, int64_t now_ms)
 {
     ASSERT(r->role == ROLE_LEADER);
     if (offset >= r->end)
@@ -165,7 +169,8 @@ bool replication_fetched(struct replication *r, struct replica *f, int64_t broke
     return hw_advance(r, now_ms);
 }
 
-bool replication_followed(struct replication *r, int64_t leader_hw)
+/* Returns true if the high watermark rose. */
+bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw)
 {
     int64_t to = leader_hw < r->end ? leader_hw : r->end;
 
@@ -181,11 +186,12 @@ bool replication_followed(struct replication *r, int64_t leader_hw)
 static bool belongs_in_isr(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
     if (f->in_isr)
-        return caught_up(r, f, now_ms);
-    return may_join(f) && f->end >= r->hw && f->end >= r->epoch_start;
+        return is_caught_up(r, f, now_ms);
+    return may_join_isr(f) && f->end >= r->hw && f->end >= r->epoch_start;
 }
 
-bool replication_propose(struct replication *r, int64_t now_ms)
+/* Returns true if a new ISR is to be sent to the controller. */
+bool replication_propose_isr(struct replication *r, int64_t now_ms)
 {
     if (r->role != ROLE_LEADER || r->proposing)
         return false;
@@ -198,7 +204,7 @@ bool replication_propose(struct replication *r, int64_t now_ms)
     return r->proposing;
 }
 
-void replication_refused(struct replication *r)
+void replication_on_proposal_refused(struct replication *r)
 {
     r->proposing = false;
     for (int i = 0; i < r->n; i++)

@@ -68,23 +68,23 @@ struct replication_state {
     const struct replica *replicas; /* of each: id, in_isr, active, image_epoch */
 };
 /* Applies new metadata, unless it is older than the known state. Returns true if the role or the leader epoch has changed. */
-bool replication_adopt(struct replication *r, struct heap *h, const struct replication_state *s,
-                       int64_t now_ms);
+bool replication_apply_state(struct replication *r, struct heap *h, const struct replication_state *s,
+                             int64_t now_ms);
 /* The log grew, was flushed, or (a follower's) was truncated, and ends at `end`. true: the high watermark rose. */
-bool replication_ends(struct replication *r, int64_t end, int64_t now_ms);
+bool replication_set_log_end(struct replication *r, int64_t end, int64_t now_ms);
 /* A follower fetches from `offset`: it has all records before it. true: the high watermark rose. */
-bool replication_fetched(struct replication *r, struct replica *f, int64_t broker_epoch, int64_t log_start,
-                         int64_t offset, int64_t now_ms);
+bool replication_on_follower_fetch(struct replication *r, struct replica *f, int64_t broker_epoch,
+                                   int64_t log_start, int64_t offset, int64_t now_ms);
 /* A fetch response brought the leader's high watermark. true: ours rose. */
-bool replication_followed(struct replication *r, int64_t leader_hw);
+bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw);
 
 /* ---- the ISR ---- */
 
 /* Checks whether the ISR should change. true: followers[].proposed is the new one, until an image has a newer partition epoch
- * or replication_refused() is called. false: it should stay as it is, or another one is proposed already. */
-bool replication_propose(struct replication *r, int64_t now_ms);
+ * or replication_on_proposal_refused() is called. false: it should stay as it is, or another one is proposed already. */
+bool replication_propose_isr(struct replication *r, int64_t now_ms);
 /* The controller has refused the proposed ISR. Not for a failed request: it may have been accepted. */
-void replication_refused(struct replication *r);
+void replication_on_proposal_refused(struct replication *r);
 
 /* ---- queries ---- */
 

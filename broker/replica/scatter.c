@@ -28,7 +28,8 @@ struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, stru
     return s;
 }
 
-void scatter_aim(const struct request *r, struct scatter_item *item, const struct image_topic *topic)
+void scatter_set_destination(const struct request *r, struct scatter_item *item,
+                             const struct image_topic *topic)
 {
     item->id.topic_id = topic->id;
     item->disk = partition_loop(r->net->node, topic->name, item->id.index);
@@ -54,7 +55,7 @@ void scatter_add(struct scatter *s, struct scatter_item *item)
 /* ---- on the DISK loop ---- */
 
 /* The first shard in long_shards that came on this connection. */
-static struct shard *long_shard_of(struct disk_loop *disk, const void *sender)
+static struct shard *find_long_shard(struct disk_loop *disk, const void *sender)
 {
     list_each (it, &disk->long_shards)
         if (container_of(it, struct shard, link)->scatter->sender == sender)
@@ -62,7 +63,7 @@ static struct shard *long_shard_of(struct disk_loop *disk, const void *sender)
     return NULL;
 }
 
-static void shard_step(struct msg *call)
+static void process_shard_items(struct msg *call)
 {
     struct shard *shard = container_of(call, struct shard, call), *behind;
     const struct scatter *s = shard->scatter;
@@ -79,33 +80,33 @@ static void shard_step(struct msg *call)
         if (shard->current && loop_spent(shard->disk->loop) > until) {
             if (list_empty(&shard->link))
                 list_add(&shard->disk->long_shards, &shard->link);
-            loop_post(shard->disk->loop, call, shard_step);
+            loop_post(shard->disk->loop, call, process_shard_items);
             return;
         }
     }
     if (!list_empty(&shard->link)) {
         list_remove(&shard->link);
-        if ((behind = long_shard_of(shard->disk, s->sender)))
-            loop_post(shard->disk->loop, &behind->call, shard_step);
+        if ((behind = find_long_shard(shard->disk, s->sender)))
+            loop_post(shard->disk->loop, &behind->call, process_shard_items);
     }
     s->pass(shard);
 }
 
-static void shard_arrived(struct msg *call)
+static void on_shard_arrived(struct msg *call)
 {
     struct shard *shard = container_of(call, struct shard, call);
 
     shard->current = shard->first;
     shard->holds = 1;
-    if (long_shard_of(shard->disk, shard->scatter->sender))
+    if (find_long_shard(shard->disk, shard->scatter->sender))
         list_add(&shard->disk->long_shards, &shard->link);
     else
-        shard_step(call);
+        process_shard_items(call);
 }
 
 /* ---- on the NET loop ---- */
 
-static bool has_failed(const struct scatter *s)
+static bool is_out_of_memory(const struct scatter *s)
 {
     return !s->must_finish && allowance_exceeded(s->request->arena.allowance);
 }
@@ -116,13 +117,13 @@ static void scatter_end(struct scatter *s)
     for (int i = 0; i < s->n_shards; i++)
         if (s->shards[i].arena.chunks)
             arena_take(&s->request->arena, &s->shards[i].arena);
-    if (has_failed(s))
+    if (is_out_of_memory(s))
         request_respond(s->request);
     else
         s->done(s);
 }
 
-static void shard_returned(struct msg *call)
+static void on_shard_returned(struct msg *call)
 {
     struct scatter *s = container_of(call, struct shard, call)->scatter;
 
@@ -131,31 +132,32 @@ static void shard_returned(struct msg *call)
         scatter_end(s);
 }
 
-static void no_shards(struct msg *msg)
+static void end_empty_scatter(struct msg *msg)
 {
     scatter_end(container_of(msg, struct scatter, empty));
 }
 
-void scatter_go_all(struct scatter *s)
+void scatter_send_to_all(struct scatter *s)
 {
     for (int i = 0; i < s->n_shards; i++)
         s->shards[i].wanted = true;
-    scatter_go(s);
+    scatter_send(s);
 }
 
-void scatter_go(struct scatter *s)
+void scatter_send(struct scatter *s)
 {
     ASSERT(s->pending == 0);
     for (int i = 0; i < s->n_shards; i++)
         s->pending += s->shards[i].wanted;
-    if (s->pending == 0 || has_failed(s)) {
+    if (s->pending == 0 || is_out_of_memory(s)) {
         s->pending = 0;
-        loop_post(s->request->net->loop, &s->empty, no_shards);
+        loop_post(s->request->net->loop, &s->empty, end_empty_scatter);
         return;
     }
     for (struct shard *shard = s->shards; shard < s->shards + s->n_shards; shard++)
         if (shard->wanted)
-            loop_call(s->request->net->loop, shard->disk->loop, &shard->call, shard_arrived, shard_returned);
+            loop_call(s->request->net->loop, shard->disk->loop, &shard->call, on_shard_arrived,
+                      on_shard_returned);
 }
 
 /* ---- from the DISK loop ---- */

@@ -1,7 +1,7 @@
 /* One request, many partitions, several DISK loops: takes a request's partitions to the loops that own them, and comes back to its
  * NET loop when all have finished. A shard is the part of a request that one DISK loop gets. A pass is one trip there and back.
  *
- *   NET: scatter_add() per partition → scatter_go() ─► DISK: each(item) …, pass(shard) ─► shard_return() ─► NET: done()
+ *   NET: scatter_add() per partition → scatter_send() ─► DISK: each(item) …, pass(shard) ─► shard_return() ─► NET: done()
  *
  * Loop:   scatter_*() on the request's NET loop; each(), pass() and shard_return() on the shard's DISK loop.
  * Steps:  a shard with many items takes several callbacks, so that its loop serves others in between.
@@ -9,8 +9,8 @@
  *         lent until done().
  * Limit:  once the request has exceeded its memory, the remaining items get E_NOMEM instead of each(), and the request fails
  *         without done(), unless must_finish is set.
- * Order:  two scatters of one connection reach a partition in the order of their scatter_go(). The items of a shard keep the order
- *         in which they were added. done() runs once for each scatter_go(), and never inside it. */
+ * Order:  two scatters of one connection reach a partition in the order of their scatter_send(). The items of a shard keep the order
+ *         in which they were added. done() runs once for each scatter_send(), and never inside it. */
 #pragma once
 #include "broker/net/request.h"
 #include "broker/node/partition_id.h"
@@ -55,12 +55,13 @@ struct scatter {
 struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, struct scatter_item *),
                             void (*pass)(struct shard *), void (*done)(struct scatter *));
 /* Sets the item's topic id and loop. item->id.index is set already. */
-void scatter_aim(const struct request *r, struct scatter_item *item, const struct image_topic *topic);
-void scatter_add(struct scatter *s, struct scatter_item *item); /* after scatter_aim() */
+void scatter_set_destination(const struct request *r, struct scatter_item *item,
+                             const struct image_topic *topic);
+void scatter_add(struct scatter *s, struct scatter_item *item); /* after scatter_set_destination() */
 void shard_add(struct shard *shard, struct scatter_item *item); /* the same, when the shard is known */
 /* Calls the loops that have items or are wanted. May be called again once done() has run. */
-void scatter_go(struct scatter *s);
-void scatter_go_all(struct scatter *s); /* to every loop, items or not */
+void scatter_send(struct scatter *s);
+void scatter_send_to_all(struct scatter *s); /* to every loop, items or not */
 void shard_return(struct shard *shard);
 /* The same, but doesn't wake the NET loop (loop_return_quietly()). For a request that has one shard, and nothing to do before
  * another message comes. */

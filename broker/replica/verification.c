@@ -25,7 +25,7 @@ void verifications_init(struct partitions *ps)
     list_init(&ps->verification.settled);
 }
 
-void verifications_add(struct partition *p)
+void verifications_init_partition(struct partition *p)
 {
     list_init(&p->verification.producers);
 }
@@ -59,7 +59,7 @@ void verifications_end(struct partition *p, enum err err)
         verification_end(list_first(&p->verification.producers, struct verification, link), err);
 }
 
-static bool is_open(const struct partition *p, const struct verification_wait *w)
+static bool has_open_transaction(const struct partition *p, const struct verification_wait *w)
 {
     const struct producer *r = producers_get(log_producers(p->log), w->producer_id);
 
@@ -67,8 +67,8 @@ static bool is_open(const struct partition *p, const struct verification_wait *w
 }
 
 /* Finds the producer's verification, and removes those that were settled too long ago. */
-static struct verification *verification_of(const struct partitions *ps, struct partition *p,
-                                            int64_t producer_id)
+static struct verification *find_verification(const struct partitions *ps, struct partition *p,
+                                              int64_t producer_id)
 {
     struct verification *found = NULL;
 
@@ -108,9 +108,9 @@ static enum err check_batch_order(struct partitions *ps, struct partition *p,
 {
     const struct verification *v;
 
-    if (is_open(p, w))
+    if (has_open_transaction(p, w))
         return E_OK;
-    v = verification_of(ps, p, w->producer_id);
+    v = find_verification(ps, p, w->producer_id);
     if (!v || w->sequence > v->first_sequence)
         return E_NOT_ENOUGH_REPLICAS;
     /* With transaction version 2, a producer's first batch must have sequence 0. */
@@ -119,15 +119,16 @@ static enum err check_batch_order(struct partitions *ps, struct partition *p,
                : E_OK;
 }
 
+/* Returns true if the caller must ask the transaction coordinator. w->done() runs in any case, now or later. */
 bool partition_verify(struct partitions *ps, struct partition *p, struct verification_wait *w)
 {
     struct verification *v;
 
-    if (is_open(p, w)) {
+    if (has_open_transaction(p, w)) {
         w->done(w, E_OK);
         return false;
     }
-    v = verification_of(ps, p, w->producer_id);
+    v = find_verification(ps, p, w->producer_id);
     if (v && v->producer_epoch < w->producer_epoch) {
         verification_end(v, E_INVALID_PRODUCER_EPOCH);
         v = NULL;
@@ -158,7 +159,7 @@ bool partition_verify(struct partitions *ps, struct partition *p, struct verific
 void partition_verified(struct partitions *ps, const struct partition_id *id, uint64_t verify_id,
                         enum err err)
 {
-    struct partition *p = partition_loaded(ps, id);
+    struct partition *p = partition_find_loaded(ps, id);
     struct list waits;
 
     list_init(&waits);
@@ -190,7 +191,7 @@ void verifications_appended(struct partitions *ps, struct partition *p, struct s
     struct verification *v;
 
     if (list_empty(&p->verification.producers) || batch_head(batch, &b) != E_OK ||
-        !(v = verification_of(ps, p, b.producer_id)))
+        !(v = find_verification(ps, p, b.producer_id)))
         return;
     if (!(b.attributes & BATCH_CONTROL)) {
         if (v->state != ASKED)

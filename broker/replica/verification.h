@@ -28,7 +28,7 @@ struct verification_wait {
     bool add;           /* the coordinator is asked to add the partition, not only whether it was added */
     uint64_t verify_id; /* identifies the request to the coordinator */
     /* E_OK: append it now. Or the coordinator's error; E_INVALID_TXN_STATE (the transaction has ended), E_INVALID_PRODUCER_EPOCH,
-     * E_NOT_ENOUGH_REPLICAS (an earlier batch must come first), or an error of partition_wait(). */
+     * E_NOT_ENOUGH_REPLICAS (an earlier batch must come first), or an error of partition_wait_for_hw(). */
     void (*done)(struct verification_wait *w, enum err err);
 };
 

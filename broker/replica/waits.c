@@ -49,7 +49,7 @@ static void timeout_start(struct partitions *ps, struct hw_wait *w)
 
 /* ---- for the high watermark ---- */
 
-void partition_wait(struct partitions *ps, struct partition *p, struct hw_wait *w)
+void partition_wait_for_hw(struct partitions *ps, struct partition *p, struct hw_wait *w)
 {
     ASSERT(p->rep.role == ROLE_LEADER);
     /* The retry of an older batch goes to the end, too. Sorting would take long, because a request may have thousands. */
@@ -99,7 +99,7 @@ void waits_init(struct partitions *ps)
     ps->waits.timer_due = INT64_MAX;
 }
 
-void waits_add(struct partition *p)
+void waits_init_partition(struct partition *p)
 {
     list_init(&p->waits.for_hw);
     list_init(&p->waits.for_deletion);

@@ -51,7 +51,7 @@ bool watcher_is_waking(const struct watcher *w)
     return w->waking;
 }
 
-static void watcher_woken(struct msg *msg)
+static void run_woken_callback(struct msg *msg)
 {
     struct watcher *w = container_of(msg, struct watcher, msg);
 
@@ -64,11 +64,11 @@ static void watcher_wake(struct watcher *w)
 {
     watcher_clear(w);
     w->waking = true;
-    loop_post(w->loop, &w->msg, watcher_woken);
+    loop_post(w->loop, &w->msg, run_woken_callback);
 }
 
 /* `bytes` more can be read. Returns true if the watcher has enough now. */
-static bool watcher_count(struct watcher *w, int64_t bytes)
+static bool count_readable_bytes(struct watcher *w, int64_t bytes)
 {
     w->need = w->need > bytes ? w->need - bytes : 0;
     return w->need == 0;
@@ -84,7 +84,7 @@ static void notify_consumers(struct partition *p, enum reader reader, int64_t by
     list_each (it, &p->watchers.watches) {
         struct watcher *w = container_of(it, struct watch, of_partition)->watcher;
 
-        if (w->reader == reader && watcher_count(w, bytes) && list_empty(&w->ready))
+        if (w->reader == reader && count_readable_bytes(w, bytes) && list_empty(&w->ready))
             list_add(&ready, &w->ready);
     }
     list_each_safe (it, &ready) {
@@ -116,7 +116,7 @@ static void notify_followers(struct partitions *ps, struct partition *p, int64_t
     list_each_safe (it, &ps->watchers.followers) {
         struct watcher *w = container_of(it, struct watcher, link);
 
-        if (replication_follower(&p->rep, w->replica) && watcher_count(w, bytes))
+        if (replication_follower(&p->rep, w->replica) && count_readable_bytes(w, bytes))
             watcher_wake(w);
     }
 }
@@ -138,7 +138,7 @@ const struct partition *partitions_next_news(const struct partitions *ps, uint64
     return p->watchers.news_count > since ? p : NULL;
 }
 
-static void held_back_release(struct timer *t)
+static void release_held_back_wakes(struct timer *t)
 {
     struct partitions *ps = container_of(t, struct partitions, watchers.held_back_timer);
     struct partition *p;
@@ -151,7 +151,7 @@ static void held_back_release(struct timer *t)
 
 /* Followers are woken a few milliseconds after the high watermark has risen. By then, most have got it together with new records.
  * A response for the high watermark alone would double the number of fetches. */
-static void hold_back(struct partitions *ps, struct partition *p)
+static void delay_follower_wake(struct partitions *ps, struct partition *p)
 {
     struct loop *loop = ps->disk->loop;
 
@@ -185,7 +185,7 @@ void watchers_hw_rose(struct partitions *ps, struct partition *p)
     notify_consumers(p, READS_REPLICATED, bytes);
     notify_committed_readers(p, bytes);
     if (p->rep.role == ROLE_LEADER && p->rep.n > 0 && !ps->stopping)
-        hold_back(ps, p);
+        delay_follower_wake(ps, p);
 }
 
 void watchers_mark_news(struct partitions *ps, struct partition *p)
@@ -213,10 +213,10 @@ void watchers_init(struct partitions *ps)
     list_init(&ps->watchers.news);
     list_init(&ps->watchers.held_back);
     list_init(&ps->watchers.held_back_timer.link);
-    ps->watchers.held_back_timer.fire = held_back_release;
+    ps->watchers.held_back_timer.fire = release_held_back_wakes;
 }
 
-void watchers_add(struct partition *p)
+void watchers_init_partition(struct partition *p)
 {
     list_init(&p->watchers.watches);
     list_init(&p->watchers.news);

@@ -22,8 +22,8 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
     n->config = now->config;
     n->topics_version += !old || old->image->topics.root != now->image->topics.root;
     net_on_new_image(n->net);
-    topic_rules_adopted(n->rules, old, now);
-    transaction_checks_adopted(n->transaction_checks, old);
+    topic_rules_on_new_image(n->rules, old, now);
+    transaction_checks_on_new_image(n->transaction_checks, old);
 }
 
 void disk_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now)
@@ -32,10 +32,10 @@ void disk_loop_on_image(struct image_slot *slot, const struct published *old, co
 
     d->image = now->image;
     d->config = now->config;
-    partitions_adopted(d->partitions, old, now);
-    coordinators_adopted(d->coordinators, old, now);
+    partitions_on_new_image(d->partitions, old, now);
+    coordinators_on_new_image(d->coordinators, old, now);
     if (!old)
-        log_storage_run(d);
+        log_storage_start_on_loop(d);
 }
 
 struct disk_loop *disk_loop_start(struct server *s, int index)

@@ -56,7 +56,7 @@ static void find_large_files(struct msg *call);
 static void sync_logs(struct msg *call);
 
 /* On the flusher. If it fails, the later sync of the file returns the error. */
-static void write_back(struct msg *call)
+static void write_back_files(struct msg *call)
 {
     struct checkpointer *c = container_of(call, struct checkpointer, call);
 
@@ -79,7 +79,7 @@ static void find_large_files(struct msg *call)
          i++)
         c->n_files += log_find_large_unsynced(o->log, c->files + c->n_files, WRITE_BACK_FILES - c->n_files);
     if (c->n_files > 0) {
-        loop_post(c->flusher, call, write_back);
+        loop_post(c->flusher, call, write_back_files);
     } else if (o) {
         loop_post(c->disk->loop, call, find_large_files);
     } else {
@@ -89,7 +89,7 @@ static void find_large_files(struct msg *call)
 }
 
 /* Returns true if there are more logs to look at. */
-static bool sync_step(struct checkpointer *c, struct store *st)
+static bool sync_next_logs(struct checkpointer *c, struct store *st)
 {
     struct log *logs[SYNC_STEP];
     struct open_log *o = NULL;
@@ -109,7 +109,7 @@ static void sync_logs(struct msg *call)
     struct checkpointer *c = container_of(call, struct checkpointer, call);
     struct store *st = c->disk->store;
 
-    if (sync_step(c, st)) {
+    if (sync_next_logs(c, st)) {
         loop_post(c->disk->loop, call, sync_logs);
         return;
     }
@@ -128,7 +128,7 @@ static void sync_logs(struct msg *call)
 /* ---- on the first DISK loop ---- */
 
 /* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next checkpoint tries again. */
-static void files_write(struct checkpointer *c)
+static void write_checkpoint_files(struct checkpointer *c)
 {
     struct store *st = c->first->store;
 
@@ -148,15 +148,15 @@ static void checkpoint_end(struct msg *call)
 {
     struct checkpointer *c = container_of(call, struct checkpointer, call);
 
-    log_dirs_reserve(c->dirs);
+    log_dirs_update_reserves(c->dirs);
     if (c->dirty)
-        files_write(c);
+        write_checkpoint_files(c);
     rows_drop(c->node->heap, c->rows, c->dirs->n);
     c->rows = NULL;
     if (c->stopped)
         loop_return(c->stopped);
     else
-        checkpointer_run(c);
+        checkpointer_schedule_next(c);
 }
 
 static void checkpoint_begin(struct timer *t)
@@ -169,7 +169,7 @@ static void checkpoint_begin(struct timer *t)
     loop_call(c->first->loop, c->disk->loop, &c->call, find_large_files, checkpoint_end);
 }
 
-void checkpointer_run(struct checkpointer *c)
+void checkpointer_schedule_next(struct checkpointer *c)
 {
     int64_t ms = config_int(c->first->config, C_log_flush_offset_checkpoint_interval_ms);
     int64_t starts_ms = config_int(c->first->config, C_log_flush_start_offset_checkpoint_interval_ms);

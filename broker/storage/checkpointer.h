@@ -13,7 +13,7 @@
 
 struct checkpointer;
 struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs);
-void checkpointer_run(struct checkpointer *c);
+void checkpointer_schedule_next(struct checkpointer *c);
 void checkpointer_stop(struct checkpointer *c, struct msg *call); /* lets a running checkpoint end */
 /* Writes the files of one directory after all DISK loops have ended. On the control loop. */
 enum err checkpointer_write_last(struct checkpointer *c, int dir);

@@ -20,11 +20,11 @@ struct cleaner {
     struct msg *stopped;
     struct clean_task task;
     struct open_log *busy; /* being cleaned */
-    bool ending;           /* the task was stopped, but task_done() hasn't run yet */
+    bool ending;           /* the task was stopped, but on_task_done() hasn't run yet */
 };
 
-static void cleaner_tick(struct timer *t);
-static void task_done(struct clean_task *t, enum err err);
+static void clean_dirtiest_log(struct timer *t);
+static void on_task_done(struct clean_task *t, enum err err);
 
 struct cleaner *cleaner_new(struct store *st)
 {
@@ -35,15 +35,15 @@ struct cleaner *cleaner_new(struct store *st)
     c->store = st;
     map_init(&c->rows, st->heap, seed);
     list_init(&c->timer.link);
-    c->timer.fire = cleaner_tick;
+    c->timer.fire = clean_dirtiest_log;
     c->task.loop = st->disk->loop;
     c->task.io = st->io;
     c->task.unpacker = st->disk->node->unpacker;
-    c->task.done = task_done;
+    c->task.done = on_task_done;
     return c;
 }
 
-static struct cleaned *row_of(struct cleaner *c, struct slice name)
+static struct cleaned *find_or_add_row(struct cleaner *c, struct slice name)
 {
     struct cleaned *row = map_get(&c->rows, name);
 
@@ -57,7 +57,7 @@ static struct cleaned *row_of(struct cleaner *c, struct slice name)
     return row;
 }
 
-static void cleaner_tick_soon(struct cleaner *c)
+static void schedule_cleaning(struct cleaner *c)
 {
     int64_t backoff = config_int(c->store->disk->config, C_log_cleaner_backoff_ms);
 
@@ -69,32 +69,33 @@ static void cleaner_tick_soon(struct cleaner *c)
     timer_set(c->store->disk->loop, &c->timer, loop_now(c->store->disk->loop) + backoff * NS_PER_MS);
 }
 
-void cleaner_run(struct cleaner *c)
+void cleaner_start(struct cleaner *c)
 {
     if (c->rows.count > 0)
-        cleaner_tick_soon(c);
+        schedule_cleaning(c);
 }
 
 void cleaner_set_cleaned(struct cleaner *c, struct slice name, int64_t offset)
 {
-    row_of(c, name)->offset = offset;
+    find_or_add_row(c, name)->offset = offset;
 }
 
-void cleaner_check(struct cleaner *c, const struct open_log *o)
+void cleaner_track_log(struct cleaner *c, const struct open_log *o)
 {
     struct cleaned *row;
 
     if (!log_settings(o->log)->cleanup_compact)
         return;
-    row = row_of(c, o->stored->name);
+    row = find_or_add_row(c, o->stored->name);
     if (row->offset > log_end(o->log)) /* the log was truncated, perhaps before a crash */
         row->offset = -1;
-    cleaner_tick_soon(c);
+    schedule_cleaning(c);
 }
 
-static bool is_due(struct cleaner *c, const struct open_log *o, struct clean_range *range)
+static bool is_cleaning_due(struct cleaner *c, const struct open_log *o, struct clean_range *range)
 {
-    const struct cleaned *row = log_settings(o->log)->cleanup_compact ? row_of(c, o->stored->name) : NULL;
+    const struct cleaned *row =
+        log_settings(o->log)->cleanup_compact ? find_or_add_row(c, o->stored->name) : NULL;
     int64_t stable;
 
     if (!row || row->broken || log_directory(o->log)->offline)
@@ -104,14 +105,14 @@ static bool is_due(struct cleaner *c, const struct open_log *o, struct clean_ran
 }
 
 /* Returns the dirtiest log that is due for compaction, or NULL. */
-static struct open_log *choose(struct cleaner *c, struct clean_range *range)
+static struct open_log *choose_log_to_clean(struct cleaner *c, struct clean_range *range)
 {
     struct open_log *best = NULL, *o;
     struct clean_range candidate;
     uint32_t at = 0;
 
     while ((o = store_next_open(c->store, &at)))
-        if (is_due(c, o, &candidate) && (!best || candidate.ratio > range->ratio)) {
+        if (is_cleaning_due(c, o, &candidate) && (!best || candidate.ratio > range->ratio)) {
             best = o;
             *range = candidate;
         }
@@ -129,7 +130,7 @@ static int64_t step_bytes(const struct config *config)
 }
 
 /* This loop's share of the buffer. As in Kafka, a map has at most 2 GB. A smaller one only needs more passes. */
-static uint64_t map_bytes(const struct disk_loop *disk)
+static uint64_t offset_map_bytes(const struct disk_loop *disk)
 {
     int64_t all = config_int(disk->config, C_log_cleaner_dedupe_buffer_size);
     int64_t most = io_memory_max(disk->node->io) / MAPS_SHARE;
@@ -138,7 +139,7 @@ static uint64_t map_bytes(const struct disk_loop *disk)
     return bytes < 0 ? 0 : bytes < INT32_MAX ? (uint64_t)bytes : INT32_MAX;
 }
 
-static void cleaner_tick(struct timer *t)
+static void clean_dirtiest_log(struct timer *t)
 {
     struct cleaner *c = container_of(t, struct cleaner, timer);
     const struct config *config = c->store->disk->config;
@@ -148,27 +149,27 @@ static void cleaner_tick(struct timer *t)
     struct open_log *o;
 
     c->ticking = false;
-    o = choose(c, &range);
+    o = choose_log_to_clean(c, &range);
     if (!o) {
-        cleaner_tick_soon(c);
+        schedule_cleaning(c);
         return;
     }
     c->busy = o;
     c->task.bytes_per_second = rate > 0 ? rate : DBL_MAX;
-    cleaning = clean_new(o->log, &range, map_bytes(c->store->disk), io_wall_ms(c->store->io));
+    cleaning = clean_new(o->log, &range, offset_map_bytes(c->store->disk), io_wall_ms(c->store->io));
     clean_set_limits(cleaning, config_double(config, C_log_cleaner_io_buffer_load_factor),
                      step_bytes(config));
     clean_task_start(&c->task, cleaning);
 }
 
-static void task_done(struct clean_task *t, enum err err)
+static void on_task_done(struct clean_task *t, enum err err)
 {
     struct cleaner *c = container_of(t, struct cleaner, task);
 
     c->ending = false;
     if (c->busy) {
         const char *name = log_name(c->busy->log);
-        struct cleaned *row = row_of(c, SLICE(name));
+        struct cleaned *row = find_or_add_row(c, SLICE(name));
         if (!err) {
             row->offset = t->reached;
             store_offsets_changed(c->store);
@@ -181,10 +182,10 @@ static void task_done(struct clean_task *t, enum err err)
     if (c->stopped)
         loop_return(c->stopped);
     else
-        cleaner_tick_soon(c);
+        schedule_cleaning(c);
 }
 
-static void task_end(struct cleaner *c)
+static void cancel_task(struct cleaner *c)
 {
     c->busy = NULL;
     c->ending = true;
@@ -194,7 +195,7 @@ static void task_end(struct cleaner *c)
 void cleaner_forget(struct cleaner *c, const struct stored_partition *s)
 {
     if (c->busy && c->busy == s->open)
-        task_end(c);
+        cancel_task(c);
     heap_free(c->store->heap, map_remove(&c->rows, s->name));
 }
 
@@ -213,7 +214,7 @@ void cleaner_stop(struct cleaner *c, struct msg *call)
     c->stopping = true;
     timer_stop(&c->timer);
     if (c->busy)
-        task_end(c);
+        cancel_task(c);
     if (c->ending)
         c->stopped = call;
     else

@@ -11,9 +11,9 @@ struct stored_partition;
 
 struct cleaner *cleaner_new(struct store *st);
 void cleaner_set_cleaned(struct cleaner *c, struct slice name, int64_t offset); /* from the checkpoint */
-void cleaner_run(struct cleaner *c);
+void cleaner_start(struct cleaner *c);
 /* Checks whether the log needs compaction, after it was opened, reconfigured or truncated. */
-void cleaner_check(struct cleaner *c, const struct open_log *o);
+void cleaner_track_log(struct cleaner *c, const struct open_log *o);
 /* Aborts a running compaction of the partition, before its log is deleted. */
 void cleaner_forget(struct cleaner *c, const struct stored_partition *s);
 /* Adds the rows for one directory's cleaner-offset-checkpoint. */

@@ -38,30 +38,30 @@ struct found_copy {
     char name[];
 };
 
-static void step_run(struct msg *msg);
+static void advance_next_move(struct msg *msg);
 
 static const char *dir_path(const struct store *st, int dir)
 {
     return st->dirs[dir].log_dir->path;
 }
 
-static void step_soon(struct directory_moves *m)
+static void schedule_step(struct directory_moves *m)
 {
     if (m->stepping || m->stopping || list_empty(&m->all))
         return;
     timer_stop(&m->timer);
     m->stepping = true;
-    loop_post(m->store->disk->loop, &m->step, step_run);
+    loop_post(m->store->disk->loop, &m->step, advance_next_move);
 }
 
-static void step_after(struct directory_moves *m, int64_t ns)
+static void schedule_step_after(struct directory_moves *m, int64_t ns)
 {
     timer_set(m->store->disk->loop, &m->timer, loop_now(m->store->disk->loop) + ns);
 }
 
-static void timer_fired(struct timer *t)
+static void on_timer(struct timer *t)
 {
-    step_soon(container_of(t, struct directory_moves, timer));
+    schedule_step(container_of(t, struct directory_moves, timer));
 }
 
 /* Ends a move whose log was closed, deleted or abandoned. */
@@ -92,7 +92,7 @@ static void placeholder_remove(struct store *st, const struct directory_move *m)
 
 /* ---- one piece ---- */
 
-static enum err restart(struct store *st, struct directory_move *m)
+static enum err restart_copy(struct store *st, struct directory_move *m)
 {
     return log_restart_at(m->log, log_start(m->source->log), io_wall_ms(st->io));
 }
@@ -113,7 +113,7 @@ static enum err truncate_copy(struct store *st, struct directory_move *m)
         if (there.epoch == epoch && there.end >= log_end(m->log))
             return E_OK;
         if (epoch < 0 || there.epoch < 0 || to <= log_start(m->log))
-            return restart(st, m);
+            return restart_copy(st, m);
         err = log_truncate(m->log, to);
         if (err || there.epoch == epoch)
             return err;
@@ -122,7 +122,7 @@ static enum err truncate_copy(struct store *st, struct directory_move *m)
 }
 
 /* Reads the replica's records from the copy's end on. Nothing is read if the offsets up to the log's end have no records any more. */
-static enum err piece_read(struct directory_move *m, int64_t max, struct bytes *bytes)
+static enum err read_next_piece(struct directory_move *m, int64_t max, struct bytes *bytes)
 {
     struct log *log = m->source->log;
     struct log_limits limits = {.up_to = log_end(log), .max_bytes = (size_t)max, .min_one = true};
@@ -137,7 +137,7 @@ static enum err piece_read(struct directory_move *m, int64_t max, struct bytes *
     return err;
 }
 
-static enum err piece_copy(struct store *st, struct directory_move *m)
+static enum err copy_next_piece(struct store *st, struct directory_move *m)
 {
     struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(st->io)};
     struct throttle_rate rate =
@@ -147,7 +147,7 @@ static enum err piece_copy(struct store *st, struct directory_move *m)
 
     bytes_init(&bytes, st->heap);
     /* A throttled move copies small pieces, so that the load on the disks is even. */
-    err = piece_read(m, rate.bytes / 4 < MOVE_BYTES ? rate.bytes / 4 : MOVE_BYTES, &bytes);
+    err = read_next_piece(m, rate.bytes / 4 < MOVE_BYTES ? rate.bytes / 4 : MOVE_BYTES, &bytes);
     if (!err && bytes.len == 0)
         return log_skip_to(m->log, log_end(m->source->log), a.now_ms);
     if (!err) {
@@ -217,19 +217,19 @@ static enum err move_finish(struct store *st, struct directory_move *m)
 /* ---- steps ---- */
 
 /* If the disk is full, the move is tried again later. After any other error, the replica stays in its directory. */
-static void move_failed(struct directory_moves *all, struct directory_move *m, enum err err)
+static void retry_or_cancel_move(struct directory_moves *all, struct directory_move *m, enum err err)
 {
     struct store *st = all->store;
 
     if (err == E_FULL) {
-        step_after(all, RETRY_MS * NS_PER_MS);
+        schedule_step_after(all, RETRY_MS * NS_PER_MS);
         return;
     }
     TRACE(st->io, replica_not_moved, log_name(m->source->log), dir_path(st, m->dir), err_text(err));
     directory_move_cancel(st->moves, m->source);
 }
 
-static enum err move_step(struct store *st, struct directory_move *m)
+static enum err advance_move(struct store *st, struct directory_move *m)
 {
     struct log *log = m->source->log;
     enum err err = E_OK;
@@ -239,15 +239,15 @@ static enum err move_step(struct store *st, struct directory_move *m)
     if (m->truncations != log_truncations(log))
         err = truncate_copy(st, m);
     if (!err && log_end(m->log) < log_start(log))
-        err = restart(st, m);
+        err = restart_copy(st, m);
     if (!err && log_end(m->log) < log_end(log))
-        err = piece_copy(st, m);
+        err = copy_next_piece(st, m);
     if (!err && log_end(m->log) >= log_end(log))
         err = move_finish(st, m);
     return err;
 }
 
-static void step_run(struct msg *msg)
+static void advance_next_move(struct msg *msg)
 {
     struct directory_moves *all = container_of(msg, struct directory_moves, step);
     struct store *st = all->store;
@@ -263,16 +263,16 @@ static void step_run(struct msg *msg)
     if (all->stopping || !m)
         return;
     if (wait > 0) { /* at most RETRY_MS, because the rate may be raised meanwhile */
-        step_after(all, wait < RETRY_MS * NS_PER_MS ? wait : RETRY_MS * NS_PER_MS);
+        schedule_step_after(all, wait < RETRY_MS * NS_PER_MS ? wait : RETRY_MS * NS_PER_MS);
         return;
     }
     list_remove(&m->link); /* moves take turns */
     list_add(&all->all, &m->link);
-    err = move_step(st, m);
+    err = advance_move(st, m);
     if (err)
-        move_failed(all, m, err);
+        retry_or_cancel_move(all, m, err);
     if (err != E_FULL)
-        step_soon(all);
+        schedule_step(all);
 }
 
 /* ---- a move begins ---- */
@@ -292,7 +292,7 @@ static enum err move_open(struct store *st, struct open_log *o, int dir, const c
         .source = o, .log = log, .dir = dir, .truncations = log_truncations(o->log) - 1};
     o->move = m;
     list_add(&st->moves->all, &m->link);
-    step_soon(st->moves);
+    schedule_step(st->moves);
     return E_OK;
 }
 
@@ -357,11 +357,12 @@ void directory_move_found(struct directory_moves *all, int dir, const char *name
     list_add(&all->found, &f->link);
 }
 
-static struct slice found_replica(const struct found_copy *f)
+static struct slice replica_name_of_copy(const struct found_copy *f)
 {
     return slice_of(f->name, (size_t)(strrchr(f->name, '.') - f->name));
 }
 
+/* Undoes an interrupted exchange: renames the copy back to its -future name. Returns true if it did. */
 bool directory_move_take_back(struct directory_moves *all, int dir, const char *name)
 {
     struct store *st = all->store;
@@ -371,7 +372,7 @@ bool directory_move_take_back(struct directory_moves *all, int dir, const char *
         char *from, *to;
         enum err err;
 
-        if (f->dir != dir || !slice_eq(found_replica(f), SLICE(name)))
+        if (f->dir != dir || !slice_eq(replica_name_of_copy(f), SLICE(name)))
             continue;
         from = path_join(st->heap, dir_path(st, dir), name);
         to = path_join(st->heap, dir_path(st, dir), f->name);
@@ -385,7 +386,7 @@ bool directory_move_take_back(struct directory_moves *all, int dir, const char *
 }
 
 /* After a crash, a copy may be damaged. The move starts over with a new copy, and only then is the old one removed. */
-static void found_start_over(struct store *st, const struct found_copy *f, struct open_log *o)
+static void restart_found_move(struct store *st, const struct found_copy *f, struct open_log *o)
 {
     const char *dir = dir_path(st, f->dir);
     char *path = path_join(st->heap, dir, f->name);
@@ -401,14 +402,14 @@ static void found_start_over(struct store *st, const struct found_copy *f, struc
 
 /* Continues a move that the last process began. If the replica can't
  * be loaded, an intact copy stays: the replica's directory may come back. */
-static void found_resume(struct store *st, const struct found_copy *f)
+static void resume_found_move(struct store *st, const struct found_copy *f)
 {
-    const struct stored_partition *s = map_get(&st->partitions, found_replica(f));
+    const struct stored_partition *s = map_get(&st->partitions, replica_name_of_copy(f));
     struct open_log *o = s && s->dir != f->dir ? store_load(st, s) : NULL;
     enum err err = E_KAFKA_STORAGE_ERROR;
 
     if (!st->dirs[f->dir].past.clean) {
-        found_start_over(st, f, o);
+        restart_found_move(st, f, o);
         return;
     }
     if (o && !o->move)
@@ -417,14 +418,14 @@ static void found_resume(struct store *st, const struct found_copy *f)
         TRACE(st->io, copy_not_resumed, dir_path(st, f->dir), f->name, err_text(err));
 }
 
-void directory_moves_run(struct directory_moves *m)
+void directory_moves_resume(struct directory_moves *m)
 {
     while (!list_empty(&m->found)) {
         struct found_copy *f = list_first(&m->found, struct found_copy, link);
 
         list_remove(&f->link);
         if (!m->stopping)
-            found_resume(m->store, f);
+            resume_found_move(m->store, f);
         heap_free(m->store->heap, f);
     }
 }
@@ -467,10 +468,11 @@ struct directory_moves *directory_moves_new(struct store *st)
     list_init(&m->all);
     list_init(&m->found);
     list_init(&m->timer.link);
-    m->timer.fire = timer_fired;
+    m->timer.fire = on_timer;
     return m;
 }
 
+/* Returns the index of the copy's log directory if that can't be marked clean, else -1. */
 int directory_move_close(struct directory_moves *all, struct open_log *o)
 {
     struct directory_move *m = o->move;
@@ -502,6 +504,6 @@ void directory_moves_stop(struct directory_moves *all, struct msg *call)
 
 void directory_moves_drop(struct directory_moves *m)
 {
-    directory_moves_run(m);
+    directory_moves_resume(m);
     heap_free(m->store->heap, m);
 }

@@ -31,7 +31,7 @@ void directory_move_found(struct directory_moves *all, int dir, const char *name
 /* Called at startup for a second log of a replica. If a crash interrupted it while it replaced the first log, turns it back into an
  * unfinished copy and returns true. */
 bool directory_move_take_back(struct directory_moves *all, int dir, const char *name);
-void directory_moves_run(struct directory_moves *all); /* continues the moves that were found */
+void directory_moves_resume(struct directory_moves *all); /* continues the moves that were found */
 void directory_moves_stop(struct directory_moves *all, struct msg *call);
 void directory_moves_drop(struct directory_moves *all);
 

@@ -12,7 +12,7 @@ static enum err refuse(struct log_dirs *all, enum err err, const char *path, con
     return err;
 }
 
-static enum err dir_read(struct log_dirs *all, struct locked_dir *d)
+static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
 {
     enum err err = log_dir_lock(all->io, d->path, &d->lock);
 
@@ -48,7 +48,7 @@ static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir
 /* A disk failure only takes the directory offline. An error that the operator must correct (all->why) prevents the start. */
 static enum err dir_open(struct log_dirs *all, struct locked_dir *d)
 {
-    enum err err = dir_read(all, d);
+    enum err err = lock_and_read_dir(all, d);
 
     if (!err || all->why[0])
         return err;
@@ -58,7 +58,7 @@ static enum err dir_open(struct log_dirs *all, struct locked_dir *d)
     return E_OK;
 }
 
-static enum err metadata_open(struct log_dirs *all, const struct config *config)
+static enum err open_metadata_dir(struct log_dirs *all, const struct config *config)
 {
     const char *path = config_metadata_dir(config);
     enum err err;
@@ -72,7 +72,7 @@ static enum err metadata_open(struct log_dirs *all, const struct config *config)
                        : E_OK;
         }
     all->metadata.path = path;
-    err = dir_read(all, &all->metadata);
+    err = lock_and_read_dir(all, &all->metadata);
     return err && !all->why[0] ? refuse(all, err, path, "can't be read") : err;
 }
 
@@ -88,7 +88,7 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
         err = dir_open(all, &all->dirs[i]);
     }
     if (!err)
-        err = metadata_open(all, config);
+        err = open_metadata_dir(all, config);
     if (!err)
         err = check_dir_identity(all, &all->metadata, (int32_t)config_int(config, C_node_id));
     for (int i = 0; i < all->n && !err; i++)
@@ -108,7 +108,7 @@ static void update_reserve(struct log_dirs *all, const char *path)
         TRACE(all->io, log_reserve_failed, path, err_text(err));
 }
 
-void log_dirs_reserve(struct log_dirs *all)
+void log_dirs_update_reserves(struct log_dirs *all)
 {
     for (int i = 0; i < all->n; i++)
         if (!all->dirs[i].offline)
@@ -117,16 +117,17 @@ void log_dirs_reserve(struct log_dirs *all)
         update_reserve(all, all->metadata.path);
 }
 
-static bool after_power_cut(const struct locked_dir *d)
+static bool had_power_cut(const struct locked_dir *d)
 {
     return !d->past.clean && !d->past.same_boot;
 }
 
+/* Marks either the directories that had a power cut, or the others. */
 static enum err mark_dirs_running(struct log_dirs *all, bool power_cut)
 {
     for (int i = 0; i < all->n; i++) {
         enum err err;
-        if (all->dirs[i].offline || after_power_cut(&all->dirs[i]) != power_cut)
+        if (all->dirs[i].offline || had_power_cut(&all->dirs[i]) != power_cut)
             continue;
         err = log_dir_mark_running(all->io, all->dirs[i].path, &all->dirs[i].past);
         if (err)
@@ -155,7 +156,7 @@ int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broke
 bool log_dirs_must_recover(const struct log_dirs *all)
 {
     for (int i = 0; i < all->n; i++)
-        if (!all->dirs[i].offline && after_power_cut(&all->dirs[i]))
+        if (!all->dirs[i].offline && had_power_cut(&all->dirs[i]))
             return true;
     return false;
 }
@@ -190,7 +191,7 @@ struct search {
     const char *unknown; /* the first */
 };
 
-static struct store *store_of(const struct search *s, struct slice topic, int32_t index)
+static struct store *store_for_partition(const struct search *s, struct slice topic, int32_t index)
 {
     return partition_loop(s->node, topic, index)->store;
 }
@@ -207,7 +208,8 @@ static void add_misplaced(struct search *s, const char *name, const struct image
 
 /* A partition that has just moved here may have no row in this directory's checkpoint yet. Then the row in another directory tells
  * how far DeleteRecords has got. */
-static int64_t start_elsewhere(const struct search *s, struct slice topic, int32_t index, int64_t topic_id)
+static int64_t log_start_in_other_dirs(const struct search *s, struct slice topic, int32_t index,
+                                       int64_t topic_id)
 {
     int64_t start = -1;
 
@@ -233,7 +235,7 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     if (kind == LOG_DIR_DELETE)
         bytes_add(&s->deleted, name, strlen(name) + 1);
     if (kind == LOG_DIR_FUTURE)
-        directory_move_found(store_of(s, topic, index)->moves, s->dir, name);
+        directory_move_found(store_for_partition(s, topic, index)->moves, s->dir, name);
     if (kind != LOG_DIR_LIVE || slice_eq(topic, SLICE(METADATA_TOPIC)))
         return;
     t = image_topic_by_name(s->image, topic);
@@ -249,10 +251,10 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
         rows[ROWS_RECOVERY] = rows[ROWS_START] = rows[ROWS_HW] = rows[ROWS_CLEANED] =
             -1; /* the rows belong to a deleted topic */
     if (rows[ROWS_START] < 0 && s->log_dirs->n > 1)
-        rows[ROWS_START] = start_elsewhere(s, topic, index, checkpoint_topic(&t->id));
+        rows[ROWS_START] = log_start_in_other_dirs(s, topic, index, checkpoint_topic(&t->id));
     s->n_found++;
-    st = store_of(s, topic, index);
-    if (store_named_dir(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
+    st = store_for_partition(s, topic, index);
+    if (store_dir_in_metadata(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
         add_misplaced(s, name, t, index, rows);
 }
 
@@ -262,7 +264,7 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
 static void adopt_misplaced(const struct search *s, const struct misplaced *e)
 {
     const struct locked_dir *dir = &s->log_dirs->dirs[e->dir];
-    struct store *st = store_of(s, e->topic->name, e->index);
+    struct store *st = store_for_partition(s, e->topic->name, e->index);
     struct uuid id;
 
     if (!log_dir_topic_id(st->io, dir->path, e->name, &id) && !uuid_eq(id, e->topic->id)) {
@@ -292,7 +294,7 @@ static void checkpoints_open(struct search *s)
         if (err)
             TRACE(all->io, checkpoint_unreadable, dir->path, name, err_text(err));
         for (int k = 0; k < s->node->disks->n && s->rows[i].rows.count > 0; k++)
-            store_rows_are_stale(s->node->disks->v[k]->store);
+            store_mark_rows_stale(s->node->disks->v[k]->store);
     }
 }
 
@@ -309,7 +311,7 @@ static void mark_unreadable(struct search *s, enum err err)
     s->log_dirs->dirs[s->dir].offline = true;
     TRACE(s->log_dirs->io, log_dir_failed, s->log_dirs->dirs[s->dir].path, err_text(err), "listing");
     for (int i = 0; i < s->node->disks->n; i++)
-        store_dir_unlisted(s->node->disks->v[i]->store, s->dir);
+        store_mark_dir_unlisted(s->node->disks->v[i]->store, s->dir);
 }
 
 static void remove_deleted_dirs(struct search *s)
@@ -325,7 +327,7 @@ static void remove_deleted_dirs(struct search *s)
     }
 }
 
-static void find_in(struct search *s)
+static void find_partitions_in_dir(struct search *s)
 {
     struct log_dirs *all = s->log_dirs;
     const char *path = all->dirs[s->dir].path;
@@ -340,7 +342,7 @@ static void find_in(struct search *s)
     bytes_drop(&s->deleted);
     if (s->n_unknown > 0)
         TRACE(all->io, partitions_unknown, path, s->n_unknown, s->unknown);
-    if (!err && after_power_cut(&all->dirs[s->dir])) {
+    if (!err && had_power_cut(&all->dirs[s->dir])) {
         if (s->n_found > 0)
             TRACE(all->io, recovery_begins, path, s->n_found);
         all->scanning |= s->n_found > 0;
@@ -359,14 +361,14 @@ enum { MISSING_MAX = 16 };
 /* True if the partition is offline because its directory isn't in log.dirs. If another broker leads it, it is copied from there. */
 static bool is_missing(const struct search *s, const struct image_topic *t, const struct image_partition *p)
 {
-    const struct store *st = store_of(s, t->name, partition_index(p));
+    const struct store *st = store_for_partition(s, t->name, partition_index(p));
 
-    return !partition_check_leader(p, s->node->id) && store_named_dir(st, p) == DIR_MISSING &&
+    return !partition_check_leader(p, s->node->id) && store_dir_in_metadata(st, p) == DIR_MISSING &&
            !store_find(st, t->name, partition_index(p));
 }
 
-static void missing_count(struct missing_dir v[MISSING_MAX], int *n, struct uuid id, struct slice topic,
-                          int32_t index)
+static void count_missing_partition(struct missing_dir v[MISSING_MAX], int *n, struct uuid id,
+                                    struct slice topic, int32_t index)
 {
     int i = 0;
 
@@ -395,7 +397,8 @@ static void log_missing_dirs(struct search *s)
 
         while ((p = image_partitions_next(&w)))
             if (is_missing(s, t, p))
-                missing_count(missing, &n, partition_dir_of(p, s->node->id), t->name, partition_index(p));
+                count_missing_partition(missing, &n, partition_dir_of(p, s->node->id), t->name,
+                                        partition_index(p));
     }
     for (int i = 0; i < n; i++) {
         uuid_text(missing[i].id, id);
@@ -403,7 +406,7 @@ static void log_missing_dirs(struct search *s)
     }
 }
 
-void log_dirs_find(struct log_dirs *all, struct node *node, const struct image *image)
+void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const struct image *image)
 {
     struct search s = {.log_dirs = all, .node = node, .image = image};
     bool all_read = true;
@@ -412,7 +415,7 @@ void log_dirs_find(struct log_dirs *all, struct node *node, const struct image *
     checkpoints_open(&s);
     for (s.dir = 0; s.dir < all->n; s.dir++) {
         if (!all->dirs[s.dir].offline)
-            find_in(&s);
+            find_partitions_in_dir(&s);
         all_read &= !all->dirs[s.dir].offline;
     }
     checkpoints_drop(&s);

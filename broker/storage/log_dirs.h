@@ -20,7 +20,7 @@ struct log_dirs {
     struct locked_dir *dirs; /* in the order of log.dirs */
     int n;
     struct locked_dir metadata; /* the metadata log's directory; its lock is NULL if it is one of `dirs` */
-    bool scanning; /* log_dirs_find() found partitions that have to be scanned after a power cut */
+    bool scanning; /* log_dirs_find_partitions() found partitions that have to be scanned after a power cut */
     char why[512]; /* why a function failed, as a message for the operator */
 };
 
@@ -29,7 +29,7 @@ struct log_dirs {
 enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config *config);
 /* Reserves space for metadata in each directory, or releases it if the disk is full (log/reserve.h). Each checkpoint
  * repeats this, on the first DISK loop. */
-void log_dirs_reserve(struct log_dirs *all);
+void log_dirs_update_reserves(struct log_dirs *all);
 void log_dirs_drop(struct log_dirs *all);
 
 /* ---- for storage/ ---- */
@@ -49,4 +49,4 @@ enum err log_dirs_mark_recovered(struct log_dirs *all);
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered);
 /* Finds all partitions on disk, and adds each to the store of its loop. Partitions that the image doesn't have are left alone, because
  * the image may be incomplete. Logs each missing directory with its partitions. */
-void log_dirs_find(struct log_dirs *all, struct node *node, const struct image *image);
+void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const struct image *image);

@@ -41,7 +41,7 @@ void log_storage_add_loop(struct log_storage *s, struct disk_loop *disk)
 void log_storage_find_partitions(struct log_storage *s, const struct image *image)
 {
     s->checkpointer = checkpointer_new(s->node, s->dirs);
-    log_dirs_find(s->dirs, s->node, image);
+    log_dirs_find_partitions(s->dirs, s->node, image);
 }
 
 int64_t log_storage_previous_epoch(const struct log_storage *s)
@@ -52,7 +52,7 @@ int64_t log_storage_previous_epoch(const struct log_storage *s)
 /* ---- recovery after a power cut ---- */
 
 /* On the first DISK loop. */
-static void recovery_ended(struct msg *msg)
+static void on_recovery_ended(struct msg *msg)
 {
     struct log_storage *s = container_of(msg, struct log_storage, recovered);
 
@@ -60,16 +60,16 @@ static void recovery_ended(struct msg *msg)
         TRACE(s->node->io, checkpoint_failed, "a log directory", s->dirs->why);
     if (s->dirs->scanning)
         TRACE(s->node->io, recovery_ends);
-    checkpointer_run(s->checkpointer);
+    checkpointer_schedule_next(s->checkpointer);
 }
 
 static void recovery_count_down(struct log_storage *s)
 {
     if (atomic_fetch_sub(&s->awaited, 1) == 1)
-        loop_post(s->node->disks->v[0]->loop, &s->recovered, recovery_ended);
+        loop_post(s->node->disks->v[0]->loop, &s->recovered, on_recovery_ended);
 }
 
-static void loop_scanned(struct store *st)
+static void on_loop_scanned(struct store *st)
 {
     recovery_count_down(st->storage);
 }
@@ -86,18 +86,18 @@ int log_storage_unscanned(const struct log_storage *s)
     return atomic_load(&s->unscanned);
 }
 
-void log_storage_run(struct disk_loop *disk)
+void log_storage_start_on_loop(struct disk_loop *disk)
 {
     struct store *st = disk->store;
     struct log_storage *s = st->storage;
 
-    maintenance_run(st->maintenance);
-    cleaner_run(st->cleaner);
-    directory_moves_run(st->moves);
+    maintenance_start(st->maintenance);
+    cleaner_start(st->cleaner);
+    directory_moves_resume(st->moves);
     if (log_dirs_must_recover(s->dirs))
-        maintenance_scan_all(st->maintenance, &s->unscanned, loop_scanned);
+        maintenance_scan_all(st->maintenance, &s->unscanned, on_loop_scanned);
     else if (disk->index == 0)
-        checkpointer_run(s->checkpointer);
+        checkpointer_schedule_next(s->checkpointer);
 }
 
 /* ---- the stop ---- */
@@ -115,7 +115,7 @@ void log_storage_stop(struct disk_loop *disk, struct msg *call)
     call_group_close(g);
 }
 
-static bool is_clean(const struct log_storage *s, int dir)
+static bool is_dir_clean(const struct log_storage *s, int dir)
 {
     for (int i = 0; i < s->node->disks->n; i++)
         if (!store_dir_is_clean(s->node->disks->v[i]->store, dir))
@@ -132,7 +132,7 @@ void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch)
         if (dir->offline)
             continue;
         err = checkpointer_write_last(s->checkpointer, i);
-        if (!err && is_clean(s, i))
+        if (!err && is_dir_clean(s, i))
             err =
                 log_dir_mark_clean(s->node->io, dir->path,
                                    broker_epoch > 0 ? broker_epoch : s->previous_epoch, s->node->incarnation);

@@ -3,7 +3,7 @@
  *     log_storage_new()              control     refuses directories without their metadata; removes the clean markers
  *     log_storage_add_loop()         control     for each DISK loop: creates its store (store.h)
  *     log_storage_find_partitions()  control     lists the directories, and reads the checkpoints
- *     log_storage_run()              each DISK   begins maintenance; after a power cut, scans every partition
+ *     log_storage_start_on_loop()              each DISK   begins maintenance; after a power cut, scans every partition
  *     log_storage_registered()       control
  *     log_storage_stop()             each DISK   ends maintenance and checkpoints; the replicas close their logs next
  *     log_storage_mark_clean()       control     after the DISK loops have ended: last checkpoints, clean markers
@@ -24,7 +24,7 @@ enum err log_storage_new(struct node *node, struct log_dirs *dirs, const struct 
                          struct log_storage **out);
 void log_storage_add_loop(struct log_storage *s, struct disk_loop *disk);
 void log_storage_find_partitions(struct log_storage *s, const struct image *image);
-void log_storage_run(struct disk_loop *disk); /* after the loop's first image */
+void log_storage_start_on_loop(struct disk_loop *disk); /* after the loop's first image */
 void log_storage_registered(struct log_storage *s);
 void log_storage_stop(struct disk_loop *disk, struct msg *call);
 void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch); /* 0 or less: it never registered */

@@ -33,7 +33,7 @@ struct walk {
     void (*end)(struct maintenance *m);
 };
 
-static void timer_set_by(struct maintenance *m, int64_t due)
+static void set_timer_no_later_than(struct maintenance *m, int64_t due)
 {
     if (m->stopping || due >= m->timer_due)
         return;
@@ -48,7 +48,7 @@ static int64_t ms_from_now(const struct maintenance *m, int64_t ms)
     return loop_now(m->loop) + (ms < most ? ms : most) * NS_PER_MS;
 }
 
-void maintenance_add(struct open_log *o)
+void maintenance_init_log(struct open_log *o)
 {
     list_init(&o->maintenance.to_flush);
     list_init(&o->maintenance.to_retain);
@@ -63,7 +63,7 @@ void maintenance_forget(struct open_log *o)
 void maintenance_files_renamed(struct maintenance *m)
 {
     m->files_due = loop_now(m->loop);
-    timer_set_by(m, m->files_due);
+    set_timer_no_later_than(m, m->files_due);
 }
 
 /* ---- flush.ms ---- */
@@ -79,7 +79,7 @@ static void flush_later(struct maintenance *m, struct open_log *o)
     due = ms_from_now(m, in > 0 ? in : 0);
     if (due < m->flush_due)
         m->flush_due = due;
-    timer_set_by(m, due);
+    set_timer_no_later_than(m, due);
 }
 
 void maintenance_appended(struct maintenance *m, struct open_log *o)
@@ -155,7 +155,7 @@ static void walk_begin(struct maintenance *m, const struct walk *walk)
 
 /* ---- retention ---- */
 
-enum err maintenance_retain(struct maintenance *m, struct open_log *o)
+enum err maintenance_apply_retention(struct maintenance *m, struct open_log *o)
 {
     int removed;
     enum err err = log_apply_retention(o->log, io_wall_ms(m->store->io),
@@ -174,22 +174,22 @@ static void log_failure(const struct maintenance *m, const struct stored_partiti
     TRACE(m->store->io, retention_failed, (int)s->name.len, (const char *)s->name.p, why);
 }
 
-static void retain_more(struct maintenance *m, struct open_log *o)
+static void continue_retention(struct maintenance *m, struct open_log *o)
 {
-    enum err err = maintenance_retain(m, o);
+    enum err err = maintenance_apply_retention(m, o);
 
     if (err)
         log_failure(m, o->stored, err_text(err));
 }
 
-static void retain_one(struct maintenance *m, const struct stored_partition *s)
+static void apply_retention(struct maintenance *m, const struct stored_partition *s)
 {
     struct open_log *o = s->fresh ? NULL : store_load(m->store, s);
     enum err err;
 
     if (!o)
         return;
-    err = maintenance_retain(m, o);
+    err = maintenance_apply_retention(m, o);
     if (!err) {
         log_producers_expire(o->log, io_wall_ms(m->store->io));
         if (!o->maintenance.appended)
@@ -200,18 +200,18 @@ static void retain_one(struct maintenance *m, const struct stored_partition *s)
         log_failure(m, s, err_text(err));
 }
 
-static void retention_ended(struct maintenance *m)
+static void on_retention_ended(struct maintenance *m)
 {
     m->retention_due = ms_from_now(m, config_int(m->store->disk->config, C_log_retention_check_interval_ms));
     m->files_due = 0; /* files may be unused by now */
-    timer_set_by(m, loop_now(m->loop));
+    set_timer_no_later_than(m, loop_now(m->loop));
 }
 
-static const struct walk RETENTION = {retain_one, retention_ended};
+static const struct walk RETENTION = {apply_retention, on_retention_ended};
 
 /* ---- the scan after a power cut ---- */
 
-static void scan_one(struct maintenance *m, const struct stored_partition *s)
+static void scan_partition(struct maintenance *m, const struct stored_partition *s)
 {
     struct open_log *o = store_load(m->store, s);
 
@@ -223,14 +223,14 @@ static void scan_one(struct maintenance *m, const struct stored_partition *s)
         log_failure(m, s, "its files could not be closed");
 }
 
-static void scan_ended(struct maintenance *m)
+static void on_scan_ended(struct maintenance *m)
 {
     atomic_fetch_sub(m->unscanned, m->unscanned_here);
     m->scanned(m->store);
-    timer_set_by(m, m->retention_due);
+    set_timer_no_later_than(m, m->retention_due);
 }
 
-static const struct walk SCAN = {scan_one, scan_ended};
+static const struct walk SCAN = {scan_partition, on_scan_ended};
 
 void maintenance_scan_all(struct maintenance *m, _Atomic int *unscanned, void (*scanned)(struct store *st))
 {
@@ -243,7 +243,7 @@ void maintenance_scan_all(struct maintenance *m, _Atomic int *unscanned, void (*
 
 /* ---- the timer ---- */
 
-static void timer_fired(struct timer *t)
+static void run_due_maintenance(struct timer *t)
 {
     struct maintenance *m = container_of(t, struct maintenance, timer);
     int64_t now = loop_now(m->loop);
@@ -252,7 +252,7 @@ static void timer_fired(struct timer *t)
     if (m->flush_due <= now)
         flush_due_logs(m);
     if (!list_empty(&m->to_retain))
-        retain_more(m, list_first(&m->to_retain, struct open_log, maintenance.to_retain));
+        continue_retention(m, list_first(&m->to_retain, struct open_log, maintenance.to_retain));
     if (m->files_due <= now) {
         int64_t wall = io_wall_ms(m->store->io), next = log_env_run_due(m->store->env, wall);
 
@@ -262,10 +262,10 @@ static void timer_fired(struct timer *t)
         m->retention_due = INT64_MAX;
         walk_begin(m, &RETENTION);
     }
-    timer_set_by(m, list_empty(&m->to_retain) ? m->flush_due : now);
-    timer_set_by(m, m->files_due);
+    set_timer_no_later_than(m, list_empty(&m->to_retain) ? m->flush_due : now);
+    set_timer_no_later_than(m, m->files_due);
     if (!m->walk) /* else the end of the walk sets it */
-        timer_set_by(m, m->retention_due);
+        set_timer_no_later_than(m, m->retention_due);
 }
 
 struct maintenance *maintenance_new(struct store *st)
@@ -278,11 +278,11 @@ struct maintenance *maintenance_new(struct store *st)
     list_init(&m->to_flush);
     list_init(&m->to_retain);
     list_init(&m->timer.link);
-    m->timer.fire = timer_fired;
+    m->timer.fire = run_due_maintenance;
     return m;
 }
 
-void maintenance_run(struct maintenance *m)
+void maintenance_start(struct maintenance *m)
 {
     m->retention_due = ms_from_now(m, FIRST_RETENTION_MS);
     maintenance_files_renamed(m); /* the last process may have left renamed files */

@@ -18,15 +18,15 @@ struct log_maintenance {
 
 struct maintenance;
 struct maintenance *maintenance_new(struct store *st);
-void maintenance_run(struct maintenance *m);
+void maintenance_start(struct maintenance *m);
 /* Loads every partition, which scans it, and keeps count in *unscanned. Then `scanned` runs, unless maintenance was stopped before. */
 void maintenance_scan_all(struct maintenance *m, _Atomic int *unscanned, void (*scanned)(struct store *st));
 void maintenance_stop(struct maintenance *m, struct msg *call);
 void maintenance_drop(struct maintenance *m);
 
-void maintenance_add(struct open_log *o);
+void maintenance_init_log(struct open_log *o);
 void maintenance_forget(struct open_log *o);
 void maintenance_appended(struct maintenance *m, struct open_log *o);
 /* Deletes the segments that have expired or lie before the log start offset: the first ones now, the others in later steps. */
-enum err maintenance_retain(struct maintenance *m, struct open_log *o);
+enum err maintenance_apply_retention(struct maintenance *m, struct open_log *o);
 void maintenance_files_renamed(struct maintenance *m); /* schedules the deletion of renamed files */

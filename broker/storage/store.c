@@ -11,19 +11,19 @@ enum {
     INDEX_PAGES_PER_LOOP_MAX = 64 /* of 4 KiB */
 };
 
-static const char *name_of(const struct stored_partition *s)
+static const char *stored_name(const struct stored_partition *s)
 {
     return (const char *)s->name.p;
 }
 
-static const char *path_of(const struct store *st, const struct stored_partition *s)
+static const char *log_dir_path_of(const struct store *st, const struct stored_partition *s)
 {
     return st->dirs[s->dir].log_dir->path;
 }
 
 /* ---- directories ---- */
 
-static void dir_failed_elsewhere(struct msg *msg)
+static void on_dir_failed_elsewhere(struct msg *msg)
 {
     struct store_dir *dir = container_of(msg, struct store_dir, failure);
 
@@ -31,7 +31,7 @@ static void dir_failed_elsewhere(struct msg *msg)
 }
 
 /* The first loop that notices the failure reports it to the controller and to all other loops. */
-static void dir_failed(void *arg, struct log_dir *failed)
+static void on_dir_failed(void *arg, struct log_dir *failed)
 {
     struct store *st = arg;
     const struct disk_loops *disks = st->disk->node->disks;
@@ -45,12 +45,12 @@ static void dir_failed(void *arg, struct log_dir *failed)
         struct store_dir *dir = &disks->v[i]->store->dirs[index];
 
         if (!atomic_flag_test_and_set(&dir->failure_known))
-            loop_post(disks->v[i]->loop, &dir->failure, dir_failed_elsewhere);
+            loop_post(disks->v[i]->loop, &dir->failure, on_dir_failed_elsewhere);
     }
     st->ops->dir_failed(st->disk, failed);
 }
 
-void store_dir_unlisted(struct store *st, int dir)
+void store_mark_dir_unlisted(struct store *st, int dir)
 {
     st->dirs[dir].log_dir->offline = true;
     atomic_flag_test_and_set(&st->dirs[dir].failure_known);
@@ -70,7 +70,7 @@ bool store_dir_is_clean(const struct store *st, int dir)
     return !st->dirs[dir].close_failed;
 }
 
-int store_named_dir(const struct store *st, const struct image_partition *ip)
+int store_dir_in_metadata(const struct store *st, const struct image_partition *ip)
 {
     struct uuid id = partition_dir_of(ip, st->disk->node->id);
 
@@ -141,12 +141,13 @@ static struct stored_partition *stored_add_fresh(struct store *st, int dir, stru
 static void stored_forget(struct store *st, struct stored_partition *s)
 {
     if (!s->fresh)
-        store_rows_are_stale(st);
+        store_mark_rows_stale(st);
     map_remove(&st->partitions, s->name);
     st->dirs[s->dir].n_partitions--;
     heap_free(st->heap, s);
 }
 
+/* Registers a partition directory that was found at the start. Returns false if it is known already or its name is invalid. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS])
 {
     struct stored_partition *s;
@@ -173,8 +174,8 @@ static bool is_led_elsewhere(const struct store *st, const struct image_partitio
 }
 
 /* is_new: the partition has just been created, so no directory can have its records. */
-static struct stored_partition *place(struct store *st, const struct image_topic *topic, int32_t index,
-                                      bool is_new)
+static struct stored_partition *find_or_assign_dir(struct store *st, const struct image_topic *topic,
+                                                   int32_t index, bool is_new)
 {
     struct stored_partition *s = store_find(st, topic->name, index);
     const struct image_partition *ip = image_partition(topic, index);
@@ -182,7 +183,7 @@ static struct stored_partition *place(struct store *st, const struct image_topic
 
     if (s)
         return s;
-    dir = ip ? store_named_dir(st, ip) : DIR_NOT_NAMED;
+    dir = ip ? store_dir_in_metadata(st, ip) : DIR_NOT_NAMED;
     if (dir >= 0)
         return stored_add_fresh(st, dir, topic->name, index);
     if (!is_new && (st->unlisted || (dir == DIR_MISSING && !is_led_elsewhere(st, ip))))
@@ -196,13 +197,13 @@ static struct stored_partition *place(struct store *st, const struct image_topic
 
 struct stored_partition *store_place(struct store *st, const struct image_topic *topic, int32_t index)
 {
-    return place(st, topic, index, false);
+    return find_or_assign_dir(st, topic, index, false);
 }
 
 void store_place_new(struct store *st, const struct image_topic *topic, int32_t index)
 {
     if (st->n_dirs > 1)
-        place(st, topic, index, true);
+        find_or_assign_dir(st, topic, index, true);
 }
 
 void store_place_in(struct store *st, const struct image_topic *topic, int32_t index, int dir)
@@ -220,7 +221,7 @@ void store_report_dir(struct store *st, const struct image_topic *topic, const s
 {
     const struct stored_partition *s;
 
-    if (st->n_dirs == 1 || store_named_dir(st, ip) != DIR_NOT_NAMED)
+    if (st->n_dirs == 1 || store_dir_in_metadata(st, ip) != DIR_NOT_NAMED)
         return;
     s = store_find(st, topic->name, partition_index(ip));
     if (s)
@@ -248,8 +249,8 @@ static const struct log_config *settings_read(struct store *st, struct open_log 
 }
 
 /* new_copy: the checkpoint files may have the rows of an earlier replica with this name. */
-static enum err files_open(struct store *st, struct open_log *o, bool new_copy,
-                           const struct log_config *config)
+static enum err open_log_files(struct store *st, struct open_log *o, bool new_copy,
+                               const struct log_config *config)
 {
     struct stored_partition *s = o->stored;
     struct log_start from = {.recovery_point = new_copy ? 0 : s->recovery_point,
@@ -258,7 +259,7 @@ static enum err files_open(struct store *st, struct open_log *o, bool new_copy,
                              .hw = s->hw,
                              .past = st->dirs[s->dir].past};
     enum err err =
-        log_open(st->env, st->dirs[s->dir].log_dir, name_of(s), &o->topic_id, config, &from, &o->log);
+        log_open(st->env, st->dirs[s->dir].log_dir, stored_name(s), &o->topic_id, config, &from, &o->log);
 
     if (!err && new_copy) /* the checkpoint file's value is unknown */
         s->recovery_point = INT64_MAX;
@@ -266,11 +267,11 @@ static enum err files_open(struct store *st, struct open_log *o, bool new_copy,
 }
 
 /* The directory belongs to another topic of the same name. It is renamed and left to the operator. This partition begins empty. */
-static enum err stray_set_aside(struct store *st, struct stored_partition *s)
+static enum err set_aside_stray_dir(struct store *st, struct stored_partition *s)
 {
-    enum err err = log_dir_mark_stray(st->io, path_of(st, s), name_of(s));
+    enum err err = log_dir_mark_stray(st->io, log_dir_path_of(st, s), stored_name(s));
 
-    TRACE(st->io, partition_stray, path_of(st, s), name_of(s), err_text(err));
+    TRACE(st->io, partition_stray, log_dir_path_of(st, s), stored_name(s), err_text(err));
     s->recovery_point = 0;
     s->start = -1;
     return err;
@@ -278,7 +279,7 @@ static enum err stray_set_aside(struct store *st, struct stored_partition *s)
 
 /* A scan may find acknowledged records that are only in the page cache. With log.durable the high watermark can't pass them
  * before they are on disk. If they can't be synced, the partition isn't served, because consumers would miss these records. */
-static enum err recovered_sync(struct log *log)
+static enum err sync_recovered_records(struct log *log)
 {
     enum err err;
 
@@ -295,14 +296,14 @@ static enum err log_load(struct store *st, struct open_log *o, const struct imag
     const struct log_config *config = settings_read(st, o);
     /* A replica may have been here before, unless its partition is new. */
     bool new_copy = o->stored->fresh && st->stale_rows > 0 && ip && ip->partition_epoch > 0;
-    enum err err = files_open(st, o, new_copy, config);
+    enum err err = open_log_files(st, o, new_copy, config);
 
     if (err == E_MALFORMED) {
-        err = stray_set_aside(st, o->stored);
+        err = set_aside_stray_dir(st, o->stored);
         if (!err)
-            err = files_open(st, o, true, config);
+            err = open_log_files(st, o, true, config);
     }
-    return err ? err : recovered_sync(o->log);
+    return err ? err : sync_recovered_records(o->log);
 }
 
 /* Its log is closed, deleted or abandoned. */
@@ -325,7 +326,7 @@ enum err store_open(struct store *st, const struct image_topic *topic, int32_t i
     if (s && !s->open) {
         o = heap_alloc(st->heap, sizeof(*o));
         *o = (struct open_log){.stored = s, .user = user, .topic_id = topic->id};
-        maintenance_add(o);
+        maintenance_init_log(o);
         err = log_load(st, o, image_partition(topic, index));
     }
     if (err) {
@@ -338,7 +339,7 @@ enum err store_open(struct store *st, const struct image_topic *topic, int32_t i
     s->open = *out = o;
     s->fresh = false;
     st->dirty = true;
-    cleaner_check(st->cleaner, o);
+    cleaner_track_log(st->cleaner, o);
     return E_OK;
 }
 
@@ -379,7 +380,7 @@ void store_configure(struct store *st, struct open_log *o)
 
     log_configure(o->log, config);
     directory_move_configure(o, config);
-    cleaner_check(st->cleaner, o);
+    cleaner_track_log(st->cleaner, o);
 }
 
 void store_appended(struct store *st, struct open_log *o)
@@ -389,7 +390,7 @@ void store_appended(struct store *st, struct open_log *o)
 
 void store_truncated(struct store *st, struct open_log *o)
 {
-    cleaner_check(st->cleaner, o);
+    cleaner_track_log(st->cleaner, o);
     st->dirty = true;
 }
 
@@ -405,7 +406,7 @@ enum err store_delete_records(struct store *st, struct open_log *o, int64_t offs
     if (err)
         return err;
     st->dirty = true;
-    return maintenance_retain(st->maintenance, o);
+    return maintenance_apply_retention(st->maintenance, o);
 }
 
 void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir)
@@ -419,13 +420,13 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
     s->dir = dir;
     s->recovery_point = INT64_MAX; /* that directory's checkpoint may have a row of an earlier copy */
     st->dirty = true;
-    cleaner_check(st->cleaner, o);
+    cleaner_track_log(st->cleaner, o);
     st->ops->log_replaced(o->user);
 }
 
 /* Returns the recovery point to checkpoint, which is at most the high watermark. Records above it may be truncated and replaced while
  * the file still has this row, so they must be scanned after a power cut. */
-static int64_t recovery_row(const struct store *st, const struct open_log *o)
+static int64_t recovery_point_to_save(const struct store *st, const struct open_log *o)
 {
     int64_t recovered = log_recovery_point(o->log), hw = st->ops->high_watermark(o->user);
 
@@ -441,19 +442,19 @@ void store_close(struct store *st, struct open_log *o)
     if (unclean_dir >= 0)
         st->dirs[unclean_dir].close_failed = true;
     s->start = log_start(o->log);
-    s->recovery_point = recovery_row(st, o);
+    s->recovery_point = recovery_point_to_save(st, o);
     s->hw = st->ops->high_watermark(o->user);
     s->closed = true;
     err = log_sync(&o->log, 1, LOG_SYNC_ALL);
     if (err) {
         log_abandon(o->log);
     } else {
-        s->recovery_point = recovery_row(st, o);
+        s->recovery_point = recovery_point_to_save(st, o);
         err = log_close(o->log);
     }
     if (err) {
         st->dirs[s->dir].close_failed = true;
-        TRACE(st->io, partition_not_closed, (int)s->name.len, name_of(s), err_text(err));
+        TRACE(st->io, partition_not_closed, (int)s->name.len, stored_name(s), err_text(err));
     }
     open_log_free(st, o);
 }
@@ -467,7 +468,8 @@ static bool is_of_other_topic(const struct store *st, const struct stored_partit
 
     if (s->open)
         return !uuid_eq(s->open->topic_id, topic_id);
-    return log_dir_topic_id(st->io, path_of(st, s), name_of(s), &id) == E_OK && !uuid_eq(id, topic_id);
+    return log_dir_topic_id(st->io, log_dir_path_of(st, s), stored_name(s), &id) == E_OK &&
+           !uuid_eq(id, topic_id);
 }
 
 void store_delete(struct store *st, const struct image_topic *topic, int32_t index)
@@ -490,7 +492,7 @@ void store_delete(struct store *st, const struct image_topic *topic, int32_t ind
     TRACE(st->io, partition_deleted, log_name(o->log));
     err = log_delete_unsynced(o->log, io_wall_ms(st->io));
     if (err)
-        TRACE(st->io, partition_not_deleted, (int)s->name.len, name_of(s), err_text(err));
+        TRACE(st->io, partition_not_deleted, (int)s->name.len, stored_name(s), err_text(err));
     open_log_free(st, o);
     stored_forget(st, s);
     maintenance_files_renamed(st->maintenance);
@@ -514,11 +516,12 @@ void store_set_aside(struct store *st, const struct image_topic *topic, int32_t 
         log_abandon(s->open->log);
         open_log_free(st, s->open);
     }
-    err = log_dir_mark_stray(st->io, path_of(st, s), name_of(s));
+    err = log_dir_mark_stray(st->io, log_dir_path_of(st, s), stored_name(s));
     if (err)
-        TRACE(st->io, partition_not_set_aside, path_of(st, s), name_of(s), err_text(err));
+        TRACE(st->io, partition_not_set_aside, log_dir_path_of(st, s), stored_name(s), err_text(err));
     else
-        TRACE(st->io, partition_set_aside, path_of(st, s), name_of(s), path_of(st, s), name_of(s));
+        TRACE(st->io, partition_set_aside, log_dir_path_of(st, s), stored_name(s), log_dir_path_of(st, s),
+              stored_name(s));
     stored_forget(st, s);
     st->dirty = true;
 }
@@ -534,7 +537,7 @@ int64_t checkpoint_topic(const struct uuid *topic_id)
     return (int64_t)(head & INT64_MAX);
 }
 
-void store_rows_are_stale(struct store *st)
+void store_mark_rows_stale(struct store *st)
 {
     /* The next checkpoint doesn't have these rows. The one after it knows whether the next one was saved. */
     st->stale_rows = 2;
@@ -575,7 +578,7 @@ void store_add_rows(struct store *st, int dir, bool saved, struct checkpoint *ro
         topic_row_add(st, s, &rows[ROWS_TOPICS]);
         if (s->dir != dir)
             continue;
-        recovery = o ? recovery_row(st, o) : s->recovery_point;
+        recovery = o ? recovery_point_to_save(st, o) : s->recovery_point;
         /* The log has to know the larger of two recovery points: s has the one in the file, and this one will be saved soon. */
         if (o && saved && s->recovery_point <= log_recovery_point(o->log))
             log_checkpointed(o->log, recovery > s->recovery_point ? recovery : s->recovery_point);
@@ -612,6 +615,7 @@ bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out
     return s != NULL;
 }
 
+/* Returns false if the replica is offline or can't be loaded. */
 bool store_locate(struct store *st, const struct image_topic *topic, int32_t index,
                   struct replica_location *out)
 {
@@ -651,7 +655,7 @@ static struct log_env *env_new(struct store *st)
                                  .segments_max = io_memory_max(st->io) / MEMORY_PER_SEGMENT / loops,
                                  .in_steps = true,
                                  .keep_free = (int64_t)2 * LOG_RESERVE_BYTES,
-                                 .failed = dir_failed,
+                                 .failed = on_dir_failed,
                                  .arg = st});
 }
 
@@ -679,7 +683,7 @@ struct store *store_new(struct log_storage *storage, struct disk_loop *disk, con
                                          .id = dir->meta.directory_id,
                                          .failure_known = ATOMIC_FLAG_INIT};
         if (dir->offline)
-            store_dir_unlisted(st, i);
+            store_mark_dir_unlisted(st, i);
     }
     return st;
 }

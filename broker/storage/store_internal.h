@@ -56,7 +56,7 @@ struct store {
     struct log_env *env;
     struct store_dir *dirs; /* as log.dirs */
     int n_dirs;
-    bool unlisted;              /* store_dir_unlisted() was called */
+    bool unlisted;              /* store_mark_dir_unlisted() was called */
     struct log_config defaults; /* of topics without settings of their own */
     struct map partitions;      /* name → struct stored_partition */
     bool dirty;                 /* an offset in the checkpoint files may be out of date */
@@ -73,10 +73,10 @@ void store_drop(struct store *st); /* after its loop has ended */
 
 /* The directory that the metadata names for this node's replica, as an index in log.dirs. */
 enum { DIR_NOT_NAMED = -1, DIR_MISSING = -2 /* none of log.dirs has that id */ };
-int store_named_dir(const struct store *st, const struct image_partition *ip);
+int store_dir_in_metadata(const struct store *st, const struct image_partition *ip);
 /* Marks a directory offline that couldn't be read at startup. A partition that wasn't found may be in it, so only partitions created
  * since then are placed elsewhere. Called before the loop's first image. */
-void store_dir_unlisted(struct store *st, int dir);
+void store_mark_dir_unlisted(struct store *st, int dir);
 /* After all logs were closed. False: the next start has to scan the directory. */
 bool store_dir_is_clean(const struct store *st, int dir);
 
@@ -98,7 +98,7 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
 
 /* ---- checkpoints ---- */
 
-void store_rows_are_stale(struct store *st); /* the files may have rows of replicas that aren't here */
+void store_mark_rows_stale(struct store *st); /* the files may have rows of replicas that aren't here */
 /* Adds this loop's rows to a directory's ROWS_KINDS checkpoints. `saved` is true if the rows of the previous call were written. */
 void store_add_rows(struct store *st, int dir, bool saved, struct checkpoint *rows);
 bool store_take_dirty(struct store *st);               /* true: a row may have changed since the last call */

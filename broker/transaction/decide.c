@@ -41,7 +41,7 @@ static int64_t take_producer_id(struct step *s, struct step_request *r)
 }
 
 /* Returns a copy of the last record with the current time, as the basis of the next record. */
-static struct TransactionLogValue next_record(const struct step *s, const struct transaction *t)
+static struct TransactionLogValue draft_next_record(const struct step *s, const struct transaction *t)
 {
     struct TransactionLogValue v = t->state;
 
@@ -65,7 +65,7 @@ static void wait_for_end(struct step *s, struct transaction *t, struct step_requ
 }
 
 /* Checks the memory limit. Returns false after refusing the request if the growth doesn't fit. */
-static bool admit(struct step *s, struct step_request *r, struct slice id, struct growth growth)
+static bool admit_growth(struct step *s, struct step_request *r, struct slice id, struct growth growth)
 {
     if (growth_fits(growth, heap_used(s->ts->heap), s->ts->config.memory_max))
         return true;
@@ -89,10 +89,11 @@ static void set_complete(struct TransactionLogValue *v)
 
 /* Returns the record that commits or aborts a transaction. A transaction without partitions needs no markers, so it is complete at once.
  * `fence` raises the epoch, which fences the producer. */
-static struct TransactionLogValue end_record(const struct step *s, const struct transaction *t, bool commit,
-                                             int16_t version, bool fence, int64_t next_producer_id)
+static struct TransactionLogValue build_end_record(const struct step *s, const struct transaction *t,
+                                                   bool commit, int16_t version, bool fence,
+                                                   int64_t next_producer_id)
 {
-    struct TransactionLogValue v = next_record(s, t);
+    struct TransactionLogValue v = draft_next_record(s, t);
 
     v.client_transaction_version = version >= 2 ? version : 0;
     v.next_producer_id = next_producer_id;
@@ -110,24 +111,24 @@ static struct TransactionLogValue end_record(const struct step *s, const struct 
 
 void transaction_complete(struct step *s, struct transaction *t)
 {
-    struct TransactionLogValue v = next_record(s, t);
+    struct TransactionLogValue v = draft_next_record(s, t);
 
     set_complete(&v);
-    transaction_record(s, t->id, &v);
+    transaction_add_record(s, t->id, &v);
 }
 
 /* Aborts a transaction that has timed out. The producer's next request fails. If its epochs are used up, it gets a new producer id then. */
 void transaction_time_out(struct step *s, struct transaction *t)
 {
-    struct TransactionLogValue v = end_record(s, t, false, s->ts->config.version, true, NO_ID);
+    struct TransactionLogValue v = build_end_record(s, t, false, s->ts->config.version, true, NO_ID);
 
-    transaction_record(s, t->id, &v);
+    transaction_add_record(s, t->id, &v);
 }
 
 /* ---- EndTxn ---- */
 
 /* True if the producer still uses its old id because the response with the new one was lost. */
-static bool has_new_id(const struct TransactionLogValue *v, int64_t producer_id, int16_t epoch)
+static bool missed_new_producer_id(const struct TransactionLogValue *v, int64_t producer_id, int16_t epoch)
 {
     return producer_id != v->producer_id && producer_id == v->previous_producer_id && epoch == EPOCH_MAX &&
            v->producer_epoch == 0;
@@ -144,7 +145,7 @@ static void respond_ended(struct step *s, struct step_request *r, struct Transac
     transaction_respond(s, r, E_OK);
 }
 
-static void end_version_1(struct step *s, struct step_request *r, struct transaction *t)
+static void end_transaction_v1(struct step *s, struct step_request *r, struct transaction *t)
 {
     const struct EndTxnRequest *in = r->in;
     int8_t same = in->committed ? TRANSACTION_COMPLETE_COMMIT : TRANSACTION_COMPLETE_ABORT;
@@ -159,21 +160,21 @@ static void end_version_1(struct step *s, struct step_request *r, struct transac
     } else if (t->state.transaction_status != TRANSACTION_ONGOING) {
         transaction_respond(s, r, t->state.transaction_status == same ? E_OK : E_INVALID_TXN_STATE);
     } else {
-        v = end_record(s, t, in->committed, 0, false, NO_ID);
-        transaction_record(s, t->id, &v);
+        v = build_end_record(s, t, in->committed, 0, false, NO_ID);
+        transaction_add_record(s, t->id, &v);
         transaction_respond(s, r, E_OK);
     }
 }
 
 /* A producer's epoch rises when its transaction ends. So the epoch in the request tells whether it ends the
  * current transaction, or repeats the request that ended the last one. */
-static void end_version_2(struct step *s, struct step_request *r, struct transaction *t)
+static void end_transaction_v2(struct step *s, struct step_request *r, struct transaction *t)
 {
     const struct EndTxnRequest *in = r->in;
     const struct TransactionLogValue *state = &t->state;
-    bool is_new = has_new_id(state, in->producer_id, in->producer_epoch);
+    bool is_new = missed_new_producer_id(state, in->producer_id, in->producer_epoch);
     bool again = is_new || in->producer_epoch + 1 == state->producer_epoch;
-    struct TransactionLogValue v = next_record(s, t);
+    struct TransactionLogValue v = draft_next_record(s, t);
     int64_t id = NO_ID;
 
     if (is_ending(state->transaction_status)) {
@@ -192,8 +193,8 @@ static void end_version_2(struct step *s, struct step_request *r, struct transac
         if (again)
             replace_producer_id(&v, id); /* it timed out with its last epoch */
         else
-            v = end_record(s, t, in->committed, 2, false, id);
-        transaction_record(s, t->id, &v);
+            v = build_end_record(s, t, in->committed, 2, false, id);
+        transaction_add_record(s, t->id, &v);
         respond_ended(s, r, v);
     }
 }
@@ -208,15 +209,15 @@ void transaction_end(struct step *s, struct step_request *r)
     else if (!t)
         transaction_respond(s, r, E_INVALID_PRODUCER_ID_MAPPING);
     else if (r->version >= 5)
-        end_version_2(s, r, t);
+        end_transaction_v2(s, r, t);
     else
-        end_version_1(s, r, t);
+        end_transaction_v1(s, r, t);
 }
 
 /* ---- AddPartitionsToTxn ---- */
 
 /* Before a broker appends a producer's batch, it asks whether the partition belongs to the transaction. */
-static void verify(struct step *s, struct step_request *r, const struct transaction *t)
+static void verify_partitions(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
     struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out = r->out;
@@ -224,28 +225,28 @@ static void verify(struct step *s, struct step_request *r, const struct transact
     transaction_respond(s, r, E_OK);
     for (int32_t i = 0; i < in->topics.n; i++)
         for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
-            if (!transaction_has(&t->state, in->topics.v[i].name, in->topics.v[i].partitions.v[j]))
+            if (!transaction_has_partition(&t->state, in->topics.v[i].name, in->topics.v[i].partitions.v[j]))
                 out->topic_results.v[i].results_by_partition.v[j].partition_error_code =
                     err_wire(E_TRANSACTION_ABORTABLE);
 }
 
-static void add(struct step *s, struct step_request *r, const struct transaction *t)
+static void add_partitions(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in = r->in;
     bool is_new = t->state.transaction_status != TRANSACTION_ONGOING;
-    struct TransactionLogValue v = next_record(s, t);
+    struct TransactionLogValue v = draft_next_record(s, t);
 
     if (transaction_add(&s->fx->arena, &v, in->topics.v, in->topics.n) || is_new) {
         size_t size = transaction_partitions_size(&v);
         struct growth growth = {.bytes = size - transaction_partitions_size(&t->state), .owner_bytes = size};
 
-        if (!admit(s, r, in->transactional_id, growth))
+        if (!admit_growth(s, r, in->transactional_id, growth))
             return;
         v.transaction_status = TRANSACTION_ONGOING;
         if (is_new)
             v.transaction_start_timestamp_ms = s->now.wall_ms;
         v.client_transaction_version = r->version >= 4 ? 2 : 0;
-        transaction_record(s, t->id, &v);
+        transaction_add_record(s, t->id, &v);
     }
     transaction_respond(s, r, E_OK);
 }
@@ -277,14 +278,14 @@ void transaction_add_partitions(struct step *s, struct step_request *r)
     else if (ending)
         wait_briefly(s, t, r);
     else if (in->verify_only)
-        verify(s, r, t);
+        verify_partitions(s, r, t);
     else
-        add(s, r, t);
+        add_partitions(s, r, t);
 }
 
 /* ---- InitProducerId ---- */
 
-static enum err init_check(const struct transaction_config *c, const struct InitProducerIdRequest *in)
+static enum err check_init_request(const struct transaction_config *c, const struct InitProducerIdRequest *in)
 {
     if ((in->producer_id == NO_ID) != (in->producer_epoch == NO_EPOCH) || in->transactional_id.len == 0)
         return E_INVALID_REQUEST;
@@ -309,7 +310,7 @@ static void respond_init(struct step *s, struct step_request *r, struct Transact
     v.transaction_timeout_ms = in->enable2_pc ? NO_TIMEOUT : in->transaction_timeout_ms;
     v.transaction_start_timestamp_ms = -1;
     v.transaction_last_update_timestamp_ms = s->now.wall_ms;
-    transaction_record(s, in->transactional_id, &v);
+    transaction_add_record(s, in->transactional_id, &v);
     out->producer_id = v.producer_id;
     out->producer_epoch = v.producer_epoch;
     transaction_respond(s, r, E_OK);
@@ -317,15 +318,15 @@ static void respond_init(struct step *s, struct step_request *r, struct Transact
 
 /* Chooses the epoch for InitProducerId. A producer that continues after an error sends its producer id; a new
  * one sends none. */
-static void next_epoch(struct step *s, struct step_request *r, const struct transaction *t)
+static void issue_next_epoch(struct step *s, struct step_request *r, const struct transaction *t)
 {
     const struct InitProducerIdRequest *in = r->in;
-    struct TransactionLogValue v = next_record(s, t);
+    struct TransactionLogValue v = draft_next_record(s, t);
     bool resumes = in->producer_id != NO_ID;
     bool present = in->producer_id == v.producer_id && in->producer_epoch == v.producer_epoch;
-    bool again =
-        in->producer_epoch == v.last_producer_epoch &&
-        (in->producer_id == v.producer_id || has_new_id(&t->state, in->producer_id, in->producer_epoch));
+    bool again = in->producer_epoch == v.last_producer_epoch &&
+                 (in->producer_id == v.producer_id ||
+                  missed_new_producer_id(&t->state, in->producer_id, in->producer_epoch));
     int64_t id;
 
     if (resumes && !present && !again) {
@@ -365,8 +366,8 @@ static void fence_old_producer(struct step *s, struct step_request *r, struct tr
         if (id == NO_ID)
             return;
     }
-    v = end_record(s, t, false, version, true, id);
-    transaction_record(s, t->id, &v);
+    v = build_end_record(s, t, false, version, true, id);
+    transaction_add_record(s, t->id, &v);
     wait_for_end(s, t, r);
 }
 
@@ -374,14 +375,14 @@ void transaction_init_producer(struct step *s, struct step_request *r)
 {
     const struct InitProducerIdRequest *in = r->in;
     struct transaction *t = transaction_find(s->ts, in->transactional_id);
-    enum err err = init_check(&s->ts->config, in);
+    enum err err = check_init_request(&s->ts->config, in);
     struct TransactionLogValue v;
 
     if (err) {
         transaction_respond_now(s, r, err);
     } else if (!t) {
-        if (!admit(s, r, in->transactional_id,
-                   (struct growth){.bytes = sizeof(*t) + in->transactional_id.len, .is_new = true}))
+        if (!admit_growth(s, r, in->transactional_id,
+                          (struct growth){.bytes = sizeof(*t) + in->transactional_id.len, .is_new = true}))
             return;
         proto_defaults(&TransactionLogValue_type, &v);
         v.producer_id = take_producer_id(s, r);
@@ -392,6 +393,6 @@ void transaction_init_producer(struct step *s, struct step_request *r)
     } else if (t->state.transaction_status == TRANSACTION_ONGOING) {
         fence_old_producer(s, r, t);
     } else {
-        next_epoch(s, r, t);
+        issue_next_epoch(s, r, t);
     }
 }

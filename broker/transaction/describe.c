@@ -19,7 +19,7 @@ enum { NAMES = sizeof(names) / sizeof(names[0]) };
 /* ---- ListTransactions ---- */
 
 /* Returns the state with this name, or NAMES if there is none. */
-static uint32_t state_of(struct slice name)
+static uint32_t state_by_name(struct slice name)
 {
     uint32_t state = 0;
 
@@ -47,7 +47,7 @@ const struct ListTransactionsRequest *transactions_list_prepare(const struct Lis
     to->state_filters.n = 0;
     out->unknown_state_filters.v = arena_alloc(a, (size_t)in->state_filters.n * sizeof(struct slice));
     for (int32_t i = 0; i < in->state_filters.n; i++) {
-        uint32_t state = state_of(in->state_filters.v[i]);
+        uint32_t state = state_by_name(in->state_filters.v[i]);
 
         if (state == NAMES)
             out->unknown_state_filters.v[out->unknown_state_filters.n++] = in->state_filters.v[i];
@@ -71,7 +71,7 @@ static uint32_t requested_states(const struct ListTransactionsRequest *in)
     uint32_t wanted = in->state_filters.n > 0 ? 0 : UINT32_MAX;
 
     for (int32_t i = 0; i < in->state_filters.n; i++)
-        wanted |= 1u << state_of(in->state_filters.v[i]);
+        wanted |= 1u << state_by_name(in->state_filters.v[i]);
     return wanted;
 }
 
@@ -109,8 +109,8 @@ void transactions_list(struct step *s, struct step_request *r)
 
 /* ---- DescribeTransactions ---- */
 
-static void describe(struct arena *a, const struct TransactionLogValue *state,
-                     struct DescribeTransactionsResponse_TransactionState *to)
+static void describe_transaction(struct arena *a, const struct TransactionLogValue *state,
+                                 struct DescribeTransactionsResponse_TransactionState *to)
 {
     int32_t n = state->transaction_partitions.n;
 
@@ -142,7 +142,7 @@ void transactions_describe(struct step *s, struct step_request *r)
         if (!t)
             continue;
         out->transaction_states.v[i].error_code = 0;
-        describe(r->arena, &t->state, &out->transaction_states.v[i]);
+        describe_transaction(r->arena, &t->state, &out->transaction_states.v[i]);
     }
     transaction_respond(s, r, E_OK);
 }
@@ -183,7 +183,7 @@ static void refuse_describe(struct step_request *r, int16_t code)
 }
 
 /* Old clients don't know PRODUCER_FENCED. */
-static enum err known_error(const struct step_request *r, enum err err)
+static enum err error_for_client_version(const struct step_request *r, enum err err)
 {
     int16_t since = r->api == API_InitProducerId ? 4 : 2;
 
@@ -192,7 +192,7 @@ static enum err known_error(const struct step_request *r, enum err err)
 
 void transaction_refuse(struct step_request *r, enum err err)
 {
-    int16_t code = err_wire(known_error(r, err));
+    int16_t code = err_wire(error_for_client_version(r, err));
 
     switch (r->api) {
     case API_InitProducerId:

@@ -17,7 +17,7 @@ static int partition_cmp(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static topic_partitions *find(const struct TransactionLogValue *v, struct slice topic)
+static topic_partitions *find_topic(const struct TransactionLogValue *v, struct slice topic)
 {
     const topic_partitions key = {.topic = topic};
     int32_t n = v->transaction_partitions.n;
@@ -25,32 +25,32 @@ static topic_partitions *find(const struct TransactionLogValue *v, struct slice 
     return n > 0 ? bsearch(&key, v->transaction_partitions.v, (size_t)n, sizeof(key), topic_cmp) : NULL;
 }
 
-static bool has(const topic_partitions *t, int32_t partition)
+static bool topic_has_partition(const topic_partitions *t, int32_t partition)
 {
     return t && t->partition_ids.n > 0 &&
            bsearch(&partition, t->partition_ids.v, (size_t)t->partition_ids.n, sizeof(partition),
                    partition_cmp) != NULL;
 }
 
-bool transaction_has(const struct TransactionLogValue *v, struct slice topic, int32_t partition)
+bool transaction_has_partition(const struct TransactionLogValue *v, struct slice topic, int32_t partition)
 {
-    return has(find(v, topic), partition);
+    return topic_has_partition(find_topic(v, topic), partition);
 }
 
-static bool has_all(const struct TransactionLogValue *v, const added_topic *topics, int32_t n)
+static bool has_all_partitions(const struct TransactionLogValue *v, const added_topic *topics, int32_t n)
 {
     for (int32_t i = 0; i < n; i++) {
-        const topic_partitions *t = find(v, topics[i].name);
+        const topic_partitions *t = find_topic(v, topics[i].name);
 
         for (int32_t j = 0; j < topics[i].partitions.n; j++)
-            if (!has(t, topics[i].partitions.v[j]))
+            if (!topic_has_partition(t, topics[i].partitions.v[j]))
                 return false;
     }
     return true;
 }
 
 /* Merges n entries for the same topic into one, without duplicate partitions. */
-static topic_partitions merge(struct arena *a, const topic_partitions *same, int32_t n)
+static topic_partitions merge_topic_entries(struct arena *a, const topic_partitions *same, int32_t n)
 {
     topic_partitions to = {.topic = same[0].topic};
     size_t count = 0;
@@ -70,13 +70,14 @@ static topic_partitions merge(struct arena *a, const topic_partitions *same, int
     return to;
 }
 
+/* Adds partitions to the transaction. Returns false if it had all of them already. */
 bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added_topic *topics, int32_t n)
 {
     int32_t count = v->transaction_partitions.n > 0 ? v->transaction_partitions.n : 0;
     topic_partitions *all;
 
     v->transaction_partitions.n = count;
-    if (has_all(v, topics, n))
+    if (has_all_partitions(v, topics, n))
         return false;
     all = arena_alloc(a, (size_t)(count + n) * sizeof(all[0]));
     if (count > 0)
@@ -91,7 +92,7 @@ bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added
     for (int32_t from = 0, to = 0; from < count; from = to) {
         while (to < count && slice_eq(all[to].topic, all[from].topic))
             to++;
-        all[v->transaction_partitions.n++] = merge(a, &all[from], to - from);
+        all[v->transaction_partitions.n++] = merge_topic_entries(a, &all[from], to - from);
     }
     return true;
 }

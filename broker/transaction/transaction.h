@@ -6,7 +6,8 @@
  *     Empty, Complete… ────────────────────► Ongoing ───────────────────────────► PrepareCommit/Abort ────────► CompleteCommit/Abort
  *
  * Tasks:  struct transaction_end. Write its markers when the high watermark has passed the step's records, and then call
- *         transactions_marked(). Another partition must not see the end of a transaction that a new coordinator may not know of.
+ *         transactions_on_markers_written(). Another partition must not see the end of a transaction that a new coordinator
+ *         may not know of.
  * Always: 1. A request that finds the last transaction still ending waits for that, at most wait_ms, and then gets
  *            CONCURRENT_TRANSACTIONS.
  *         2. What is stored changes only by records: transactions_appended() and transactions_replay()
@@ -88,8 +89,9 @@ void transactions_loaded(void *core, struct step_time now, struct step_effects *
 
 void transactions_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx);
 /* Completes the producer's transaction. Call it when all in-sync replicas have its markers. */
-void transactions_marked(struct transactions *ts, struct slice transactional_id, int64_t producer_id,
-                         int16_t epoch, struct step_time now, struct step_effects *fx);
+void transactions_on_markers_written(struct transactions *ts, struct slice transactional_id,
+                                     int64_t producer_id, int16_t epoch, struct step_time now,
+                                     struct step_effects *fx);
 /* Does what is due: aborts transactions that took too long, refuses requests that waited too long, and
  * removes ids that weren't used for expiration_ms. One call does only a part, so that a step stays short.
  * Call it while transactions_due() <= now.ms. */

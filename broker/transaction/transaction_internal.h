@@ -75,7 +75,7 @@ struct step {
 
 struct transaction *transaction_find(const struct transactions *ts, struct slice id);
 /* Adds a record with the id's new state to the step. v == NULL: deletes the id. */
-void transaction_record(struct step *s, struct slice id, const struct TransactionLogValue *v);
+void transaction_add_record(struct step *s, struct slice id, const struct TransactionLogValue *v);
 /* Responds when all in-sync replicas have everything that the response depends on. E_OK: `out` is
  * filled in. */
 void transaction_respond(struct step *s, struct step_request *r, enum err err);
@@ -94,7 +94,7 @@ void transaction_time_out(struct step *s, struct transaction *t);
 
 typedef struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic added_topic;
 
-bool transaction_has(const struct TransactionLogValue *v, struct slice topic, int32_t partition);
+bool transaction_has_partition(const struct TransactionLogValue *v, struct slice topic, int32_t partition);
 /* Adds partitions to those of v, with memory from `a`. false: v had them all. */
 bool transaction_add(struct arena *a, struct TransactionLogValue *v, const added_topic *topics, int32_t n);
 /* The size of a copy, which includes TRANSACTION_MARKER_BYTES for each partition. */

@@ -5,7 +5,7 @@
 /* All transactional ids of one partition of __transaction_state. This file hands each request to its function,
  * loads and applies records, and acts when a deadline has passed: timeouts, expiry, retries.
  *
- * After each record that this coordinator has appended, for its transactional id (check_step()):
+ * After each record that this coordinator has appended, for its transactional id (assert_transition_valid()):
  * 1. A transaction that is ending can only complete, and as it was prepared: by a commit or by an abort.
  * 2. The epoch of a producer id never decreases.
  * 3. Only an open or ending transaction has partitions.
@@ -18,7 +18,7 @@ enum {
 
 static const int64_t NEVER = INT64_MAX;
 
-static const struct proto_record *record_row(void)
+static const struct proto_record *state_record_type(void)
 {
     return proto_record_find(SLICE("__transaction_state"), 0);
 }
@@ -39,11 +39,11 @@ void transaction_respond_now(struct step *s, struct step_request *r, enum err er
     list_add(&s->fx->responses, &r->link);
 }
 
-void transaction_record(struct step *s, struct slice id, const struct TransactionLogValue *v)
+void transaction_add_record(struct step *s, struct slice id, const struct TransactionLogValue *v)
 {
     const struct TransactionLogKey key = {.transactional_id = id};
 
-    step_add_record(s->fx, record_row(), &key, 1, v, s->now.wall_ms);
+    step_add_record(s->fx, state_record_type(), &key, 1, v, s->now.wall_ms);
 }
 
 static void add_marker_task(struct step_effects *fx, const struct transaction *t)
@@ -128,7 +128,8 @@ void transactions_close(void *core, enum err err, struct step_effects *fx)
 /* ---- Time ---- */
 
 /* Sets the deadline of a transactional id. A step whose append failed is repeated at retry_ms. */
-static void schedule(struct transactions *ts, struct transaction *t, struct step_time now, int64_t retry_ms)
+static void schedule_deadline(struct transactions *ts, struct transaction *t, struct step_time now,
+                              int64_t retry_ms)
 {
     const struct TransactionLogValue *state = &t->state;
     const struct step_request *first = list_first(&t->waiting, struct step_request, link);
@@ -152,7 +153,7 @@ static void schedule(struct transactions *ts, struct transaction *t, struct step
     deadline_set(&ts->deadlines, &t->due, due);
 }
 
-static struct transaction *first_due(const struct transactions *ts, struct step_time now)
+static struct transaction *first_due_transaction(const struct transactions *ts, struct step_time now)
 {
     return deadlines_due(&ts->deadlines) <= now.ms
                ? container_of(deadlines_first(&ts->deadlines), struct transaction, due)
@@ -160,14 +161,14 @@ static struct transaction *first_due(const struct transactions *ts, struct step_
 }
 
 /* Removes transactional ids that weren't used for transactional.id.expiration.ms. */
-static void expire(struct step *s)
+static void expire_idle_ids(struct step *s)
 {
-    struct transaction *t = first_due(s->ts, s->now);
+    struct transaction *t = first_due_transaction(s->ts, s->now);
 
     while (t && is_idle(t->state.transaction_status) && s->fx->records.n < EXPIRE_MAX) {
         deadline_set(&s->ts->deadlines, &t->due, NEVER);
-        transaction_record(s, t->id, NULL);
-        t = first_due(s->ts, s->now);
+        transaction_add_record(s, t->id, NULL);
+        t = first_due_transaction(s->ts, s->now);
     }
 }
 
@@ -175,13 +176,13 @@ void transactions_tick(void *core, struct step_time now, struct step_effects *fx
 {
     struct transactions *ts = core;
     struct step s = {.ts = ts, .now = now, .fx = fx};
-    struct transaction *t = first_due(ts, now);
+    struct transaction *t = first_due_transaction(ts, now);
     struct step_request *r;
 
     if (!t)
         return;
     if (is_idle(t->state.transaction_status)) {
-        expire(&s);
+        expire_idle_ids(&s);
         return;
     }
     if (t->state.transaction_status == TRANSACTION_ONGOING) {
@@ -195,7 +196,7 @@ void transactions_tick(void *core, struct step_time now, struct step_effects *fx
     if (t->marked)
         transaction_complete(&s, t);
     else
-        schedule(ts, t, now, now.ms);
+        schedule_deadline(ts, t, now, now.ms);
 }
 
 int64_t transactions_due(const void *core)
@@ -208,7 +209,7 @@ int64_t transactions_due(const void *core)
 /* ---- Records ---- */
 
 /* Corrects values that decide.c never writes, because a stored record may contain anything. */
-static void normalize(struct TransactionLogValue *v)
+static void normalize_stored_state(struct TransactionLogValue *v)
 {
     v->transaction_start_timestamp_ms = stored_time(v->transaction_start_timestamp_ms);
     v->transaction_last_update_timestamp_ms = stored_time(v->transaction_last_update_timestamp_ms);
@@ -220,8 +221,8 @@ static void normalize(struct TransactionLogValue *v)
 
 /* Applies a record. No other function changes stored state. *out is the record's transactional id, or NULL if
  * the record deletes it. */
-static enum err apply(struct transactions *ts, struct slice key, struct slice value, struct transaction **out,
-                      struct TransactionLogValue *was)
+static enum err apply_record(struct transactions *ts, struct slice key, struct slice value,
+                             struct transaction **out, struct TransactionLogValue *was)
 {
     const struct proto_record *row;
     enum err err = proto_record_type(SLICE("__transaction_state"), key, &row);
@@ -256,7 +257,7 @@ static enum err apply(struct transactions *ts, struct slice key, struct slice va
     *was = t->state;
     heap_free(ts->heap, t->state.transaction_partitions.v);
     t->state = v;
-    normalize(&t->state);
+    normalize_stored_state(&t->state);
     (void)transaction_copy_partitions(ts->heap, &t->state);
     t->marked = false;
     *out = t;
@@ -269,7 +270,7 @@ enum err transactions_replay(void *core, struct slice key, struct slice value)
     struct TransactionLogValue was;
     struct transaction *t;
 
-    return apply(ts, key, value, &t, &was);
+    return apply_record(ts, key, value, &t, &was);
 }
 
 void transactions_loaded(void *core, struct step_time now, struct step_effects *fx)
@@ -279,7 +280,7 @@ void transactions_loaded(void *core, struct step_time now, struct step_effects *
     map_each (struct transaction, t, &ts->by_id) {
         if (is_ending(t->state.transaction_status))
             add_marker_task(fx, t);
-        schedule(ts, t, now, now.ms);
+        schedule_deadline(ts, t, now, now.ms);
     }
 }
 
@@ -292,17 +293,17 @@ static void handle_failed_append(struct transactions *ts, struct step_effects *f
 
     for (int32_t i = 0; i < fx->records.n; i++) {
         struct transaction *t;
-        ASSERT(!proto_record_key_read(record_row(), fx->records.v[i].key, &ts->scratch, &k));
+        ASSERT(!proto_record_key_read(state_record_type(), fx->records.v[i].key, &ts->scratch, &k));
         t = transaction_find(ts, k.transactional_id);
         if (t && !is_ending(t->state.transaction_status))
             refuse_waiting(t, err, fx);
         if (t)
-            schedule(ts, t, now, now.ms + RETRY_MS);
+            schedule_deadline(ts, t, now, now.ms + RETRY_MS);
     }
     step_fail(fx, transaction_refuse, err);
 }
 
-static void check_step(const struct transaction *t, const struct TransactionLogValue *was)
+static void assert_transition_valid(const struct transaction *t, const struct TransactionLogValue *was)
 {
     const struct TransactionLogValue *state = &t->state;
     int8_t complete = was->transaction_status == TRANSACTION_PREPARE_COMMIT ? TRANSACTION_COMPLETE_COMMIT
@@ -327,15 +328,15 @@ void transactions_appended(void *core, struct step_effects *fx, enum err err, st
     for (int32_t i = 0; i < fx->records.n; i++) {
         struct TransactionLogValue was;
         struct transaction *t;
-        ASSERT(!apply(ts, fx->records.v[i].key, fx->records.v[i].value, &t, &was));
+        ASSERT(!apply_record(ts, fx->records.v[i].key, fx->records.v[i].value, &t, &was));
         if (!t)
             continue;
         if (is_ending(t->state.transaction_status))
             add_marker_task(fx, t);
         else
             list_take(&fx->again, &t->waiting);
-        check_step(t, &was);
-        schedule(ts, t, now, now.ms);
+        assert_transition_valid(t, &was);
+        schedule_deadline(ts, t, now, now.ms);
     }
 }
 
@@ -367,8 +368,9 @@ void transactions_request(void *core, struct step_request *r, struct step_time n
     }
 }
 
-void transactions_marked(struct transactions *ts, struct slice transactional_id, int64_t producer_id,
-                         int16_t epoch, struct step_time now, struct step_effects *fx)
+void transactions_on_markers_written(struct transactions *ts, struct slice transactional_id,
+                                     int64_t producer_id, int16_t epoch, struct step_time now,
+                                     struct step_effects *fx)
 {
     struct step s = {.ts = ts, .now = now, .fx = fx};
     struct transaction *t = transaction_find(ts, transactional_id);

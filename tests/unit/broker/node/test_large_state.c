@@ -337,7 +337,7 @@ static clock_t add_to_transaction(int n, int topics)
     from = clock() - from;
     CHECK_EQ(v.transaction_partitions.n, topics);
     for (int i = 0; i < n; i++)
-        CHECK(transaction_has(&v, added[i].name, partitions[i]));
+        CHECK(transaction_has_partition(&v, added[i].name, partitions[i]));
     CHECK(!transaction_add(&arena, &v, added, n));
     heap_drop(heap);
     return from;

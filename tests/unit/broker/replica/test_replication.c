@@ -15,7 +15,7 @@ struct fixture {
 static void apply_image(struct fixture *w)
 {
     w->state.partition_epoch++;
-    (void)replication_adopt(&w->r, w->heap, &w->state, w->now_ms);
+    (void)replication_apply_state(&w->r, w->heap, &w->state, w->now_ms);
 }
 
 /* Broker 1 leads in epoch 5 with brokers 2 and 3, all in sync; the log ends at 10. */
@@ -47,13 +47,13 @@ static void follower_fetch(struct fixture *w, int32_t id, int64_t offset)
 {
     struct replica *f = replication_follower(&w->r, id);
 
-    (void)replication_fetched(&w->r, f, f->image_epoch, 0, offset, w->now_ms);
+    (void)replication_on_follower_fetch(&w->r, f, f->image_epoch, 0, offset, w->now_ms);
 }
 
 static void set_log_end(struct fixture *w, int64_t end)
 {
     w->state.log_end = end;
-    (void)replication_ends(&w->r, end, w->now_ms);
+    (void)replication_set_log_end(&w->r, end, w->now_ms);
 }
 
 /* The proposed ISR as digits, this broker first; "" if none is proposed. */
@@ -61,7 +61,7 @@ static const char *proposal(struct fixture *w, char text[8])
 {
     char *at = text;
 
-    if (replication_propose(&w->r, w->now_ms)) {
+    if (replication_propose_isr(&w->r, w->now_ms)) {
         *at++ = '1';
         for (int i = 0; i < w->r.n; i++)
             if (w->r.followers[i].proposed)
@@ -151,7 +151,7 @@ TEST(replication, a_proposed_member_counts)
     w.now_ms += 2 * LAG_MS;
     follower_fetch(&w, 2, 15);
     CHECK_EQ(w.r.hw, 10);
-    replication_refused(&w.r);
+    replication_on_proposal_refused(&w.r);
     follower_fetch(&w, 2, 15);
     CHECK_EQ(w.r.hw, 15);
     fixture_drop(&w);
@@ -230,10 +230,10 @@ TEST(replication, a_follower_caps_the_high_watermark_at_its_log_end)
     w.state.leader = 2;
     w.state.leader_epoch++;
     apply_image(&w);
-    CHECK(replication_followed(&w.r, 50));
+    CHECK(replication_follow_leader_hw(&w.r, 50));
     CHECK_EQ(w.r.hw, 10);
-    CHECK(!replication_followed(&w.r, 5));
-    (void)replication_ends(&w.r, 8, 0);
+    CHECK(!replication_follow_leader_hw(&w.r, 5));
+    (void)replication_set_log_end(&w.r, 8, 0);
     CHECK_EQ(w.r.hw, 8);
     fixture_drop(&w);
 }
@@ -247,7 +247,7 @@ TEST(replication, an_older_state_is_ignored)
     w.state.partition_epoch -= 2;
     w.state.leader = 2;
     w.state.leader_epoch--;
-    CHECK(!replication_adopt(&w.r, w.heap, &w.state, 0));
+    CHECK(!replication_apply_state(&w.r, w.heap, &w.state, 0));
     CHECK(w.r.role == ROLE_LEADER && w.r.leader_epoch == 5);
     fixture_drop(&w);
 }

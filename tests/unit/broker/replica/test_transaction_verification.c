@@ -248,7 +248,7 @@ static void invent_producers(struct msg *msg)
 {
     struct at_partition *a = container_of(msg, struct at_partition, msg);
     struct partitions *ps = a->w->whole->node->disks->v[0]->partitions;
-    struct partition *p = partition_loaded(ps, &(struct partition_id){a->topic, 0});
+    struct partition *p = partition_find_loaded(ps, &(struct partition_id){a->topic, 0});
 
     for (int i = 0; i < VERIFICATIONS_MAX + 100; i++) {
         struct at_partition one = {.wait = {.producer_id = 100 + i, .done = wait_ended}};
@@ -295,14 +295,14 @@ static void late_wait_begin(struct verification_wait *v, enum err err)
 {
     struct late_wait *l = container_of(v, struct late_wait, at.wait);
     struct disk_loop *disk = l->at.w->whole->node->disks->v[0];
-    struct partition *p = partition_loaded(disk->partitions, &(struct partition_id){l->at.topic, 0});
+    struct partition *p = partition_find_loaded(disk->partitions, &(struct partition_id){l->at.topic, 0});
 
     (void)err;
     CHECK(p != NULL);
     l->hw.last_offset = INT64_MAX;
     l->hw.deadline = loop_now(disk->loop) + 1000 * NS_PER_MS;
     l->hw.done = late_wait_ended;
-    partition_wait(disk->partitions, p, &l->hw);
+    partition_wait_for_hw(disk->partitions, p, &l->hw);
 }
 
 /* Deleting a topic ends pending verifications. If a Produce request then begins to wait for the high watermark, that wait ends too. */

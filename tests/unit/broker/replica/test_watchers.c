@@ -9,7 +9,7 @@ TEST(watcher, watches_a_partition_once)
     struct watcher w;
     struct watch watches[3];
 
-    watchers_add(&p);
+    watchers_init_partition(&p);
     watcher_init(&w, NULL, READS_REPLICATED, -1, NULL);
     for (int i = 0; i < 3; i++)
         watcher_add(&w, &watches[i], &p);
@@ -29,8 +29,8 @@ TEST(watcher, waits_for_the_high_watermark_stay_in_order_of_arrival)
                    retry = {.last_offset = 3, .deadline = INT64_MAX};
 
     waits_init(&ps);
-    waits_add(&p);
-    partition_wait(&ps, &p, &fresh);
-    partition_wait(&ps, &p, &retry);
+    waits_init_partition(&p);
+    partition_wait_for_hw(&ps, &p, &fresh);
+    partition_wait_for_hw(&ps, &p, &retry);
     CHECK(p.waits.for_hw.prev == &retry.link);
 }

@@ -125,7 +125,7 @@ void transaction_world_write_markers(struct transaction_world *w)
         memmove(w->ends, w->ends + 1, (size_t)--w->ends_n * sizeof(e));
         w->marked += e.partitions;
         step_effects_reset(&w->fx);
-        transactions_marked(w->ts, SLICE(e.id), e.producer_id, e.epoch, w->now, &w->fx);
+        transactions_on_markers_written(w->ts, SLICE(e.id), e.producer_id, e.epoch, w->now, &w->fx);
         finish_step(w);
     }
 }

@@ -120,7 +120,7 @@ static void flush_due_logs(struct maintenance *m)
 
 /* ---- walking over all partitions ---- */
 
-static void walk_resume(struct msg *msg)
+static void visit_next_partitions(struct msg *msg)
 {
     struct maintenance *m = container_of(msg, struct maintenance, step);
     int64_t until = loop_spent(m->loop) + STEP_NS;
@@ -138,7 +138,7 @@ static void walk_resume(struct msg *msg)
             break;
     }
     if (s) {
-        loop_post(m->loop, msg, walk_resume);
+        loop_post(m->loop, msg, visit_next_partitions);
         return;
     }
     m->walk = NULL;
@@ -150,7 +150,7 @@ static void walk_begin(struct maintenance *m, const struct walk *walk)
     ASSERT(!m->walk);
     m->walk = walk;
     m->at = 0;
-    loop_post(m->loop, &m->step, walk_resume);
+    loop_post(m->loop, &m->step, visit_next_partitions);
 }
 
 /* ---- retention ---- */

@@ -17,7 +17,7 @@ from harness.wait import until
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn")]
 
 # By default the first commit whose metadata log has the present format. Earlier versions can't be upgraded.
-OLD = os.environ.get("OLD", "87e6494")
+OLD = os.environ.get("OLD", "28fc3b71")
 
 
 @pytest.fixture

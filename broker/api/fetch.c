@@ -14,7 +14,8 @@
  *                 └─ a shard watches ──► start_pass(no watch) ─► pass ─► end
  *
  * One shard:      when its partitions have grown, the DISK loop reads again by itself. It wakes the NET loop
- *                once there is enough. While the shard watches, only its DISK loop may use f->parts.
+ *                once there is enough. While the shard watches, only its DISK loop may use f->parts, the
+ *                request's arena and the fetch session.
  * Several shards: when the partitions of a shard have grown, its DISK loop wakes the NET loop. All shards are
  *                called again, because the others may have new records, too.
  * Wakes:         a shard has one wake message, which can't be posted twice. If it is still on its way when a

@@ -4,7 +4,7 @@
  *           on the unpacker's thread.
  *  2. NET   on_batches_checked() sends each DISK loop its shard of the request (replica/scatter.h).
  *  3. DISK  part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
- *           Each follower appends what it receives and fetches again (replica/fetcher.c).
+ *           api/fetch.c responds to them. Each follower appends what it receives and fetches again (replica/fetcher.c).
  *  4. DISK  With log.durable or flush.messages, the shard waits for a flush, which it shares with the loop's other appends.
  *  5. DISK  With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
  *           is its acknowledgement: api/fetch_part.c calls partition_on_follower_fetch() in replica/isr.c, which may raise

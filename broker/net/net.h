@@ -77,8 +77,8 @@ void net_shared_drop(struct net_shared *s); /* after every net has stopped and t
 struct net *net_new(struct net_shared *s, struct net_loop *loop);
 void net_free(struct net *net); /* after it has stopped */
 
-/* Call it on net's loop. Stops reading requests. Each connection closes when its responses have been sent, or after grace_ns; waiting
- * handlers then get their `on_close` callback. `call` is returned when no connection and no request is left. */
+/* Call it on net's loop. Stops reading requests, and calls `on_shutdown` of those that wait. Each connection closes when its
+ * responses have been sent, or after grace_ns. `call` is returned when no connection and no request is left. */
 void net_stop(struct net *net, int64_t grace_ns, struct msg *call);
 int net_connections(const struct net *net);
 struct net_counts *net_counts(struct net *net); /* metrics/net_counts.h */

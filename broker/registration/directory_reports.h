@@ -26,6 +26,6 @@ void directory_reports_set_epoch(struct directory_reports *d, int64_t broker_epo
 /* Sends the controller the ids of all cordoned directories, because they differ from those in the
  * metadata. */
 void report_directories_cordoned(struct directory_reports *d, const struct uuid *dirs, int n);
-/* Sends nothing more. A request in progress ends by control_stop(). */
+/* Sends nothing more. A request in progress ends with control_end_calls(). */
 void directory_reports_stop(struct directory_reports *d);
 void directory_reports_drop(struct directory_reports *d);

@@ -14,7 +14,9 @@ struct registration_ops {
     void (*joined)(void *arg, int64_t broker_epoch);
     /* Runs once: the broker is unfenced and every loop has the image that says so. Clients may connect. */
     void (*ready)(void *arg);
-    void (*left)(void *arg); /* after registration_leave(): other brokers lead its partitions now */
+    /* After registration_leave(): other brokers lead its partitions now, or the broker has given up waiting for that
+     * (broker_session.h says when). */
+    void (*left)(void *arg);
     void (*failed)(void *arg, enum err err, const char *what);
     void *arg;
 };

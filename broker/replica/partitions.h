@@ -4,7 +4,8 @@
  * Memory: a partition is loaded when it is first used, or when it begins to follow. A pointer to it is valid until the callback
  *         returns; a caller that waits keeps its id. Timers belong to the loop, not to partitions.
  * Order:  the loop writes all appends of one turn, then syncs those that must be on disk, then responds. With acks=all, the
- *         high watermark rises before the response is sent. Waiting consumers are woken when it rises, followers a little later.
+ *         high watermark rises before the response is sent. An append wakes the waiting followers. A rise of the high
+ *         watermark wakes the waiting consumers at once, and reaches the followers a few milliseconds later.
  * Always: 1. high watermark <= log end; on the leader also log start <= high watermark
  *         2. with log.durable, high watermark <= what is on disk
  *         3. the high watermark of a partition never moves back while this process leads it */

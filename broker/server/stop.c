@@ -1,6 +1,8 @@
-/* Stops a node. SIGTERM begins the stop with server_leave() in register.c, where the controller moves this broker's leaderships to
- * other brokers. Then, or at once after a fatal error, server_stop() runs STOP_STAGES. A node that leads the metadata quorum doesn't
- * resign: the other voters hold an election as soon as its port refuses connections. */
+/* Stops a node. On SIGTERM, server_leave() in register.c begins a controlled shutdown: the broker's heartbeats ask for it
+ * (registration/broker_session.h), and the controller moves its leaderships to other brokers (metadata/decide_heartbeat.c).
+ * Then, or at once after a fatal error, server_stop() runs STOP_STAGES.
+ * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port refuses
+ * connections. */
 #include "base/unpacker.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"

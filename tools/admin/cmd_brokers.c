@@ -24,7 +24,7 @@ struct broker {
 };
 typedef VECTOR(struct broker) broker_list;
 
-/* Begins the session and finds the brokers with these ids, or all if n_ids is 0. false after tool_fail(). */
+/* Begins the session and finds the brokers with these ids, or all if n_ids is 0. Returns false if it has reported an error. */
 static bool brokers_find(struct tool *t, const int32_t *ids, int n_ids, broker_list *out)
 {
     if (!session_begin(t))
@@ -99,7 +99,7 @@ static int add_replica_rows(struct tool *t, struct rows *r, int32_t broker, cons
     return n;
 }
 
-/* The response of a broker. NULL after tool_fail(). */
+/* The response of a broker. Returns NULL if it has reported an error. */
 static const struct DescribeLogDirsResponse *log_dirs_response(struct tool *t, const struct broker *b)
 {
     const struct DescribeLogDirsResponse *out = tool_response_or_fail(t, b->call);

@@ -130,7 +130,7 @@ static void add_entities_from_metadata(struct tool *t, struct configs *s)
 
 /* ---- --describe ---- */
 
-/* Finds the entities and requests their settings. false after tool_fail(). */
+/* Finds the entities and requests their settings. Returns false if it has reported an error. */
 static bool entities_describe(struct tool *t, struct configs *s)
 {
     if (s->name)
@@ -164,7 +164,7 @@ static int compare_setting_names(const void *a, const void *b)
     return slice_cmp(x->name, y->name);
 }
 
-/* An entity's settings, sorted by name. NULL after tool_fail(), and if Kafka's script reports that the entity doesn't exist. */
+/* An entity's settings, sorted by name. Returns NULL if it has reported an error, or that the entity doesn't exist. */
 static const entity_configs *described_settings(struct tool *t, const struct configs *s,
                                                 const struct entity *e)
 {

@@ -83,7 +83,7 @@ static bool read_entity_flags(struct tool *t, struct client_configs *s)
 
 /* ---- --describe ---- */
 
-/* NULL after tool_fail(). */
+/* Returns NULL if it has reported an error. */
 static const struct DescribeClientQuotasResponse *quotas_read(struct tool *t, const struct client_configs *s)
 {
     enum { EXACT, DEFAULT, SPECIFIED };

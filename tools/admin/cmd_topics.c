@@ -157,7 +157,7 @@ static bool assignment_parse(struct tool *t, replica_assignment *out)
     return true;
 }
 
-/* NULL after tool_usage(). */
+/* Returns NULL if it has reported an error. */
 static struct CreateTopicsRequest *build_create_topics_request(struct tool *t)
 {
     struct CreateTopicsRequest *in = session_request(t, API_CreateTopics);

@@ -8,7 +8,7 @@ struct topics {
     struct slice *names; /* sorted */
     int n;
 };
-/* Begins the session and finds the topics. false after tool_fail() or tool_usage(). */
+/* Begins the session and finds the topics. Returns false if it has reported an error. */
 bool topics_find(struct tool *t, struct topics *out);
 
 void topics_describe(struct tool *t);

@@ -15,5 +15,5 @@ struct named_partitions {
     int n;
 };
 
-/* with_offset: each partition also needs an "offset". false after tool_fail(). */
+/* with_offset: each partition also needs an "offset". Returns false if it has reported an error. */
 bool partitions_file_read(struct tool *t, const char *path, bool with_offset, struct named_partitions *out);

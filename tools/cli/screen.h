@@ -14,7 +14,7 @@ bool screen_is_terminal(const struct tool *t);   /* true if a person reads the o
 void screen_print_table(struct tool *t, const struct table *table);
 void screen_print_wrapped(struct tool *t, const char *text); /* wraps the text on a narrow terminal */
 /* Prints a warning about a destructive action and asks for confirmation. Returns true if the user confirms, with --yes, or if the
- * output is plain. Returns false after tool_fail(), and with --dry-run, which only prints the warning. */
+ * output is plain. Returns false if it has reported an error, and with --dry-run, which only prints the warning. */
 bool screen_confirm(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Shows a line that the next call replaces. After screen_progress_end(), the last line stays. */
 void screen_progress(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));

@@ -94,8 +94,7 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 #define FLAG_DRY_RUN {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "show what would change, but change nothing"}
 /* clang-format on */
 
-/* Sets t->options from --command-config and the flag `servers`, which has the addresses. false after tool_fail() or
- * tool_usage(). */
+/* Sets t->options from --command-config and the flag `servers`, which has the addresses. Returns false if it has reported an error. */
 bool tool_read_client_options(struct tool *t, const char *servers);
 /* Sets t->options for a command that knows the addresses itself. */
 void tool_init_client_options(struct tool *t, const char *bootstrap);
@@ -109,13 +108,13 @@ bool tool_response_check(struct tool *t, const struct client_call *call, bool ma
 const char *tool_first_argument(const struct tool *t);
 /* Formats a broker's error for use in a message: the broker's own text or else a default text, and the error's name. */
 const char *tool_error_text(struct tool *t, int16_t code, struct slice message);
-/* Reads a properties file. Only on the main thread. false after tool_fail(). */
+/* Reads a properties file. Only on the main thread. Returns false if it has reported an error. */
 bool tool_read_properties(struct tool *t, const char *path, struct properties *out);
 /* Creates a file that doesn't exist yet, with FILE_MODE. NULL: errno says why. */
 FILE *tool_file_create(const char *path);
 void tool_exec(struct tool *t, const char *program, const char *command);
 
-/* Java's regular expressions (base/regex.h); the whole name has to match. pattern_new() returns NULL after tool_usage().
+/* Java's regular expressions (base/regex.h); the whole name has to match. pattern_new() returns NULL if it has reported an error.
  * pattern_matches() calls tool_fail() if it takes too long. */
 struct pattern;
 struct pattern *pattern_new(struct tool *t, const char *text);

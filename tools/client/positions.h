@@ -17,9 +17,9 @@ struct positions { /* a vector */
     int n, capacity;
 };
 
-/* Parses the values of --topic, such as orders or orders:0,2. false after tool_usage(). */
+/* Parses the values of --topic, such as orders or orders:0,2. Returns false if it has reported an error. */
 bool positions_parse(struct tool *t, const struct flag_value *words, struct positions *out);
-/* Requests the metadata of the topics in a sorted list. NULL after tool_fail(). */
+/* Requests the metadata of the topics in a sorted list. Returns NULL if it has reported an error. */
 const struct MetadataResponse *positions_fetch_metadata(struct tool *t, const struct positions *s);
 /* Replaces partition -1 with all partitions of the topic, unless the topic doesn't exist. Sets the leaders. */
 struct positions positions_expand_topics(struct tool *t, const struct positions *s,

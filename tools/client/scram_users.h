@@ -8,7 +8,7 @@
 void scram_users_alter(struct tool *t, const char *user, const struct properties *add,
                        const struct properties *remove);
 /* Parses the values of `storage format --add-scram`: SCRAM-SHA-256=[name=alice,password=SECRET], also with iterations=,
- * salt= and saltedpassword=. Memory: t->arena. false after tool_usage(). */
+ * salt= and saltedpassword=. Memory: t->arena. Returns false if it has reported an error. */
 bool scram_users_parse(struct tool *t, const struct flag_value *list, struct initial_users *out);
 /* Prints the mechanisms of a user's credentials, as text only. user NULL: of all users. It needs a session. */
 void scram_users_describe(struct tool *t, const char *user);

@@ -16,7 +16,7 @@
 #include "tools/cli/tool.h"
 
 /* Starts a session with --bootstrap-server, or with --bootstrap-controller if that was given.
- * false after tool_fail() or tool_usage(). */
+ * Returns false if it has reported an error. */
 bool session_begin(struct tool *t);
 /* Starts a session with t->options. false: options.bootstrap isn't a list of host:port. */
 bool session_open(struct tool *t);
@@ -31,7 +31,7 @@ void *session_request(struct tool *t, int16_t api_key); /* a new request with de
 /* Frees all requests and responses. */
 void session_reset_arena(struct tool *t);
 
-/* Sends a request and returns the response. NULL after tool_fail(). */
+/* Sends a request and returns the response. Returns NULL if it has reported an error. */
 const void *session_send(struct tool *t, struct client_route route, int16_t api_key, const void *in);
 /* Sends several requests at once: call session_queue_call() for each, then session_wait(). After that, tool_response_or_fail() returns the
  * responses. Read call->err instead if an error shouldn't end the command. */

@@ -394,7 +394,7 @@ static const char *voters_read(struct tool *t, struct client_route from, struct 
 
 /* ---- reading a view ---- */
 
-/* false after tool_fail(). */
+/* Returns false if it has reported an error. */
 static bool read_cluster_or_fail(struct tool *t, struct view *v)
 {
     const struct client_call *failed = cluster_read(t, client_any(), v);

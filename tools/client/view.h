@@ -73,7 +73,7 @@ struct view {
  *     view_poll()             x                                     x        x       while nodes restart
  *
  * A broker that doesn't report its directories is marked as silent. With --bootstrap-controller, view_read() gets only the
- * partitions that are being moved. The first two return false after tool_fail(). */
+ * partitions that are being moved. The first two return false if they have reported an error. */
 bool view_read(struct tool *t, struct view *out);
 bool view_read_all(struct tool *t, struct view *out);
 /* Returns NULL, or the reason for the failure. Unlike the two above, it doesn't end the command. */

@@ -241,7 +241,7 @@ static struct open_transaction partition_of_call(const struct client_call *call)
                                      .partition = in->topics.v[0].partition_indexes.v[0]};
 }
 
-/* NULL after tool_fail(). */
+/* Returns NULL if it has reported an error. */
 static const producers *producers_response(struct tool *t, const struct client_call *call)
 {
     const struct DescribeProducersResponse *out = tool_response_or_fail(t, call);
@@ -258,7 +258,7 @@ static const producers *producers_response(struct tool *t, const struct client_c
     return p;
 }
 
-/* The producers of the partition that --topic and --partition name. NULL after tool_fail(). */
+/* The producers of the partition that --topic and --partition name. Returns NULL if it has reported an error. */
 static const producers *producers_read(struct tool *t)
 {
     struct client_call *call = queue_describe_producers(t, SLICE(flag_text(&t->flags, "topic")),
@@ -303,7 +303,7 @@ static void describe_producers(struct tool *t)
 
 /* ---- abort ---- */
 
-/* Finds the producer of the transaction to abort. false after tool_fail(). */
+/* Finds the producer of the transaction to abort. Returns false if it has reported an error. */
 static bool find_producer_to_abort(struct tool *t, producer *out)
 {
     int64_t start = flag_number(&t->flags, "start-offset");
@@ -360,7 +360,7 @@ static void abort_transaction(struct tool *t)
 
 /* ---- find-hanging ---- */
 
-/* The metadata of --topic, or of all topics. NULL after tool_fail(). */
+/* The metadata of --topic, or of all topics. Returns NULL if it has reported an error. */
 static const struct MetadataResponse *topics_read(struct tool *t)
 {
     struct MetadataRequest *in = session_request(t, API_Metadata);

@@ -3,7 +3,7 @@
  *
  * Loop:   the main thread, with a session.
  * Memory: from session_arena().
- * Errors: false or NULL after tool_fail(), or after session_schedule_retry() if a coordinator is moving. So callers loop with
+ * Errors: false or NULL if it has reported an error, or after session_schedule_retry() if a coordinator is moving. So callers loop with
  *         session_should_repeat(). */
 #pragma once
 #include "tools/client/positions.h"

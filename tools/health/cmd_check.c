@@ -239,7 +239,7 @@ static bool is_interrupted(void)
     return sigpending(&pending) == 0 && (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
 }
 
-/* Sends one round of requests for all partitions; `writing` false: only Fetch. false after tool_fail(). */
+/* Sends one round of requests for all partitions; `writing` false: only Fetch. Returns false if it has reported an error. */
 static bool produce_and_fetch_once(struct check *k, bool writing)
 {
     int64_t timeout = flag_number(&k->t->flags, "timeout") * NS_PER_S;

@@ -149,7 +149,7 @@ static void record_build(struct tool *t, const struct latency_test *s, struct by
     batch_build(NULL, &spec, out);
 }
 
-/* Writes the record and returns its offset. -1 after tool_fail(). */
+/* Writes the record and returns its offset. Returns -1 if it has reported an error. */
 static int64_t record_send(struct tool *t, const struct latency_test *s, int partition, struct slice batch)
 {
     int64_t offset = -1;

@@ -275,7 +275,7 @@ static const char *last_error(struct lab *lab, const struct lab_node *n)
     return why ? why : arena_printf(&lab->t->arena, "%s says why", path);
 }
 
-/* Checks that no node has ended. false after tool_fail(). */
+/* Checks that no node has ended. Returns false if it has reported an error. */
 static bool nodes_check_alive(struct lab *lab, int *running, int *voters, int *voters_running)
 {
     *running = *voters = *voters_running = 0;

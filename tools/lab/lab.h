@@ -9,7 +9,7 @@
  *
  * Loop:   the main thread.
  * Memory: from t->arena.
- * Errors: false after tool_fail() or tool_usage(). */
+ * Errors: false if it has reported an error. */
 #pragma once
 #include "tools/client/session.h"
 #include "tools/roll/processes.h"
@@ -41,7 +41,7 @@ struct lab {
     }
 
 bool lab_open(struct lab *lab, struct tool *t); /* reads the cluster in --dir */
-/* The node with the id `word`. NULL after tool_usage(). */
+/* The node with the id `word`. Returns NULL if it has reported an error. */
 struct lab_node *lab_node_named(struct lab *lab, const char *word);
 
 /* Makes directories and settings for the nodes 1 to n. */

@@ -20,7 +20,7 @@ enum { META_FLUSH_BYTES = 1 << 18 };
 bool meta_open(struct tool *t, struct meta_location *out);
 /* Returns the index of the first positional argument after the path: 1, or 0 if --bootstrap-controller replaces the path. */
 int meta_index_after_path(const struct tool *t);
-/* Parses an offset or a time from the command line. false after tool_usage(). */
+/* Parses an offset or a time from the command line. Returns false if it has reported an error. */
 bool meta_point(struct tool *t, const char *text, struct meta_point *out);
 /* Adds the fields of a change to the open row. Templates can print its description as {words}. */
 void meta_add_change_fields(struct rows *r, const struct meta_change *c);

@@ -20,5 +20,5 @@ struct metadata_shell {
     int words;               /* the index of the shell command in t->flags.rest */
 };
 bool metadata_shell_open(struct tool *t,
-                         struct metadata_shell *m); /* false after tool_fail(), tool_usage() */
+                         struct metadata_shell *m); /* Returns false if it has reported an error */
 void metadata_shell_close(struct metadata_shell *m);

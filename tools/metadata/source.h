@@ -40,7 +40,7 @@ struct meta_location {
     int n_logs, n_checkpoints;
     bool directory;
 };
-/* false after tool_fail(). */
+/* Returns false if it has reported an error. */
 bool meta_location_find(struct tool *t, const char *path, struct meta_location *out);
 
 /* Reads these files, from the batch with the offset `from` on. n must be 1 for a running cluster. Borrows v. */

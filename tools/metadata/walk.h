@@ -19,13 +19,13 @@ struct meta_walk {
  * checkpoints with a warning. */
 bool meta_walk_open(struct meta_walk *w, struct tool *t, const struct meta_location *place,
                     struct meta_point point, bool oldest);
-/* Returns the next record up to `point` without applying it. NULL: there is none, or after tool_fail(). If the last file ends
+/* Returns the next record up to `point` without applying it. NULL: there is none, or it has reported an error. If the last file ends
  * inside a batch, that is only a warning, because the batch may be being written. */
 const struct meta_item *meta_walk_peek(struct meta_walk *w, struct meta_point point);
-bool meta_walk_apply(struct meta_walk *w); /* applies that record; false after tool_fail() */
+bool meta_walk_apply(struct meta_walk *w); /* applies that record; false if it has reported an error */
 struct image *meta_walk_to(
     struct meta_walk *w,
-    struct meta_point point); /* applies all records up to `point`; NULL after tool_fail() */
+    struct meta_point point); /* applies all records up to `point`; NULL if it has reported an error */
 void meta_walk_close(struct meta_walk *w);
 
 /* Loads a checkpoint into an empty state. Returns NULL, or why it isn't complete. */

@@ -27,7 +27,7 @@ struct storage_plan {
 };
 /* Makes this node the only voter: with the address of its controller listener, and a new directory id. */
 void storage_make_standalone_voter(struct tool *t, const struct config *c, struct formatted *out);
-/* Creates missing directories, and formats those that aren't formatted yet. Prints what it does. false after tool_fail(). */
+/* Creates missing directories, and formats those that aren't formatted yet. Prints what it does. Returns false if it has reported an error. */
 bool storage_format(struct tool *t, const struct config *c, const struct storage_plan *plan);
 /* Returns false if a directory needs formatting. An unreadable directory is ignored here, because the server reports it. */
 bool storage_is_formatted(struct tool *t, const struct config *c);

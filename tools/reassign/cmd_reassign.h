@@ -7,7 +7,7 @@ const char *partitions_text(struct tool *t, const struct assignments *s); /* "t-
 const char *assignments_text(struct tool *t,
                              const struct assignments *s); /* the JSON of a reassignment file */
 
-/* ---- cmd_reassign_dirs.c: moves to the "log_dirs" in a file. Functions return false after tool_fail(). ---- */
+/* ---- cmd_reassign_dirs.c: moves to the "log_dirs" in a file. Functions return false if they have reported an error. ---- */
 
 bool dirs_throttle_moves(struct tool *t, const struct assignments *target, int64_t rate);
 /* Starts the moves. Retries until --timeout, because a replica that is being moved to a broker may not exist there yet. */

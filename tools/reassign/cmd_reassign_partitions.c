@@ -86,7 +86,7 @@ static const char *ids_text(struct arena *a, const int32_t *v, int n)
     return text;
 }
 
-/* The present assignment of the partitions in `of`. NULL after tool_fail(), if one of them doesn't exist. */
+/* The present assignment of the partitions in `of`. If one of them doesn't exist, reports an error and returns NULL. */
 static struct assignments *current_assignments(struct tool *t, const struct view *v,
                                                const struct assignments *of)
 {

@@ -9,7 +9,7 @@ enum { TIMEOUT_MS = 60000, POLL_MS = 500, OP_SET = 0, OP_DELETE = 1 };
 /* ---- settings ---- */
 
 static struct client_call *queue_setting_changes(struct tool *t, const struct setting_change *v, int n,
-                                                 bool check)
+                                                 bool validate_only)
 {
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
     /* Only the broker itself can validate its settings. With --bootstrap-controller, all changes go to the active controller. */
@@ -18,7 +18,7 @@ static struct client_call *queue_setting_changes(struct tool *t, const struct se
                                  : session_controller_route(t);
 
     PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    in->validate_only = check;
+    in->validate_only = validate_only;
     in->resources.v[0].resource_type = (int8_t)v->type;
     in->resources.v[0].resource_name = v->of;
     PROTO_ARRAY_NEW(session_arena(t), IncrementalAlterConfigsRequest_AlterableConfig,
@@ -31,7 +31,7 @@ static struct client_call *queue_setting_changes(struct tool *t, const struct se
     return session_queue_call(t, to, API_IncrementalAlterConfigs, in);
 }
 
-const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool check)
+const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool validate_only)
 {
     struct client_call **calls =
         arena_alloc(session_arena(t), ((size_t)n + 1) * sizeof(struct client_call *));
@@ -41,7 +41,7 @@ const char *settings_try_change(struct tool *t, const struct setting_change *v, 
     for (int i = 0, next; i < n; i = next) {
         for (next = i + 1; next < n && v[next].type == v[i].type && slice_eq(v[next].of, v[i].of); next++)
             ;
-        calls[n_calls++] = queue_setting_changes(t, v + i, next - i, check);
+        calls[n_calls++] = queue_setting_changes(t, v + i, next - i, validate_only);
     }
     session_wait(t);
     for (int i = 0; i < n_calls && !why; i++) {
@@ -60,9 +60,9 @@ const char *settings_try_change(struct tool *t, const struct setting_change *v, 
     return why;
 }
 
-bool settings_change(struct tool *t, const struct setting_change *v, int n, bool check)
+bool settings_change(struct tool *t, const struct setting_change *v, int n, bool validate_only)
 {
-    const char *why = settings_try_change(t, v, n, check);
+    const char *why = settings_try_change(t, v, n, validate_only);
 
     if (why)
         tool_fail(t, "%s", why);

@@ -2,7 +2,7 @@
  *
  * Loop:   the main thread, with a session (session.h).
  * Memory: arguments must be allocated from t->arena, because moves_wait_until_done() calls session_reset_arena().
- * Errors: each function returns false after tool_fail(). */
+ * Errors: each function returns false if it has reported an error. */
 #pragma once
 #include "tools/client/view.h"
 #include "tools/reassign/assignment.h"
@@ -13,10 +13,10 @@ struct setting_change {
     struct slice of; /* the name of the topic, or the id of the broker */
     struct slice name, value;
 };
-/* Applies the changes, or only validates them if `check` is true. Changes of the same topic or broker must be adjacent. */
-bool settings_change(struct tool *t, const struct setting_change *v, int n, bool check);
+/* Applies the changes, or only validates them if `validate_only` is true. Changes of the same topic or broker must be adjacent. */
+bool settings_change(struct tool *t, const struct setting_change *v, int n, bool validate_only);
 /* Like settings_change(), but doesn't call tool_fail(). Returns NULL, or a message that says which change was refused and why. */
-const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool check);
+const char *settings_try_change(struct tool *t, const struct setting_change *v, int n, bool validate_only);
 
 /* Returns, for each partition of the target, the brokers that send and those that receive its records. */
 struct copy *moves_list_copies(struct tool *t, const struct view *v, const struct assignments *target,

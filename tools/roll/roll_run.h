@@ -26,5 +26,5 @@ void roll_run(struct tool *t, const struct roll_options *o);
     {"allow-unavailable", 0, FLAG_BOOL, NULL, NULL, NULL, "restart nodes even if topics become unavailable meanwhile"},  \
     {"timeout", 0, FLAG_NUMBER, "SECONDS", "300", NULL, "stop if a node isn't back in time"}
 /* clang-format on */
-/* Reads these flags. false after tool_usage(). */
+/* Reads these flags. Returns false if it has reported an error. */
 bool roll_parse_flags(struct tool *t, struct roll_options *out);

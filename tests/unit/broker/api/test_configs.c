@@ -123,7 +123,7 @@ TEST(configs_api, describes_a_topic)
     api_world_drop(&a);
 }
 
-/* The documentation of a setting that has no effect says so. */
+/* If weir accepts a setting but ignores it, the documentation that DescribeConfigs returns says that the setting has no effect. */
 TEST(configs_api, documentation_says_that_a_setting_has_no_effect)
 {
     struct api_world a;

@@ -117,7 +117,7 @@ static int16_t produce_error(struct node_world *w, const char *topic, int16_t ac
     return out->responses.v[0].partition_responses.v[0].error_code;
 }
 
-/* If the broker of the second replica is fenced, the leader alone accepts records, even with acks=all. */
+/* If the follower of a partition with two replicas is on a fenced broker, the leader accepts records alone, even with acks=all. */
 TEST(api_quorum, a_fenced_replica_does_not_block_produce)
 {
     struct node_world *w = quorum_world(2);
@@ -131,7 +131,7 @@ TEST(api_quorum, a_fenced_replica_does_not_block_produce)
 }
 
 /* UnregisterBroker removes a registration. A second request for the same broker gets BROKER_ID_NOT_REGISTERED. */
-TEST(api_quorum, a_broker_is_unregistered_once)
+TEST(api_quorum, unregistering_a_broker_twice_is_an_error)
 {
     static const enum err want[] = {E_OK, E_BROKER_ID_NOT_REGISTERED};
     struct node_world *w = quorum_world(3);
@@ -149,7 +149,7 @@ TEST(api_quorum, a_broker_is_unregistered_once)
 }
 
 /* A running broker that is unregistered loses its leaderships. After a restart it registers again and still has its records. */
-TEST(api_quorum, an_unregistered_broker_comes_back)
+TEST(api_quorum, an_unregistered_broker_registers_again_after_a_restart)
 {
     struct node_world *w = quorum_world(6);
     struct UnregisterBrokerRequest *in;
@@ -301,9 +301,9 @@ TEST(api_quorum, a_change_in_an_envelope_is_audited)
     node_world_drop(w);
 }
 
-/* A repeated CreateTopics gets TOPIC_ALREADY_EXISTS, as in Kafka. Each response has the metadata offset from which the topic is
- * visible. */
-TEST(api_quorum, a_repeated_create_finds_its_topic)
+/* If a broker forwards the same CreateTopics twice, the second gets TOPIC_ALREADY_EXISTS. Both responses carry a metadata log offset at
+ * which the topic exists. */
+TEST(api_quorum, a_repeated_create_topics_reports_an_existing_topic)
 {
     struct node_world *w = quorum_world(9);
     int64_t created_at = 0;

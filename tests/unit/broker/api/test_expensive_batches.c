@@ -120,8 +120,8 @@ static bool pipeline_finished(void *arg)
     return ((struct pipeline *)arg)->n_responses == 3;
 }
 
-/* A short batch doesn't overtake a long one of the same connection. */
-TEST(long_batches, keep_the_order_of_their_connection)
+/* A small batch isn't appended before an earlier, large batch of the same connection that still waits to be decompressed. */
+TEST(long_batches, are_appended_in_request_order)
 {
     struct pipeline p = {.w = world_with(NULL, NULL)};
 
@@ -138,8 +138,8 @@ TEST(long_batches, keep_the_order_of_their_connection)
     node_world_drop(p.w);
 }
 
-/* A small batch that unpacks to more than 32 MiB is refused with an error that producers don't retry. */
-TEST(long_batches, have_a_limit)
+/* A small compressed batch that expands to more than 32 MiB is refused with an error that producers don't retry. */
+TEST(long_batches, are_refused_above_32_mib_uncompressed)
 {
     struct node_world *w = world_with(NULL, NULL);
 
@@ -155,9 +155,9 @@ static const struct request_limit {
     int accepted;
 } request_limits[] = {{"producer", 12 * MIB, 3}, {"uncompressed", 6 * MIB, 3}};
 
-/* Once a request has decompressed too many bytes, or its recompressed batches take too much memory, its remaining batches get a
- * retriable error. */
-TEST_EACH(long_batches, of_one_request_have_a_limit, request_limits)
+/* Once the batches of one Produce request have taken too many bytes to decompress or recompress, its remaining batches get a retriable
+ * error. */
+TEST_EACH(long_batches, are_limited_per_produce_request, request_limits)
 {
     struct node_world *w = world_with("compression.type", row->compression);
     const struct ProduceResponse_PartitionProduceResponse *v =
@@ -210,8 +210,8 @@ static int32_t records_in_first_batch(struct node_world *w)
     return v.count;
 }
 
-/* Compaction hands a large batch to the unpacker (the background decompressor), and continues when the result arrives. */
-TEST_EACH(long_batches, are_compacted_by_the_unpacker, codecs)
+/* Log compaction has a large compressed batch decompressed in the background, and compacts it when the result arrives. */
+TEST_EACH(long_batches, are_decompressed_in_the_background_for_compaction, codecs)
 {
     struct node_world *w = world_compacting(*row);
 

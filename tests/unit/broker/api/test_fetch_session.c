@@ -92,8 +92,8 @@ TEST(fetch_session, refuses_wrong_epochs_and_unknown_ids)
     rig_end(&g);
 }
 
-/* An incremental request can add, change and remove partitions. A session ends when its last partition is removed. */
-TEST(fetch_session, adds_changes_and_forgets)
+/* An incremental Fetch can add, change and remove partitions of its fetch session. The session ends when its last partition is removed. */
+TEST(fetch_session, incremental_requests_add_change_and_remove_partitions)
 {
     struct rig g;
     struct fetch_session *s;
@@ -140,7 +140,7 @@ TEST(fetch_session, sends_only_changed_partitions)
     rig_end(&g);
 }
 
-/* A follower's fetches skip an idle partition until the partition changes or a request names it again. */
+/* A partition that is idle in a follower's fetch session isn't read again until the partition changes or a Fetch request names it. */
 TEST(fetch_session, skips_idle_partitions)
 {
     struct rig g;
@@ -182,7 +182,7 @@ TEST(fetch_session, evicts_only_idle_sessions)
     rig_end(&g);
 }
 
-/* Only its owner can use or close a session. A consumer can't use a follower's session, even with the same user name. */
+/* Only the user who opened a fetch session can use or close it. A consumer can't use a follower's session, even with the same user name. */
 TEST(fetch_session, belongs_to_its_user)
 {
     const struct fetch_user owner = {SLICE("alice"), true},
@@ -221,7 +221,8 @@ static int fill_cache(struct rig *g, const char *user, int32_t first_id, int64_t
     }
 }
 
-/* One user's sessions take half of the clients' memory at most, and all users stay within that memory. Idle sessions are evicted. */
+/* The fetch sessions of all consumers stay within a memory limit, and those of one user within half of it. Idle sessions are evicted for a
+ * new user's. */
 TEST(fetch_session, memory_is_limited_for_each_user_and_in_total)
 {
     struct rig g;

@@ -135,8 +135,8 @@ static struct MetadataResponse request_metadata(struct meta_world *m, int versio
 #define NAMES(...) ((const char *const[]){__VA_ARGS__, NULL})
 static const char no_creation[] = "auto.create.topics.enable=false\n";
 
-/* Every version of Metadata lists the unfenced brokers of the client's listener, and names the responding broker as controller. A
- * request for all topics gets them sorted by name. */
+/* Every version of Metadata returns the unfenced brokers, with the responding broker as controller. A request for all topics gets them
+ * sorted by name. */
 TEST(api_metadata, every_version_lists_brokers_and_topics)
 {
     struct meta_world m;
@@ -163,8 +163,8 @@ TEST(api_metadata, every_version_lists_brokers_and_topics)
     meta_world_drop(&m);
 }
 
-/* Metadata returns a partition's leader, or the error code that the version has for a missing leader. Version 0 omits unreachable
- * replicas and returns REPLICA_NOT_AVAILABLE. */
+/* For a partition without a reachable leader, Metadata returns LEADER_NOT_AVAILABLE or, from version 6 on, LISTENER_NOT_FOUND if the leader
+ * lacks the client's listener. Version 0 omits unreachable replicas. */
 TEST(api_metadata, partitions_report_why_they_have_no_leader)
 {
     static const struct {
@@ -256,7 +256,7 @@ TEST(api_metadata, topic_ids_need_version_12)
 }
 
 /* Automatic topic creation doesn't send an invalid topic name to the controller. */
-TEST(api_metadata, bad_names_are_not_created)
+TEST(api_metadata, invalid_topic_names_are_not_auto_created)
 {
     struct meta_world m;
     struct MetadataResponse out;
@@ -286,7 +286,7 @@ static struct DescribeClusterResponse request_cluster(struct meta_world *m, int 
 }
 
 /* DescribeCluster lists the brokers of the client's listener. It includes fenced brokers if a version 2 request asks for them. */
-TEST(api_metadata, cluster_lists_fenced_brokers_on_request)
+TEST(api_metadata, describe_cluster_lists_fenced_brokers_on_request)
 {
     struct meta_world m;
 
@@ -306,7 +306,7 @@ TEST(api_metadata, cluster_lists_fenced_brokers_on_request)
 }
 
 /* A broker refuses DescribeCluster for the controller endpoint type and for unknown endpoint types. */
-TEST(api_metadata, cluster_refuses_other_endpoints)
+TEST(api_metadata, describe_cluster_refuses_other_endpoint_types)
 {
     struct meta_world m;
     struct DescribeClusterResponse out;
@@ -396,7 +396,7 @@ TEST(api_metadata, described_partitions_name_eligible_leaders)
     meta_world_drop(&m);
 }
 
-/* A cursor that points outside the requested topics or partitions gets INVALID_REQUEST. */
+/* DescribeTopicPartitions returns INVALID_REQUEST if its paging cursor points outside the requested topics or partitions. */
 TEST(api_metadata, wrong_cursors_are_refused)
 {
     struct meta_world m;

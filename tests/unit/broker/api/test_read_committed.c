@@ -258,8 +258,8 @@ TEST(read_committed, a_response_limits_its_aborted_transactions)
     node_world_drop(b.w);
 }
 
-/* A fetch doesn't wait for min.bytes while it holds a long list of aborted transactions. */
-TEST(read_committed, many_aborted_transactions_end_the_wait)
+/* A read_committed fetch whose response already lists many aborted transactions returns at once, without waiting for fetch.min.bytes. */
+TEST(read_committed, many_aborted_transactions_end_a_fetch_early)
 {
     struct FetchRequest *in;
     struct fixture b;

@@ -53,8 +53,9 @@ TEST(api_topics, metadata_follows_each_change_at_once)
     node_world_drop(w);
 }
 
-/* With automatic creation, the first Metadata response reports the topic as unknown, and the next one has it. */
-TEST(api_topics, automatic_creation_returns_unknown_first)
+/* If a Metadata request creates a topic automatically, its response reports the topic as unknown. The next Metadata response lists the
+ * topic. */
+TEST(api_topics, automatic_creation_reports_an_unknown_topic_first)
 {
     static const char *const sets[] = {"num.partitions=4"};
     struct node_world *w = node_world_new(2, 1, sets, 1);
@@ -140,7 +141,7 @@ TEST(api_topics, disabled_deletion_is_refused)
 }
 
 /* Every version of CreateTopics creates a topic. The response has the settings from version 5 on, and the topic id from version 7 on. */
-TEST(api_topics, every_version_creates)
+TEST(api_topics, every_create_topics_version_works)
 {
     struct node_world *w = node_world_new(6, 1, NULL, 0);
     char name[4] = "t0";

@@ -35,7 +35,8 @@ static int16_t error_of(const void *response, int marker, int partition)
     return out->markers.v[marker].topics.v[0].partitions.v[partition].error_code;
 }
 
-/* One request ends many transactions in many partitions. A partition that doesn't exist has an error of its own. */
+/* One WriteTxnMarkers request writes the markers of many transactions to many partitions. Only a partition that doesn't exist gets an
+ * error. */
 TEST(txn_markers, reach_every_partition)
 {
     enum { MARKERS = 20, PARTITIONS = 5 };
@@ -56,7 +57,7 @@ TEST(txn_markers, reach_every_partition)
     node_world_drop(w);
 }
 
-/* A marker that is sent twice, as after a lost response, succeeds both times. */
+/* A transaction marker that is sent twice, as after a lost WriteTxnMarkers response, is acknowledged both times. */
 TEST(txn_markers, may_be_sent_twice)
 {
     struct node_world *w = node_world_new(2, 1, NULL, 0);
@@ -109,7 +110,8 @@ static void marker_send(struct loop *loop, void *arg)
     }
 }
 
-/* A marker isn't acknowledged while only the leader has it, because it could be lost. Followers respond with NOT_LEADER_OR_FOLLOWER. */
+/* WriteTxnMarkers isn't acknowledged while only the partition's leader has the marker. A follower refuses the request with
+ * NOT_LEADER_OR_FOLLOWER. */
 TEST(txn_markers, wait_for_the_replicas_in_sync)
 {
     static const char *const sets[] = {"request.timeout.ms=1000"};

@@ -179,7 +179,8 @@ TEST(coordinator, committed_offsets_survive_a_coordinator_crash)
     three_nodes_drop(&w);
 }
 
-/* A commit succeeds only when all in-sync replicas have it. Until then the client gets a retriable error, and its retry succeeds. */
+/* An OffsetCommit succeeds only when all in-sync replicas of __consumer_offsets have it. Until then the client gets a retriable error, and
+ * its retry succeeds. */
 TEST(coordinator, a_commit_waits_for_the_replicas_in_sync)
 {
     struct three_nodes w;
@@ -243,7 +244,7 @@ static struct node_world *single_node(const struct sim_options *o, const char *o
     return w;
 }
 
-/* While the partition loads, requests get COORDINATOR_LOAD_IN_PROGRESS and never see partial state. */
+/* While a coordinator loads its partition of __consumer_offsets, requests get COORDINATOR_LOAD_IN_PROGRESS and never see partial state. */
 TEST(coordinator, loading_is_reported)
 {
     struct sim_options o = sim_plain(4);
@@ -304,7 +305,7 @@ TEST(coordinator, a_full_disk_refuses_commits_until_there_is_space)
 }
 
 /* Large JoinGroup requests that wait for a rebalance don't use up queued.max.request.bytes, so other requests are still served. */
-TEST(coordinator, waiting_members_do_not_fill_the_budget)
+TEST(coordinator, waiting_joins_do_not_use_up_request_memory)
 {
     struct sim_options o = sim_plain(7);
     struct node_world *w =
@@ -355,7 +356,8 @@ static bool is_closed_by(struct node_world *w, int i, int version, const void *i
     return node_has_response(w, i) && w->requests[i].err != E_OK;
 }
 
-/* A commit whose records would need too much memory closes its connection and commits nothing. */
+/* If the records of an OffsetCommit would exceed the memory that one request may use, the broker closes the connection and commits
+ * nothing. */
 TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
 {
     enum { PARTITIONS = 100, GROUP_BYTES = 30000 };
@@ -377,8 +379,9 @@ TEST(coordinator, a_commit_that_needs_too_much_memory_changes_nothing)
     node_world_drop(w);
 }
 
-/* A small request can't get a huge response by naming a large group many times. */
-TEST(coordinator, a_repeated_group_counts_each_time)
+/* If a small DescribeGroups request names a large group so often that the response would take too much memory, the broker closes the
+ * connection. */
+TEST(coordinator, describing_one_group_many_times_is_limited)
 {
     enum { BYTES = 25000, REPEATS = 500 };
     struct sim_options o = sim_plain(7);
@@ -413,8 +416,9 @@ static void grow(struct node_world *w, int partitions)
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
-/* An OffsetCommit that waits for the disk keeps a valid topic name, even after the metadata image that it used has been freed. */
-TEST(coordinator, commit_outlives_its_metadata_image)
+/* An OffsetCommit that waits for the disk is stored under the right topic name, even if the cluster metadata from which it took the name is
+ * replaced and freed meanwhile. */
+TEST(coordinator, a_slow_commit_survives_metadata_changes)
 {
     struct sim_options o = sim_plain(8);
     const struct node_batch b = {.producer_id = -1, .n = 1};

@@ -182,7 +182,7 @@ TEST(transaction_coordinator, acknowledged_commit_completes_after_a_crash)
 }
 
 /* ListTransactions skips a damaged partition of __transaction_state and returns the transactions of the other partitions. */
-TEST(transaction_coordinator, a_damaged_partition_is_left_out_of_the_list)
+TEST(transaction_coordinator, list_transactions_skips_a_damaged_partition)
 {
     static const char segment[] = "/data/0/__transaction_state-0/00000000000000000000.log";
     struct node_world *w = single_node_with(14, "transaction.state.log.num.partitions=2");

@@ -106,8 +106,8 @@ static void reassign(struct task *k)
     assign_uniform(&k->t);
 }
 
-/* A new member takes its share from the members with the most partitions. No other partition moves. */
-TEST(assignor, uniform_moves_only_the_share_of_a_new_member)
+/* When a member joins, the uniform assignor gives it partitions from the members that have the most. No other partition moves. */
+TEST(assignor, uniform_moves_partitions_only_to_a_new_member)
 {
     static struct task k;
 
@@ -156,8 +156,8 @@ TEST(assignor, uniform_is_fast_with_many_members)
     heap_drop(k.heap);
 }
 
-/* With random subscriptions and earlier assignments, every partition gets an owner. No member has two partitions more than another
- * member that could take one of them. */
+/* With random subscriptions and earlier assignments, the uniform assignor assigns every partition. No member has two partitions more than
+ * another member that could take one of them. */
 TEST(assignor, uniform_balances_random_subscriptions)
 {
     static struct task k;

@@ -71,7 +71,6 @@ TEST(group, protocol_is_chosen_by_votes)
     group_world_drop(&w);
 }
 
-/* If two protocols get the same number of votes, the coordinator chooses the same one as Kafka. */
 static const struct {
     const char *first, *second, *chosen;
 } ties[] = {
@@ -79,7 +78,8 @@ static const struct {
     {"range", "cooperative-sticky", "range"},
     {"sticky", "roundrobin", "sticky"},
 };
-TEST_EACH(group, tie_of_votes_is_decided_as_by_kafka, ties)
+/* If two protocols get the same number of votes, the coordinator chooses the same one as Kafka. */
+TEST_EACH(group, protocol_tie_is_broken_as_in_kafka, ties)
 {
     for (int turn = 0; turn < 2; turn++) {
         const char *x = turn ? row->first : row->second, *y = turn ? row->second : row->first;
@@ -94,7 +94,6 @@ TEST_EACH(group, tie_of_votes_is_decided_as_by_kafka, ties)
     }
 }
 
-/* An invalid JoinGroup gets the same error as in Kafka and causes no rebalance. */
 static const struct {
     const char *what;
     struct group_member member;
@@ -110,6 +109,7 @@ static const struct {
     {"wrong member id for an instance", {.id = "stranger", .instance = "i"}, E_FENCED_INSTANCE_ID},
     {"unknown instance with an id", {.id = "stranger", .instance = "j"}, E_UNKNOWN_MEMBER_ID},
 };
+/* An invalid JoinGroup gets the same error as in Kafka and causes no rebalance. */
 TEST_EACH(group, invalid_join_is_refused, refused)
 {
     struct group_world w;
@@ -142,8 +142,8 @@ TEST(group, size_is_limited)
     group_world_drop(&w);
 }
 
-/* The response to JoinGroup can be encoded in every version, both on success and on error. */
 static const int16_t versions[] = {1, 2, 3, 4, 5, 6, 7, 8, 9};
+/* The response to JoinGroup can be encoded in every version, both on success and on error. */
 TEST_EACH(group, join_response_encodes_in_each_version, versions)
 {
     struct group_world w; /* encodes all responses */
@@ -162,7 +162,8 @@ TEST_EACH(group, join_response_encodes_in_each_version, versions)
 
 /* ---- Assignments ---- */
 
-/* A follower's SyncGroup waits until the leader has sent the assignments and they are in the log. */
+/* In a classic group, a member's SyncGroup waits until the group leader has sent the assignments and they are stored in
+ * __consumer_offsets. */
 TEST(group, followers_wait_for_the_leader)
 {
     struct group_world w;
@@ -273,7 +274,8 @@ TEST(group, member_that_does_not_rejoin_is_removed)
     group_world_drop(&w);
 }
 
-/* A follower that rejoins with the same subscription gets the current generation. A changed subscription starts a rebalance. */
+/* A member other than the group leader that rejoins with the same subscription gets the current generation, without a rebalance. A changed
+ * subscription starts a rebalance. */
 TEST(group, unchanged_follower_starts_no_rebalance)
 {
     struct group_world w;
@@ -343,7 +345,8 @@ TEST(group, static_member_restarts_without_a_rebalance)
     group_world_drop(&w);
 }
 
-/* A static leader that restarts gets skip_assignment. If its JoinGroup version lacks that field, it is treated as a follower. */
+/* If the group leader is a static member and restarts, its JoinGroup response has skip_assignment set. In versions without that field, the
+ * response names its old member id as leader, so it doesn't assign either. */
 TEST(group, static_leader_restarts_without_assigning)
 {
     struct group_world w;
@@ -507,8 +510,8 @@ static void client_step(struct group_world *w, struct client *c, struct test_ran
     }
 }
 
-/* Under random joins, failed appends and failovers, every request gets one response. The group becomes Empty once the clients stop. */
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
+/* Under random joins, failed appends and failovers, every request gets one response. The group becomes Empty once the clients stop. */
 TEST_EACH(group, survives_random_events, seeds)
 {
     struct group_world w;
@@ -554,7 +557,8 @@ TEST(group, pending_member_ids_are_limited)
     group_world_drop(&w);
 }
 
-/* If a rebalance waits only for a silent static member without a rebalance timeout, the coordinator doesn't tick in a busy loop. */
+/* If a rebalance waits only for a silent static member that has no rebalance timeout, the coordinator's timer doesn't fire in a busy
+ * loop. */
 TEST(group, rebalance_without_a_leader_does_not_spin)
 {
     struct group_world w;

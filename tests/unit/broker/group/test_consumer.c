@@ -2,7 +2,8 @@
 
 /* ---- Assignments ---- */
 
-/* The first member gets all partitions with its first heartbeat. A second member gets its share only after the first has revoked it. */
+/* The first member of a group gets all partitions with its first heartbeat. A second member gets some of them only after the first has
+ * revoked them. */
 TEST(consumer_group, partitions_are_revoked_before_reassignment)
 {
     struct group_world w;
@@ -241,8 +242,9 @@ TEST(consumer_group, group_survives_failover)
     group_world_drop(&w);
 }
 
-/* Even a heartbeat that writes no record waits for the high watermark, so a member never sees an uncommitted epoch. */
-TEST(consumer_group, epoch_is_sent_when_it_has_committed)
+/* Even if a ConsumerGroupHeartbeat writes no record, its response waits until the coordinator's earlier records are replicated. So a member
+ * never sees an epoch that a failover could lose. */
+TEST(consumer_group, heartbeat_response_waits_for_the_high_watermark)
 {
     struct group_world w;
     struct group_client c = {.id = "one", .topics = 1};
@@ -263,8 +265,9 @@ TEST(consumer_group, epoch_is_sent_when_it_has_committed)
     group_world_drop(&w);
 }
 
-/* ConsumerGroupDescribe reports a missing regular expression as "", because Kafka's tools don't check it for null. */
-TEST(consumer_group, member_without_pattern_has_an_empty_one)
+/* For a member that doesn't subscribe by regular expression, ConsumerGroupDescribe reports "" instead of null, because Kafka's tools don't
+ * check for null. */
+TEST(consumer_group, missing_regex_is_described_as_empty)
 {
     struct slice id = SLICE("g");
     struct ConsumerGroupDescribeRequest in = {.group_ids = {&id, 1}};
@@ -463,10 +466,10 @@ TEST(consumer_group, thousand_members_stabilize_quickly)
 
 enum { CLIENTS = 8 };
 
+static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
 /* Under random member crashes, failovers and failed appends, a partition never has two owners. Once the faults stop, every partition has
  * an owner. */
-static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
-TEST_EACH(consumer_group, one_owner_under_random_faults, seeds)
+TEST_EACH(consumer_group, no_partition_has_two_owners_under_random_faults, seeds)
 {
     struct group_world w;
     struct group_client c[CLIENTS] = {{0}};

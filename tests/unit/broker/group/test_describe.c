@@ -17,7 +17,7 @@ static int list(struct group_world *w, const char *state, const char *type,
 }
 
 /* ListGroups reports each group's state and type, and its filters for both ignore case. */
-TEST(group, list_is_filtered)
+TEST(group, list_groups_filters_by_state_and_type)
 {
     struct group_world w;
     struct group_request *a[1];
@@ -69,7 +69,8 @@ TEST(group, description_has_the_members)
     group_world_drop(&w);
 }
 
-/* An unavailable coordinator returns, for each API, the error that its clients can recover from. */
+/* If the group coordinator is unavailable or loading, the error depends on the API, so that clients can recover: OffsetFetch gets
+ * NOT_COORDINATOR if it is unavailable, and Heartbeat succeeds while it loads. */
 TEST(group, unavailable_error_depends_on_the_api)
 {
     struct group_world w;

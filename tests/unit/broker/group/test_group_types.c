@@ -2,8 +2,9 @@
 #include "broker/group/group_internal.h"
 #include "group_world.h"
 
-/* Each type of record belongs to one type of group, so a new row can't take the records of another. */
-TEST(group_types, each_record_has_one_owner)
+/* No record type of __consumer_offsets is claimed by two group types (such as classic and consumer), and no group type claims the offset
+ * commit records. */
+TEST(group_types, each_record_type_belongs_to_one_group_type)
 {
     uint64_t owned = RECORD_BIT(LEGACY_OFFSET_COMMIT_RECORD) | RECORD_BIT(OFFSET_COMMIT_RECORD);
 

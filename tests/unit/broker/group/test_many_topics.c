@@ -84,8 +84,8 @@ static enum err matches_many(void *arg, const struct image *image, struct slice 
     return E_OK;
 }
 
-/* Members share a regular expression, and each also subscribes to a topic of its own. The expression keeps its old matches if the new
- * ones would push the group's subscriptions over the limit. */
+/* If a subscribed regular expression begins to match so many topics that the group would exceed its limit on the size of subscriptions, the
+ * group keeps the expression's old matches. */
 TEST(group_topics, regex_matches_respect_the_subscription_limit)
 {
     enum { MEMBERS = 300 };
@@ -118,9 +118,9 @@ TEST(group_topics, regex_matches_respect_the_subscription_limit)
     group_world_drop(&w);
 }
 
-/* The offsets of a deleted topic are found without scanning all groups, because one request may delete thousands of topics. The test
- * hides the map of groups to prove it. */
-TEST(group_topics, offsets_of_a_deleted_topic_are_found_by_its_name)
+/* The coordinator deletes the committed offsets of a deleted topic without scanning all groups, because one request may delete thousands of
+ * topics. The test hides the map of groups to prove it. */
+TEST(group_topics, offsets_of_a_deleted_topic_are_found_without_a_scan)
 {
     static const char *const groups[] = {"a", "b", "c"};
     struct group_world w;

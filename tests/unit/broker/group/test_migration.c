@@ -130,9 +130,9 @@ static const char *group_type(struct group_world *w)
                : arena_str(&a->arena, GROUP_OUT(a, ListGroups)->groups.v[0].group_type);
 }
 
+static const bool failovers[] = {false, true};
 /* Consumers migrate one by one to the new protocol and back. After each step every partition has exactly one owner, with or without a
  * coordinator failover. */
-static const bool failovers[] = {false, true};
 TEST_EACH(consumer_group, consumers_change_protocol_one_by_one, failovers)
 {
     static const char *const ids[CLIENTS] = {"new-0", "new-1", "new-2", "new-3"};
@@ -166,8 +166,9 @@ TEST_EACH(consumer_group, consumers_change_protocol_one_by_one, failovers)
     group_world_drop(&w);
 }
 
-/* Pending transactional offsets survive a change of the group's protocol, and count once their transaction commits. */
-TEST(consumer_group, offsets_move_to_the_other_protocol)
+/* Offsets of an open transaction survive the group's change from the consumer to the classic protocol, and become visible when the
+ * transaction commits. */
+TEST(consumer_group, pending_offsets_survive_a_protocol_change)
 {
     static const struct step_producer producer = {.id = 100};
     struct group_client c[CLIENTS] = {{.id = "m", .topics = 1}};
@@ -197,8 +198,9 @@ TEST(consumer_group, offsets_move_to_the_other_protocol)
 }
 
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10};
-/* In a group with members of both protocols, a partition never has two owners, despite crashes, failovers and failed appends. */
-TEST_EACH(consumer_group, one_owner_in_mixed_groups, seeds)
+/* In a group with both classic and consumer protocol members, a partition never has two owners, despite crashes, failovers and failed
+ * appends. */
+TEST_EACH(consumer_group, no_partition_has_two_owners_in_mixed_groups, seeds)
 {
     struct group_world w;
     struct group_client c[CLIENTS] = {{0}};
@@ -312,7 +314,8 @@ static bool deny_allocation(struct allowance *a, size_t bytes)
     return false;
 }
 
-/* If a heartbeat exceeds its memory allowance while it upgrades a classic group, the group stays unchanged. */
+/* If a ConsumerGroupHeartbeat runs out of memory while it converts a classic group to the consumer protocol, it fails and the group stays
+ * classic. */
 TEST(consumer_group, an_upgrade_without_memory_changes_nothing)
 {
     struct allowance none = {.count = deny_allocation};

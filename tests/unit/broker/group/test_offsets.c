@@ -40,7 +40,7 @@ TEST(group, committed_offsets_survive_failover)
     group_world_drop(&w);
 }
 
-/* If the append fails, OffsetCommit returns an error and the old offset stays. */
+/* If the append to __consumer_offsets fails, OffsetCommit returns an error and the previously committed offset stays. */
 TEST(group, failed_append_refuses_the_commit)
 {
     struct group_world w;
@@ -53,7 +53,6 @@ TEST(group, failed_append_refuses_the_commit)
     group_world_drop(&w);
 }
 
-/* Only members of the current generation may commit offsets. If the group has no members, any client may. */
 static const struct {
     const char *what;
     bool member; /* the request has a member id */
@@ -70,6 +69,7 @@ static const struct {
     {"unknown group", false, 1, 9, "new", E_GROUP_ID_NOT_FOUND},
     {"unknown group, old version", false, 1, 8, "new", E_ILLEGAL_GENERATION},
 };
+/* Only members of the current generation may commit offsets. If the group has no members, any client may. */
 TEST_EACH(group, only_members_commit_in_a_live_group, committers)
 {
     struct group_world w;
@@ -183,8 +183,8 @@ TEST(group, offsets_of_consumed_topics_stay)
     group_world_drop(&w);
 }
 
-/* The coordinator deletes a large number of expired offsets in several short steps, and misses none. */
-TEST(group, many_offsets_expire_in_steps)
+/* The coordinator deletes a large number of expired offsets in several small batches, and misses none. */
+TEST(group, many_offsets_expire_in_batches)
 {
     enum { GROUPS = 3, PARTITIONS = 900 };
     static const char *const names[GROUPS] = {"a", "b", "c"};
@@ -426,7 +426,8 @@ static const char records[] =
     "{'group':'h','topic':'t','partition':2} v4 {'offset':41,'leaderEpoch':-1,'metadata':'','commitT"
     "imestamp':1700000003000}\n";
 
-/* Records have the same versions and content as in Kafka 4.3.1, so that its formatters and brokers can read them. */
+/* The group and offset records in __consumer_offsets have the same versions and content as in Kafka 4.3.1, so that Kafka's formatters and
+ * brokers can read them. */
 TEST(group, records_match_kafka)
 {
     struct group_world w;

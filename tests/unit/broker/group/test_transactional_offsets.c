@@ -61,7 +61,8 @@ static bool is_stable(struct group_world *w)
     return err == 0;
 }
 
-/* A coordinator that has lost leadership doesn't return stable offsets. A stale offset would make a consumer process records twice. */
+/* A group coordinator that has lost leadership returns no offsets to an OffsetFetch with require_stable. A stale offset would make a
+ * consumer process records twice. */
 TEST(group_transactions, stable_offset_is_returned_by_the_leader_only)
 {
     struct group_world w;
@@ -128,8 +129,9 @@ TEST(group_transactions, pending_offset_survives_failover)
     group_world_drop(&w);
 }
 
-/* A later non-transactional commit overrides a pending offset, whether the transaction commits or aborts. */
-TEST(group_transactions, newer_offset_stays)
+/* A plain OffsetCommit overrides an offset that an open transaction has written earlier, whether that transaction then commits or
+ * aborts. */
+TEST(group_transactions, later_plain_commit_overrides_a_pending_offset)
 {
     struct group_world w;
 
@@ -202,7 +204,7 @@ TEST(group_transactions, unstable_offsets_are_reported)
     group_world_drop(&w);
 }
 
-/* If the append fails, the transactional commit returns an error and leaves no pending offset. */
+/* If the append to __consumer_offsets fails, TxnOffsetCommit returns an error and leaves no pending offset. */
 TEST(group_transactions, failed_append_leaves_no_pending_offset)
 {
     struct group_world w;
@@ -219,7 +221,6 @@ TEST(group_transactions, failed_append_leaves_no_pending_offset)
 
 /* ---- Membership checks ---- */
 
-/* A transactional commit is refused for an unknown member or an old generation. Old clients send no member id and aren't checked. */
 static const struct {
     const char *what;
     const char *member; /* "" or an unknown id; NULL: the real member's id */
@@ -234,6 +235,7 @@ static const struct {
     {"old client, new group", "", -1, "new", E_OK},
     {"unknown group", "x", 1, "new", E_ILLEGAL_GENERATION},
 };
+/* A transactional commit is refused for an unknown member or an old generation. Old clients send no member id and aren't checked. */
 TEST_EACH(group_transactions, only_members_commit, committers)
 {
     struct group_world w;
@@ -249,9 +251,9 @@ TEST_EACH(group_transactions, only_members_commit, committers)
     group_world_drop(&w);
 }
 
-/* With the new protocol, a transactional commit with a stale member epoch is refused. The error is ILLEGAL_GENERATION, because producers
+/* In a consumer protocol group, TxnOffsetCommit with a stale member epoch is refused. The error is ILLEGAL_GENERATION, because producers
  * don't know STALE_MEMBER_EPOCH. */
-TEST(group_transactions, only_members_of_the_new_protocol_commit)
+TEST(group_transactions, stale_member_epoch_gets_illegal_generation)
 {
     struct group_world w;
     struct group_client c = {.id = "m", .topics = 1};
@@ -287,7 +289,8 @@ TEST(group_transactions, pending_offset_does_not_expire)
     group_world_drop(&w);
 }
 
-/* Deleting the group, the offset or the topic also deletes a pending offset. Committing the transaction doesn't restore it. */
+/* Deleting a group, an offset or a topic also deletes the matching offset of an open transaction. Committing the transaction doesn't
+ * restore it. */
 TEST(group_transactions, deleted_offset_does_not_come_back)
 {
     struct slice name = SLICE("g");

@@ -44,9 +44,9 @@ static void end(struct three_nodes *w)
     three_nodes_drop(w);
 }
 
-/* Two of three controllers start and serve while the third one's name is unknown or slow to resolve, or its
- * machine is off (E_OK). */
-TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
+/* Two of three controllers elect a leader and serve promptly, although the third one's host name is unknown or slow to resolve, or its
+ * machine is off. */
+TEST_EACH(host_lookup, an_unreachable_controller_delays_no_election, DEAD)
 {
     struct three_nodes w;
 
@@ -66,8 +66,8 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_election, DEAD)
     end(&w);
 }
 
-/* Brokers reach the next active controller at once, even if the name of the dead one resolves slowly. */
-TEST_EACH(host_lookup, a_dead_name_delays_no_broker, DEAD)
+/* After the active controller has crashed, brokers reach its successor at once, even if the crashed one's host name is slow to resolve. */
+TEST_EACH(host_lookup, an_unreachable_controller_delays_no_broker, DEAD)
 {
     struct three_nodes w;
     int dead;
@@ -81,8 +81,8 @@ TEST_EACH(host_lookup, a_dead_name_delays_no_broker, DEAD)
     end(&w);
 }
 
-/* Controllers that start before their names can be resolved find each other later. */
-TEST(host_lookup, names_are_resolved_later)
+/* Controllers that start before DNS can resolve their host names find each other once it can. */
+TEST(host_lookup, controllers_retry_failed_lookups)
 {
     for (int formatted = 0; formatted < 2; formatted++) {
         struct three_nodes w;

@@ -372,14 +372,14 @@ static const struct {
     {add_one_topic_in_many_entries, 4000},
 };
 
-/* Each of these operations on a map, group or transaction takes linear time: 16 times the state takes about 16 times as long, not 256
+/* Operations on large hash maps, groups and transactions take linear time: 16 times the state takes about 16 times as long, not 256
  * times. */
-TEST_EACH(large_state, a_step_takes_linear_time, steps)
+TEST_EACH(large_state, operations_take_linear_time, steps)
 {
     test_check_linear(row->step, row->n, 20);
 }
 
-/* The topics inside a classic member's subscription are limited like those of a request. */
+/* A classic member can't join a consumer protocol group if its subscription names too many topics: 40,000 are accepted, 60,000 aren't. */
 TEST(large_state, a_subscription_with_too_many_topics_is_refused)
 {
     struct group_world w;
@@ -412,8 +412,8 @@ TEST(large_state, partitions_of_a_transaction_reserve_memory_for_their_markers)
     heap_drop(markers);
 }
 
-/* The scan for expired offsets is split into several steps, even if it finds none. */
-TEST(large_state, expiry_looks_at_a_part_of_the_groups_in_one_step)
+/* With 10,000 groups, the coordinator spreads its scan for expired offsets over several timer ticks, even if it finds none. */
+TEST(large_state, offset_expiry_scans_groups_in_batches)
 {
     struct group_world w;
     int steps_n = 0;
@@ -442,9 +442,9 @@ static bool deny_memory(struct allowance *a, size_t bytes)
     return false;
 }
 
-/* The topic names that a regex subscription matches count toward the request's memory, because many heartbeats may search at once. The
- * search fails at the limit. */
-TEST(large_state, a_search_for_topics_ends_when_its_request_has_no_memory)
+/* The topic names that a regex subscription matches count toward the memory limit of the heartbeat request. Matching fails when that limit
+ * is reached. */
+TEST(large_state, regex_matching_fails_at_the_request_memory_limit)
 {
     struct allowance allowance = {.count = deny_memory};
     struct topic_search search;

@@ -83,8 +83,9 @@ static void create_topic(struct msg *msg)
     control_start_call(&a->call);
 }
 
-/* When a metadata change completes, the responding loop has the new image, and so does any loop that then gets a message from it. */
-TEST(publisher, images_arrive_before_responses)
+/* When a topic's creation is acknowledged, the responding thread already sees the topic in its metadata. So does every thread that then
+ * gets a message from it. */
+TEST(publisher, new_metadata_is_visible_before_the_response)
 {
     static const char *const sets[] = {"num.network.threads=3", "num.io.threads=4"};
 
@@ -140,8 +141,8 @@ static bool has_newest(void *arg)
     return r->offset == control_image(r->node->control)->offset;
 }
 
-/* During a burst of metadata changes, an idle loop isn't woken for each image, but it soon has the newest one. */
-TEST(publisher, idle_loops_are_not_woken_for_each_image)
+/* During a burst of metadata changes, an idle event loop thread isn't woken for each change, but it soon has the newest metadata. */
+TEST(publisher, idle_threads_are_not_woken_for_each_metadata_change)
 {
     enum { TOPICS = 60, SOON_NS = 7000000 };
     struct node_world *w = node_world_new(3, 1, NULL, 0);

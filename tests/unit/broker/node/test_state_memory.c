@@ -66,7 +66,8 @@ static const struct {
     int16_t (*add)(struct group_world *w, const char *group, int i);
 } additions[] = {{add_member}, {add_member_id}, {add_consumer}, {add_offset}, {add_pending_offset}};
 
-/* However a group grows, it gets only a part of the memory for groups, so other groups can still grow. */
+/* A single group that keeps adding members or offsets is refused before it uses half of the coordinator's memory limit, so other groups can
+ * still grow. */
 TEST_EACH(state_memory, one_group_leaves_memory_for_others, additions)
 {
     struct group_world w;
@@ -82,7 +83,7 @@ TEST_EACH(state_memory, one_group_leaves_memory_for_others, additions)
 }
 
 /* When there is no memory for a new group, existing groups can still commit, add members and rebalance, even after a failover. */
-TEST_EACH(state_memory, groups_go_on_when_no_new_one_fits, additions)
+TEST_EACH(state_memory, existing_groups_work_when_no_new_one_fits, additions)
 {
     struct group_client c[2] = {{.id = "one", .group = "new", .topics = 1},
                                 {.id = "two", .group = "new", .topics = 1}};
@@ -105,7 +106,8 @@ TEST_EACH(state_memory, groups_go_on_when_no_new_one_fits, additions)
     group_world_drop(&w);
 }
 
-/* A broker that has loaded more state than its limit still handles heartbeats, commits to existing keys, and members that leave. */
+/* A group coordinator that has loaded more state than its memory limit allows still accepts heartbeats, commits that overwrite an offset,
+ * and leaving members. It refuses an offset for a new partition. */
 TEST(state_memory, requests_that_add_no_state_work_beyond_the_limit)
 {
     struct group_client c = {.id = "one", .group = "new", .topics = 1};
@@ -133,8 +135,9 @@ TEST(state_memory, requests_that_add_no_state_work_beyond_the_limit)
     group_world_drop(&w);
 }
 
-/* On a broker that has loaded somewhat more than its limit, a member still gets the partitions of one that has left. */
-TEST(state_memory, partitions_move_beyond_the_limit)
+/* Even if a group coordinator has loaded somewhat more state than its memory limit allows, a member still gets the partitions of a member
+ * that has left. */
+TEST(state_memory, partitions_are_reassigned_above_the_memory_limit)
 {
     struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}};
     struct group_world w;
@@ -155,8 +158,9 @@ TEST(state_memory, partitions_move_beyond_the_limit)
     group_world_drop(&w);
 }
 
-/* Even without a memory limit, a classic group refuses members once it has outgrown what its record can store. */
-TEST(state_memory, classic_group_is_limited_by_its_record)
+/* Even without a memory limit, a classic group refuses new members with GROUP_MAX_SIZE_REACHED once it is too large for its one record in
+ * __consumer_offsets. */
+TEST(state_memory, classic_group_is_limited_by_its_record_size)
 {
     struct group_world w;
     int16_t code = 0;
@@ -168,7 +172,7 @@ TEST(state_memory, classic_group_is_limited_by_its_record)
     group_world_drop(&w);
 }
 
-/* A group of 1,000 members fits within the limit of a node with 512 MB. */
+/* A group of 1,000 members fits within the group coordinator's memory limit on a node with 512 MB. */
 TEST(state_memory, large_group_fits_on_a_small_node)
 {
     struct group_request *joined[1000];
@@ -192,8 +196,9 @@ static enum err many_topics(void *arg, const struct image *image, struct slice r
     return E_OK;
 }
 
-/* A subscription by pattern keeps its old topics if there is no memory for each member's copy of the new ones. */
-TEST(state_memory, pattern_does_not_multiply_beyond_the_limit)
+/* If a regular expression that 100 members subscribe to begins to match many more topics, heartbeats still succeed and the group's memory
+ * stays within its limit. */
+TEST(state_memory, regex_matches_stay_within_the_memory_limit)
 {
     struct group_client c;
     struct group_world w;
@@ -372,7 +377,8 @@ static const struct {
     int16_t (*add)(struct ctl_world *w, int i);
 } changes[] = {{add_partitions}, {add_setting}, {add_acl}, {add_quota}, {add_user}};
 
-/* Every kind of metadata that clients create counts toward the memory limit, and deleting a topic frees memory again. */
+/* Once the metadata that clients create reaches the controller's memory limit, further additions get POLICY_VIOLATION. Deleting a topic
+ * frees memory for them. */
 TEST_EACH(state_memory, metadata_is_limited, changes)
 {
     struct DeleteTopicsRequest removal;

@@ -1,7 +1,8 @@
 /* Tests a leader's ISR changes in a cluster of three. test_replication.c tests the rules. */
 #include "tests/unit/broker/support/replicated_topic.h"
 
-/* When a broker rejoins many ISRs at once, the leader logs the first changes and then a summary. */
+/* When a restarted broker rejoins the ISRs of many partitions at once, their leader logs only the first few ISR changes and then one
+ * summary line. */
 TEST(isr, many_changes_do_not_flood_the_log)
 {
     enum { PARTITIONS = 50 };

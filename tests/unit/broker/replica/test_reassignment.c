@@ -167,7 +167,7 @@ static struct uuid many_partitions(struct three_nodes *w, const char *replicas)
     return topic;
 }
 
-/* The replication throttle also holds if several DISK loops copy many partitions at the same time. */
+/* The replication throttle also limits the copy rate if several disk threads copy many partitions at the same time. */
 TEST(replica_moves, a_throttle_holds_for_many_partitions)
 {
     const char *sets[] = {"follower.replication.throttled.rate=500000",
@@ -192,8 +192,8 @@ TEST(replica_moves, a_throttle_holds_for_many_partitions)
     three_nodes_drop(&w);
 }
 
-/* The throttle can be switched on and off repeatedly during a reassignment, and all partitions still finish. */
-TEST(replica_moves, a_throttle_begins_during_a_move)
+/* The replication throttle can be switched on and off repeatedly during a reassignment, and all partitions still finish moving. */
+TEST(replica_moves, toggling_the_throttle_does_not_stall_a_reassignment)
 {
     const char *sets[] = {"follower.replication.throttled.rate=1000", "replica.fetch.max.bytes=1000"};
     struct three_nodes w;
@@ -219,8 +219,8 @@ TEST(replica_moves, a_throttle_begins_during_a_move)
     three_nodes_drop(&w);
 }
 
-/* The throttle can be removed while the move is in progress. */
-TEST(replica_moves, a_throttle_can_be_taken_off)
+/* If the replication throttle is removed during a reassignment, the new replica catches up at once. */
+TEST(replica_moves, removing_the_throttle_speeds_up_a_reassignment)
 {
     static const char *const sets[] = {"follower.replication.throttled.rate=1000"};
     struct uuid topic;
@@ -254,8 +254,9 @@ static uint64_t fetches(const struct three_nodes *w, int i)
     return n;
 }
 
-/* While a throttled follower gets no records, it waits for them instead of fetching in a busy loop. */
-TEST(replica_moves, a_throttled_follower_waits)
+/* While the leader's replication throttle withholds records from a follower, the follower's fetches wait instead of repeating in a busy
+ * loop. */
+TEST(replica_moves, a_throttled_follower_does_not_busy_loop)
 {
     static const char *const sets[] = {"leader.replication.throttled.rate=1000",
                                        "replica.fetch.max.bytes=1000"};
@@ -278,8 +279,8 @@ TEST(replica_moves, a_throttled_follower_waits)
     three_nodes_drop(&w);
 }
 
-/* A replica that is moved away and back doesn't reuse the recovery point of its former copy. So after a power cut its log is scanned,
- * and torn records are copied again. */
+/* A replica is reassigned away from a broker and back, and the broker then loses power. The replica recovers completely, because it doesn't
+ * trust the recovery point from its first time on that broker. */
 TEST(replica_moves, a_replica_that_came_back_survives_a_power_cut)
 {
     static const char *const rarely[] = {"log.flush.offset.checkpoint.interval.ms=20000"};

@@ -50,8 +50,8 @@ static void check_each_partition(struct node_world *w, int n, int records)
         check_records(w, p, records);
 }
 
-/* If a topic is recreated while the disk stalls, renaming its old directories doesn't affect the new topic, whose directories have the
- * same names. */
+/* If a topic is deleted and created again while the disk stalls, the late cleanup of the old partition directories doesn't affect the new
+ * topic, whose directories have the same names. */
 TEST(recreate, a_stalled_disk_loses_no_new_records)
 {
     static const char *const sets[] = {"num.io.threads=4"};
@@ -84,7 +84,7 @@ TEST(recreate, a_stalled_disk_loses_no_new_records)
     }
 }
 
-/* Deleting a topic syncs the log directory once. One sync per partition would block the DISK loop for seconds. */
+/* Deleting a topic syncs the log directory once, not once per partition, which would block the disk thread for seconds. */
 TEST(recreate, partitions_of_a_deleted_topic_share_one_sync)
 {
     static const char *const sets[] = {"num.io.threads=1"};
@@ -115,9 +115,9 @@ static void records_delete(struct node_world *w, int64_t before)
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
 }
 
-/* Checkpoint files identify partitions by name. After a crash, the rows of a deleted topic don't hide records of a new topic with that
- * name. */
-TEST(recreate, old_checkpoint_rows_are_ignored)
+/* A topic is deleted and created again, and the broker crashes. The old topic's offsets in the checkpoint files don't hide records of the
+ * new topic. */
+TEST(recreate, checkpoints_of_the_deleted_topic_are_ignored)
 {
     static const enum sim_crash how[] = {SIM_PROCESS, SIM_POWER};
     static const char *const sets[] = {"log.flush.offset.checkpoint.interval.ms=800",
@@ -143,7 +143,7 @@ TEST(recreate, old_checkpoint_rows_are_ignored)
 }
 
 /* If the broker crashes before it has removed a deleted topic's directory, a new topic with the same name still starts empty. */
-TEST(recreate, a_crash_before_the_old_directory_is_gone)
+TEST(recreate, new_topic_starts_empty_after_a_crash_during_deletion)
 {
     for (uint64_t seed = 1; seed <= 10; seed++) {
         struct node_world *w = node_world_new(seed, 1, NULL, 0);
@@ -186,8 +186,9 @@ static void creation_begin(struct three_nodes *w, int partitions)
     three_nodes_send(w, 1, in);
 }
 
-/* One metadata image may contain both a topic's deletion and a new topic with the same name. No log directory fails because of that. */
-TEST(recreate, both_topics_in_one_image)
+/* A broker may learn in a single metadata update that a topic was deleted and created again under the same name. No log directory fails
+ * because of that. */
+TEST(recreate, deletion_and_creation_in_one_metadata_update)
 {
     enum { PARTITIONS = 4, RECREATIONS = 5 };
 

@@ -53,7 +53,8 @@ static bool has_all_records(void *arg)
     return three_nodes_replica_size(w, 2, 0) == three_nodes_replica_size(w, 0, 0);
 }
 
-/* A follower copies a batch that is larger than its fetches, also if the topic doesn't allow such batches any more. */
+/* A follower copies a batch that exceeds replica.fetch.response.max.bytes, even if the topic's max.message.bytes has since been lowered
+ * below the batch's size. */
 TEST(replica_log, a_follower_copies_a_batch_above_the_limit_of_its_topic)
 {
     static const char *const small[] = {"replica.fetch.response.max.bytes=1000"};
@@ -94,7 +95,7 @@ static int64_t followers_high_watermark(struct three_nodes *w, struct uuid topic
 }
 
 /* A follower learns of a new high watermark soon, even if no further records are produced. */
-TEST(replica_log, a_follower_shows_the_last_record_soon)
+TEST(replica_log, a_follower_learns_the_high_watermark_soon)
 {
     struct uuid topic;
     struct three_nodes w;
@@ -189,7 +190,8 @@ static int64_t latest_offset(struct three_nodes *w)
     return out->topics.v[0].partitions.v[0].offset;
 }
 
-/* A follower copies the leader's records up to a corrupt batch. When it becomes leader, clients see those records at once. */
+/* If the leader's log has a corrupt batch, a follower copies the records before it. When the follower becomes leader, clients see those
+ * records at once. */
 TEST(replica_log, keeps_the_records_before_a_corrupt_batch)
 {
     static const char segment[] = "/data/0/t-0/00000000000000000000.log";
@@ -215,7 +217,8 @@ TEST(replica_log, keeps_the_records_before_a_corrupt_batch)
     three_nodes_drop(&w);
 }
 
-/* If a replica was reassigned while its broker was down, the broker renames its directory and leaves it to the operator. */
+/* If a replica was reassigned to another broker while its broker was down, the restarted broker renames the replica's directory instead of
+ * deleting it. */
 TEST(replica_log, is_set_aside_if_it_was_moved_while_the_broker_was_down)
 {
     static const char segment[] = "/data/0/t-0/00000000000000000000.log";

@@ -98,7 +98,7 @@ TEST(replication, the_high_watermark_is_the_lowest_end_in_the_isr)
 }
 
 /* A lagging follower holds back the high watermark until the controller has taken it out of the ISR. */
-TEST(replication, a_laggard_counts_until_it_has_left_the_isr)
+TEST(replication, a_lagging_follower_holds_back_the_high_watermark)
 {
     struct fixture w;
     char text[8];
@@ -135,7 +135,7 @@ TEST(replication, one_fetch_behind_is_in_sync)
 }
 
 /* The high watermark waits for a follower that was proposed for the ISR, because the controller may already have accepted it. */
-TEST(replication, a_proposed_member_counts)
+TEST(replication, the_high_watermark_waits_for_a_proposed_isr_member)
 {
     struct fixture w;
     char text[8];
@@ -238,8 +238,8 @@ TEST(replication, a_follower_caps_the_high_watermark_at_its_log_end)
     fixture_drop(&w);
 }
 
-/* Metadata with older epochs than the known ones is ignored. */
-TEST(replication, an_older_state_is_ignored)
+/* A leader that receives partition metadata with an older leader epoch and partition epoch ignores it and remains the leader. */
+TEST(replication, partition_state_with_older_epochs_is_ignored)
 {
     struct fixture w;
 

@@ -2,8 +2,8 @@
 #include "broker/net/net.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
-/* A Produce request frees the memory of its records while it waits for the followers. */
-TEST(scatter, a_produce_that_waits_holds_no_records)
+/* A Produce request with acks=all frees the memory of its records while it waits for the followers. */
+TEST(scatter, a_produce_waiting_for_followers_frees_its_records)
 {
     enum { RECORDS = 5000, BYTES = RECORDS * 100 };
     struct three_nodes w;

@@ -84,7 +84,8 @@ TEST(verification, a_partition_is_added_for_clients_of_version_2)
     node_world_drop(w);
 }
 
-/* transaction.partition.verification.enable=false turns verification off for transaction version 1, but not for version 2. */
+/* transaction.partition.verification.enable=false turns off the check that a written partition belongs to the transaction. This holds for
+ * transaction version 1, but not for version 2. */
 TEST(verification, can_be_turned_off_for_version_1)
 {
     struct node_world *w = single_node(3, "transaction.partition.verification.enable=false");
@@ -189,7 +190,8 @@ static void write_marker(struct node_world *w, int16_t epoch)
     CHECK_EQ(out->markers.v[0].topics.v[0].partitions.v[0].error_code, 0);
 }
 
-/* If a transaction ends before the coordinator's confirmation arrives, its waiting batches are refused: no marker would follow them. */
+/* Batches wait for the coordinator to confirm that their partition is in the transaction. If the transaction ends before the confirmation
+ * arrives, they are refused, because no marker would follow them. */
 TEST(verification, a_confirmation_after_the_marker_is_ignored)
 {
     struct node_world *w = single_node(4, NULL);
@@ -208,9 +210,9 @@ TEST(verification, a_confirmation_after_the_marker_is_ignored)
     node_world_drop(w);
 }
 
-/* With transaction version 2, the previous transaction's marker may arrive late, with the producer's new epoch. It doesn't end the
- * verification of the next transaction. */
-TEST(verification, the_last_transaction_s_marker_does_not_end_the_next)
+/* With transaction version 2, the previous transaction's marker may arrive late, with the producer's new epoch. A batch of the next
+ * transaction that waits for the coordinator's verification keeps waiting. */
+TEST(verification, a_late_marker_does_not_fail_the_next_transaction)
 {
     struct node_world *w = single_node(5, NULL);
     struct at_partition a = {
@@ -224,7 +226,8 @@ TEST(verification, the_last_transaction_s_marker_does_not_end_the_next)
     node_world_drop(w);
 }
 
-/* Later batches of a producer wait behind its first one. If verification fails, they are refused until the first batch is retried. */
+/* While a producer's first transactional batch waits for the coordinator's verification, its later batches wait behind it. If verification
+ * fails, later batches are refused until the first is retried. */
 TEST(verification, keeps_the_order_of_a_producer)
 {
     struct node_world *w = single_node(6, NULL);
@@ -261,9 +264,9 @@ static void invent_producers(struct msg *msg)
     a->done = true;
 }
 
-/* A DISK loop remembers a limited number of producers whose first batch failed. It never forgets a producer that waits for its
- * coordinator. */
-TEST(verification, invented_producers_take_limited_memory)
+/* If many made-up producer ids fail transaction verification, the broker remembers only a limited number of them. A producer that still
+ * waits for its coordinator isn't forgotten. */
+TEST(verification, made_up_producer_ids_take_limited_memory)
 {
     struct node_world *w = single_node(6, NULL);
     struct at_partition v;
@@ -305,8 +308,9 @@ static void late_wait_begin(struct verification_wait *v, enum err err)
     partition_wait_for_hw(disk->partitions, p, &l->hw);
 }
 
-/* Deleting a topic ends pending verifications. If a Produce request then begins to wait for the high watermark, that wait ends too. */
-TEST(verification, a_deleted_topic_ends_what_waits_afterwards)
+/* If a topic is deleted while a Produce request waits for transaction verification, that wait ends. So does a wait for the high watermark
+ * that the request begins next. */
+TEST(verification, topic_deletion_leaves_no_produce_waiting)
 {
     struct node_world *w = single_node(7, NULL);
     struct late_wait l = {
@@ -503,7 +507,8 @@ static void cluster_drop(struct cluster *a)
     three_nodes_drop(&a->w);
 }
 
-/* Five pipelined Produce requests are appended in order, although the first one has to wait for the coordinator. */
+/* Five pipelined Produce requests are appended in order, although the first has to wait for the transaction coordinator to verify its
+ * partition. */
 TEST(verification, five_requests_in_flight_keep_their_order)
 {
     struct cluster a;
@@ -551,7 +556,8 @@ TEST(verification, a_retry_after_a_disconnect_writes_no_duplicates)
     cluster_drop(&a);
 }
 
-/* If the coordinator crashes during a verification, the producer gets a retriable error, and a retry succeeds. */
+/* If the transaction coordinator crashes while a broker asks it to verify a transactional write, the producer gets a retriable error, and a
+ * retry succeeds. */
 TEST(verification, is_retried_after_a_coordinator_crash)
 {
     struct cluster a;
@@ -579,8 +585,9 @@ TEST(verification, is_retried_after_a_coordinator_crash)
     cluster_drop(&a);
 }
 
-/* If the coordinator hangs, verification fails as soon as the cluster detects that, before the request times out. */
-TEST(verification, does_not_wait_for_a_coordinator_that_is_gone)
+/* If the transaction coordinator hangs, the verification of a transactional write fails as soon as the cluster detects the hang, before the
+ * request times out. */
+TEST(verification, fails_early_if_the_coordinator_hangs)
 {
     struct cluster a;
 

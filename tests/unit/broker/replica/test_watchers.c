@@ -2,8 +2,8 @@
 #include "broker/replica/watchers.h"
 #include "tests/check.h"
 
-/* A fetch that names a partition many times watches it once, so that it doesn't slow down each append. */
-TEST(watcher, watches_a_partition_once)
+/* A waiting fetch that names a partition many times registers for its new records only once, so that it doesn't slow down each append. */
+TEST(watcher, a_repeated_partition_is_watched_once)
 {
     struct partition p = {0};
     struct watcher w;
@@ -19,8 +19,8 @@ TEST(watcher, watches_a_partition_once)
     CHECK(list_empty(&p.watchers.watches));
 }
 
-/* Waits for the high watermark are queued in order of arrival. Sorting them would be slow if a request retries thousands of old
- * batches. */
+/* Produce requests that wait for a partition's high watermark are queued in order of arrival, not by offset. Sorting would be slow if a
+ * request retries thousands of old batches. */
 TEST(watcher, waits_for_the_high_watermark_stay_in_order_of_arrival)
 {
     struct partitions ps = {0};

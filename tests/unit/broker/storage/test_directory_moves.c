@@ -106,7 +106,7 @@ TEST(directory_moves, a_replica_moves_there_and_back)
     node_world_drop(w);
 }
 
-/* A replica without records can be moved, even if it was never used. */
+/* A replica without records can be moved to another log directory, even if it was never used. */
 TEST(directory_moves, an_empty_replica_moves)
 {
     struct node_world *w = world(2, "log.durable=false");
@@ -123,7 +123,7 @@ TEST(directory_moves, an_empty_replica_moves)
     node_world_drop(w);
 }
 
-/* A move keeps to its rate, reports its lag, and continues after a restart or a crash. */
+/* A throttled move of a replica to another log directory continues after a restart and after a crash, and reports its lag meanwhile. */
 TEST(directory_moves, a_throttled_move_survives_restarts)
 {
     struct node_world *w = world(3, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
@@ -154,7 +154,7 @@ TEST(directory_moves, a_throttled_move_survives_restarts)
     node_world_drop(w);
 }
 
-/* An accepted move continues after a crash, even if it was still queued and had copied nothing. */
+/* An accepted move of a replica to another log directory continues after a crash, even if it was still queued and had copied nothing. */
 TEST(directory_moves, a_waiting_move_survives_a_crash)
 {
     struct node_world *w = world(12, "replica.alter.log.dirs.io.max.bytes.per.second=20000");
@@ -182,7 +182,8 @@ TEST(directory_moves, a_waiting_move_survives_a_crash)
 
 static const enum sim_fault CRASHES[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER};
 
-/* Whichever disk operation a crash interrupts, the replica is in one directory afterwards, with all its records. */
+/* If a crash interrupts a replica's move between log directories, at whichever disk operation, the replica ends up in exactly one directory
+ * with all its records. */
 TEST_EACH(directory_moves, survive_any_crash, CRASHES)
 {
     struct node_world *w = world(4, "log.durable=true");
@@ -238,8 +239,9 @@ static bool crash_at(struct node_world *w, int nth, enum sim_fault fault)
     return crashed;
 }
 
-/* A move that was accepted is completed, whichever of its disk operations a crash interrupts. */
-TEST_EACH(directory_moves, an_accepted_move_ends_after_any_crash, CRASHES)
+/* Once the broker has accepted a replica's move to another log directory, it completes the move, whichever disk operation a crash
+ * interrupts. */
+TEST_EACH(directory_moves, an_accepted_move_completes_after_any_crash, CRASHES)
 {
     bool crashed = true;
 
@@ -262,8 +264,9 @@ TEST_EACH(directory_moves, an_accepted_move_ends_after_any_crash, CRASHES)
     }
 }
 
-/* An accepted move is completed even if a second crash interrupts the restart. */
-TEST_EACH(directory_moves, an_accepted_move_ends_after_a_crash_during_the_restart, CRASHES)
+/* A broker crashes after accepting a replica's move to another log directory, and crashes again while it restarts. It still completes the
+ * move. */
+TEST_EACH(directory_moves, an_accepted_move_completes_after_a_crash_during_the_restart, CRASHES)
 {
     bool crashed = true;
 
@@ -288,8 +291,9 @@ TEST_EACH(directory_moves, an_accepted_move_ends_after_a_crash_during_the_restar
     }
 }
 
-/* A move continues once there is free space again, whichever of its writes found the disk full. */
-TEST(directory_moves, wait_for_free_space)
+/* If the disk fills up while a replica moves to another log directory, the move continues once there is free space, whichever of its writes
+ * failed. */
+TEST(directory_moves, a_move_waits_for_free_space)
 {
     struct node_world *w = world(7, "log.durable=true");
     const struct node_batch b = {.producer_id = 5, .n = RECORDS, .fill = FILL};
@@ -328,7 +332,7 @@ static void delete_before(struct node_world *w, int64_t offset)
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
 }
 
-/* A replica can be moved after DeleteRecords has put its start offset into the middle of a batch. */
+/* A replica can be moved to another log directory after DeleteRecords has put its start offset into the middle of a batch. */
 TEST(directory_moves, a_log_that_starts_within_a_batch_moves)
 {
     struct node_world *w = world(8, "log.durable=true");
@@ -346,7 +350,7 @@ TEST(directory_moves, a_log_that_starts_within_a_batch_moves)
     node_world_drop(w);
 }
 
-/* Records that DeleteRecords has deleted stay deleted if the broker crashes right after a move. */
+/* Records that DeleteRecords has deleted stay deleted if the broker crashes right after moving the replica to another log directory. */
 TEST(directory_moves, deleted_records_stay_deleted_after_a_crash)
 {
     struct node_world *w = world(10, "log.durable=true");
@@ -369,7 +373,8 @@ TEST(directory_moves, deleted_records_stay_deleted_after_a_crash)
     node_world_drop(w);
 }
 
-/* Deleted records stay deleted if a crash interrupts the first checkpoint after a move, at any disk operation. */
+/* After a replica has moved to another log directory, a crash interrupts the first checkpoint at any disk operation. Records that
+ * DeleteRecords had deleted stay deleted. */
 TEST(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_the_checkpoints)
 {
     struct node_world *w = world(13, "log.flush.offset.checkpoint.interval.ms=2000");
@@ -394,7 +399,8 @@ TEST(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_the_che
     node_world_drop(w);
 }
 
-/* A replica moves, and keeps its end offset, if its last records are gone: compacted, or lost by the disk. */
+/* A replica whose last records were removed by compaction, or lost by the disk, can move to another log directory and keeps its end
+ * offset. */
 TEST(directory_moves, a_log_without_its_last_records_moves)
 {
     struct node_world *w = world(11, "log.durable=true");
@@ -478,8 +484,9 @@ TEST(directory_moves, cordoned_directories_get_nothing_new)
     node_world_drop(w);
 }
 
-/* A move out of a cordoned directory can be cancelled. */
-TEST(directory_moves, a_move_out_of_a_cordoned_directory_ends)
+/* A replica is moving out of a directory in cordoned.log.dirs. Requesting a move back to that directory is accepted and cancels the
+ * move. */
+TEST(directory_moves, a_move_out_of_a_cordoned_directory_can_be_cancelled)
 {
     struct node_world *w = world(9, "replica.alter.log.dirs.io.max.bytes.per.second=200000");
     int64_t lag;
@@ -496,8 +503,8 @@ TEST(directory_moves, a_move_out_of_a_cordoned_directory_ends)
     node_world_drop(w);
 }
 
-/* An impossible move is refused with the same error as in Kafka. */
-TEST(directory_moves, refused_as_kafka_does)
+/* AlterReplicaLogDirs returns LOG_DIR_NOT_FOUND for an unknown directory, and UNKNOWN_TOPIC_OR_PARTITION for an unknown topic. */
+TEST(directory_moves, unknown_directory_or_topic_is_refused)
 {
     struct node_world *w = world(6, "log.durable=false");
 

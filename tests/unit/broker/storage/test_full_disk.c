@@ -106,8 +106,8 @@ static void check_reads_work(struct node_world *w, int n_records)
     CHECK(sim_now(w->sim) - before < 50000000);
 }
 
-/* On a full disk, metadata changes wait until there is space or they time out. */
-TEST(full_disk, changes_wait_or_time_out)
+/* While the metadata log's disk is full, requests to create, delete or expand a topic wait until there is space or they time out. */
+TEST(full_disk, metadata_changes_wait_or_time_out)
 {
     const int16_t timed_out = err_wire(E_REQUEST_TIMED_OUT);
 
@@ -193,8 +193,8 @@ static bool has_reserve(struct node_world *w)
     return sim_file_size(w->sim, 1, "/data/0/weir-reserve") >= 0;
 }
 
-/* On a disk that is full of records topics can be created and deleted, and a deletion frees space at once,
- * whatever file.delete.delay.ms says. */
+/* If records have filled the disk, topics can still be created and deleted. Deleting a topic frees its space at once, without waiting for
+ * file.delete.delay.ms. */
 TEST(full_disk, topic_deletion_frees_space)
 {
     struct node_world *w = node_world_new(11, 1, NULL, 0);
@@ -209,8 +209,8 @@ TEST(full_disk, topic_deletion_frees_space)
     node_world_drop(w);
 }
 
-/* A node starts on a full disk by releasing its reserve file. After a topic is deleted, everything works and the reserve is restored,
- * without a restart. */
+/* A node can start on a full disk by releasing a file that it keeps as reserve space. Once a topic is deleted, the node works normally and
+ * restores the reserve, without a restart. */
 TEST(full_disk, a_node_starts_on_a_full_disk)
 {
     for (uint64_t seed = 12; seed < 18; seed++) {

@@ -29,8 +29,8 @@ static int16_t append(struct node_world *w, const char *topic, int p)
     return node_produce(w, topic, p, &b)->error_code;
 }
 
-/* The broker chooses a new partition's directory and reports it before the first record arrives. After a restart, records go to that
- * directory. */
+/* The broker chooses a new partition's log directory and reports it to the controller before the first record arrives. After a restart,
+ * records go to that directory. */
 TEST(dirs, are_reported_when_a_partition_is_created)
 {
     struct node_world *w = node_world_new(1, 3, NULL, 0);
@@ -108,8 +108,8 @@ static int32_t leader_of(struct node_world *w, const char *topic, int p)
     return image_partition(image_topic_by_name(image, SLICE(topic)), p)->leader;
 }
 
-/* When a directory fails, its partitions lose their leader and return KAFKA_STORAGE_ERROR, and new partitions go elsewhere. If it
- * works after a restart, they are back with their records. */
+/* When a log directory fails, its partitions go offline and new partitions are placed in other directories. If the directory works after a
+ * restart, its partitions are back with their records. */
 TEST(dirs, a_failure_takes_their_partitions_offline)
 {
     static const struct node_setting durable[] = {{"log.durable", "true"}};
@@ -154,8 +154,9 @@ static bool registered_again(void *arg)
     return b && !b->reg.fenced;
 }
 
-/* A failed directory stays offline when its broker registers again, although the registration names it. */
-TEST(dirs, that_failed_stay_offline_after_another_registration)
+/* A failed log directory and its partitions stay offline when the running broker is unregistered and registers with the controller
+ * again. */
+TEST(dirs, a_failed_directory_stays_offline_after_reregistration)
 {
     static const struct node_setting durable[] = {{"log.durable", "true"}};
     struct node_world *w = node_world_new(2, 2, NULL, 0);
@@ -240,8 +241,8 @@ static struct node_world *two_dirs(void)
     return w;
 }
 
-/* If a directory is replaced by an empty one, its partitions are offline, and that is logged once. When it is back, they have their
- * records again. */
+/* If a log directory is replaced by an empty one, its partitions go offline, which is logged once. When the original directory is back,
+ * they have their records again. */
 TEST(dirs, a_missing_directory_takes_its_partitions_offline)
 {
     struct node_world *w = two_dirs();
@@ -285,7 +286,8 @@ TEST(dirs, partitions_are_found_after_a_new_directory_id)
     node_world_drop(w);
 }
 
-/* If the size of a file can't be read, the node doesn't start or the directory goes offline. No record is truncated or hidden. */
+/* If fstat fails for any one file at startup, the node doesn't start or the log directory goes offline. No record is truncated or
+ * hidden. */
 TEST(dirs, a_failing_fstat_loses_nothing)
 {
     int offline = 0;

@@ -55,9 +55,9 @@ static void observer_start(struct msg *msg)
     observe(&container_of(msg, struct observer, start)->timer);
 }
 
-/* DeleteRecords hides the records at once. Their segments and snapshots are deleted in small steps, without waiting for the next
- * retention check. */
-TEST(maintenance, many_segments_are_deleted_in_steps)
+/* DeleteRecords advances the log start offset at once. The files of the many obsolete segments are then deleted a few at a time, without
+ * waiting for the next retention check. */
+TEST(maintenance, many_segments_are_deleted_a_few_at_a_time)
 {
     static const struct node_setting settings[] = {{"segment.index.bytes", "4"},
                                                    {"file.delete.delay.ms", "0"}};
@@ -101,7 +101,8 @@ static void produce_to_all(struct node_world *w, int n)
     (void)node_request(w, 0, 9, made);
 }
 
-/* A checkpoint syncs every log, even if a DISK loop has too many logs for one step. */
+/* A periodic checkpoint advances the recovery point of every log, even if a disk thread has too many logs to sync in one event loop
+ * iteration. */
 TEST(checkpointer, syncs_all_logs)
 {
     enum { PARTITIONS = 300 };
@@ -136,8 +137,8 @@ TEST(maintenance, flush_ms_syncs_many_partitions_together)
     node_world_drop(w);
 }
 
-/* Topic settings that change in one request reconfigure each partition only once. Lists of throttled replicas match whole entries
- * only. */
+/* If one request changes several settings of a topic, each partition's log is reconfigured only once. An entry such as 10:1 in the
+ * throttled replicas doesn't match partition 0. */
 TEST(maintenance, settings_of_a_topic_are_applied_together)
 {
     static const struct node_setting settings[] = {

@@ -29,7 +29,8 @@ struct response_size {
 };
 static const struct response_size SIZES[] = {{1000, 0}, {100000, 5}, {1000000, 20}, {4000000, 100}};
 
-/* The average copy rate is within 10 % of the configured rate, whatever the size and the duration of a response. */
+/* The replication throttle keeps the average copy rate within 10 % of the configured rate, whatever the size and the duration of each fetch
+ * response. */
 TEST_EACH(throttle, holds_its_rate, SIZES)
 {
     struct throttle t = {0};
@@ -38,8 +39,9 @@ TEST_EACH(throttle, holds_its_rate, SIZES)
     CHECK(bytes > want * 9 / 10 && bytes < want * 11 / 10);
 }
 
-/* Followers that get no records sleep for half a second. They still copy as much as the rate allows. */
-TEST(throttle, followers_that_sleep_lose_nothing)
+/* A follower that sleeps for half a second whenever it exceeds the replication throttle still copies at the configured rate, within 10
+ * %. */
+TEST(throttle, sleeping_followers_still_reach_the_rate)
 {
     struct throttle t = {0};
     int64_t bytes = 0;
@@ -56,7 +58,7 @@ TEST(throttle, followers_that_sleep_lose_nothing)
     CHECK(bytes > 20 * RATE.bytes * 9 / 10 && bytes < 20 * RATE.bytes * 11 / 10);
 }
 
-/* After an idle hour, a follower can't copy an hour's worth of bytes at once. */
+/* The replication throttle saves up no credit: after an idle hour, a follower can't copy an hour's worth of bytes at once. */
 TEST(throttle, a_pause_allows_no_burst)
 {
     struct throttle t = {0};
@@ -66,7 +68,7 @@ TEST(throttle, a_pause_allows_no_burst)
     CHECK_EQ(throttle_wait(&t, &RATE, 3600 * 1000 * NS_PER_MS), 500 * NS_PER_MS);
 }
 
-/* A batch that is much larger than the rate delays the next one by at most replication.quota.window.num windows. Without a
+/* A batch that far exceeds the replication throttle's rate delays the next one by at most replication.quota.window.num windows. Without a
  * throttle, there is no delay. */
 TEST(throttle, the_delay_is_limited)
 {

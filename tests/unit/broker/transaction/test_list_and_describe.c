@@ -18,7 +18,6 @@ static void three_ids(struct transaction_world *w)
     transaction_world_run(w, 2000);
 }
 
-/* ListTransactions filters by state, producer id and duration. The response lists unknown states of the filter. */
 static const struct {
     const char *state;
     int64_t producer_id; /* 0: any */
@@ -31,7 +30,8 @@ static const struct {
     {NULL, 0, 5000, "ac", 0}, /* c has no start, and counts as old, as in Kafka */
     {"Ongoing", 0, 9999, "a", 0}, {"Ongoing", 0, 10000, "", 0},
 };
-TEST_EACH(transaction, list_is_filtered, filters)
+/* ListTransactions filters by state, producer id and duration. The response lists unknown states of the filter. */
+TEST_EACH(transaction, list_transactions_applies_its_filters, filters)
 {
     struct slice state = SLICE(row->state ? row->state : "");
     int64_t producer_id = row->producer_id;
@@ -134,7 +134,7 @@ TEST_EACH(transaction, log_of_kafka_is_loaded, stored)
     transaction_world_drop(&w);
 }
 
-/* A record that can't be parsed is skipped, and later records are still replayed. */
+/* A record in __transaction_state that can't be parsed creates no transaction, and the coordinator still loads later records. */
 TEST(transaction, unreadable_record_changes_nothing)
 {
     struct transaction_world w;

@@ -181,12 +181,12 @@ static void send_random_request(struct checker *j, struct contender *c)
     CHECK(a->responded);
 }
 
-/* Under random faults, a fenced producer never succeeds, each transaction ends as decided and on all its partitions, and a failover
- * loses no state. */
 static const struct {
     int16_t version;
     uint64_t seed;
 } runs[] = {{1, 1}, {1, 2}, {1, 3}, {1, 4}, {2, 1}, {2, 2}, {2, 3}, {2, 4}, {2, 5}, {2, 6}};
+/* Under random faults, a fenced producer never succeeds, each transaction ends as decided and on all its partitions, and a failover
+ * loses no state. */
 TEST_EACH(transaction, invariants_hold_under_random_faults, runs)
 {
     static struct checker j;

@@ -33,7 +33,6 @@ TEST_EACH(transaction, producer_has_one_transaction_after_another, versions)
 
 /* ---- EndTxn ---- */
 
-/* In each state, EndTxn with the current or the previous epoch gets the same response as in Kafka 4.3.1. */
 enum at { EMPTY, ONGOING, COMMITTED, ABORTED };
 static const struct {
     int16_t version;
@@ -71,6 +70,7 @@ static const struct {
     {4, ABORTED, false, true, E_INVALID_TXN_STATE, 0},
     {4, ABORTED, false, false, E_OK, 0},
 };
+/* In each state, EndTxn with the current or the previous epoch gets the same response as in Kafka 4.3.1. */
 TEST_EACH(transaction, end_txn_response_matches_kafka, ends)
 {
     struct transaction_world w;
@@ -113,8 +113,8 @@ TEST_EACH(transaction, repeated_end_waits_for_the_markers, versions)
     transaction_world_drop(&w);
 }
 
-/* A request waits at most wait_ms for markers and then gets a retriable error. Later requests get the error at once, because they could
- * block other producers on the same connection. */
+/* While the previous transaction's markers are being written, a producer's next request waits only for a limited time. Its retries get
+ * CONCURRENT_TRANSACTIONS at once, so that they don't block the connection. */
 TEST(transaction, wait_for_markers_times_out)
 {
     struct transaction_world w;
@@ -137,7 +137,8 @@ TEST(transaction, wait_for_markers_times_out)
     transaction_world_drop(&w);
 }
 
-/* A duplicate report that an earlier transaction's markers are written doesn't end the current transaction. */
+/* If the coordinator is notified a second time that an earlier transaction's markers are written, the producer's current transaction stays
+ * open. */
 TEST(transaction, late_marker_report_is_ignored)
 {
     struct transaction_world w;
@@ -198,8 +199,9 @@ TEST(transaction, known_partition_is_not_stored_again)
     transaction_world_drop(&w);
 }
 
-/* At the memory limit, new partitions and new transactional ids are refused, but an open transaction can still end. */
-TEST(transaction, ends_when_memory_is_used_up)
+/* At its memory limit, the transaction coordinator refuses new partitions and new transactional ids, but an open transaction can still
+ * end. */
+TEST(transaction, can_end_at_the_memory_limit)
 {
     struct transaction_world w;
     struct producer p;
@@ -249,7 +251,7 @@ TEST_EACH(transaction, new_producer_takes_over, versions)
 }
 
 /* A producer that bumps its epoch gets the same new epoch if it retries InitProducerId, even after a coordinator failover. */
-TEST(transaction, lost_response_to_init_is_repeated)
+TEST(transaction, retried_init_producer_id_gets_the_same_epoch)
 {
     struct transaction_world w;
     struct producer first, next;
@@ -331,7 +333,7 @@ static struct producer with_last_epoch(struct transaction_world *w)
 }
 
 /* A producer whose epochs are exhausted gets a new producer id from EndTxn. A retry gets the same id. */
-TEST(transaction, used_up_producer_id_is_replaced_at_the_end)
+TEST(transaction, exhausted_producer_id_is_replaced_by_end_txn)
 {
     struct transaction_world w;
     struct producer old, p;
@@ -351,9 +353,9 @@ TEST(transaction, used_up_producer_id_is_replaced_at_the_end)
     transaction_world_drop(&w);
 }
 
-/* If a transaction times out in the highest epoch, its producer can abort or send InitProducerId, and continues with a new producer id. */
 static const bool yes_no[] = {false, true};
-TEST_EACH(transaction, timeout_in_the_last_epoch_is_survived, yes_no)
+/* If a transaction times out in the highest epoch, its producer can abort or send InitProducerId, and continues with a new producer id. */
+TEST_EACH(transaction, timeout_at_the_highest_epoch_yields_a_new_producer_id, yes_no)
 {
     struct transaction_world w;
     struct producer old, p;
@@ -370,8 +372,9 @@ TEST_EACH(transaction, timeout_in_the_last_epoch_is_survived, yes_no)
     transaction_world_drop(&w);
 }
 
-/* A producer that fences one with the highest epoch gets a new producer id. */
-TEST_EACH(transaction, last_epoch_can_be_taken_over, versions)
+/* If a transactional id has reached the highest possible epoch, a new producer that takes it over gets a new producer id, and the old
+ * producer is fenced. */
+TEST_EACH(transaction, fencing_at_the_highest_epoch_yields_a_new_producer_id, versions)
 {
     struct transaction_world w;
     struct producer old, p;
@@ -414,8 +417,9 @@ TEST_EACH(transaction, old_transaction_is_aborted, versions)
     transaction_world_drop(&w);
 }
 
-/* After a transaction has timed out, EndTxn version 5 can confirm the abort even with transaction.version 1. */
-TEST(transaction, timeout_in_version_1_is_reported_to_new_clients)
+/* With transaction.version 1, after a transaction has timed out, EndTxn version 5 fails for a commit, but succeeds for an abort and returns
+ * the next epoch. */
+TEST(transaction, end_txn_5_confirms_a_timeout_abort_with_transaction_version_1)
 {
     struct transaction_world w;
     struct producer p;
@@ -479,11 +483,12 @@ TEST(transaction, unused_ids_expire)
 
 /* ---- Failures ---- */
 
-/* If the coordinator crashes after it has prepared a commit or an abort, the next coordinator completes it. */
 static const struct {
     bool commit;
     const char *state;
 } decisions[] = {{true, "CompleteCommit"}, {false, "CompleteAbort"}};
+/* If the coordinator fails over after EndTxn but before the markers are written, the new coordinator writes them and completes the commit
+ * or abort. */
 TEST_EACH(transaction, next_coordinator_completes_prepared_transaction, decisions)
 {
     struct transaction_world w;
@@ -505,7 +510,8 @@ TEST_EACH(transaction, next_coordinator_completes_prepared_transaction, decision
     transaction_world_drop(&w);
 }
 
-/* A request whose append fails changes nothing, and the client can retry it. */
+/* If the transaction coordinator can't append a request's record to __transaction_state, the request changes nothing, and the client can
+ * retry it. */
 TEST(transaction, failed_append_changes_nothing)
 {
     struct transaction_world w;

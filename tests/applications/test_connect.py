@@ -60,8 +60,8 @@ class Worker(Process):
 
 @pytest.mark.parametrize("rounds", ROUNDS)
 def test_each_line_is_copied(cluster, tmp_path, rounds):
-    """Each broker is killed, and then the worker that reads the file. Each line is in the topic once. The sink may repeat lines, because
-    a file has no transactions."""
+    """While Kafka Connect copies a file to a topic and on to another file, each broker and then the source's worker are killed. Each line
+    is in the topic once; the output file may repeat lines, because it has no transactions."""
     source, sink, written = tmp_path / "source", tmp_path / "sink", []
     source.touch()
     sink.touch()

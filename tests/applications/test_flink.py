@@ -25,8 +25,8 @@ def expected_rows(visits):
 
 @pytest.mark.parametrize("rounds", ROUNDS)
 def test_each_window_is_written_once(cluster, tmp_path, rounds):
-    """Each broker is killed. Then the job dies between a checkpoint and its commit. The next job continues from that checkpoint, and
-    commits what the first one had prepared."""
+    """A Flink job writes each window's result exactly once, although each broker is killed and the job dies between a checkpoint and its
+    commit. The next job resumes from that checkpoint and commits the prepared transactions."""
     command = [*kafka.java_program("flink-2.2.1", Path(__file__).with_name("Visits.java")), cluster.bootstrap]
     for topic in ("visits", "counted"):
         clients.create_topic(cluster, topic, replicas=3)

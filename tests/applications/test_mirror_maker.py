@@ -45,8 +45,8 @@ def committed_offsets(brokers):
 
 @pytest.mark.parametrize("rounds", ROUNDS)
 def test_records_settings_and_offsets_arrive(cluster, tmp_path, rounds):
-    """Each broker of weir is killed during the copy. Then weir has Kafka's records and the topic's settings, and the group continues on
-    weir where it stopped on Kafka."""
+    """Each weir broker is killed while MirrorMaker 2 copies a topic from Kafka. Afterwards weir has the topic's records and settings, and a
+    consumer group continues on weir where it stopped on Kafka."""
     source = kafka.program.node(tmp_path / "kafka").start()
     clients.create_topic(source, TOPIC, PARTITIONS, config={"retention.ms": "7000000"})
     numbers = Numbers(source, TOPIC, BATCH)

@@ -15,8 +15,8 @@ LINES, WORDS, PARTITIONS = 2000, 7, 3
 @pytest.mark.java
 @pytest.mark.parametrize("rounds", ROUNDS)
 def test_each_word_is_counted_once(cluster, kafka_tools, tmp_path, rounds):
-    """Brokers and instances are killed, and the counts of each word still are 1, 2, 3, ... After kafka-streams-application-reset.sh the
-    same counts come once more."""
+    """A Kafka Streams word count emits 1, 2, 3, ... for each word, although brokers and Streams instances are killed. After
+    kafka-streams-application-reset.sh it emits the same counts again."""
     command = [*kafka.java_program(f"streams-{kafka.VERSION}", Path(__file__).with_name("WordCount.java")), cluster.bootstrap]
     first, second, third = (Process(tmp_path / f"instance-{i}", command, {"LOG4J_LEVEL": "INFO"}) for i in range(3))
     for topic in ("text", "counts"):

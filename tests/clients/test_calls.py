@@ -33,7 +33,7 @@ REPLACEMENTS = [
 
 @pytest.mark.parametrize("client", [pytest.param(name, marks=[pytest.mark.java] if name == "java" else []) for name in CLIENTS])
 def test_results(program, recording, client, tmp_path):
-    """Each call has the result that it has with Kafka."""
+    """Each API call of a client library has the same result against weir as against Kafka."""
     command = CLIENTS[client]()
     node = program.node(tmp_path / "node").start()
     results = {}

@@ -12,7 +12,8 @@ PARTITIONS = 3
 @pytest.mark.java
 @pytest.mark.parametrize("rounds", ROUNDS)
 def test_each_record_comes_out_once_and_in_order(cluster, tmp_path, rounds):
-    """Each broker is killed, and then each loop while it works. The committed output is exactly the doubled input."""
+    """Transactional clients consume numbers and produce them doubled, while each broker and then each client is killed. The committed
+    output has each doubled number once, in order."""
     commands = {"java": toolchain.java("Loop"), "franz-go": [*toolchain.go("franz"), "loop"], "librdkafka": toolchain.c("loop")}
     for topic in ("numbers", *commands):
         clients.create_topic(cluster, topic, PARTITIONS, replicas=3)

@@ -119,8 +119,8 @@ def node(tmp_path):
 
 @each(CLIENTS)
 def test_members_continue_where_the_group_was(node, client):
-    """Two members share a topic, one leaves, the broker restarts, and a third replaces the second. Each record is read once, and the
-    restart causes no rebalance."""
+    """Two consumers share a topic, one leaves, the broker restarts, and a third consumer replaces the second. Each record is read once, and
+    the restart causes no rebalance."""
     group = Group(node, client)
     first, second = group.join(), group.join()
     group.wait_shared_by(first, second)

@@ -93,7 +93,7 @@ def check_report(node, name, directory):
 
 @pytest.mark.parametrize("name", [pytest.param(name, marks=MARKS.get(name, ())) for name in CLIENTS])
 def test_client_reads_what_it_wrote(node, name, tmp_path):
-    """The client reports what is expected. The segments hold its batches with their codec, producer id and sequence."""
+    """A client library reads back the records that it wrote. The segments hold its batches with their codec, producer id and sequence."""
     check_report(node, name, tmp_path)
     for topic, (codec, idempotent) in topics(name).items():
         partition, = node.data.rglob(f"{topic}-0")
@@ -111,5 +111,5 @@ def kafka_node(tmp_path_factory):
 @pytest.mark.xdist_group("records-on-kafka")
 @pytest.mark.parametrize("name", CLIENTS)
 def test_client_reports_the_same_with_kafka(kafka_node, name, tmp_path):
-    """A live Kafka meets the same expectations as weir does in the test above."""
+    """A client library that writes and reads records on a real Kafka reports the results that are expected of weir."""
     check_report(kafka_node, name, tmp_path)

@@ -11,7 +11,7 @@ pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, pyte
 
 
 def test_make_run_prints_commands_that_work_on_debian_13(tmp_path):
-    """V=deb starts the program that was built for the package, which saves building it again."""
+    """On a fresh Debian 13, the commands that `make run` prints work. V=deb reuses the program that was built for the package."""
     system = debian.debian13().root
     network.isolate(own_network=False)
     newcomer = debian.Newcomer(debian.overlay(system, tmp_path / "debian"))

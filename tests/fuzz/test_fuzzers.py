@@ -31,7 +31,8 @@ def fuzz(program, limit, artifacts, *arguments):
 
 @pytest.mark.parametrize("target", TARGETS)
 def test_target_finds_its_planted_bug(target, tmp_path):
-    """Each target finds a bug planted in front of its decoder within 60 s of processor time, so its input reaches the decoder."""
+    """Each fuzzer finds a bug planted in front of its decoder within 60 s of processor time, which shows that its input reaches the
+    decoder."""
     _, output = fuzz(FUZZ / f"canary_{target}", "--cpu=60", f"{tmp_path}/")
     if not re.search("heap-buffer-overflow|assertion failed", output):
         pytest.fail(f"the planted bug wasn't found:\n{output[-3000:]}")
@@ -39,7 +40,7 @@ def test_target_finds_its_planted_bug(target, tmp_path):
 
 @pytest.mark.parametrize("target", TARGETS)
 def test_target_finds_nothing(target):
-    """No input crashes a decoder, on a stack as small as a loop's. An input that does is kept in build/fuzz/found."""
+    """No fuzzed input crashes a decoder, on a stack as small as a broker thread's. An input that does is kept in build/fuzz/found."""
     corpus, found = FUZZ / "corpus" / target, FUZZ / "found"
     corpus.mkdir(parents=True, exist_ok=True)
     found.mkdir(exist_ok=True)

@@ -66,8 +66,8 @@ def test_quorum_grows_and_loses_its_leader(program, recording, kafka_tools, tmp_
 
 
 def test_removal_of_the_leader_waits_for_a_slow_voter(tmp_path):
-    """weir's own command adds and removes controllers. A leader that is being removed first hands over leadership. If a slow voter hasn't
-    yet responded to the next leader, that leader waits instead of refusing the removal."""
+    """When weir's command removes the quorum's leader, that node first hands over leadership. If a slow voter hasn't yet responded to the
+    new leader, the new leader waits instead of refusing the removal."""
     tools, cluster = WeirScripts(tmp_path), start_with_one_voter(tmp_path, None, ["quorum.election.ms=20000"])
     one, two, three = cluster.nodes
     wait_voters(tools, cluster, 1)

@@ -10,7 +10,8 @@ pytestmark = pytest.mark.java
 
 
 def test_no_creation_of_a_topic_fails(tmp_path):
-    """The client knows only brokers. It creates one topic after another while six active controllers are killed and restarted."""
+    """An admin client that knows only brokers creates one topic after another while the active controller is killed and restarted six
+    times. No creation fails."""
     cluster = Cluster(tmp_path, [CONTROLLER] * 3 + [BROKER] * 2).start()
     client = Process(tmp_path / "client", [*toolchain.java("Client"), "steadily", cluster.bootstrap, "topic"]).start()
 

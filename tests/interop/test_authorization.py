@@ -201,8 +201,8 @@ def describe(responses):
 
 
 def test_responses(program, recording, tmp_path):
-    """Each request is sent without ACLs, with ACLs for other resources, with each possible ACL alone, with all that matter to it, and
-    with all but those. The recording names the ACLs that lead to each response."""
+    """Each request gets the same response as from Kafka under each set of ACLs: none, ACLs for other resources, each possible ACL alone,
+    all that matter to the request, and all but those."""
     node = program.node(tmp_path, SETTINGS)
     client = Client(node)
     node.start()

@@ -143,7 +143,7 @@ def check_metadata_diff(cluster):
 
 
 def test_combined_nodes(program, recording, kafka_tools, tmp_path):
-    """The tools print the same as with Kafka on three nodes that are both brokers and controllers."""
+    """On three nodes that are both brokers and controllers, Kafka's tools print the same for weir as for Kafka."""
     tools, cases = KafkaTools(kafka_tools, tmp_path), {}
     cluster = start(Cluster(tmp_path, [COMBINED] * 3, SLOW_JVMS, program), tools)
     run_lines(ANY_CLUSTER, tools, cluster, cases)
@@ -152,7 +152,8 @@ def test_combined_nodes(program, recording, kafka_tools, tmp_path):
 
 
 def test_separate_controllers(program, recording, kafka_tools, tmp_path):
-    """The tools print the same as with Kafka on three controllers and two brokers. At the end one broker is killed and unregistered."""
+    """On three controllers and two brokers, Kafka's tools print the same for weir as for Kafka, also when a broker is killed and
+    unregistered."""
     tools, cases = KafkaTools(kafka_tools, tmp_path), {}
     cluster = start(Cluster(tmp_path, [CONTROLLER] * 3 + [BROKER] * 2, SLOW_JVMS, program), tools)
     run_lines(ANY_CLUSTER, tools, cluster, cases)

@@ -20,13 +20,14 @@ def compare(directory, seed):
 
 
 def test_each_codec_reads_and_rewrites_the_bytes_of_the_other(tmp_path):
-    """Both know the same messages and versions. Each writes back what the other wrote, byte for byte, and both print the same JSON."""
+    """weir's codec and Kafka's message classes know the same messages and versions. Each decodes what the other wrote, encodes it again to
+    the same bytes, and prints the same JSON."""
     compare(tmp_path, 1)
 
 
 @pytest.mark.soak
 def test_the_codecs_agree_with_a_fresh_seed(tmp_path):
-    """The codecs also agree with a new random seed. SEED in the environment repeats a run."""
+    """weir's codec and Kafka's message classes agree on messages generated from a new random seed. The variable SEED repeats a run."""
     seed = os.environ.get("SEED") or random.SystemRandom().randrange(1 << 31)
     print(f"SEED={seed}")
     compare(tmp_path, seed)

@@ -583,7 +583,8 @@ PARTS = [classic, refused, timeouts, static, protocols, simple, consumers, consu
 
 
 def test_script(program, recording, tmp_path):
-    """Each call of the script gets Kafka's response, field by field. After a restart, each group is in the same state as Kafka's."""
+    """In a fixed sequence of consumer group requests, each gets the same response as from Kafka, field by field. After a restart, each
+    group is in the same state as on Kafka."""
     broker = program.node(tmp_path, SETTINGS)
     script = Script(broker, VERSIONS)
     broker.start()

@@ -48,7 +48,7 @@ def send(client, api, version, fields, new):
 
 @pytest.mark.parametrize("area", invalid_requests.AREAS)
 def test_responses(program, recording, tmp_path, area):
-    """Each request gets Kafka's response, field by field, in each version in which it can be written."""
+    """Each invalid request gets the same response as from Kafka, field by field, in each API version that can express it."""
     [node] = Cluster(tmp_path, [COMBINED], kafka.SINGLE_NODE + kafka.program.settings, program).nodes  # both describe the same settings
     client = Client(node)
     node.start()

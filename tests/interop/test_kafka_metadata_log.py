@@ -121,14 +121,16 @@ def test_dump_prints_each_record_as_kafka_does(log, kafka_tools):
 
 
 def test_verify_blame_and_at_read_kafkas_files(log):
-    """`verify` finds no damage, `blame` shows a change of the leader, and `at` shows the one topic that is left."""
+    """On a metadata log that Kafka wrote, `weir metadata verify` finds no damage, `blame` shows a change of leader, and `at` shows the one
+    topic that is left."""
     assert weir("metadata", "verify", log).stdout.endswith(": no faults\n")
     assert re.search(r"partition orders-0: leader [12] -> [12] ", weir("metadata", "blame", log, "orders-0").stdout)
     assert [topic["name"] for topic in json.loads(weir("metadata", "at", log, "--json").stdout)["topics"]] == ["orders"]
 
 
 def test_running_controller_shows_what_its_files_have(controller):
-    """Reading from a running controller gives the same metadata as its files. It has snapshots, so it sends the newest one first."""
+    """`weir metadata` shows the same whether it reads a running Kafka controller, which sends its newest snapshot first, or that
+    controller's files."""
     address = ["--bootstrap-controller", controller.controller_address]
     assert len(weir("metadata", "diff", controller.data / "__cluster_metadata-0", *address).stdout.splitlines()) == 2  # only the headings
     verified = weir("metadata", "verify", *address).stdout

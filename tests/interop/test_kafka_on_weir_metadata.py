@@ -91,7 +91,8 @@ def write_history(tools, cluster):
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("voters, kraft_version", [(1, 0), (3, 0), (3, 1)], ids=["one_fixed", "three_fixed", "three_dynamic"])
 def test_kafka_shows_the_same_metadata_and_continues_the_log(tmp_path, kafka_tools, voters, kraft_version):
-    """Topics, settings, ACLs, quotas and SCRAM users are the same. Then Kafka accepts a change and writes a snapshot of its own."""
+    """Kafka, started on a metadata log that weir wrote, shows the same topics, settings, ACLs, quotas and SCRAM users. It then accepts a
+    change and writes a snapshot of its own."""
     cluster, tools = start_weir(tmp_path, voters, kraft_version), KafkaTools(kafka_tools, tmp_path)
     write_history(WeirScripts(tmp_path), cluster)
     before = describe(tools, cluster)

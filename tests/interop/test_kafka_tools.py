@@ -78,7 +78,7 @@ def write_records(node):
 
 
 def test_single_node(program, recording, kafka_tools, tmp_path):
-    """Each command line has the same output and exit code as with Kafka."""
+    """Each command line of Kafka's tools has the same output and exit code against one weir node as against one Kafka node."""
     tools, node = KafkaTools(kafka_tools, tmp_path), single_node(program, tmp_path).start()
     (tmp_path / "topics.json").write_text(json.dumps({"version": 1, "topics": [{"topic": "a"}]}))
     write_plan(tmp_path / "plan.json", "a", [1])

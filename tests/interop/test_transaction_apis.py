@@ -469,7 +469,7 @@ def open_transaction(script, **fields):
 
 
 def test_script(program, recording, tmp_path):
-    """Each call of the script gets Kafka's response, field by field."""
+    """In a fixed sequence of transactional requests, each gets the same response as from Kafka, field by field."""
     broker = program.node(tmp_path, SETTINGS)
     script = TransactionScript(broker)
     broker.start()

@@ -37,7 +37,7 @@ def test_signals_stop_a_node_under_load_cleanly(node):
 
 
 def test_a_reboot_causes_a_scan_unless_the_shutdown_was_clean(node):
-    """After kill -9 and a restart of the machine, the node scans everything, says why, and loses nothing."""
+    """After kill -9 and a reboot of the machine, the node scans all its partition logs, logs the reason, and loses no record."""
     clients.create_topic(node, "boot", 3, config={"log.durable": "true"})
     values = [large_value(offset) for offset in range(60)]
     for offset, value in enumerate(values):

@@ -119,8 +119,8 @@ def test_start_on_a_disk_without_a_free_byte(tmp_path):
 
 @pytest.mark.basic
 def test_a_wrong_bit_affects_only_its_batch(node):
-    """A fetch of a damaged batch gets CORRUPT_MESSAGE, the log names the location, and everything else is served, after a clean stop and
-    after kill -9. The partition also continues if a whole file is missing."""
+    """A fetch of a batch with a flipped bit gets CORRUPT_MESSAGE, the node logs its location, and all other batches are served, after a
+    clean stop and after kill -9. The partition also keeps working if a whole file is missing."""
     count, value = 40, os.urandom(500)
     clients.create_topic(node, "damaged", 3)
     for partition in range(3):

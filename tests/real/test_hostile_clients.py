@@ -193,7 +193,7 @@ def test_idle_connections_cost_little(node, connect):
 
 
 def test_huge_frames_share_one_budget(node):
-    """24 clients send 60 MB each at once. The node's budget for them is 384 MB, and each gets a response."""
+    """24 clients each send a request of 60 MB at once. Each gets a response, although the node has only 384 MB for requests."""
     frame = wire.produce("unknown", bytes(60 * MB), acks=1)
     before = node.reset_peak_memory()
     assert all(exchange_in_parallel(node, frame, 24))

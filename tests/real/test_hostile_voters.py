@@ -159,7 +159,8 @@ def send_invalid_values(voter, cluster):
 @pytest.mark.tsan
 @pytest.mark.parametrize("attack", [send_false_identities, send_noise, send_invalid_values])
 def test_attack_does_not_disturb_the_quorum(cluster, attack):
-    """The active controller is attacked, and then a follower. The leader and its epoch stay, and a client creates topics all the time."""
+    """Malicious requests are sent to the active controller, and then to a follower. The leader and its epoch don't change, and a client
+    that keeps creating topics gets no error."""
     leader = cluster.active_controller()
     epoch = describe_quorum(leader).epoch
     follower, third = others(cluster.nodes, leader)
@@ -174,7 +175,8 @@ def test_attack_does_not_disturb_the_quorum(cluster, attack):
 
 
 def test_voter_that_sends_an_invalid_message_is_disconnected(cluster):
-    """An invalid Raft message gets an error before the hello (handshake). After a real voter's hello, the node closes the connection."""
+    """An invalid Raft message gets an error response if the sender hasn't identified itself as a voter. If it has, the node closes the
+    connection."""
     receiver = cluster.active_controller()
     sender = others(cluster.nodes, receiver)[0]
     sender.kill()

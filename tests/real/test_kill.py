@@ -13,8 +13,8 @@ PRODUCERS = {"none": True, "lz4": False, "zstd": True}  # codec -> is the produc
 
 @pytest.mark.parametrize("kills", [pytest.param(10, marks=pytest.mark.basic), pytest.param(30, marks=pytest.mark.soak)])
 def test_a_killed_node_keeps_what_it_acknowledged(node, kills):
-    """Every acknowledged record is there after each restart, and only once if its producer is idempotent. What a consumer has read
-    doesn't change."""
+    """After each kill -9 and restart, a single node has every acknowledged record, and only once if its producer is idempotent. Records
+    that a consumer has already read don't change."""
     for topic, config in TOPICS.items():
         clients.create_topic(node, topic, PARTITIONS, config=config)
     loads = [Load(node, topic, f"{topic}-{codec}", idempotent, {"compression.type": codec, "max.in.flight": 5}).start()

@@ -131,8 +131,8 @@ def elect_unclean(node, topic, partition):
 
 
 def test_missing_log_directory_takes_its_partitions_offline(tmp_path):
-    """If log.dirs no longer names a directory, the log says so once. When the directory is back, its partitions have all their records.
-    After an unclean election they begin empty, and the old copies are never used again."""
+    """If a directory is removed from log.dirs, its partitions are offline until it is back, and lose no record. If an unclean election is
+    forced instead, they start empty, and their old files are never used again."""
     kept, removed = tmp_path / "kept", tmp_path / "removed"
     node = Node(tmp_path / "node", [f"metadata.log.dir={tmp_path}/meta", f"log.dirs={kept},{removed}"]).start()
     create_topics(node, "t", partitions=8)

@@ -57,7 +57,8 @@ def test_killed_broker_starts_from_its_own_copy(tmp_path):
 
 
 def test_brokers_work_without_the_controller(tmp_path):
-    """Brokers serve clients while the only controller is down, and follow it when it is back. If it stops first, they stop without it."""
+    """Brokers serve clients while the only controller is down, and fetch metadata from it again when it is back. They can also shut down
+    while it is down."""
     cluster = start_cluster(tmp_path, 1)
     controller, first, second = cluster.nodes
     clients.create_topic(first, "before", PARTITIONS)
@@ -81,7 +82,8 @@ def test_broker_waits_for_a_controller(tmp_path):
 
 @pytest.mark.tsan
 def test_brokers_follow_each_new_active_controller(tmp_path):
-    """The active one of three controllers is killed again and again. Topics can be created, and all copies end up equal."""
+    """The active one of three controllers is killed again and again. Topics can still be created, and all nodes end up with the same
+    metadata log."""
     cluster = start_cluster(tmp_path, 3)
     for n in range(3):
         broker = cluster.brokers[n % 2]

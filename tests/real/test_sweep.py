@@ -104,8 +104,8 @@ def check_api(sweep, api, versions, sizes):
 @pytest.mark.xdist_group("sweep")
 @pytest.mark.parametrize("api", APIS)
 def test_extreme_requests_are_cheap(shared_sweep, api):
-    """Time and memory stay bounded when each field in turn is null, empty, huge, repeated, extreme or long, in the API's first and last
-    version."""
+    """A request takes bounded time and memory when each of its fields in turn is null, empty, huge, repeated, extreme or long, in the API's
+    first and last version."""
     check_api(shared_sweep, api, None, [HUGE])
 
 
@@ -119,7 +119,8 @@ def test_extreme_requests_of_all_versions_and_sizes_are_cheap(sweep, api, versio
 
 @pytest.mark.no_sanitizer
 def test_the_sweep_measures_the_cost_of_a_request(sweep):
-    """The sweep really measures a request's cost. If it misread the log lines or checked too early, any node would pass."""
+    """The harness that sends extreme requests really measures what a request costs the node. If it misread the node's log lines or checked
+    too early, any node would pass."""
     target = Target("Metadata", 1, "broker", "nobody")
     costs = [measure(sweep, target, change) for _, change in sweep.cases(target, [HUGE])]
     assert max(callback.ms for callback, _ in costs) > 0 and max(memory for _, memory in costs) > 0
@@ -127,7 +128,7 @@ def test_the_sweep_measures_the_cost_of_a_request(sweep):
 
 @pytest.mark.no_sanitizer
 def test_a_long_request_is_not_overtaken(sweep):
-    """A long request that a DISK loop handles in steps finishes before the next request on the same connection."""
+    """A long request that a disk thread handles piece by piece finishes before the next request on the same connection."""
     with messages.Client(sweep.node.bootstrap, "owner") as client:
         for count in (HUGE, 1):
             topic = dict(Name="spare", PartitionData=[dict(Records=batch())] * count)

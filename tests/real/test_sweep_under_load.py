@@ -115,8 +115,8 @@ def leader_epochs(world):
 @pytest.mark.quiet
 @pytest.mark.no_sanitizer
 def test_the_sweep_does_not_disturb_other_clients(tmp_path):
-    """During the sweep, clients get no error, no leader changes, and no ISR shrinks. The variables SWEEP_SECONDS and SEED control the
-    run."""
+    """While requests with extreme field values are sent to a cluster, ordinary clients get no error, no leader changes, and no ISR shrinks.
+    The variables SWEEP_SECONDS and SEED control the run."""
     seed = int(os.environ.get("SEED", random.randrange(1 << 30)))
     print(f"SEED={seed}")
     cluster = new_cluster(tmp_path, 3)

@@ -13,7 +13,7 @@ def canaries_of(*scenarios):
 
 @pytest.mark.basic
 def test_every_canary_still_fits_the_product():
-    """Each row replaces a line that occurs once. Otherwise its bug would no longer be looked for."""
+    """Each deliberate bug in canaries.def replaces a source line that occurs exactly once in its file. Otherwise it couldn't be planted."""
     assert [c.name for c in CANARIES if (ROOT / c.file).read_text().split("\n").count(c.line) != 1] == []
     assert {c.scenario for c in CANARIES} <= {*SCENARIOS, "unit", "fuzz"}
 
@@ -22,7 +22,7 @@ def test_every_canary_still_fits_the_product():
 @pytest.mark.timeout(0)  # the simulator limits each seed's processor time
 @canaries_of(*SCENARIOS)
 def test_scenario_catches(canary, tmp_path):
-    """One of the first seeds fails."""
+    """With a deliberate bug from canaries.def compiled in, the simulation scenario named for that bug fails for one of its first seeds."""
     sim = build_with_bug(canary, VARIANT, "sim", tmp_path)
     for seed in range(1, int(canary.within) + 1):
         if f"FAIL {canary.scenario}," in run(sim, 1, seed, canary.scenario, code=None, timeout=None, env=expecting_a_crash()).stdout:
@@ -33,6 +33,6 @@ def test_scenario_catches(canary, tmp_path):
 @pytest.mark.soak
 @canaries_of("unit")
 def test_unit_test_catches(canary, tmp_path):
-    """The unit test that the row names fails."""
+    """With a deliberate bug from canaries.def compiled in, the unit test named for that bug fails."""
     unit = build_with_bug(canary, VARIANT, "unit", tmp_path)
     assert f"FAIL {canary.within}" in run(unit, canary.within, code=1, env=expecting_a_crash()).stdout

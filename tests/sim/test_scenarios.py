@@ -27,28 +27,29 @@ def chunks():
 
 @pytest.mark.parametrize("scenario, first, seeds", list(chunks()))
 def test_new_seeds(scenario, first, seeds):
-    """All checks pass for each seed."""
+    """Each simulation scenario passes all its checks for a range of random seeds."""
     assert simulate(scenario, first, seeds) == f"{seeds} passed, 0 failed\n"
 
 
 @pytest.mark.asan
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_two_more_seeds(scenario):
-    """Two seeds are few enough for a build with sanitizers."""
+    """Each simulation scenario passes for two further seeds, which is few enough for a slow build with sanitizers."""
     simulate(scenario, FIRST + SEEDS, 2)
 
 
 @pytest.mark.parametrize("scenario, seed", [pytest.param(scenario, seed, marks=[pytest.mark.basic] if scenario in CHEAP else [])
                                             for scenario, seeds, _ in rows("found_bugs.txt", 3) for seed in seeds.split()])
 def test_seed_that_found_a_bug(scenario, seed):
-    """A seed that has failed once passes."""
+    """Each simulation seed that once exposed a bug, as listed in found_bugs.txt, now passes."""
     simulate(scenario, seed, 1)
 
 
 @pytest.mark.basic
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_same_seed_gives_same_trace(scenario):
-    """A seed's trace depends neither on the environment and addresses of the process, nor on the seed that it ran before."""
+    """A simulation is deterministic: a seed's trace depends neither on the process's environment and memory addresses, nor on the seed that
+    ran before it."""
     both = simulate(scenario, FIRST, 2, "-v").splitlines()[:-1]
     alone = simulate(scenario, FIRST + 1, 1, "-v", env={**os.environ, "PADDING": "x" * 5000}).splitlines()[:-1]
     end_of_first, end_of_second = (n for n, line in enumerate(both) if line.startswith("trace "))
@@ -60,7 +61,7 @@ def test_same_seed_gives_same_trace(scenario):
 @pytest.mark.soak
 @pytest.mark.parametrize("scenario", SCENARIOS)
 def test_everything_in_the_tally_happens(scenario):
-    """Each event that tally.def lists for a scenario happens within 1,000 seeds. Usually far fewer are needed."""
+    """Each event that tally.def expects a simulation scenario to cover happens within 1,000 seeds. Usually far fewer are needed."""
     happened = set()
     for first in range(FIRST + SEEDS, FIRST + SEEDS + 1000, CHUNK):
         counts = dict(re.findall(rf"^tally ({scenario}_\w+) +(\d+)$", simulate(scenario, first, CHUNK, "-t"), re.M))

@@ -17,13 +17,13 @@ def fail_for(violations):
     rules.check_dead, rules.check_tools_order, rules.check_output_format, rules.check_settings, rules.check_node_calls,
     rules.check_loop_calls, rules.check_node_fields])
 def test_sources(rule):
-    """No file that git tracks, or would add, violates the rule."""
+    """No file that git tracks, or would add, violates a source rule of rules.py."""
     fail_for(rule(ROOT, rules.tracked(ROOT)))
 
 
 @pytest.mark.parametrize("rule", [rules.check_outside, rules.check_globals])
 def test_objects(rule):
-    """No object of the optimised build violates the rule."""
+    """No object file of the optimised build violates a rule of rules.py for compiled code."""
     objects = rules.product_objects(ROOT, BUILD / "opt")
     assert len(objects) > 50, "build first"
     fail_for(rule(objects))

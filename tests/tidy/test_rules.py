@@ -125,12 +125,14 @@ def assert_found(found, expected):
 
 @pytest.mark.parametrize("rule, files, expected", CASES, ids=name_of_rule)
 def test_rule_about_sources(rule, files, expected, tmp_path):
+    """Each lint rule for source files reports exactly the expected violations in small sample files."""
     write(tmp_path, files)
     assert_found(list(rule(tmp_path, list(files))), expected)
 
 
 @pytest.mark.parametrize("rule, path, text, expected", OBJECTS, ids=name_of_rule)
 def test_rule_about_objects(rule, path, text, expected, tmp_path):
+    """Each lint rule for object files reports exactly the expected violations in a small compiled sample."""
     write(tmp_path, {"a.c": text})
     run("gcc", "-w", "-O1", "-fPIE", "-fdata-sections", "-c", "a.c", cwd=tmp_path)
     assert_found(list(rule({path: tmp_path / "a.o"})), expected)

@@ -16,7 +16,8 @@ def test_check_finds_no_fault_in_a_healthy_cluster(cluster):
 @pytest.mark.parametrize("fault, counted", [(None, []), ("lost", ["lost"]), ("duplicate", ["duplicate"]), ("reordered", ["reordered"]),
                                             ("altered", ["lost", "altered"])])
 def test_check_finds_the_fault_of_a_proxy(tmp_path, fault, counted):
-    """`weir check` reports the offsets of the proxy's fault, and deletes its test topic. An altered record also counts as a lost one."""
+    """If a proxy in front of the broker tampers with records, `weir check` reports the affected offsets and deletes its test topic. An
+    altered record also counts as a lost one."""
     node = Node(tmp_path)
     proxy = FaultyProxy(node, fault)
     node.settings.append(f"advertised.listeners=PLAINTEXT://{proxy.bootstrap}")

@@ -36,7 +36,7 @@ def test_metadata_quorum_and_cluster_print_kafkas_lines(node):
 
 
 def test_tables_fit_the_terminal(cluster):
-    """On a terminal of 40 columns no line is longer. Into a pipe, the output is the same as Kafka's."""
+    """On a terminal of 40 columns, no line of a table is wider than that. Output to a pipe is the same as Kafka's."""
     create_topic(cluster, "narrow", "--replica-assignment", "1", "--config", "retention.ms=77")
     for command in ("cluster list-endpoints", "metadata-quorum describe --replication", "log-dirs --describe",
                     "configs --describe --topic narrow", "configs --describe --all --broker 1"):

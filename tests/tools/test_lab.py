@@ -120,7 +120,8 @@ def append_old_registration(metadata_dir, broker_id):
 
 
 def test_lab_starts_a_copy_of_a_cluster_from_its_metadata(lab, tmp_path):
-    """The copy starts even if a broker had registered without log directories, and `weir roll` works on it."""
+    """`weir lab` starts a local copy of a cluster from its metadata, even if a broker had registered without log directories. `weir roll`
+    works on that copy."""
     lab.weir("topics --create --topic t --partitions 6 --replication-factor 3 --config retention.ms=77777777")
     until("node 1 has the topic", lambda: weir("topics", "--list", "-b", lab.bootstrap.split(",")[0]).stdout)
     lab.run("stop")

@@ -102,7 +102,7 @@ def test_no_command_shows_a_password(node):
 
 
 def test_a_log_may_end_inside_a_transaction(node, tmp_path):
-    """`verify` accepts each prefix of a log that ends after a batch, and adds a note if a transaction is open there."""
+    """`weir metadata verify` accepts a metadata log that is truncated after any batch, and adds a note if a transaction is open there."""
     node.weir("topics --create --topic many --partitions 2500")
     node.stop()
     log, prefix = (node.data / FIRST_SEGMENT).read_bytes(), tmp_path / f"{0:020}.log"

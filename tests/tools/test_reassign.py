@@ -58,7 +58,8 @@ def test_execute_moves_replicas_and_prints_a_file_that_reverts_the_move(cluster,
 
 
 def test_the_throttle_of_a_cancelled_move_is_removed_or_reported(tmp_path):
-    """A command that is watching the move removes the throttle. If none is, `weir status` reports the leftover throttle."""
+    """If a reassignment is cancelled, a command that is waiting for it removes its throttle. If no command is waiting, `weir status`
+    reports the leftover throttle."""
     def throttles():
         entities = "--broker 1", "--broker 2", "--topic slow"
         return ["throttled" in cluster.weir(f"configs --describe {entity}").stdout for entity in entities]

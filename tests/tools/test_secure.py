@@ -23,7 +23,8 @@ def add_controller_listener(node, protocol):
 
 @pytest.mark.parametrize("ran_before", [False, True], ids=["new", "ran_before"])
 def test_secure_lets_in_only_the_user_of_client_properties(tmp_path, ran_before):
-    """Only that user can log in, at the first start and at later ones, even if the node ran without --secure before."""
+    """With --secure, only the user in the generated client.properties can log in, at the first start and at later ones, even if the node
+    ran without --secure before."""
     node = Node(tmp_path, ["group.initial.rebalance.delay.ms=0"])
     if ran_before:
         node.start().stop()
@@ -70,8 +71,8 @@ def test_a_controller_describes_the_cluster_only_to_a_user_who_may_alter_it(tmp_
 
 
 def test_the_first_machine_of_a_cluster_creates_the_authority(tmp_path):
-    """The other machines report that they need a copy of the certificate authority. With it, each node's client.properties works on all
-    nodes."""
+    """With --secure, the first machine creates a certificate authority, and the others report that they need a copy of it. Once they have
+    it, each node's client.properties works on all nodes."""
     machines = f"127.0.0.1:{free_port()},127.0.0.1:{free_port()}"
     flags = ["--secure", "--cluster", machines, "--ready-line", "READY"]
     first, second = (Node(tmp_path / str(i), flags=[*flags, "--node-id", i]) for i in (1, 2))

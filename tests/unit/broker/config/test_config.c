@@ -10,8 +10,9 @@ static struct config_entry entry(const char *name, const char *value)
     return (struct config_entry){.name = SLICE(name), .value = value ? SLICE(value) : SLICE_NULL};
 }
 
-/* The order of precedence is: this broker's dynamic value, the cluster's dynamic value, the file, the default. */
-TEST(config, layers)
+/* A setting takes its value from the first of these that has one: this broker's dynamic value, the cluster-wide dynamic value, the
+ * configuration file, the default. */
+TEST(config, dynamic_values_override_the_file_and_the_default)
 {
     struct small_world w;
     struct config *c = small_config(&w, "num.io.threads=5\n"), *d;
@@ -33,7 +34,7 @@ TEST(config, layers)
     heap_drop(w.heap);
 }
 
-/* A topic's own setting overrides the broker's synonyms. Among synonyms, the one with the finer unit wins. */
+/* A topic's own setting overrides the broker's equivalent settings. Among those, the one with the finer unit wins (ms over hours). */
 TEST(config, topics_fall_back_to_synonyms)
 {
     struct small_world w;
@@ -67,7 +68,7 @@ TEST(config, topics_fall_back_to_synonyms)
 }
 
 /* Every setting is found by its resource type and name, and unknown names aren't found. */
-TEST(config, rows_are_found_by_name)
+TEST(config, settings_are_found_by_name)
 {
     for (int id = 0; id < CONFIG_COUNT; id++) {
         const struct config_row *row = config_row((enum config_id)id);
@@ -117,7 +118,7 @@ static clock_t load_unknown_settings(int n)
 }
 
 /* The time to load unknown settings grows only linearly with their number. */
-TEST(config, many_unknown_settings)
+TEST(config, many_unknown_settings_load_in_linear_time)
 {
     test_check_linear(load_unknown_settings, 100000, 100);
 }
@@ -289,8 +290,8 @@ TEST(config, descriptions_name_sources_and_synonyms)
     heap_drop(w.heap);
 }
 
-/* As in Kafka, if a setting in milliseconds isn't set, its synonyms in coarser units aren't listed. */
-TEST(config, synonyms_begin_with_the_name_itself)
+/* As in Kafka, if log.roll.hours is set but log.roll.ms isn't, DescribeConfigs lists no synonyms for log.roll.ms or segment.ms. */
+TEST(config, synonyms_in_hours_are_not_listed_for_an_unset_ms_setting)
 {
     struct small_world w;
     struct config *c = small_config(&w, "log.roll.hours=1\n");
@@ -313,8 +314,9 @@ TEST(config, synonyms_begin_with_the_name_itself)
     heap_drop(w.heap);
 }
 
-/* config_rules() gives the controller the list types, the defaults, the checks, and each topic setting exactly once. */
-TEST(config, rules_of_the_controller)
+/* config_rules() gives the controller what it needs to validate and describe settings, such as their defaults and which of them are
+ * comma-separated lists. */
+TEST(config, the_controller_gets_defaults_and_validation_of_settings)
 {
     struct small_world w;
     struct config *c = small_config(&w, "num.partitions=3\nlog.retention.hours=1\n");

@@ -1,7 +1,7 @@
 #include "tests/unit/broker/config/config_world.h"
 
 /* Every setting of Kafka 4.3.1 exists, with the same type, default, importance and update mode. */
-TEST(config, rows_match_kafka)
+TEST(config, settings_match_kafka)
 {
     static const struct {
         enum config_resource resource;
@@ -131,7 +131,7 @@ TEST(config, bad_values_are_reported_with_their_line)
 }
 
 /* An unknown setting doesn't stop the start. It gets a warning that suggests the most similar known name. */
-TEST(config, unknown_names_warn_with_the_nearest)
+TEST(config, an_unknown_setting_gets_a_warning_with_a_suggestion)
 {
     struct small_world w;
 
@@ -230,7 +230,7 @@ TEST_EACH(config, invalid_security_stops_the_start, securities)
     heap_drop(w.heap);
 }
 
-/* An empty value is refused where one of several words is required, and so is a regular expression that is too large. */
+/* An empty compression.type is refused with INVALID_CONFIG, and so is a client-metrics `match` whose regular expression is too large. */
 TEST(config, values_that_would_crash_a_node_are_refused)
 {
     struct small_world w;
@@ -248,8 +248,8 @@ TEST(config, values_that_would_crash_a_node_are_refused)
     heap_drop(w.heap);
 }
 
-/* The settings of a listener and of a client are parsed like those of the broker. */
-TEST(config, listeners_and_clients_get_parsed_values)
+/* Per-listener settings and client settings are parsed like the broker's own: for example, spaces around a value are removed. */
+TEST(config, listener_and_client_settings_are_normalised)
 {
     struct small_world w;
     const struct config *c;
@@ -281,8 +281,9 @@ TEST(config, node_and_broker_id_are_one)
     heap_drop(w.heap);
 }
 
-/* The node refuses to start if a setting requests an unsupported feature. The setting's default and built-in values are accepted. */
-TEST(config, missing_features_stop_the_start)
+/* The node refuses to start if a setting requests a feature that weir lacks, such as a custom Java class. Such a setting is accepted if it
+ * has its default value or names one of Kafka's built-in classes that weir replaces. */
+TEST(config, settings_for_unsupported_features_stop_the_start)
 {
     static const char *const bad[] = {
         "authorizer.class.name=com.example.Authorizer",

@@ -60,7 +60,7 @@ static void set_all(struct node_world *w, const struct extreme *extreme)
 }
 
 /* With extreme values in all numeric settings, a broker appends, rolls, compacts, deletes and restarts. */
-TEST_EACH(extreme_settings, a_broker_survives_them, EXTREMES)
+TEST_EACH(extreme_settings, a_broker_survives_extreme_values, EXTREMES)
 {
     const char *const sets[] = {"log.cleaner.backoff.ms=100", "log.retention.check.interval.ms=100",
                                 "log.preallocate=true", "log.segment.bytes=1048576"};
@@ -79,7 +79,7 @@ TEST_EACH(extreme_settings, a_broker_survives_them, EXTREMES)
     node_world_drop(w);
 }
 
-/* A number with very many leading zeros is refused, because every partition parses its topic's settings. */
+/* A topic setting whose number has hundreds of leading zeros is refused, because each partition of the topic would have to parse it. */
 TEST(extreme_settings, a_padded_number_is_refused)
 {
     static char padded[1000];

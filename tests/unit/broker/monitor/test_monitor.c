@@ -161,8 +161,9 @@ TEST(monitor, metrics_count_what_clients_did)
 
 #define GET_AS(path, host, more) "GET " path " HTTP/1.1\r\n" more "hOST: " host "\r\n\r\n"
 
-/* A web page can't read the status port by DNS rebinding, but Prometheus and health checks may use any name. */
-TEST(monitor, refuses_web_pages_under_other_names)
+/* To prevent DNS rebinding, the HTTP status port refuses a browser's request with an unknown Host header. Prometheus and health checks may
+ * use any host name. */
+TEST(monitor, refuses_browser_requests_with_a_foreign_host_header)
 {
     struct node_world *w = node_world_new(2, 1, sets, 3);
 
@@ -181,8 +182,9 @@ TEST(monitor, refuses_web_pages_under_other_names)
     node_world_drop(w);
 }
 
-/* /health responds with a status and a reason. An unknown path and a request that isn't HTTP get an error. */
-TEST(monitor, responds_to_each_path)
+/* The HTTP paths /health/live and /health/ready respond with a status and a reason. An unknown path, a POST and a malformed request get an
+ * HTTP error. */
+TEST(monitor, serves_health_checks_and_rejects_bad_requests)
 {
     static char too_long[HTTP_REQUEST_MAX + 100];
     struct node_world *w = node_world_new(2, 1, sets, 3);
@@ -197,7 +199,8 @@ TEST(monitor, responds_to_each_path)
     node_world_drop(w);
 }
 
-/* The connection of a client that sends nothing is closed after HTTP_REQUEST_MS, or as soon as HTTP_CONNS_MAX younger ones exist. */
+/* The HTTP status port closes a connection that sends nothing, after HTTP_REQUEST_MS or as soon as HTTP_CONNS_MAX newer connections
+ * exist. */
 TEST(monitor, closes_silent_and_surplus_connections)
 {
     struct node_world *w = node_world_new(3, 1, sets, 3);
@@ -316,8 +319,9 @@ TEST(monitor, a_large_group_hides_no_lag)
     node_world_drop(w);
 }
 
-/* If a thread hangs, the metrics are served without its numbers and mark it as late. Its numbers may safely arrive afterwards. */
-TEST(monitor, does_not_wait_for_a_loop_that_hangs)
+/* If one of the broker's threads hangs, /metrics is served without that thread's values and reports it as late. It does no harm if the
+ * thread delivers them afterwards. */
+TEST(monitor, does_not_wait_for_a_thread_that_hangs)
 {
     struct node_world *w = node_world_new(4, 1, sets, 3);
     struct getter *g, *live;

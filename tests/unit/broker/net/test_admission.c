@@ -86,8 +86,8 @@ static const char with_logins[] = "listeners=SASL_PLAINTEXT://10.0.0.1:9092,CONT
                                   "org.apache.kafka.common.security.plain.PlainLoginModule required "
                                   "user_alice=\"secret\" user_bob=\"secret\" user_node=\"secret\";\n";
 
-/* Requests never hold more memory than the budget, and every request is eventually served. */
-TEST(admission, the_budget_bounds_requests_and_starves_nobody)
+/* The requests in flight never hold more memory than the broker's budget for them, and every request is eventually served. */
+TEST(admission, requests_stay_within_the_memory_budget_and_all_are_served)
 {
     enum { CONNS = 24 };
     struct net_world *w = world(8);
@@ -137,8 +137,8 @@ TEST(admission, one_user_does_not_delay_another)
     net_world_drop(w);
 }
 
-/* A user's small requests don't wait behind its large ones. */
-TEST(admission, small_requests_pass_large_ones)
+/* While a user's large requests wait for memory, the broker still serves that user's small requests. */
+TEST(admission, small_requests_overtake_large_ones)
 {
     enum { CONNS = 10 };
     struct net_world *w = world(52);
@@ -205,8 +205,8 @@ TEST_EACH(admission, cluster_memory_needs_cluster_action, claims)
     net_world_drop(w);
 }
 
-/* A user can't fill the budget with the first requests of many connections. */
-TEST(admission, first_requests_leave_memory_for_other_users)
+/* If one user opens many connections and sends one request on each, the broker still has memory for another user's request. */
+TEST(admission, many_connections_of_one_user_leave_memory_for_others)
 {
     enum { CONNS = 120 };
     struct net_world *w = world(51);
@@ -227,8 +227,8 @@ TEST(admission, first_requests_leave_memory_for_other_users)
     net_world_drop(w);
 }
 
-/* One connection can't use up all of its user's share of request memory. */
-TEST(admission, a_connection_holds_a_part_of_the_budget)
+/* One connection can't take all the request memory that its user is allowed: the user's other connection is still served. */
+TEST(admission, one_connection_leaves_memory_for_the_users_others)
 {
     struct net_world *w = world(47);
     struct raw *greedy, *other;
@@ -281,8 +281,8 @@ TEST_EACH(admission, a_request_that_is_too_large_is_refused, too_large)
     net_world_drop(w);
 }
 
-/* If the response has an error code for the whole request, the client learns that its request has too many elements. */
-TEST(admission, too_many_elements_are_an_invalid_request)
+/* If an array in a ListGroups request has more elements than the broker allows, the response has the error INVALID_REQUEST. */
+TEST(admission, an_array_with_too_many_elements_gets_invalid_request)
 {
     struct net_world *w = net_world_new(50);
     struct raw *r = raw_dial(w, 2);
@@ -438,8 +438,9 @@ TEST(admission, queued_responses_release_memory_for_others)
     net_world_drop(w);
 }
 
-/* A client that is throttled in the middle of a request keeps its connection, even if others wait for memory. */
-TEST(admission, throttled_clients_are_not_slow)
+/* If the broker throttles a client whose next request is only partly read, it doesn't close that connection as stalled, even if memory for
+ * requests is short. */
+TEST(admission, a_throttled_client_is_not_closed_as_stalled)
 {
     enum { CONNS = 8 };
     struct net_world *w = world(44);

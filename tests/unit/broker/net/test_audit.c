@@ -52,8 +52,8 @@ static int16_t topics_delete(struct node_world *w, int n)
     return -1;
 }
 
-/* An allowed change is logged at any log level, even after many refusals and other changes. */
-TEST(audit, has_every_allowed_change)
+/* An allowed administrative change gets a line in the audit log at any log level, even after many denied requests and other changes. */
+TEST(audit, logs_every_allowed_change)
 {
     struct node_world *w = begin(&refuses);
 
@@ -135,7 +135,8 @@ TEST(audit, records_changes_without_secrets)
     end(w);
 }
 
-/* Only the first denials of a client are logged. A later line reports how many were suppressed, even if no further request arrives. */
+/* If a client is denied many times, only the first denials get an audit line. A later line reports how many were suppressed, even if no
+ * further request arrives. */
 TEST(audit, limits_refusals_and_counts_the_rest)
 {
     struct node_world *w = begin(&refuses);
@@ -171,8 +172,9 @@ static void flood_run(struct msg *msg)
     f->done = true;
 }
 
-/* The rate limit for one address and one kind of line suppresses no other lines, however many addresses there are. */
-TEST(audit, one_address_hides_no_other)
+/* When one client address exceeds the rate limit for one kind of audit line, lines of other kinds and of other addresses are still
+ * logged. */
+TEST(audit, rate_limit_is_per_address_and_kind_of_line)
 {
     struct node_world *w = begin(NULL);
     struct flooding f = {.on = w->whole->node->net[0]};

@@ -89,9 +89,9 @@ static const struct served {
     {NULL, false, false},
 };
 
-/* A listener opens before it has fetched its keys. A key server that never responds, or sends an endless response, neither delays the
- * node's shutdown nor makes it use unlimited memory. */
-TEST_EACH(key_fetch, a_listener_gets_its_keys, served)
+/* An OAUTHBEARER listener opens before it has fetched the keys that verify tokens. A JWKS server that never responds, or responds
+ * endlessly, neither delays the node's shutdown nor makes it use unlimited memory. */
+TEST_EACH(key_fetch, a_listener_fetches_jwks_keys_in_the_background, served)
 {
     struct key_server k = {.response = row->response, .endless = row->endless};
     struct net_world *w = net_world_make(1);
@@ -134,8 +134,9 @@ static void settings_change(struct loop *loop, void *arg)
     heap_drop(settings.heap);
 }
 
-/* If the keys' URL changes, the listener fetches new keys at once. If its settings are reloaded with the same URL, it keeps its keys. */
-TEST(key_fetch, a_changed_url_takes_effect)
+/* If the JWKS URL of an OAUTHBEARER listener changes, the listener fetches new keys at once. If its settings are reloaded with the same
+ * URL, it keeps its keys. */
+TEST(key_fetch, a_changed_jwks_url_takes_effect)
 {
     struct key_server k = {.response = served[0].response};
     struct net_world *w = net_world_make(1);

@@ -97,8 +97,8 @@ static void check_response(const struct raw *r, int i, int topics)
     arena_drop(&a);
 }
 
-/* A response that is encoded in steps decodes as one ordinary message, even if it has nested arrays. */
-TEST(long_response, is_one_message)
+/* The broker encodes a long response piece by piece. The client decodes it as one ordinary message, even if it has nested arrays. */
+TEST(long_response, decodes_as_one_message)
 {
     struct net_world *w = world(1, 64 << 20);
     struct raw *r = raw_dial(w, 2);
@@ -135,7 +135,7 @@ static void note_steps(struct request *r)
     handler_find(API_ApiVersions)->run(r);
 }
 
-/* A long response is encoded in short steps, so other requests are served in the meantime. */
+/* The broker encodes a long response piece by piece, and serves other requests between the pieces. */
 TEST(long_response, does_not_block_other_requests)
 {
     struct net_world *w = world(2, 64 << 20);
@@ -161,7 +161,8 @@ TEST(long_response, does_not_block_other_requests)
     net_world_drop(w);
 }
 
-/* A short response that uses the same mechanism doesn't wait until another connection's long response is encoded. */
+/* While the broker encodes a long response piece by piece, a short response for another connection doesn't wait for it, even if it uses the
+ * same incremental encoder. */
 TEST(long_response, does_not_delay_short_ones)
 {
     struct net_world *w = world(11, 64 << 20);
@@ -285,8 +286,8 @@ TEST(long_response, is_shared_by_identical_requests)
     net_world_drop(w);
 }
 
-/* Long responses never use more memory than the budget, and each client gets its response. */
-TEST(long_response, budget_bounds_it_and_starves_nobody)
+/* If many clients request long responses, these never use more memory than the broker's budget, and each client gets its response. */
+TEST(long_response, stays_within_the_memory_budget_and_every_client_is_served)
 {
     enum { CLIENTS = 16, TOPICS = 1000, MAX = 6 << 20 };
     struct net_world *w = world(5, MAX);
@@ -309,8 +310,8 @@ TEST(long_response, budget_bounds_it_and_starves_nobody)
     net_world_drop(w);
 }
 
-/* Every client gets its response, even if the first pages of all responses take much of the memory budget. */
-TEST(long_response, first_pages_that_fill_the_budget_block_nobody)
+/* If many long responses are begun at once and their first buffers take much of the memory budget, every client still gets its response. */
+TEST(long_response, many_partly_encoded_responses_do_not_deadlock)
 {
     enum { CLIENTS = 48, TOPICS = 600 };
     struct net_world *w = world(12, 8 << 20);
@@ -351,7 +352,7 @@ static void send_large_request(struct raw *r, size_t topics)
 }
 
 /* Large requests with long responses may wait for each other's memory, but they don't deadlock. */
-TEST(long_response, large_requests_with_long_responses_all_end)
+TEST(long_response, large_requests_with_long_responses_do_not_deadlock)
 {
     enum { CLIENTS = 6, TOPICS = 2000 };
     struct net_world *w = world(13, 16 << 20);
@@ -468,7 +469,7 @@ static void respond_many(struct request *r)
     request_respond(r);
 }
 
-/* If a handler builds a large response in one go, it is also encoded in steps, and arrives complete. */
+/* If a handler builds a large response as one struct, the broker encodes it piece by piece, and the client receives all of it. */
 TEST(long_response, encodes_a_prebuilt_response)
 {
     struct net_world *w = world(7, 8 << 20);

@@ -96,7 +96,7 @@ TEST(net, responses_keep_the_order_of_requests)
 }
 
 /* A request without a response, such as Produce with acks=0, doesn't block the responses after it. */
-TEST(net, skipped_requests_leave_no_gap)
+TEST(net, a_request_without_a_response_blocks_no_later_response)
 {
     struct net_world *w = net_world_new(3);
     struct raw *r = raw_dial(w, 2);
@@ -113,8 +113,8 @@ TEST(net, skipped_requests_leave_no_gap)
     net_world_drop(w);
 }
 
-/* The buffer of a large frame is reused for the next one, and is freed when the loop's last connection closes. */
-TEST(net, memory_of_large_frames_is_kept_for_the_next)
+/* The buffer of a large request is reused for the next one, and is freed when the network thread's last connection closes. */
+TEST(net, the_buffer_of_a_large_request_is_reused)
 {
     struct net_world *w = net_world_new(40);
     struct raw *r = raw_dial(w, 2);
@@ -202,7 +202,7 @@ static void respond_large(struct request *r)
 }
 
 /* If a client doesn't read its responses, the broker stops reading its requests, and buffers only a few large responses for it. */
-TEST(net, slow_readers_are_not_read)
+TEST(net, a_client_that_reads_no_responses_gets_backpressure)
 {
     struct net_world *w = net_world_new(7);
     struct raw *r = raw_dial(w, 2);
@@ -384,7 +384,7 @@ static void spread_run(struct loop *loop, void *arg)
     listeners_set_net_loops(w->shared, w->loop_ptrs, NET_WORLD_LOOPS);
 }
 
-/* Connections are spread evenly over the network loops, including loops that were added later. */
+/* Connections are spread evenly over the network threads, including threads that were added later. */
 TEST(net, connections_are_spread_evenly)
 {
     struct net_world *w = net_world_new(17);

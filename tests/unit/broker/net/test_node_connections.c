@@ -26,9 +26,9 @@ static struct raw *heartbeat_send(struct net_world *w, int node)
     return r;
 }
 
-/* A connection moves to the loop for traffic between nodes when it sends its first such request. No request is lost, and the responses
- * stay in order. */
-TEST(nodes, a_connection_moves_between_two_requests)
+/* When a connection sends its first broker heartbeat, the controller moves it to the thread reserved for traffic between nodes. No request
+ * is lost, and the responses stay in order. */
+TEST(nodes, a_connection_changes_threads_without_losing_requests)
 {
     struct net_world *w = controller_listener(1, NULL);
     struct raw *r = raw_dial(w, 2);
@@ -53,8 +53,8 @@ TEST(nodes, a_connection_moves_between_two_requests)
     net_world_drop(w);
 }
 
-/* Nothing leaks if a connection closes, or its node stops, at any moment while the connection moves to another loop. */
-TEST(nodes, a_move_may_be_interrupted)
+/* Nothing leaks if a connection closes, or its node stops, at any moment while the connection is handed from one thread to another. */
+TEST(nodes, closing_a_connection_while_it_changes_threads_leaks_nothing)
 {
     for (int us = 0; us < 400; us += 4) {
         struct net_world *w = controller_listener((uint64_t)us, NULL);
@@ -69,8 +69,9 @@ TEST(nodes, a_move_may_be_interrupted)
     }
 }
 
-/* Without the permission CLUSTER_ACTION, a request that looks like a node's doesn't reach the cluster's loop. */
-TEST(nodes, the_cluster_loop_needs_cluster_action)
+/* If a client without the permission CLUSTER_ACTION sends a broker heartbeat, its connection doesn't move to the thread reserved for
+ * traffic between nodes. */
+TEST(nodes, the_thread_for_nodes_needs_cluster_action)
 {
     static const struct authorizer strict = {.super_users = "User:node"};
     struct net_world *w = controller_listener(2, &strict);
@@ -115,8 +116,8 @@ static uint64_t served(const struct three_nodes *w, int node, int loop, int16_t 
     return 0;
 }
 
-/* The loop that carries Raft and heartbeats serves no request of a client, not even a forwarded one. */
-TEST(nodes, no_client_is_served_on_the_clusters_loop)
+/* The thread that handles Raft and broker heartbeats serves no request of a client, not even a forwarded one. */
+TEST(nodes, no_client_is_served_on_the_raft_thread)
 {
     static const int16_t of_clients[] = {API_Envelope, API_CreateTopics, API_ApiVersions};
     struct three_nodes w;
@@ -140,7 +141,7 @@ TEST(nodes, no_client_is_served_on_the_clusters_loop)
     three_nodes_drop(&w);
 }
 
-/* A forwarded change is audited by the client's broker and by the controller, and by neither twice. */
+/* If a broker forwards a client's change to the controller, each of the two nodes writes it to its audit log exactly once. */
 TEST(nodes, a_forwarded_change_is_audited_once_on_each_node)
 {
     static const struct authorizer allows = {.super_users = "User:ANONYMOUS"};

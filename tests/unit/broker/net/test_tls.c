@@ -410,8 +410,8 @@ TEST_EACH(tls, kerberos_names_the_user, kerberos_cases)
     secure_drop(s);
 }
 
-/* A client may send its next tokens while Kerberos still checks the previous one; they are handled afterwards, in order. */
-TEST(tls, kerberos_tokens_wait_for_their_turn)
+/* A client may send further GSSAPI tokens while the broker still checks the previous one. The broker handles them afterwards, in order. */
+TEST(tls, pipelined_kerberos_tokens_are_handled_in_order)
 {
     struct SaslHandshakeRequest in = {.mechanism = SLICE("GSSAPI")};
 
@@ -441,8 +441,9 @@ TEST(tls, kerberos_tokens_wait_for_their_turn)
     }
 }
 
-/* A client may be closed while Kerberos works on its login. */
-TEST(tls, a_client_ends_during_a_kerberos_login)
+/* If weir's own Kafka client is closed at any moment of its Kerberos login, it shuts down and its pending request completes exactly
+ * once. */
+TEST(tls, a_client_is_closed_during_a_kerberos_login)
 {
     for (int ms = 0; ms < 100; ms = ms + 1 + ms / 8) {
         struct secure *s = kerberos_new(11, "SASL_PLAINTEXT", "kafka.keytab");
@@ -598,8 +599,8 @@ TEST(tls, a_client_leaves_during_a_response)
     secure_drop(s);
 }
 
-/* A connection keeps its TLS state, and the records that have arrived, when it moves to the cluster's loop. */
-TEST(tls, a_connection_moves_to_another_loop)
+/* When a connection is handed to another thread, it keeps its TLS state and the TLS records that have already arrived. */
+TEST(tls, a_connection_survives_moving_to_another_thread)
 {
     struct secure *s = secure_new(10, "SSL", DAY_S, "10.0.0.1");
     struct tls_client c;
@@ -628,7 +629,7 @@ TEST(tls, a_connection_moves_to_another_loop)
 
 /* TLS 1.3 responds to each KeyUpdate request. A client that sends many and reads nothing is disconnected, so that the responses don't
  * pile up. */
-TEST(tls, requests_for_new_keys_cost_no_memory)
+TEST(tls, key_update_floods_take_limited_memory)
 {
     struct secure *s = secure_new(7, "SSL", DAY_S, "10.0.0.1");
     const struct conn *served;

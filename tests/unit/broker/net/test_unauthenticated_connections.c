@@ -85,8 +85,9 @@ static void flood_end(struct flood *f)
     net_world_drop(f->w);
 }
 
-/* Before the login, a frame's length prefix alone allocates no memory and gets no connection closed. */
-TEST(unauthenticated, an_announced_length_costs_nothing)
+/* If a client that hasn't logged in sends only a request's length prefix, the broker allocates no memory for the request and closes no
+ * connection. */
+TEST(unauthenticated, a_length_prefix_allocates_no_memory)
 {
     struct flood f;
     size_t before;
@@ -131,7 +132,8 @@ TEST_EACH(unauthenticated, a_flood_closes_only_its_own_connections, floods)
     flood_end(&f);
 }
 
-/* The memory that SCRAM keeps after the first message counts against the limit, and an oversized message is refused. */
+/* The state of an unfinished SCRAM login counts against the memory limit for unauthenticated connections, and an oversized SCRAM message is
+ * refused. */
 TEST(unauthenticated, scram_state_is_counted_and_limited)
 {
     static const size_t lengths[] = {4000, 100000};

@@ -119,8 +119,9 @@ static void caller_drop(struct caller *c)
     heap_drop(c->settings.heap);
 }
 
-/* The response to a call by address arrives on the caller's loop, and the connection stays open for the next call. */
-TEST(channel, calls_an_address)
+/* If a node sends a request to a host and port, the response is delivered on the sending thread, and the connection stays open for the next
+ * request. */
+TEST(channel, a_request_to_an_address_keeps_its_connection)
 {
     struct caller c;
 
@@ -132,7 +133,7 @@ TEST(channel, calls_an_address)
     caller_drop(&c);
 }
 
-/* A transient channel closes its connection after the call. */
+/* If a channel for requests to other nodes has the option `transient`, it closes its connection once the response has arrived. */
 TEST(channel, a_transient_channel_keeps_no_connection)
 {
     struct caller c;
@@ -144,8 +145,9 @@ TEST(channel, a_transient_channel_keeps_no_connection)
     caller_drop(&c);
 }
 
-/* A call without a usable address fails, but not inside channel_send(), even on the NET loop. */
-TEST(channel, a_call_without_an_address_fails_later)
+/* A request to an unknown node or a malformed address fails. The error is never delivered from inside channel_send(), even if the sender
+ * runs on the network thread. */
+TEST(channel, a_request_without_an_address_fails_asynchronously)
 {
     struct caller c;
 
@@ -157,8 +159,8 @@ TEST(channel, a_call_without_an_address_fails_later)
     caller_drop(&c);
 }
 
-/* A broker's call to itself reaches the handler without a connection. */
-TEST(channel, a_call_to_itself_takes_no_socket)
+/* A request that a broker sends to itself reaches the handler without a connection. */
+TEST(channel, a_request_to_itself_needs_no_socket)
 {
     struct caller c;
 
@@ -168,8 +170,8 @@ TEST(channel, a_call_to_itself_takes_no_socket)
     caller_drop(&c);
 }
 
-/* A node's local call to itself needs no ACL, but the same request over a connection does. */
-TEST(channel, only_a_call_to_itself_has_the_node_s_authority)
+/* A request that a node sends to itself in-process needs no ACL, but the same request over a connection does. */
+TEST(channel, only_an_in_process_request_needs_no_acl)
 {
     const struct authorizer denies_all = {0};
     struct caller c;
@@ -183,8 +185,8 @@ TEST(channel, only_a_call_to_itself_has_the_node_s_authority)
     caller_drop(&c);
 }
 
-/* A broker serves its own calls only once it accepts connections, because until then its metadata may be that of a previous run. */
-TEST(channel, a_call_to_itself_fails_until_the_broker_serves)
+/* A broker's requests to itself fail until it accepts connections, because until then its metadata may be that of a previous run. */
+TEST(channel, a_request_to_itself_fails_until_the_broker_accepts_connections)
 {
     struct caller c;
 
@@ -195,8 +197,8 @@ TEST(channel, a_call_to_itself_fails_until_the_broker_serves)
     caller_drop(&c);
 }
 
-/* A node's call to itself times out like any other call, and a late response is dropped. */
-TEST(channel, a_call_to_itself_times_out)
+/* A request that a node sends to itself times out like any other, and a late response is dropped. */
+TEST(channel, a_request_to_itself_times_out)
 {
     struct caller c;
 
@@ -211,8 +213,8 @@ TEST(channel, a_call_to_itself_times_out)
     caller_drop(&c);
 }
 
-/* If the handler aborts a node's call to itself, the caller gets E_RESET, as it would over a connection. */
-TEST(channel, an_aborted_call_to_itself_is_reset)
+/* If the handler aborts a request that the node sent to itself, the sender gets E_RESET, as it would over a connection. */
+TEST(channel, an_aborted_request_to_itself_fails_like_a_connection_reset)
 {
     struct caller c;
 
@@ -229,8 +231,8 @@ static void cancel_run(struct loop *loop, void *arg)
     channel_cancel(c->channel, c->call.to.node);
 }
 
-/* channel_cancel() ends a call that waits for its response, on a connection or not. */
-TEST(channel, cancel_ends_the_calls_to_a_node)
+/* channel_cancel() fails a request that waits for its response with E_CANCELED, whether it went to another node or to the node itself. */
+TEST(channel, cancel_fails_the_pending_request_to_a_node)
 {
     for (int local = 0; local < 2; local++) {
         struct caller c;
@@ -246,8 +248,9 @@ TEST(channel, cancel_ends_the_calls_to_a_node)
     }
 }
 
-/* A stop ends all calls before it returns, and doesn't wait for a handler. */
-TEST(channel, a_stop_ends_all_calls_first)
+/* When a node stops its channel for outgoing requests, a pending request fails with E_CANCELED before the stop completes, even if the
+ * receiver never responds. */
+TEST(channel, stopping_cancels_pending_requests_first)
 {
     for (int local = 0; local < 2; local++) {
         struct caller c;

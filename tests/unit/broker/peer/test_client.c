@@ -116,7 +116,7 @@ static bool announces(const struct ApiVersionsResponse *out, int16_t key)
     return false;
 }
 
-/* Several calls may be under way at once, and each gets its response in the highest common version. */
+/* The client may have several requests in flight. Each gets its response, in the highest API version that both sides support. */
 TEST(client, parallel_calls_get_their_responses)
 {
     struct net_world *w = net_world_new(1);
@@ -137,7 +137,7 @@ TEST(client, parallel_calls_get_their_responses)
     net_world_drop(w);
 }
 
-/* The next address of the bootstrap list is tried when one refuses. */
+/* If a bootstrap address refuses the connection, the client tries the next one. */
 TEST(client, tries_every_bootstrap_address)
 {
     struct net_world *w = net_world_new(2);
@@ -153,7 +153,7 @@ TEST(client, tries_every_bootstrap_address)
 
 /* If a bootstrap address is silent, the client tries the next one after the setup timeout. That timeout doubles with each failure, up to
  * a maximum. */
-TEST(client, a_silent_address_is_left_for_the_next)
+TEST(client, a_silent_bootstrap_address_is_skipped_after_a_timeout)
 {
     struct net_world *w = net_world_new(3);
     struct tool t;
@@ -170,8 +170,8 @@ TEST(client, a_silent_address_is_left_for_the_next)
     net_world_drop(w);
 }
 
-/* If all bootstrap addresses refuse the connection, each call fails with E_REFUSED. */
-TEST(client, refusal_ends_the_calls)
+/* If all bootstrap addresses refuse the connection, each request fails with E_REFUSED. */
+TEST(client, requests_fail_if_all_addresses_refuse)
 {
     struct net_world *w = net_world_new(3);
     struct tool t;
@@ -308,8 +308,8 @@ static void send_to_damaged_topic(struct tool *t)
     t->calls[0] = send_call(t, client_leader(SLICE("damaged"), 0), API_ApiVersions, in);
 }
 
-/* If a Metadata response has an impossible partition index, the client ignores the partition, and the call to its leader fails. */
-TEST(client, ignores_partitions_with_gaps)
+/* If a Metadata response has an impossible partition index, the client ignores that partition, and a request to its leader fails. */
+TEST(client, ignores_a_partition_with_an_impossible_index)
 {
     struct net_world *w = net_world_new(8);
     struct tool t;
@@ -424,8 +424,8 @@ TEST(client, a_blocked_send_times_out)
     net_world_drop(w);
 }
 
-/* Closing the client completes even while calls are queued or waiting for a response. */
-TEST(client, closing_ends_calls)
+/* Closing the client completes even while requests are queued or waiting for a response. */
+TEST(client, closing_does_not_wait_for_pending_requests)
 {
     struct net_world *w = net_world_new(8);
     struct tool t;

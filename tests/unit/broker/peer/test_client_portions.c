@@ -100,7 +100,8 @@ static void end(struct loop *loop, void *arg)
     client_close(a->client, set_done, a);
 }
 
-/* If a request has more names than a node accepts, the client splits it and returns a result for every name. */
+/* If a request names more items than a broker accepts at once, the client splits it into several requests and returns a result for every
+ * item. */
 TEST_EACH(client_portions, a_long_request_gets_all_results, APIS)
 {
     static const char *const sets[] = {"auto.create.topics.enable=false"};

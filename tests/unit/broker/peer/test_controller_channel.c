@@ -207,8 +207,8 @@ static void refuse_request(struct request *r)
     request_respond(r);
 }
 
-/* A call without a known leader waits for one. */
-TEST(controller_channel, a_call_waits_for_a_leader)
+/* If a broker knows no active controller, its request to the controller waits until there is one. */
+TEST(controller_channel, a_request_waits_for_an_active_controller)
 {
     struct caller c;
 
@@ -222,8 +222,8 @@ TEST(controller_channel, a_call_waits_for_a_leader)
     caller_drop(&c);
 }
 
-/* If the quorum has no leader, a call fails exactly at its timeout. */
-TEST(controller_channel, a_call_without_a_leader_times_out)
+/* If the controller quorum has no leader, a broker's request to the controller fails exactly at its timeout. */
+TEST(controller_channel, a_request_without_an_active_controller_times_out)
 {
     struct caller c;
 
@@ -235,7 +235,7 @@ TEST(controller_channel, a_call_without_a_leader_times_out)
     caller_drop(&c);
 }
 
-/* After NOT_CONTROLLER, a call is retried on the same node with a back-off, or at once on a new leader. */
+/* After NOT_CONTROLLER, a broker retries its request on the same controller with a back-off, or at once on a newly elected one. */
 TEST(controller_channel, not_controller_is_retried_with_a_delay)
 {
     struct caller c;
@@ -253,8 +253,8 @@ TEST(controller_channel, not_controller_is_retried_with_a_delay)
     caller_drop(&c);
 }
 
-/* A call to a dead leader is retried until a new leader handles it. */
-TEST(controller_channel, a_dead_leader_is_replaced_by_the_next)
+/* If the active controller is dead, a broker retries its request until the next active controller handles it. */
+TEST(controller_channel, a_request_to_a_dead_controller_reaches_its_successor)
 {
     struct caller c;
 
@@ -268,7 +268,8 @@ TEST(controller_channel, a_dead_leader_is_replaced_by_the_next)
     caller_drop(&c);
 }
 
-/* If the leader changes and the former leader doesn't respond, the call moves to the new leader after a short wait. */
+/* If another controller becomes active while the former one doesn't respond, a broker sends its pending request to the new one after a
+ * short wait. */
 TEST(controller_channel, a_silent_former_leader_is_disconnected)
 {
     struct caller c;
@@ -285,8 +286,8 @@ TEST(controller_channel, a_silent_former_leader_is_disconnected)
     caller_drop(&c);
 }
 
-/* If the leader doesn't respond, the call is sent again after controller.socket.timeout.ms. */
-TEST(controller_channel, a_call_to_a_silent_leader_is_retried)
+/* If the active controller doesn't respond, a broker sends its request again after controller.socket.timeout.ms. */
+TEST(controller_channel, a_request_to_a_silent_controller_is_retried)
 {
     struct caller c;
 
@@ -300,8 +301,8 @@ TEST(controller_channel, a_call_to_a_silent_leader_is_retried)
     caller_drop(&c);
 }
 
-/* If the calling node becomes the active controller, the call is returned unsent, to be handled locally. */
-TEST(controller_channel, the_leader_decides_its_own_calls)
+/* If a node becomes the active controller while its own request waits for one, the request is returned unsent, to be handled locally. */
+TEST(controller_channel, the_active_controller_handles_its_own_requests_locally)
 {
     struct caller c;
 
@@ -313,8 +314,8 @@ TEST(controller_channel, the_leader_decides_its_own_calls)
     caller_drop(&c);
 }
 
-/* A stop ends waiting and sent calls. */
-TEST(controller_channel, a_stop_ends_all_calls)
+/* When a broker stops its channel to the controller, a pending request fails with NOT_CONTROLLER, whether or not it was already sent. */
+TEST(controller_channel, stopping_fails_pending_requests)
 {
     for (int under_way = 0; under_way < 2; under_way++) {
         struct caller c;
@@ -437,8 +438,8 @@ static void call_and_wait(struct caller *c)
     CHECK_OK(c->call.err);
 }
 
-/* Clients see forwarded APIs in the versions that the broker and the active controller share. APIs without a
- * common version are hidden. APIs of the broker itself don't depend on the controller. */
+/* For an API that it forwards, a broker advertises only the versions that the active controller also supports, and hides the API if there
+ * are none. Its other APIs are unaffected. */
 TEST(controller_channel, forwarded_apis_have_shared_versions)
 {
     struct caller c;
@@ -457,7 +458,7 @@ TEST(controller_channel, forwarded_apis_have_shared_versions)
     caller_drop(&c);
 }
 
-/* If the active controller lacks a request's version, the broker responds with UNSUPPORTED_VERSION. */
+/* If a broker must forward a request in a version that the active controller doesn't support, it responds with UNSUPPORTED_VERSION. */
 TEST(controller_channel, a_version_the_controller_lacks_is_refused)
 {
     const struct DescribeQuorumResponse *quorum;
@@ -495,9 +496,9 @@ static bool announces_less(struct caller *c)
     return announces(c, API_CreateTopics, handler_find(API_CreateTopics)->version_min, 5);
 }
 
-/* A broker announces a new leader's API versions as soon as it knows them. Without a leader it keeps the last ones. If it leads itself,
- * it announces its own. */
-TEST(controller_channel, announced_versions_follow_the_leader)
+/* The versions that a broker advertises for forwarded APIs follow the active controller, which may be the node itself. While there is no
+ * active controller, they stay as they were. */
+TEST(controller_channel, advertised_versions_follow_the_active_controller)
 {
     struct caller c;
 

@@ -484,7 +484,8 @@ static const struct authorizer everyone = {.allow_everyone = true};
 /* A regular expression that exceeds the time limit on names that begin with "reserved", and is fast on all others. */
 #define SLOW_IF_RESERVED "reserved(?:|){25}\\b\\B"
 
-/* A consumer's pattern is matched only with topics that it may describe, even if the search takes several steps. */
+/* A consumer's subscription regex is matched only against topics that it may describe, even if the coordinator pauses the matching and
+ * resumes it later. */
 TEST(authorize, a_pattern_sees_only_permitted_topics)
 {
     struct node_world *w = node_world_new(2, 1, NULL, 0);
@@ -607,7 +608,8 @@ static int16_t broker_settings_clear(struct node_world *w)
     return out->responses.v[0].error_code;
 }
 
-/* ALTER_CONFIGS alone neither sets nor deletes a setting of TLS or SASL, not even by leaving it out of AlterConfigs. */
+/* A user with only the permission ALTER_CONFIGS can neither set nor delete a TLS or SASL setting, not even by leaving it out of an
+ * AlterConfigs request. */
 TEST(authorize, security_settings_need_alter_on_the_cluster)
 {
     const int16_t refused = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);

@@ -110,7 +110,7 @@ static const struct token {
     {"{\"alg\":\"RS256\"}", "{\"sub\":\"alice\"," TIMES "}", NULL, false, "isn't signed by a key"},
 };
 
-/* A token is accepted only if a trusted key has signed it, if it is meant for this listener, and if it hasn't expired. */
+/* An OAUTHBEARER token is accepted only if a trusted key has signed it, it is meant for this listener, and it hasn't expired. */
 TEST_EACH(sasl, tokens_are_checked, tokens)
 {
     const char *const list[] = {"sasl.enabled.mechanisms",
@@ -200,7 +200,8 @@ static void token_put(struct sim *sim, struct heap *h, const struct certificate 
 
 #define SECONDS INT64_C(1000000000)
 
-/* When its token in the file is renewed, a broker stays in the cluster after the first token has expired. */
+/* A broker logs in to other nodes with an OAUTHBEARER token from a file. If the file gets a new token, the broker stays in the cluster
+ * after the first token has expired. */
 TEST(sasl, nodes_use_their_renewed_tokens)
 {
     static const char *const sets[] = {

@@ -73,9 +73,9 @@ static void check_rate(int64_t bytes)
         test_fail(__FILE__, __LINE__, "%lld bytes a second, the quota is %d", (long long)rate, QUOTA);
 }
 
-/* Three connections of one client, on different NET loops, share its quota and keep to it within 5 %. Another client is as fast
- * as without them. */
-TEST(quotas, produce_rate_holds_over_all_loops)
+/* Three connections of one client on different network threads together keep to its produce quota within 5 %. A client without a quota
+ * isn't throttled. */
+TEST(quotas, the_produce_quota_holds_across_network_threads)
 {
     const char *const sets[] = {"num.network.threads=3"};
     struct node_world *w = node_world_new(1, 1, sets, 1);
@@ -155,8 +155,8 @@ TEST(quotas, controller_mutations_are_refused_for_a_while)
     node_world_drop(w);
 }
 
-/* Each request takes 50 us in the simulator. So a client with one percent of a loop's time can send 200 requests per second. */
-TEST(quotas, request_time_holds)
+/* A client whose quota is 1 % of a thread's time can send 200 requests per second, because each takes 50 us in the simulator. */
+TEST(quotas, the_request_time_quota_holds)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
     struct load v[] = {{.wire = 1, .fetches = true}};

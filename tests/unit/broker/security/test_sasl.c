@@ -162,7 +162,8 @@ TEST_EACH(sasl, only_the_right_password_logs_in, attempts)
     exchange_drop(x);
 }
 
-/* A client can't find out whether a user exists: the first response looks the same for unknown users, and doesn't change. */
+/* A SCRAM client can't find out whether a user exists: for an unknown user, the broker's first message looks like a real user's and has the
+ * same salt at each attempt. */
 TEST(sasl, an_unknown_user_gets_a_salt_too)
 {
     const struct sasl_world world = {.random = random_fill, .scram = alice};
@@ -244,8 +245,8 @@ static const struct {
     {"", NULL},
 };
 
-/* The configurations of Kafka's login modules are accepted, and mistakes in them are reported. */
-TEST_EACH(sasl, login_modules, modules)
+/* JAAS configurations for Kafka's login modules are accepted, and mistakes in them are reported. */
+TEST_EACH(sasl, jaas_configurations_are_parsed, modules)
 {
     struct heap *h = heap_new(true);
     struct arena a;
@@ -272,7 +273,7 @@ static const struct {
     {"RULE:(.*)*[!?]/guest/,RULE:.*/admin/", "CN=a name that takes the first rule too long", NULL},
 };
 
-/* ssl.principal.mapping.rules: the first rule that matches the whole name applies. */
+/* The first rule of ssl.principal.mapping.rules that matches a certificate's whole distinguished name produces the user's name. */
 TEST_EACH(sasl, names_of_certificates_follow_rules, mappings)
 {
     struct heap *h = heap_new(true);

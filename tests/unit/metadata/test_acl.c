@@ -263,8 +263,8 @@ TEST(acl, created_once_and_deleted_for_each_filter)
     ctl_world_stop(&w);
 }
 
-/* One request can create or delete more than a thousand ACLs. The controller writes them in several steps. */
-TEST(acl, many_are_created_and_deleted_at_once)
+/* One request can create or delete more than a thousand ACLs. The controller splits the work into several steps. */
+TEST(acl, one_request_creates_or_deletes_many_acls)
 {
     enum { N = 1500 };
     static struct CreateAclsRequest_AclCreation v[N];
@@ -366,8 +366,8 @@ static clock_t decide_once_for_each_acl(int acls)
     return from;
 }
 
-/* A decision takes about the same time with many ACLs as with few, because it uses an index. */
-TEST(acl, a_decision_does_not_look_at_every_acl)
+/* An authorization check takes about the same time with many ACLs as with few, because it uses an index. */
+TEST(acl, authorization_does_not_scan_all_acls)
 {
     test_check_linear(decide_once_for_each_acl, 16000, 50);
 }

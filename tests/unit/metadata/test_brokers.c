@@ -155,7 +155,8 @@ TEST(brokers, broker_that_leads_nothing_may_stop_at_once)
     cluster_stop(&c);
 }
 
-/* When a broker reports a failed log directory, only the partitions in it go offline. The broker's last directory stays registered. */
+/* When a broker reports a failed log directory, the partitions in it go offline. The directory is removed from the broker's
+ * registration, unless it is the last one. */
 TEST(brokers, failed_directory_takes_its_partitions_offline)
 {
     struct BrokerHeartbeatRequest req;
@@ -196,7 +197,7 @@ TEST(brokers, fencing_an_old_epoch_has_no_effect)
     cluster_stop(&c);
 }
 
-/* An unregistered broker is removed from the image and from the ISR. Unregistering it again fails. */
+/* An unregistered broker is removed from the cluster metadata and from the ISR. Unregistering it again fails. */
 TEST(brokers, unregistered_broker_leaves_the_isr)
 {
     struct UnregisterBrokerRequest req = {.broker_id = 1};
@@ -213,7 +214,8 @@ TEST(brokers, unregistered_broker_leaves_the_isr)
     cluster_stop(&c);
 }
 
-/* A controller can register, and a new incarnation replaces the old one. A negative id is refused. */
+/* A controller can register with the cluster, and a later registration with the same id replaces the earlier one. A negative id is
+ * refused. */
 TEST(brokers, controllers_register)
 {
     struct ControllerRegistrationRequest req;

@@ -105,8 +105,8 @@ TEST(controller, validate_only_writes_nothing)
     ctl_world_stop(&w);
 }
 
-/* A response is sent only when the state that it was decided on has committed. So TOPIC_ALREADY_EXISTS for a repeated CreateTopics
- * waits until the first request has committed. */
+/* The controller responds only after the metadata that the response depends on has committed. So a repeated CreateTopics gets
+ * TOPIC_ALREADY_EXISTS only once the first request has committed. */
 TEST(controller, refusal_waits_for_the_commit_it_depends_on)
 {
     struct CreateTopicsRequest req;
@@ -142,8 +142,9 @@ static void check_done(struct ctl_request *r, enum err err)
     CHECK_OK(err);
 }
 
-/* Requests of nodes are decided before requests of clients, even those that arrived earlier. A costly request ends the loop's turn. */
-TEST(controller, nodes_go_before_clients)
+/* The controller handles requests from cluster nodes before client requests, even earlier ones. After a costly request it yields to the
+ * event loop. */
+TEST(controller, node_requests_go_before_client_requests)
 {
     static const int wanted[] = {2, 0, 3, 1};
     struct ctl_request requests[4];
@@ -491,13 +492,13 @@ static void new_incarnation(bool kept)
 }
 
 /* A restarted broker that may have lost records leads its single-replica partitions in a new leader epoch. */
-TEST(controller, new_incarnation_leads_in_a_new_epoch)
+TEST(controller, broker_that_may_have_lost_records_gets_a_new_leader_epoch)
 {
     new_incarnation(false);
 }
 
 /* A restarted broker that lost no records keeps its leader epochs, so no partition record is written. */
-TEST(controller, new_incarnation_that_lost_nothing_keeps_its_epochs)
+TEST(controller, broker_that_lost_nothing_keeps_its_leader_epochs)
 {
     new_incarnation(true);
 }

@@ -93,8 +93,8 @@ static void check_placed(struct ctl_world *w, const struct growth_case *row, int
         CHECK(leads[b] >= (to - from) / 3 - 1 && leads[b] <= (to - from) / 3 + 1);
 }
 
-/* A topic with 10,000 partitions is created in steps, and its leaders are still spread evenly. */
-TEST_EACH(steps, one_large_topic, GROWTHS)
+/* The controller splits the creation of a topic with 10,000 partitions into several steps, and still spreads the leaders evenly. */
+TEST_EACH(steps, large_topic_is_created_incrementally, GROWTHS)
 {
     enum { N = 10000 };
     struct CreateTopicsRequest req;
@@ -129,8 +129,8 @@ TEST_EACH(steps, one_large_topic, GROWTHS)
     ctl_world_stop(&w);
 }
 
-/* CreatePartitions adds thousands of partitions to two topics in steps, and spreads their leaders evenly. */
-TEST_EACH(steps, partitions_are_added, GROWTHS)
+/* The controller splits a CreatePartitions request for thousands of partitions into several steps, and still spreads the leaders evenly. */
+TEST_EACH(steps, many_partitions_are_added_incrementally, GROWTHS)
 {
     enum { FROM = 1, TO = 5001 };
     struct CreatePartitionsRequest req;
@@ -177,8 +177,8 @@ TEST_EACH(steps, partitions_are_added, GROWTHS)
 
 /* ---- many ---- */
 
-/* Thousands of topics are deleted in steps, by name and by id. As in Kafka, a topic that the request names in both ways isn't deleted,
- * even if different steps handle the two entries. */
+/* The controller splits a DeleteTopics request for thousands of topics into several steps. A topic that is listed both by name and by id
+ * isn't deleted, as in Kafka, even if the two entries fall into different steps. */
 TEST(steps, many_topics_are_deleted)
 {
     enum { N = 3000 };
@@ -216,8 +216,9 @@ TEST(steps, many_topics_are_deleted)
     ctl_world_stop(&w);
 }
 
-/* Leader elections visit all partitions in steps, whether a client requests them or the controller starts them. */
-TEST(steps, elections_visit_all_partitions_in_steps)
+/* The controller splits a leader election over thousands of partitions into several steps, whether a client requested it or the
+ * controller started it. */
+TEST(steps, elections_scan_partitions_incrementally)
 {
     enum { N = 9000, SEEN_COST = 4 };
     struct ElectLeadersRequest elect;
@@ -258,8 +259,9 @@ TEST(steps, elections_visit_all_partitions_in_steps)
     ctl_world_stop(&w);
 }
 
-/* The settings of thousands of topics change in steps. If one setting of a topic is invalid, none of that topic's settings changes. */
-TEST(steps, many_resources_change)
+/* The controller splits one request that changes the settings of thousands of topics into several steps. A topic with one invalid
+ * setting keeps all its old settings. */
+TEST(steps, one_request_alters_many_topics)
 {
     enum { N = 2000 };
     struct IncrementalAlterConfigsRequest req;
@@ -314,7 +316,7 @@ TEST(steps, many_resources_change)
     ctl_world_stop(&w);
 }
 
-/* Thousands of settings of a single resource are written in steps. */
+/* The controller splits one request with thousands of settings for a single resource into several steps. */
 TEST(steps, one_resource_with_many_settings)
 {
     enum { N = 5000 };
@@ -342,8 +344,9 @@ TEST(steps, one_resource_with_many_settings)
     ctl_world_stop(&w);
 }
 
-/* The passwords of thousands of users change in steps. If one change of a user is invalid, none of that user's changes is made. */
-TEST(steps, many_passwords_change)
+/* The controller splits one request that changes the passwords of thousands of users into several steps. A user with one invalid change
+ * gets none of its changes. */
+TEST(steps, one_request_changes_many_passwords)
 {
     enum { N = 2000 };
     struct AlterUserScramCredentialsRequest req;

@@ -174,8 +174,9 @@ TEST(features, a_downgrade_says_what_it_would_lose)
     cluster_stop(&c);
 }
 
-/* Switching ELR off empties the ELRs of more partitions than a batch holds. A partition with an empty ISR keeps its ELR. */
-TEST(features, switching_elr_off_spares_leaderless_partitions)
+/* Disabling Eligible Leader Replicas (ELR) clears the ELR of every partition, even if that takes several batches. Only partitions with
+ * an empty ISR keep theirs. */
+TEST(features, disabling_elr_spares_leaderless_partitions)
 {
     static const int32_t two[] = {2, 3};
     struct cluster c;
@@ -336,7 +337,7 @@ TEST(features, kraft_version_is_written_once_and_never_lowered)
 
 /* ---- what depends on metadata.version ---- */
 
-/* weir.version 0 isn't in the log, not even after a request for it. */
+/* Setting the feature weir.version to level 0 succeeds, but writes no record to the metadata log. */
 TEST(features, weir_version_0_writes_no_record)
 {
     struct cluster c;

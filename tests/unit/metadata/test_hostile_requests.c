@@ -41,7 +41,8 @@ static const struct {
     int n;
 } UNKNOWN_FEATURES[] = {{1}, {2 * CTL_BATCH_MAX}};
 
-/* Disabling features that don't exist succeeds and writes nothing, even if one has no name or they are more than a batch holds. */
+/* A request to disable unknown features succeeds and writes nothing, even if it has an empty feature name or more features than fit into
+ * a batch. */
 TEST_EACH(hostile_requests, unknown_features_write_nothing, UNKNOWN_FEATURES)
 {
     struct UpdateFeaturesRequest *in;

@@ -59,7 +59,7 @@ static void history_end(struct history *h)
 
 static const uint64_t SEEDS[] = {1, 2, 3, 4, 5, 6, 7, 8};
 
-/* A sealed image never changes, whatever happens to the images derived from it. No memory leaks. */
+/* A finished metadata image never changes when later images are derived from it and modified. No memory leaks. */
 TEST_EACH(image, old_image_never_changes, SEEDS)
 {
     struct history h;
@@ -73,7 +73,7 @@ TEST_EACH(image, old_image_never_changes, SEEDS)
     history_end(&h);
 }
 
-/* Updating a hash by the difference between any two images gives the same result as hashing the whole image. */
+/* Updating the hash of a metadata image from its diff to another image gives the same result as hashing that other image in full. */
 TEST_EACH(image, incremental_hash_equals_full_hash, SEEDS)
 {
     struct history h;
@@ -88,7 +88,7 @@ TEST_EACH(image, incremental_hash_equals_full_hash, SEEDS)
     history_end(&h);
 }
 
-/* Listing an image as records and replaying them on an empty image gives an equal image. */
+/* Converting a metadata image to records and replaying them on an empty image gives an equal image. */
 TEST_EACH(image, records_replayed_give_the_image, SEEDS)
 {
     struct history h;
@@ -113,8 +113,8 @@ static void report_topic(void *arg, const struct image_topic *before, const stru
     bytes_printf(arg, "%c>%c ", before ? before->name.p[0] : '-', after ? after->name.p[0] : '-');
 }
 
-/* If a topic id is reused under another name, the diff reports a deletion and a creation. Brokers must delete the old topic's
- * directories. */
+/* If a topic id is reused under another name, the diff of the two metadata images reports a deletion and a creation, so that brokers
+ * delete the old topic's directories. */
 TEST(image, a_reused_id_is_a_deletion_and_a_creation)
 {
     const struct meta_record v[] = {{.type = RECORD_TOPIC, .topic = {SLICE("a"), {{1}}}},
@@ -234,7 +234,7 @@ static void patch_quota(void *arg, const struct image_quota *before, const struc
     apply(arg, &r);
 }
 
-/* Applying the diff between two images to the first image gives the second. */
+/* Applying the diff between two metadata images to the first image gives the second. */
 TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
 {
     struct history h;
@@ -266,7 +266,7 @@ TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
     history_end(&h);
 }
 
-/* A snapshot that is written in steps reads back as the image that it started from, even if the metadata changes meanwhile. */
+/* A snapshot that is written incrementally reads back as the metadata at the time it was begun, even if the metadata changes meanwhile. */
 TEST_EACH(image, snapshot_round_trips, SEEDS)
 {
     struct history h;
@@ -440,7 +440,7 @@ TEST(image, a_batch_of_too_many_records_is_refused)
     history_end(&h);
 }
 
-/* Topics are listed in the order of their names. Names that differ only in '.' and '_' are found as collisions. */
+/* A metadata image lists topics in the order of their names, and detects names that collide because they differ only in '.' and '_'. */
 TEST(image, names_in_order_and_collisions)
 {
     struct history h;
@@ -467,7 +467,7 @@ TEST(image, names_in_order_and_collisions)
     history_end(&h);
 }
 
-/* image_check_record() rejects records that don't fit the image, such as a duplicate topic or the removal of an unknown broker. */
+/* A metadata record that doesn't fit the current metadata is rejected, such as a duplicate topic or the removal of an unknown broker. */
 TEST(image, impossible_records_are_refused)
 {
     struct heap *h = heap_new(false);

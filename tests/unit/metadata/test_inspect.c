@@ -197,7 +197,7 @@ TEST(record, random_records_fail_no_assertion)
 
 /* ---- refusals ---- */
 
-/* A record that contradicts the image is refused with a message that explains the conflict, and changes nothing. */
+/* A record that contradicts the current metadata is refused with a message that explains the conflict, and changes nothing. */
 TEST(image_check, contradicting_record_is_refused_with_a_reason)
 {
     struct world w;
@@ -255,7 +255,8 @@ static const struct {
     {-1, BROKER_LIST(1, 2), BROKER_LIST(2), .recovering = true},
 };
 
-/* A record that creates or changes a partition is refused if the result would break a rule of image.h. */
+/* A metadata record that creates or changes a partition is refused if the partition's leader and replica lists would be inconsistent.
+ * The error names the broken rule. */
 TEST_EACH(image_check, invalid_partition_is_refused, PARTITIONS)
 {
     struct world w;
@@ -338,8 +339,8 @@ static const struct {
               {-1, 2, false, false, "a-0: it has no leader, but broker 1 of the ISR could lead"},
               {-1, 2, true, false, "a-0: it has no leader, but broker 2 of the ISR could lead"}};
 
-/* image_report_faults() reports an impossible state as a fault, and a state that occurs during a decision as a note. It reports nothing
- * for a healthy image. */
+/* The consistency check of the metadata reports an impossible state as a fault, and a state that is normal in the middle of a change as
+ * a note. It reports nothing for healthy metadata. */
 TEST_EACH(image_check, faults_and_notes_are_reported, FAULTS)
 {
     struct world w;
@@ -358,9 +359,9 @@ TEST_EACH(image_check, faults_and_notes_are_reported, FAULTS)
 
 /* ---- states ---- */
 
-/* The states New, Online, Offline and Nonexistent of partitions and replicas follow from the leader, the brokers and the
- * directories. */
-TEST(states, states_are_computed_from_the_image)
+/* Whether a partition or replica is New, Online, Offline or Nonexistent is computed from the leader, the brokers and the log directories
+ * in the metadata. */
+TEST(states, states_are_computed_from_the_metadata)
 {
     static const int32_t adding[] = {2};
     struct world w;

@@ -112,8 +112,8 @@ static void start_cluster(struct cluster *c, const struct midway *row)
         assign_to_first_dir(c);
 }
 
-/* If a controller fails while it fences, unfences or unregisters a broker, or handles a failed directory, some partitions are left
- * without a leader. If the broker is still alive, the next controller elects it for them. */
+/* If the controller fails halfway through a change of a broker's state, such as fencing, some partitions are left without a leader. The
+ * next controller elects the broker for them if it is still alive. */
 TEST_EACH(midway, next_controller_elects_the_missing_leaders, INTERRUPTIONS)
 {
     struct BrokerHeartbeatRequest req;

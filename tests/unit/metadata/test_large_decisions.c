@@ -40,8 +40,9 @@ TEST(controller, large_topic_is_a_transaction)
     ctl_world_stop(&w);
 }
 
-/* A new leader aborts an open transaction before it decides anything. The transaction's topic can then be created again. */
-TEST(controller, new_leader_undoes_an_open_transaction)
+/* A new active controller first aborts the metadata transaction that its predecessor left open. The half-created topic can then be
+ * created again. */
+TEST(controller, new_leader_aborts_an_open_transaction)
 {
     const struct CreateTopicsResponse_CreatableTopicResult *made;
     struct CreateTopicsRequest again;
@@ -68,7 +69,8 @@ TEST(controller, new_leader_undoes_an_open_transaction)
     ctl_world_stop(&w);
 }
 
-/* If a request exceeds its memory limit after some batches, its transaction is aborted and leaves nothing behind. */
+/* If a request exceeds its memory limit after writing some batches, the controller aborts its metadata transaction and leaves nothing
+ * behind. */
 TEST(controller, a_request_that_exceeds_its_memory_is_undone)
 {
     struct allowance allowance = {0};
@@ -94,8 +96,8 @@ TEST(controller, a_request_that_exceeds_its_memory_is_undone)
     ctl_world_stop(&w);
 }
 
-/* CreatePartitions uses a transaction if the new partitions don't fit into one batch. */
-TEST(controller, large_growth_is_a_transaction)
+/* CreatePartitions uses a metadata transaction if the new partitions don't fit into one batch. */
+TEST(controller, adding_many_partitions_is_a_transaction)
 {
     struct CreatePartitionsRequest req;
     struct CreatePartitionsResponse resp;
@@ -123,7 +125,7 @@ TEST(controller, large_growth_is_a_transaction)
     ctl_world_stop(&w);
 }
 
-/* After each batch of a transaction, a follower has the same visible image as the leader. */
+/* After each batch of a metadata transaction, the same metadata is visible on a follower as on the leader. */
 TEST(controller, follower_sees_transactions_as_the_leader_does)
 {
     struct CreateTopicsResponse resp;
@@ -151,7 +153,7 @@ TEST(controller, follower_sees_transactions_as_the_leader_does)
 }
 
 /* If metadata.version is too old for transactions, a large topic grows batch by batch, and it is valid after each batch. */
-TEST(controller, large_topic_before_transactions)
+TEST(controller, large_topic_is_created_without_transactions)
 {
     const struct bootstrap old = {.features.metadata = METADATA_VERSION_BEGIN_END - 1};
     struct CreateTopicsResponse resp;
@@ -258,7 +260,7 @@ static void decide_whole(const struct image *tip, const void *in, void *out, str
                                   .value = *value};
 }
 
-/* Records that must apply atomically are split by size, even if their number fits into one batch. */
+/* Metadata records that must apply atomically are split into batches of about 1 MB, even if there are few enough of them for one batch. */
 TEST(controller, atomic_records_go_in_batches_of_bounded_size)
 {
     enum { VALUE = 30000 };
@@ -277,9 +279,9 @@ TEST(controller, atomic_records_go_in_batches_of_bounded_size)
     ctl_world_stop(&w);
 }
 
-/* A request for thousands of topics is decided in steps. No turn writes more than 1,000 records, and the response is the same as
- * without steps. */
-TEST(controller, a_large_decision_goes_in_steps)
+/* The controller splits a CreateTopics request for thousands of topics into steps of at most 1,000 records. The split doesn't affect the
+ * response. */
+TEST(controller, a_large_request_is_processed_incrementally)
 {
     enum { TOPICS = 3000 };
     struct CreateTopicsRequest req;
@@ -316,9 +318,9 @@ TEST(controller, a_large_decision_goes_in_steps)
     ctl_world_stop(&w);
 }
 
-/* If the controller loses its leadership between the steps of a decision, the request fails, its uncommitted records are discarded, and
+/* If the controller loses its leadership halfway through a large request, the request fails, its uncommitted records are discarded, and
  * nothing leaks. */
-TEST(controller, loses_leadership_between_steps)
+TEST(controller, leadership_is_lost_during_a_large_request)
 {
     struct CreateTopicsRequest req;
     struct CreateTopicsResponse resp;

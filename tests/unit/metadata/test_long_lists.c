@@ -27,8 +27,8 @@ static const struct list_case LISTS[] = {
     {"a,b,c", "x,b,,", false, "a,c"},
 };
 
-/* APPEND and SUBTRACT change a list as in Kafka, also if it has empty elements. */
-TEST_EACH(many, list_values, LISTS)
+/* APPEND and SUBTRACT in IncrementalAlterConfigs change a list-valued setting as in Kafka, even if the list has empty elements. */
+TEST_EACH(many, append_and_subtract_on_list_settings, LISTS)
 {
     struct heap *h = heap_new(false);
     struct slice got;
@@ -137,8 +137,8 @@ struct work {
 };
 static const struct work WORKS[] = {{create_many}, {set_many}, {replace_many}};
 
-/* The time for a request grows linearly with its entries. */
-TEST_EACH(many, entries_cost_the_same_each, WORKS)
+/* The time that the controller needs for a request grows only linearly with the number of entries in the request. */
+TEST_EACH(many, request_time_is_linear_in_its_entries, WORKS)
 {
     work = row->work;
     test_check_linear(time_of_work, 100000, 100);

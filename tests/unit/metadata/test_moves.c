@@ -155,8 +155,8 @@ TEST(moves, cancelling_restores_the_old_replicas)
     cluster_stop(&c);
 }
 
-/* A second reassignment replaces the first one. Replicas that only the first one has added are removed at once. The second one ends
- * when its own replicas are in sync. */
+/* A second reassignment of a partition replaces the first: replicas that only the first one added are removed at once. It completes when
+ * its own replicas are in sync. */
 TEST(moves, one_reassignment_replaces_another)
 {
     static const int32_t first[] = {4, 5, 3}, some[] = {1, 2, 3, 5}, second[] = {4, 6, 3},
@@ -314,7 +314,8 @@ TEST(moves, replicas_are_assigned_to_directories)
     cluster_stop(&c);
 }
 
-/* The only replica leads again when its broker has found it in a directory that is online. */
+/* If a partition's only replica is assigned to an offline log directory, the partition has no leader. The replica leads again once its
+ * broker reports it in an online directory. */
 TEST(moves, the_only_replica_is_found_again)
 {
     struct uuid gone = {{9, 9}};

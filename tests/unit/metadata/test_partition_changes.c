@@ -24,7 +24,7 @@ static void unfence(struct cluster *c, int32_t id)
 
 /* A fenced broker leaves the ISR, and the next in-sync replica leads. The last in-sync replica stays in the ISR when it is fenced, but
  * doesn't lead. */
-TEST(change, fenced_one_after_the_other)
+TEST(change, fenced_brokers_leave_the_isr_except_the_last)
 {
     static const char *const want[] = {"1 2 3/2 3 L2 E1", "1 2 3/3 L3 E2", "1 2 3/3 L-1 E3"};
     struct cluster c;
@@ -57,9 +57,9 @@ TEST(change, unclean_election_where_the_topic_allows)
     cluster_stop(&c);
 }
 
-/* With ELR, a replica stays eligible to lead if the ISR is below min.insync.replicas after it leaves. A broker that may have lost
- * records loses its eligibility. */
-TEST(change, eligible_leaders)
+/* With Eligible Leader Replicas (ELR), a replica that leaves the ISR stays electable if the ISR is then below min.insync.replicas. It
+ * stops being electable if its broker may have lost records. */
+TEST(change, elr_tracks_replicas_that_may_lead)
 {
     struct cluster c;
 
@@ -119,8 +119,8 @@ TEST(change, min_isr_clears_elr)
     cluster_stop(&c);
 }
 
-/* As in Kafka, a partition with an empty ISR keeps its ELR when the feature is disabled, until one of those replicas returns and leads.
- * A broker that returns after a power cut isn't elected, unless it has the only replica. */
+/* As in Kafka, a partition with an empty ISR keeps its Eligible Leader Replicas when that feature is disabled, until one of them returns
+ * and leads. A broker that returns after a power cut isn't elected, unless it has the only replica. */
 TEST(change, leaderless_partitions_keep_their_elr_when_elr_is_disabled)
 {
     static const int32_t alone[] = {1};
@@ -356,8 +356,9 @@ TEST(change, an_unclean_election_gives_a_missing_directory_up)
     cluster_stop(&c);
 }
 
-/* Leader balancing elects preferred leaders for brokers that lead less than their share, and at most `max` in one decision. */
-TEST(change, balance_in_steps)
+/* Leader balancing moves partitions back to preferred leaders that lead too few of them. One run changes at most the given number of
+ * leaders. */
+TEST(change, balancing_moves_a_limited_number_of_leaders)
 {
     struct balance b = {.max = 4, .percent = 10};
     struct balance_done done;

@@ -82,8 +82,9 @@ static int led_by(struct cluster *c, int32_t leader, int32_t out)
     return led;
 }
 
-/* Fencing a broker changes its partitions in steps. The search takes several steps even if the broker has no partitions. */
-TEST(walk, fencing_goes_in_steps)
+/* When the controller fences a broker, it scans and changes thousands of partitions in several steps, even if none of them is on that
+ * broker. */
+TEST(walk, fencing_is_incremental)
 {
     struct cluster c;
 
@@ -95,8 +96,9 @@ TEST(walk, fencing_goes_in_steps)
     cluster_stop(&c);
 }
 
-/* An unfenced broker is elected, in steps, for the partitions that have no leader. */
-TEST(walk, unfencing_goes_in_steps)
+/* When the controller unfences a broker, it makes the broker the leader of leaderless partitions, and splits this work into several
+ * steps. */
+TEST(walk, unfencing_is_incremental)
 {
     struct BrokerHeartbeatResponse resp;
     struct cluster c;
@@ -111,8 +113,8 @@ TEST(walk, unfencing_goes_in_steps)
     cluster_stop(&c);
 }
 
-/* A controlled shutdown searches for the broker's leaderships in steps, and moves them in steps. Then the broker may stop. */
-TEST(walk, controlled_shutdown_goes_in_steps)
+/* In a controlled shutdown, the controller finds and moves the broker's leaderships in several steps. Then the broker may stop. */
+TEST(walk, controlled_shutdown_is_incremental)
 {
     struct BrokerHeartbeatResponse resp;
     struct cluster c;
@@ -130,7 +132,7 @@ TEST(walk, controlled_shutdown_goes_in_steps)
 
 /* A restarted broker is registered only after it has been removed from every ISR. Its epoch is the offset of the registration
  * record. */
-TEST(walk, registering_anew_goes_in_steps)
+TEST(walk, restarted_broker_leaves_every_isr_before_it_registers)
 {
     struct cluster c;
     int64_t offset;

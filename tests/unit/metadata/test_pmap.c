@@ -99,7 +99,7 @@ static void pair_copy(struct pair *to, const struct pair *from)
     to->map = pmap_ref(&from->map);
 }
 
-/* Putting, editing and removing values in a copy of a map never changes the original. No memory leaks. */
+/* Putting, editing and removing values in a copy of a persistent map never changes the original. No memory leaks. */
 TEST(pmap, copies_are_independent)
 {
     enum { OLD = 6 };
@@ -162,7 +162,7 @@ TEST(pmap, emptied_map_has_no_nodes)
     heap_drop(h);
 }
 
-/* Inserting keys in ascending order fills the nodes almost completely, so a large image needs little memory. */
+/* Inserting keys in ascending order fills the tree nodes of a persistent map almost completely, so large metadata needs little memory. */
 TEST(pmap, keys_in_order_fill_nodes)
 {
     struct heap *h = heap_new(true);
@@ -270,8 +270,8 @@ TEST(pmap, walk_skips_to_key)
     heap_drop(h);
 }
 
-/* A large map is freed in steps. The limit of a step counts values as well as nodes. */
-TEST(pmap, a_large_map_is_freed_in_steps)
+/* A large map is freed a limited amount at a time. The limit counts the map's values as well as its tree nodes. */
+TEST(pmap, a_large_map_is_freed_incrementally)
 {
     enum { VALUES = 60000, STEP = 1000, VALUES_MAX = 8 * STEP };
     struct heap *h = heap_new(false);

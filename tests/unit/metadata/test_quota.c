@@ -25,8 +25,9 @@ static const struct order {
              {"", "", true, true},    {"", "c", true, true},    {"u", NULL, true, false},
              {"u", "", true, true},   {"u", "c", true, true}};
 
-/* Quotas for users and client ids have Kafka's order of precedence: each entry of ORDER overrides all before it. */
-TEST(quota, entities_have_the_order_of_kafka)
+/* If several quotas for users, client ids or their defaults match a client, the most specific one applies, in Kafka's order of
+ * precedence. */
+TEST(quota, precedence_is_as_in_kafka)
 {
     struct quota_client c = {SLICE("u"), SLICE("c")}, other = {SLICE("v"), SLICE("d")};
     struct heap *h = heap_new(true);
@@ -99,8 +100,8 @@ static const struct alteration ALTERATIONS[] = {{"user", "u", QUOTA_PRODUCE, 102
                                                 {"user", "u", "no_such", 1, E_INVALID_REQUEST},
                                                 {"group", "u", QUOTA_PRODUCE, 1, E_INVALID_REQUEST}};
 
-/* A valid quota can be set and removed. An invalid one is refused. */
-TEST_EACH(quota, altered, ALTERATIONS)
+/* AlterClientQuotas sets and removes a valid quota, and refuses an invalid one. */
+TEST_EACH(quota, valid_quota_is_set_and_removed, ALTERATIONS)
 {
     struct AlterClientQuotasRequest_EntityData entity = {SLICE(row->type),
                                                          row->name ? SLICE(row->name) : SLICE_NULL};

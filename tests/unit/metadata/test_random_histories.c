@@ -240,8 +240,8 @@ static const action ACTIONS[] = {do_register, do_beat,     do_beat,   do_beat,  
 
 static const int HISTORIES[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12};
 
-/* Any sequence of registrations, heartbeats, fencings, elections, ISR changes, reassignments, setting changes and deletions leaves a
- * valid image. Replaying the log gives the same image. */
+/* Any sequence of controller operations, such as registrations, elections, reassignments and deletions, leaves valid metadata. Replaying
+ * the metadata log gives the same metadata. */
 TEST_EACH(history, keeps_every_invariant, HISTORIES)
 {
     struct scenario s = {.elr = *row % 2};

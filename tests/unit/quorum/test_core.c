@@ -98,8 +98,8 @@ static struct raft_message heartbeat(int32_t server, raft_term term)
         .append_entries = {.term = term, .prev_log_index = 1, .prev_log_term = 1, .leader_commit = 1}};
 }
 
-/* Rule 1: a response to a leader of an older epoch acknowledges no entries. */
-TEST(core, a_response_to_an_old_leader_has_no_index)
+/* A Raft follower's response to the leader of an older epoch acknowledges no entries (rule 1 in core.c). */
+TEST(core, a_response_to_an_old_leader_acknowledges_nothing)
 {
     struct core_world w;
 
@@ -112,7 +112,7 @@ TEST(core, a_response_to_an_old_leader_has_no_index)
     end(&w);
 }
 
-/* Rule 4: a leader ignores the refusal of an entry that the follower has confirmed since. */
+/* A Raft leader ignores a follower's delayed rejection of an entry that the follower has since acknowledged (rule 4 in core.c). */
 TEST(core, a_late_refusal_is_ignored)
 {
     struct core_world w;
@@ -132,7 +132,7 @@ TEST(core, a_late_refusal_is_ignored)
     end(&w);
 }
 
-/* Rule 7: the library gets the results of votes only while this server is a candidate. */
+/* A vote that arrives while this server isn't a candidate is dropped before it reaches the Raft library (rule 7 in core.c). */
 TEST(core, only_a_candidate_counts_votes)
 {
     struct core_world w;

@@ -25,8 +25,8 @@ static bool node_leads(struct vworld *w, void *arg)
     return ((struct vnode *)arg)->leads;
 }
 
-/* When the leader dies, the remaining voter that has all committed entries becomes leader without an election timeout. It doesn't matter
- * which voter is notified first or stands first. */
+/* When the Raft leader dies, the remaining voter that has all committed entries becomes leader without an election timeout, whichever
+ * voter learns of the death or becomes a candidate first. */
 TEST_EACH(early_election, the_longest_log_leads_without_a_timeout, ranks)
 {
     struct vworld w;
@@ -67,8 +67,8 @@ static bool loses_old_appends(struct vworld *w, int from, int to, struct slice b
            w->nodes[from].epoch < w->nodes[to].epoch;
 }
 
-/* If the next leader commits the former leader's last entry, the former leader's broker learns of the leader change before it learns of
- * the commit. So it submits nothing more. */
+/* If a deposed Raft leader's last entry is committed by its successor, the deposed node reports its loss of leadership before that
+ * commit. So it submits no further entries. */
 TEST(early_election, a_leader_change_is_reported_before_later_commits)
 {
     struct vworld w;

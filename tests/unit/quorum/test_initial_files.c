@@ -76,8 +76,8 @@ static void compare_file(void *arg, const char *path, bool is_dir, int64_t size)
     c->n++;
 }
 
-/* A first start writes the same files and bytes as the reference copy has. */
-TEST(fresh, a_new_directory_matches_the_reference_copy)
+/* A controller's first start writes a metadata log directory that matches the golden files byte for byte. */
+TEST(fresh, a_new_directory_matches_the_golden_files)
 {
     struct comparison c = {0};
     struct quorum_world w;
@@ -90,8 +90,9 @@ TEST(fresh, a_new_directory_matches_the_reference_copy)
     qworld_drop(&w);
 }
 
-/* A node starts on the reference copy. It leads in the next epoch and appends after the three existing records. */
-TEST(fresh, a_node_starts_on_the_reference_copy)
+/* A controller starts on the golden files of a new metadata log. It leads in the next epoch and appends after the three existing
+ * records. */
+TEST(fresh, a_node_starts_on_the_golden_files)
 {
     struct quorum_world w;
 
@@ -113,8 +114,8 @@ TEST(fresh, a_node_starts_on_the_reference_copy)
     qworld_drop(&w);
 }
 
-/* The first batch of the reference log is the configuration of epoch 1. It names one voter, with server id node.id + 1 and its directory
- * id. */
+/* The first batch of a new metadata log is the Raft configuration of epoch 1. It lists one voter, with server id node.id + 1 and its
+ * directory id. */
 TEST(fresh, the_first_batch_is_the_configuration)
 {
     struct heap *h = heap_new(false);
@@ -187,7 +188,8 @@ static void check_snapshot(struct voters voters, const char *hex)
 static const struct voter node_4 = {
     .server_id = 5, .node = 4, .directory_id = {{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16}}};
 
-/* The header has the Raft indexes. Fixed voters are only in the tagged field of KRaftVersion: there is no KRaftVoters. */
+/* A snapshot of a quorum with static voters matches its golden bytes. The voters are stored in a tagged field of the KRaftVersion
+ * record, and there is no KRaftVoters record. */
 TEST(fresh, a_snapshot_with_fixed_voters_has_these_bytes)
 {
     check_snapshot(
@@ -201,7 +203,8 @@ TEST(fresh, a_snapshot_with_fixed_voters_has_these_bytes)
         "ffffffff ffffffff ffffffff 00000001 1a000000 08000000 04060000 0000");
 }
 
-/* KRaftVoters has the node id and the endpoint of the voter, and omits the node that is still catching up. */
+/* A snapshot of a dynamic quorum matches its golden bytes. Its KRaftVoters record lists the voter and omits a node that is still
+ * catching up. */
 TEST(fresh, a_snapshot_with_dynamic_voters_has_these_bytes)
 {
     const struct voter joining = {
@@ -222,7 +225,7 @@ TEST(fresh, a_snapshot_with_dynamic_voters_has_these_bytes)
         "ffffffff ffffff00 0000011a 00000008 00000004 06000000 00");
 }
 
-/* Every flipped bit of weir-quorum-state is detected. */
+/* Decoding the quorum state file, which holds the epoch and the vote, fails if any one bit is flipped or the file is truncated. */
 TEST(quorum_state, every_flipped_bit_is_seen)
 {
     const struct quorum_state s = {.epoch = 2147483647, .voted_id = -1};

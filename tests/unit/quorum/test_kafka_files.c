@@ -50,8 +50,8 @@ static size_t check_kafka_files(struct sim *sim, int node, const char *dir)
     return l.of_weir;
 }
 
-/* A controller doesn't start on Kafka's metadata log, and changes no file of it. */
-TEST(kafka_files, a_controller_refuses_them)
+/* A controller refuses to start on a metadata log that Apache Kafka wrote, and changes none of its files. */
+TEST(kafka_files, a_controller_refuses_kafkas_metadata_log)
 {
     struct quorum_world w;
 
@@ -64,8 +64,9 @@ TEST(kafka_files, a_controller_refuses_them)
     qworld_drop(&w);
 }
 
-/* A broker keeps its log and its snapshots in weir/, finds them there after a restart, and leaves Kafka's copy as it is. */
-TEST(kafka_files, a_broker_keeps_its_own_copy_beside_them)
+/* A broker that finds a metadata log written by Apache Kafka leaves it untouched. It keeps its own log and snapshots in the subdirectory
+ * weir/, and finds them there after a restart. */
+TEST(kafka_files, a_broker_leaves_kafkas_metadata_log_untouched)
 {
     struct observer_world w;
 

@@ -104,7 +104,7 @@ static void end(struct quorum_world *w, bool stopped)
 
 /* A voter whose log lacks entries after its newest snapshot refuses to start and deletes nothing, whether it was stopped or killed. Once
  * the files are restored, it starts with all its data. */
-TEST_EACH(lost_end, a_voter_does_not_start_without_its_end, losses)
+TEST_EACH(lost_end, a_voter_with_missing_log_entries_does_not_start, losses)
 {
     struct segments s = {.what = row->what};
     struct quorum_world w;
@@ -157,7 +157,8 @@ static struct recovering recovered(struct quorum_world *w, int gives_up)
     return x;
 }
 
-/* If the operator explicitly gives up the lost end of the log, a single voter starts again with the contents of its newest snapshot. */
+/* If the last entries of a single voter's metadata log are lost and the operator explicitly accepts the loss, the voter starts again
+ * from its newest snapshot. */
 TEST(lost_end, the_only_voter_may_give_up_the_lost_end)
 {
     struct segments s = {.what = ALL};
@@ -186,7 +187,7 @@ TEST(lost_end, the_only_voter_may_give_up_the_lost_end)
     qworld_drop(&w);
 }
 
-/* An observer whose log has lost its end fetches that part again. */
+/* If the last entries of an observer's metadata log are lost, the observer fetches them again. */
 TEST(lost_end, an_observer_copies_the_lost_end_again)
 {
     struct segments s = {.what = TRUNCATED};
@@ -218,8 +219,8 @@ static void repeating_run(struct loop *loop, void *arg)
     x->err = recover(x->node->io, &x->node->settings, RECOVER_END, &x->r);
 }
 
-/* If the recovery of a voter with an incomplete log is killed at any step, the node afterwards is the only voter or still refuses to
- * start. It never votes in the old quorum without the entries that it acknowledged. */
+/* Quorum recovery of a voter that has lost log entries may be killed at any point. The node then is the only voter or still refuses to
+ * start, so it never votes in the old quorum without entries that it acknowledged. */
 TEST(lost_end, an_interrupted_recovery_never_rejoins_the_old_quorum)
 {
     bool whole = false;

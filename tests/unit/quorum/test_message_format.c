@@ -44,7 +44,7 @@ static bool is_encoded_as(struct heap *h, const Quorum__Message *m, struct slice
     return slice_eq(bytes_slice(&bytes), expected);
 }
 
-/* Each kind of message has the same bytes in every version of weir, and is decoded from them without loss. */
+/* Each kind of Raft message encodes to its golden bytes, which no release may change, and decodes from them without loss. */
 TEST_EACH(message_format, each_kind_keeps_its_bytes, golden)
 {
     struct heap *h = heap_new(true);

@@ -64,7 +64,7 @@ TEST(observer, an_epoch_without_a_leader_is_ignored)
 }
 
 /* The observer's log is identical to the voter's, byte for byte. */
-TEST(observer, the_copy_is_the_same_bytes)
+TEST(observer, its_log_is_identical_to_the_voters)
 {
     struct observer_world w;
     uint8_t ours[1 << 14], theirs[1 << 14];
@@ -83,8 +83,8 @@ TEST(observer, the_copy_is_the_same_bytes)
     oworld_drop(&w);
 }
 
-/* After a restart, an observer reports nothing until a leader has responded, because its copy may be stale. */
-TEST(observer, its_copy_is_reported_only_when_it_has_caught_up)
+/* After a restart, an observer gives its broker no metadata until a leader has responded, because its stored metadata log may be stale. */
+TEST(observer, stored_metadata_is_reported_only_after_catching_up)
 {
     struct observer_world w;
 
@@ -109,7 +109,8 @@ static void newer_epoch(struct observer_world *w, struct quorum_fetched *f)
     f->epoch++;
 }
 
-TEST(observer, it_catches_up_only_when_the_barrier_is_there)
+/* An observer doesn't consider itself caught up until its log has an entry from the current leader's epoch. */
+TEST(observer, catching_up_needs_an_entry_of_the_leaders_epoch)
 {
     struct observer_world w;
 
@@ -173,7 +174,8 @@ TEST(observer, an_observer_that_was_down_for_long_fetches_a_snapshot)
     oworld_drop(&w);
 }
 
-/* A running observer that falls behind the start of the leader's log also fetches a snapshot. Its broker gets the new image. */
+/* A running observer that falls behind the start of the leader's log fetches a snapshot, and passes the snapshot's metadata to its
+ * broker. */
 TEST(observer, a_running_observer_gets_a_snapshot_too)
 {
     struct observer_world w;
@@ -385,8 +387,9 @@ TEST(observer, a_snapshot_at_the_largest_offset_is_ignored)
     oworld_drop(&w);
 }
 
-/* A voter detects that an observer's log diverges if the epoch in the fetch differs from its own epoch before that offset. */
-TEST(observer, a_voter_sees_that_a_copy_diverges)
+/* A voter detects that an observer's log has diverged if the last epoch in the observer's fetch differs from the epoch in the voter's
+ * log at that position. */
+TEST(observer, a_voter_detects_a_diverging_observer)
 {
     struct observer_world w;
 
@@ -457,7 +460,8 @@ static void submit_run(struct loop *loop, void *arg)
     quorum_submit(s->world->quorum, &s->entry);
 }
 
-TEST(observer, it_takes_no_entries)
+/* An observer refuses an entry that is submitted to it for the metadata log. */
+TEST(observer, submitting_an_entry_fails)
 {
     struct observer_world w;
     struct submission s = {.world = &w};
@@ -477,7 +481,7 @@ struct stop_row {
 
 static const struct stop_row stops[] = {{180}, {200}, {220}, {240}};
 
-/* An observer sends no fetch once its stop has begun, even if it finishes reporting a response after that. */
+/* An observer that is stopping sends no further fetch, even if it is still passing the entries of an earlier response to its broker. */
 TEST_EACH(observer, it_fetches_nothing_while_it_stops, stops)
 {
     struct observer_world w;
@@ -492,7 +496,8 @@ TEST_EACH(observer, it_fetches_nothing_while_it_stops, stops)
     oworld_drop(&w);
 }
 
-/* An observer ignores a duplicate response, whether the first one is still being written or is partly reported. */
+/* An observer ignores a duplicate of a fetch response, whether it is still writing the original to disk or already passing its entries
+ * to the broker. */
 TEST(observer, a_duplicate_response_is_ignored)
 {
     struct observer_world w;

@@ -99,7 +99,7 @@ static const struct sweep_row rows[] = {
     FAULTS(OP_EMPTY_INSTALL, 15), FAULTS(OP_INSTALL, 15), FAULTS(OP_STOP, 2),
 };
 
-/* No single fault loses an entry that was reported to the broker. */
+/* Whichever single file operation of an observer is hit by a fault, no metadata entry that it has passed to its broker is lost. */
 TEST_EACH(observer_faults, committed_entries_survive, rows)
 {
     int64_t nth = 1;

@@ -58,8 +58,8 @@ static void survivor(struct vworld *w, uint64_t seed)
     vworld_stop(w, 1);
 }
 
-/* A dry run writes nothing. After a recovery and a power cut, the remaining voter leads alone, in a much higher epoch and with all its
- * data. It accepts writes and a new voter. */
+/* After a forced quorum recovery and a power cut, the surviving voter leads alone with all its data, in a much higher epoch, and accepts
+ * writes and a new voter. A dry run of the recovery writes nothing. */
 TEST(recover, the_remaining_voter_continues_with_its_log)
 {
     struct vworld w;
@@ -89,8 +89,8 @@ TEST(recover, the_remaining_voter_continues_with_its_log)
     vworld_drop(&w);
 }
 
-/* A former voter that returns with its old disk doesn't disturb the recovered voter, which keeps leading in the same epoch. A second
- * recovery is refused. */
+/* After a forced quorum recovery, a former voter returns with its old disk. The recovered voter keeps leading in the same epoch, and a
+ * second recovery is refused. */
 TEST(recover, an_old_voter_does_not_disturb_the_new_quorum)
 {
     struct vworld w;
@@ -115,8 +115,8 @@ TEST(recover, an_old_voter_does_not_disturb_the_new_quorum)
     vworld_drop(&w);
 }
 
-/* Two former voters that return form a majority of their own on the old log. The recovered voter ignores them: it doesn't truncate its
- * log or adopt their epochs. */
+/* After a forced quorum recovery, two former voters return and form a majority on the old log. The recovered voter neither truncates its
+ * log nor adopts their epochs. */
 TEST(recover, an_old_majority_is_ignored)
 {
     struct vworld w;
@@ -164,7 +164,8 @@ static void state_replace(struct loop *loop, void *arg)
     CHECK_OK(quorum_state_write(x->node->io, LOG, &s));
 }
 
-/* Epochs end at 2^31. Above RECOVER_EPOCH_MAX, both a recovery and a dry run fail and write nothing. At that epoch they still succeed. */
+/* Quorum recovery raises the epoch, which must stay below 2^31. So above RECOVER_EPOCH_MAX a recovery or its dry run fails and writes
+ * nothing, while at that epoch both succeed. */
 TEST(recover, an_epoch_near_its_end_is_refused)
 {
     static const int32_t over[] = {INT32_MAX, INT32_MAX - 1, RECOVER_EPOCH_MAX + 1};

@@ -15,7 +15,8 @@ static void world_end(struct quorum_world *w)
     qworld_drop(w);
 }
 
-/* The first start writes two configuration records in epoch 1. The node then leads in epoch 2, which begins with a barrier entry. */
+/* A single voter's first start writes two configuration records in epoch 1. It then leads in epoch 2, which begins with a leader change
+ * record. */
 TEST(alone, the_first_start_begins_a_log_and_leads)
 {
     struct quorum_world w;
@@ -126,7 +127,7 @@ static void three_snapshots(struct quorum_world *w)
 }
 
 /* A restart from a snapshot and the log after it restores all topics. */
-TEST(alone, snapshot_and_log_give_the_image)
+TEST(alone, snapshot_and_log_restore_all_topics)
 {
     struct quorum_world w;
 
@@ -183,7 +184,7 @@ static bool was_held(void *arg)
     return w->held > 0;
 }
 
-/* A change is written to a snapshot after metadata.log.max.snapshot.interval.ms. */
+/* A metadata change is written to a snapshot once metadata.log.max.snapshot.interval.ms has passed. */
 TEST(alone, a_snapshot_is_due_after_some_time)
 {
     struct quorum_world w;
@@ -441,7 +442,7 @@ static void end_waits_run(struct loop *loop, void *arg)
     quorum_end_waits(w->quorum);
 }
 
-/* Entries that wait for disk space fail with E_FULL when quorum_end_waits() is called, or else when the quorum stops. */
+/* Metadata entries that wait for disk space fail with E_FULL when the quorum stops, or earlier if quorum_end_waits() is called. */
 TEST(alone, a_stop_does_not_wait_for_disk_space)
 {
     for (int end_waits = 0; end_waits < 2; end_waits++) {
@@ -495,7 +496,8 @@ TEST(alone, a_postponed_snapshot_is_written_later)
 
 /* ---- stopping ---- */
 
-/* A stop waits until submitted entries have committed. It aborts a snapshot in progress and releases its image. */
+/* Stopping the quorum waits until submitted entries have committed. A snapshot in progress is aborted, and its metadata image is
+ * released. */
 TEST(alone, a_stop_waits_for_submitted_entries)
 {
     for (uint64_t seed = 20; seed < 40; seed++) {

@@ -104,7 +104,7 @@ static const struct sweep_row rows[] = {
     {OP_STOP, SIM_FULL, 5},
 };
 
-/* No single fault loses an entry that was reported as committed. */
+/* Whichever single file operation of a lone voter is hit by a fault, no entry that was reported as committed is lost. */
 TEST_EACH(alone_faults, committed_entries_survive, rows)
 {
     int64_t nth = 1;

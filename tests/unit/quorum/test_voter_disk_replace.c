@@ -67,8 +67,9 @@ static void crash_and_empty_disk(struct vworld *w, int i, enum sim_crash how)
     vworld_new_disk(w, i);
 }
 
-/* The first start needs all fixed voters, in any order. Later starts need only a majority. */
-TEST(voter_disk_replace, fixed_voters_begin_together)
+/* A quorum with static voters forms for the first time only when all of them have started, in any order. Later starts need only a
+ * majority. */
+TEST(voter_disk_replace, the_first_start_needs_all_static_voters)
 {
     struct vworld w;
 
@@ -174,8 +175,8 @@ TEST(voter_disk_replace, an_emptied_voter_begins_with_a_snapshot)
     vworld_drop(&w);
 }
 
-/* If two of three disks are emptied, no leader is elected and no voter is replaced, whether or not the third voter runs. When one old
- * disk returns, all acknowledged entries are there and the other voter is replaced. */
+/* If the disks of two of three voters are wiped, no leader is elected and no voter is replaced. When one of the old disks is restored,
+ * all acknowledged entries are there and the other wiped voter is replaced. */
 TEST(voter_disk_replace, two_emptied_voters_of_three_wait)
 {
     for (int runs = 0; runs <= 1; runs++) {
@@ -206,8 +207,8 @@ TEST(voter_disk_replace, two_emptied_voters_of_three_wait)
 }
 
 /* Both followers crash, and one returns with an empty disk before the leader notices that the other is down. The leader doesn't begin a
- * replacement that it couldn't finish, so restoring the old disk is enough to continue. */
-TEST(voter_disk_replace, a_voter_that_has_just_crashed_is_not_present)
+ * disk replacement that it couldn't finish, so restoring the old disk makes the quorum work again. */
+TEST(voter_disk_replace, no_replacement_begins_without_a_live_majority)
 {
     struct vworld w;
     int a, b;
@@ -243,8 +244,8 @@ TEST(voter_disk_replace, all_emptied_voters_begin_a_new_log)
     vworld_drop(&w);
 }
 
-/* A voter's disk is emptied before its directory id was recorded. It doesn't vote for a follower that lacks acknowledged entries, so
- * nothing is lost when the old leader returns. */
+/* A voter's disk is wiped before the quorum has recorded its directory id. It doesn't vote for a follower that lacks acknowledged
+ * entries, so nothing is lost when the old leader returns. */
 TEST(voter_disk_replace, an_emptied_voter_without_a_recorded_directory_does_not_vote)
 {
     struct vworld w;
@@ -319,7 +320,7 @@ static bool at_stage(struct vworld *w, void *arg)
 }
 
 /* If the leader or all voters crash during a disk replacement, the next leader finishes it. */
-TEST(voter_disk_replace, the_leader_crashes_between_the_steps)
+TEST(voter_disk_replace, the_next_leader_finishes_a_replacement)
 {
     static const struct stage stages[] = {{2, true}, {3, false}};
 
@@ -348,9 +349,9 @@ TEST(voter_disk_replace, the_leader_crashes_between_the_steps)
     }
 }
 
-/* One of four voters was removed for a disk replacement, and another is down. The leader doesn't add the new disk until the voter that
- * is down returns. */
-TEST(voter_disk_replace, a_majority_of_recorded_directories_is_needed)
+/* One of four voters was removed because its disk was wiped, and another voter is down. The leader adds the wiped voter back only after
+ * the other one has returned. */
+TEST(voter_disk_replace, the_new_disk_is_not_added_while_another_voter_is_down)
 {
     static const struct stage out = {3, true};
     struct vworld w;
@@ -397,8 +398,8 @@ TEST(voter_disk_replace, one_voter_is_replaced_at_a_time)
     vworld_drop(&w);
 }
 
-/* A voter that was removed while it was down doesn't report an empty disk, even if its log has only the first batch. Otherwise the
- * initial voters could begin a second log after all of them were removed. */
+/* A voter that was removed while it was down doesn't behave like a new node with an empty disk when it returns. Otherwise removed
+ * initial voters could start a second metadata log. */
 TEST(voter_disk_replace, a_removed_voter_does_not_count_as_emptied)
 {
     struct vworld w;
@@ -434,7 +435,8 @@ TEST(voter_disk_replace, a_dynamic_quorum_waits_for_the_operator)
     vworld_drop(&w);
 }
 
-/* A voter that was disconnected from another voter during its disk replacement doesn't replace it again after becoming leader. */
+/* Voter A's disk is replaced while voter B can't reach A. When B later becomes leader, it doesn't remove A for a second disk
+ * replacement. */
 TEST(voter_disk_replace, a_replaced_disk_is_not_replaced_again)
 {
     struct vworld w;
@@ -463,8 +465,9 @@ TEST(voter_disk_replace, a_replaced_disk_is_not_replaced_again)
     vworld_drop(&w);
 }
 
-/* If the leader changes when a new voter has already caught up, the next leader promotes it even though nothing more is written. */
-TEST(voter_disk_replace, the_next_leader_has_nothing_to_write)
+/* If the leader crashes when a voter with a replaced disk has already caught up, the next leader restores its right to vote without
+ * waiting for new writes. */
+TEST(voter_disk_replace, the_next_leader_promotes_a_voter_without_new_writes)
 {
     static const struct stage half = {4, false};
 

@@ -109,8 +109,9 @@ TEST_EACH(voters, an_invalid_message_is_dropped, invalid)
     vworld_drop(&w);
 }
 
-/* A leader ignores entries of its own epoch, which only a faulty voter sends, also while a voter is being added. */
-TEST(voters, a_leader_takes_no_entries)
+/* If a faulty voter sends the leader an append request in the leader's own epoch, the leader ignores it. It keeps leading and can still
+ * add a voter. */
+TEST(voters, a_leader_ignores_appends_of_its_own_epoch)
 {
     Quorum__Message m = MESSAGE_APPEND(.previous_index = 1, .previous_epoch = 1);
     struct vworld w;
@@ -167,7 +168,7 @@ enum entries_fault { VALID, GAP_BEFORE, GAP_BETWEEN, EPOCH_TOO_HIGH, EPOCH_FALLS
 static const enum entries_fault entries_faults[] = {VALID,       GAP_BEFORE,   GAP_BETWEEN, EPOCH_TOO_HIGH,
                                                     EPOCH_FALLS, BAD_CHECKSUM, CUT_SHORT};
 
-/* A voter takes the entries of an append only if all of them are intact and continue its log. */
+/* A follower accepts the entries of a Raft append request only if all of them are intact and continue its log. */
 TEST_EACH(voters, the_entries_of_an_append_are_checked, entries_faults)
 {
     ProtobufCBinaryData entries[2];
@@ -200,8 +201,7 @@ TEST_EACH(voters, the_entries_of_an_append_are_checked, entries_faults)
     vworld_drop(&w);
 }
 
-/* A voter fails if a faulty leader sends entries that overlap its last entry. That entry has two records, but the leader sends two
- * entries of one record each for the same offsets. */
+/* If a faulty leader sends entries whose offsets overlap the follower's last entry, the follower stops with a corruption error. */
 TEST(voters, entries_that_overlap_stop_the_quorum)
 {
     ProtobufCBinaryData entries[2];
@@ -239,9 +239,9 @@ enum {
     BATCH_BYTES = 1000 /* no batch in these tests is longer */
 };
 
-/* A follower or observer that catches up on many entries reports them to its broker in order and in steps of limited size. If the
+/* A follower or observer that catches up on many entries passes them to its broker in order and in chunks of limited size. If the
  * follower becomes leader meanwhile, it reports that only after the entries. */
-TEST(voters, a_long_log_is_reported_in_steps)
+TEST(voters, a_long_backlog_is_reported_in_chunks)
 {
     for (uint64_t seed = 60; seed < 66; seed++) {
         struct vworld w;

@@ -9,7 +9,7 @@ static void add_voter(struct vworld *w, int node)
     vworld_agree(w);
 }
 
-/* A quorum grows from one voter to three, and each step survives a restart of all nodes. When the first voter crashes, the others
+/* A quorum grows from one voter to three, and each addition survives a restart of all nodes. When the first voter crashes, the others
  * continue with all acknowledged entries. */
 TEST(voters, one_voter_grows_to_three_and_the_first_crashes)
 {
@@ -225,8 +225,8 @@ static void post(struct vworld *w, struct posted *p, struct vnode *n, enum quoru
     CHECK(sim_call(w->sim, n->io, LOOP_DISK, post_run, p));
 }
 
-/* While one change of the voters is in progress, a second one is refused. */
-TEST(voters, a_change_under_way_refuses_the_next)
+/* While a voter is being added or removed, a second change of the voter set is refused. */
+TEST(voters, concurrent_changes_are_refused)
 {
     struct posted first, second;
     struct vworld w;
@@ -243,8 +243,8 @@ TEST(voters, a_change_under_way_refuses_the_next)
     vworld_drop(&w);
 }
 
-/* If the leader crashes between the two steps of an addition, the next leader continues it, and removes the new voter if that stays
- * down. A single voter does the same after its restart. */
+/* If the leader crashes while it adds a voter that is down, the next leader removes the half-added voter again. A single voter does the
+ * same after its own restart. */
 TEST(voters, a_half_added_voter_that_is_down_is_removed)
 {
     for (int voters = 1; voters <= 3; voters += 2) {
@@ -273,8 +273,8 @@ TEST(voters, a_half_added_voter_that_is_down_is_removed)
     }
 }
 
-/* When an isolated leader's uncommitted configuration is truncated, that node returns to the previous voters. This also holds after a
- * restart, and if the previous configuration is only in a snapshot. */
+/* If an isolated leader's uncommitted change of the voter set is truncated from its log, that node returns to the previous voter set.
+ * This also holds after a restart, and if the previous set is only in a snapshot. */
 TEST(voters, an_uncommitted_configuration_is_undone)
 {
     for (int variant = 0; variant < 4; variant++) {
@@ -336,6 +336,7 @@ static void begins_with_a_snapshot(uint64_t seed)
     vworld_drop(&w);
 }
 
+/* A newly added voter can catch up from a snapshot of the metadata log. */
 TEST(voters, a_new_voter_begins_with_a_snapshot)
 {
     for (uint64_t seed = 11; seed <= 30; seed++)
@@ -493,8 +494,8 @@ static void send_every_kind(struct vworld *w, int from, int to, int32_t term)
     }
 }
 
-/* While there is a leader, messages from a server that is in no configuration change neither the epoch, the leader nor the voters. This
- * includes vote requests with disrupt_leader. */
+/* While the quorum has a leader, Raft messages from a server that isn't a voter change neither the epoch, the leader nor the voter set.
+ * This includes vote requests that are marked to disrupt the leader. */
 TEST(voters, an_unknown_server_is_ignored)
 {
     struct vworld w;
@@ -520,7 +521,7 @@ TEST(voters, an_unknown_server_is_ignored)
     vworld_drop(&w);
 }
 
-/* A voter that missed the addition of a new voter still votes for it once there is no leader. Here only the new voter can win. */
+/* A voter that missed the addition of a new voter still votes for the new voter once there is no leader. */
 TEST(voters, an_unknown_voter_gets_votes_when_there_is_no_leader)
 {
     struct vworld w;
@@ -571,7 +572,7 @@ static bool second_follows(struct vworld *w, void *arg)
 
 /* A new voter grants votes before it has received the entry that promotes it. It does so in each election, even though it had a leader
  * before. */
-TEST(voters, a_new_voter_votes_before_it_knows)
+TEST(voters, a_new_voter_votes_before_it_learns_of_its_promotion)
 {
     struct posted p;
     struct vworld w;
@@ -623,8 +624,8 @@ static bool was_removed(struct vworld *w, void *arg)
     return v.removed && v.observes;
 }
 
-/* A voter receives the entry that removes it only while it is being added again, and is then isolated. The addition fails, so the leader
- * sends it nothing more. It learns of its removal by asking the others, and becomes an observer. */
+/* A removed voter is added again, but is cut off from the network and the addition times out. Once it is reconnected, it learns from the
+ * other nodes that it is no voter, and becomes an observer. */
 TEST(voters, a_voter_that_is_removed_twice_learns_it)
 {
     struct posted p;

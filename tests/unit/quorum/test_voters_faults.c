@@ -264,8 +264,8 @@ static void read_during_an_installation(uint64_t seed)
     vworld_drop(&w);
 }
 
-/* An observer that fetches from a voter, just when that voter takes over the leader's snapshot, is offered this snapshot. Otherwise it
- * would believe that its own log is wrong. */
+/* If an observer fetches from a voter just while that voter replaces its log with the leader's snapshot, the observer is offered the
+ * snapshot. Otherwise it would conclude that its own log has diverged. */
 TEST(voters_faults, a_reader_behind_the_log_is_offered_a_snapshot)
 {
     for (uint64_t seed = 1; seed <= 10; seed++)

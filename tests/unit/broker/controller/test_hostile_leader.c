@@ -188,8 +188,8 @@ TEST(hostile_leader, a_topic_without_partitions_is_served)
     three_nodes_crash_all(&w);
 }
 
-/* If one batch recreates a topic under the same id without partitions and also changes a broker setting, the broker deletes the old
- * replica. */
+/* If one metadata batch deletes a topic, recreates it under the same id without partitions, and changes a broker setting, the broker
+ * still deletes the old replica. */
 TEST(hostile_leader, a_topic_that_shrinks_loses_its_replicas)
 {
     struct meta_record v[] = {

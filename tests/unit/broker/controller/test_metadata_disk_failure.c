@@ -277,7 +277,7 @@ static int fail_each_start_call(enum sim_fault fault, bool formatted)
     return stops;
 }
 
-/* If any one file operation fails at startup, the node starts anyway or reports the error, and the next start works. */
+/* If any one file operation fails at startup, the node either starts anyway or reports the error. In both cases the next start works. */
 TEST(metadata_disk, survives_an_io_error_at_any_step_of_a_start)
 {
     CHECK(fail_each_start_call(SIM_EIO, false) > 15);

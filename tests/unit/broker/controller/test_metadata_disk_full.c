@@ -51,7 +51,7 @@ static void fill(struct three_nodes *w, int i, int via)
     CHECK(is_on_reserve(w, i));
 }
 
-/* A leader that has to use its disk reserve hands the leadership to a voter with free space. */
+/* A Raft leader whose metadata disk is so full that it has to use its reserved space hands the leadership to a voter with free space. */
 TEST(metadata_room, a_leader_on_reserve_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -80,7 +80,8 @@ TEST(metadata_room, a_leader_on_reserve_hands_over)
     }
 }
 
-/* If all disks are full, the leader stays. Waiting requests complete as soon as one voter has free space. */
+/* If the metadata disks of all voters are full, the Raft leader keeps leading. Waiting requests complete as soon as one voter has free
+ * space. */
 TEST(metadata_room, a_leader_stays_if_all_disks_are_full)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
@@ -107,7 +108,8 @@ TEST(metadata_room, a_leader_stays_if_all_disks_are_full)
     }
 }
 
-/* A leader whose reserve is used up is replaced, and follows again when there is space. */
+/* A Raft leader whose metadata disk is full, including its reserved space, is replaced. It rejoins as a follower when there is free
+ * space. */
 TEST(metadata_room, a_leader_without_free_space_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -249,7 +251,7 @@ TEST(metadata_room, a_leaders_disk_hangs)
     }
 }
 
-/* If all disks hang the leader stays, and nothing is lost. */
+/* If the metadata disks of all voters hang, the Raft leader keeps leading and nothing is lost. */
 TEST(metadata_room, all_disks_hang)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {

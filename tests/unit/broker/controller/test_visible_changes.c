@@ -105,8 +105,9 @@ static void idle(struct msg *msg)
 {
 }
 
-/* The response to a change waits until even a busy NET loop has the new metadata, because the client's next connection may land there. */
-TEST(visible_changes, a_change_is_visible_on_busy_loops)
+/* The response to CreateTopics waits until every network thread, even a busy one, has the new metadata, because any of them may serve
+ * the client's next connection. */
+TEST(visible_changes, a_change_is_visible_on_busy_network_threads)
 {
     static const char *const sets[] = {"num.network.threads=3"};
     struct sim_options o = sim_plain(7);

@@ -136,8 +136,8 @@ TEST(broker_liveness, a_refusing_port_fences_at_once)
     fixture_drop(&p);
 }
 
-/* If a disconnected broker's port accepts connections, it is probed every 50 ms during the grace period. After that the broker is fenced
- * only when its session times out. */
+/* If a disconnected broker's port still accepts connections, the controller probes it every 50 ms for a grace period. After that it
+ * fences the broker only when the session times out. */
 TEST(broker_liveness, an_accepting_port_is_probed_for_a_while)
 {
     struct fixture p;
@@ -161,7 +161,7 @@ TEST(broker_liveness, an_accepting_port_is_probed_for_a_while)
     fixture_drop(&p);
 }
 
-/* A broker is probed only after its last connection has closed. */
+/* The controller probes a broker's port, to see whether the broker has died, only after the broker's last connection has closed. */
 TEST(broker_liveness, only_the_last_disconnect_starts_a_probe)
 {
     struct fixture p;
@@ -191,8 +191,8 @@ TEST(broker_liveness, a_paused_broker_lives_until_its_session_ends)
     fixture_drop(&p);
 }
 
-/* A new active controller probes only brokers that were silent for 50 ms, and gives every broker a full
- * session. */
+/* A new active controller probes the port of a broker only if that broker has been silent for 50 ms. It gives every broker a full
+ * session timeout. */
 TEST(broker_liveness, a_new_controller_probes_silent_brokers)
 {
     struct fixture p;
@@ -228,9 +228,9 @@ TEST(broker_liveness, evidence_of_an_old_epoch_is_ignored)
     fixture_drop(&p);
 }
 
-/* When a broker id registers, the controller is told whether the previous holder of the id is connected and whether its session is
- * valid. A connection stops counting after a session timeout without heartbeats. */
-TEST(broker_liveness, registrations_learn_whether_the_broker_is_alive)
+/* When a broker registers, the controller finds out whether the previous process with that id is still connected and has a valid
+ * session. An open connection stops counting after a session timeout without heartbeats. */
+TEST(broker_liveness, registration_sees_whether_the_previous_process_is_alive)
 {
     struct fixture p;
     struct BrokerRegistrationRequest in;
@@ -291,9 +291,9 @@ static const struct reconnect_case reconnect_cases[] = {
     {1, 0, false, true}, /* no connection could be closed, so silence proves nothing */
 };
 
-/* When another process registers with the same directories, the broker is asked once to reconnect. If it
- * doesn't, its session no longer blocks the registration. */
-TEST_EACH(broker_liveness, the_same_disks_make_a_broker_reconnect, reconnect_cases)
+/* If a new process registers with a connected broker's id and log directories, the controller asks the old process to reconnect, to
+ * prove that it is alive. If it doesn't, its session no longer blocks the new registration. */
+TEST_EACH(broker_liveness, duplicate_registration_checks_the_old_process, reconnect_cases)
 {
     struct fixture p;
 
@@ -321,8 +321,8 @@ TEST_EACH(broker_liveness, the_same_disks_make_a_broker_reconnect, reconnect_cas
     fixture_drop(&p);
 }
 
-/* A new active controller repeats the reconnect request. The fresh session that it gives each broker doesn't prove that the broker is
- * alive. */
+/* A new process wants a connected broker's id, and the old process was asked to reconnect to prove that it is alive. After a controller
+ * failover it is asked again, because the fresh session that every broker then gets proves nothing. */
 TEST(broker_liveness, a_new_controller_requests_a_reconnect_again)
 {
     struct fixture p;
@@ -339,9 +339,9 @@ TEST(broker_liveness, a_new_controller_requests_a_reconnect_again)
     fixture_drop(&p);
 }
 
-/* If a process registers a live broker's id with other directories, no reconnect is requested. It has to wait until the broker's session
- * expires. */
-TEST(broker_liveness, other_disks_wait_for_the_session)
+/* If a new process registers with a live broker's id but other log directories, it has to wait until that broker's session expires. The
+ * live broker isn't asked to prove that it is alive. */
+TEST(broker_liveness, registration_with_other_disks_waits_for_the_session)
 {
     struct fixture p;
 
@@ -354,7 +354,8 @@ TEST(broker_liveness, other_disks_wait_for_the_session)
     fixture_drop(&p);
 }
 
-/* A broker's controlled shutdown waits until all active brokers have replayed the metadata up to the offset at which it began. */
+/* A broker's controlled shutdown waits until all active brokers have replayed the metadata log up to the offset at which the shutdown
+ * began. */
 TEST(broker_liveness, a_shutdown_waits_for_the_lowest_offset)
 {
     struct fixture p;
@@ -405,9 +406,9 @@ TEST(broker_liveness, a_new_controller_suspects_disconnected_brokers)
     }
 }
 
-/* A broker may connect before the metadata image has its new epoch. Such connections count once the image has the epoch, if they are
- * still open. */
-TEST(broker_liveness, connections_come_before_their_epoch)
+/* A broker may connect before the controller's metadata has its new broker epoch. Once the epoch is there, these connections count as
+ * signs of life if they are still open. */
+TEST(broker_liveness, early_connections_count_once_the_epoch_is_known)
 {
     for (int left = 0; left < 3; left++) {
         struct fixture p;

@@ -145,8 +145,8 @@ static bool node_2_is_connected(void *arg)
     return t->v[2]->io && trace_count(io_trace(t->v[2]->io), TR_controller_connected) == VOTING - 1;
 }
 
-/* A voter that comes back from a power failure with an empty disk isn't blocked by its old connections. Its
- * broker waits for the old session timeout, as in Kafka. */
+/* A voter that returns from a power failure with an empty disk reconnects to the quorum at once, despite its stale connections. Its
+ * broker waits for the old session to time out, as in Kafka. */
 TEST(dead_brokers, old_connections_block_no_new_disk)
 {
     for (uint64_t seed = 1; seed <= 3; seed++) {
@@ -164,8 +164,8 @@ TEST(dead_brokers, old_connections_block_no_new_disk)
     }
 }
 
-/* After a power failure, a broker registers again without waiting for its old session to expire: the controller asks the old process to
- * reconnect, and it doesn't. */
+/* After a power failure, a broker registers again without waiting for its old session to expire, because the old process fails the
+ * controller's check that it is still alive. */
 TEST(dead_brokers, a_broker_registers_at_once_after_a_power_failure)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -285,7 +285,8 @@ static void check_duplicate_is_refused(uint64_t seed)
     cluster_drop(&t);
 }
 
-/* A copy of a live broker can't register, because the live one reconnects each time. */
+/* A second process with a live broker's id and a copy of its disks can't register, because the live broker proves each time that it is
+ * alive by reconnecting. */
 TEST(dead_brokers, a_live_broker_isnt_replaced)
 {
     for (uint64_t seed = 1; seed <= 8; seed++)

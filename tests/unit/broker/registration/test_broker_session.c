@@ -68,8 +68,8 @@ static void make_active(struct fixture *d)
     CHECK(d->fx.ready);
 }
 
-/* Heartbeats begin when the image has the registration. The broker is ready when the image shows it unfenced. */
-TEST(broker_session, a_broker_is_ready_when_its_image_says_so)
+/* A broker begins to send heartbeats when its own metadata has its registration. It is ready when that metadata shows it as unfenced. */
+TEST(broker_session, a_broker_is_ready_when_its_metadata_shows_it_unfenced)
 {
     struct fixture d;
 
@@ -104,8 +104,9 @@ TEST(broker_session, heartbeats_keep_their_interval)
     }
 }
 
-/* A broker in the active controller's process needs neither heartbeat nor timer, until another node leads. */
-TEST(broker_session, the_leader_needs_no_heartbeat)
+/* A broker that shares a process with the active controller sends no heartbeats. It starts sending them when another node becomes the
+ * active controller. */
+TEST(broker_session, a_broker_on_the_active_controller_sends_no_heartbeats)
 {
     struct fixture d;
 
@@ -130,7 +131,8 @@ TEST(broker_session, a_new_leader_gets_a_heartbeat_at_once)
     CHECK(d.fx.send_heartbeat);
 }
 
-/* After a retriable error, the registration is retried with growing delays until its timeout. Any other error fails the session. */
+/* After a retriable error, a broker retries its registration with growing delays until the registration times out. Any other error is
+ * fatal. */
 TEST(broker_session, registration_is_retried_within_its_time)
 {
     struct fixture d;
@@ -275,7 +277,8 @@ TEST(broker_session, a_shutdown_doesnt_wait_for_a_lost_quorum)
     CHECK(!d.fx.left);
 }
 
-/* While another broker shuts down, heartbeats are frequent, so that it needn't wait for this one. */
+/* While another broker is in controlled shutdown, a broker sends heartbeats more often. They report its metadata offset, which that
+ * shutdown waits for. */
 TEST(broker_session, heartbeats_are_frequent_during_a_shutdown)
 {
     struct fixture d;

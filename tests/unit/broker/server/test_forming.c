@@ -24,8 +24,9 @@ static struct forming_decision decide(const struct machine *v, int n, int self)
     return d;
 }
 
-/* A new cluster is formed once all machines have responded that they have no data. Only the first machine in the list forms it. */
-TEST(forming, first_machine_begins_when_all_are_empty)
+/* A new cluster is formed once all machines in cluster.nodes have responded that they have no data. Only the machine that is listed
+ * first forms it. */
+TEST(forming, first_node_forms_the_cluster_when_all_are_empty)
 {
     const struct machine all[] = {EMPTY("a"), EMPTY("b"), EMPTY("c")};
     const struct machine silent[] = {EMPTY("a"), EMPTY("b"), SILENT("c")};
@@ -38,9 +39,9 @@ TEST(forming, first_machine_begins_when_all_are_empty)
     CHECK(strcmp(decide(silent, 3, 0).why, "waits for c") == 0);
 }
 
-/* A machine whose disk was emptied takes the id of the existing cluster, even if it is the first one in the list and other machines
- * don't answer or are empty, too. */
-TEST(forming, empty_machine_joins_the_cluster_that_is_there)
+/* A machine with a wiped disk takes the id of the existing cluster instead of forming a new one. This holds even if it is first in
+ * cluster.nodes and other machines are silent or empty. */
+TEST(forming, empty_machine_joins_the_existing_cluster)
 {
     const struct machine v[] = {EMPTY("a"), SILENT("b"), MEMBER("c", "X")};
     const struct machine both[] = {EMPTY("a"), EMPTY("b"), MEMBER("c", "X")};
@@ -52,7 +53,7 @@ TEST(forming, empty_machine_joins_the_cluster_that_is_there)
     CHECK_EQ(decide(both, 3, 1).action, FORMING_JOIN);
 }
 
-/* When a machine decides whether to form or join a cluster, it ignores its own entry in the list. */
+/* When a machine decides whether to form a cluster or join one, it ignores the response from its own entry in cluster.nodes. */
 TEST(forming, own_response_is_ignored)
 {
     const struct machine v[] = {MEMBER("a", "X"), EMPTY("b")};
@@ -60,7 +61,8 @@ TEST(forming, own_response_is_ignored)
     CHECK_EQ(decide(v, 2, 0).action, FORMING_BEGIN);
 }
 
-/* If the machines belong to two clusters, that is reported, because only the operator can decide which one is right. */
+/* If the machines in cluster.nodes belong to two different clusters, a starting node reports the conflict, because only the operator can
+ * decide which is right. */
 TEST(forming, two_clusters_are_reported)
 {
     const struct machine v[] = {EMPTY("a"), MEMBER("b", "X"), MEMBER("c", "Y")};
@@ -81,8 +83,9 @@ TEST(forming, a_different_list_delays_forming)
     CHECK(strcmp(decide(v, 3, 0).why, "waits: b was started with another list of machines: b,a,c") == 0);
 }
 
-/* A broker outside the list joins when a controller has said that its id is free. It never forms a cluster. */
-TEST(forming, further_broker_needs_a_free_id)
+/* A broker that isn't listed in cluster.nodes joins once a controller has confirmed that its node id is free. It never forms a cluster
+ * itself. */
+TEST(forming, additional_broker_needs_a_free_id)
 {
     struct machine v[] = {SILENT("a"), MEMBER("b", "X")};
     const struct machine none[] = {EMPTY("a"), EMPTY("b")};
@@ -123,7 +126,8 @@ static bool events_passed(void *arg)
     return --*(int *)arg == 0;
 }
 
-/* A stop signal ends cluster formation at any moment, except during the very last event before the cluster is formed. */
+/* A node that is still forming a cluster can be stopped by a signal at any moment. Only a signal just before the end may come too late
+ * to prevent the formation. */
 TEST(forming, ends_with_a_signal_at_any_moment)
 {
     static const char text[] =

@@ -55,7 +55,7 @@ static void run_trials(struct trial *v, int n)
 }
 
 /* A machine finds itself in cluster.nodes by its name or address, and its position in the list becomes its node id. */
-TEST(node_presets, machine_finds_its_place)
+TEST(node_presets, node_id_is_the_position_in_cluster_nodes)
 {
     struct trial v[] = {
         {.sets = {"cluster.nodes=node3.example,node1.example"}, .wanted = "node.id=2"},
@@ -70,9 +70,9 @@ TEST(node_presets, machine_finds_its_place)
     run_trials(v, sizeof(v) / sizeof(*v));
 }
 
-/* If a machine can't find itself in the list, the error message names --node-id. If a host name can't be resolved, the error is
- * temporary, so that a service manager tries again later. */
-TEST(node_presets, unknown_place_needs_an_id)
+/* If a machine can't tell which entry of cluster.nodes is its own, the error suggests --node-id. An unresolvable host name there is a
+ * temporary error, so that a service manager retries. */
+TEST(node_presets, unlisted_machine_needs_a_node_id)
 {
     struct trial v[] = {
         {.sets = {"cluster.nodes=127.0.0.1:1,127.0.0.1:2"}, .message = "--node-id N gives its place"},

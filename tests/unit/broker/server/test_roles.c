@@ -196,8 +196,8 @@ static void write_one(struct roles_world *w, int i, const char *value)
 
 /* ---- the controller ---- */
 
-/* A controller without the broker role starts, changes metadata and restarts. It has no DISK loops for partitions. */
-TEST(roles, a_controller_alone)
+/* A controller without the broker role starts, changes metadata and restarts. It starts no disk threads for partitions. */
+TEST(roles, a_controller_runs_without_a_broker)
 {
     struct roles_world w;
 
@@ -244,7 +244,8 @@ TEST_EACH(roles, invalid_fetches, refusals)
     world_drop(&w);
 }
 
-/* Fetches of another topic or from another cluster's broker get an error. */
+/* A fetch on the controller listener gets an error if it is for a topic other than the metadata log, or comes from another cluster's
+ * broker. */
 TEST(roles, fetches_of_other_topics)
 {
     const struct FetchResponse *out;
@@ -286,7 +287,7 @@ TEST(roles, a_fetch_that_diverges)
     world_drop(&w);
 }
 
-/* A fetch at the end of the log waits until something commits or its time is over. */
+/* A fetch at the end of the metadata log waits until an entry commits or the fetch times out. */
 TEST(roles, a_fetch_at_the_end_waits_for_a_commit)
 {
     const struct FetchResponse_PartitionData *out;
@@ -317,7 +318,7 @@ TEST(roles, a_fetch_at_the_end_waits_for_a_commit)
     world_drop(&w);
 }
 
-/* A stop doesn't wait for waiting fetches. */
+/* A controller shuts down without waiting for pending fetches of the metadata log to time out. */
 TEST(roles, a_stop_ends_fetches_that_wait)
 {
     struct FetchRequest_FetchPartition *p;
@@ -526,7 +527,7 @@ static void three_end(struct three_world *w)
     sim_drop(w->sim);
 }
 
-/* Records that are damaged on one voter's disk are fetched from another voter. */
+/* If metadata records are corrupt on one voter's disk, a broker fetches them from another voter. */
 TEST(roles, damaged_records_come_from_another_voter)
 {
     struct three_world w;

@@ -395,9 +395,9 @@ static void fetch_greedily(struct node_world *w, int i, int partitions, int wait
     node_send(w, i, 12, in);
 }
 
-/* If appends keep waking one fetch while its NET loop is slow, a wake-up message is never posted while the previous one is still in
- * flight. */
-TEST(node, wakes_a_busy_fetch_by_one_message_at_a_time)
+/* If appends keep waking a waiting fetch while its network thread is slow, at most one wake-up message for that fetch is in flight at a
+ * time. */
+TEST(node, a_fetch_has_one_wake_up_in_flight)
 {
     enum { PRODUCERS = NODE_WIRES - 1 };
 

@@ -60,9 +60,9 @@ TEST(threads, a_change_is_reported_as_pending_until_restart)
     node_world_drop(w);
 }
 
-/* After a restart with a different num.io.threads, partitions belong to other loops and keep all their records, after a clean stop or a
- * crash. */
-TEST(threads, every_partition_is_found_by_its_new_loop)
+/* After a restart with a different num.io.threads, partitions move to other threads and keep all their records, whether the node stopped
+ * cleanly or crashed. */
+TEST(threads, partitions_survive_a_change_of_io_threads)
 {
     static const char *const threads[] = {"4", "2", "1", "2", "3"};
     struct node_world *w = node_world_new(1, 1, NULL, 0);

@@ -266,7 +266,8 @@ TEST(raft_voters, a_voter_that_is_down_is_removed)
     }
 }
 
-/* Each invalid request has its error code. A controller that doesn't lead refuses. */
+/* Invalid AddRaftVoter and RemoveRaftVoter requests get their specific error codes. A controller that isn't the leader returns
+ * NOT_LEADER_OR_FOLLOWER. */
 TEST(raft_voters, invalid_requests_have_error_codes)
 {
     struct voting w;
@@ -411,8 +412,8 @@ static bool image_raised(void *arg)
     return image_feature(control_image(w->v[1]->node->control), FEATURE_KRAFT) > 0;
 }
 
-/* A broker confirms an upgrade of kraft.version only once it announces the new version itself, even if it is an observer and its disk
- * hangs. */
+/* A broker responds to an upgrade of kraft.version only once it advertises the new version itself, even if it is an observer and its
+ * disk hangs. */
 TEST(raft_voters, a_raised_kraft_version_is_visible)
 {
     for (uint64_t seed = 41; seed <= 44; seed++) {
@@ -492,9 +493,9 @@ TEST(raft_voters, an_unreachable_voter_is_refused)
     voting_drop(&w);
 }
 
-/* If another node, another directory or no controller is at the given address, the error says which. The
- * quorum doesn't change, and the right voter can be added then. */
-TEST(raft_voters, another_node_is_refused)
+/* AddRaftVoter fails if the given address leads to another node id, another directory id or no controller, and the error says which. The
+ * right voter can still be added afterwards. */
+TEST(raft_voters, adding_a_voter_with_a_wrong_address_is_refused)
 {
     struct voting w;
     struct AddRaftVoterRequest *in;

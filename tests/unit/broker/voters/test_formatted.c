@@ -52,8 +52,8 @@ static void read_voters(struct loop *loop, void *arg)
     k->err = formatted_read(k->io, DIR, &k->f);
 }
 
-/* The initial voters are read back as they were written. Their file is never listed or deleted as a snapshot. Reading fails if the file
- * is truncated or a checksummed byte is damaged. */
+/* The file that lists a formatted node's initial voters reads back as it was written, and is never mistaken for a snapshot. Reading
+ * fails if the file is truncated or corrupt. */
 TEST(formatted, initial_voters_are_read_back)
 {
     struct sim_options o = sim_plain(1);

@@ -123,8 +123,7 @@ static bool has_leader(void *arg)
     return leader(arg) >= 0;
 }
 
-/* When a leader's process dies, its port refuses and another voter leads at once, without waiting for a
- * timeout. */
+/* When the Raft leader's process dies and its port refuses connections, another voter takes over without waiting for a timeout. */
 TEST(raft_transport, a_killed_leader_is_replaced_at_once)
 {
     for (uint64_t seed = 1; seed <= 5; seed++) {
@@ -346,9 +345,9 @@ static const void *send_raft_message(struct intruder *s, struct slice message)
 
 static const struct hello good = {"sim-cluster", 2, 1, 7};
 
-/* Each invalid hello is refused and logged with its own reason, and later messages on that connection aren't
- * accepted. */
-TEST(raft_transport, a_wrong_hello_is_refused)
+/* A controller refuses and logs a RaftHello handshake with a wrong cluster id, node id or directory id. It accepts no Raft messages on
+ * that connection. */
+TEST(raft_transport, an_invalid_handshake_is_refused)
 {
     static const struct {
         struct hello hello;
@@ -370,8 +369,8 @@ TEST(raft_transport, a_wrong_hello_is_refused)
     intruder_drop(&s);
 }
 
-/* While a controller is connected, a hello with the same node id and another directory id is refused. It is accepted once the first
- * connection has closed. */
+/* While a controller is connected, a second RaftHello handshake with its node id but another directory id is refused. It is accepted
+ * once the first connection has closed. */
 TEST(raft_transport, a_controller_has_one_directory)
 {
     struct intruder s;
@@ -389,8 +388,8 @@ TEST(raft_transport, a_controller_has_one_directory)
     intruder_drop(&s);
 }
 
-/* If a node returns from a power failure with another disk, its stale connection blocks it only as long as the old process might be
- * alive. */
+/* If a controller returns from a power failure with a new disk, its stale connection blocks the new one only as long as the old process
+ * might be alive. */
 TEST(raft_transport, a_stale_connection_blocks_a_new_disk_only_briefly)
 {
     struct intruder s;
@@ -408,7 +407,7 @@ TEST(raft_transport, a_stale_connection_blocks_a_new_disk_only_briefly)
     intruder_drop(&s);
 }
 
-/* Any controller of the cluster may send a hello, but at most RAFT_PEERS_MAX different ones are accepted. */
+/* Any controller of the cluster may connect with a RaftHello handshake, but at most RAFT_PEERS_MAX different ones are accepted. */
 TEST(raft_transport, the_number_of_controllers_is_limited)
 {
     struct intruder s;
@@ -424,7 +423,8 @@ TEST(raft_transport, the_number_of_controllers_is_limited)
     intruder_drop(&s);
 }
 
-/* If a hello doesn't name the voter that it expects, the response has this node's id and the addresses of all known controllers. */
+/* If a RaftHello handshake isn't addressed to a specific voter, the response has the receiver's node id and the addresses of all
+ * controllers that it knows. */
 TEST(raft_transport, a_hello_response_has_all_addresses)
 {
     struct intruder s;
@@ -517,8 +517,8 @@ static const struct DescribeQuorumResponse *describe_quorum(struct intruder *s)
     return out;
 }
 
-/* The leader describes the progress and the listeners of all voters. On the controller listener other nodes
- * refuse; brokers forward the request. */
+/* The leader's DescribeQuorum response has the progress and the listeners of all voters. Other controllers refuse the request, and
+ * brokers forward it. */
 TEST(raft_transport, the_leader_describes_the_quorum)
 {
     struct three t;

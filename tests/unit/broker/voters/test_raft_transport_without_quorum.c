@@ -213,8 +213,8 @@ static void lone_set_voters(struct loop *loop, void *arg)
     raft_transport_set_voters(((struct lone *)arg)->link, voters, 2);
 }
 
-/* The transport gets a voter's address from a bootstrap server if the settings lack it. It reports the voter's directory id before any
- * message. */
+/* If a voter's address isn't configured, the Raft transport gets it from a bootstrap server. It reports the voter's directory id before
+ * it delivers any message from that voter. */
 TEST(raft_transport_alone, a_voter_is_found_by_a_bootstrap_server)
 {
     static const char *const own[] = {LONE_ROLES, "controller.quorum.bootstrap.servers=10.0.0.1:9093"};
@@ -290,7 +290,7 @@ static bool has_checkpoint(void *arg)
     return l->whole->ready && control_quorum_view(l->whole->node->control).snapshot > 0;
 }
 
-/* A snapshot is fetched in pieces. A missing snapshot or node is an error. */
+/* A snapshot is fetched from another node in pieces. The fetch fails if the snapshot or the node doesn't exist. */
 TEST(raft_transport_alone, a_snapshot_is_fetched_in_pieces)
 {
     static const char *const sets[] = {"metadata.log.max.record.bytes.between.snapshots=1"};

@@ -100,7 +100,8 @@ static void make_reads_cold(void)
     CHECK(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &filter) == 0);
 }
 
-/* file_peek() returns cached data and is short only at the end of the file. It returns E_COLD if it would block. */
+/* file_peek() reads from the page cache without blocking: it returns the data if it is cached, and E_COLD if it would have to wait for the
+ * disk. */
 TEST(file, peek_never_waits)
 {
     static uint8_t big[1 << 20], back[1 << 20];
@@ -134,7 +135,7 @@ static void add_name(void *arg, const char *name, bool is_dir)
 }
 
 /* Directories are listed in name order, and path_remove() deletes a whole tree. */
-TEST(file, directories)
+TEST(file, directories_are_listed_and_removed)
 {
     io = io_uv_new();
     CHECK_OK(dir_make(io, at("d")));
@@ -170,7 +171,7 @@ TEST(file, open_errors)
     io_uv_drop(io);
 }
 
-/* A lock excludes a second holder in the same or another process. Closing the file releases the lock. */
+/* While a file is locked, a second attempt to lock it fails, from the same process or another. Closing the file releases the lock. */
 TEST(file, lock_is_exclusive)
 {
     struct file *f, *g;
@@ -234,7 +235,7 @@ TEST(root, full_disk_recovers)
     io_uv_drop(io);
 }
 
-/* file_sync() works for many, few or no files, which may be on different file systems. */
+/* One file_sync() call can fsync many files, a few or none, even if they are on different file systems. */
 TEST(file, many_sync_at_once)
 {
     struct file *v[64];
@@ -301,7 +302,7 @@ TEST(file, kill_keeps_what_was_written)
 }
 
 /* addr_resolve() resolves IPv4 and IPv6 loopback addresses, and fails for an invalid host name. */
-TEST(file, addresses)
+TEST(file, host_addresses_are_resolved)
 {
     static const uint8_t local[16] = {[10] = 0xff, [11] = 0xff, [12] = 127, [15] = 1};
     struct addr v[4];
@@ -316,7 +317,7 @@ TEST(file, addresses)
     io_uv_drop(io);
 }
 
-/* Whatever the umask allows, other users can't read what is created. */
+/* Even with a umask of 0, files are created with mode 0640 and directories with 0750, so other users can't read them. */
 TEST(file, is_hidden_from_other_users)
 {
     struct stat st;

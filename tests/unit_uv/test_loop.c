@@ -58,7 +58,7 @@ static void all_arrive(enum loop_kind kind, void (*posts)(void *k))
     io_uv_drop(io);
 }
 
-/* Messages of one sender run in the order posted, and none is lost, while others post too. */
+/* When several threads post messages to one event loop, each sender's messages run in the order posted, and none is lost. */
 TEST_EACH(loop, messages_keep_a_senders_order, kinds)
 {
     all_arrive(*row, send_all);
@@ -76,8 +76,9 @@ static void post_mixed(void *arg)
     loop_stop(others[k], NULL);
 }
 
-/* Messages posted quietly stay in order with normal ones, and the last of them run when the loop is woken. */
-TEST_EACH(loop, quiet_messages_keep_their_place, kinds)
+/* Messages posted to an event loop in quiet (no wake-up) mode stay in order with normal messages, and all have run once the loop is
+ * woken. */
+TEST_EACH(loop, quiet_messages_stay_in_order, kinds)
 {
     all_arrive(*row, post_mixed);
 }
@@ -94,8 +95,9 @@ static void wake_for_quiet(void *arg)
     loop_wake(loop);
 }
 
-/* loop_wake() makes a loop run a quietly posted message, whether the loop is asleep or about to sleep. */
-TEST_EACH(loop, a_quiet_message_runs_when_it_is_woken, kinds)
+/* If a message was posted to an event loop in quiet (no wake-up) mode, loop_wake() makes it run, whether the loop is asleep or about to
+ * sleep. */
+TEST_EACH(loop, loop_wake_runs_a_quiet_message, kinds)
 {
     for (int n = 0; n < 200; n++) {
         io = io_uv_new();
@@ -248,7 +250,7 @@ TEST(loop, log_drops_rather_than_waits)
     CHECK_EQ(WEXITSTATUS(status), 0);
 }
 
-/* Lines that must not be dropped wait for a slow reader, and the log reports that it is behind before they take much memory. */
+/* io_log_always() drops no log line while nobody reads stderr. io_log_is_behind() signals the backlog before it takes much memory. */
 TEST(loop, log_always_keeps_every_line)
 {
     int fds[2], logged = 0, status;
@@ -314,8 +316,7 @@ static uint64_t stalls_logged(enum loop_kind kind)
     return reported;
 }
 
-/* A callback that blocks its loop for more than 2 ms is logged, and shorter callbacks aren't. The test retries, because on a busy
- * machine a short callback can be preempted. */
+/* A callback that blocks its event loop for more than 2 ms is logged, and shorter callbacks aren't. */
 TEST_EACH(loop, a_long_callback_is_logged, kinds)
 {
     uint64_t reported = 0;

@@ -144,8 +144,9 @@ static void start(void *arg)
     g.quorum = quorum_start(g.io, g.loop, &g.free_list, &settings, &ops);
 }
 
-/* Proposals and snapshots pass safely between threads, and each restart loads everything that was committed. */
-TEST(quorum, threads_hand_over_what_they_share)
+/* A single-voter metadata quorum commits records and takes snapshots on real threads, so that ThreadSanitizer can find data races. Each
+ * restart loads everything that was committed. */
+TEST(quorum, single_voter_commits_and_reloads_on_real_threads)
 {
     for (g.start = 0; g.start < STARTS; g.start++) {
         g.sent = g.done = g.held = g.released = 0;

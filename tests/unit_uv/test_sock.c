@@ -210,7 +210,7 @@ static void close_at_100000(struct peer *p)
 }
 
 /* An echo server returns all bytes in order. The side that didn't close sees EOF, and no callback runs inside a sock_*() call. */
-TEST(sock, echo)
+TEST(sock, echo_returns_all_bytes_in_order)
 {
     client.opened = send_pieces;
     client.received = close_at_100000;
@@ -263,7 +263,8 @@ static void send_too_long(struct peer *p)
     send(p, &too_long, 1);
 }
 
-/* If a file is shorter than the range to send, the connection is reset, so that the peer can't mistake later bytes for the file's. */
+/* If a file is shorter than the range that a socket was asked to send from it, the connection is reset, so the peer can't mistake later
+ * bytes for file data. */
 TEST(sock, short_file_ends_connection)
 {
     before = write_file;
@@ -285,7 +286,7 @@ static void stop_alone(struct peer *p)
 }
 
 /* A connection to a port without a listener fails with E_REFUSED, asynchronously and exactly once. */
-TEST(sock, refused)
+TEST(sock, connection_without_a_listener_is_refused)
 {
     peer_init(&client);
     client.ended = stop_alone;
@@ -326,7 +327,8 @@ static void read_three(struct peer *p)
         p->got = 300; /* reuses the same buffer */
 }
 
-/* Reading pauses while get_buffer() returns an empty buffer, which blocks the sender. sock_resume_reading() resumes it without loss. */
+/* If a socket's owner supplies no receive buffer, reading pauses and the sender eventually blocks. sock_resume_reading() continues without
+ * losing data. */
 TEST(sock, empty_buffer_pauses_reading)
 {
     whole.mem = slice_of(pattern, sizeof(pattern));
@@ -345,7 +347,7 @@ static void close_twice(struct peer *p)
     CHECK_EQ(canceled, 0);
 }
 
-/* A second sock_close() cancels the sends that the first would have waited for. */
+/* sock_close() waits for queued data to be sent. Calling it a second time cancels those sends instead. */
 TEST(sock, second_close_cancels)
 {
     whole.mem = slice_of(pattern, sizeof(pattern));
@@ -386,8 +388,9 @@ static void stop_at_both(struct peer *p)
         loop_stop(loop, NULL);
 }
 
-/* If a listener closes before an accepted connection is adopted, both ends see the connection close. */
-TEST(sock, closed_listener_refuses_tickets)
+/* If a listener is closed after accepting a connection but before an event loop has taken that connection over, both ends see the
+ * connection close. */
+TEST(sock, closing_a_listener_closes_unclaimed_connections)
 {
     listener.arrived = keep_ticket;
     peer_init(&client);
@@ -405,7 +408,7 @@ static void stop_now(struct peer *p)
     loop_stop(loop, NULL);
 }
 
-/* A stopping loop closes its connections with E_CANCELED before it reports that it has stopped. */
+/* When an event loop is stopped, it closes its connections with E_CANCELED before it reports that it has stopped. */
 TEST(sock, stop_ends_connections)
 {
     whole.mem = slice_of(pattern, sizeof(pattern));
@@ -493,7 +496,7 @@ static void start_other(void)
     other = loop_start(io, LOOP_NET, "other");
 }
 
-/* A connection can be adopted by a loop other than the listener's, and its callbacks run there. */
+/* A connection accepted on one event loop can be handed over to another loop, which then receives its data and runs its callbacks. */
 TEST(sock, adopted_by_another_loop)
 {
     before = start_other;

@@ -65,7 +65,7 @@ TEST(trace, date_is_right)
     CHECK(strncmp(logged, date, strlen(date)) <= 0);
 }
 
-/* An event below its logger's level is counted but not logged. Each logger has its own level. */
+/* A trace event below its logger's level is counted but not written to the log. Each logger has its own level. */
 TEST(trace, levels_silence_but_count)
 {
     char path[512];
@@ -85,7 +85,7 @@ TEST(trace, levels_silence_but_count)
     CHECK(strchr(logged, '\n') == logged + strlen(logged) - 1);
 }
 
-/* A line that is too long is truncated and ends with "...". */
+/* A log line that is too long is truncated and ends with "...". */
 TEST(trace, long_lines_are_truncated)
 {
     char path[512], text[5000];
@@ -99,7 +99,7 @@ TEST(trace, long_lines_are_truncated)
     CHECK(len <= 1025 && strcmp(logged + len - 5, "x...\n") == 0);
 }
 
-/* trace_level_find() finds every level by its name and rejects other names. */
+/* trace_level_find() finds every log level by its name and rejects other names. */
 TEST(trace, levels_have_names)
 {
     enum trace_level level;

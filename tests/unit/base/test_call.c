@@ -54,8 +54,9 @@ static void call_workers(struct loop *loop, void *arg)
     CHECK_EQ(c->returns, 0);
 }
 
-/* A group of calls returns once, on the caller's loop, after every step of every call. An empty group returns too. */
-TEST(call, a_group_returns_when_all_its_calls_are_back)
+/* An event loop sends a group of asynchronous calls to other loops. The group's callback runs once, on the calling loop, after all calls
+ * have finished, even if the group is empty. */
+TEST(call, group_of_calls_completes_once_after_all_calls)
 {
     for (int n = 0; n <= LOOPS; n++) {
         struct sim *s = sim_new(1);

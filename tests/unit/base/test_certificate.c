@@ -35,7 +35,7 @@ static bool has(const struct bytes *text, const char *word)
     return memmem(text->p, text->len, word, strlen(word)) != NULL;
 }
 
-/* The authority's public certificate doesn't contain its private key. */
+/* The public certificate that is extracted from the certificate authority's PEM file doesn't contain the private key. */
 TEST(certificate, public_certificate_has_no_private_key)
 {
     struct authority a = authority_new();
@@ -46,7 +46,7 @@ TEST(certificate, public_certificate_has_no_private_key)
     authority_drop(&a);
 }
 
-/* A damaged file or an invalid host address causes an error, not a crash. */
+/* If the certificate authority's PEM file is damaged or a host's IP address is invalid, the certificate functions return an error. */
 TEST(certificate, invalid_input_is_rejected)
 {
     struct authority a = authority_new();
@@ -61,8 +61,9 @@ TEST(certificate, invalid_input_is_rejected)
     authority_drop(&a);
 }
 
-/* Nodes that share an authority derive the same passwords. Another authority yields different ones. */
-TEST(certificate, secrets_derive_from_the_authority)
+/* Passwords are derived from the certificate authority's PEM file. The same authority and user name always give the same password; another
+ * authority or name gives a different one. */
+TEST(certificate, same_authority_derives_the_same_secret)
 {
     struct authority a = authority_new(), b = authority_new();
     uint8_t one[DIGEST_MAX], same[DIGEST_MAX], other[DIGEST_MAX], foreign[DIGEST_MAX];

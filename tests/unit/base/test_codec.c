@@ -75,7 +75,7 @@ TEST_EACH(codec, crc32c_test_vectors, known)
 }
 
 /* crc32c() matches RFC 3720's test vectors, and gives the same checksum if the input is split in two at any point. */
-TEST(codec, crc32c_continues)
+TEST(codec, crc32c_can_be_computed_in_two_parts)
 {
     uint8_t b[3000] = {0};
 
@@ -123,8 +123,9 @@ TEST_EACH(codec, round_trip, all)
     world_drop(&w);
 }
 
-/* Truncated input is an error. The exception is framed snappy that ends at a block boundary, because it has no end marker. */
-TEST_EACH(codec, truncation_is_noticed, framed)
+/* Decompressing truncated data fails. The exception is framed snappy that is cut at a block boundary, because that format has no end
+ * marker. */
+TEST_EACH(codec, truncated_input_is_an_error, framed)
 {
     struct world w;
 
@@ -139,8 +140,8 @@ TEST_EACH(codec, truncation_is_noticed, framed)
     world_drop(&w);
 }
 
-/* Corrupt input yields an error or different bytes, never a crash or unbounded memory use. */
-TEST_EACH(codec, damage_is_survived, framed)
+/* Decompressing randomly corrupted data either succeeds or fails with E_CORRUPT_MESSAGE. It never crashes. */
+TEST_EACH(codec, corrupt_input_never_crashes, framed)
 {
     struct test_random r;
     struct world w;
@@ -199,8 +200,8 @@ TEST(codec, frames_match_the_java_client)
     world_drop(&w);
 }
 
-/* Snappy without frames, as clients other than Java's write it, is read as well. */
-TEST(codec, snappy_without_frames)
+/* Raw snappy data without the Java client's framing, as other clients write it, can be decompressed. */
+TEST(codec, unframed_snappy_is_read)
 {
     static const uint8_t raw[] = {3, 8, 'a', 'b', 'c'};
     struct world w;
@@ -230,7 +231,7 @@ TEST_EACH(codec, concatenated_streams_are_read, chained)
 
 /* An lz4 frame with block checksums, a content checksum and the content size can be read. A flipped bit in its header or block is
  * detected. */
-TEST(codec, lz4_options)
+TEST(codec, lz4_checksums_are_verified)
 {
     uint8_t f[] = {0x04, 0x22, 0x4d, 0x18, 0x7c, 0x40, 0x80, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x00, 0x21,
                    0x28, 0x00, 0x00, 0x00, 0xf2, 0x09, 0x74, 0x68, 0x65, 0x20, 0x73, 0x61, 0x6d, 0x65, 0x20,

@@ -3,8 +3,8 @@
 
 enum { THINGS = 200, CHANGES = 20000 };
 
-/* The earliest deadline is always reported correctly while deadlines are added, moved and removed at random. */
-TEST(deadlines, first_is_always_known)
+/* The priority queue of deadlines always reports the earliest one while deadlines are added, changed and removed at random. */
+TEST(deadlines, earliest_deadline_is_always_reported)
 {
     static struct deadline things[THINGS];
     struct heap *heap = heap_new(false);

@@ -13,8 +13,8 @@ static struct slice key_of(const struct entry *e)
     return SLICE(e->key);
 }
 
-/* After random insertions and removals, the map contains exactly the expected keys. */
-TEST(map, agrees_with_a_table)
+/* After random insertions and removals, the hash map contains exactly the expected keys. */
+TEST(map, random_operations_leave_the_expected_keys)
 {
     struct heap *h = heap_new(false);
     struct entry *v = heap_alloc(h, 2000 * sizeof(*v));
@@ -105,8 +105,8 @@ TEST(map, iteration_survives_changes)
     heap_drop(h);
 }
 
-/* The hash depends on the seed, on each byte and on the length. */
-TEST(map, hash_is_keyed)
+/* The hash map's hash function gives a different value if the seed, any input byte or the input length changes. */
+TEST(map, hash_depends_on_seed_and_input)
 {
     uint8_t zeros[64] = {0}, one[64] = {0};
 

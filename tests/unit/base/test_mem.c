@@ -22,8 +22,8 @@ TEST(mem, heap_counts_allocated_bytes)
     }
 }
 
-/* Dropping a tracked heap frees all its blocks, so the leak checker reports none. */
-TEST(mem, tracked_heap_drops_all)
+/* Destroying a heap that tracks its allocations frees the blocks that are still allocated, so nothing leaks. */
+TEST(mem, dropping_a_tracked_heap_frees_its_blocks)
 {
     struct heap *h = heap_new(true);
 
@@ -79,8 +79,8 @@ TEST(mem, arena_allocations_are_aligned_and_zeroed)
     heap_drop(h);
 }
 
-/* An arena never allocates more than its maximum. After a reset the whole maximum is available again. */
-TEST(mem, arena_keeps_its_maximum)
+/* An arena allocator refuses allocations beyond its size limit. After a reset, the full limit is available again. */
+TEST(mem, arena_never_exceeds_its_size_limit)
 {
     struct heap *h = heap_new(false);
     struct arena a;
@@ -114,8 +114,8 @@ TEST(mem, bytes_grow)
     heap_drop(h);
 }
 
-/* An in-memory log keeps at least `keep` bytes of its newest lines, never splits a line, and uses bounded memory. */
-TEST(mem, a_log_in_memory_keeps_its_newest_lines)
+/* bytes_add_line() bounds a buffer of text lines by dropping the oldest whole lines. It keeps at least the requested number of bytes. */
+TEST(mem, line_buffer_keeps_its_newest_lines)
 {
     struct heap *h = heap_new(false);
     struct bytes b;
@@ -147,8 +147,9 @@ static bool count_small(struct allowance *a, size_t bytes)
     return s->used <= 100000;
 }
 
-/* Arenas that share an allowance copy no long strings once they have exceeded it together. */
-TEST(mem, an_exceeded_allowance_ends_long_copies)
+/* Several arenas can share a memory budget. Once they exceed it together, copying a long string yields an empty one, while short strings
+ * are still copied. */
+TEST(mem, long_strings_are_not_copied_over_the_memory_budget)
 {
     static const uint8_t text[10000];
     struct small_allowance small = {.allowance.count = count_small};

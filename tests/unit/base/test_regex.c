@@ -24,7 +24,7 @@ static bool matches(const char *text, const char *name)
     return matches_in(REGEX_RE2, text, name);
 }
 
-/* An expression must match the whole name. */
+/* A regular expression matches a name, such as a topic's, only if it matches the whole name and not just a part. */
 TEST(regex, matches_whole_names)
 {
     CHECK(matches("orders", "orders") && !matches("orders", "orders-2") && !matches("orders", "my-orders"));
@@ -60,8 +60,9 @@ static const struct {
     {"[\\E][](?R)]", false}, {"(?i)[a-\\x{10ffff}]", false},
 };
 
-/* Syntax that PCRE2 has but Kafka lacks is refused, because a group or a setting may move to a Kafka broker. */
-TEST_EACH(regex, refuses_what_kafka_lacks, refused)
+/* Where Kafka uses RE2 regular expressions, syntax that only our PCRE2 library supports is refused, so accepted expressions also work on
+ * Kafka. */
+TEST_EACH(regex, re2_mode_refuses_syntax_that_kafka_lacks, refused)
 {
     struct heap *heap = heap_new(true);
 
@@ -72,7 +73,7 @@ TEST_EACH(regex, refuses_what_kafka_lacks, refused)
 }
 
 /* Java's nested character classes are refused, because PCRE2 would interpret them differently. */
-TEST(regex, refuses_what_pcre2_reads_differently)
+TEST(regex, refuses_nested_character_classes)
 {
     struct heap *heap = heap_new(true);
 
@@ -87,7 +88,7 @@ static const struct {
     const char *end;
 } large[] = {{"", "(", 51, ")"}, {"", "(a)", 251, ""}, {"[", "[:", 16000, ""}, {"", "a", 9000, ""}};
 
-/* An expression that would take much of the loop's small stack, or much time to compile, is refused. */
+/* A regular expression is refused if compiling it would take too much stack or time. */
 TEST_EACH(regex, refuses_large_expressions, large)
 {
     struct heap *heap = heap_new(true);
@@ -113,7 +114,8 @@ static const struct {
     {".*-(north|south)", false, 1},
 };
 
-/* Over many names, a matcher regularly asks for a pause, and gives up on an expression that is too slow. */
+/* While a regular expression is matched against thousands of topic names, the matcher regularly tells its caller to yield the thread. It
+ * gives up if the expression is too slow. */
 TEST_EACH(regex, work_over_many_names_is_limited, efforts)
 {
     struct heap *heap = heap_new(true);

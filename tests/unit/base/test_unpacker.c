@@ -45,8 +45,9 @@ static void add_jobs(struct loop *loop, void *arg)
     }
 }
 
-/* Once memory for results is available, users take turns, however many jobs the first user has queued. */
-TEST(unpacker, users_take_turns)
+/* Queued decompression jobs wait until memory for their results is available. Then the jobs of two users run alternately, even though one
+ * user queued all of its jobs first. */
+TEST(unpacker, jobs_of_different_users_alternate)
 {
     struct sim *s = sim_new(1);
     struct queue q = {.io = sim_node(s, 1)};
@@ -80,8 +81,9 @@ static void unpack_empty_members(struct loop *loop, void *arg)
     codec_close(s);
 }
 
-/* Input that takes long to decompress exceeds the time limit for short work, even if it produces no output. */
-TEST(unpacker, short_work_has_a_time_limit)
+/* Decompression directly on an event loop has a time limit. A thousand empty gzip members exceed it and give E_BUSY, although they produce
+ * no output. */
+TEST(unpacker, inline_decompression_has_a_time_limit)
 {
     struct sim *s = sim_new(1);
     struct io *io = sim_node(s, 1);

@@ -44,8 +44,8 @@ static void start_and_fill(struct run *r, int batches)
         CHECK_OK(world_append(&r->w));
 }
 
-/* A .txnindex row is encoded as in Kafka: version, producer id, first offset, marker offset, last stable offset. */
-TEST(aborted, golden_row)
+/* A .txnindex entry is encoded as in Kafka: version, producer id, first offset, marker offset, last stable offset. */
+TEST(aborted, txnindex_entry_has_kafkas_format)
 {
     const struct aborted a = {.producer_id = 5, .first = 1000, .last = 2000, .stable = 1500};
     uint8_t row[ABORTED_ROW];
@@ -104,7 +104,7 @@ static void damaged_later(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* If a read finds a corrupt row in .txnindex, the file is rebuilt. */
+/* If a read finds a corrupt entry in a segment's .txnindex (the index of aborted transactions), the file is rebuilt. */
 TEST(aborted, corrupt_index_is_rebuilt_on_read)
 {
     run(damaged_later);

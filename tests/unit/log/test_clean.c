@@ -96,7 +96,8 @@ static void small_map(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* If the offset map is too small for all keys, the log is compacted in several passes, each as far as the map reaches. */
+/* If compaction's key-to-offset map is too small for all keys, repeated compactions each advance the cleaner checkpoint as far as the map
+ * allows. */
 TEST(clean, small_map_takes_several_passes)
 {
     struct clean_world w;
@@ -124,7 +125,8 @@ static void too_small_map(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* If the map is too small for the keys of one batch, compaction stops inside that batch, and the next round continues there. */
+/* If compaction's key-to-offset map can't hold the keys of even one batch, compaction stops inside that batch, and the next compaction
+ * continues there. */
 TEST(clean, map_smaller_than_a_batch_makes_progress)
 {
     struct clean_world w;
@@ -283,7 +285,8 @@ static void large_segment(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(w));
 }
 
-/* A large unsynced segment, which would be slow to sync, isn't compacted until the log has been synced. */
+/* A large segment that hasn't been fsynced isn't compacted until the log has been synced, because syncing it during compaction would be
+ * slow. */
 TEST(clean, large_segments_are_compacted_only_after_a_sync)
 {
     struct clean_world w;
@@ -390,8 +393,8 @@ static bool is_done(void *arg)
     return ((struct task_run *)arg)->done;
 }
 
-/* The event loop runs other messages between the steps of a compaction. */
-TEST(clean_task, other_messages_run_between_steps)
+/* A compaction works in small increments, so its event loop handles other messages while it is in progress. */
+TEST(clean_task, compaction_does_not_block_the_event_loop)
 {
     struct sim *s = sim_new(21);
     struct task_run t = {.task.bytes_per_second = 1e300};
@@ -436,7 +439,8 @@ static void task_stop(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(&t->w));
 }
 
-/* clean_task_stop() releases the log immediately. The `done` callback runs later, with E_CANCELED. */
+/* If a running compaction is stopped with clean_task_stop(), it releases the partition's log immediately. Its completion callback runs
+ * later, with E_CANCELED. */
 TEST(clean_task, stop_releases_the_log_immediately)
 {
     struct sim *s = sim_new(23);
@@ -469,7 +473,7 @@ static void retention_after_cleaning(struct loop *loop, void *arg)
 }
 
 /* With cleanup.policy=compact,delete, segments that compaction has emptied don't stop retention. */
-TEST(clean, retention_passes_empty_segments)
+TEST(clean, empty_segments_do_not_block_retention)
 {
     struct clean_world w;
     in_sim(11, retention_after_cleaning, &w);

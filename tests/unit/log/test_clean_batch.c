@@ -145,7 +145,7 @@ TEST_EACH(clean_batch, superseded_records_are_removed, codecs)
     fixture_close(&b);
 }
 
-/* A batch is copied byte for byte if it loses no record, or if it lies beyond the range that the offset map covers. */
+/* Compaction copies a batch byte for byte if it removes none of its records, or if the batch lies beyond the offsets being compacted. */
 TEST(clean_batch, untouched_batches_stay_byte_for_byte)
 {
     struct fixture b;
@@ -188,8 +188,8 @@ TEST(clean_batch, tombstone_is_removed_at_its_delete_horizon)
     fixture_close(&b);
 }
 
-/* A batch that loses all records is removed. Its header is kept if it holds an active producer's last sequence or the last offset of the
- * new segment. */
+/* Compaction drops a batch whose records are all superseded. It keeps the empty header if the batch holds an active producer's last
+ * sequence or the last offset being compacted. */
 TEST(clean_batch, empty_batch_keeps_its_header_if_needed)
 {
     struct fixture b;
@@ -218,8 +218,9 @@ TEST(clean_batch, empty_batch_keeps_its_header_if_needed)
     fixture_close(&b);
 }
 
-/* The first pass maps each key to its last offset, starting at the first dirty offset. If the map fills up, it reports where it stopped. */
-TEST(clean_batch, map_takes_keys_from_the_dirty_part)
+/* Compaction maps each key to its latest offset, ignoring records before the first dirty offset. If the map fills up, it reports the offset
+ * where it stopped. */
+TEST(clean_batch, offset_map_is_built_from_the_dirty_offsets)
 {
     struct fixture b;
     struct batch_view in;

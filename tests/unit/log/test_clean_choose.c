@@ -23,7 +23,7 @@ static struct log_config config(void)
                                .segment_index_bytes = 10 << 20};
 }
 
-/* A log that was never cleaned is dirty from its start up to the active segment. */
+/* In a log that was never compacted, the range to compact runs from the log's start up to the active segment. */
 TEST(clean_choose, all_but_the_active_segment_is_dirty_at_first)
 {
     struct clean_view v = view();
@@ -33,7 +33,7 @@ TEST(clean_choose, all_but_the_active_segment_is_dirty_at_first)
     CHECK(r.from == 0 && r.upto == 40 && r.dirty_bytes == 400 && r.clean_bytes == 0 && r.ratio == 1 && r.due);
 }
 
-/* The log is dirty from the cleaner checkpoint on. Compaction is due when the dirty share of bytes exceeds min.cleanable.dirty.ratio. */
+/* Compaction is due when the fraction of the log's bytes that lie after the cleaner checkpoint exceeds min.cleanable.dirty.ratio. */
 TEST(clean_choose, ratio_counts_from_the_checkpoint)
 {
     struct clean_view v = view();
@@ -134,7 +134,8 @@ TEST(clean_choose, merged_segments_stay_within_the_limits)
     CHECK_EQ(clean_count_mergeable(&v, &c, 0, 1LL << 40), 2);
 }
 
-/* At most CLEAN_GROUP_MAX segments are merged into one, however small they are, because a single step replaces them all. */
+/* Compaction merges at most CLEAN_GROUP_MAX segments into one, however small they are, because their files are replaced without yielding
+ * the thread. */
 TEST(clean_choose, number_of_merged_segments_is_limited)
 {
     struct clean_segment tiny[2 * CLEAN_GROUP_MAX] = {{0}};

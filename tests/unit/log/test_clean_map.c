@@ -19,7 +19,8 @@ TEST(clean_map, hash_has_the_published_values)
     CHECK(out[0] == 0x11a8b03399e99354u && out[1] == 0xd9c3cf970fec087eu);
 }
 
-/* The map stores the last offset of each key. When it is full it rejects new keys, but still updates existing ones. */
+/* Compaction's offset map stores the latest offset of each key within a fixed memory limit. When it is full it rejects new keys, but still
+ * updates existing ones. */
 TEST(clean_map, keeps_last_offsets_within_its_memory)
 {
     struct heap *h = heap_new(true);
@@ -42,7 +43,7 @@ TEST(clean_map, keeps_last_offsets_within_its_memory)
     heap_drop(h);
 }
 
-/* A map for few keys allocates little memory, and still holds all of them. */
+/* If compaction's offset map is sized for only a few keys, it allocates little memory and still holds all of them. */
 TEST(clean_map, memory_is_proportional_to_the_keys)
 {
     struct heap *h = heap_new(true);

@@ -82,7 +82,7 @@ static void run_until_crash(struct loop *loop, void *arg)
 }
 
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8};
-/* After every crash the log has the last value of each key, and no superseded record reappears. */
+/* A compacted log is crashed at random moments. After every crash it has the last value of each key, and no superseded record reappears. */
 TEST_EACH(clean_model, compacted_log_survives_random_crashes, seeds)
 {
     struct sim *sim = sim_new(*row);

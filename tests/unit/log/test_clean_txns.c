@@ -155,7 +155,8 @@ static void compact_repeatedly(struct loop *loop, void *arg)
     CHECK_OK(clean_world_close(&t->w));
 }
 
-/* Readers get the last committed value of each key, never an aborted one, and the log doesn't grow with the number of transactions. */
+/* When a log with transactions is compacted, readers get the last committed value of each key and never an aborted one. The log doesn't
+ * grow with the number of transactions. */
 TEST(clean_txns, transactions_leave_only_the_last_committed_values)
 {
     in_sim(compact_repeatedly);

@@ -234,7 +234,8 @@ static void read_again(struct run *r)
     check_readable(r);
 }
 
-/* Damage is logged once, with the partition, the file, the position, and the offset at which consumers can continue. */
+/* A corrupt batch in a segment is logged once, with the partition, the file, the position, and the offset at which consumers can
+ * continue. */
 TEST(damage, is_logged_once_with_its_location)
 {
     struct run *r = run_new(fill);
@@ -277,8 +278,8 @@ static void restart_and_append(struct run *r)
 
 static const enum sim_crash crashes[] = {SIM_PROCESS, SIM_POWER};
 
-/* After a clean shutdown, damage in the last segment doesn't truncate the log. Later batches stay readable, and new records go to a new
- * segment at the stored end offset. This still holds after a crash. */
+/* If startup after a clean shutdown finds a corrupt batch in the last segment, it doesn't truncate the log, nor does a later crash
+ * recovery. The batches after the corrupt one stay readable. */
 TEST_EACH(damage, no_truncation_after_a_clean_shutdown, crashes)
 {
     for (int bad = BATCHES - 4; bad < BATCHES; bad++) {
@@ -372,8 +373,8 @@ static void fill_and_sync(struct run *r)
     world_drop(&r->w);
 }
 
-/* Recovery after a crash doesn't truncate at a corrupt batch that was synced or is followed by valid batches. It reports the batch as
- * damaged, whether the header or the records are corrupt. */
+/* Crash recovery doesn't mistake a corrupt batch for an interrupted write if the batch was fsynced or valid batches follow it. It reports
+ * the corruption instead of truncating the log there. */
 TEST_EACH(damage, is_not_mistaken_for_a_torn_write, crashes)
 {
     static const int bytes[] = {BATCH_MAGIC_AT, BATCH_HEAD + 5};

@@ -45,7 +45,7 @@ static void checkpoints(struct loop *loop, void *arg)
     checkpoint_drop(&d);
 }
 
-/* A checkpoint file is written in Kafka's text format and reads back unchanged. A file with a wrong row count is rejected. */
+/* An offset checkpoint file is written in Kafka's text format and reads back unchanged. A file with a wrong entry count is rejected. */
 TEST(log_dir, checkpoints_round_trip)
 {
     on_disk_loop(checkpoints);
@@ -140,7 +140,8 @@ static void long_name(struct loop *loop, void *arg)
     heap_free(io_heap(io), name);
 }
 
-/* The "-delete" name of a topic with the longest legal name fits into 255 bytes, and still parses as a deleted partition. */
+/* When a partition's directory is renamed to "…-delete", the longest legal topic name is shortened so that the name fits into 255 bytes and
+ * can still be parsed. */
 TEST(log_dir, long_topic_name_is_shortened_for_deletion)
 {
     on_disk_loop(long_name);

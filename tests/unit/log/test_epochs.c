@@ -41,8 +41,9 @@ TEST(epochs, assign_keeps_the_first_offset_of_each_epoch)
     close_and_check_leaks(&e);
 }
 
-/* A new entry removes the entries that conflict with it: later epochs, and epochs that start at or after its offset. */
-TEST(epochs, assign_drops_rows_that_contradict_it)
+/* Adding an entry to the leader epoch cache removes the conflicting entries: later epochs, and epochs that start at or after the new
+ * entry's offset. */
+TEST(epochs, new_epoch_entry_removes_conflicting_entries)
 {
     struct epochs e;
     open_with(&e, ROWS({0, 0}, {2, 10}, {5, 20}));
@@ -66,7 +67,7 @@ static const struct end_row ends[] = {
     {4, 4, 40},   {5, 4, 40}, {6, 4, 40}, {7, 7, 99}, {8, -1, -1},
 };
 /* epochs_end_of() returns what Kafka's OffsetForLeaderEpoch returns, for known epochs and for those before, between and after them. */
-TEST_EACH(epochs, end_of_an_epoch, ends)
+TEST_EACH(epochs, end_offset_of_an_epoch_matches_kafka, ends)
 {
     struct epochs e;
     open_with(&e, ROWS({2, 7}, {4, 15}, {7, 40}));
@@ -76,7 +77,7 @@ TEST_EACH(epochs, end_of_an_epoch, ends)
     close_and_check_leaks(&e);
 }
 
-/* With no epochs recorded, every lookup returns -1 and no memory is allocated. */
+/* If the leader epoch cache is empty, every lookup returns -1 and no memory is allocated. */
 TEST(epochs, empty_history_returns_no_epoch)
 {
     struct epochs e;

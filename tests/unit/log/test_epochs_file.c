@@ -45,8 +45,8 @@ static void check_old_or_new(struct sweep *w)
 }
 
 static const enum sim_fault faults[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL};
-/* After a fault at any file call of a save, the file has either the old or the new entries, and the new ones if the save succeeded. It can
- * be saved again. */
+/* If a crash or disk error interrupts a write of leader-epoch-checkpoint, the file has either the old or the new entries, and can be
+ * written again. After a successful write it has the new ones. */
 TEST_EACH(epochs_file, save_is_atomic, faults)
 {
     const struct sweep_case c = {.before = save_two, .act = save_three, .after = check_old_or_new};
@@ -116,7 +116,7 @@ static void load_malformed(struct loop *loop, void *arg)
     epochs_drop(&e);
 }
 
-/* Loading a malformed file fails with E_MALFORMED and yields no entries. */
+/* Loading a malformed leader-epoch-checkpoint file fails with E_MALFORMED and yields no entries. */
 TEST_EACH(epochs_file, malformed_text_is_refused, malformed)
 {
     struct sim *s = sim_new(1);

@@ -269,8 +269,8 @@ static void up_to_is_kept(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A read returns only whole batches below `up_to`, the high watermark. */
-TEST(log, reads_end_at_up_to)
+/* A log read returns only whole batches below the limit that the caller passes, normally the high watermark. */
+TEST(log, reads_stop_at_the_high_watermark)
 {
     on_disk_loop(up_to_is_kept, NULL);
 }
@@ -445,7 +445,7 @@ static void rolls_by_time(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* Segments roll when the record timestamps span segment.ms. A roll or a recovery trims the unused preallocated space. */
+/* A segment rolls when its record timestamps span segment.ms. Its unused preallocated space is trimmed when it rolls or is recovered. */
 TEST(log, segments_roll_by_time)
 {
     on_disk_loop(rolls_by_time, by_time);
@@ -482,8 +482,9 @@ static void group_commit(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* One log_sync() call syncs many logs. With log.durable, their files stay open until then. */
-TEST(log, many_logs_share_a_flush)
+/* One log_sync() call flushes the logs of many partitions to disk. If their topics set log.durable, the unsynced files stay open until that
+ * call. */
+TEST(log, one_call_syncs_many_logs)
 {
     on_disk_loop(group_commit, NULL);
 }
@@ -522,9 +523,9 @@ static void checkpoint_too_high(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* After a truncation the checkpointed recovery point is too high. The next append creates an empty .recovery file, named after the offset
- * from which startup must scan. The next checkpoint deletes it. */
-TEST(log, a_file_limits_a_recovery_point_that_is_too_high)
+/* If a log is truncated below its checkpointed recovery point, the next append creates a .recovery file that tells crash recovery to scan
+ * from the truncation offset. The next checkpoint deletes that file. */
+TEST(log, truncation_below_the_recovery_point_leaves_a_marker_file)
 {
     on_disk_loop(checkpoint_too_high, NULL);
 }

@@ -130,7 +130,7 @@ static void without_epochs(struct run *r)
     run_step(r, recover_without_syncs);
 }
 
-/* A recovery that finds many leader epochs writes their file at most once, and doesn't sync it. */
+/* If crash recovery finds many leader epochs in a log, it writes leader-epoch-checkpoint at most once and doesn't fsync it. */
 TEST(log_disk, epochs_are_written_once_by_a_recovery)
 {
     struct run *r = run_new(1);
@@ -202,8 +202,9 @@ static void wide_gaps(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* A follower accepts an offset gap wider than a segment can span, but rejects offsets so high that later ones would overflow. */
-TEST(log_disk, offsets_of_a_leader_may_jump)
+/* A follower accepts batches from its leader whose offsets jump by more than 2^32, but rejects offsets close to INT64_MAX, where later ones
+ * would overflow. */
+TEST(log_disk, follower_accepts_large_offset_gaps)
 {
     struct run *r = run_new(1);
 
@@ -293,9 +294,9 @@ static void rolls_never(struct run *r)
     CHECK_EQ(rolls(r), 1);
 }
 
-/* On a compacted topic, segments roll after max.compaction.lag.ms if that is less than segment.ms. Other topics ignore that setting. Jitter
- * doesn't cause a roll at each append. */
-TEST(log_disk, compacted_segments_roll_by_the_lag)
+/* On a compacted topic, segments roll after max.compaction.lag.ms if that is less than segment.ms, with or without jitter. Other topics
+ * ignore that setting. */
+TEST(log_disk, compacted_segments_roll_after_max_compaction_lag)
 {
     for (int i = 0; i < 3; i++) {
         struct run *r = run_new(1);
@@ -366,9 +367,9 @@ static void after_the_failure(struct run *r)
     CHECK_OK(world_stop(w));
 }
 
-/* After a failed sync the kernel may have dropped pages, so the process never writes or syncs in that directory again. Records that were
+/* After a failed fsync the kernel may have dropped data, so the broker process never writes to that log directory again. Records that were
  * synced earlier survive, even a power cut. */
-TEST(log_disk, a_failed_sync_is_final)
+TEST(log_disk, no_writes_after_a_failed_sync)
 {
     for (uint64_t seed = 1; seed <= 30; seed++) {
         struct run *r = run_new(seed);
@@ -406,8 +407,8 @@ static void check_all_batches(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* After a failed sync, the unsynced records are truncated before the process exits. The next process therefore doesn't rely on data that is
- * only in the page cache, and everything it syncs survives a power cut. */
+/* After a failed fsync, the broker truncates the unsynced records, which may exist only in the page cache. Everything that it syncs after a
+ * restart therefore survives a power cut. */
 TEST(log_disk, unsynced_records_are_truncated_after_a_failed_sync)
 {
     for (uint64_t seed = 1; seed <= 30; seed++) {
@@ -471,8 +472,8 @@ static void sync_many(int64_t *calls)
     run_end(r);
 }
 
-/* If any file call fails while more logs are synced than there are descriptors, log_sync() fails and the directory goes offline. Reopening
- * a file must not hide the error. */
+/* When more logs are synced than there are file descriptors, files must be reopened. If any file operation fails meanwhile, log_sync()
+ * reports the error and the log directory goes offline. */
 TEST(log_disk, sync_error_is_not_lost_when_files_are_reopened)
 {
     int64_t calls = 0;
@@ -566,8 +567,8 @@ static void start_without_writing(struct run *r)
     world_drop(&r->w);
 }
 
-/* Recovery after a process crash rewrites index entries that had been synced. If a power cut then keeps an offset entry and loses its time
- * entry, the largest timestamp is still found from the batch headers. */
+/* If a process crash and then a power cut lose a .timeindex entry but keep the matching .index entry, the segment's largest timestamp is
+ * still found from the batch headers. */
 TEST(log_disk, largest_timestamp_survives_a_lost_time_index_entry)
 {
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -614,8 +615,8 @@ static void find_all(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* If a full disk makes the rename of an old segment fail, no part of that segment is left over. Otherwise startup would see a gap in the
- * log and drop all newer records. */
+/* If the disk fills up while retention deletes old segments, no partly deleted segment remains. Otherwise the next startup would see an
+ * offset gap and drop all newer records. */
 TEST(log_disk, retention_on_a_full_disk_leaves_no_gap)
 {
     for (int nth = 1; nth < 40; nth++) {

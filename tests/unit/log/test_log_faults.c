@@ -255,13 +255,15 @@ static void sweep_row(const struct fault_row *row, bool transactions)
     free(r);
 }
 
-/* After a fault at any file call, no synced record is lost, no offset is used twice, and the indexes are correct. */
+/* A crash or disk error is injected at each file operation of a log in turn. Afterwards no synced record is lost, no offset is used twice,
+ * and the indexes are correct. */
 TEST_EACH(log_faults, log_survives_a_fault_at_every_file_call, rows)
 {
     sweep_row(row, false);
 }
 
-/* After a fault at any file call, the log lists the aborted transactions of exactly the batches that remain. */
+/* A crash or disk error is injected at each file operation of a log with transactions. Afterwards the log's list of aborted transactions
+ * matches the batches that survived. */
 TEST_EACH(log_faults, transactions_survive_a_fault_at_every_file_call, rows)
 {
     sweep_row(row, true);

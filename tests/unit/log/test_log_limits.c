@@ -70,13 +70,14 @@ static void use_many_producer_ids(struct loop *loop, void *arg)
     CHECK_OK(world_stop(w));
 }
 
-/* The logs of an event loop share a memory limit for producer state. Beyond it, they evict the producers that have been idle longest. */
+/* The partitions on one thread share a memory limit for idempotent producer state. When it is exceeded, the producers that have been idle
+ * longest are evicted. */
 TEST(log_limits, producer_state_takes_limited_memory)
 {
     in_world(use_many_producer_ids);
 }
 
-/* A partition's producer table has a limited size. Producers with an open transaction are never evicted. */
+/* A partition keeps state for a limited number of producer ids and evicts the oldest, but never a producer with an open transaction. */
 TEST(log_limits, a_partition_has_limited_producers)
 {
     struct heap *h = heap_new(true);
@@ -113,8 +114,9 @@ static void search_in_steps(struct loop *loop, void *arg)
     CHECK_OK(world_stop(w));
 }
 
-/* A timestamp search that must read all batch headers of a segment is split into several steps. */
-TEST(log_limits, long_search_is_split_into_steps)
+/* A search by timestamp that must read 70,000 batch headers pauses several times with E_BUSY, so it doesn't block its thread, and still
+ * finds the right record. */
+TEST(log_limits, long_timestamp_search_yields_the_thread)
 {
     in_world(search_in_steps);
 }
@@ -168,8 +170,9 @@ static void roll_each_batch(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* Settings that cause tiny segments are obeyed until the log has LOG_SEGMENTS_MANY. Then rolls are delayed, but appends still succeed. */
-TEST_EACH(log_limits, a_log_has_limited_tiny_segments, TINY)
+/* If a topic's settings cause tiny segments, they are obeyed until a partition has 1000 segments. After that, segments roll less often, and
+ * appends still succeed. */
+TEST_EACH(log_limits, rolls_are_delayed_once_a_log_has_many_segments, TINY)
 {
     tiny = row;
     in_world(roll_each_batch);
@@ -197,8 +200,8 @@ static void roll_by_age_and_size(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* Beyond the segment limit, each new segment must be a minute older or a MiB larger than the last before it rolls. Once retention has
- * deleted the segments, the topic's settings apply again. */
+/* Once a partition has 1000 segments, each further segment must grow a minute older or a MiB larger than the previous one before it rolls.
+ * After retention has deleted the segments, segment.ms applies again. */
 TEST(log_limits, a_log_with_many_segments_still_rolls)
 {
     in_world(roll_by_age_and_size);
@@ -223,8 +226,9 @@ static void exhaust_segment_limit(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* The logs of an event loop share a segment limit. If one log has used it up, every other log can still have a few segments. */
-TEST(log_limits, a_loop_has_limited_tiny_segments)
+/* The partitions on one thread share a limit on their total number of segments. If one partition has used it up, every other can still have
+ * a few segments. */
+TEST(log_limits, logs_of_one_thread_share_a_segment_limit)
 {
     in_world(exhaust_segment_limit);
 }
@@ -244,7 +248,7 @@ static void roll_with_many_producers(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* Each roll writes a producer snapshot, so a log with many producers delays its rolls. */
+/* Each segment roll writes a producer snapshot, so a partition with many producers rolls later than a tiny segment.ms asks for. */
 TEST(log_limits, many_producers_delay_rolls)
 {
     in_world(roll_with_many_producers);
@@ -284,7 +288,7 @@ static void delete_with_a_long_delay(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* At most REMOVALS_MAX files wait for file.delete.delay.ms. Further files are deleted without the delay. */
+/* Only a limited number of deleted segment files wait for file.delete.delay.ms. Files beyond that limit are removed without the delay. */
 TEST(log_limits, pending_file_deletions_are_limited)
 {
     in_world(delete_with_a_long_delay);
@@ -310,8 +314,8 @@ static void delete_a_large_log(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* The files of a deleted log are removed in steps. */
-TEST(log_limits, a_large_directory_is_removed_in_steps)
+/* When a partition with many segments is deleted, its files are removed a few at a time instead of in one long call. */
+TEST(log_limits, large_partition_directory_is_removed_incrementally)
 {
     in_world(delete_a_large_log);
 }
@@ -352,8 +356,8 @@ static void open_transactions(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* At its limit of open transactions a partition rejects new ones from clients. Open ones can continue and end, and a follower accepts any
- * number. */
+/* A partition that has reached its limit of open transactions rejects new ones from clients, but the open ones can continue and end. The
+ * limit doesn't apply to a follower. */
 TEST(log_limits, a_partition_has_limited_open_transactions)
 {
     in_world(open_transactions);
@@ -379,8 +383,8 @@ static void open_transactions_everywhere(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* The logs of an event loop share a limit on open transactions, derived from the producer memory limit. Each log can always open a few. */
-TEST(log_limits, a_loop_has_limited_open_transactions)
+/* The partitions on one thread share a limit on open transactions. Even when it is reached, each partition can still open a few. */
+TEST(log_limits, logs_of_one_thread_share_an_open_transaction_limit)
 {
     in_world(open_transactions_everywhere);
 }
@@ -398,7 +402,7 @@ static void abort_transactions(struct loop *loop, void *arg)
     world_drop(w);
 }
 
-/* A segment has no more aborted transactions than compaction can keep in memory. */
+/* A segment holds at most SEGMENT_ABORTED_MAX aborted transactions, so that compaction can keep them all in memory. */
 TEST(log_limits, a_segment_has_limited_aborted_transactions)
 {
     in_world(abort_transactions);

@@ -118,26 +118,27 @@ static void run_history(uint64_t seed, bool transactions, bool idempotent, bool 
 /* The seeds above 8 once found bugs in recovery. */
 static const uint64_t seeds[] = {1, 2, 3, 4, 5, 6, 7, 8, 62, 1271, 1925, 2067};
 
-/* The log matches the model through twenty process crashes and power cuts. */
+/* Through random operations and twenty process crashes and power cuts, a partition's log matches an in-memory model of what it should
+ * contain. */
 TEST_EACH(log_model, log_survives_random_crashes, seeds)
 {
     run_history(*row, false, false, false);
 }
 
 /* Across random crashes, read_committed consumers see no open transaction and skip exactly the aborted ones. */
-TEST_EACH(log_model, histories_of_transactions, seeds)
+TEST_EACH(log_model, transactions_survive_random_crashes, seeds)
 {
     run_history(*row, true, false, false);
 }
 
 /* Across random crashes, a batch that an idempotent producer resends is never appended twice. */
-TEST_EACH(log_model, histories_of_idempotent_producers, seeds)
+TEST_EACH(log_model, resent_batches_are_deduplicated_across_crashes, seeds)
 {
     run_history(*row, false, true, false);
 }
 
 /* Although a compacted log may have offset gaps, a power cut loses only its last records, never any in the middle. */
-TEST_EACH(log_model, histories_of_compacted_logs, seeds)
+TEST_EACH(log_model, compacted_log_loses_only_its_tail_in_a_crash, seeds)
 {
     run_history(*row, false, false, true);
 }
@@ -191,7 +192,7 @@ static void golden_write(struct loop *loop, void *arg)
 }
 
 /* Appending two fixed records produces exactly the expected .log, .index, .timeindex and leader-epoch-checkpoint files. */
-TEST(log_model, golden_files)
+TEST(log_model, files_have_the_expected_bytes)
 {
     struct history *h = calloc(1, sizeof *h);
     char hex[1100];

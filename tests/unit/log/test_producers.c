@@ -87,7 +87,7 @@ TEST(producers, last_five_batches_are_known_as_duplicates)
 }
 
 /* An older producer epoch is fenced. A newer epoch must start at sequence 0, and clears the batches kept for duplicate detection. */
-TEST(producers, epochs_fence_and_begin_at_zero)
+TEST(producers, old_epoch_is_fenced_and_new_epoch_starts_at_sequence_0)
 {
     struct fixture b;
     fixture_open(&b);
@@ -118,8 +118,8 @@ TEST(producers, sequences_wrap_at_the_largest_int32)
     fixture_close(&b);
 }
 
-/* A follower accepts the leader's batches whatever their sequences. A coordinator's batches need no sequence, but their epoch is
- * checked. */
+/* A follower accepts replicated batches whatever their producer sequence numbers. Batches written by a coordinator need no sequence number,
+ * but their producer epoch is checked. */
 TEST(producers, leader_and_coordinator_batches_skip_sequence_checks)
 {
     struct fixture b;
@@ -137,7 +137,8 @@ TEST(producers, leader_and_coordinator_batches_skip_sequence_checks)
     fixture_close(&b);
 }
 
-/* A transaction is open from its first batch to its marker. After that, markers with an older coordinator epoch are rejected. */
+/* A producer's transaction is open on a partition from its first batch until its commit or abort marker. A later marker with an older
+ * coordinator epoch is rejected. */
 TEST(producers, transaction_opens_with_data_and_ends_with_its_marker)
 {
     struct fixture b;
@@ -241,7 +242,7 @@ TEST(producers, idle_producers_expire_unless_in_a_transaction)
 }
 
 /* Compaction must keep the batch with an active producer's last sequence, or the marker with its current epoch. */
-TEST(producers, compaction_needs_the_last_batch_of_a_live_producer)
+TEST(producers, compaction_keeps_the_last_batch_of_an_active_producer)
 {
     struct fixture b;
     fixture_open(&b);

@@ -109,9 +109,9 @@ static void check_first_or_second(struct sweep *w)
 }
 
 static const enum sim_fault faults[] = {SIM_CRASH_PROCESS, SIM_CRASH_POWER, SIM_EIO, SIM_FULL};
-/* After a fault at any file call of a snapshot write, the newest complete snapshot is loaded. That is the new one if the write succeeded.
- * The write can be repeated. */
-TEST_EACH(snapshot_files, a_torn_file_falls_back_to_the_one_before, faults)
+/* If a crash or disk error interrupts the write of a producer snapshot, the newest complete snapshot is loaded, and the write can be
+ * repeated. After a successful write, the new one is loaded. */
+TEST_EACH(snapshot_files, torn_snapshot_falls_back_to_the_previous_one, faults)
 {
     const struct sweep_case c = {.before = write_first, .act = write_second, .after = check_first_or_second};
 
@@ -173,7 +173,8 @@ static void reload_after_truncations(struct loop *loop, void *arg)
     producers_drop(&p);
 }
 
-/* A reload deletes the snapshots outside the log's offset range, and loads the newest remaining one. */
+/* When producer state is reloaded after a truncation, the producer snapshots outside the log's offset range are deleted and the newest
+ * remaining one is loaded. */
 TEST(snapshot_files, reload_deletes_snapshots_outside_the_log)
 {
     in_sim(reload_after_truncations);
@@ -194,7 +195,7 @@ static void delete_by_offset(struct loop *loop, void *arg)
     check_list(io, OFFSETS(50, 60));
 }
 
-/* Snapshots are deleted below an offset or one by one. Deleting a missing one is no error. */
+/* Producer snapshot files can be deleted singly or all below a given offset. Deleting one that doesn't exist is not an error. */
 TEST(snapshot_files, snapshots_are_deleted_by_offset)
 {
     in_sim(delete_by_offset);

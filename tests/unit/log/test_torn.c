@@ -64,7 +64,7 @@ static void world_drop(struct torn_world *w)
     sim_drop(w->sim);
 }
 
-/* If the file ends inside a batch, the batch counts as a torn write. */
+/* If a segment file ends in the middle of a batch, crash recovery classifies that batch as a torn (interrupted) write. */
 TEST(torn, truncated_batch_is_torn)
 {
     struct torn_world w;

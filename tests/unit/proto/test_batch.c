@@ -309,7 +309,8 @@ static bool parses_completely(struct fixture *t, struct slice bytes, bool *conse
     return err == E_EOF;
 }
 
-/* The fast paths of batch_check() accept exactly the records that record_next() accepts, including at the boundaries of varint lengths. */
+/* For random and corrupted batches, the optimized validation in batch_check() accepts the same records as the ordinary parser,
+ * record_next(). */
 TEST(batch, fast_paths_agree_with_the_record_reader)
 {
     struct fixture t;

@@ -105,8 +105,8 @@ static struct slice join_parts(struct world *w, struct slice out, const struct p
     return bytes_slice(&all);
 }
 
-/* The encoder leaves out large records and records that aren't in memory. With them reinserted, the frame is complete and its length is
- * correct. */
+/* When a Fetch response is encoded, large record data and data still on disk aren't copied into the buffer. Inserting them at the reported
+ * positions gives a valid response. */
 TEST(proto, large_records_are_not_copied)
 {
     struct FetchResponse resp, back;
@@ -140,9 +140,9 @@ TEST(proto, large_records_are_not_copied)
     heap_drop(w.heap);
 }
 
-/* A stored record's key starts with its type and its value with its version, and both survive a round trip. An unknown type gives
- * E_UNSUPPORTED_VERSION. */
-TEST(proto, stored_records_round_trip)
+/* A __consumer_offsets record, whose key starts with its type and whose value starts with its version, is unchanged by encoding and
+ * decoding. An unknown type gives E_UNSUPPORTED_VERSION. */
+TEST(proto, consumer_offsets_record_round_trips)
 {
     const struct proto_record *rec = proto_record_find(SLICE("__consumer_offsets"), 1), *found;
     struct OffsetCommitKey key = {.group = SLICE("g"), .topic = SLICE("t"), .partition = 3}, key_back;
@@ -169,7 +169,7 @@ TEST(proto, stored_records_round_trip)
     heap_drop(w.heap);
 }
 
-/* Every API in the table can be looked up by its key, and its version range matches that of its request and response. */
+/* Every supported Kafka API can be looked up by its API key, and its version range matches that of its request and response schemas. */
 TEST(proto, the_api_table_is_consistent)
 {
     for (int i = 0; i < proto_apis_n; i++) {

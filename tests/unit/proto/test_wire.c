@@ -220,7 +220,7 @@ TEST(proto, empty_input_is_truncated)
     world_drop(&w);
 }
 
-/* A valid message that needs more memory than the arena allows is rejected with E_NOMEM. */
+/* Decoding a valid request fails with E_NOMEM if it needs more memory than the decoder's arena allows. */
 TEST(proto, a_message_larger_than_the_arena_is_refused)
 {
     struct MetadataRequest req;
@@ -249,7 +249,8 @@ TEST(proto, unknown_tags_are_skipped)
     world_drop(&w);
 }
 
-/* Encoding fails if a field is set that the version lacks, unless the field is ignorable or has its default. The output stays unchanged. */
+/* Encoding a message fails, and writes nothing, if it sets a field that the chosen API version lacks. Ignorable fields and default values
+ * are exempt. */
 TEST(proto, field_missing_from_the_version_is_rejected)
 {
     struct ProduceResponse_TopicProduceResponse topic;
@@ -277,7 +278,7 @@ TEST(proto, field_missing_from_the_version_is_rejected)
 }
 
 /* A string of more than 32767 bytes is rejected by both the encoder and the decoder. */
-TEST(proto, strings_end_at_32767_bytes)
+TEST(proto, strings_over_32767_bytes_are_rejected)
 {
     struct DescribeTopicPartitionsRequest req, back;
     struct world w;

@@ -96,8 +96,8 @@ static void mute_end(struct silent_brokers *m)
     heap_drop(m->heap);
 }
 
-/* A client doesn't delete a topic while a repeated CreateTopics for it may still be pending, because a broker may execute that request
- * at any later time. Nor does it send another CreateTopics, whose response would say nothing about the pending one. */
+/* The simulation's admin client neither deletes a topic nor creates it again while an earlier CreateTopics for it has no response, because
+ * a broker could still execute that request at any time. */
 TEST(cluster_client, keeps_a_topic_while_its_creation_is_pending)
 {
     struct silent_brokers m;
@@ -110,8 +110,8 @@ TEST(cluster_client, keeps_a_topic_while_its_creation_is_pending)
     mute_end(&m);
 }
 
-/* A client may delete the topic again once its repeated CreateTopics was rejected. A timeout or the rejection of a validate-only request
- * doesn't count. */
+/* The simulation's admin client considers its CreateTopics finished once the broker responds TOPIC_ALREADY_EXISTS. After a timeout, or a
+ * response to a validate-only request, it considers the creation still pending. */
 TEST(cluster_client, may_delete_after_the_creation_is_rejected)
 {
     static const struct {

@@ -57,7 +57,7 @@ static void overwrite(struct loop *loop, void *arg)
     CHECK_OK(put(t->f, 0, "new!"));
 }
 
-/* Written data survives a process crash, synced or not. */
+/* On the simulated disk, written data survives a process crash, whether it was synced or not. */
 TEST(sim, process_crash_keeps_what_was_written)
 {
     for (uint64_t seed = 0; seed < 20; seed++) {
@@ -70,7 +70,7 @@ TEST(sim, process_crash_keeps_what_was_written)
     }
 }
 
-/* A power failure keeps an unsynced write with some seeds and loses it with others. It never loses synced data. */
+/* A simulated power failure keeps an unsynced write with some random seeds and loses it with others. It never loses synced data. */
 TEST(sim, power_crash_keeps_or_loses_what_was_not_synced)
 {
     int kept = 0, lost = 0;
@@ -97,7 +97,7 @@ static void write_sectors(struct loop *loop, void *arg)
     CHECK_OK(file_write(t->f, 0, &part, 1));
 }
 
-/* An unsynced write can be torn, but only at a sector boundary. */
+/* A simulated power failure can keep just part of an unsynced write, but splits it only at sector boundaries. */
 TEST(sim, power_crash_tears_at_sectors)
 {
     int torn = 0;
@@ -166,7 +166,7 @@ static void create_unsynced(struct loop *loop, void *arg)
 }
 
 /* Without dir_sync(), a power failure can lose a new file even though the file itself was synced. */
-TEST(sim, names_can_be_lost_before_dir_sync)
+TEST(sim, new_file_can_be_lost_before_dir_sync)
 {
     int there = 0;
 
@@ -224,7 +224,7 @@ static void sync_after_error(struct loop *loop, void *arg)
     CHECK_EQ(file_sync(&t->f, 1), E_IO);
 }
 
-/* After a sync has failed, writing and syncing that file fail too. */
+/* On the simulated disk, once an fsync of a file has failed, later writes and syncs of that file fail too. */
 TEST(sim, failed_sync_is_permanent)
 {
     struct disk_test t = begin(1);
@@ -249,8 +249,8 @@ static void two_files(struct loop *loop, void *arg)
     t->n = 1;
 }
 
-/* sim_fail_at() can crash a node at each file call of an operation in turn. Nothing after that call runs, and the node can restart. */
-TEST(sim, sweep_crashes_at_every_file_call)
+/* sim_fail_at() crashes a simulated node at its nth file operation, for any n. The code after that operation doesn't run. */
+TEST(sim, crash_can_be_injected_at_every_file_call)
 {
     int crashes = 0;
 
@@ -284,8 +284,9 @@ static void call_late(struct msg *msg)
     (void)dir_sync(container_of(msg, struct late_call, msg)->io, "/d");
 }
 
-/* A file call on a stalled disk crashes in the way that was armed when it began. A crash armed during the stall applies to a later call. */
-TEST(sim, crash_is_of_the_kind_its_call_began_with)
+/* A process crash or power failure is injected into a file operation that then waits on a stalled simulated disk. Injecting the other type
+ * of crash during the wait doesn't change which one happens. */
+TEST(sim, stalled_file_call_keeps_its_injected_crash_type)
 {
     for (int power = 0; power < 2; power++) {
         struct disk_test t = begin(1);
@@ -307,7 +308,8 @@ TEST(sim, crash_is_of_the_kind_its_call_began_with)
     }
 }
 
-/* A file call that began during a disk stall stays delayed after the stall is lifted, and sim_delayed_until() reports until when. */
+/* A file operation that began while the simulated disk was stalled keeps its delay even if the stall is lifted early. sim_delayed_until()
+ * reports when it will finish. */
 TEST(sim, a_file_call_in_progress_stays_delayed)
 {
     struct disk_test t = begin(1);
@@ -348,7 +350,7 @@ static void warm(struct loop *loop, void *arg)
     CHECK_OK(file_warm(t->f, 0, 4));
 }
 
-/* The page cache survives a process crash but not a power failure. file_warm() loads data into it. */
+/* The simulated page cache survives a process crash but not a power failure. file_warm() loads data into it. */
 TEST(sim, page_cache_outlives_processes)
 {
     struct disk_test t = begin(3);

@@ -33,7 +33,7 @@ static void order_send(struct loop *loop, void *arg)
     }
 }
 
-/* One sender's messages run in the order posted, none of them inside loop_post(). */
+/* Messages that one sender posts to a simulated event loop run in the order posted, and never synchronously inside loop_post(). */
 TEST(sim, messages_run_in_order)
 {
     struct sim *s = sim_new(1);
@@ -62,7 +62,7 @@ static void waking_send(struct loop *loop, void *arg)
     loop_post(current_order->to, &current_order->msgs[49], order_received);
 }
 
-/* A message posted quietly doesn't wake an idle loop. It runs just before the next normal message. */
+/* A message posted to an idle event loop in quiet (no wake-up) mode waits there. It runs when the next normal message wakes the loop. */
 TEST(sim, quiet_messages_dont_wake_a_loop)
 {
     struct sim *s = sim_new(1);
@@ -160,8 +160,8 @@ static void slow_call(struct loop *loop, void *arg)
     CHECK_EQ(loop_now(loop), now); /* a loop's time stands still inside a callback */
 }
 
-/* A stalled disk blocks its DISK loop but no NET loop. */
-TEST(sim, disk_stall_leaves_net_loops_alone)
+/* While a stalled simulated disk blocks a node's disk thread, the node's network event loop keeps running. */
+TEST(sim, disk_stall_does_not_block_network_loops)
 {
     struct sim *s = sim_new(1);
     struct io *io = sim_node(s, 1);
@@ -188,7 +188,7 @@ static void stop_loops(struct loop *loop, void *arg)
     loop_stop(t->net, call_begin(loop, &t->start, stopped));
 }
 
-/* loop_stop() reports completion once, and a node can exit after its loops have stopped. */
+/* loop_stop() stops a simulated event loop and reports completion once. The node's process can exit after its loops have stopped. */
 TEST(sim, loops_stop_and_nodes_exit)
 {
     struct sim *s = sim_new(1);
@@ -220,7 +220,8 @@ static uint64_t hash_of_run(uint64_t seed, size_t junk)
     return hash;
 }
 
-/* The same seed gives the same trace regardless of memory addresses. Another seed gives another trace. */
+/* Two simulations with the same random seed produce the same event trace, regardless of memory addresses. A different seed produces a
+ * different trace. */
 TEST(sim, same_seed_same_trace)
 {
     CHECK(hash_of_run(7, 10) == hash_of_run(7, 1000000));
@@ -258,8 +259,9 @@ static const struct misuse {
     {LOOP_DISK, misuse_post_twice},
 };
 
-/* A call that io.h forbids fails an assertion. */
-TEST_EACH(sim, misuse_asserts, misuses)
+/* The simulator aborts on misuse of the I/O API: a file call on a network loop, a socket call on a disk loop, or posting a message that is
+ * already queued. */
+TEST_EACH(sim, forbidden_io_calls_fail_an_assertion, misuses)
 {
     int status;
     pid_t pid = fork();
@@ -285,8 +287,8 @@ static void use_more_stack_than_a_loop_has(struct loop *loop, void *arg)
 
 static const enum loop_kind loop_kinds[] = {LOOP_NET, LOOP_DISK};
 
-/* A callback that needs more stack than a real loop has ends the simulation. */
-TEST_EACH(sim, stacks_are_as_small_as_real_ones, loop_kinds)
+/* The simulation aborts if a callback uses more stack than an event loop's thread has in production. */
+TEST_EACH(sim, stack_overflow_is_detected, loop_kinds)
 {
     int status;
     pid_t pid = fork();

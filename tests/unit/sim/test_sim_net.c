@@ -1,7 +1,7 @@
 #include "base/call.h"
 #include "pair.h"
 
-/* All bytes arrive in order, followed by EOF. sock_close() first sends what is queued. */
+/* On a simulated TCP connection, all bytes arrive in order, followed by EOF. sock_close() first sends what is queued. */
 TEST(sim, bytes_arrive_in_order_then_eof)
 {
     struct pair p;
@@ -24,7 +24,7 @@ TEST(sim, bytes_arrive_in_order_then_eof)
 }
 
 /* If the reader stops reading, the sender blocks once the kernel buffers are full. */
-TEST(sim, slow_reader_holds_the_sender)
+TEST(sim, slow_reader_blocks_the_sender)
 {
     struct pair p;
 
@@ -76,7 +76,7 @@ TEST(sim, partition_delays_until_healed)
     pair_end(&p);
 }
 
-/* A killed process's connections are reset at once. The peers of a machine that lost power see only silence. */
+/* When a simulated process is killed, its peers' connections are reset at once. When a machine loses power, its peers receive nothing. */
 TEST(sim, peers_see_crashes)
 {
     struct pair p;
@@ -114,7 +114,7 @@ static void stop_reader(struct loop *loop, void *arg)
     loop_stop(current_pair->loop[2], call_begin(loop, arg, loop_gone));
 }
 
-/* A stopping loop first closes its sockets, and its listener refuses connections from then on. */
+/* When a simulated event loop stops, it closes its sockets, and new connections to its listener are refused. */
 TEST(sim, stopped_loop_closes_its_sockets)
 {
     struct pair p;

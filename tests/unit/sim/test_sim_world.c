@@ -6,8 +6,9 @@ static void read_time(struct loop *loop, void *arg)
     *(int64_t *)arg = loop_now(loop);
 }
 
-/* A paused process runs nothing, but its kernel still accepts connections and buffers data. After the pause the transfer completes. */
-TEST(sim, a_paused_process_is_silent_and_its_kernel_isnt)
+/* While a simulated process is paused (as by SIGSTOP), it runs no code, but its kernel still accepts TCP connections. After it resumes, it
+ * receives all the data sent to it. */
+TEST(sim, kernel_accepts_connections_for_a_paused_process)
 {
     struct pair p;
 
@@ -95,7 +96,8 @@ static void sync_one(struct msg *msg)
     y->n++;
 }
 
-/* If a process is paused during a file call, the call returns when the process resumes, and never if it is killed first. */
+/* If a simulated process is paused (as by SIGSTOP) during an fsync, the call returns only when the process resumes, and never if it is
+ * killed first. */
 TEST(sim, a_file_call_waits_for_a_paused_process)
 {
     for (int kill = 0; kill < 2; kill++) {
@@ -120,7 +122,7 @@ TEST(sim, a_file_call_waits_for_a_paused_process)
 }
 
 /* sim_disk_speed() slows down the disk of the given machine and of no other. */
-TEST(sim, a_slow_disk_is_slow)
+TEST(sim, disk_speed_applies_to_one_machine)
 {
     const struct sim_range slow = {50000000, 60000000};
 
@@ -140,7 +142,8 @@ TEST(sim, a_slow_disk_is_slow)
     }
 }
 
-/* If only the return path is partitioned, bytes arrive until the TCP window is full, and then the sender times out. */
+/* If a network partition blocks only the direction that carries the TCP acknowledgments, bytes arrive until the window is full, and then
+ * the sender times out. */
 TEST(sim, partitioned_return_path_stops_the_sender)
 {
     struct pair p;
@@ -161,7 +164,7 @@ TEST(sim, partitioned_return_path_stops_the_sender)
     pair_end(&p);
 }
 
-/* If the return path is healed before the sender times out, all bytes arrive. */
+/* If a one-way network partition that blocks TCP acknowledgments ends before the sender times out, all bytes arrive. */
 TEST(sim, healed_return_path_loses_nothing)
 {
     struct pair p;
@@ -179,7 +182,7 @@ TEST(sim, healed_return_path_loses_nothing)
     pair_end(&p);
 }
 
-/* Bytes held up by a partition never arrive once the sender has timed out, even after the partition is healed. */
+/* Bytes held up by a network partition never arrive once the sender's connection has timed out, even after the partition ends. */
 TEST(sim, timed_out_bytes_never_arrive)
 {
     struct pair p;
@@ -217,7 +220,7 @@ static int64_t transfer_ms(const struct sim_link *link)
     return ms;
 }
 
-/* Each direction of a link has its own latency, bandwidth and rate of resets. */
+/* Each direction of a simulated network link has its own latency, bandwidth and rate of connection resets. */
 TEST(sim, links_follow_their_settings)
 {
     const struct sim_link far = {.net = {200000000, 200000000}};
@@ -230,8 +233,9 @@ TEST(sim, links_follow_their_settings)
     CHECK_EQ(transfer_ms(&broken), -1);
 }
 
-/* A link that was set to reset connections works again after sim_calm() or sim_heal(). */
-TEST(sim, calm_and_heal_end_link_faults)
+/* A simulated network link that was set to reset every connection works again after sim_calm() (ends random faults) or sim_heal() (restores
+ * the network). */
+TEST(sim, link_works_again_after_faults_are_ended)
 {
     const struct sim_link broken = {.net = {20000, 60000}, .reset_ppm = 1000000};
 
@@ -251,8 +255,8 @@ TEST(sim, calm_and_heal_end_link_faults)
     }
 }
 
-/* Bytes that a stall has delayed stay delayed after sim_calm() and sim_heal(), as do the bytes behind them. sim_delayed_until() reports
- * when they arrive. */
+/* Bytes that a simulated network stall has already delayed keep their delay after fault injection is turned off. sim_delayed_until()
+ * reports when they will arrive. */
 TEST(sim, bytes_in_flight_stay_delayed)
 {
     for (uint64_t seed = 1; seed < 20; seed++) {
@@ -305,7 +309,7 @@ TEST(sim, connect_distinguishes_kill_pause_and_power_loss)
     pair_end(&p);
 }
 
-/* The wall clock can jump in both directions without affecting loop_now(). */
+/* A simulated node's wall clock can jump forward or back without affecting its monotonic clock, loop_now(). */
 TEST(sim, wall_clock_jumps_dont_affect_loop_time)
 {
     struct sim *s = sim_new(1);
@@ -335,7 +339,7 @@ static bool is_due(void *arg)
     return sim_now(h->s) >= h->at;
 }
 
-/* sim_run() sees a condition that depends only on the time become true, even if no events are pending. */
+/* Simulated time advances even if no events are pending, so sim_run() can wait for a condition that depends only on the time. */
 TEST(sim, time_advances_without_events)
 {
     struct sim *s = sim_new(1);

@@ -30,8 +30,8 @@ static const struct {
     {"[", false, "invalid JSON"},
 };
 
-/* `weir apply` lists only the changes that the cluster needs to match the file. It deletes topics only with --prune, and it
- * refuses an impossible change with the reason. */
+/* `weir apply` compares a file of desired topics with the cluster and lists only the needed changes. It deletes topics only with --prune,
+ * and explains why it refuses an impossible change. */
 TEST_EACH(declared, lists_the_needed_changes, CASES)
 {
     struct heap *h = heap_new(true);

@@ -156,8 +156,8 @@ TEST(diagnosis, worst_problem_is_first)
     heap_drop(w->heap);
 }
 
-/* Without an active controller, a dead broker is never fenced. So if a broker doesn't respond then, `weir status` advises starting
- * it, not checking the network. */
+/* If a broker is unreachable while there is no active controller, `weir status` advises starting it rather than checking the network. The
+ * broker may be dead although unfenced, because only a controller can fence it. */
 TEST(diagnosis, without_a_controller_a_silent_broker_may_be_down)
 {
     struct world *w = world_new();
@@ -170,7 +170,7 @@ TEST(diagnosis, without_a_controller_a_silent_broker_may_be_down)
     heap_drop(w->heap);
 }
 
-/* Disk usage becomes a warning, and then critical, exactly at the thresholds in findings.def. */
+/* `weir status` reports a disk's usage as a warning, and then as critical, exactly from the defined percentages on. */
 TEST(diagnosis, disk_severity_follows_the_thresholds)
 {
     struct world *w = world_new();

@@ -68,7 +68,8 @@ TEST(flags, unique_prefix_selects_a_flag)
     heap_drop(w.heap);
 }
 
-/* A list flag takes several values and may be repeated. A flag with an optional value uses its preset if the value is omitted. */
+/* A command-line flag of list type takes several values and may be repeated. A flag whose value is optional gets a preset value if none
+ * follows it. */
 TEST(flags, lists_and_optional_values)
 {
     struct world w = world_new();

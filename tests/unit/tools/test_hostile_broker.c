@@ -223,7 +223,7 @@ static void never_the_last_page(int16_t key, void *response, struct arena *a)
 }
 
 /* If a broker's paging cursor never advances, `topics --describe` fails instead of looping forever. */
-TEST(hostile_broker, pages_must_advance)
+TEST(hostile_broker, endless_pagination_is_an_error)
 {
     struct hostile_broker broker = {.edit = never_the_last_page};
     struct run run = {0};

@@ -29,7 +29,8 @@ static const struct {
               {"", -1, 0},
               {"-99999999999d", -1, 0}};
 
-/* An argument of `weir metadata` is parsed as an offset or a time, depending on its format. Any other text is rejected. */
+/* `weir metadata` takes a position in the metadata log either as an offset or as a time, and tells them apart by their format. Any other
+ * text is rejected. */
 TEST_EACH(metadata, parses_offsets_and_times, POINTS)
 {
     struct meta_point p;
@@ -143,7 +144,7 @@ TEST(metadata, diff_describes_each_change)
     pair_end(&p);
 }
 
-/* The diff of two equal images is empty, even if they share no memory. The diff against no image reports everything as created. */
+/* The diff of two equal cluster metadata images is empty. A diff with no earlier image reports the partitions as created. */
 TEST(metadata, diff_of_equal_images_is_empty)
 {
     struct pair p, q;

@@ -249,8 +249,8 @@ static const struct {
     int32_t share;
 } PIECES[] = {{SIZE_MAX, 1}, {200, 1}, {400, 1}, {SIZE_MAX, LIVE_FETCH_BYTES / 60}};
 
-/* `weir metadata` reads each batch of a running controller's log exactly once, whatever the size of the Fetch responses. It stops
- * at the first high watermark that it saw. */
+/* `weir metadata` fetches each batch of a running controller's metadata log exactly once, whatever the size of the Fetch responses. It
+ * stops at the high watermark that it saw first. */
 TEST_EACH(meta_live, reads_each_batch_once_up_to_the_high_watermark, PIECES)
 {
     struct cluster c;
@@ -269,7 +269,7 @@ TEST_EACH(meta_live, reads_each_batch_once_up_to_the_high_watermark, PIECES)
     cluster_end(&c);
 }
 
-/* Reading from an offset begins with the batch that contains it. */
+/* When `weir metadata` reads a running controller's log from a given offset, it begins with the batch that contains that offset. */
 TEST(meta_live, reading_may_begin_inside_the_log)
 {
     struct cluster c;
@@ -287,8 +287,8 @@ TEST(meta_live, reading_may_begin_inside_the_log)
     cluster_end(&c);
 }
 
-/* If the start of the log was deleted, the tool fetches the snapshot, in chunks of any size. Then it reads the log from its start
- * offset (weir) or from the snapshot's end (Apache Kafka). */
+/* If the start of a controller's metadata log was deleted, `weir metadata` first fetches the snapshot and then reads the log. This works
+ * with both weir and Apache Kafka controllers. */
 TEST_EACH(meta_live, reads_the_snapshot_if_the_log_start_was_deleted, PIECES)
 {
     for (int strict = 0; strict < 2; strict++) {
@@ -315,7 +315,7 @@ TEST_EACH(meta_live, reads_the_snapshot_if_the_log_start_was_deleted, PIECES)
     }
 }
 
-/* If a controller responds that another one is the leader, the tool sends its next requests there, also after a leader change. */
+/* If a controller responds that another controller is the quorum leader, `weir metadata` sends its next requests to that leader. */
 TEST(meta_live, follows_the_leader)
 {
     struct cluster c;
@@ -353,7 +353,7 @@ static const struct {
     {.leader = 1, .drops = E_TIMEOUT, .words = "here didn't respond in time"},
 };
 
-/* If the tool can't read from the controllers, its error message explains why. It retries only temporary errors. */
+/* If `weir metadata` can't read from the controllers, its error message explains why. It retries only temporary errors. */
 TEST_EACH(meta_live, errors_are_explained, REFUSALS)
 {
     struct cluster c;
@@ -384,7 +384,7 @@ static void read_fails(struct cluster *c, const struct meta_file *f, const char 
     meta_reader_close(&r);
 }
 
-/* If a controller keeps sending an incomplete batch, the tool reports an error instead of treating it as a write in progress. */
+/* If a controller keeps sending an incomplete batch, `weir metadata` reports an error instead of waiting for the rest. */
 TEST(meta_live, incomplete_batch_is_an_error)
 {
     struct cluster c;
@@ -401,7 +401,8 @@ TEST(meta_live, incomplete_batch_is_an_error)
     cluster_end(&c);
 }
 
-/* If a snapshot or records are deleted between two requests, the tool reports an error instead of skipping them. */
+/* If a controller deletes a snapshot or records while `weir metadata` is fetching them, the tool reports an error instead of skipping
+ * them. */
 TEST(meta_live, deleted_data_is_reported)
 {
     struct cluster c;

@@ -105,7 +105,7 @@ static void log_generate(struct world *w, uint64_t seed, int batches, struct byt
 
 static const enum codec CODECS[] = {CODEC_GZIP, CODEC_SNAPPY, CODEC_LZ4, CODEC_ZSTD};
 
-/* Compressed metadata batches produce the same image as uncompressed ones, with every codec. */
+/* Reading compressed batches of the metadata log gives the same cluster metadata as reading uncompressed ones, with every codec. */
 TEST_EACH(meta_reader, compressed_batches_are_read, CODECS)
 {
     struct world w, plain;
@@ -136,8 +136,8 @@ TEST_EACH(meta_reader, compressed_batches_are_read, CODECS)
     world_end(&w);
 }
 
-/* The reader reports a corrupt byte with the batch's position before it decodes any record. If the checksum matches the corrupt
- * batch, the reader either reports the error later or ignores it, but never crashes. */
+/* The metadata log reader reports a batch with a corrupt byte, with its position, before decoding any record. If the CRC was recomputed to
+ * hide the corruption, the reader still doesn't crash. */
 TEST(meta_reader, corrupt_byte_is_reported_or_harmless)
 {
     struct test_random r;

@@ -61,8 +61,8 @@ static const struct load *load_of(struct world *w, const struct plan *plan, int3
     return NULL;
 }
 
-/* Balancing gives a new broker its share of bytes, replicas and leaders, and copies nothing else. */
-TEST(plan, balance_fills_a_new_broker_with_no_more_than_its_share)
+/* When an empty third broker joins, the rebalancing plan gives it a third of the bytes, replicas and leaders, and moves no other data. */
+TEST(plan, balance_moves_a_third_to_a_new_third_broker)
 {
     struct world *w = world_new(3, NULL);
 
@@ -76,7 +76,7 @@ TEST(plan, balance_fills_a_new_broker_with_no_more_than_its_share)
     world_drop(w);
 }
 
-/* A cluster that is already balanced doesn't change. */
+/* The rebalancing plan for a cluster that is already balanced changes no partition. */
 TEST(plan, balance_leaves_an_even_cluster_alone)
 {
     struct world *w = world_new(3, "aab");
@@ -87,7 +87,7 @@ TEST(plan, balance_leaves_an_even_cluster_alone)
     world_drop(w);
 }
 
-/* Leaders are balanced by changing the order of a partition's replicas, which copies nothing. */
+/* The rebalancing plan evens out partition leadership by reordering replica lists, so no data is copied. */
 TEST(plan, balance_of_leaders_copies_nothing)
 {
     struct world *w = world_new(2, NULL);
@@ -116,7 +116,7 @@ TEST(plan, balance_spreads_a_partition_over_the_racks)
     world_drop(w);
 }
 
-/* A broker that is fenced, or whose log directories are cordoned, gets no replicas. */
+/* A reassignment plan puts no replicas on a broker that is fenced or whose log directories are cordoned. */
 TEST(plan, no_replica_goes_to_a_fenced_or_cordoned_broker)
 {
     struct world *w = world_new(4, NULL);
@@ -146,7 +146,8 @@ TEST(plan, drain_leaves_nothing_on_the_broker)
     world_drop(w);
 }
 
-/* A drain that is run again waits for the moves in progress and doesn't move a replica twice. */
+/* If draining a broker is started again while its reassignments are still in progress, the new plan waits for them and doesn't move a
+ * replica twice. */
 TEST(plan, drain_resumes_moves_in_progress)
 {
     struct world *w = world_new(3, NULL);
@@ -160,7 +161,7 @@ TEST(plan, drain_resumes_moves_in_progress)
     world_drop(w);
 }
 
-/* A drain is refused if there are too few other brokers, or if their disks are too small. */
+/* Draining a broker (moving all its replicas away) is refused if there are too few other brokers, or if their disks are too small. */
 TEST(plan, impossible_drain_is_refused)
 {
     struct world *w = world_new(2, NULL);
@@ -225,7 +226,8 @@ TEST(plan, other_topics_keep_their_replicas)
     world_drop(w);
 }
 
-/* --generate assigns replicas only to the listed brokers, and puts the replicas of a partition into different racks. */
+/* The reassignment tool's --generate assigns replicas only to the listed brokers, and puts the replicas of a partition into different
+ * racks. */
 TEST(plan, generate_spreads_replicas_over_racks)
 {
     struct world *w = world_new(6, "aaabbc");

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <sys/wait.h>
 
-/* A process counts as running as soon as process_start() returns, although the kernel shows its arguments only a moment after the
- * spawn. */
+/* A child process is reported as running as soon as process_start() returns, even though the kernel shows its command line only a moment
+ * later. */
 TEST(processes, new_process_is_found_immediately)
 {
     char *argv[] = {"/bin/sleep", "600", NULL}, output[300];

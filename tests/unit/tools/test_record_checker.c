@@ -23,8 +23,8 @@ static const struct {
      "altered: partition 7 has a record at offset 13"},
 };
 
-/* The checker of `weir check` reports a lost, duplicated, reordered or altered record once for each pass over the log, with its
- * offsets. */
+/* `weir check` compares the records that it consumes with those that it produced. Each time it reads the partition, it reports a lost,
+ * duplicated, reordered or altered record once, with its offsets. */
 TEST_EACH(record_checker, reports_each_fault_with_offsets, CASES)
 {
     struct heap *h = heap_new(true);
@@ -48,7 +48,7 @@ TEST_EACH(record_checker, reports_each_fault_with_offsets, CASES)
     heap_drop(h);
 }
 
-/* A missing record doesn't count as lost if it was never acknowledged. */
+/* `weir check` doesn't count a missing record as lost if the broker never acknowledged it to the producer. */
 TEST(record_checker, an_unacknowledged_record_may_be_missing)
 {
     struct heap *h = heap_new(true);

@@ -60,7 +60,7 @@ static void restart_finish(struct cluster *c, int32_t id)
     c->brokers[id - 1].epoch += 100;
 }
 
-/* Nodes restart one at a time, the active controller last. */
+/* A rolling restart restarts the nodes one at a time, and the active controller last. */
 TEST(tools_roll, restarts_the_active_controller_last)
 {
     static const int32_t expected[] = {2, 3, 4, 1};
@@ -88,8 +88,8 @@ TEST(tools_roll, postpones_a_node_that_becomes_the_controller)
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 1);
 }
 
-/* After a restart, the roll waits until the node has registered again, has caught up with the metadata and is unfenced, and its
- * replicas are in the ISR. */
+/* A rolling restart goes on to the next node only when the restarted one has registered again, caught up with the metadata, been unfenced
+ * and rejoined the ISRs. */
 TEST(tools_roll, waits_until_the_node_has_fully_recovered)
 {
     struct cluster c;
@@ -110,7 +110,7 @@ TEST(tools_roll, waits_until_the_node_has_fully_recovered)
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
 }
 
-/* A node doesn't restart while a partition would have fewer in-sync replicas than min.insync.replicas without it. */
+/* A rolling restart doesn't stop a node while that would leave a partition with fewer in-sync replicas than min.insync.replicas. */
 TEST(tools_roll, waits_for_min_insync_replicas)
 {
     struct cluster c;
@@ -123,8 +123,8 @@ TEST(tools_roll, waits_for_min_insync_replicas)
     CHECK(next(&c) == ROLL_RESTART);
 }
 
-/* If a partition needs all its replicas to be available, the rolling restart doesn't wait for it. The operator has already
- * accepted that outage. */
+/* If a partition can never spare a replica (min.insync.replicas equals its replication factor), a rolling restart goes ahead instead of
+ * waiting forever. */
 TEST(tools_roll, does_not_wait_for_partitions_that_need_every_replica)
 {
     struct cluster c;
@@ -139,7 +139,8 @@ TEST(tools_roll, does_not_wait_for_partitions_that_need_every_replica)
     CHECK(roll_makes_unavailable(&c.partition, 1) && !roll_makes_unavailable(&c.partition, 2));
 }
 
-/* A controller doesn't restart until the other controllers are a caught-up majority. A broker-only node may restart regardless. */
+/* A rolling restart stops a controller only if the other controllers form a caught-up majority. A broker-only node may restart
+ * regardless. */
 TEST(tools_roll, waits_for_a_majority_of_controllers)
 {
     struct cluster c;

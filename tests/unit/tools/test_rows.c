@@ -59,22 +59,23 @@ static void check_output(void (*build)(struct rows *, const struct layout *, int
     heap_drop(h);
 }
 
-/* JSON output has all fields, nested as they were added, and omits what is printed only for text output. */
-TEST(rows, json_has_the_fields_and_no_text)
+/* A command's JSON output has all data fields with their nesting, and none of the headings or other text meant for human readers. */
+TEST(rows, json_output_has_all_fields_and_no_decoration)
 {
     check_output(topic_rows, ROWS_JSON, (struct layout){.columns = columns}, 2,
                  "{\"topic\":\"t\",\"partitions\":[{\"partition\":0,\"leader\":1,\"isr\":[1,2]},"
                  "{\"partition\":1,\"leader\":null,\"isr\":[]}]}\n");
 }
 
-/* In plain output, a table's columns have the widths of the layout. A cell's template can use fields of the enclosing row. */
-TEST(rows, plain_table_is_padded_as_the_layout_says)
+/* In a command's plain-text output, table columns are padded to their declared widths. A cell of a nested table can show a field of its
+ * parent, such as the topic name. */
+TEST(rows, plain_table_uses_the_declared_column_widths)
 {
     check_output(topic_rows, ROWS_PLAIN, (struct layout){.columns = columns, .padding = PAD_WIDTHS}, 2,
                  "{t  }\nPARTITION    LEADER  ISR\nt-0          1       1,2\nt-1          none    \n");
 }
 
-/* If a layout has both a line template and columns, a terminal gets the table and a pipe gets the lines. */
+/* If a command defines both a table format and a line-per-item format, it prints the table to a terminal and the lines to a pipe. */
 TEST(rows, terminal_gets_the_table_and_a_pipe_the_lines)
 {
     const struct layout both = {.line = "{topic}:{partition}\n", .columns = columns};
@@ -84,15 +85,16 @@ TEST(rows, terminal_gets_the_table_and_a_pipe_the_lines)
                  "{t  }\nPARTITION  LEADER  ISR\nt-0        1       1,2\n");
 }
 
-/* An empty list prints the layout's `empty` text instead of a table with only headings. */
-TEST(rows, empty_list_prints_its_own_text)
+/* If a command has no items to list, it prints its placeholder text, such as "none", instead of a table with only headings. */
+TEST(rows, empty_list_prints_a_placeholder)
 {
     check_output(topic_rows, ROWS_PLAIN, (struct layout){.columns = columns, .empty = "none\n"}, 0,
                  "{t  }\nnone\n");
 }
 
-/* With --json, each top-level row is printed as one line. row_label() changes only the text output. */
-TEST(rows, stream_has_one_line_for_each_row)
+/* A command that streams its results prints one line for each item, in both JSON and text. Labels for human readers appear only in the
+ * text. */
+TEST(rows, streamed_output_has_one_line_per_item)
 {
     const struct layout names = {.line = " {}"};
 

@@ -207,7 +207,7 @@ TEST(lines, invalid_properties_are_rejected)
 }
 
 /* A metadata version can be looked up by its name (3.3-IV3) or its release (3.7), and it determines the default feature levels. */
-TEST(features, levels_of_a_release)
+TEST(features, release_determines_the_feature_levels)
 {
     CHECK_EQ(features_find_metadata_version("3.3-IV3"), 7);
     CHECK_EQ(features_find_metadata_version("3.7"), 19);
@@ -220,7 +220,8 @@ TEST(features, levels_of_a_release)
     CHECK_EQ(features_default_level(1, 24), 2);
 }
 
-/* Latency percentiles don't depend on the order of the samples. Printing a reporting window resets it but keeps the totals. */
+/* The latency percentiles that the performance tools report don't depend on the order of the samples. Printing an interval's report resets
+ * that interval's statistics but keeps the totals. */
 TEST(latency, percentiles_and_windows)
 {
     struct heap *h = heap_new(true);
@@ -251,7 +252,8 @@ static const struct {
     {20, "NAME  a\nWHAT  one two three\n      four five six\n      seven\n"},
 };
 
-/* If a table is wider than the screen, its last column is wrapped. If that leaves too little space, each row becomes a block. */
+/* If a table is wider than the terminal, its last column is wrapped. If even that doesn't fit, each row is printed as a block of lines
+ * instead. */
 TEST_EACH(table, fits_the_screen, FITTED)
 {
     struct heap *h = heap_new(true);

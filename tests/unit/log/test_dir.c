@@ -140,7 +140,7 @@ static void long_name(struct loop *loop, void *arg)
     heap_free(io_heap(io), name);
 }
 
-/* When a partition's directory is renamed to "…-delete", the longest legal topic name is shortened so that the name fits into 255 bytes and
+/* When a partition's directory is renamed for deletion, the longest legal topic name is shortened so that the name fits into 255 bytes and
  * can still be parsed. */
 TEST(log_dir, long_topic_name_is_shortened_for_deletion)
 {

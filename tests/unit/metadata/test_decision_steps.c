@@ -94,7 +94,7 @@ static void check_placed(struct ctl_world *w, const struct growth_case *row, int
 }
 
 /* The controller splits the creation of a topic with 10,000 partitions into several steps, and still spreads the leaders evenly. */
-TEST_EACH(steps, large_topic_is_created_incrementally, GROWTHS)
+TEST_EACH(decision_steps, large_topic_is_created_incrementally, GROWTHS)
 {
     enum { N = 10000 };
     struct CreateTopicsRequest req;
@@ -130,7 +130,7 @@ TEST_EACH(steps, large_topic_is_created_incrementally, GROWTHS)
 }
 
 /* The controller splits a CreatePartitions request for thousands of partitions into several steps, and still spreads the leaders evenly. */
-TEST_EACH(steps, many_partitions_are_added_incrementally, GROWTHS)
+TEST_EACH(decision_steps, many_partitions_are_added_incrementally, GROWTHS)
 {
     enum { FROM = 1, TO = 5001 };
     struct CreatePartitionsRequest req;
@@ -179,7 +179,7 @@ TEST_EACH(steps, many_partitions_are_added_incrementally, GROWTHS)
 
 /* The controller splits a DeleteTopics request for thousands of topics into several steps. A topic that is listed both by name and by id
  * isn't deleted, as in Kafka, even if the two entries fall into different steps. */
-TEST(steps, many_topics_are_deleted)
+TEST(decision_steps, many_topics_are_deleted)
 {
     enum { N = 3000 };
     struct DeleteTopicsRequest req;
@@ -218,7 +218,7 @@ TEST(steps, many_topics_are_deleted)
 
 /* The controller splits a leader election over thousands of partitions into several steps, whether a client requested it or the
  * controller started it. */
-TEST(steps, elections_scan_partitions_incrementally)
+TEST(decision_steps, elections_scan_partitions_incrementally)
 {
     enum { N = 9000, SEEN_COST = 4 };
     struct ElectLeadersRequest elect;
@@ -261,7 +261,7 @@ TEST(steps, elections_scan_partitions_incrementally)
 
 /* The controller splits one request that changes the settings of thousands of topics into several steps. A topic with one invalid
  * setting keeps all its old settings. */
-TEST(steps, one_request_alters_many_topics)
+TEST(decision_steps, one_request_alters_many_topics)
 {
     enum { N = 2000 };
     struct IncrementalAlterConfigsRequest req;
@@ -317,7 +317,7 @@ TEST(steps, one_request_alters_many_topics)
 }
 
 /* The controller splits one request with thousands of settings for a single resource into several steps. */
-TEST(steps, one_resource_with_many_settings)
+TEST(decision_steps, one_resource_with_many_settings)
 {
     enum { N = 5000 };
     struct IncrementalAlterConfigsRequest req;
@@ -346,7 +346,7 @@ TEST(steps, one_resource_with_many_settings)
 
 /* The controller splits one request that changes the passwords of thousands of users into several steps. A user with one invalid change
  * gets none of its changes. */
-TEST(steps, one_request_changes_many_passwords)
+TEST(decision_steps, one_request_changes_many_passwords)
 {
     enum { N = 2000 };
     struct AlterUserScramCredentialsRequest req;

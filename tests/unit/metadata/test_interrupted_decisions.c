@@ -114,7 +114,7 @@ static void start_cluster(struct cluster *c, const struct midway *row)
 
 /* If the controller fails halfway through a change of a broker's state, such as fencing, some partitions are left without a leader. The
  * next controller elects the broker for them if it is still alive. */
-TEST_EACH(midway, next_controller_elects_the_missing_leaders, INTERRUPTIONS)
+TEST_EACH(interrupted_decisions, next_controller_elects_the_missing_leaders, INTERRUPTIONS)
 {
     struct BrokerHeartbeatRequest req;
     struct cluster c;
@@ -140,7 +140,7 @@ TEST_EACH(midway, next_controller_elects_the_missing_leaders, INTERRUPTIONS)
 
 /* If the next controller repeats an interrupted fencing, the broker leads nothing afterwards, even if it was elected again in
  * between. */
-TEST(midway, next_controller_completes_the_fencing)
+TEST(interrupted_decisions, next_controller_completes_the_fencing)
 {
     for (int first = 0; first < 2; first++) {
         struct cluster c;

@@ -28,7 +28,7 @@ static const struct list_case LISTS[] = {
 };
 
 /* APPEND and SUBTRACT in IncrementalAlterConfigs change a list-valued setting as in Kafka, even if the list has empty elements. */
-TEST_EACH(many, append_and_subtract_on_list_settings, LISTS)
+TEST_EACH(long_lists, append_and_subtract_on_list_settings, LISTS)
 {
     struct heap *h = heap_new(false);
     struct slice got;
@@ -138,7 +138,7 @@ struct work {
 static const struct work WORKS[] = {{create_many}, {set_many}, {replace_many}};
 
 /* The time that the controller needs for a request grows only linearly with the number of entries in the request. */
-TEST_EACH(many, request_time_is_linear_in_its_entries, WORKS)
+TEST_EACH(long_lists, request_time_is_linear_in_its_entries, WORKS)
 {
     work = row->work;
     test_check_linear(time_of_work, 100000, 100);

@@ -84,7 +84,7 @@ static int led_by(struct cluster *c, int32_t leader, int32_t out)
 
 /* When the controller fences a broker, it scans and changes thousands of partitions in several steps, even if none of them is on that
  * broker. */
-TEST(walk, fencing_is_incremental)
+TEST(partition_walks, fencing_is_incremental)
 {
     struct cluster c;
 
@@ -98,7 +98,7 @@ TEST(walk, fencing_is_incremental)
 
 /* When the controller unfences a broker, it makes the broker the leader of leaderless partitions, and splits this work into several
  * steps. */
-TEST(walk, unfencing_is_incremental)
+TEST(partition_walks, unfencing_is_incremental)
 {
     struct BrokerHeartbeatResponse resp;
     struct cluster c;
@@ -114,7 +114,7 @@ TEST(walk, unfencing_is_incremental)
 }
 
 /* In a controlled shutdown, the controller finds and moves the broker's leaderships in several steps. Then the broker may stop. */
-TEST(walk, controlled_shutdown_is_incremental)
+TEST(partition_walks, controlled_shutdown_is_incremental)
 {
     struct BrokerHeartbeatResponse resp;
     struct cluster c;
@@ -132,7 +132,7 @@ TEST(walk, controlled_shutdown_is_incremental)
 
 /* A restarted broker is registered only after it has been removed from every ISR. Its epoch is the offset of the registration
  * record. */
-TEST(walk, restarted_broker_leaves_every_isr_before_it_registers)
+TEST(partition_walks, restarted_broker_leaves_every_isr_before_it_registers)
 {
     struct cluster c;
     int64_t offset;
@@ -146,7 +146,7 @@ TEST(walk, restarted_broker_leaves_every_isr_before_it_registers)
 }
 
 /* If the controller loses its leadership in the middle of fencing, the request fails, the broker stays unfenced, and nothing leaks. */
-TEST(walk, leadership_lost_between_steps)
+TEST(partition_walks, leadership_lost_between_steps)
 {
     struct ctl_call call;
     struct cluster c;

@@ -77,7 +77,7 @@ static void compare_file(void *arg, const char *path, bool is_dir, int64_t size)
 }
 
 /* A controller's first start writes a metadata log directory that matches the golden files byte for byte. */
-TEST(fresh, a_new_directory_matches_the_golden_files)
+TEST(initial_files, a_new_directory_matches_the_golden_files)
 {
     struct comparison c = {0};
     struct quorum_world w;
@@ -92,7 +92,7 @@ TEST(fresh, a_new_directory_matches_the_golden_files)
 
 /* A controller starts on the golden files of a new metadata log. It leads in the next epoch and appends after the three existing
  * records. */
-TEST(fresh, a_node_starts_on_the_golden_files)
+TEST(initial_files, a_node_starts_on_the_golden_files)
 {
     struct quorum_world w;
 
@@ -116,7 +116,7 @@ TEST(fresh, a_node_starts_on_the_golden_files)
 
 /* The first batch of a new metadata log is the Raft configuration of epoch 1. It lists one voter, with server id node.id + 1 and its
  * directory id. */
-TEST(fresh, the_first_batch_is_the_configuration)
+TEST(initial_files, the_first_batch_is_the_configuration)
 {
     struct heap *h = heap_new(false);
     struct batch_content c;
@@ -190,7 +190,7 @@ static const struct voter node_4 = {
 
 /* A snapshot of a quorum with static voters matches its golden bytes. The voters are stored in a tagged field of the KRaftVersion
  * record, and there is no KRaftVoters record. */
-TEST(fresh, a_snapshot_with_fixed_voters_has_these_bytes)
+TEST(initial_files, a_snapshot_with_fixed_voters_has_these_bytes)
 {
     check_snapshot(
         (struct voters){.n = 1, .v = {node_4}},
@@ -205,7 +205,7 @@ TEST(fresh, a_snapshot_with_fixed_voters_has_these_bytes)
 
 /* A snapshot of a dynamic quorum matches its golden bytes. Its KRaftVoters record lists the voter and omits a node that is still
  * catching up. */
-TEST(fresh, a_snapshot_with_dynamic_voters_has_these_bytes)
+TEST(initial_files, a_snapshot_with_dynamic_voters_has_these_bytes)
 {
     const struct voter joining = {
         .server_id = 0x40000001, .node = 6, .directory_id = {{9}}, .role = VOTER_STANDBY};

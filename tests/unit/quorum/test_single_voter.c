@@ -17,7 +17,7 @@ static void world_end(struct quorum_world *w)
 
 /* A single voter's first start writes two configuration records in epoch 1. It then leads in epoch 2, which begins with a leader change
  * record. */
-TEST(alone, the_first_start_begins_a_log_and_leads)
+TEST(single_voter, the_first_start_begins_a_log_and_leads)
 {
     struct quorum_world w;
     struct quorum_view v;
@@ -35,7 +35,7 @@ TEST(alone, the_first_start_begins_a_log_and_leads)
 }
 
 /* After each restart, the voter leads in a new epoch and has all committed topics. */
-TEST(alone, restarts_keep_everything)
+TEST(single_voter, restarts_keep_everything)
 {
     struct quorum_world w;
 
@@ -54,7 +54,7 @@ TEST(alone, restarts_keep_everything)
 }
 
 /* The number of file calls in a start doesn't grow with the number of earlier starts. */
-TEST(alone, restarts_cost_the_same)
+TEST(single_voter, restarts_cost_the_same)
 {
     struct quorum_world w;
     int64_t cost[30];
@@ -71,7 +71,7 @@ TEST(alone, restarts_cost_the_same)
 }
 
 /* Entries that are submitted together are written one by one and share an fsync. */
-TEST(alone, proposals_share_a_sync)
+TEST(single_voter, proposals_share_a_sync)
 {
     struct quorum_world w;
     int64_t calls;
@@ -127,7 +127,7 @@ static void three_snapshots(struct quorum_world *w)
 }
 
 /* A restart from a snapshot and the log after it restores all topics. */
-TEST(alone, snapshot_and_log_restore_all_topics)
+TEST(single_voter, snapshot_and_log_restore_all_topics)
 {
     struct quorum_world w;
 
@@ -143,7 +143,7 @@ TEST(alone, snapshot_and_log_restore_all_topics)
 }
 
 /* No snapshot is written if nothing has committed since the last one. */
-TEST(alone, no_snapshot_without_new_entries)
+TEST(single_voter, no_snapshot_without_new_entries)
 {
     struct quorum_world w;
 
@@ -159,7 +159,7 @@ TEST(alone, no_snapshot_without_new_entries)
 }
 
 /* A snapshot is written automatically once the log has grown by `snapshot_bytes`. */
-TEST(alone, a_snapshot_is_due_after_so_many_bytes)
+TEST(single_voter, a_snapshot_is_due_after_so_many_bytes)
 {
     struct quorum_world w;
 
@@ -185,7 +185,7 @@ static bool was_held(void *arg)
 }
 
 /* A metadata change is written to a snapshot once metadata.log.max.snapshot.interval.ms has passed. */
-TEST(alone, a_snapshot_is_due_after_some_time)
+TEST(single_voter, a_snapshot_is_due_after_some_time)
 {
     struct quorum_world w;
 
@@ -204,7 +204,7 @@ TEST(alone, a_snapshot_is_due_after_some_time)
 }
 
 /* With a small retention size, the voter keeps two snapshots and only the log that the older one needs. */
-TEST(alone, old_snapshots_and_segments_are_deleted)
+TEST(single_voter, old_snapshots_and_segments_are_deleted)
 {
     struct quorum_world w;
     struct found f;
@@ -227,7 +227,7 @@ TEST(alone, old_snapshots_and_segments_are_deleted)
 
 /* Without a size limit, snapshots don't cause the log to be deleted. Segments older than metadata.max.retention.ms are deleted when the
  * next snapshot is written. */
-TEST(alone, history_stays_as_long_as_retention_says)
+TEST(single_voter, history_stays_as_long_as_retention_says)
 {
     struct quorum_world w;
 
@@ -250,7 +250,7 @@ TEST(alone, history_stays_as_long_as_retention_says)
 }
 
 /* Raft keeps the log in memory, so a snapshot is written after about 50,000 entries, however small they are. */
-TEST(alone, a_snapshot_is_due_after_so_many_entries)
+TEST(single_voter, a_snapshot_is_due_after_so_many_entries)
 {
     struct quorum_world w;
 
@@ -266,7 +266,7 @@ TEST(alone, a_snapshot_is_due_after_so_many_entries)
 }
 
 /* If the newest snapshot is damaged, the voter sets it aside and loads the previous snapshot and the log after it. */
-TEST(alone, a_damaged_snapshot_is_skipped)
+TEST(single_voter, a_damaged_snapshot_is_skipped)
 {
     struct quorum_world w;
     struct found f;
@@ -300,7 +300,7 @@ static void refused(struct quorum_world *w, enum err err)
 }
 
 /* The start fails if no intact snapshot covers the deleted part of the log. */
-TEST(alone, a_gap_is_refused)
+TEST(single_voter, a_gap_is_refused)
 {
     struct quorum_world w;
     struct found f;
@@ -328,7 +328,7 @@ static const struct flip_row {
 
 /* A corrupt committed batch is never truncated, even if it is the last one. The start fails, logs the file and position, and leaves the
  * file unchanged. */
-TEST_EACH(alone, a_damaged_committed_batch_stops_it, flips)
+TEST_EACH(single_voter, a_damaged_committed_batch_stops_it, flips)
 {
     static const char path[] = WORLD_LOG "/00000000000000000000.log";
 
@@ -351,7 +351,7 @@ TEST_EACH(alone, a_damaged_committed_batch_stops_it, flips)
 }
 
 /* The start fails if weir-quorum-state is corrupt, because a vote must never be guessed. */
-TEST(alone, a_damaged_quorum_state_is_refused)
+TEST(single_voter, a_damaged_quorum_state_is_refused)
 {
     struct quorum_world w;
 
@@ -363,7 +363,7 @@ TEST(alone, a_damaged_quorum_state_is_refused)
 }
 
 /* The start fails if the log belongs to another directory id. */
-TEST(alone, another_directory_is_refused)
+TEST(single_voter, another_directory_is_refused)
 {
     struct quorum_world w;
 
@@ -388,7 +388,7 @@ static void fill_disk(struct quorum_world *w)
 }
 
 /* On a full disk, submitted entries wait. They commit in order as soon as there is free space. */
-TEST(alone, a_full_disk_makes_entries_wait)
+TEST(single_voter, a_full_disk_makes_entries_wait)
 {
     struct quorum_world w;
 
@@ -411,7 +411,7 @@ TEST(alone, a_full_disk_makes_entries_wait)
 }
 
 /* A crash on a full disk loses only the entries that were waiting for space. */
-TEST(alone, a_crash_on_a_full_disk_keeps_what_was_reported)
+TEST(single_voter, a_crash_on_a_full_disk_keeps_what_was_reported)
 {
     static const enum sim_crash how[] = {SIM_PROCESS, SIM_POWER};
 
@@ -443,7 +443,7 @@ static void end_waits_run(struct loop *loop, void *arg)
 }
 
 /* Metadata entries that wait for disk space fail with E_FULL when the quorum stops, or earlier if quorum_end_waits() is called. */
-TEST(alone, a_stop_does_not_wait_for_disk_space)
+TEST(single_voter, a_stop_does_not_wait_for_disk_space)
 {
     for (int end_waits = 0; end_waits < 2; end_waits++) {
         struct quorum_world w;
@@ -472,7 +472,7 @@ TEST(alone, a_stop_does_not_wait_for_disk_space)
 }
 
 /* A snapshot that doesn't fit on the disk is abandoned. It is written within a minute after space is freed. */
-TEST(alone, a_postponed_snapshot_is_written_later)
+TEST(single_voter, a_postponed_snapshot_is_written_later)
 {
     struct quorum_world w;
 
@@ -498,7 +498,7 @@ TEST(alone, a_postponed_snapshot_is_written_later)
 
 /* Stopping the quorum waits until submitted entries have committed. A snapshot in progress is aborted, and its metadata image is
  * released. */
-TEST(alone, a_stop_waits_for_submitted_entries)
+TEST(single_voter, a_stop_waits_for_submitted_entries)
 {
     for (uint64_t seed = 20; seed < 40; seed++) {
         struct quorum_world w;
@@ -521,7 +521,7 @@ TEST(alone, a_stop_waits_for_submitted_entries)
 }
 
 /* If the log since the last snapshot is long, a stop writes a snapshot, so that the next start has little to read. */
-TEST(alone, a_stop_writes_a_snapshot_of_a_long_log)
+TEST(single_voter, a_stop_writes_a_snapshot_of_a_long_log)
 {
     struct quorum_world w;
 

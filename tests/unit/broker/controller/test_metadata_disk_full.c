@@ -52,7 +52,7 @@ static void fill(struct three_nodes *w, int i, int via)
 }
 
 /* A Raft leader whose metadata disk is so full that it has to use its reserved space hands the leadership to a voter with free space. */
-TEST(metadata_room, a_leader_on_reserve_hands_over)
+TEST(metadata_disk_full, a_leader_on_reserve_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct three_nodes w;
@@ -82,7 +82,7 @@ TEST(metadata_room, a_leader_on_reserve_hands_over)
 
 /* If the metadata disks of all voters are full, the Raft leader keeps leading. Waiting requests complete as soon as one voter has free
  * space. */
-TEST(metadata_room, a_leader_stays_if_all_disks_are_full)
+TEST(metadata_disk_full, a_leader_stays_if_all_disks_are_full)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct three_nodes w;
@@ -110,7 +110,7 @@ TEST(metadata_room, a_leader_stays_if_all_disks_are_full)
 
 /* A Raft leader whose metadata disk is full, including its reserved space, is replaced. It rejoins as a follower when there is free
  * space. */
-TEST(metadata_room, a_leader_without_free_space_hands_over)
+TEST(metadata_disk_full, a_leader_without_free_space_hands_over)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct three_nodes w;
@@ -148,7 +148,7 @@ TEST(metadata_room, a_leader_without_free_space_hands_over)
 /* ---- a start without disk space ---- */
 
 /* If one of three voters starts with a full disk, it waits while the others keep working. It rejoins once there is free space. */
-TEST(metadata_room, a_voter_waits_for_free_space_at_startup)
+TEST(metadata_disk_full, a_voter_waits_for_free_space_at_startup)
 {
     for (uint64_t seed = 21; seed <= 28; seed++) {
         struct three_nodes w;
@@ -180,7 +180,7 @@ TEST(metadata_room, a_voter_waits_for_free_space_at_startup)
 }
 
 /* If the only voter starts with a full disk, it waits for free space, even at its first start. It can be stopped while it waits. */
-TEST(metadata_room, the_only_voter_waits_for_free_space_at_startup)
+TEST(metadata_disk_full, the_only_voter_waits_for_free_space_at_startup)
 {
     static const char *const sets[] = {"metadata.log.dir=/meta"};
 
@@ -227,7 +227,7 @@ static bool has_other_leader(void *arg)
 }
 
 /* If the leader's disk hangs, another voter takes over. The old leader becomes a follower once its disk responds again. */
-TEST(metadata_room, a_leaders_disk_hangs)
+TEST(metadata_disk_full, a_leaders_disk_hangs)
 {
     for (uint64_t seed = 1; seed <= 6; seed++) {
         struct three_nodes w;
@@ -252,7 +252,7 @@ TEST(metadata_room, a_leaders_disk_hangs)
 }
 
 /* If the metadata disks of all voters hang, the Raft leader keeps leading and nothing is lost. */
-TEST(metadata_room, all_disks_hang)
+TEST(metadata_disk_full, all_disks_hang)
 {
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct three_nodes w;

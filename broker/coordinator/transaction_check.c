@@ -161,9 +161,12 @@ static void send_check(struct msg *msg)
     channel_send(cs->channel, &c->call);
 }
 
-void transaction_check_start(struct transaction_check *c)
+/* Each check of the chain is a call that returns to its own DISK loop. The first one takes all of them to the NET loop. */
+void transaction_check_start(struct transaction_check *first)
 {
-    loop_call(c->disk->loop, c->net->loop, &c->msg, send_check, on_check_completed);
+    for (struct transaction_check *c = first; c; c = c->next)
+        call_begin(c->disk->loop, &c->msg, on_check_completed);
+    loop_post(first->net->loop, &first->msg, send_check);
 }
 
 /* ---- start and stop ---- */

@@ -84,6 +84,34 @@ TEST(verification, a_partition_is_added_for_clients_of_version_2)
     node_world_drop(w);
 }
 
+/* A transaction's first Produce request may write to partitions on several DISK loops. Each of them gets the coordinator's result. */
+TEST(verification, one_request_covers_partitions_on_several_loops)
+{
+    enum { PARTITIONS = 8 };
+    struct node_world *w = single_node(4, "num.io.threads=4");
+    const struct txn_producer p = producer_new(w);
+    const struct node_batch b = {.producer_id = p.id, .epoch = p.epoch, .n = 1, .transactional_id = "x"};
+    struct ProduceRequest_PartitionProduceData partitions[PARTITIONS];
+    const struct ProduceResponse *out;
+    const void *in;
+
+    CHECK_EQ(node_topic(w, "wide", PARTITIONS, NULL, 0), 0);
+    node_produce_make(w, 0, "wide", 0, -1, &b, &in);
+    struct ProduceRequest_TopicProduceData *topic = ((const struct ProduceRequest *)in)->topic_data.v;
+
+    for (int i = 0; i < PARTITIONS; i++) {
+        partitions[i] = topic->partition_data.v[0];
+        partitions[i].index = i;
+    }
+    topic->partition_data.v = partitions;
+    topic->partition_data.n = PARTITIONS;
+    out = node_request(w, 0, VERSION_2, in);
+    CHECK_EQ(out->responses.v[0].partition_responses.n, PARTITIONS);
+    for (int i = 0; i < PARTITIONS; i++)
+        CHECK_EQ(out->responses.v[0].partition_responses.v[i].error_code, 0);
+    node_world_drop(w);
+}
+
 /* transaction.partition.verification.enable=false turns off the check that a written partition belongs to the transaction. This holds for
  * transaction version 1, but not for version 2. */
 TEST(verification, can_be_turned_off_for_version_1)

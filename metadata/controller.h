@@ -135,7 +135,7 @@ struct ctl_batch {
     int64_t base_offset;
     int64_t last_offset;
     struct bytes bytes;
-    struct image *image; /* the tip after it */
+    struct image *image; /* the metadata with this batch applied */
     int slot;            /* 0 .. CTL_FLIGHT_MAX-1: the caller has as many quorum entries */
     bool busy;
 };

@@ -36,8 +36,9 @@ static int count_responsive(const struct membership *m, int without)
     return n;
 }
 
-/* The report is ignored if this node leads, or has a later configuration that has committed or whose epoch isn't older. */
-bool membership_is_removed(const struct membership *m, int32_t epoch, uint64_t index)
+/* Another node's report that this one was removed is ignored
+ * if this node leads, or has a later configuration that has committed or whose epoch isn't older. */
+bool membership_accepts_removal(const struct membership *m, int32_t epoch, uint64_t index)
 {
     const uint64_t ours = m->core->voters.index;
 

@@ -46,6 +46,6 @@ void membership_raise_version(struct membership *m);
 void membership_directory_reported(struct membership *m, int32_t node);
 /* Another node reports that this server isn't in configuration `index`, and that an entry of `epoch` has committed. Returns true if this
  * server should accept that it was removed. */
-bool membership_is_removed(const struct membership *m, int32_t epoch, uint64_t index);
+bool membership_accepts_removal(const struct membership *m, int32_t epoch, uint64_t index);
 /* Call it at each heartbeat. If a voter has registered with another endpoint than the configuration has, the leader records the new one. */
 const struct core_event *membership_record_endpoints(struct membership *m);

@@ -92,8 +92,8 @@ static bool must_wait_for_all_voters(const struct quorum_settings *s)
     return s->fixed && s->n_voters > 1 && !s->observes && !s->joins && named && !known;
 }
 
-/* Finds out whether this node votes. A voter writes weir-quorum-state before its log gets uncommitted entries. So if that file is
- * missing, or says that this server was removed, the whole log has committed. */
+/* Finds out whether this node votes or observes. It may observe only if its whole log has committed. That is so if weir-quorum-state is
+ * missing, because a voter writes that file before it takes uncommitted entries. It is also so after a removal, which truncates them. */
 static enum err determine_role(struct quorum_files *d, bool fetches, struct opened *o)
 {
     const struct quorum_settings *s = d->settings;

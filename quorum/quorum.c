@@ -442,7 +442,7 @@ static void handle_message(struct quorum *q, int32_t node, struct received *in)
                                 m->empty_disk->wants_response && is_fixed_voter_without_log(q));
         break;
     case QUORUM__MESSAGE__KIND_REMOVED:
-        if (membership_is_removed(&q->membership, m->epoch, (uint64_t)m->removed->voters_index)) {
+        if (membership_accepts_removal(&q->membership, m->epoch, (uint64_t)m->removed->voters_index)) {
             TRACE(q->env.io, quorum_removed);
             reopen_storage(q, (struct storage_changes){.removed_by = m->removed->voters_index,
                                                        .truncate_to = q->delivery.reached.offset});

@@ -162,7 +162,7 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
     return console_security_apply(c);
 }
 
-bool console_conf_default_idempotence(struct console *c)
+bool console_conf_prefer_idempotence(struct console *c)
 {
     static const struct {
         const char *name, *without;

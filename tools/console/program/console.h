@@ -64,7 +64,7 @@ bool console_conf_set_from_flag(struct console *c, const char *name,
 bool console_conf_end(struct console *c, const char *file_flag, const char *older_file_flag,
                       const char *list_flag, const char *older_list_flag);
 /* Turns on idempotence, as Java's producer does, unless a flag or setting excludes it. After console_conf_end(). */
-bool console_conf_default_idempotence(struct console *c);
+bool console_conf_prefer_idempotence(struct console *c);
 bool console_create_client(struct console *c, rd_kafka_type_t type);
 /* Reads the properties that say how lines are read or written: from a file flag, then from two list flags. */
 bool console_read_properties(struct console *c, const char *file_flag, const char *list_flag,

@@ -265,7 +265,7 @@ static bool check_flags_and_configure(struct console *c, struct payloads *payloa
            console_conf_set(c, "linger.ms", "5") && console_conf_set(c, "batch.size", "16384") &&
            console_conf_set(c, "queue.buffering.max.kbytes", "32768") &&
            console_conf_end(c, "command-config", "producer.config", "command-property", "producer-props") &&
-           configure_transactions(c) && console_conf_default_idempotence(c);
+           configure_transactions(c) && console_conf_prefer_idempotence(c);
 }
 
 int console_perf_produce(struct console *c)

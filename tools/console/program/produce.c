@@ -119,7 +119,7 @@ static bool configure_producer(struct console *c)
            console_conf_set_from_flag(c, "send.buffer.bytes", "socket-buffer-size") &&
            console_conf_end(c, "command-config", "producer.config", "command-property",
                             "producer-property") &&
-           console_conf_default_idempotence(c);
+           console_conf_prefer_idempotence(c);
 }
 
 static bool rules_read(struct console *c, struct line_rules *rules)

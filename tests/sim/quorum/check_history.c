@@ -92,11 +92,6 @@ void quorum_history_disk(struct quorum_history *b, int node, const struct uuid *
     qvoters_disk(b->members, node, directory, begins_log);
 }
 
-void quorum_history_forget(struct quorum_history *b, int node)
-{
-    b->voters[node].known_ever = -1;
-}
-
 /* Returns the row that holds the offset; NULL: none. */
 static struct row *row_at(struct quorum_history *b, int64_t offset)
 {
@@ -200,6 +195,46 @@ static void forgotten(void *arg, const struct batch_view *v)
 
     if (quorum_history_end(f->b) < f->up_to && v->base_offset == quorum_history_end(f->b))
         row_add(f->b, v, slice_of(v->p, v->len));
+}
+
+struct sole_voter {
+    struct log_files files;
+    int node;
+};
+
+static void find_sole_voter(void *arg, const struct batch_view *v)
+{
+    struct sole_voter *s = arg;
+    struct batch_content c;
+    struct arena a;
+    size_t used;
+
+    arena_init(&a, s->files.b->heap, SIZE_MAX);
+    if (batches_read(slice_of(v->p, v->len), &a, &c, &used) == E_OK && qvoters_leaves_only(&c, &a, s->node))
+        s->files.up_to = v->last_offset + 1;
+    arena_drop(&a);
+}
+
+/* A configuration with one voter has committed once it is in that voter's log. If the voter crashes at that moment, it notifies the
+ * removed node after its restart, before it has reported the commit. */
+static void add_commits_of_sole_voters(struct quorum_history *b)
+{
+    for (int node = 1; node < VOTERS; node++) {
+        struct sole_voter s = {.files = {.b = b}, .node = node};
+
+        if (b->voters[node].known >= 0 || !sim_up(b->sim, node))
+            continue;
+        (void)qdisk_batches(b->sim, node, find_sole_voter, &s);
+        (void)qdisk_batches(b->sim, node, forgotten, &s.files);
+    }
+}
+
+void quorum_history_removed(struct quorum_history *b, int node)
+{
+    if (!qvoters_was_removed(b->members, node))
+        add_commits_of_sole_voters(b);
+    qvoters_removed(b->members, node);
+    b->voters[node].known_ever = -1;
 }
 
 void quorum_history_image(struct quorum_history *b, int node, const struct image *image, struct heap *h)

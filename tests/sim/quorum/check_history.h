@@ -20,9 +20,9 @@ void quorum_history_drop(struct quorum_history *b);
 void quorum_history_start(struct quorum_history *b, int node);
 /* Call it when a node gets its first disk or a replacement. The old disk's contents are forgotten. */
 void quorum_history_disk(struct quorum_history *b, int node, const struct uuid *directory, bool begins_log);
-/* The node was removed, and keeps only the part of its log that it knows to have committed. That may be less than it
+/* The node was notified of its removal. It keeps only the part of its log that it knows to have committed. That may be less than it
  * once knew. */
-void quorum_history_forget(struct quorum_history *b, int node);
+void quorum_history_removed(struct quorum_history *b, int node);
 /* Call these when the quorum reports a committed batch, a loaded or installed image, or a leader to the node. */
 void quorum_history_committed(struct quorum_history *b, int node, struct slice batch);
 void quorum_history_image(struct quorum_history *b, int node, const struct image *image, struct heap *h);

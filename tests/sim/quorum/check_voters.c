@@ -369,6 +369,21 @@ void qvoters_batch(struct qvoters *v, const struct batch_content *c, struct aren
     }
 }
 
+bool qvoters_leaves_only(const struct batch_content *c, struct arena *a, int node)
+{
+    struct configuration configuration;
+
+    if (!c->is_control || c->control[0].type != CONTROL_KRAFT_VERSION)
+        return false;
+    configuration_read(c, a, &configuration);
+    return configuration.n == 1 && configuration.v[0].node == node;
+}
+
+bool qvoters_was_removed(const struct qvoters *v, int node)
+{
+    return v->disks[node].was_removed;
+}
+
 /* ---- for scenarios ---- */
 
 bool qvoters_votes(const struct qvoters *v, int node)

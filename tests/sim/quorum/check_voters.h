@@ -24,6 +24,9 @@ void qvoters_asked(struct qvoters *v, enum qchange what, int node, const struct 
 void qvoters_acknowledged(struct qvoters *v, enum qchange what, int node, const struct uuid *directory);
 /* A control batch has committed; first: it is the first batch of its epoch. */
 void qvoters_batch(struct qvoters *v, const struct batch_content *c, struct arena *a, bool first);
+/* True if the batch is a configuration in which `node` is the only server. */
+bool qvoters_leaves_only(const struct batch_content *c, struct arena *a, int node);
+bool qvoters_was_removed(const struct qvoters *v, int node);
 void qvoters_check_sender(struct qvoters *v, int node);
 void qvoters_voted(struct qvoters *v, int32_t server, int32_t candidate, int64_t epoch);
 void qvoters_removed(struct qvoters *v, int node); /* the node was notified of its removal */

@@ -238,8 +238,7 @@ static void notice_removal(struct qnode *n)
     if (removals == n->removals)
         return;
     n->removals = removals;
-    qvoters_removed(quorum_history_voters(n->history), n->node);
-    quorum_history_forget(n->history, n->node);
+    quorum_history_removed(n->history, n->node);
 }
 
 static void on_received(void *arg, int from, const struct uuid *directory, int kind, struct slice body)

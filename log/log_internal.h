@@ -43,7 +43,7 @@ struct log_env {
     int64_t now_ms;    /* the wall clock, as of the last call */
     struct list files; /* least recently used first */
     int files_n;
-    bool trimming;     /* files_trim() is running; prevents recursion */
+    bool trimming;     /* close_excess_files() is running; prevents recursion */
     struct list pages; /* cached index pages, least recently used first */
     int pages_n;
     struct list removals; /* by due_ms */
@@ -51,7 +51,7 @@ struct log_env {
     struct list logs;
     int64_t segments_n;      /* of all logs */
     int64_t transactions_n;  /* open ones, of all logs */
-    int64_t producers_added; /* new producers since producers_limit() last counted them */
+    int64_t producers_added; /* new producers since evict_excess_producers() last counted them */
     int64_t rolls_warned_ms;
     int64_t transactions_warned_ms;
     VECTOR(struct log_dir *) dirs;

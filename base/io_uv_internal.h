@@ -85,7 +85,7 @@ struct loop {
     struct list ending; /* connections to finish */
     struct timer watch; /* set while a connection can't send, to detect dead peers */
     bool watching;
-    int64_t quiet_until; /* refused connections aren't logged until then */
+    int64_t quiet_until; /* no refused connection is logged before this time */
 };
 
 void step_begin(struct loop *loop);

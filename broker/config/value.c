@@ -168,7 +168,7 @@ static bool are_principals(struct slice rest)
     return true;
 }
 
-/* Checks a STRING setting. Some are really lists in Kafka's code: name:value,name:value. */
+/* Checks a STRING setting. Kafka parses some of these strings as lists of name:value pairs. */
 static const char *string_fault(const struct config_row *row, struct slice s, struct heap *heap)
 {
     struct slice rest = s, one, name;

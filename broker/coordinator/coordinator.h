@@ -10,8 +10,8 @@
  *        └──── another leader or epoch, topic deleted, stop ───┘
  *
  * Loop:   the DISK loop of the partition.
- * Order:  a response is sent when all records that its step may have seen have committed, even if the request only reads. Only a
- *         refusal may be sent at once (step/step.h). Nothing is ever undone; when leadership is lost the whole state is dropped.
+ * Order:  a response waits until the records appended so far have committed, even if the request only reads. A refusal may be sent
+ *         at once (step/step.h). Nothing is ever undone. When leadership is lost, the whole state is dropped.
  * Always: 1. the core's state is the result of all records below `end`. As in Kafka, records that an admin client has
  *            produced there since the partition was loaded don't count
  *         2. only an ACTIVE coordinator decides requests */

@@ -198,8 +198,8 @@ bool group_supports_protocols(const struct group *g, struct slice protocol_type,
 /* Null if the members have no protocol in common. Members of a classic group have one, or they couldn't have joined. */
 struct slice group_choose_protocol(struct group *g);
 int32_t group_rebalance_timeout(const struct group *g);
-/* Adds the topics that members of a `consumer` group subscribe to; their names live in `arena`. false: unknown, because there was no
- * generation yet or a member's metadata can't be read. */
+/* Adds the topics that members of a `consumer` group subscribe to; their names live in `arena`. Returns false if the topics are
+ * unknown: the group hasn't finished its first rebalance, or a member's subscription can't be decoded. */
 bool group_collect_subscribed_topics(const struct group *g, struct arena *arena, struct map *topics);
 
 /* ---- classic.c ---- */

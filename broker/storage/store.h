@@ -10,7 +10,7 @@
 #include "broker/node/partition_id.h"
 #include "log/log.h"
 
-enum { SYNC_MAX = 256 /* logs that one flush takes */ };
+enum { SYNC_MAX = 256 /* the most logs that one flush syncs */ };
 
 struct store;
 struct open_log;

@@ -36,7 +36,7 @@ struct meta_file {
  * checkpoint, or one segment (with the checkpoints in its directory). */
 struct meta_location {
     const char *path;
-    struct meta_file *logs, *checkpoints; /* by offset */
+    struct meta_file *logs, *checkpoints; /* each sorted by offset */
     int n_logs, n_checkpoints;
     bool directory;
 };

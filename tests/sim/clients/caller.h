@@ -24,7 +24,7 @@ struct caller {
     struct fiber *fiber;
     struct wire wires[CALLER_NODES]; /* by node */
     int n;                           /* nodes 1 .. n */
-    const struct wire *dials;        /* the connection that run() is waiting for */
+    const struct wire *dials;        /* run() waits until this connection is open */
     struct wire_request ask;
     struct timer timer;
     struct msg start;

@@ -3,17 +3,22 @@ import resource
 
 import pytest
 
+from harness.node import weir
+
+
+def processor_seconds(run, *words):
+    before = resource.getrusage(resource.RUSAGE_CHILDREN)
+    run(*words)
+    after = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
+
 
 @pytest.mark.no_sanitizer
 @pytest.mark.parametrize("command", ["topics --list", "consumer-groups --describe --group g"])
-def test_a_command_takes_at_most_8_ms_of_processor_time(node, command):
-    """A command takes about 2 ms. Other load on the machine can only add to that, so the test uses the minimum of 20 runs."""
-    def processor_seconds():
-        before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        node.weir(command)
-        after = resource.getrusage(resource.RUSAGE_CHILDREN)
-        return after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-
+def test_a_command_costs_at_most_three_times_as_much_as_printing_the_version(node, command):
+    """What it costs to load a program differs from machine to machine, so the test compares two runs instead of counting milliseconds.
+    Other load can only add to either cost, so it takes the minimum of 20 turns."""
     node.weir("topics --create --topic t")
     node.weir("consumer-groups --reset-offsets --group g --topic t --to-earliest --execute")
-    assert min(processor_seconds() for _ in range(20)) <= 0.008
+    versions, commands = zip(*((processor_seconds(weir, "--version"), processor_seconds(node.weir, command)) for _ in range(20)))
+    assert min(commands) <= 3 * min(versions)

@@ -18,6 +18,7 @@
 
 enum {
     ARENAS = 2,
+    CPU_PERIOD_US = 100000, /* the kernel's default */
     MMAP_FROM_BYTES = 256 * 1024,
     LOG_DROPPABLE_MAX = 64 * 1024,
     LOG_BEHIND_BYTES = 8 << 20,
@@ -54,43 +55,78 @@ int io_files_max(struct io *io)
     return io->files_max;
 }
 
-/* Lowers *max to the limit of a cgroup or of one of its ancestors. Shortens `group`. */
+/* Lowers *max to the limit of a cgroup or of one of its ancestors. A processor quota is scaled to CPU_PERIOD_US. Shortens `group`. */
 static void cgroup_limit_read(const char *mount, char *group, const char *file, int64_t *max)
 {
     for (char *end = group + strlen(group); end; end = strrchr(group, '/')) {
         char path[PATH_MAX + 64];
-        long long limit;
+        long long limit, period;
 
         *end = '\0';
         snprintf(path, sizeof(path), "%s%s/%s", mount, group, file);
         FILE *f = fopen(path, "re");
         if (!f)
             continue;
-        if (fscanf(f, "%lld", &limit) == 1 && limit > 0 &&
-            limit < *max) /* without a limit the file contains "max" */
+        int n = fscanf(f, "%lld %lld", &limit, &period); /* without a limit the file contains "max" or -1 */
+        if (n == 2 && period > 0)
+            limit = limit * CPU_PERIOD_US / period;
+        if (n >= 1 && limit > 0 && limit < *max)
             *max = limit;
         fclose(f);
     }
 }
 
-/* libuv's uv_get_constrained_memory() misses cgroups of version 2 before libuv 1.45, and the limits of ancestors. */
-static int64_t memory_max_read(void)
+/* Returns `max`, or a lower limit of this process's cgroups. libuv misses cgroups of version 2 before 1.45, and the limits of
+ * ancestors. */
+static int64_t cgroup_limit(const char *file, const char *v1_controller, const char *v1_file, int64_t max)
 {
-    int64_t max = (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
     FILE *f = fopen("/proc/self/cgroup", "re");
-    char line[PATH_MAX], *at;
+    char line[PATH_MAX], mount[64], *names, *group;
 
-    while (f && fgets(line, sizeof(line), f)) {
+    snprintf(mount, sizeof(mount), "/sys/fs/cgroup/%s", v1_controller);
+    while (f && fgets(line, sizeof(line), f)) { /* NUMBER:CONTROLLER,…:GROUP */
         line[strcspn(line, "\n")] = '\0';
-        if (strncmp(line, "0::", 3) == 0)
-            cgroup_limit_read("/sys/fs/cgroup", line + 3, "memory.max", &max);
-        else if ((at = strstr(line, ":memory:")))
-            cgroup_limit_read("/sys/fs/cgroup/memory", at + strlen(":memory:"), "memory.limit_in_bytes",
-                              &max);
+        if (!(names = strchr(line, ':')) || !(group = strchr(++names, ':')))
+            continue;
+        *group++ = '\0';
+        if (!*names)
+            cgroup_limit_read("/sys/fs/cgroup", group, file, &max);
+        for (const char *name; (name = strsep(&names, ","));)
+            if (strcmp(name, v1_controller) == 0)
+                cgroup_limit_read(mount, group, v1_file, &max);
     }
     if (f)
         fclose(f);
     return max;
+}
+
+static int64_t memory_max_read(void)
+{
+    return cgroup_limit("memory.max", "memory", "memory.limit_in_bytes",
+                        (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE));
+}
+
+static int cores_read(void)
+{
+    int64_t quota_us = cgroup_limit("cpu.max", "cpu", "cpu.cfs_quota_us",
+                                    (int64_t)uv_available_parallelism() * CPU_PERIOD_US);
+
+    return (int)((quota_us + CPU_PERIOD_US - 1) / CPU_PERIOD_US);
+}
+
+int io_cores(struct io *io)
+{
+    return io->cores;
+}
+
+void io_lock(struct io *io)
+{
+    pthread_mutex_lock(&io->pool_lock);
+}
+
+void io_unlock(struct io *io)
+{
+    pthread_mutex_unlock(&io->pool_lock);
 }
 
 int64_t io_memory_max(struct io *io)
@@ -146,8 +182,9 @@ struct io *io_uv_new(void)
     io->heap = heap;
     io->files_max = raise_open_files_limit();
     io->memory_max = memory_max_read();
+    io->cores = cores_read();
     io->trace = trace_new(heap);
-    ASSERT(pthread_mutex_init(&io->lock, NULL) == 0);
+    ASSERT(pthread_mutex_init(&io->lock, NULL) == 0 && pthread_mutex_init(&io->pool_lock, NULL) == 0);
     list_init(&io->loops);
     io->notify_fd = connect_notify_socket();
     io->all_stopped_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
@@ -224,6 +261,7 @@ void io_uv_drop(struct io *io)
     close(io->all_stopped_fd);
     close(io->signal_fd);
     pthread_mutex_destroy(&io->lock);
+    pthread_mutex_destroy(&io->pool_lock);
     heap_free(heap, io);
     heap_drop(heap);
 }

@@ -60,7 +60,7 @@ enum err err_of_errno(int error)
 /* A NET loop never waits for a disk. */
 static void assert_may_block(void)
 {
-    ASSERT(!loop_current() || loop_current()->kind == LOOP_DISK);
+    ASSERT(!loop_current() || loop_current()->kind != LOOP_NET);
 }
 
 static enum err err_of_syscall(int result)

@@ -32,9 +32,11 @@ struct io {
     struct heap *heap;
     int files_max;
     int64_t memory_max;
+    int cores;
     struct trace *trace;
     struct log_writer log;
-    pthread_mutex_t lock; /* protects the fields below */
+    pthread_mutex_t pool_lock; /* io_lock() */
+    pthread_mutex_t lock;      /* protects the fields below */
     struct list loops;
     int running;
     struct loop *stop_loop;
@@ -70,13 +72,13 @@ struct loop {
     char padding[64];       /* padding: keeps the senders' fields in another cache line */
     _Atomic uintptr_t mail; /* the last message posted, or 0; and ASLEEP */
     _Atomic uint32_t woken; /* DISK loops sleep on it */
-    int wake_fd;            /* NET loops poll it */
+    int wake_fd;            /* other loops poll it */
 
     struct msg stop;
     bool stopping;
     struct msg *stopped;
 
-    /* NET loops only. */
+    /* Not used by DISK loops. */
     uv_loop_t uv;
     uv_poll_t wake_poll;
     uv_timer_t wake_timer;
@@ -88,6 +90,7 @@ struct loop {
     int64_t quiet_until; /* no refused connection is logged before this time */
 };
 
+void loop_mark_awake(struct loop *loop); /* from now on, messages don't wake its thread */
 void step_begin(struct loop *loop);
 void step_end(struct loop *loop,
               const void *what); /* ends the timing of one callback and starts that of the next */

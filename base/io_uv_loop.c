@@ -1,4 +1,4 @@
-/* Event loops on Linux: a thread each, messages between them, timers. A DISK loop sleeps on a futex, a NET loop in
+/* Event loops on Linux: a thread each, messages between them, timers. A DISK loop sleeps on a futex, any other in
  * libuv. */
 #include "call.h"
 #include "io_uv_internal.h"
@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { STEP_NS_MAX = 2 * NS_PER_MS };
+enum { STEP_NS_MAX = 2 * NS_PER_MS, MESSAGES_NS = 200000 };
 
 extern const char __executable_start[]; /* defined by the linker */
 
@@ -57,7 +57,7 @@ static void wake_thread(struct loop *loop)
 {
     uint64_t one = 1;
 
-    if (loop->kind == LOOP_NET) {
+    if (loop->kind != LOOP_DISK) {
         ASSERT(write(loop->wake_fd, &one, sizeof(one)) == sizeof(one));
         return;
     }
@@ -81,7 +81,7 @@ static bool mail_push(struct loop *to, struct msg *msg, bool wakes)
 void loop_post(struct loop *to, struct msg *msg, msg_fn run)
 {
     msg->run = run;
-    if (mail_push(to, msg, true))
+    if (mail_push(to, msg, true) && to != current)
         wake_thread(to);
 }
 
@@ -120,6 +120,12 @@ static bool try_mark_asleep(struct loop *loop)
     atomic_store_explicit(&loop->woken, 0, memory_order_relaxed);
     return atomic_compare_exchange_strong_explicit(&loop->mail, &none, ASLEEP, memory_order_acq_rel,
                                                    memory_order_relaxed);
+}
+
+void loop_mark_awake(struct loop *loop)
+{
+    if (atomic_load_explicit(&loop->mail, memory_order_relaxed) & ASLEEP)
+        atomic_fetch_and_explicit(&loop->mail, ~(uintptr_t)ASLEEP, memory_order_relaxed);
 }
 
 static bool is_mailbox_empty(struct loop *loop)
@@ -220,17 +226,22 @@ static void fire_due_timers(struct loop *loop)
     }
 }
 
+/* Goes on with the messages that these post, so that a request on its own loop takes one turn, however many calls it makes. After
+ * MESSAGES_NS, sockets and timers have their turn. */
 static void run_posted_messages(struct loop *loop)
 {
-    for (struct msg *m = mail_take(loop), *next; m; m = next) {
-        msg_fn run = m->run;
+    const int64_t until = loop->step_from + MESSAGES_NS;
 
-        next = m->next;
-        if (loop->kind == LOOP_DISK)
-            loop->now = loop->step_from; /* the last message may have waited for a disk */
-        run(m);
-        step_end(loop, (const void *)run);
-    }
+    do {
+        for (struct msg *m = mail_take(loop), *next; m; m = next) {
+            msg_fn run = m->run;
+
+            next = m->next;
+            loop->now = loop->step_from;
+            run(m);
+            step_end(loop, (const void *)run);
+        }
+    } while (!is_mailbox_empty(loop) && loop->step_from < until);
 }
 
 static void wait_for_work(struct loop *loop)
@@ -238,9 +249,9 @@ static void wait_for_work(struct loop *loop)
     const struct timer *first = earliest_timer(loop);
     int64_t until = first ? first->due : INT64_MAX;
     bool busy =
-        loop->stopping || (loop->kind == LOOP_NET && net_has_pending_work(loop)) || !try_mark_asleep(loop);
+        loop->stopping || (loop->kind != LOOP_DISK && net_has_pending_work(loop)) || !try_mark_asleep(loop);
 
-    if (loop->kind == LOOP_NET)
+    if (loop->kind != LOOP_DISK)
         net_wait(loop, busy ? 0 : until);
     else if (!busy)
         futex_wait(&loop->woken, 0, until);
@@ -254,14 +265,14 @@ static void *loop_thread_main(void *arg)
 
     loop->now = clock_ns();
     while (!loop->stopping || !is_mailbox_empty(loop) ||
-           (loop->kind == LOOP_NET && !net_has_no_sockets(loop))) {
+           (loop->kind != LOOP_DISK && !net_has_no_sockets(loop))) {
         wait_for_work(loop);
         run_posted_messages(loop);
         fire_due_timers(loop);
-        if (loop->kind == LOOP_NET)
+        if (loop->kind != LOOP_DISK)
             net_flush(loop);
     }
-    if (loop->kind == LOOP_NET)
+    if (loop->kind != LOOP_DISK)
         net_end(loop);
     if (loop->stopped)
         loop_return(loop->stopped);
@@ -283,7 +294,7 @@ static struct loop *loop_new(struct io *io, enum loop_kind kind, const char *nam
     snprintf(loop->name, sizeof(loop->name), "%s", name);
     for (int i = 0; i < TIMER_LISTS; i++)
         list_init(&loop->timers[i]);
-    if (kind == LOOP_NET)
+    if (kind != LOOP_DISK)
         net_start(loop);
     return loop;
 }
@@ -337,7 +348,7 @@ static void on_stop_requested(struct msg *msg)
     struct loop *loop = container_of(msg, struct loop, stop);
 
     loop->stopping = true;
-    if (loop->kind == LOOP_NET)
+    if (loop->kind != LOOP_DISK)
         net_close_all(loop);
 }
 

@@ -291,7 +291,7 @@ static int open_listening_socket(const struct listener *l, struct addr *at)
 
 enum err sock_listen(struct loop *loop, struct listener *l, struct addr *at)
 {
-    ASSERT(loop == loop_current() && loop->kind == LOOP_NET);
+    ASSERT(loop == loop_current() && loop->kind != LOOP_DISK);
     int fd = open_listening_socket(l, at);
     if (fd < 0)
         return errno == EADDRINUSE ? E_BUSY : errno == EADDRNOTAVAIL ? E_NOENT : err_of_errno(errno);

@@ -215,6 +215,7 @@ static void on_event(uv_poll_t *poll, int status, int events)
 
     if (c->ending)
         return;
+    loop_mark_awake(c->loop);
     step_begin(c->loop);
     handle_poll_events(c, status, events);
     step_end(c->loop, (const void *)handle_poll_events);
@@ -414,7 +415,7 @@ static struct conn *conn_new(struct loop *loop, struct sock *s, const struct soc
 {
     struct conn *c = heap_alloc(loop->io->heap, sizeof(*c));
 
-    ASSERT(loop == loop_current() && loop->kind == LOOP_NET);
+    ASSERT(loop == loop_current() && loop->kind != LOOP_DISK);
     c->sock = s;
     c->loop = loop;
     c->fd = fd;

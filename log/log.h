@@ -214,11 +214,13 @@ struct log_range {
     size_t len;
     int64_t base_offset; /* of the first batch */
     size_t first_len;    /* full size of the first batch, which may exceed `len` */
+    bool warm;           /* it was appended a moment ago, so it is in the page cache */
 };
 /* Returns the file range from the batch with `offset`, or the next batch, up to the segment's end or a known damaged part.
  * E_OFFSET_OUT_OF_RANGE: outside start … end. At the end or past up_to: E_OK and an empty range.
  * E_CORRUPT_MESSAGE: that batch is damaged; the log line says where readers can continue. Only headers are checked here; checksums are
- * for the reader to check. */
+ * for the reader to check.
+ * E_COLD: the search would wait for the disk. *out is the range that it needs: have the pool file_warm() it, drop it, and call again. */
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 void log_range_drop(struct log_range *r);
 

@@ -16,13 +16,12 @@ struct moved_part {
 static void request_replica_move(struct shard *shard, struct scatter_item *it)
 {
     it->err =
-        directory_move_request(shard->disk->store, &it->id, container_of(it, struct moved_part, item)->dir);
+        directory_move_request(shard->owner->store, &it->id, container_of(it, struct moved_part, item)->dir);
 }
 
 static void respond_with_results(struct scatter *s)
 {
-    scatter_each(it, s)
-    {
+    scatter_each (it, s) {
         container_of(it, struct moved_part, item)->out->error_code = err_wire(it->err);
     }
     request_respond(s->request);

@@ -47,28 +47,6 @@ static void fill_synonyms(struct arena *a, const struct config_described *d, set
             .source = (int8_t)d->synonyms[i].source};
 }
 
-/* Returns the number of running threads if a changed thread setting awaits the next restart, else 0. */
-static int threads_running(const struct node *n, const struct config_described *d)
-{
-    int running = 0;
-
-    if (d->value && strcmp(d->name, "num.io.threads") == 0 && n->disks)
-        running = n->disks->n;
-    else if (d->value && strcmp(d->name, "num.network.threads") == 0)
-        running = client_loops(n);
-    return running && atoi(d->value) != running ? running : 0;
-}
-
-static struct slice setting_documentation(const struct request *r, struct arena *a,
-                                          const struct config_described *d)
-{
-    int running = threads_running(r->net->node, d);
-
-    if (running)
-        return SLICE(arena_printf(a, "%s " CONFIG_WAITS "; %d are running.", d->doc, running));
-    return slice_or_null(d->doc);
-}
-
 static void fill_requested_settings(const struct request *r, struct arena *a, const wanted_t *w,
                                     const struct config_described *v, int n, result_t *to)
 {
@@ -87,7 +65,7 @@ static void fill_requested_settings(const struct request *r, struct arena *a, co
         s->config_source = (int8_t)v[i].source;
         s->is_sensitive = v[i].sensitive;
         s->config_type = v[i].type;
-        s->documentation = in->include_documentation ? setting_documentation(r, a, &v[i]) : SLICE_NULL;
+        s->documentation = in->include_documentation ? slice_or_null(v[i].doc) : SLICE_NULL;
         if (in->include_synonyms)
             fill_synonyms(a, &v[i], s);
     }

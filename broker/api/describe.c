@@ -1,4 +1,4 @@
-/* DescribeProducers and DescribeLogDirs: the state of partitions, collected from the DISK loops. */
+/* DescribeProducers and DescribeLogDirs: the state of partitions, collected from the serving loops. */
 #include "base/vector.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
@@ -22,7 +22,7 @@ static void describe_partition_producers(struct shard *shard, struct scatter_ite
         container_of(it, struct producers_part, item)->out;
     const struct producers *all;
     struct partition *p;
-    enum err err = partition_find(shard->disk->partitions, &it->id, &p);
+    enum err err = partition_find(shard->owner->partitions, &it->id, &p);
 
     to->error_code = err_wire(err);
     if (err)
@@ -100,7 +100,6 @@ struct found_list {
 
 struct log_dirs_call {
     const struct DescribeLogDirsRequest *in;
-    struct found_list *shards;
     struct DescribeLogDirsResponse_DescribeLogDirsResult *results;
 };
 
@@ -169,53 +168,53 @@ static void add_replica(struct store *st, const struct image_topic *t, int32_t i
                                                                               .future = true};
 }
 
-static void collect_replicas(struct disk_loop *disk, const struct DescribeLogDirsRequest *in,
+static void collect_replicas(struct serving_loop *owner, const struct DescribeLogDirsRequest *in,
                              struct found_list *list)
 {
-    struct image_topics topics = image_topics_from(disk->image, SLICE_NULL);
+    struct image_topics topics = image_topics_from(owner->image, SLICE_NULL);
     const struct image_topic *t;
     const struct image_partition *p;
 
     while ((t = image_topics_next(&topics))) {
         struct image_partitions all = image_partitions_from(t, 0);
         while ((p = image_partitions_next(&all)))
-            if (partition_loop(disk->node, t->name, partition_index(p)) == disk &&
-                ids_has(partition_replicas(p), disk->node->id) &&
+            if (partition_loop(owner->node, t->name, partition_index(p)) == owner &&
+                ids_has(partition_replicas(p), owner->node->id) &&
                 is_partition_requested(in, t->name, partition_index(p)))
-                add_replica(disk->store, t, partition_index(p), list);
+                add_replica(owner->store, t, partition_index(p), list);
     }
 }
 
-/* Adds the total and free space of each directory. Only the first DISK loop does this. */
-static void add_space(const struct disk_loop *disk, struct log_dirs_call *c)
+/* Adds the total and free space of each directory. Only the first serving loop does this. */
+static void add_space(const struct serving_loop *owner, struct log_dirs_call *c)
 {
-    struct config_list dirs = config_log_dirs(disk->node->config);
+    struct config_list dirs = config_log_dirs(owner->node->config);
 
     for (int i = 0; i < dirs.n; i++) {
         struct DescribeLogDirsResponse_DescribeLogDirsResult *out = &c->results[i];
         int64_t bytes_free, bytes;
-        enum err err = store_dir_is_offline(disk->store, i)
+        enum err err = store_dir_is_offline(owner->store, i)
                            ? E_KAFKA_STORAGE_ERROR
-                           : path_space(disk->node->io, dirs.v[i], &bytes_free, &bytes);
+                           : path_space(owner->node->io, dirs.v[i], &bytes_free, &bytes);
         out->error_code = err_wire(err);
         if (err)
             continue;
         out->total_bytes = bytes;
         out->usable_bytes = bytes_free;
-        out->is_cordoned = image_feature(disk->image, FEATURE_METADATA) >= METADATA_VERSION_CORDONED &&
-                           config_is_cordoned(disk->config, i);
+        out->is_cordoned = image_feature(owner->image, FEATURE_METADATA) >= METADATA_VERSION_CORDONED &&
+                           config_is_cordoned(owner->config, i);
     }
 }
 
 static void describe_loop_replicas(struct shard *shard)
 {
     struct log_dirs_call *c = shard->scatter->state;
-    struct found_list *list = &c->shards[shard->disk->index];
+    struct found_list *list = shard->state;
 
     list->arena = &shard->arena;
-    collect_replicas(shard->disk, c->in, list);
-    if (shard->disk->index == 0)
-        add_space(shard->disk, c);
+    collect_replicas(shard->owner, c->in, list);
+    if (shard->owner->index == 0)
+        add_space(shard->owner, c);
     shard_return(shard);
 }
 
@@ -257,13 +256,14 @@ static void respond_log_dirs(struct scatter *s)
     struct replica_info *all;
     int32_t n = 0, at = 0;
 
-    for (int i = 0; i < s->n_shards; i++)
-        n += c->shards[i].replica_info.n;
+    scatter_each_shard (shard, s)
+        n += ((const struct found_list *)shard->state)->replica_info.n;
     all = arena_alloc(&r->arena, (size_t)n * sizeof(*all));
-    for (int i = 0; i < s->n_shards; i++) {
-        if (c->shards[i].replica_info.n > 0)
-            memcpy(all + at, c->shards[i].replica_info.v, (size_t)c->shards[i].replica_info.n * sizeof(*all));
-        at += c->shards[i].replica_info.n;
+    scatter_each_shard (shard, s) {
+        const struct found_list *list = shard->state;
+
+        for (int i = 0; i < list->replica_info.n; i++)
+            all[at++] = list->replica_info.v[i];
     }
     qsort(all, (size_t)n, sizeof(*all), compare_locations);
     for (int32_t from = 0, to; from < n; from = to) {
@@ -288,7 +288,7 @@ void describe_log_dirs(struct request *r)
     }
     s->state = c;
     c->in = sorted_request_copy(r);
-    c->shards = arena_alloc(&r->arena, (size_t)s->n_shards * sizeof(*c->shards));
+    s->shard_state_bytes = sizeof(struct found_list);
     PROTO_ARRAY_NEW(&r->arena, DescribeLogDirsResponse_DescribeLogDirsResult, out->results, dirs.n);
     c->results = out->results.v;
     for (int i = 0; i < dirs.n; i++)

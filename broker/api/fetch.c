@@ -1,8 +1,8 @@
 /* Fetch: sends records to consumers and followers.
  *
- * The DISK loop of each partition finds the range of the log file to send. The NET loop divides max.bytes
+ * The serving loop of each partition finds the range of the log file to send. The NET loop divides max.bytes
  * among the ranges in request order and sends them from the page cache. Nothing is copied.
- * A shard is the part of a request that one DISK loop gets (replica/scatter.h). A pass visits all shards once.
+ * A shard is the part of a request that one serving loop gets (replica/scatter.h). A pass visits all shards once.
  * If a pass finds less than min.bytes, the fetch waits without polling: its shards watch their partitions.
  *
  *   start_pass(watch) ─► pass ─► on_pass_ended ─┬─ enough, or an error ─► finish_fetch
@@ -13,14 +13,14 @@
  *   finish_fetch ─┬─ no shard watches ─► end
  *                 └─ a shard watches ──► start_pass(no watch) ─► pass ─► end
  *
- * One shard:      when its partitions have grown, the DISK loop reads again by itself. It wakes the NET loop
- *                once there is enough. While the shard watches, only its DISK loop may use f->parts, the
+ * One shard:      when its partitions have grown, the serving loop reads again by itself. It wakes the NET loop
+ *                once there is enough. While the shard watches, only its serving loop may use f->parts, the
  *                request's arena and the fetch session.
- * Several shards: when the partitions of a shard have grown, its DISK loop wakes the NET loop. All shards are
+ * Several shards: when the partitions of a shard have grown, its serving loop wakes the NET loop. All shards are
  *                called again, because the others may have new records, too.
  * Wakes:         a shard has one wake message, which can't be posted twice. If it is still on its way when a
  *                pass begins, the shard doesn't watch in that pass, and the NET loop starts another one.
- * End:           a DISK loop posts a wake before it returns from any later pass. So after a pass without
+ * End:           a serving loop posts a wake before it returns from any later pass. So after a pass without
  *                watching, no wake is on its way, and the request may end. */
 #include "base/call.h"
 #include "base/check.h"
@@ -42,7 +42,7 @@ enum { FOLLOWERS_FROM = 11 };
 enum { IDLE_READS = 4 };
 /* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
 enum { FOLLOWER_STAGGER_MS = 7 };
-/* A consumer gets records from at most RANGES_MAX partitions of each DISK loop, and from none after ABORTED_MAX aborted transactions
+/* A consumer gets records from at most RANGES_MAX partitions of each serving loop, and from none after ABORTED_MAX aborted transactions
  * have been read. That limits the time of a pass. The other partitions are treated as if max.bytes were used up. */
 enum { RANGES_MAX = 2000, ABORTED_MAX = 50000 };
 
@@ -54,8 +54,8 @@ struct fetch_shard {
     bool is_watching;           /* the NET loop's copy of `pass_left_watching`; a wake clears it */
     uint32_t wakes_received;    /* total of wake messages that reached the NET loop */
     uint32_t wakes_before_pass; /* `wakes_received` when the current pass began */
-    bool pass_left_watching;    /* set by the DISK loop in each pass: the shard now watches its partitions */
-    /* Used only by the DISK loop: */
+    bool pass_left_watching; /* set by the serving loop in each pass: the shard now watches its partitions */
+    /* Used only by the serving loop: */
     uint32_t wakes_sent; /* total of wake messages posted */
     bool counted;        /* the follower's fetch offset was recorded */
     bool pass_deferred;  /* the pass waits for on_partition_grown(), which is already queued */
@@ -79,7 +79,7 @@ struct fetch {
     bool finishing;                /* finish_fetch() has run: nothing more is read */
     bool one_shard;                /* one shard has all partitions */
     bool skips_idle;               /* unchanged partitions become idle in the session */
-    bool pass_running;             /* the shards are at their DISK loops */
+    bool pass_running;             /* the shards are at their serving loops */
     _Atomic bool gone;             /* the connection has closed, so read-ahead can stop */
     struct msg read_ahead;         /* call to the read-ahead loop */
 };
@@ -91,11 +91,11 @@ static bool is_isolation_level_valid(const struct FetchRequest *in)
     return in->isolation_level == 0 || in->isolation_level == 1;
 }
 
-/* ---- on the DISK loop ---- */
+/* ---- on the serving loop ---- */
 
 static void watch_shard_partitions(struct shard *shard, int64_t need)
 {
-    struct partitions *ps = shard->disk->partitions;
+    struct partitions *ps = shard->owner->partitions;
     struct fetch_shard *fs = shard->state;
 
     watcher_start(ps, &fs->watcher, need);
@@ -127,7 +127,7 @@ static struct fetch_part *part_new(struct fetch *f, struct requested_partition *
 static void shard_add_changed(struct shard *shard)
 {
     struct fetch *f = shard->scatter->state;
-    const struct partitions *ps = shard->disk->partitions;
+    const struct partitions *ps = shard->owner->partitions;
     const struct partition *p = NULL;
 
     while ((p = partitions_next_news(ps, f->session->seen, p))) {
@@ -160,7 +160,7 @@ static int64_t shard_read(struct shard *shard)
         fetch_part_drop(part);
         part->diverging.epoch = -1;
         part->no_space = ranges == RANGES_MAX || aborted >= ABORTED_MAX;
-        it->err = fetch_part_read(shard->disk, &f->by, part, fs->counted);
+        it->err = fetch_part_read(shard->owner, &f->by, part, fs->counted);
         found += (int64_t)part->range.len;
         aborted += part->aborted.rows_read;
         ranges += f->by.replica < 0 && part->range.len > 0;
@@ -214,19 +214,19 @@ static void on_partition_grown(struct watcher *w)
 
 /* ---- on the NET loop ---- */
 
-static struct fetch_shard *fetch_shard_at(const struct fetch *f, int i)
+static struct fetch_shard *state_of(const struct shard *shard)
 {
-    return f->scatter->shards[i].state;
+    return shard->state;
 }
 
 static void shards_init(struct fetch *f)
 {
-    for (int i = 0; i < f->scatter->n_shards; i++) {
-        struct fetch_shard *fs = arena_alloc(&f->r->arena, sizeof(*fs));
+    scatter_each_shard (shard, f->scatter) {
+        struct fetch_shard *fs = shard->state;
+
         fs->fetch = f;
-        fs->shard = &f->scatter->shards[i];
-        watcher_init(&fs->watcher, fs->shard->disk->loop, f->by.reads, f->by.replica, on_partition_grown);
-        f->scatter->shards[i].state = fs;
+        fs->shard = shard;
+        watcher_init(&fs->watcher, shard->owner->loop, f->by.reads, f->by.replica, on_partition_grown);
     }
 }
 
@@ -234,8 +234,8 @@ static void shards_init(struct fetch *f)
 static void start_pass(struct fetch *f, bool watch)
 {
     ASSERT(!f->pass_running);
-    for (int i = 0; i < f->scatter->n_shards; i++)
-        fetch_shard_at(f, i)->wakes_before_pass = fetch_shard_at(f, i)->wakes_received;
+    scatter_each_shard (shard, f->scatter)
+        state_of(shard)->wakes_before_pass = state_of(shard)->wakes_received;
     f->may_watch = watch;
     f->woken_during_pass = false;
     f->pass_running = true;
@@ -434,8 +434,8 @@ static bool is_any_shard_watching(const struct fetch *f)
 {
     bool any = false;
 
-    for (int i = 0; i < f->scatter->n_shards; i++)
-        any |= fetch_shard_at(f, i)->is_watching;
+    scatter_each_shard (shard, f->scatter)
+        any |= state_of(shard)->is_watching;
     return any;
 }
 
@@ -466,14 +466,14 @@ static void on_pass_ended(struct scatter *sc)
     struct fetch *f = sc->state;
 
     f->pass_running = false;
-    for (int i = 0; i < sc->n_shards; i++)
-        fetch_shard_at(f, i)->is_watching = fetch_shard_at(f, i)->pass_left_watching;
+    scatter_each_shard (shard, sc)
+        state_of(shard)->is_watching = state_of(shard)->pass_left_watching;
     if (f->finishing) {
         read_ahead_and_respond(f);
         return;
     }
     if (f->r->conn && f->one_shard && f->may_watch && !f->expired && is_any_shard_watching(f))
-        return; /* the DISK loop uses the parts now */
+        return; /* the serving loop uses the parts now */
     if (!f->r->conn || has_enough_to_respond(f) || !f->may_watch || f->expired)
         finish_fetch(f);
     else if (f->woken_during_pass)
@@ -559,7 +559,7 @@ static enum err look_up_partition(struct request *r, bool replica, struct fetch_
     return partition_check_leader(ip, r->net->node->id);
 }
 
-/* Finds a partition's DISK loop. A follower's session caches the result until the topics change. */
+/* Finds a partition's serving loop. A follower's session caches the result until the topics change. */
 static enum err part_resolve(struct request *r, bool replica, struct fetch_part *p)
 {
     struct requested_partition *w = p->requested;
@@ -567,13 +567,13 @@ static enum err part_resolve(struct request *r, bool replica, struct fetch_part 
 
     if (replica && w->led_version == r->net->topics_version) {
         p->item.id.topic_id = w->topic_id;
-        p->item.disk = w->disk;
+        p->item.owner = w->owner;
         return is_topic_authorized(r->state, SLICE_NULL) ? E_OK : E_TOPIC_AUTHORIZATION_FAILED;
     }
     err = look_up_partition(r, replica, p);
     if (!err && replica && r->version >= 13) {
         w->led_version = r->net->topics_version;
-        w->disk = p->item.disk;
+        w->owner = p->item.owner;
     }
     return err;
 }
@@ -588,15 +588,6 @@ static void part_add(struct fetch *f, struct requested_partition *requested)
         scatter_add(f->scatter, &p->item);
 }
 
-static bool has_one_shard(const struct scatter *s)
-{
-    int n = 0;
-
-    for (int i = 0; i < s->n_shards; i++)
-        n += s->shards[i].wanted;
-    return n == 1;
-}
-
 /* Adds the session's partitions. Idle ones are included periodically, because a follower's last fetch time keeps it in the ISR. */
 static void add_session_partitions(struct fetch *f)
 {
@@ -609,8 +600,8 @@ static void add_session_partitions(struct fetch *f)
     list_each (it, &s->order)
         part_add(f, container_of(it, struct requested_partition, link));
     if (!list_empty(&s->idle))
-        f->scatter->shards[list_first(&s->idle, struct requested_partition, link)->disk->index].wanted = true;
-    f->skips_idle = f->by.replica >= 0 && f->allowed && f->r->version >= 13 && has_one_shard(f->scatter);
+        (void)scatter_shard(f->scatter, list_first(&s->idle, struct requested_partition, link)->owner);
+    f->skips_idle = f->by.replica >= 0 && f->allowed && f->r->version >= 13 && f->scatter->n_shards == 1;
     if (f->skips_idle)
         return;
     list_each (it, &s->idle)
@@ -652,7 +643,7 @@ static struct fetch *fetch_new(struct request *r)
     f->scatter = scatter_new(r, NULL, run_pass_on_shard, on_pass_ended);
     f->scatter->must_finish = true;
     f->scatter->state = f;
-    shards_init(f);
+    f->scatter->shard_state_bytes = sizeof(struct fetch_shard);
     list_init(&f->deadline.link);
     f->deadline.fire = on_max_wait_expired;
     r->state = f;
@@ -708,7 +699,8 @@ void fetch(struct request *r)
         add_session_partitions(f);
     else
         add_request_partitions(f);
-    f->one_shard = has_one_shard(f->scatter);
+    shards_init(f);
+    f->one_shard = f->scatter->n_shards == 1;
     wait = f->in->max_wait_ms > 0 && f->in->min_bytes > 0 && request_may_wait(r);
     for (const struct fetch_part *p = f->parts; p; p = p->next)
         wait &= p->error == 0;

@@ -33,15 +33,16 @@ static void estimate_if_cached(struct partition *p, struct fetch_part *part)
 }
 
 /* True if the follower gets no records for now, because leader.replication.throttled.rate is used up. */
-static bool is_throttle_exceeded(const struct disk_loop *disk, const struct fetch_part *part)
+static bool is_throttle_exceeded(const struct serving_loop *owner, const struct fetch_part *part)
 {
-    struct throttle_rate rate = throttle_rate(disk->config, C_leader_replication_throttled_rate);
+    struct throttle_rate rate = throttle_rate(owner->config, C_leader_replication_throttled_rate);
 
-    return part->throttled && throttle_exceeded(&disk->node->throttles->leader, &rate, loop_now(disk->loop));
+    return part->throttled &&
+           throttle_exceeded(&owner->node->throttles->leader, &rate, loop_now(owner->loop));
 }
 
 /* Reads for a follower, which also gets uncommitted records. Its fetch offset acknowledges all records before it. */
-static enum err read_for_follower(struct disk_loop *disk, const struct fetch_reader *by,
+static enum err read_for_follower(struct serving_loop *owner, const struct fetch_reader *by,
                                   struct fetch_part *part, struct partition *p, bool counted)
 {
     const struct requested_partition *w = part->requested;
@@ -52,7 +53,7 @@ static enum err read_for_follower(struct disk_loop *disk, const struct fetch_rea
     if (w->offset < log_start(partition_log(p)) || w->offset > log_end(partition_log(p)))
         return E_OFFSET_OUT_OF_RANGE;
     if (!counted)
-        err = partition_on_follower_fetch(disk->partitions, p, by->replica, by->replica_epoch, w->own_start,
+        err = partition_on_follower_fetch(owner->partitions, p, by->replica, by->replica_epoch, w->own_start,
                                           w->offset);
     part->hw = partition_hw(p);
     /* A follower's high watermark can't pass its own end: one that lags needs records first. */
@@ -60,7 +61,7 @@ static enum err read_for_follower(struct disk_loop *disk, const struct fetch_rea
     part->last_stable = partition_last_stable(p);
     part->in_sync = partition_in_sync(p, by->replica);
     part->throttled = partition_leader_throttled(p) && !part->in_sync;
-    if (err || is_throttle_exceeded(disk, part))
+    if (err || is_throttle_exceeded(owner, part))
         return err;
     err = log_read(partition_log(p), w->offset, &limits, &part->range);
     if (!err)
@@ -69,29 +70,29 @@ static enum err read_for_follower(struct disk_loop *disk, const struct fetch_rea
 }
 
 /* A leader sends consumers to a replica in their rack, if replica.selector.class says so. */
-static bool redirect_to_nearer_replica(const struct disk_loop *disk, const struct fetch_reader *by,
+static bool redirect_to_nearer_replica(const struct serving_loop *owner, const struct fetch_reader *by,
                                        struct fetch_part *part, const struct partition *p)
 {
-    const char *selector = config_str(disk->config, C_replica_selector_class);
+    const char *selector = config_str(owner->config, C_replica_selector_class);
     int32_t nearest;
 
     if (!selector || !*selector || !by->may_read_followers || by->rack.len == 0 ||
         partition_replication(p)->role != ROLE_LEADER)
         return false;
-    nearest = partition_nearest_replica(disk->partitions, p, by->rack, part->requested->offset);
+    nearest = partition_nearest_replica(owner->partitions, p, by->rack, part->requested->offset);
     if (nearest == partition_replication(p)->self)
         return false;
     part->nearest = nearest;
     return true;
 }
 
-enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, struct fetch_part *part,
+enum err fetch_part_read(struct serving_loop *owner, const struct fetch_reader *by, struct fetch_part *part,
                          bool counted)
 {
     struct log_limits limits = {.max_bytes = (size_t)part->requested->max_bytes, .min_one = true};
     struct partition *p;
-    enum err err = by->may_read_followers ? partition_find_replica(disk->partitions, &part->item.id, &p)
-                                          : partition_find(disk->partitions, &part->item.id, &p);
+    enum err err = by->may_read_followers ? partition_find_replica(owner->partitions, &part->item.id, &p)
+                                          : partition_find(owner->partitions, &part->item.id, &p);
 
     if (err)
         return err;
@@ -106,7 +107,7 @@ enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, 
     if (err || part->diverging.epoch >= 0)
         return err;
     if (by->replica >= 0)
-        return read_for_follower(disk, by, part, p, counted);
+        return read_for_follower(owner, by, part, p, counted);
     if (partition_replication(p)->role == ROLE_FOLLOWER &&
         (part->requested->offset < log_start(partition_log(p)) ||
          part->requested->offset > log_end(partition_log(p))))
@@ -114,17 +115,17 @@ enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, 
     if (part->requested->offset > partition_hw(p) && part->requested->offset <= log_end(partition_log(p)))
         return E_OK; /* the records haven't committed, so consumers don't see them yet */
     part->nearest = -1;
-    if (redirect_to_nearer_replica(disk, by, part, p) || part->no_space)
+    if (redirect_to_nearer_replica(owner, by, part, p) || part->no_space)
         return E_OK;
     limits.up_to = part->hw;
     if (by->reads == READS_COMMITTED) {
-        size_t sent_max = (size_t)config_int(disk->config, C_fetch_max_bytes);
+        size_t sent_max = (size_t)config_int(owner->config, C_fetch_max_bytes);
 
         if (limits.max_bytes > sent_max) /* aborted transactions are listed for the whole range */
             limits.max_bytes = sent_max;
         limits.up_to = part->last_stable;
         limits.aborted = &part->aborted;
-        part->aborted.heap = disk->node->heap;
+        part->aborted.heap = owner->node->heap;
     }
     err = log_read(partition_log(p), part->requested->offset, &limits, &part->range);
     if (!err)

@@ -1,4 +1,4 @@
-/* One partition of a Fetch request, and how its DISK loop reads it. */
+/* One partition of a Fetch request, and how its serving loop reads it. */
 #pragma once
 #include "broker/api/fetch_session.h"
 #include "broker/replica/scatter.h"
@@ -34,7 +34,7 @@ struct fetch_part {
 };
 
 /* Finds the range of the partition to send. `counted`: the follower's fetch offset has been recorded already. */
-enum err fetch_part_read(struct disk_loop *disk, const struct fetch_reader *by, struct fetch_part *part,
+enum err fetch_part_read(struct serving_loop *owner, const struct fetch_reader *by, struct fetch_part *part,
                          bool counted);
 /* True if the response must be sent at once, even with less than min.bytes. */
 bool fetch_part_has_news(const struct fetch_reader *by, const struct fetch_part *part);

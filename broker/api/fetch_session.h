@@ -10,7 +10,7 @@
  *         max.incremental.fetch.session.cache.slots and a limit in bytes. One user's sessions may take half of the
  *         clients' bytes. If there is no space, the response has no session.
  * Idle:   a follower's session may have thousands of partitions, and few of them change. The others are idle: a
- *         fetch reads them only if they have changed since the last one. Their DISK loop knows that, so a fetch lends
+ *         fetch reads them only if they have changed since the last one. Their serving loop knows that, so a fetch lends
  *         it the session.
  * Order:  the response has the partitions in the order of the session. Those that had data move to its end, so that
  *         none starves. */
@@ -20,7 +20,7 @@
 #include "proto/uuid.h"
 #include "proto_gen.h"
 
-struct disk_loop;
+struct serving_loop;
 
 enum { FETCH_SESSION_INITIAL = 0, FETCH_SESSION_FINAL = -1 };
 enum {
@@ -54,7 +54,7 @@ struct requested_partition {
     bool idle; /* linked in the session's idle list */
     /* For a follower: this broker is known to lead the partition as long as the loop's topics_version has this value. */
     uint64_t led_version;
-    struct disk_loop *disk; /* the loop that owns the partition */
+    struct serving_loop *owner; /* the loop that owns the partition */
 };
 
 struct fetch_session {
@@ -68,7 +68,7 @@ struct fetch_session {
     int64_t used_ms;
     struct list lru;
     struct list order;     /* struct requested_partition: what the next fetch reads */
-    struct list idle;      /* partitions that are read only after a change; all on one DISK loop */
+    struct list idle;      /* partitions that are read only after a change; all on one serving loop */
     uint64_t seen;         /* that loop's partitions_news_count() at the last read */
     int64_t all_active_ms; /* when fetch_session_wake_all() last ran */
     struct map partitions;

@@ -149,7 +149,7 @@ void offset_commit(struct request *r)
 /* ---- TxnOffsetCommit: an OffsetCommit with a producer ---- */
 
 /* The transaction coordinator must know that the transaction writes to the group's partition, because it ends the transaction only in
- * partitions that it knows. So the call takes a detour on its DISK loop:
+ * partitions that it knows. So the call takes a detour on its serving loop:
  *
  *     partition_verify() ─► transaction_check_start() ─► transaction coordinator ─► coordinator_call_decide() */
 struct commit_transaction {
@@ -196,7 +196,7 @@ static void on_transaction_check_ended(struct transaction_check *c)
 static void verify_transaction(struct coordinator_call *call)
 {
     struct commit_transaction *t = container_of(call->request.producer, struct commit_transaction, producer);
-    struct partitions *ps = call->shard->disk->partitions;
+    struct partitions *ps = call->shard->owner->partitions;
     struct partition *p;
     enum err err = partition_find(ps, &call->item.id, &p);
 
@@ -208,7 +208,7 @@ static void verify_transaction(struct coordinator_call *call)
         shard_hold(call->shard); /* the check may end after the wait has ended */
         t->partition = (struct transaction_check_partition){
             .topic = SLICE(group_coordinator.topic), .id = call->item.id, .verify_id = t->verify.verify_id};
-        t->check.disk = call->shard->disk;
+        t->check.owner = call->shard->owner;
         t->check.done = on_transaction_check_ended;
         transaction_check_start(&t->check);
     }

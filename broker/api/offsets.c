@@ -63,7 +63,7 @@ static bool is_too_late(const struct list_shard *l, struct loop *loop)
 static enum err search_timestamp(struct list_shard *l, struct log *log, int64_t timestamp, int64_t end,
                                  struct log_at *at)
 {
-    struct loop *loop = l->shard->disk->loop;
+    struct loop *loop = l->shard->owner->loop;
     enum err err;
 
     if (is_too_late(l, loop))
@@ -130,7 +130,7 @@ static void search_batch_on_unpacker(struct unpack_job *job, struct codec_cache 
         log_range_drop(&l->search.batch);
         l->next->err = E_REQUEST_TIMED_OUT;
     } else {
-        l->next->err = log_search_batch(&l->search, l->shard->disk->node->heap, codecs);
+        l->next->err = log_search_batch(&l->search, l->shard->owner->node->heap, codecs);
     }
 }
 
@@ -145,16 +145,16 @@ static void find_shard_offsets(struct msg *msg)
     struct shard *shard = l->shard;
     const struct request *r = shard->scatter->request;
     const struct ListOffsetsRequest *in = r->in;
-    int64_t until = loop_spent(shard->disk->loop) + STEP_NS;
+    int64_t until = loop_spent(shard->owner->loop) + STEP_NS;
 
-    while (l->next && loop_spent(shard->disk->loop) < until) {
+    while (l->next && loop_spent(shard->owner->loop) < until) {
         struct scatter_item *it = l->next;
         struct list_part *part = container_of(it, struct list_part, item);
         struct partition *p;
         enum err err = it->err; /* set if the unpacker's job has failed */
 
         if (!err)
-            err = partition_find(shard->disk->partitions, &it->id, &p);
+            err = partition_find(shard->owner->partitions, &it->id, &p);
         if (!err)
             err = partition_epoch_check(p, part->current_leader_epoch);
         if (!err)
@@ -168,10 +168,10 @@ static void find_shard_offsets(struct msg *msg)
     if (!l->next)
         shard_return(shard);
     else if (l->search.batch.file)
-        unpacker_call(shard->disk->loop, shard->disk->node->unpacker, &l->job, search_batch_on_unpacker,
+        unpacker_call(shard->owner->loop, shard->owner->node->unpacker, &l->job, search_batch_on_unpacker,
                       on_batch_searched);
     else
-        loop_post(shard->disk->loop, &l->step, find_shard_offsets);
+        loop_post(shard->owner->loop, &l->step, find_shard_offsets);
 }
 
 static void start_finding_offsets(struct shard *shard)
@@ -186,13 +186,14 @@ static void on_list_connection_closed(struct request *r)
 {
     struct scatter *s = r->state;
 
-    for (int i = 0; i < s->n_shards; i++)
-        atomic_store(&((struct list_shard *)s->shards[i].state)->gone, true);
+    scatter_each_shard (shard, s)
+        atomic_store(&((struct list_shard *)shard->state)->gone, true);
 }
 
 static void respond_list_offsets(struct scatter *s)
 {
-    scatter_each(it, s) container_of(it, struct list_part, item)->out->error_code = err_wire(it->err);
+    scatter_each (it, s)
+        container_of(it, struct list_part, item)->out->error_code = err_wire(it->err);
     request_respond(s->request);
 }
 
@@ -257,18 +258,19 @@ void list_offsets(struct request *r)
     uint64_t user = request_user_hash(r);
     struct map seen;
 
-    for (int i = 0; i < s->n_shards; i++) {
-        struct list_shard *l = s->shards[i].state = arena_alloc(&r->arena, sizeof(*l));
-
-        l->shard = &s->shards[i];
-        l->job.user = user;
-    }
+    s->shard_state_bytes = sizeof(struct list_shard);
     r->state = s;
     r->on_close = on_list_connection_closed;
     request_map_init(r, &seen);
     PROTO_ARRAY_NEW(&r->arena, ListOffsetsResponse_ListOffsetsTopicResponse, out->topics, in->topics.n);
     for (int32_t i = 0; i < in->topics.n; i++)
         add_list_offsets_topic(r, s, &seen, &in->topics.v[i], &out->topics.v[i]);
+    scatter_each_shard (shard, s) {
+        struct list_shard *l = shard->state;
+
+        l->shard = shard;
+        l->job.user = user;
+    }
     scatter_send(s);
 }
 
@@ -287,7 +289,7 @@ static void find_epoch_end_offset(struct shard *shard, struct scatter_item *it)
     struct partition *p;
     struct epoch_end end;
 
-    it->err = partition_find(shard->disk->partitions, &it->id, &p);
+    it->err = partition_find(shard->owner->partitions, &it->id, &p);
     if (!it->err)
         it->err = partition_epoch_check(p, part->current_leader_epoch);
     if (it->err)
@@ -299,7 +301,8 @@ static void find_epoch_end_offset(struct shard *shard, struct scatter_item *it)
 
 static void respond_epoch_end_offsets(struct scatter *s)
 {
-    scatter_each(it, s) container_of(it, struct epoch_part, item)->out->error_code = err_wire(it->err);
+    scatter_each (it, s)
+        container_of(it, struct epoch_part, item)->out->error_code = err_wire(it->err);
     request_respond(s->request);
 }
 
@@ -376,7 +379,7 @@ static void on_replicas_deleted(struct hw_wait *w, enum err err)
 
 static void delete_and_await_replicas(struct shard *shard, struct scatter_item *it)
 {
-    struct partitions *ps = shard->disk->partitions;
+    struct partitions *ps = shard->owner->partitions;
     const struct DeleteRecordsRequest *in = shard->scatter->request->in;
     struct delete_part *part = container_of(it, struct delete_part, item);
     struct partition *p;
@@ -389,15 +392,14 @@ static void delete_and_await_replicas(struct shard *shard, struct scatter_item *
     shard_hold(shard);
     part->shard = shard;
     part->wait = (struct hw_wait){.last_offset = part->out->low_watermark,
-                                  .deadline = loop_now(shard->disk->loop) + in->timeout_ms * NS_PER_MS,
+                                  .deadline = loop_now(shard->owner->loop) + in->timeout_ms * NS_PER_MS,
                                   .done = on_replicas_deleted};
     partition_wait_deleted(ps, p, &part->wait);
 }
 
 static void respond_delete_records(struct scatter *s)
 {
-    scatter_each(it, s)
-    {
+    scatter_each (it, s) {
         struct delete_part *part = container_of(it, struct delete_part, item);
         part->out->error_code = err_wire(it->err);
         if (it->err)

@@ -14,13 +14,8 @@ struct named_topic {
 
 /* Looks up the topic and authorizes `op`. With OP_CLUSTER_ACTION, DESCRIBE on the topic is enough, too. */
 struct named_topic topic_resolve(const struct request *r, struct slice name, enum acl_operation op);
-/* Finds partition item->id.index of the topic, and sets the item's topic id and DISK loop.
+/* Finds partition item->id.index of the topic, and sets the item's topic id and serving loop.
  * E_TOPIC_AUTHORIZATION_FAILED, E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER */
 enum err partition_resolve(const struct request *r, struct named_topic t, struct scatter_item *item);
 /* Initializes a map with a random seed, for keys that the client has chosen. */
 void request_map_init(const struct request *r, struct map *m);
-
-/* Iterates over all items of all shards. */
-#define scatter_each(it, s)                                                                                  \
-    for (int it##_shard = 0; it##_shard < (s)->n_shards; it##_shard++)                                       \
-        for (struct scatter_item *it = (s)->shards[it##_shard].first; it; it = it->next)

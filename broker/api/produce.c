@@ -2,7 +2,7 @@
  *
  *  1. NET   produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly checks run
  *           on the unpacker's thread.
- *  2. NET   on_batches_checked() sends each DISK loop its shard of the request (replica/scatter.h).
+ *  2. NET   on_batches_checked() sends each serving loop its shard of the request (replica/scatter.h).
  *  3. DISK  part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
  *           api/fetch.c responds to them. Each follower appends what it receives and fetches again (replica/fetcher.c).
  *  4. DISK  With log.durable or flush.messages, the shard waits for a flush, which it shares with the loop's other appends.
@@ -244,11 +244,7 @@ void produce(struct request *r)
     s->now_ms = io_wall_ms(r->net->node->io);
     s->node_id = r->net->node->id;
     sc->state = s;
-    for (int i = 0; i < sc->n_shards; i++) {
-        struct produce_shard *state = sc->shards[i].state = arena_alloc(&r->arena, sizeof(*state));
-
-        state->pending = 1;
-    }
+    sc->shard_state_bytes = sizeof(struct produce_shard);
     request_use_quota(r, QUOTA_PRODUCE, (int64_t)r->frame.len);
     s->refused = transactions_check(r, in);
     PROTO_ARRAY_NEW(&r->arena, ProduceResponse_TopicProduceResponse, out->responses, in->topic_data.n);
@@ -275,19 +271,20 @@ static void on_batches_checked(struct produce_batches *batches)
         else
             scatter_add(s->scatter, &p->item);
     }
+    scatter_each_shard (shard, s->scatter)
+        ((struct produce_shard *)shard->state)->pending = 1;
     if (in->transactional_id.p)
         verifications_prepare(r, s->scatter);
-    for (int i = 0; i < s->scatter->n_shards && in->acks == ACKS_ALL && r->frame.len >= RELEASED_FRAME_MIN;
-         i++)
-        s->appending += s->scatter->shards[i].wanted;
+    if (in->acks == ACKS_ALL && r->frame.len >= RELEASED_FRAME_MIN)
+        s->appending = s->scatter->n_shards;
     scatter_send(s->scatter);
 }
 
-/* ---- 3. on each DISK loop: append ---- */
+/* ---- 3. on each serving loop: append ---- */
 
 static void part_append(struct shard *shard, struct produce_part *part)
 {
-    struct partitions *ps = shard->disk->partitions;
+    struct partitions *ps = shard->owner->partitions;
     const struct produce *s = shard->scatter->state;
     struct produce_shard *state = shard->state;
     struct log_append a = {.bytes = part->batch.recompressed.p ? part->batch.recompressed : part->batch.bytes,
@@ -364,7 +361,7 @@ static void on_shard_flushed(struct flush_wait *w)
 
         if (it->err || !part->must_flush)
             continue;
-        p = partition_find_loaded(shard->disk->partitions, &it->id);
+        p = partition_find_loaded(shard->owner->partitions, &it->id);
         if (!p)
             it->err = E_UNKNOWN_TOPIC_OR_PARTITION;
         else if (log_synced(partition_log(p)) <= part->last_offset)
@@ -379,7 +376,7 @@ static void await_flush(struct shard *shard)
 
     state->shard = shard;
     state->flush.done = on_shard_flushed;
-    partitions_flush(shard->disk->partitions, &state->flush);
+    partitions_flush(shard->owner->partitions, &state->flush);
 }
 
 /* ---- 5. wait for the followers ---- */
@@ -405,7 +402,7 @@ static enum err check_still_leader(const struct partition *p, const struct produ
 /* Each batch that waits holds the shard. The last release returns it to the NET loop. */
 static void await_replicas(struct shard *shard)
 {
-    struct partitions *ps = shard->disk->partitions;
+    struct partitions *ps = shard->owner->partitions;
     const struct produce *s = shard->scatter->state;
 
     for (struct scatter_item *it = shard->first; it && s->acks == ACKS_ALL; it = it->next) {
@@ -419,7 +416,7 @@ static void await_replicas(struct shard *shard)
         shard_hold(shard);
         part->shard = shard;
         part->hw.last_offset = part->last_offset;
-        part->hw.deadline = loop_now(shard->disk->loop) + s->timeout_ms * NS_PER_MS;
+        part->hw.deadline = loop_now(shard->owner->loop) + s->timeout_ms * NS_PER_MS;
         part->hw.done = on_part_replicated;
         partition_wait_for_hw(ps, p, &part->hw);
     }
@@ -474,12 +471,11 @@ static void respond_to_produce(struct scatter *sc)
 
     for (struct produce_batch *b = s->batches.first; b; b = b->next)
         produce_batch_drop(r, b); /* frees a recompressed copy that was never appended */
-    for (int i = 0; i < sc->n_shards; i++)
-        for (struct scatter_item *it = sc->shards[i].first; it; it = it->next)
-            if (it->err) {
-                struct produce_part *p = container_of(it, struct produce_part, item);
-                part_fail(s, p, p->transaction ? verification_error(r, p) : it->err);
-            }
+    scatter_each (it, sc)
+        if (it->err) {
+            struct produce_part *p = container_of(it, struct produce_part, item);
+            part_fail(s, p, p->transaction ? verification_error(r, p) : it->err);
+        }
     if (s->not_led && r->version >= 10)
         add_new_leaders(r, s);
     if (s->acks != 0)
@@ -503,12 +499,12 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
     const struct ProduceRequest *in = r->in;
     struct produce *s = sc->state;
 
-    for (int i = 0; i < sc->n_shards; i++) {
-        struct produce_shard *state = sc->shards[i].state;
+    scatter_each_shard (shard, sc) {
+        struct produce_shard *state = shard->state;
         const struct produce_transaction *t = NULL;
         int n = 0;
 
-        for (struct scatter_item *it = sc->shards[i].first; it; it = it->next)
+        for (struct scatter_item *it = shard->first; it; it = it->next)
             if (container_of(it, struct produce_part, item)->transaction) {
                 t = container_of(it, struct produce_part, item)->transaction;
                 n++;
@@ -517,7 +513,7 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
             continue;
         s->verifying++;
         state->verification = arena_alloc(&r->arena, sizeof(*state->verification));
-        state->verification->shard = &sc->shards[i];
+        state->verification->shard = shard;
         state->verification->check = (struct transaction_check){
             .transactional_id = in->transactional_id,
             .producer_id = t->verify.producer_id,
@@ -525,7 +521,7 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
             .add = broker_adds_partitions(r),
             .old_client = r->version < 11,
             .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*state->verification->check.partitions)),
-            .disk = sc->shards[i].disk,
+            .owner = shard->owner,
             .net = r->net,
             .done = on_verification_returned};
     }
@@ -543,7 +539,7 @@ static void on_part_verified(struct verification_wait *w, enum err err)
 
 static void part_verify(struct shard *shard, struct produce_part *part)
 {
-    struct partitions *ps = shard->disk->partitions;
+    struct partitions *ps = shard->owner->partitions;
     struct produce_transaction *t = part->transaction;
     struct produce_shard *state = shard->state;
     struct transaction_check *c = &state->verification->check;

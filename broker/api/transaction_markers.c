@@ -20,7 +20,7 @@ struct marker_part {
     struct WriteTxnMarkersResponse_WritableTxnMarkerPartitionResult *out;
 };
 
-/* ---- on the DISK loop ---- */
+/* ---- on the serving loop ---- */
 
 static void part_end(struct marker_part *part, enum err err)
 {
@@ -54,7 +54,7 @@ static void pass_to_coordinator(struct marker_part *part)
 {
     struct marker marker = marker_from_request(part->in);
     struct coordinator *c;
-    enum err err = coordinator_find(part->shard->disk, part->kind, part->item.id.index, &c);
+    enum err err = coordinator_find(part->shard->owner, part->kind, part->item.id.index, &c);
 
     part->committed.done = on_coordinator_committed;
     if (err)
@@ -65,7 +65,7 @@ static void pass_to_coordinator(struct marker_part *part)
 
 static enum err marker_append(struct partitions *ps, struct marker_part *part, struct partition **p)
 {
-    const struct node *node = part->shard->disk->node;
+    const struct node *node = part->shard->owner->node;
     struct log_append a = {.origin = LOG_FROM_COORDINATOR,
                            .now_ms = io_wall_ms(node->io),
                            .transaction_version = part->in->transaction_version};
@@ -91,9 +91,9 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
 
 static void write_partition_marker(struct shard *shard, struct scatter_item *it)
 {
-    struct partitions *ps = shard->disk->partitions;
+    struct partitions *ps = shard->owner->partitions;
     int64_t deadline =
-        loop_now(shard->disk->loop) + config_int(shard->disk->config, C_request_timeout_ms) * NS_PER_MS;
+        loop_now(shard->owner->loop) + config_int(shard->owner->config, C_request_timeout_ms) * NS_PER_MS;
     struct marker_part *part = container_of(it, struct marker_part, item);
     struct partition *p;
     enum err err;
@@ -117,7 +117,8 @@ static void write_partition_marker(struct shard *shard, struct scatter_item *it)
 
 static void respond_with_results(struct scatter *s)
 {
-    scatter_each(it, s) container_of(it, struct marker_part, item)->out->error_code = err_wire(it->err);
+    scatter_each (it, s)
+        container_of(it, struct marker_part, item)->out->error_code = err_wire(it->err);
     request_respond(s->request);
 }
 

@@ -37,7 +37,7 @@ enum config_source {
 enum config_importance { CONFIG_HIGH, CONFIG_MEDIUM, CONFIG_LOW };
 enum config_update { CONFIG_READ_ONLY, CONFIG_PER_BROKER, CONFIG_CLUSTER_WIDE, CONFIG_DYNAMIC };
 
-/* A setting's number: C_num_io_threads, T_retention_ms, G_consumer_session_timeout_ms, M_interval_ms. */
+/* A setting's number: C_num_partitions, T_retention_ms, G_consumer_session_timeout_ms, M_interval_ms. */
 enum config_id {
 #define BROKER(id, ...)  C_##id,
 #define TOPIC(id, ...)   T_##id,
@@ -194,8 +194,6 @@ struct config_synonym {
     const char *value; /* NULL: null or sensitive */
     enum config_source source;
 };
-/* Added to the documentation of a setting whose newest value isn't in force yet. */
-#define CONFIG_WAITS "Takes effect at the next start"
 struct config_described {
     const char *name;
     const char *value; /* NULL: null or sensitive */

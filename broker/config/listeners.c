@@ -226,8 +226,8 @@ bool config_check_override(enum config_own what, struct slice name, struct slice
                               why_size);
 
     if (what == OWN_THREADS)
-        return fail_with_reason(why, why_size,
-                                "the same threads serve every listener; set num.network.threads itself");
+        return fail_with_reason(
+            why, why_size, "the same threads serve every listener; num.serving.threads sets their number");
     if (what == OWN_OTHER)
         return fail_with_reason(
             why, why_size,

@@ -41,8 +41,7 @@ static void on_submit(void *arg, struct ctl_request *r)
 
 static void publish_to_loops(struct control *c)
 {
-    if (publisher_publish(c->publisher, ctl_image(c->ctl)))
-        c->ops.configured(c->ops.arg, publisher_config(c->publisher));
+    publisher_publish(c->publisher, ctl_image(c->ctl));
     if (!list_empty(&c->waiting_for_image))
         publisher_wake_now(c->publisher);
     c->ops.published(c->ops.arg, ctl_image(c->ctl));
@@ -147,11 +146,11 @@ struct control *control_start(struct node *node, const struct control_settings *
 }
 
 void control_add_image_slot(struct control *c, struct image_slot *slot, struct loop *loop,
-                            enum loop_kind kind,
+                            bool serves_requests,
                             void (*adopted)(struct image_slot *, const struct published *,
                                             const struct published *))
 {
-    publisher_add_slot(c->publisher, slot, loop, kind, adopted);
+    publisher_add_slot(c->publisher, slot, loop, serves_requests, adopted);
 }
 
 void control_start_publishing(struct control *c)

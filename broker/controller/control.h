@@ -96,8 +96,6 @@ struct control_ops {
     void (*quorum_lost)(void *arg, bool is);
     /* every loop has been sent this image; lent for the call */
     void (*published)(void *arg, const struct image *image);
-    /* This broker's settings have changed and were published with an image. `config` is lent for the call. */
-    void (*configured)(void *arg, const struct config *config);
     /* an error of the metadata log; `what` names the file */
     void (*failed)(void *arg, enum err err, const char *what);
     void (*restart)(void *arg,
@@ -110,7 +108,7 @@ struct control *control_start(struct node *node, const struct control_settings *
 /* Registers a loop for images. DISK loops get each image before NET loops. A loop that registers late gets
  * the newest one at once. */
 void control_add_image_slot(struct control *c, struct image_slot *slot, struct loop *loop,
-                            enum loop_kind kind,
+                            bool serves_requests,
                             void (*adopted)(struct image_slot *, const struct published *,
                                             const struct published *));
 /* After `loaded`: sends the first image to all loops. */

@@ -1,12 +1,12 @@
 #include "broker/coordinator/calls.h"
 
-/* ---- on the DISK loop ---- */
+/* ---- on the serving loop ---- */
 
 void coordinator_call_decide(struct coordinator_call *call)
 {
     struct coordinator *c;
     struct step_time now;
-    enum err err = coordinator_find(call->shard->disk, call->calls->kind, call->item.id.index, &c);
+    enum err err = coordinator_find(call->shard->owner, call->calls->kind, call->item.id.index, &c);
 
     if (err) {
         coordinator_call_return(call, err);
@@ -145,11 +145,11 @@ void coordinator_calls_send(struct coordinator_calls *calls)
 struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *calls,
                                                 const struct coordinator_call *after)
 {
-    const struct scatter *s = calls->scatter;
-    struct scatter_item *item = after ? after->item.next : NULL;
-    int shard = after ? after->item.disk->index + 1 : 0;
+    const struct shard *next_shard =
+        after ? scatter_shard(calls->scatter, after->item.owner)->next : calls->scatter->shards;
+    struct scatter_item *item = after && after->item.next ? after->item.next
+                                : next_shard              ? next_shard->first
+                                                          : NULL;
 
-    while (!item && shard < s->n_shards)
-        item = s->shards[shard++].first;
     return item ? container_of(item, struct coordinator_call, item) : NULL;
 }

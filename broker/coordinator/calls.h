@@ -24,7 +24,7 @@ struct coordinator_calls {
         common;         /* the template of each call's request; has the client's API, version and id */
     bool release_frame; /* the core copies what it needs, so a waiting call frees the request's bytes */
     void (*run)(
-        struct coordinator_call *call); /* the first step on the DISK loop: coordinator_call_decide() */
+        struct coordinator_call *call); /* the first step on the serving loop: coordinator_call_decide() */
     /* private */
     struct scatter *scatter;
     struct frame_release release;
@@ -34,7 +34,7 @@ struct coordinator_calls {
 struct coordinator_call {
     struct coordinator_calls *calls;
     struct scatter_item item; /* the partition of the kind's topic */
-    struct shard *shard;      /* set on the DISK loop */
+    struct shard *shard;      /* set on the serving loop */
     struct step_request request;
     struct coordinator_wait wait;
 };
@@ -59,7 +59,7 @@ void coordinator_calls_send(struct coordinator_calls *calls); /* may be called a
 struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *calls,
                                                 const struct coordinator_call *after);
 
-/* ---- On the call's DISK loop ---- */
+/* ---- On the call's serving loop ---- */
 
 /* Passes the call to the partition's coordinator, which decides and returns it. */
 void coordinator_call_decide(struct coordinator_call *call);

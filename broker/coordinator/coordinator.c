@@ -16,10 +16,10 @@ enum {
 static const struct coordinator_kind *const kinds[] = {&group_coordinator, &transaction_coordinator};
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
-/* The coordinators of one kind on one DISK loop. Their partitions are loaded one at a time, in short steps, so that the loop's other
+/* The coordinators of one kind on one serving loop. Their partitions are loaded one at a time, in short steps, so that the loop's other
  * work runs in between. */
 struct coordinator_set {
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     const struct coordinator_kind *kind;
     void *shared;
     struct list list;       /* struct coordinator.link */
@@ -37,7 +37,7 @@ struct coordinator_set {
 };
 
 struct coordinators {
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     struct coordinator_set sets[KINDS];
 };
 
@@ -64,9 +64,9 @@ const struct image_partition *coordinator_partition(const struct image *image,
     return topic ? image_partition(topic, key_partition(key, (int32_t)topic->partitions.count)) : NULL;
 }
 
-static struct coordinator_set *set_for_kind(struct disk_loop *disk, const struct coordinator_kind *kind)
+static struct coordinator_set *set_for_kind(struct serving_loop *owner, const struct coordinator_kind *kind)
 {
-    struct coordinator_set *set = disk->coordinators->sets;
+    struct coordinator_set *set = owner->coordinators->sets;
 
     while (set->kind != kind)
         set++;
@@ -84,19 +84,19 @@ static struct coordinator *find_in_set(struct coordinator_set *set, int32_t part
     return NULL;
 }
 
-enum err coordinator_find(struct disk_loop *disk, const struct coordinator_kind *kind, int32_t partition,
+enum err coordinator_find(struct serving_loop *owner, const struct coordinator_kind *kind, int32_t partition,
                           struct coordinator **out)
 {
-    *out = find_in_set(set_for_kind(disk, kind), partition);
+    *out = find_in_set(set_for_kind(owner, kind), partition);
     if (!*out || (*out)->phase == COORDINATOR_FAILED)
         return E_NOT_COORDINATOR;
     return (*out)->phase == COORDINATOR_LOADING ? E_COORDINATOR_LOAD_IN_PROGRESS : E_OK;
 }
 
-struct coordinator *coordinators_next(struct disk_loop *disk, const struct coordinator_kind *kind,
+struct coordinator *coordinators_next(struct serving_loop *owner, const struct coordinator_kind *kind,
                                       struct coordinator *after)
 {
-    struct list *head = &set_for_kind(disk, kind)->list;
+    struct list *head = &set_for_kind(owner, kind)->list;
 
     for (struct list *it = after ? after->link.next : head->next; it != head; it = it->next)
         if (container_of(it, struct coordinator, link)->core)
@@ -130,7 +130,7 @@ static enum err to_coordinator_error(enum err err)
 
 static enum err find_led_partition(struct coordinator *c, struct partition **p)
 {
-    enum err err = partition_find(c->disk->partitions, &(struct partition_id){c->topic_id, c->partition}, p);
+    enum err err = partition_find(c->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, p);
 
     return !err && partition_replication(*p)->leader_epoch != c->leader_epoch ? E_NOT_LEADER_OR_FOLLOWER
                                                                               : err;
@@ -139,10 +139,10 @@ static enum err find_led_partition(struct coordinator *c, struct partition **p)
 static enum err batch_append(struct coordinator *c, struct partition *p, struct slice batch,
                              int8_t transaction_version)
 {
-    struct partitions *ps = c->disk->partitions;
+    struct partitions *ps = c->owner->partitions;
     struct log_append a = {.bytes = batch,
                            .origin = LOG_FROM_COORDINATOR,
-                           .now_ms = io_wall_ms(c->disk->node->io),
+                           .now_ms = io_wall_ms(c->owner->node->io),
                            .transaction_version = transaction_version};
     bool flush;
     enum err err;
@@ -183,14 +183,14 @@ static enum err append_records(struct coordinator *c, const struct step_effects 
     if (err)
         return to_coordinator_error(err);
     batch_spec_init(&spec);
-    spec.codec = c->kind->codec ? c->kind->codec(c->disk->config) : CODEC_NONE;
+    spec.codec = c->kind->codec ? c->kind->codec(c->owner->config) : CODEC_NONE;
     spec.v = fx->records.v;
     spec.n = fx->records.n;
     spec.producer_id = fx->producer.id;
     spec.producer_epoch = fx->producer.epoch;
     if (fx->producer.id != -1)
         spec.attributes = BATCH_TRANSACTIONAL;
-    bytes_init(&batch, c->disk->node->heap);
+    bytes_init(&batch, c->owner->node->heap);
     batch_build(c->set->codecs, &spec, &batch);
     err = batch_append(c, p, bytes_slice(&batch), 0);
     bytes_drop(&batch);
@@ -199,7 +199,7 @@ static enum err append_records(struct coordinator *c, const struct step_effects 
 
 static enum err append_marker(struct coordinator *c, const struct marker *m, int8_t transaction_version)
 {
-    struct node *node = c->disk->node;
+    struct node *node = c->owner->node;
     struct partition *p;
     struct bytes batch;
     enum err err = find_led_partition(c, &p);
@@ -222,7 +222,7 @@ static void on_records_committed(struct hw_wait *hw, enum err err)
 
 void coordinator_wait(struct coordinator *c, struct coordinator_wait *w)
 {
-    struct disk_loop *disk = c->disk;
+    struct serving_loop *owner = c->owner;
     struct partition *p;
     enum err err = find_led_partition(c, &p);
 
@@ -231,9 +231,9 @@ void coordinator_wait(struct coordinator *c, struct coordinator_wait *w)
         return;
     }
     w->hw.last_offset = c->end - 1;
-    w->hw.deadline = loop_now(disk->loop) + config_int(disk->config, c->kind->commit_timeout) * NS_PER_MS;
+    w->hw.deadline = loop_now(owner->loop) + config_int(owner->config, c->kind->commit_timeout) * NS_PER_MS;
     w->hw.done = on_records_committed;
-    partition_wait_for_hw(disk->partitions, p, &w->hw);
+    partition_wait_for_hw(owner->partitions, p, &w->hw);
 }
 
 void coordinator_end_transaction(struct coordinator *c, const struct marker *m, int8_t transaction_version,
@@ -253,8 +253,8 @@ void coordinator_end_transaction(struct coordinator *c, const struct marker *m, 
 
 struct step_time coordinator_now(const struct coordinator *c)
 {
-    return (struct step_time){.ms = loop_now(c->disk->loop) / NS_PER_MS,
-                              .wall_ms = io_wall_ms(c->disk->node->io)};
+    return (struct step_time){.ms = loop_now(c->owner->loop) / NS_PER_MS,
+                              .wall_ms = io_wall_ms(c->owner->node->io)};
 }
 
 static struct coordinator_call *take_call(struct list *requests)
@@ -286,11 +286,11 @@ static void send_responses(struct coordinator *c)
 /* Carries out what the core has decided, and moves the requests that must be decided again to `again`. */
 static void apply_effects(struct coordinator *c, struct step_time now, struct list *again)
 {
-    struct node *node = c->disk->node;
+    struct node *node = c->owner->node;
     struct step_effects *fx = c->fx;
 
     if (fx->no_memory_for.p)
-        state_memory_report_refusal(&node->state_memory, node->io, c->disk->loop, c->kind->memory,
+        state_memory_report_refusal(&node->state_memory, node->io, c->owner->loop, c->kind->memory,
                                     fx->no_memory_for);
     if (fx->records.n > 0)
         c->kind->appended(c->core, fx, append_records(c, fx), now);
@@ -303,12 +303,12 @@ static void apply_effects(struct coordinator *c, struct step_time now, struct li
 
 static void set_timer(struct coordinator *c)
 {
-    int64_t due = c->kind->due(c->core), now_ms = loop_now(c->disk->loop) / NS_PER_MS;
+    int64_t due = c->kind->due(c->core), now_ms = loop_now(c->owner->loop) / NS_PER_MS;
 
     if (due == INT64_MAX)
         timer_stop(&c->timer);
     else
-        timer_set(c->disk->loop, &c->timer, (due > now_ms ? due : now_ms) * NS_PER_MS);
+        timer_set(c->owner->loop, &c->timer, (due > now_ms ? due : now_ms) * NS_PER_MS);
 }
 
 void coordinator_finish_step(struct coordinator *c, struct step_time now)
@@ -360,7 +360,7 @@ static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *la
 
         if (c->phase != COORDINATOR_LOADING)
             continue;
-        if (c->not_before_ns <= loop_now(set->disk->loop))
+        if (c->not_before_ns <= loop_now(set->owner->loop))
             return c;
         *later = c->not_before_ns < *later ? c->not_before_ns : *later;
     }
@@ -372,7 +372,7 @@ static void schedule_loading(struct coordinator_set *set)
     if (set->posted || set->stopped)
         return;
     set->posted = true;
-    loop_post(set->disk->loop, &set->load, load_next_chunk);
+    loop_post(set->owner->loop, &set->load, load_next_chunk);
 }
 
 static void retry_load(struct timer *t)
@@ -382,7 +382,7 @@ static void retry_load(struct timer *t)
 
 static void buffer_drop(struct coordinator_set *set)
 {
-    heap_free(set->disk->node->heap, set->buf);
+    heap_free(set->owner->node->heap, set->buf);
     set->buf = NULL;
     set->capacity = 0;
     set->rest = SLICE_NULL;
@@ -391,14 +391,14 @@ static void buffer_drop(struct coordinator_set *set)
 static void load_end(struct coordinator *c, enum err err)
 {
     struct coordinator_set *set = c->set;
-    struct io *io = set->disk->node->io;
+    struct io *io = set->owner->node->io;
     struct step_time now = coordinator_now(c);
 
     buffer_drop(set);
     set->loading = NULL;
     if (err && !err_damaged(err)) { /* for example a full disk, which may have space later */
         TRACE(io, coordinator_loads_later, set->kind->topic, c->partition, err_text(err));
-        c->not_before_ns = loop_now(set->disk->loop) + LOAD_RETRY_MS * NS_PER_MS;
+        c->not_before_ns = loop_now(set->owner->loop) + LOAD_RETRY_MS * NS_PER_MS;
         return;
     }
     c->phase = err ? COORDINATOR_FAILED : COORDINATOR_ACTIVE;
@@ -409,7 +409,7 @@ static void load_end(struct coordinator *c, enum err err)
     }
     if (c->end > 0)
         TRACE(io, coordinator_loaded, set->kind->topic, c->partition, (long long)c->end,
-              (long long)((loop_now(set->disk->loop) - c->began_ns) / NS_PER_MS));
+              (long long)((loop_now(set->owner->loop) - c->began_ns) / NS_PER_MS));
     if (c->skipped > 0)
         TRACE(io, coordinator_records_skipped, set->kind->topic, c->partition, c->skipped);
     c->kind->loaded(c->core, now, c->fx);
@@ -431,7 +431,7 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
         if (pending && marker_read(v, &m))
             set->kind->transaction_ended(c->core, m.producer_id, m.commit);
     } else {
-        record_iter_open(&it, set->disk->node->heap, set->codecs, v, RECORD_MAX);
+        record_iter_open(&it, set->owner->node->heap, set->codecs, v, RECORD_MAX);
         while (!(err = record_next(&it, &r)))
             c->skipped += (pending ? set->kind->replay_pending(c->core, v->producer_id, r.key, r.value)
                                    : set->kind->replay(c->core, r.key, r.value)) != E_OK;
@@ -450,7 +450,7 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     struct coordinator_set *set = c->set;
     struct log_limits limits = {.up_to = log_end(partition_log(p)),
                                 .max_bytes =
-                                    (size_t)config_int(set->disk->config, set->kind->load_buffer_size),
+                                    (size_t)config_int(set->owner->config, set->kind->load_buffer_size),
                                 .min_one = true};
     struct log_range range;
     size_t got;
@@ -464,7 +464,7 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     }
     if (range.len > set->capacity) {
         buffer_drop(set);
-        set->buf = heap_alloc(set->disk->node->heap, range.len);
+        set->buf = heap_alloc(set->owner->node->heap, range.len);
         set->capacity = range.len;
     }
     err = file_read(range.file, range.at, set->buf, range.len, &got);
@@ -510,11 +510,11 @@ static void load_next_chunk(struct msg *msg)
     c = set->loading ? set->loading : next_to_load(set, &later);
     if (!c) {
         if (later != INT64_MAX)
-            timer_set(set->disk->loop, &set->retry, later);
+            timer_set(set->owner->loop, &set->retry, later);
         return;
     }
     set->loading = c;
-    err = partition_find(set->disk->partitions, &(struct partition_id){c->topic_id, c->partition}, &p);
+    err = partition_find(set->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, &p);
     if (!err && c->end < log_start(partition_log(p)))
         c->end = log_start(partition_log(p));
     if (!err && set->rest.len == 0 && c->end < log_end(partition_log(p)))
@@ -531,21 +531,21 @@ static void load_next_chunk(struct msg *msg)
 static void coordinator_begin(struct coordinator_set *set, const struct image_topic *topic,
                               const struct image_partition *ip)
 {
-    struct coordinator *c = heap_alloc(set->disk->node->heap, sizeof(*c));
+    struct coordinator *c = heap_alloc(set->owner->node->heap, sizeof(*c));
     uint64_t seed;
 
     c->kind = set->kind;
-    c->disk = set->disk;
+    c->owner = set->owner;
     c->shared = set->shared;
     c->fx = &set->fx;
     c->set = set;
     c->topic_id = topic->id;
     c->partition = partition_index(ip);
     c->leader_epoch = ip->leader_epoch;
-    c->began_ns = loop_now(set->disk->loop);
+    c->began_ns = loop_now(set->owner->loop);
     c->timer.fire = on_core_timer;
     list_init(&c->timer.link);
-    io_random(set->disk->node->io, &seed, sizeof(seed));
+    io_random(set->owner->node->io, &seed, sizeof(seed));
     c->core = c->kind->open(c, seed);
     list_add(&set->list, &c->link);
     schedule_loading(set);
@@ -562,7 +562,7 @@ static void coordinator_end(struct coordinator *c)
     list_remove(&c->link);
     if (c->core)
         close_core(c);
-    heap_free(set->disk->node->heap, c);
+    heap_free(set->owner->node->heap, c);
 }
 
 /* Returns the partition if this loop is to coordinate it, else NULL. Until this process has registered, the image shows the leaderships
@@ -572,8 +572,8 @@ static const struct image_partition *partition_if_led_here(const struct coordina
 {
     const struct image_partition *ip = topic ? image_partition(topic, index) : NULL;
 
-    return set->registered && ip && ip->leader == set->disk->node->id &&
-                   partition_loop(set->disk->node, topic->name, index) == set->disk
+    return set->registered && ip && ip->leader == set->owner->node->id &&
+                   partition_loop(set->owner->node, topic->name, index) == set->owner
                ? ip
                : NULL;
 }
@@ -585,9 +585,9 @@ static void follow_leaders(struct coordinator_set *set, const struct published *
     const struct image_topic *topic = image_topic_by_name(now->image, SLICE(set->kind->topic));
 
     if (set->stopped || (old && topic == image_topic_by_name(old->image, SLICE(set->kind->topic)) &&
-                         set->registered == partitions_registered(set->disk->partitions)))
+                         set->registered == partitions_registered(set->owner->partitions)))
         return;
-    set->registered = partitions_registered(set->disk->partitions);
+    set->registered = partitions_registered(set->owner->partitions);
     list_each_safe (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
         const struct image_partition *ip = partition_if_led_here(set, topic, c->partition);
@@ -603,18 +603,18 @@ static void follow_leaders(struct coordinator_set *set, const struct published *
 
 /* ---- all coordinators of a loop ---- */
 
-struct coordinators *coordinators_new(struct disk_loop *disk)
+struct coordinators *coordinators_new(struct serving_loop *owner)
 {
-    struct heap *heap = disk->node->heap;
+    struct heap *heap = owner->node->heap;
     struct coordinators *all = heap_alloc(heap, sizeof(*all));
 
-    all->disk = disk;
+    all->owner = owner;
     for (int i = 0; i < KINDS; i++) {
         struct coordinator_set *set = &all->sets[i];
 
-        set->disk = disk;
+        set->owner = owner;
         set->kind = kinds[i];
-        set->shared = set->kind->shared_new ? set->kind->shared_new(disk) : NULL;
+        set->shared = set->kind->shared_new ? set->kind->shared_new(owner) : NULL;
         set->codecs = codec_cache_new(heap);
         set->retry.fire = retry_load;
         list_init(&set->retry.link);
@@ -633,7 +633,7 @@ void coordinators_on_new_image(struct coordinators *all, const struct published 
         follow_leaders(set, old, now);
         if (set->kind->adopted)
             set->kind->adopted(set->shared, old, now);
-        coordinators_each(c, all->disk, set->kind)
+        coordinators_each(c, all->owner, set->kind)
         {
             if (c->phase == COORDINATOR_ACTIVE)
                 set_timer(c); /* the image may have given the core work */
@@ -643,7 +643,7 @@ void coordinators_on_new_image(struct coordinators *all, const struct published 
 
 void coordinators_stop(struct coordinators *all, struct msg *call)
 {
-    struct call_group *stops = call_group_new(all->disk->node->heap, all->disk->loop, call);
+    struct call_group *stops = call_group_new(all->owner->node->heap, all->owner->loop, call);
 
     for (int i = 0; i < KINDS; i++) {
         struct coordinator_set *set = &all->sets[i];
@@ -669,5 +669,5 @@ void coordinators_drop(struct coordinators *all)
         step_effects_drop(&set->fx);
         codec_cache_drop(set->codecs);
     }
-    heap_free(all->disk->node->heap, all);
+    heap_free(all->owner->node->heap, all);
 }

@@ -9,7 +9,7 @@
  *        │                 FAILED                              │
  *        └──── another leader or epoch, topic deleted, stop ───┘
  *
- * Loop:   the DISK loop of the partition.
+ * Loop:   the serving loop of the partition.
  * Order:  a response waits until the records appended so far have committed, even if the request only reads. A refusal may be sent
  *         at once (step/step.h). Nothing is ever undone. When leadership is lost, the whole state is dropped.
  * Always: 1. the core's state is the result of all records below `end`. As in Kafka, records that an admin client has
@@ -52,8 +52,8 @@ struct coordinator_kind {
     enum err (*replay_pending)(void *core, int64_t producer_id, struct slice key, struct slice value);
     void (*transaction_ended)(void *core, int64_t producer_id, bool commit);
 
-    /* Work that a pure core can't do. Its state is `shared` by the kind's coordinators on one DISK loop. */
-    void *(*shared_new)(struct disk_loop *disk);
+    /* Work that a pure core can't do. Its state is `shared` by the kind's coordinators on one serving loop. */
+    void *(*shared_new)(struct serving_loop *owner);
     void (*adopted)(void *shared, const struct published *old, const struct published *now); /* a new image */
     /* Runs before a request is decided. Returns true if it has taken over the call, which it must run or refuse later (calls.h). */
     bool (*defer)(struct coordinator *c, struct coordinator_call *call);
@@ -73,9 +73,9 @@ const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic); /*
 const struct image_partition *coordinator_partition(const struct image *image,
                                                     const struct coordinator_kind *kind, struct slice key);
 
-/* ---- All coordinators of a DISK loop ---- */
+/* ---- All coordinators of a serving loop ---- */
 
-struct coordinators *coordinators_new(struct disk_loop *disk);
+struct coordinators *coordinators_new(struct serving_loop *owner);
 /* Starts and stops coordinators for a new metadata image. Call it after partitions_on_new_image(). */
 void coordinators_on_new_image(struct coordinators *all, const struct published *old,
                                const struct published *now);
@@ -89,7 +89,7 @@ enum coordinator_phase { COORDINATOR_LOADING, COORDINATOR_ACTIVE, COORDINATOR_FA
 
 struct coordinator {
     const struct coordinator_kind *kind;
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     void *shared;            /* from kind->shared_new() */
     void *core;              /* from kind->open(); NULL if FAILED */
     struct step_effects *fx; /* empty between steps */
@@ -110,12 +110,13 @@ struct coordinator {
 /* Finds the active coordinator of a partition.
  * E_NOT_COORDINATOR: this node doesn't lead that partition, or it can't be read
  * E_COORDINATOR_LOAD_IN_PROGRESS: the partition is still being loaded */
-enum err coordinator_find(struct disk_loop *disk, const struct coordinator_kind *kind, int32_t partition,
+enum err coordinator_find(struct serving_loop *owner, const struct coordinator_kind *kind, int32_t partition,
                           struct coordinator **out);
 /* Iterates over the loop's coordinators of that kind that have a core, loaded or not. */
-#define coordinators_each(c, disk, kind)                                                                     \
-    for (struct coordinator *c = coordinators_next(disk, kind, NULL); c; c = coordinators_next(disk, kind, c))
-struct coordinator *coordinators_next(struct disk_loop *disk, const struct coordinator_kind *kind,
+#define coordinators_each(c, owner, kind)                                                                    \
+    for (struct coordinator *c = coordinators_next(owner, kind, NULL); c;                                    \
+         c = coordinators_next(owner, kind, c))
+struct coordinator *coordinators_next(struct serving_loop *owner, const struct coordinator_kind *kind,
                                       struct coordinator *after);
 
 /* A step is one call of the core with the time and c->fx, followed by coordinator_finish_step(), which appends, applies and

@@ -12,9 +12,9 @@ enum {
     REGEX_REFRESH_MS = 600000 /* a subscription's regular expression is resolved at least this often */
 };
 
-/* State that the group coordinators of one DISK loop share. */
+/* State that the group coordinators of one serving loop share. */
 struct group_shared {
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     struct list searches; /* struct searching_call.link; served round-robin */
     struct timer search_turn;
     const struct topic_search
@@ -30,16 +30,16 @@ struct searching_call {
 
 /* ---- subscriptions by regular expression ---- */
 
-/* Checks the ACLs with the DISK loop's image. authorize() can't be used here, because it reads the NET loop's image. */
+/* Checks the ACLs with the serving loop's image. authorize() can't be used here, because it reads the NET loop's image. */
 static bool may_describe(const void *arg, struct slice topic)
 {
     const struct coordinator_call *call = arg;
     const struct request *r = call->calls->from;
     const struct acl_question q = {
         .who = *r->principal, .ip = r->peer->ip, .operation = OP_DESCRIBE, .type = RES_TOPIC, .name = topic};
-    const struct disk_loop *disk = call->shard->disk;
+    const struct serving_loop *owner = call->shard->owner;
 
-    return !disk->node->authorizer || authorizer_allows(disk->node->authorizer, disk->image, &q);
+    return !owner->node->authorizer || authorizer_allows(owner->node->authorizer, owner->image, &q);
 }
 
 /* Decides the heartbeat, or refuses it with `err`. */
@@ -48,13 +48,13 @@ static void search_end(struct group_shared *shared, struct searching_call *s, en
     if (err) {
         coordinator_call_return(s->call, err);
     } else {
-        s->call->request.matched_earlier = s->search.image_offset != shared->disk->image->offset;
+        s->call->request.matched_earlier = s->search.image_offset != shared->owner->image->offset;
         shared->finished = &s->search;
         coordinator_call_decide(s->call);
         shared->finished = NULL;
     }
     topic_search_drop(&s->search);
-    heap_free(shared->disk->node->heap, s);
+    heap_free(shared->owner->node->heap, s);
 }
 
 static struct searching_call *take_first_search(struct group_shared *shared)
@@ -67,12 +67,12 @@ static struct searching_call *take_first_search(struct group_shared *shared)
 
 static void advance_search(struct group_shared *shared, struct searching_call *s)
 {
-    if (topic_search_step(&s->search, shared->disk->image, may_describe, s->call))
+    if (topic_search_step(&s->search, shared->owner->image, may_describe, s->call))
         search_end(shared, s, s->search.err == E_NOMEM ? E_COORDINATOR_NOT_AVAILABLE : E_OK);
     else
         list_add(&shared->searches, &s->link);
     if (!list_empty(&shared->searches))
-        timer_set(shared->disk->loop, &shared->search_turn, loop_now(shared->disk->loop));
+        timer_set(shared->owner->loop, &shared->search_turn, loop_now(shared->owner->loop));
 }
 
 /* Runs one step of one search, so that many searches don't block the loop. */
@@ -87,7 +87,7 @@ static void advance_next_search(struct timer *timer)
 static bool search_if_due(struct coordinator *c, struct coordinator_call *call)
 {
     struct group_shared *shared = c->shared;
-    struct heap *heap = c->disk->node->heap;
+    struct heap *heap = c->owner->node->heap;
     struct slice regex =
         shared->finished ? SLICE_NULL : groups_regex_due(c->core, &call->request, coordinator_now(c));
     struct searching_call *s;
@@ -96,7 +96,7 @@ static bool search_if_due(struct coordinator *c, struct coordinator_call *call)
         return false;
     s = heap_alloc(heap, sizeof(*s));
     s->call = call;
-    topic_search_init(&s->search, heap, call->request.arena->allowance, regex, c->disk->image);
+    topic_search_init(&s->search, heap, call->request.arena->allowance, regex, c->owner->image);
     advance_search(shared, s);
     return true;
 }
@@ -109,8 +109,8 @@ static enum err get_matching_topics(void *arg, const struct image *image, struct
     const struct topic_search *s = shared->finished;
 
     if (!image)
-        return regex_is_valid(shared->disk->node->heap, regex, REGEX_RE2) ? E_OK
-                                                                          : E_INVALID_REGULAR_EXPRESSION;
+        return regex_is_valid(shared->owner->node->heap, regex, REGEX_RE2) ? E_OK
+                                                                           : E_INVALID_REGULAR_EXPRESSION;
     if (!s || !slice_eq(s->text, regex))
         return E_BUSY;
     *topics = (struct slice *)(void *)s->found.p;
@@ -129,10 +129,10 @@ static int32_t clamp_setting(int64_t value, int64_t min, int64_t max)
 static void read_group_overrides(void *arg, struct slice group, struct group_consumer_config *out)
 {
     const struct group_shared *shared = arg;
-    const struct config *c = shared->disk->config;
-    const struct image *image = shared->disk->image;
+    const struct config *c = shared->owner->config;
+    const struct image *image = shared->owner->image;
     struct image_configs own = image_configs_of(image, CONFIG_GROUP, group);
-    struct heap *heap = shared->disk->node->heap;
+    struct heap *heap = shared->owner->node->heap;
 
     if (!image_configs_next(&own))
         return;
@@ -152,13 +152,13 @@ static void read_group_overrides(void *arg, struct slice group, struct group_con
 
 static struct group_config read_group_config(struct group_shared *shared)
 {
-    const struct config *c = shared->disk->config;
+    const struct config *c = shared->owner->config;
     struct config_list assignors = config_list(c, C_group_consumer_assignors);
     const char *migration = config_str(c, C_group_consumer_migration_policy);
     bool both = strcasecmp(migration, "bidirectional") == 0;
     struct log_config log;
 
-    topic_log_config(c, shared->disk->image, SLICE(group_coordinator.topic), &log);
+    topic_log_config(c, shared->owner->image, SLICE(group_coordinator.topic), &log);
     return (struct group_config){
         .min_session_timeout_ms = (int32_t)config_int(c, C_group_min_session_timeout_ms),
         .max_session_timeout_ms = (int32_t)config_int(c, C_group_max_session_timeout_ms),
@@ -167,7 +167,7 @@ static struct group_config read_group_config(struct group_shared *shared)
         .offset_metadata_max_bytes = (int32_t)config_int(c, C_offset_metadata_max_bytes),
         .offsets_retention_ms = config_int(c, C_offsets_retention_minutes) * MS_PER_MINUTE,
         .offsets_retention_check_ms = config_int(c, C_offsets_retention_check_interval_ms),
-        .memory_max = state_memory_max(shared->disk->node->io, STATE_GROUPS),
+        .memory_max = state_memory_max(shared->owner->node->io, STATE_GROUPS),
         .record_max_bytes = (int32_t)log.max_message_bytes,
         .consumer_max_size = (int32_t)config_int(c, C_group_consumer_max_size),
         .upgrade = both || strcasecmp(migration, "upgrade") == 0,
@@ -195,7 +195,7 @@ static void on_topic_changed(void *arg, const struct image_topic *before, const 
 
     if (after)
         return;
-    coordinators_each(c, shared->disk, &group_coordinator)
+    coordinators_each(c, shared->owner, &group_coordinator)
         groups_topic_deleted(c->core, before->name, before->id);
 }
 
@@ -205,7 +205,7 @@ static void on_new_image(void *arg, const struct published *old, const struct pu
     struct image_diff ops = {.topic = on_topic_changed, .arg = shared};
     struct group_config config = read_group_config(shared);
 
-    coordinators_each(c, shared->disk, &group_coordinator)
+    coordinators_each(c, shared->owner, &group_coordinator)
     {
         groups_adopt_image(c->core, now->image);
         groups_configure(c->core, &config);
@@ -219,17 +219,17 @@ static void on_new_image(void *arg, const struct published *old, const struct pu
 static void *open_groups(struct coordinator *c, uint64_t seed)
 {
     struct group_config config = read_group_config(c->shared);
-    struct groups *gs = groups_new(c->disk->node->state_memory.groups, seed, &config);
+    struct groups *gs = groups_new(c->owner->node->state_memory.groups, seed, &config);
 
-    groups_adopt_image(gs, c->disk->image);
+    groups_adopt_image(gs, c->owner->image);
     return gs;
 }
 
-static void *shared_new(struct disk_loop *disk)
+static void *shared_new(struct serving_loop *owner)
 {
-    struct group_shared *shared = heap_alloc(disk->node->heap, sizeof(*shared));
+    struct group_shared *shared = heap_alloc(owner->node->heap, sizeof(*shared));
 
-    shared->disk = disk;
+    shared->owner = owner;
     list_init(&shared->searches);
     list_init(&shared->search_turn.link);
     shared->search_turn.fire = advance_next_search;
@@ -250,7 +250,7 @@ static void shared_drop(void *arg)
 {
     struct group_shared *shared = arg;
 
-    heap_free(shared->disk->node->heap, shared);
+    heap_free(shared->owner->node->heap, shared);
 }
 
 const struct coordinator_kind group_coordinator = {

@@ -44,7 +44,7 @@ struct marker_request {
 };
 
 struct marker_sender {
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     struct channel *channel; /* NULL: nothing was sent yet */
     void (*written)(struct ending *e);
     struct list unsent; /* markers to be sent */
@@ -67,7 +67,7 @@ static void send_soon(struct marker_sender *s)
     if (s->posted || s->stopping || list_empty(&s->unsent))
         return;
     s->posted = true;
-    loop_post(s->disk->loop, &s->send, send_unsent);
+    loop_post(s->owner->loop, &s->send, send_unsent);
 }
 
 /* Removes a marker from the queue or the request that has it. */
@@ -98,7 +98,7 @@ static void postpone_marker(struct marker_sender *s, struct ending_partition *m,
     list_add(&s->waiting, &m->link);
     m->retry_ns = retry_ns;
     if (retry_ns != INT64_MAX && (list_empty(&s->retry.link) || retry_ns < s->retry.due))
-        timer_set(s->disk->loop, &s->retry, retry_ns);
+        timer_set(s->owner->loop, &s->retry, retry_ns);
 }
 
 static void retry_marker_later(struct marker_sender *s, struct ending_partition *m)
@@ -107,7 +107,7 @@ static void retry_marker_later(struct marker_sender *s, struct ending_partition 
 
     if (m->failures < INT8_MAX)
         m->failures++;
-    postpone_marker(s, m, loop_now(s->disk->loop) + delay_ms * NS_PER_MS);
+    postpone_marker(s, m, loop_now(s->owner->loop) + delay_ms * NS_PER_MS);
 }
 
 static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t broker)
@@ -119,7 +119,7 @@ static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t
         if (t->broker == broker)
             return t;
     }
-    t = heap_alloc(s->disk->node->heap, sizeof(*t));
+    t = heap_alloc(s->owner->node->heap, sizeof(*t));
     t->sender = s;
     t->broker = broker;
     list_init(&t->queue);
@@ -130,7 +130,7 @@ static struct marker_target *find_or_add_target(struct marker_sender *s, int32_t
 static const struct image_partition *find_partition(const struct marker_sender *s,
                                                     const struct ending_partition *m)
 {
-    const struct image_topic *topic = image_topic_by_name(s->disk->image, m->topic);
+    const struct image_topic *topic = image_topic_by_name(s->owner->image, m->topic);
 
     return topic ? image_partition(topic, m->partition) : NULL;
 }
@@ -187,14 +187,14 @@ static void request_fill(struct marker_request *r)
 
 static struct channel *get_or_open_channel(struct marker_sender *s)
 {
-    const struct disk_loop *disk = s->disk;
-    const struct channel_options o = {.home = disk->loop,
-                                      .net = net_of_disk(disk),
+    const struct serving_loop *owner = s->owner;
+    const struct channel_options o = {.home = owner->loop,
+                                      .net = owner->net,
                                       .to = DIAL_BROKERS,
-                                      .timeout_ms = config_int(disk->node->config, C_request_timeout_ms)};
+                                      .timeout_ms = config_int(owner->node->config, C_request_timeout_ms)};
 
     if (!s->channel)
-        s->channel = channel_new(&o, "broker-%d-transactions-%d", disk->node->id, disk->index);
+        s->channel = channel_new(&o, "broker-%d-transactions-%d", owner->node->id, owner->index);
     return s->channel;
 }
 
@@ -209,9 +209,9 @@ static void send_queued_markers(struct marker_target *t)
     list_each (it, &t->queue)
         if (++n == MARKERS_MAX)
             break;
-    r = heap_alloc(s->disk->node->heap, sizeof(*r));
+    r = heap_alloc(s->owner->node->heap, sizeof(*r));
     r->target = t;
-    arena_init(&r->arena, s->disk->node->heap, SIZE_MAX);
+    arena_init(&r->arena, s->owner->node->heap, SIZE_MAX);
     r->in = proto_new(&WriteTxnMarkersRequest_type, &r->arena, 1);
     r->markers = arena_alloc(&r->arena, (size_t)n * sizeof(*r->markers));
     while (r->n < n) {
@@ -245,7 +245,7 @@ static void send_unsent(struct msg *msg)
 static void retry_waiting(struct timer *timer)
 {
     struct marker_sender *s = container_of(timer, struct marker_sender, retry);
-    int64_t now = loop_now(s->disk->loop), next = INT64_MAX;
+    int64_t now = loop_now(s->owner->loop), next = INT64_MAX;
 
     list_each_safe (it, &s->waiting) {
         struct ending_partition *m = container_of(it, struct ending_partition, link);
@@ -255,7 +255,7 @@ static void retry_waiting(struct timer *timer)
             next = m->retry_ns < next ? m->retry_ns : next;
     }
     if (next != INT64_MAX)
-        timer_set(s->disk->loop, &s->retry, next);
+        timer_set(s->owner->loop, &s->retry, next);
     send_soon(s);
 }
 
@@ -305,7 +305,7 @@ static void on_markers_response(struct node_call *call)
     }
     send_queued_markers(r->target);
     arena_drop(&r->arena);
-    heap_free(s->disk->node->heap, r);
+    heap_free(s->owner->node->heap, r);
 }
 
 static void resend_if_leader_changed(struct marker_sender *s, struct ending_partition *m)
@@ -384,11 +384,11 @@ void ending_drop(struct ending *e)
 
 /* ---- start and stop ---- */
 
-struct marker_sender *marker_sender_new(struct disk_loop *disk, void (*written)(struct ending *e))
+struct marker_sender *marker_sender_new(struct serving_loop *owner, void (*written)(struct ending *e))
 {
-    struct marker_sender *s = heap_alloc(disk->node->heap, sizeof(*s));
+    struct marker_sender *s = heap_alloc(owner->node->heap, sizeof(*s));
 
-    s->disk = disk;
+    s->owner = owner;
     s->written = written;
     list_init(&s->unsent);
     list_init(&s->waiting);
@@ -410,6 +410,6 @@ void marker_sender_drop(struct marker_sender *s)
 {
     ASSERT(list_empty(&s->requests));
     list_each_safe (it, &s->targets)
-        heap_free(s->disk->node->heap, container_of(it, struct marker_target, link));
-    heap_free(s->disk->node->heap, s);
+        heap_free(s->owner->node->heap, container_of(it, struct marker_target, link));
+    heap_free(s->owner->node->heap, s);
 }

@@ -8,7 +8,7 @@
  * leader waits until it has one. If a marker can't be written, it is tried again later, or as soon as another
  * broker leads the partition. A partition that doesn't exist any more counts as written.
  *
- * Loop:   the DISK loop of the transactions. The connections are on one NET loop. Partitions that this broker
+ * Loop:   the serving loop of the transactions. The connections are on one NET loop. Partitions that this broker
  *         leads get their markers by the same request, but without a socket.
  * Memory: some bytes for each partition of an ending transaction. For each leader, at most REQUESTS_MAX
  *         requests with MARKERS_MAX partitions each.
@@ -35,7 +35,7 @@ struct ending {
     struct ending_partition *partitions;
 };
 
-struct marker_sender *marker_sender_new(struct disk_loop *disk, void (*written)(struct ending *e));
+struct marker_sender *marker_sender_new(struct serving_loop *owner, void (*written)(struct ending *e));
 void ending_init(struct ending *e, struct heap *heap, const struct transaction_end *end,
                  int32_t coordinator_epoch);
 /* Starts writing the markers. `written` runs once, never inside this call, and may drop the ending. */

@@ -19,7 +19,7 @@ static void on_check_completed(struct msg *msg)
 
     for (int32_t i = 0; i < c->partitions_n; i++) {
         const struct transaction_check_partition *p = &c->partitions[i];
-        partition_verified(c->disk->partitions, &p->id, p->verify_id, p->err);
+        partition_verified(c->owner->partitions, &p->id, p->verify_id, p->err);
     }
     c->done(c); /* may free c */
 }
@@ -28,7 +28,7 @@ static void return_checks(struct transaction_check *first)
 {
     arena_drop(&first->arena);
     for (struct transaction_check *c = first, *next; c; c = next) {
-        next = c->next; /* the DISK loop may free c as soon as it is returned */
+        next = c->next; /* the serving loop may free c as soon as it is returned */
         loop_return(&c->msg);
     }
 }
@@ -161,11 +161,11 @@ static void send_check(struct msg *msg)
     channel_send(cs->channel, &c->call);
 }
 
-/* Each check of the chain is a call that returns to its own DISK loop. The first one takes all of them to the NET loop. */
+/* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to the NET loop. */
 void transaction_check_start(struct transaction_check *first)
 {
     for (struct transaction_check *c = first; c; c = c->next)
-        call_begin(c->disk->loop, &c->msg, on_check_completed);
+        call_begin(c->owner->loop, &c->msg, on_check_completed);
     loop_post(first->net->loop, &first->msg, send_check);
 }
 

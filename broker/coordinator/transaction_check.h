@@ -9,7 +9,7 @@
  * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
  * that takes too long.
  *
- * Loop:   the DISK loop of the partitions. Each NET loop has its own connections to coordinators.
+ * Loop:   the serving loop of the partitions. Each NET loop has its own connections to coordinators.
  * Memory: a check is lent until `done`, with all that it points to.
  * Order:  `done` runs once for each check, after partition_verified() has got the result for each of its
  *         partitions. It never runs inside transaction_check_start().
@@ -41,10 +41,10 @@ struct transaction_check {
     bool old_client;
     struct transaction_check_partition *partitions; /* grouped by topic */
     int32_t partitions_n;
-    struct disk_loop *disk; /* the loop that owns the partitions */
-    struct net_loop *net;   /* any; only the first check's is used */
+    struct serving_loop *owner; /* the loop that owns the partitions */
+    struct net_loop *net;       /* any; only the first check's is used */
     void (*done)(struct transaction_check *c);
-    /* The same transaction's partitions on another DISK loop. One request covers the whole chain. */
+    /* The same transaction's partitions on another serving loop. One request covers the whole chain. */
     struct transaction_check *next;
     /* private */
     struct arena arena;

@@ -4,9 +4,9 @@
 #include "broker/coordinator/marker_sender.h"
 #include "metadata/features.h"
 
-/* State that the transaction coordinators of one DISK loop share. */
+/* State that the transaction coordinators of one serving loop share. */
 struct transaction_shared {
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     struct marker_sender *markers;
     struct list prepared; /* struct prepared.link */
 };
@@ -65,11 +65,11 @@ static void on_prepare_committed(struct coordinator_wait *w, enum err err)
 static void start_ending(struct coordinator *c, const void *task)
 {
     struct transaction_shared *shared = c->shared;
-    struct prepared *p = heap_alloc(c->disk->node->heap, sizeof(*p));
+    struct prepared *p = heap_alloc(c->owner->node->heap, sizeof(*p));
 
     p->coordinator = c;
     list_add(&shared->prepared, &p->link);
-    ending_init(&p->ending, c->disk->node->heap, task, c->leader_epoch);
+    ending_init(&p->ending, c->owner->node->heap, task, c->leader_epoch);
     p->wait.done = on_prepare_committed;
     p->waits = true;
     coordinator_wait(c, &p->wait);
@@ -89,25 +89,25 @@ static void cancel_endings(struct coordinator *c)
 
 /* ---- settings and the image ---- */
 
-static struct transaction_config read_transaction_config(const struct disk_loop *disk)
+static struct transaction_config read_transaction_config(const struct serving_loop *owner)
 {
-    const struct config *c = disk->config;
+    const struct config *c = owner->config;
 
     return (struct transaction_config){
         .max_timeout_ms = (int32_t)config_int(c, C_transaction_max_timeout_ms),
         .expiration_ms = config_int(c, C_transactional_id_expiration_ms),
         .wait_ms = (int32_t)config_int(c, C_add_partitions_to_txn_retry_backoff_max_ms),
-        .version = image_feature(disk->image, FEATURE_TRANSACTION),
-        .memory_max = state_memory_max(disk->node->io, STATE_TRANSACTIONS),
+        .version = image_feature(owner->image, FEATURE_TRANSACTION),
+        .memory_max = state_memory_max(owner->node->io, STATE_TRANSACTIONS),
         .two_phase_commit = config_bool(c, C_transaction_two_phase_commit_enable)};
 }
 
 static void on_new_image(void *arg, const struct published *old, const struct published *now)
 {
     struct transaction_shared *shared = arg;
-    struct transaction_config config = read_transaction_config(shared->disk);
+    struct transaction_config config = read_transaction_config(shared->owner);
 
-    coordinators_each(c, shared->disk, &transaction_coordinator) transactions_configure(c->core, &config);
+    coordinators_each(c, shared->owner, &transaction_coordinator) transactions_configure(c->core, &config);
     marker_sender_on_new_image(shared->markers);
 }
 
@@ -115,17 +115,17 @@ static void on_new_image(void *arg, const struct published *old, const struct pu
 
 static void *open_transactions(struct coordinator *c, uint64_t seed)
 {
-    struct transaction_config config = read_transaction_config(c->disk);
+    struct transaction_config config = read_transaction_config(c->owner);
 
-    return transactions_new(c->disk->node->state_memory.transactions, seed, &config);
+    return transactions_new(c->owner->node->state_memory.transactions, seed, &config);
 }
 
-static void *shared_new(struct disk_loop *disk)
+static void *shared_new(struct serving_loop *owner)
 {
-    struct transaction_shared *shared = heap_alloc(disk->node->heap, sizeof(*shared));
+    struct transaction_shared *shared = heap_alloc(owner->node->heap, sizeof(*shared));
 
-    shared->disk = disk;
-    shared->markers = marker_sender_new(disk, on_markers_written);
+    shared->owner = owner;
+    shared->markers = marker_sender_new(owner, on_markers_written);
     list_init(&shared->prepared);
     return shared;
 }
@@ -142,7 +142,7 @@ static void shared_drop(void *arg)
     struct transaction_shared *shared = arg;
 
     marker_sender_drop(shared->markers);
-    heap_free(shared->disk->node->heap, shared);
+    heap_free(shared->owner->node->heap, shared);
 }
 
 const struct coordinator_kind transaction_coordinator = {

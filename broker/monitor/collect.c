@@ -26,7 +26,7 @@ struct share {
     void (*returned)(struct share *s);
     struct loop *loop;
     struct net_loop *net;
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     char name[24];
     int64_t posted_ns, waited_ns;
     bool back;
@@ -36,7 +36,7 @@ struct share {
     /* filled in by the control loop */
     struct net_loop **nets;
     int n_nets;
-    struct disk_loops *disks;
+    struct serving_loops *serving;
     struct loop *reader;
     struct quorum_view quorum;
 
@@ -45,14 +45,14 @@ struct share {
     int64_t connections;
     VECTOR(struct topic_reads) reads;
 
-    /* filled in by a DISK loop */
+    /* filled in by a serving loop */
     VECTOR(struct partition_numbers) partitions;
     struct follower_numbers followers[FOLLOWERS_MAX];
     int n_followers;
     uint64_t replicated_bytes;
     bool offline[DIRS_MAX];
 
-    /* The lag of the consumer groups, collected from the DISK loops and from other brokers. */
+    /* The lag of the consumer groups, collected from the serving loops and from other brokers. */
     struct group_lag lag;
     struct published *held;
 
@@ -67,12 +67,12 @@ struct collector {
     struct loop *loop;
     struct net_loop *net;
     _Atomic bool quorum_lost;
-    struct image_slot *slot;    /* NULL: the DISK loops and the reader are skipped */
+    struct image_slot *slot;    /* NULL: the serving loops and the reader are skipped */
     struct collection *current; /* the collection in progress */
     struct collection *newest;  /* the last finished one, with a reference */
     int shares_out;
     bool
-        finds_lag; /* one lag query at a time, so that copies of offsets don't pile up if a DISK loop hangs */
+        finds_lag; /* one lag query at a time, so that copies of offsets don't pile up if a serving loop hangs */
     struct msg again; /* serves waiting requests with `newest`, and completes a stop */
     bool posted;
     struct list served; /* struct collect_wait.link */
@@ -107,7 +107,7 @@ static void collect_on_control_loop(struct msg *msg)
     s->n_nets = n->n_net;
     s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
-    s->disks = n->disks;
+    s->serving = n->serving;
     s->reader = n->reader;
     s->quorum = control_quorum_view(n->control);
     loop_return(&s->msg);
@@ -193,14 +193,14 @@ static void collect_loaded_partition(struct share *s, const struct partition *p,
 static void collect_unloaded_partition(const struct share *s, const struct stored_summary *r,
                                        struct partition_numbers *out)
 {
-    const struct image_topic *t = s->disk->image ? image_topic_by_name(s->disk->image, out->topic) : NULL;
+    const struct image_topic *t = s->owner->image ? image_topic_by_name(s->owner->image, out->topic) : NULL;
     const struct image_partition *ip = t ? image_partition(t, out->index) : NULL;
 
     out->start = r->start;
     out->end = out->hw = r->hw;
     if (!ip)
         return;
-    out->leads = ip->leader == s->disk->node->id;
+    out->leads = ip->leader == s->owner->node->id;
     out->n = (uint8_t)ip->n_replicas;
     out->isr = (uint8_t)ip->n_isr;
     out->min = 1;
@@ -217,7 +217,7 @@ static void partition_add(struct share *s, const struct stored_summary *stored)
         collect_loaded_partition(s, stored->user, &row);
     else
         collect_unloaded_partition(s, stored, &row);
-    *vector_add(s->disk->node->heap, &s->partitions) = row;
+    *vector_add(s->owner->node->heap, &s->partitions) = row;
 }
 
 static void collect_partitions(struct msg *msg)
@@ -226,7 +226,7 @@ static void collect_partitions(struct msg *msg)
     struct stored_summary stored;
     bool more = false;
 
-    for (int i = 0; i < STEP_ROWS && (more = store_next(s->disk->store, &s->at, &stored)); i++)
+    for (int i = 0; i < STEP_ROWS && (more = store_next(s->owner->store, &s->at, &stored)); i++)
         partition_add(s, &stored);
     if (more)
         loop_post(s->loop, msg, collect_partitions);
@@ -234,15 +234,15 @@ static void collect_partitions(struct msg *msg)
         loop_return(&s->msg);
 }
 
-static void collect_on_disk_loop(struct msg *msg)
+static void collect_on_serving_loop(struct msg *msg)
 {
     struct share *s = container_of(msg, struct share, msg);
-    int n_dirs = config_log_dirs(s->disk->node->config).n;
+    int n_dirs = config_log_dirs(s->owner->node->config).n;
 
     record_queue_wait(s);
-    s->replicated_bytes = partitions_replicated_bytes(s->disk->partitions);
+    s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
-        s->offline[i] = store_dir_is_offline(s->disk->store, i);
+        s->offline[i] = store_dir_is_offline(s->owner->store, i);
     collect_partitions(msg);
 }
 
@@ -379,7 +379,7 @@ static struct topic_numbers *find_or_add_topic(struct collection *c, struct map 
     return t;
 }
 
-/* Adds partitions of the topic that have never been used: their DISK loop doesn't know them yet. */
+/* Adds partitions of the topic that have never been used: their serving loop doesn't know them yet. */
 static void add_unused_partitions(struct collection *c, struct map *names, const struct image_topic *t)
 {
     struct numbers *n = &c->numbers;
@@ -481,7 +481,7 @@ static void merge_shares(struct collection *c)
     struct numbers *n = &c->numbers;
     struct node *node = c->of->node;
     int apis = 1, errors = 1, partitions = 1;
-    const struct share *reader = NULL, *disk = NULL;
+    const struct share *reader = NULL, *owner = NULL;
 
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
@@ -505,7 +505,7 @@ static void merge_shares(struct collection *c)
         merge_followers(n, s);
         n->replicated_bytes += s->replicated_bytes;
         reader = s->n_dirs ? s : reader;
-        disk = s->disk ? s : disk;
+        owner = s->owner ? s : owner;
         if (s->n_nets)
             n->quorum = s->quorum;
     }
@@ -514,8 +514,8 @@ static void merge_shares(struct collection *c)
     topics_merge(c, partitions);
     if (reader)
         process_merge(n, reader);
-    for (int i = 0; disk && i < n->n_dirs; i++)
-        n->dirs[i].offline = disk->offline[i];
+    for (int i = 0; owner && i < n->n_dirs; i++)
+        n->dirs[i].offline = owner->offline[i];
     events_read(node, n);
     n->heap_bytes = heap_used(node->heap);
     n->request_bytes = (size_t)net_budget_used(node->net_shared);
@@ -661,12 +661,12 @@ static void request_loop_shares(struct share *control)
     }
     if (!c->of->slot)
         return;
-    for (int i = 0; control->disks && i < control->disks->n; i++) {
-        s = share_new(c, control->disks->v[i]->loop, "disk", i);
-        s->disk = control->disks->v[i];
-        share_request(s, collect_on_disk_loop);
+    for (int i = 0; control->serving && i < control->serving->n; i++) {
+        s = share_new(c, control->serving->v[i]->loop, "partitions", i);
+        s->owner = control->serving->v[i];
+        share_request(s, collect_on_serving_loop);
     }
-    if (control->disks && c->held && !c->of->finds_lag)
+    if (control->serving && c->held && !c->of->finds_lag)
         group_lag_request(c);
     if (control->reader)
         share_request(share_new(c, control->reader, "reader", -1), collect_on_reader_loop);

@@ -2,7 +2,7 @@
  *
  *   monitor ──► control loop: the list of loops, the state of the quorum
  *      ├──────► every loop: fills in its share, in short steps ──► merged into struct numbers
- *      └──────► DISK loops and other brokers: the lag of consumer groups (group_lag.h)
+ *      └──────► serving loops and other brokers: the lag of consumer groups (group_lag.h)
  *
  * Loop:   the monitor's loop; the shares are filled in on the other loops.
  * Memory: each loop writes into a share of its own. If a loop hasn't responded after COLLECT_MS, the collection ends

@@ -23,12 +23,12 @@ struct piece {
     struct partition_offset v[];
 };
 
-/* The committed offsets in one partition of __consumer_offsets. It goes back and forth between its DISK loop, which adds pieces, and the
+/* The committed offsets in one partition of __consumer_offsets. It goes back and forth between its serving loop, which adds pieces, and the
  * monitor's loop, which notes the partitions whose end offsets are needed. */
 struct offsets_copy {
     struct msg msg;
     struct group_lag *lag;
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     int32_t partition;
     struct offsets_walk walk;
     int series, series_max;
@@ -277,7 +277,7 @@ static void on_offsets_copied(struct msg *msg)
     }
     c->noted = c->last;
     if (!c->complete)
-        loop_call(l->net->loop, c->disk->loop, &c->msg, copy_committed_offsets, on_offsets_copied);
+        loop_call(l->net->loop, c->owner->loop, &c->msg, copy_committed_offsets, on_offsets_copied);
     else if (--l->copying == 0)
         request_all_end_offsets(l);
 }
@@ -304,13 +304,13 @@ static bool piece_add(struct offsets_copy *c, const struct walked_offsets *from)
     return true;
 }
 
-/* On the DISK loop. */
+/* On the serving loop. */
 static void copy_committed_offsets(struct msg *msg)
 {
     struct offsets_copy *c = container_of(msg, struct offsets_copy, msg);
     struct coordinator *led;
     const struct groups *gs =
-        coordinator_find(c->disk, &group_coordinator, c->partition, &led) ? NULL : led->core;
+        coordinator_find(c->owner, &group_coordinator, c->partition, &led) ? NULL : led->core;
     struct partition_offset buffer[PIECE_OFFSETS];
 
     for (int cost = 0; cost < STEP_COST && !c->complete;) {
@@ -341,13 +341,13 @@ void group_lag_start(struct group_lag *l)
 
         if (p && p->leader == node->id)
             l->copies[l->n_copies++] = (struct offsets_copy){
-                .lag = l, .disk = partition_loop(node, offsets->name, i), .partition = i};
+                .lag = l, .owner = partition_loop(node, offsets->name, i), .partition = i};
     }
     l->copying = l->n_copies;
     for (int i = 0; i < l->n_copies; i++) {
         l->copies[i].series_max = GROUP_LAG_SERIES_MAX / l->n_copies;
         arena_init(&l->copies[i].arena, node->heap, SIZE_MAX);
-        loop_call(l->net->loop, l->copies[i].disk->loop, &l->copies[i].msg, copy_committed_offsets,
+        loop_call(l->net->loop, l->copies[i].owner->loop, &l->copies[i].msg, copy_committed_offsets,
                   on_offsets_copied);
     }
     if (l->n_copies == 0)

@@ -1,6 +1,6 @@
 /* Finds the lag of the consumer groups that this broker coordinates:
  *
- *   1. The DISK loops copy the committed offsets, a few thousand in each step.
+ *   1. The serving loops copy the committed offsets, a few thousand in each step.
  *   2. ListOffsets requests get the end offsets of those partitions from their leaders, which may be any brokers.
  *   3. The differences are added up for each group and topic.
  *
@@ -19,7 +19,7 @@ enum { GROUP_LAG_SERIES_MAX = 500000 };
 enum { GROUP_LAG_ID_MAX = 512 };
 
 struct group_lag {
-    struct net_loop *net; /* the monitor's; the node's DISK loops must have started */
+    struct net_loop *net; /* the monitor's; the node's serving loops must have started */
     const struct image *image;
     struct arena *arena;
     void (*done)(struct group_lag *l); /* never inside group_lag_start() */

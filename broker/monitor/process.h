@@ -1,5 +1,5 @@
 /* Reads this process's processor time, memory and open files from /proc.
- * Loop: a DISK loop. */
+ * Loop: a serving loop. */
 #pragma once
 #include "base/io.h"
 #include "broker/monitor/numbers.h"

@@ -4,8 +4,9 @@
  *   net[0]    NET loop of the cluster: Raft, liveness, heartbeats; no client (voters/, liveness/, peer/)
  *   net[1]    NET loop of the acceptor; serves clients of the controller listener, and forwards
  *             requests of clients to the active controller
- *   net[2…]   NET loops of clients, num.network.threads: dispatch, handlers (net/, api/)
- *   disk[i]   DISK loops: partitions and their logs                        (replica/, storage/)
+ *   net[2…]   SERVING loops, also in serving[]: each has a share of the connections (net/, api/) and a
+ *             share of the partitions (replica/, storage/, coordinator/)
+ *   pool      DISK loops, started on demand: everything that may block      (base/pool.h)
  *   reader    DISK loop: reads files ahead for clients that are behind; reloads certificates and limits
  *   unpacker  DISK loop: long work on records, one job at a time           (base/unpacker.h)
  *   quorum    DISK loop: writes and reads the metadata log                 (quorum/storage.h)
@@ -13,7 +14,7 @@
  *   monitor   NET loop: the status page and /metrics                       (monitor/)
  *   names     DISK loops, started on demand: DNS lookups, Kerberos logins  (node/host_lookup.h)
  *
- * A loop's kind says whether it may block on files (DISK) or has sockets (NET). Elsewhere in broker/, "the DISK loop" means disk[i].
+ * A request begins and ends on its connection's loop. It stays on that thread unless another loop owns one of its partitions.
  *
  * Loop:   each loop's struct is used by that loop only, except for fields that never change after the start
  *         (io, heap, loops, ids).
@@ -40,6 +41,7 @@ struct monitor;
 struct net;
 struct net_shared;
 struct partitions;
+struct pool;
 struct store;
 struct topic_rules_cache;
 struct throttles;
@@ -49,12 +51,12 @@ struct producer_ids;
 struct quotas;
 struct fetch_sessions;
 struct node;
-struct disk_loop;
+struct serving_loop;
 
-/* The DISK loops, num.io.threads of them at the start of the process. partition_id.h says which one owns a partition. */
-struct disk_loops {
+/* partition_id.h says which of them owns a partition. */
+struct serving_loops {
     int n;
-    struct disk_loop *v[];
+    struct serving_loop *v[];
 };
 
 /* The newest image published to one loop. The publisher swaps it in, and takes back the previous one if the loop hasn't adopted it yet.
@@ -67,12 +69,12 @@ struct published {
 struct image_slot {
     struct node *node;
     struct loop *loop;
-    enum loop_kind kind;
+    bool serves_requests; /* responses to changes wait until it has adopted them */
     _Atomic(struct published *) newest;
     struct msg adopt; /* posted to the loop when the slot was empty */
     void (*adopted)(struct image_slot *s, const struct published *old, const struct published *now);
     struct published *now; /* what the loop has adopted */
-    /* The offset of the image that a NET loop has adopted; -1: none. Used by the control loop. */
+    /* With serves_requests: the offset of the adopted image; -1: none. Used by the control loop. */
     int64_t adopted_offset;
 };
 
@@ -92,13 +94,15 @@ struct api_ranges {
     struct api_range v[FORWARDED_APIS_MAX];
 };
 
-enum { CLUSTER_LOOP, ACCEPTOR_LOOP, FIRST_CLIENT_LOOP }; /* indexes of node.net */
+enum { CLUSTER_LOOP, ACCEPTOR_LOOP, FIRST_SERVING_LOOP }; /* indexes of node.net */
 
+/* What a loop has for its connections. */
 struct net_loop {
     struct node *node;
     struct loop *loop;
     int index;
     char name[16];
+    struct serving_loop *serving; /* NULL: the cluster's or the acceptor's loop */
     struct image_slot slot;
     const struct image *image;
     const struct config *config;
@@ -114,11 +118,12 @@ struct net_loop {
     struct transaction_checks *transaction_checks; /* coordinator/transaction_check.h */
 };
 
-struct disk_loop {
+/* What a serving loop has for its partitions. */
+struct serving_loop {
     struct node *node;
     struct loop *loop;
     int index;
-    struct image_slot slot;
+    struct net_loop *net; /* of the same loop */
     const struct image *image;
     const struct config *config;
     struct list
@@ -148,9 +153,10 @@ struct node {
     /* the loops */
     struct net_loop **net; /* the array moves once, before the first image is published */
     int n_net;
-    struct disk_loops *disks;  /* NULL: not a broker, or the metadata isn't loaded yet */
+    struct serving_loops *serving; /* NULL: not a broker, or the metadata isn't loaded yet */
+    struct pool *pool;
     struct loop *reader;       /* see the list of loops above */
-    struct unpacker *unpacker; /* base/unpacker.h; NULL if `disks` is */
+    struct unpacker *unpacker; /* base/unpacker.h; NULL if `serving` is */
 
     /* shared by the control plane and the data plane */
     struct net_shared *net_shared;                  /* net/net.h: listeners, limits and the table of APIs */
@@ -164,17 +170,6 @@ struct node {
     struct report_inbox isr_inbox, directory_inbox; /* node/reports.h */
 
     struct control *control;     /* the control plane: controller/control.h */
-    struct throttles *throttles; /* replication throttles, shared by the DISK loops: storage/throttle.h */
+    struct throttles *throttles; /* replication throttles, shared by the serving loops: storage/throttle.h */
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
 };
-
-static inline int client_loops(const struct node *n)
-{
-    return n->n_net - FIRST_CLIENT_LOOP;
-}
-
-/* The NET loop on which a DISK loop has its connections to other brokers. */
-static inline struct net_loop *net_of_disk(const struct disk_loop *d)
-{
-    return d->node->net[FIRST_CLIENT_LOOP + d->index % client_loops(d->node)];
-}

@@ -19,9 +19,8 @@ struct publisher {
     struct free_list *free_list;
     const struct config *base;
     struct shared_config *config;
-    struct image *last;                /* the newest published one, with a reference */
-    VECTOR(struct image_slot *) slots; /* DISK loops first, then NET loops */
-    int n_disk;
+    struct image *last; /* the newest published one, with a reference */
+    VECTOR(struct image_slot *) slots;
     int64_t woken; /* when all loops were woken last */
     struct timer wake;
     void (*on_adopted)(void *arg);
@@ -101,7 +100,7 @@ static void copy_return(struct copy *c)
 
 static void report_adopted(struct copy *c)
 {
-    if (c->slot->kind == LOOP_NET)
+    if (c->slot->serves_requests)
         loop_post(c->publisher->control, &c->adopted_msg, on_copy_adopted);
 }
 
@@ -198,10 +197,11 @@ static void publish_to_slot(struct publisher *p, struct image_slot *slot, struct
         loop_post_quietly(slot->loop, &slot->adopt, slot_adopt);
 }
 
-static void wake_loops_from(struct publisher *p, int first)
+static void wake_loops(struct publisher *p, bool all)
 {
-    for (int i = first; i < p->slots.n; i++)
-        if (atomic_load_explicit(&p->slots.v[i]->newest, memory_order_relaxed))
+    for (int i = 0; i < p->slots.n; i++)
+        if ((all || p->slots.v[i]->serves_requests) &&
+            atomic_load_explicit(&p->slots.v[i]->newest, memory_order_relaxed))
             loop_wake(p->slots.v[i]->loop);
 }
 
@@ -210,7 +210,7 @@ static void wake_all(struct timer *timer)
     struct publisher *p = container_of(timer, struct publisher, wake);
 
     p->woken = loop_now(p->control);
-    wake_loops_from(p, 0);
+    wake_loops(p, true);
 }
 
 static void wake_loops_rate_limited(struct publisher *p)
@@ -226,19 +226,17 @@ static void wake_loops_rate_limited(struct publisher *p)
 
 void publisher_wake_now(struct publisher *p)
 {
-    wake_loops_from(p, p->n_disk);
+    wake_loops(p, false);
 }
 
-void publisher_add_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, enum loop_kind kind,
+void publisher_add_slot(struct publisher *p, struct image_slot *slot, struct loop *loop, bool serves_requests,
                         void (*adopted)(struct image_slot *, const struct published *,
                                         const struct published *))
 {
-    int at = kind == LOOP_DISK ? p->n_disk++ : p->slots.n;
-
-    *vector_insert(p->node->heap, &p->slots, at) = slot;
+    *vector_add(p->node->heap, &p->slots) = slot;
     slot->node = p->node;
     slot->loop = loop;
-    slot->kind = kind;
+    slot->serves_requests = serves_requests;
     slot->adopted_offset = -1;
     slot->adopted = adopted;
     if (p->last) {
@@ -251,8 +249,8 @@ int64_t publisher_adopted_offset(const struct publisher *p)
 {
     int64_t lowest = INT64_MAX;
 
-    for (int i = p->n_disk; i < p->slots.n; i++)
-        if (p->slots.v[i]->adopted_offset < lowest)
+    for (int i = 0; i < p->slots.n; i++)
+        if (p->slots.v[i]->serves_requests && p->slots.v[i]->adopted_offset < lowest)
             lowest = p->slots.v[i]->adopted_offset;
     return lowest;
 }
@@ -269,14 +267,13 @@ void publisher_load_config(struct publisher *p, const struct image *image)
     config_renew(p, image);
 }
 
-/* Sends the image to every loop. Returns true if it is the first image or has changed the brokers' settings. */
-bool publisher_publish(struct publisher *p, struct image *image)
+void publisher_publish(struct publisher *p, struct image *image)
 {
     bool changed = p->last == NULL;
     struct image_diff ops = {.config = note_broker_config_change, .arg = &changed};
 
     if (image == p->last)
-        return false;
+        return;
     if (!changed)
         image_diff(p->last, image, &ops);
     if (changed)
@@ -288,7 +285,6 @@ bool publisher_publish(struct publisher *p, struct image *image)
     if (p->last)
         image_unref(p->last, p->free_list);
     p->last = image;
-    return changed;
 }
 
 void publisher_stop(struct publisher *p)

@@ -1,6 +1,6 @@
 /* What the data plane reports to the control plane. A report is a message to an inbox of the node, so neither plane includes the
  * other. registration/ receives the reports and takes them to the controller; the result comes back with a later image.
- * Loop: any. The inboxes are set before the first DISK loop starts. */
+ * Loop: any. The inboxes are set before the first serving loop starts. */
 #pragma once
 #include "base/list.h"
 #include "broker/node/partition_id.h"
@@ -21,7 +21,7 @@ struct isr_member {
 
 struct isr_change {
     struct report report;
-    struct disk_loop *sender;
+    struct serving_loop *sender;
     struct partition_id partition;
     int32_t leader_epoch, partition_epoch;
     bool refused; /* the result: the controller has rejected it, so no image will bring this ISR */

@@ -44,7 +44,7 @@ static void client_open(struct channel *ch)
     enum err err;
 
     if (ch->o.to == DIAL_BROKERS) /* the monitor's loop runs no handlers */
-        o.local = net->net ? net : node->net[FIRST_CLIENT_LOOP];
+        o.local = net->net ? net : node->net[FIRST_SERVING_LOOP];
     err = client_new(&o, &ch->client);
     ASSERT(!err); /* only a bootstrap list can be invalid, and there is none */
 }

@@ -3,7 +3,7 @@
  *     partition_append() ─► the flush of this turn, if one is due ─► partition_advance_hw() ─┬► partition_hw_rose()
  *                                a follower's next fetch ─► partition_on_follower_fetch() ───┘   (isr.c)
  *
- * All appends of one turn of the DISK loop share one flush. replication.h decides how far the high watermark rises. */
+ * All appends of one turn of the serving loop share one flush. replication.h decides how far the high watermark rises. */
 #include "broker/replica/partitions_internal.h"
 
 void commit_init(struct partitions *ps)
@@ -97,6 +97,13 @@ void commit_sync_now(struct partitions *ps)
     } while (n == SYNC_MAX);
 }
 
+void partition_flush(struct partitions *ps, struct partition *p, struct msg *call)
+{
+    commit_sync_later(ps, p);
+    commit_sync_now(ps);
+    loop_return(call);
+}
+
 static void sync_and_end_flush_waits(struct msg *msg)
 {
     struct partitions *ps = container_of(msg, struct partitions, commit.flush);
@@ -121,7 +128,7 @@ void partitions_flush(struct partitions *ps, struct flush_wait *w)
     if (ps->commit.flush_posted)
         return;
     ps->commit.flush_posted = true;
-    loop_post(ps->disk->loop, &ps->commit.flush, sync_and_end_flush_waits);
+    loop_post(ps->owner->loop, &ps->commit.flush, sync_and_end_flush_waits);
 }
 
 bool commit_is_pending(const struct partitions *ps)

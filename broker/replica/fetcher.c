@@ -80,20 +80,20 @@ static void request_add_partition(const struct partitions *ps, struct partition 
     out->fetch_offset = log_end(p->log);
     out->last_fetched_epoch = epochs_latest(log_epochs(p->log));
     out->log_start_offset = log_start(p->log);
-    out->partition_max_bytes = (int32_t)config_int(ps->disk->config, C_replica_fetch_max_bytes);
+    out->partition_max_bytes = (int32_t)config_int(ps->owner->config, C_replica_fetch_max_bytes);
     out->replica_directory_id = store_dir_id(ps->store, p->open);
     out->high_watermark = p->rep.hw;
 }
 
 static struct throttle_rate follower_rate(const struct fetch_stream *s)
 {
-    return throttle_rate(s->fetchers->ps->disk->config, C_follower_replication_throttled_rate);
+    return throttle_rate(s->fetchers->ps->owner->config, C_follower_replication_throttled_rate);
 }
 
 /* A throttled stream asks for small responses, so that its records arrive evenly. */
 static int32_t response_bytes_max(const struct fetch_stream *s)
 {
-    int64_t max = config_int(s->fetchers->ps->disk->config, C_replica_fetch_response_max_bytes);
+    int64_t max = config_int(s->fetchers->ps->owner->config, C_replica_fetch_response_max_bytes);
     int64_t part = s->kind == STREAM_THROTTLED ? follower_rate(s).bytes / THROTTLE_PARTS : max;
 
     return (int32_t)(part < max ? part : max);
@@ -102,14 +102,14 @@ static int32_t response_bytes_max(const struct fetch_stream *s)
 static void build_fetch_request(struct fetch_stream *s)
 {
     struct partitions *ps = s->fetchers->ps;
-    const struct config *c = ps->disk->config;
-    const struct image_broker *self = image_broker(ps->disk->image, ps->disk->node->id);
+    const struct config *c = ps->owner->config;
+    const struct image_broker *self = image_broker(ps->owner->image, ps->owner->node->id);
     bool steady = s->kind == STREAM_STEADY;
     int n = 0;
 
     commit_sync_now(ps); /* the leader treats records below the fetch offset as stored */
     s->in = proto_new(&FetchRequest_type, &s->arena, 1);
-    s->in->replica_state.replica_id = ps->disk->node->id;
+    s->in->replica_state.replica_id = ps->owner->node->id;
     s->in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
     s->in->max_wait_ms =
         s->kind == STREAM_FRESH ? FRESH_WAIT_MS : (int32_t)config_int(c, C_replica_fetch_wait_max_ms);
@@ -142,7 +142,7 @@ static void build_fetch_request(struct fetch_stream *s)
 static void track_leader_connection(struct node_call *call)
 {
     const struct fetch_stream *s = container_of(call, struct fetch_stream, call);
-    const struct net_loop *net = net_of_disk(s->fetchers->ps->disk);
+    const struct net_loop *net = s->fetchers->ps->owner->net;
 
     if (call->err == E_EOF || call->err == E_RESET)
         lost_brokers_add(net->node->lost_brokers, s->leader, loop_now(net->loop));
@@ -153,16 +153,16 @@ static void track_leader_connection(struct node_call *call)
 static struct channel *get_or_open_channel(const struct fetch_stream *s)
 {
     struct channel **channel = &s->fetchers->channels[s->kind];
-    const struct disk_loop *disk = s->fetchers->ps->disk;
+    const struct serving_loop *owner = s->fetchers->ps->owner;
 
     if (!*channel) {
-        const struct channel_options o = {.home = disk->loop,
-                                          .net = net_of_disk(disk),
+        const struct channel_options o = {.home = owner->loop,
+                                          .net = owner->net,
                                           .to = DIAL_BROKERS,
                                           .timeout_ms =
-                                              config_int(disk->node->config, C_replica_socket_timeout_ms)};
+                                              config_int(owner->node->config, C_replica_socket_timeout_ms)};
 
-        *channel = channel_new(&o, "broker-%d-fetcher-%d", disk->node->id, disk->index);
+        *channel = channel_new(&o, "broker-%d-fetcher-%d", owner->node->id, owner->index);
     }
     return *channel;
 }
@@ -248,7 +248,7 @@ static void release_unthrottled(struct fetch_stream *throttled)
 
 static void stream_wait(struct fetch_stream *s, int64_t ns)
 {
-    struct loop *loop = s->fetchers->ps->disk->loop;
+    struct loop *loop = s->fetchers->ps->owner->loop;
 
     timer_set(loop, &s->backoff.timer, loop_now(loop) + ns);
 }
@@ -256,9 +256,9 @@ static void stream_wait(struct fetch_stream *s, int64_t ns)
 /* Returns true if the rate is used up. A timer continues the stream then. */
 static bool wait_if_throttled(struct fetch_stream *s)
 {
-    const struct disk_loop *disk = s->fetchers->ps->disk;
+    const struct serving_loop *owner = s->fetchers->ps->owner;
     struct throttle_rate rate = follower_rate(s);
-    int64_t ns = throttle_wait(&disk->node->throttles->follower, &rate, loop_now(disk->loop));
+    int64_t ns = throttle_wait(&owner->node->throttles->follower, &rate, loop_now(owner->loop));
 
     if (ns > 0)
         stream_wait(s,
@@ -281,7 +281,7 @@ static void send_fetch_if_ready(struct fetch_stream *s)
     }
     if (list_empty(&s->followed) && list_empty(&s->unchanged))
         return;
-    if (s->large && atomic_exchange(&f->ps->disk->node->throttles->large_batch_taken, true)) {
+    if (s->large && atomic_exchange(&f->ps->owner->node->throttles->large_batch_taken, true)) {
         stream_wait(s, (int64_t)LARGE_POLL_MS * NS_PER_MS);
         return;
     }
@@ -387,11 +387,11 @@ static bool is_stale_metadata_error(enum err err)
 
 static void charge_throttle(const struct fetch_stream *s, struct slice records)
 {
-    const struct disk_loop *disk = s->fetchers->ps->disk;
+    const struct serving_loop *owner = s->fetchers->ps->owner;
     struct throttle_rate rate = follower_rate(s);
 
     if (s->kind == STREAM_THROTTLED)
-        throttle_add(&disk->node->throttles->follower, &rate, (int64_t)records.len, loop_now(disk->loop));
+        throttle_add(&owner->node->throttles->follower, &rate, (int64_t)records.len, loop_now(owner->loop));
 }
 
 /* Returns true after an error that makes the stream back off. */
@@ -462,7 +462,7 @@ static void release_response(struct fetch_stream *s)
     if (s->large && too_large)
         TRACE(ps->io, follower_response_too_large, s->leader, (long long)s->call.records_max);
     if (s->large)
-        atomic_store(&ps->disk->node->throttles->large_batch_taken, false);
+        atomic_store(&ps->owner->node->throttles->large_batch_taken, false);
     s->large = too_large && !s->large;
     s->busy = false;
 }
@@ -488,7 +488,7 @@ static void on_response(struct node_call *call)
     release_response(s);
     commit_sync_now(f->ps); /* the next request acknowledges these records */
     if (failed)
-        backoff_wait(&s->backoff, f->ps->disk->loop);
+        backoff_wait(&s->backoff, f->ps->owner->loop);
     else
         backoff_reset(&s->backoff);
     if (s->kind != STREAM_STEADY)
@@ -522,7 +522,7 @@ static void stream_new(struct fetchers *f, int32_t leader, enum stream_kind kind
     list_init(&s->followed);
     list_init(&s->unchanged);
     backoff_init(&s->backoff, on_wait_ended);
-    s->backoff.max_ms = config_int(f->ps->disk->config, C_replica_fetch_backoff_ms);
+    s->backoff.max_ms = config_int(f->ps->owner->config, C_replica_fetch_backoff_ms);
     arena_init(&s->arena, f->ps->heap, SIZE_MAX);
     list_add(&f->streams, &s->link);
 }
@@ -558,7 +558,7 @@ struct fetchers *fetchers_new(struct partitions *ps)
 
 void fetchers_stop(struct fetchers *f, struct msg *call)
 {
-    struct call_group *g = call_group_new(f->ps->heap, f->ps->disk->loop, call);
+    struct call_group *g = call_group_new(f->ps->heap, f->ps->owner->loop, call);
 
     f->stopping = true;
     list_each (it, &f->streams)

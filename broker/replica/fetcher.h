@@ -1,6 +1,6 @@
-/* Copies records from the leaders to the follower replicas of one DISK loop.
+/* Copies records from the leaders to the follower replicas of one serving loop.
  *
- *     DISK loop                              NET loop
+ *     serving loop                              NET loop
  *     stream ───────── FetchRequest ───────► channel ─► leader
  *     append, high watermark, next request ◄ channel ◄─ leader
  *
@@ -15,7 +15,7 @@
  * has a fetch session (KIP-227): its requests name only partitions whose state here has changed, and the leader responds
  * only with partitions that have changed.
  *
- * Loop:   the partitions' DISK loop; the connections are on one NET loop.
+ * Loop:   the partitions' serving loop; the connections are on one NET loop.
  * Memory: one response for each stream: replica.fetch.response.max.bytes, and one batch of the topics' max.message.bytes. The leader
  *         can have a larger batch if that setting was lowered later. The stream drops such a response and fetches it again,
  *         and may then use a quarter of the node's memory more. Only one stream of the node does so at a time.

@@ -1,4 +1,4 @@
-/* Applies a new metadata image to the partitions of one DISK loop: deleted topics, replicas that were added
+/* Applies a new metadata image to the partitions of one serving loop: deleted topics, replicas that were added
  * or moved away, leaders, ISRs, and settings. */
 #include "broker/config/topic_config.h"
 #include "broker/replica/partitions_internal.h"
@@ -17,24 +17,24 @@ static struct partition *find_loaded_partition(struct partitions *ps, const stru
 
 static int64_t min_isr_setting(const struct partitions *ps, struct slice topic)
 {
-    return topic_min_isr(ps->disk->config, ps->disk->image, topic, ps->heap);
+    return topic_min_isr(ps->owner->config, ps->owner->image, topic, ps->heap);
 }
 
 /* False until this process is registered in the image. Before that, the image shows what the last process led. */
 static bool is_registered(const struct partitions *ps)
 {
-    const struct node *n = ps->disk->node;
-    const struct image_broker *self = image_broker(ps->disk->image, n->id);
+    const struct node *n = ps->owner->node;
+    const struct image_broker *self = image_broker(ps->owner->image, n->id);
 
     return self && uuid_eq(self->reg.incarnation, n->incarnation);
 }
 
 void partition_apply_metadata(struct partitions *ps, struct partition *p)
 {
-    const struct image *image = ps->disk->image;
+    const struct image *image = ps->owner->image;
     const struct image_topic *topic = image_topic_by_id(image, p->id.topic_id);
     const struct image_partition *ip = topic ? image_partition(topic, p->id.index) : NULL;
-    const int32_t self = ps->disk->node->id;
+    const int32_t self = ps->owner->node->id;
     struct replica others[REPLICAS_MAX];
     struct replication_state s;
     bool led = p->rep.role == ROLE_LEADER;
@@ -78,7 +78,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
 static void apply_replica_change(struct partitions *ps, const struct image_topic *topic,
                                  const struct image_partition *ip, bool is_new)
 {
-    const int32_t self = ps->disk->node->id, index = partition_index(ip);
+    const int32_t self = ps->owner->node->id, index = partition_index(ip);
     struct partition *p = find_loaded_partition(ps, topic, index);
 
     if (ps->follow_metadata.has_image)
@@ -123,9 +123,9 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
 {
     struct partitions *ps = arg;
 
-    if (!after || partition_loop(ps->disk->node, topic->name, partition_index(after)) != ps->disk)
+    if (!after || partition_loop(ps->owner->node, topic->name, partition_index(after)) != ps->owner)
         return;
-    if (ids_has(partition_replicas(after), ps->disk->node->id))
+    if (ids_has(partition_replicas(after), ps->owner->node->id))
         apply_replica_change(ps, topic, after, !before);
     else
         remove_replica(ps, topic, partition_index(after));
@@ -178,7 +178,7 @@ static void on_config_changed(void *arg, const struct image_config *before, cons
 
     if (c->type != CONFIG_TOPIC)
         return;
-    topic = image_topic_by_name(w->ps->disk->image, c->resource);
+    topic = image_topic_by_name(w->ps->owner->image, c->resource);
     if (topic && topic != w->last)
         reconfigure_topic(w->ps, topic);
     w->last = topic;
@@ -188,7 +188,7 @@ static void apply_new_defaults(struct partitions *ps)
 {
     store_configure_defaults(ps->store);
     map_each (struct partition, p, &ps->loaded) {
-        const struct image_topic *topic = image_topic_by_id(ps->disk->image, p->id.topic_id);
+        const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
         if (topic)
             partition_reconfigure(ps, p, topic->name);
     }

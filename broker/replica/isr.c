@@ -19,7 +19,7 @@ static void on_proposal_returned(struct msg *call)
     if (p && c->refused && p->rep.leader_epoch == c->leader_epoch &&
         p->rep.partition_epoch == c->partition_epoch) {
         replication_on_proposal_refused(&p->rep);
-        p->isr.backoff_until = loop_now(ps->disk->loop) + REFUSED_BACKOFF_MS * NS_PER_MS;
+        p->isr.backoff_until = loop_now(ps->owner->loop) + REFUSED_BACKOFF_MS * NS_PER_MS;
         partition_advance_hw(ps, p);
     }
     heap_free(ps->heap, c);
@@ -41,11 +41,11 @@ static void propose_if_due(struct partitions *ps, struct partition *p)
 {
     struct isr_change *c;
 
-    if (ps->stopping || loop_now(ps->disk->loop) < p->isr.backoff_until ||
+    if (ps->stopping || loop_now(ps->owner->loop) < p->isr.backoff_until ||
         !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
     c = heap_alloc(ps->heap, sizeof(*c) + (size_t)(p->rep.n + 1) * sizeof(c->isr[0]));
-    c->sender = ps->disk;
+    c->sender = ps->owner;
     c->partition = p->id;
     c->leader_epoch = p->rep.leader_epoch;
     c->partition_epoch = p->rep.partition_epoch;
@@ -87,12 +87,12 @@ void isr_init(struct partitions *ps)
 
 void isr_start_lag_timer(struct partitions *ps)
 {
-    int64_t lag_ms = config_int(ps->disk->config, C_replica_lag_time_max_ms);
+    int64_t lag_ms = config_int(ps->owner->config, C_replica_lag_time_max_ms);
 
     if (ps->isr.ticking || ps->stopping)
         return;
     ps->isr.ticking = true;
-    timer_set(ps->disk->loop, &ps->isr.timer, loop_now(ps->disk->loop) + lag_ms / 2 * NS_PER_MS);
+    timer_set(ps->owner->loop, &ps->isr.timer, loop_now(ps->owner->loop) + lag_ms / 2 * NS_PER_MS);
 }
 
 void isr_stop(struct partitions *ps)
@@ -127,7 +127,7 @@ bool partition_in_sync(const struct partition *p, int32_t replica)
 int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
                                   int64_t offset)
 {
-    const struct image *image = ps->disk->image;
+    const struct image *image = ps->owner->image;
     const struct image_broker *self = image_broker(image, p->rep.self);
     const struct replica *best = NULL;
 

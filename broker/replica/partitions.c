@@ -1,4 +1,4 @@
-/* Finds, loads and closes the partitions of one DISK loop. */
+/* Finds, loads and closes the partitions of one serving loop. */
 #include "broker/config/topic_config.h"
 #include "broker/replica/partitions_internal.h"
 
@@ -6,8 +6,8 @@
 
 static void read_throttle_settings(const struct partitions *ps, struct partition *p, struct slice topic)
 {
-    const struct image *image = ps->disk->image;
-    int32_t self = ps->disk->node->id;
+    const struct image *image = ps->owner->image;
+    int32_t self = ps->owner->node->id;
 
     p->throttled_leader =
         topic_is_replica_throttled(image, topic, "leader.replication.throttled.replicas", p->id.index, self);
@@ -36,8 +36,8 @@ enum err partition_load(struct partitions *ps, const struct image_topic *topic, 
     p->loaded_end = log_end(p->log);
     read_throttle_settings(ps, p, topic->name);
     replication_init(
-        &p->rep, ps->disk->node->id, log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log),
-        open_log_checkpointed_hw(p->open), (int32_t)config_int(ps->disk->config, C_replica_lag_time_max_ms));
+        &p->rep, ps->owner->node->id, log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log),
+        open_log_checkpointed_hw(p->open), (int32_t)config_int(ps->owner->config, C_replica_lag_time_max_ms));
     if (p->rep.hw < log_start(p->log))
         p->rep.hw = log_start(p->log);
     commit_init_partition(p);
@@ -86,15 +86,39 @@ enum err partition_find(struct partitions *ps, const struct partition_id *id, st
         return E_KAFKA_STORAGE_ERROR;
     if (*out)
         return (*out)->rep.role == ROLE_LEADER ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
-    topic = image_topic_by_id(ps->disk->image, id->topic_id);
+    topic = image_topic_by_id(ps->owner->image, id->topic_id);
     ip = topic ? image_partition(topic, id->index) : NULL;
     if (!ip)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    if (ip->leader == ps->disk->node->id)
+    if (ip->leader == ps->owner->node->id)
         return partition_load(ps, topic, id->index, out);
-    if (!partition_check_leader(ip, ps->disk->node->id) && store_is_offline(ps->store, topic, id->index))
+    if (!partition_check_leader(ip, ps->owner->node->id) && store_is_offline(ps->store, topic, id->index))
         return E_KAFKA_STORAGE_ERROR; /* that is why it has no leader */
     return E_NOT_LEADER_OR_FOLLOWER;
+}
+
+bool partition_is_ready(struct partitions *ps, const struct partition_id *id, enum partition_use use)
+{
+    return partition_find_loaded(ps, id) != NULL;
+}
+
+void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
+                       struct msg *call)
+{
+    struct partition *p;
+
+    (void)!partition_find(ps, id, &p);
+    loop_return(call);
+}
+
+void partition_truncate(struct partitions *ps, struct partition *p, int64_t offset, enum truncation how,
+                        struct msg *call)
+{
+    (void)!(how == RESTART_AT ? log_restart_at(p->log, offset, io_wall_ms(ps->io))
+                              : log_truncate(p->log, offset));
+    store_truncated(ps->store, p->open);
+    partition_advance_hw(ps, p);
+    loop_return(call);
 }
 
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out)
@@ -122,6 +146,11 @@ struct log *partition_log(const struct partition *p)
 const struct replication *partition_replication(const struct partition *p)
 {
     return &p->rep;
+}
+
+struct pool_queue *partition_read_queue(const struct partitions *ps, const struct partition *p)
+{
+    return store_queue(ps->store, p->open, DIR_READ);
 }
 
 int64_t partition_hw(const struct partition *p)
@@ -166,12 +195,12 @@ struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch)
 
 /* ---- callbacks of the store ---- */
 
-static enum err on_load(struct disk_loop *disk, const struct image_topic *topic, int32_t index)
+static enum err on_load(struct serving_loop *owner, const struct image_topic *topic, int32_t index)
 {
     struct partition_id id = partition_id_of(topic, index);
-    struct partition *p = partition_find_loaded(disk->partitions, &id);
+    struct partition *p = partition_find_loaded(owner->partitions, &id);
 
-    return p ? E_OK : partition_load(disk->partitions, topic, index, &p);
+    return p ? E_OK : partition_load(owner->partitions, topic, index, &p);
 }
 
 static void on_log_replaced(struct partition *p)
@@ -179,18 +208,18 @@ static void on_log_replaced(struct partition *p)
     p->log = open_log_current(p->open);
 }
 
-static void on_log_synced(struct disk_loop *disk, struct partition *p)
+static void on_log_synced(struct serving_loop *owner, struct partition *p)
 {
-    partition_advance_hw(disk->partitions, p);
+    partition_advance_hw(owner->partitions, p);
 }
 
-static void on_dir_failed(struct disk_loop *disk, const struct log_dir *dir)
+static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
 {
-    map_each (struct partition, p, &disk->partitions->loaded)
+    map_each (struct partition, p, &owner->partitions->loaded)
         if (log_directory(p->log) == dir) {
             waits_end(p, E_KAFKA_STORAGE_ERROR);
             fetchers_forget(p);
-            watchers_wake_all(disk->partitions, p);
+            watchers_wake_all(owner->partitions, p);
         }
 }
 
@@ -202,15 +231,15 @@ static const struct store_ops STORE_OPS = {.load = on_load,
 
 /* ---- start and stop ---- */
 
-struct partitions *partitions_new(struct disk_loop *disk)
+struct partitions *partitions_new(struct serving_loop *owner)
 {
-    struct partitions *ps = heap_alloc(disk->node->heap, sizeof(*ps));
+    struct partitions *ps = heap_alloc(owner->node->heap, sizeof(*ps));
     uint64_t seed;
 
-    ps->disk = disk;
-    ps->io = disk->node->io;
-    ps->heap = disk->node->heap;
-    ps->store = disk->store;
+    ps->owner = owner;
+    ps->io = owner->node->io;
+    ps->heap = owner->node->heap;
+    ps->store = owner->store;
     store_set_ops(ps->store, &STORE_OPS);
     io_random(ps->io, &seed, sizeof(seed));
     map_init(&ps->loaded, ps->heap, seed);
@@ -241,7 +270,7 @@ static void close_all_partitions(struct msg *msg)
     struct partitions *ps = container_of(msg, struct partitions, close);
 
     if (commit_is_pending(ps)) {
-        loop_post(ps->disk->loop, msg, close_all_partitions);
+        loop_post(ps->owner->loop, msg, close_all_partitions);
         return;
     }
     map_each (struct partition, p, &ps->loaded) {
@@ -260,7 +289,7 @@ void partitions_close(struct partitions *ps, struct msg *call)
     watchers_stop(ps);
     isr_stop(ps);
     ps->closed = call;
-    loop_post(ps->disk->loop, &ps->close, close_all_partitions);
+    loop_post(ps->owner->loop, &ps->close, close_all_partitions);
 }
 
 void partitions_drop(struct partitions *ps)

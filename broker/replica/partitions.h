@@ -1,6 +1,6 @@
-/* The replicas of one DISK loop: their roles, their high watermarks, and the requests that wait for them.
+/* The replicas of one serving loop: their roles, their high watermarks, and the requests that wait for them.
  *
- * Loop:   the DISK loop that owns the partitions (node/partition_id.h).
+ * Loop:   the serving loop that owns the partitions (node/partition_id.h).
  * Memory: a partition is loaded when it is first used, or when it begins to follow. A pointer to it is valid until the callback
  *         returns; a caller that waits keeps its id. Timers belong to the loop, not to partitions.
  * Order:  the loop writes all appends of one turn, then syncs those that must be on disk, then responds. With acks=all, the
@@ -11,6 +11,7 @@
  *         3. the high watermark of a partition never moves back while this process leads it */
 #pragma once
 #include "base/list.h"
+#include "base/pool.h"
 #include "broker/node/partition_id.h"
 #include "broker/replica/replication.h"
 #include "log/log.h"
@@ -20,7 +21,7 @@ struct partition;
 
 /* ---- start and stop (partitions.c, follow_metadata.c) ---- */
 
-struct partitions *partitions_new(struct disk_loop *disk); /* disk->store exists */
+struct partitions *partitions_new(struct serving_loop *owner); /* owner->store exists */
 void partitions_on_new_image(struct partitions *ps, const struct published *old, const struct published *now);
 /* True once an image shows this process as registered. Older images show what the previous process led. */
 bool partitions_registered(const struct partitions *ps);
@@ -31,6 +32,13 @@ void partitions_close(struct partitions *ps, struct msg *call); /* all logs; aft
 void partitions_drop(struct partitions *ps);                    /* after its loop has ended */
 
 /* ---- finding a partition (partitions.c) ---- */
+
+/* Loading a partition reads its files, and its first append creates them. The pool does both. So ask partition_is_ready() first, and if
+ * it isn't, call partition_prepare(). That returns `call` whether it has succeeded or not: partition_find() has the result. */
+enum partition_use { FOR_READING, FOR_APPENDING };
+bool partition_is_ready(struct partitions *ps, const struct partition_id *id, enum partition_use use);
+void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
+                       struct msg *call);
 
 /* Finds a partition that this node leads, and loads it if necessary.
  * E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER, E_KAFKA_STORAGE_ERROR */
@@ -44,6 +52,8 @@ struct partition *partition_find_loaded(struct partitions *ps, const struct part
 const struct partition_id *partition_id(const struct partition *p);
 struct log *partition_log(const struct partition *p);                       /* to read it */
 const struct replication *partition_replication(const struct partition *p); /* role, epochs, ISR */
+struct pool_queue *partition_read_queue(const struct partitions *ps,
+                                        const struct partition *p); /* of its directory */
 int64_t partition_hw(const struct partition *p);
 /* The last stable offset. Below it no transaction is open and all markers are replicated. Consumers with
  * isolation.level=read_committed read only up to there. */

@@ -100,7 +100,7 @@ struct partition {
 
 struct partitions {
     /* Set by partitions.c. */
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     struct io *io;
     struct heap *heap;
     struct store *store;
@@ -119,7 +119,7 @@ struct partitions {
 
 static inline int64_t partitions_now_ms(const struct partitions *ps)
 {
-    return loop_now(ps->disk->loop) / NS_PER_MS;
+    return loop_now(ps->owner->loop) / NS_PER_MS;
 }
 
 /* partitions.c */
@@ -128,6 +128,12 @@ enum err partition_load(struct partitions *ps, const struct image_topic *topic, 
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic);
 /* Ends the partition's waits with `err`, and frees it. The caller has the store delete its log. */
 void partition_unload(struct partitions *ps, struct partition *p, enum err err);
+
+/* Truncates a follower's log at `offset`, or empties it and lets it begin there. Until `call` is returned, nothing may be appended.
+ * Afterwards the partition may be gone, and the log's end shows whether it has worked. */
+enum truncation { TRUNCATE_AT, RESTART_AT };
+void partition_truncate(struct partitions *ps, struct partition *p, int64_t offset, enum truncation how,
+                        struct msg *call);
 
 /* follow_metadata.c */
 /* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */
@@ -138,6 +144,8 @@ void commit_init(struct partitions *ps);
 void commit_init_partition(struct partition *p);
 void commit_forget(struct partition *p);
 void commit_sync_later(struct partitions *ps, struct partition *p); /* by the next commit_sync_now() */
+/* Returns `call` when the records that the log has now are on disk, or the sync has failed, or the partition is gone. */
+void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);
 void commit_sync_now(struct partitions *ps);
 bool commit_is_pending(const struct partitions *ps); /* a flush is queued but hasn't run yet */
 /* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */

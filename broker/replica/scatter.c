@@ -7,7 +7,6 @@ enum { STEP_NS = 2 * NS_PER_MS };
 struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, struct scatter_item *),
                             void (*pass)(struct shard *), void (*done)(struct scatter *))
 {
-    const struct disk_loops *disks = r->net->node->disks;
     struct scatter *s = arena_alloc(&r->arena, sizeof(*s));
 
     s->request = r;
@@ -16,23 +15,47 @@ struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, stru
     s->each = each;
     s->pass = pass;
     s->done = done;
-    s->n_shards = disks->n;
-    s->shards = arena_alloc(&r->arena, (size_t)disks->n * sizeof(*s->shards));
-    for (int i = 0; i < disks->n; i++) {
-        s->shards[i].scatter = s;
-        s->shards[i].disk = disks->v[i];
-        list_init(&s->shards[i].link);
-        arena_init(&s->shards[i].arena, r->arena.heap, SIZE_MAX);
-        s->shards[i].arena.allowance = r->arena.allowance;
-    }
     return s;
+}
+
+static struct shard *shard_new(struct scatter *s, struct serving_loop *owner)
+{
+    struct arena *a = &s->request->arena;
+    struct shard *shard = arena_alloc(a, sizeof(*shard));
+
+    shard->scatter = s;
+    shard->owner = owner;
+    shard->state = s->shard_state_bytes ? arena_alloc(a, s->shard_state_bytes) : NULL;
+    list_init(&shard->link);
+    arena_init(&shard->arena, a->heap, SIZE_MAX);
+    shard->arena.allowance = a->allowance;
+    shard->next = s->shards;
+    s->shards = shard;
+    s->n_shards++;
+    return shard;
+}
+
+struct shard *scatter_shard(struct scatter *s, struct serving_loop *owner)
+{
+    if (!s->shards)
+        return shard_new(s, owner);
+    if (s->shards->owner == owner)
+        return s->shards;
+    if (!s->by_loop) {
+        s->by_loop =
+            arena_alloc(&s->request->arena, (size_t)owner->node->serving->n * sizeof(struct shard *));
+        s->by_loop[s->shards->owner->index] = s->shards;
+    }
+    if (!s->by_loop[owner->index])
+        s->by_loop[owner->index] = shard_new(s, owner);
+    return s->by_loop[owner->index];
 }
 
 void scatter_set_destination(const struct request *r, struct scatter_item *item,
                              const struct image_topic *topic)
 {
     item->id.topic_id = topic->id;
-    item->disk = partition_loop(r->net->node, topic->name, item->id.index);
+    item->owner = partition_loop(r->net->node, topic->name, item->id.index);
 }
 
 void shard_add(struct shard *shard, struct scatter_item *item)
@@ -43,21 +66,20 @@ void shard_add(struct shard *shard, struct scatter_item *item)
     else
         shard->first = item;
     shard->last = item;
-    shard->wanted = true;
 }
 
 void scatter_add(struct scatter *s, struct scatter_item *item)
 {
     ASSERT(s->pending == 0);
-    shard_add(&s->shards[item->disk->index], item);
+    shard_add(scatter_shard(s, item->owner), item);
 }
 
-/* ---- on the DISK loop ---- */
+/* ---- on the shard's owner ---- */
 
 /* The first shard in long_shards that came on this connection. */
-static struct shard *find_long_shard(struct disk_loop *disk, const void *sender)
+static struct shard *find_long_shard(struct serving_loop *owner, const void *sender)
 {
-    list_each (it, &disk->long_shards)
+    list_each (it, &owner->long_shards)
         if (container_of(it, struct shard, link)->scatter->sender == sender)
             return container_of(it, struct shard, link);
     return NULL;
@@ -68,7 +90,7 @@ static void process_shard_items(struct msg *call)
     struct shard *shard = container_of(call, struct shard, call), *behind;
     const struct scatter *s = shard->scatter;
     int64_t until =
-        s->each && shard->current && shard->current->next ? loop_spent(shard->disk->loop) + STEP_NS : 0;
+        s->each && shard->current && shard->current->next ? loop_spent(shard->owner->loop) + STEP_NS : 0;
     struct scatter_item *item;
 
     while (s->each && (item = shard->current)) {
@@ -77,17 +99,17 @@ static void process_shard_items(struct msg *call)
             item->err = E_NOMEM;
         else
             s->each(shard, item);
-        if (shard->current && loop_spent(shard->disk->loop) > until) {
+        if (shard->current && loop_spent(shard->owner->loop) > until) {
             if (list_empty(&shard->link))
-                list_add(&shard->disk->long_shards, &shard->link);
-            loop_post(shard->disk->loop, call, process_shard_items);
+                list_add(&shard->owner->long_shards, &shard->link);
+            loop_post(shard->owner->loop, call, process_shard_items);
             return;
         }
     }
     if (!list_empty(&shard->link)) {
         list_remove(&shard->link);
-        if ((behind = find_long_shard(shard->disk, s->sender)))
-            loop_post(shard->disk->loop, &behind->call, process_shard_items);
+        if ((behind = find_long_shard(shard->owner, s->sender)))
+            loop_post(shard->owner->loop, &behind->call, process_shard_items);
     }
     s->pass(shard);
 }
@@ -98,13 +120,13 @@ static void on_shard_arrived(struct msg *call)
 
     shard->current = shard->first;
     shard->holds = 1;
-    if (find_long_shard(shard->disk, shard->scatter->sender))
-        list_add(&shard->disk->long_shards, &shard->link);
+    if (find_long_shard(shard->owner, shard->scatter->sender))
+        list_add(&shard->owner->long_shards, &shard->link);
     else
         process_shard_items(call);
 }
 
-/* ---- on the NET loop ---- */
+/* ---- on the request's loop ---- */
 
 static bool is_out_of_memory(const struct scatter *s)
 {
@@ -114,9 +136,9 @@ static bool is_out_of_memory(const struct scatter *s)
 /* May end the request. */
 static void scatter_end(struct scatter *s)
 {
-    for (int i = 0; i < s->n_shards; i++)
-        if (s->shards[i].arena.chunks)
-            arena_take(&s->request->arena, &s->shards[i].arena);
+    scatter_each_shard (shard, s)
+        if (shard->arena.chunks)
+            arena_take(&s->request->arena, &shard->arena);
     if (is_out_of_memory(s))
         request_respond(s->request);
     else
@@ -139,28 +161,27 @@ static void end_empty_scatter(struct msg *msg)
 
 void scatter_send_to_all(struct scatter *s)
 {
-    for (int i = 0; i < s->n_shards; i++)
-        s->shards[i].wanted = true;
+    const struct serving_loops *all = s->request->net->node->serving;
+
+    for (int i = 0; i < all->n; i++)
+        (void)scatter_shard(s, all->v[i]);
     scatter_send(s);
 }
 
 void scatter_send(struct scatter *s)
 {
     ASSERT(s->pending == 0);
-    for (int i = 0; i < s->n_shards; i++)
-        s->pending += s->shards[i].wanted;
-    if (s->pending == 0 || is_out_of_memory(s)) {
-        s->pending = 0;
+    if (!s->shards || is_out_of_memory(s)) {
         loop_post(s->request->net->loop, &s->empty, end_empty_scatter);
         return;
     }
-    for (struct shard *shard = s->shards; shard < s->shards + s->n_shards; shard++)
-        if (shard->wanted)
-            loop_call(s->request->net->loop, shard->disk->loop, &shard->call, on_shard_arrived,
-                      on_shard_returned);
+    s->pending = s->n_shards;
+    scatter_each_shard (shard, s)
+        loop_call(s->request->net->loop, shard->owner->loop, &shard->call, on_shard_arrived,
+                  on_shard_returned);
 }
 
-/* ---- from the DISK loop ---- */
+/* ---- from the shard's owner ---- */
 
 void shard_return(struct shard *shard)
 {

@@ -1,11 +1,12 @@
-/* One request, many partitions, several DISK loops: takes a request's partitions to the loops that own them, and comes back to its
- * NET loop when all have finished. A shard is the part of a request that one DISK loop gets. A pass is one trip there and back.
+/* One request, many partitions, several serving loops: takes a request's partitions to the loops that own them, and comes back to the
+ * request's loop when all have finished. A shard is the part of a request that one loop gets. A pass is one trip there and back. The
+ * shard of the request's own loop runs in the same turn, on the same thread.
  *
- *   NET: scatter_add() per partition → scatter_send() ─► DISK: each(item) …, pass(shard) ─► shard_return() ─► NET: done()
+ *   scatter_add() per partition → scatter_send() ─► owner: each(item) …, pass(shard) ─► shard_return() ─► done()
  *
- * Loop:   scatter_*() on the request's NET loop; each(), pass() and shard_return() on the shard's DISK loop.
+ * Loop:   scatter_*() on the request's loop; each(), pass() and shard_return() on the shard's owner.
  * Steps:  a shard with many items takes several callbacks, so that its loop serves others in between.
- * Memory: all from the request's arena; on a DISK loop, from the shard's. Items are embedded in the handler's own structs and
+ * Memory: all from the request's arena; on its owner, from the shard's. Only loops that take part have a shard. Items are embedded in the handler's own structs and
  *         lent until done().
  * Limit:  once the request has exceeded its memory, the remaining items get E_NOMEM instead of each(), and the request fails
  *         without done(), unless must_finish is set.
@@ -18,22 +19,22 @@
 struct scatter_item {
     struct scatter_item *next; /* of its shard */
     struct partition_id id;
-    enum err err;           /* the result for this partition */
-    struct disk_loop *disk; /* the loop that owns the partition */
+    enum err err;               /* the result for this partition */
+    struct serving_loop *owner; /* the loop that owns the partition */
 };
 
 struct shard {
     struct msg call;
     struct scatter *scatter;
-    struct disk_loop *disk;
+    struct shard *next; /* of its scatter */
+    struct serving_loop *owner;
     struct scatter_item *first;
     struct scatter_item *last;
-    bool wanted;                  /* it takes part in a pass, even without items */
-    void *state;                  /* the handler's own */
+    void *state;                  /* the handler's own: scatter.shard_state_bytes, zeroed */
     struct arena arena;           /* allocations last as long as the request */
     int holds;                    /* shard_hold() */
     struct scatter_item *current; /* the next one for each() */
-    struct list link;             /* in disk_loop.long_shards */
+    struct list link;             /* in serving_loop.long_shards */
 };
 
 struct scatter {
@@ -45,7 +46,9 @@ struct scatter {
     void (*done)(struct scatter *s);
     /* Run pass() and done() even if the request has exceeded its memory, because they free other resources. */
     bool must_finish;
-    struct shard *shards; /* one for each DISK loop */
+    size_t shard_state_bytes;
+    struct shard *shards;
+    struct shard **by_loop; /* by the owner's index; NULL while there is at most one shard */
     int n_shards;
     int pending;      /* shards that haven't returned */
     struct msg empty; /* calls done() if there were no items */
@@ -59,13 +62,20 @@ void scatter_set_destination(const struct request *r, struct scatter_item *item,
                              const struct image_topic *topic);
 void scatter_add(struct scatter *s, struct scatter_item *item); /* after scatter_set_destination() */
 void shard_add(struct shard *shard, struct scatter_item *item); /* the same, when the shard is known */
-/* Calls the loops that have items or are wanted. May be called again once done() has run. */
+struct shard *scatter_shard(struct scatter *s, struct serving_loop *owner); /* makes it if there is none */
+/* Calls the owners of all shards. May be called again once done() has run. */
 void scatter_send(struct scatter *s);
 void scatter_send_to_all(struct scatter *s); /* to every loop, items or not */
 void shard_return(struct shard *shard);
-/* The same, but doesn't wake the NET loop (loop_return_quietly()). For a request that has one shard, and nothing to do before
+/* The same, but doesn't wake the request's loop (loop_return_quietly()). For a request that has one shard, and nothing to do before
  * another message comes. */
 void shard_return_quietly(struct shard *shard);
 /* For items that wait for an event. A shard begins with one hold, which pass() releases. The last release returns the shard. */
 void shard_hold(struct shard *shard);
 void shard_release(struct shard *shard);
+
+#define scatter_each_shard(it, s) for (struct shard *it = (s)->shards; it; it = it->next)
+/* Iterates over all items of all shards. */
+#define scatter_each(it, s)                                                                                  \
+    scatter_each_shard (it##_shard, s)                                                                       \
+        for (struct scatter_item *it = it##_shard->first; it; it = it->next)

@@ -75,7 +75,7 @@ static struct verification *find_verification(const struct partitions *ps, struc
     list_each_safe (it, &p->verification.producers) {
         struct verification *v = container_of(it, struct verification, link);
 
-        if (v->state != ASKED && loop_now(ps->disk->loop) - v->settled_ns > REMEMBERED_NS)
+        if (v->state != ASKED && loop_now(ps->owner->loop) - v->settled_ns > REMEMBERED_NS)
             verification_end(v, E_OK);
         else if (v->producer_id == producer_id)
             found = v;
@@ -169,7 +169,7 @@ void partition_verified(struct partitions *ps, const struct partition_id *id, ui
         if (v->verify_id != verify_id)
             continue;
         v->state = err ? FAILED : CONFIRMED;
-        v->settled_ns = loop_now(ps->disk->loop);
+        v->settled_ns = loop_now(ps->owner->loop);
         list_remove(&v->settled);
         list_add(&ps->verification.settled, &v->settled);
         list_take(&waits, &v->waits);

@@ -7,7 +7,7 @@
  *                         │      ─► partition_verified() ─► `done` of all batches that wait for this response
  *                         └► a request is pending: `done` with the same response
  *
- * Loop:   the partition's DISK loop.
+ * Loop:   the partition's serving loop.
  * Memory: a struct verification_wait is lent until `done`. A producer whose first batch failed is remembered
  *         for ten seconds. Clients can invent producers, so a loop forgets the oldest beyond VERIFICATIONS_MAX.
  * Always: 1. A confirmation counts until the transaction ends. Its marker, a newer epoch of the producer and

@@ -15,7 +15,7 @@ static void wait_end(struct hw_wait *w, enum err err)
 static void waits_expire(struct timer *t)
 {
     struct partitions *ps = container_of(t, struct partitions, waits.timer);
-    int64_t now = loop_now(ps->disk->loop), next = INT64_MAX;
+    int64_t now = loop_now(ps->owner->loop), next = INT64_MAX;
     struct list expired;
 
     list_init(&expired);
@@ -31,7 +31,7 @@ static void waits_expire(struct timer *t)
     }
     ps->waits.timer_due = next;
     if (next != INT64_MAX)
-        timer_set(ps->disk->loop, t, next);
+        timer_set(ps->owner->loop, t, next);
     while (!list_empty(&expired))
         wait_end(list_first(&expired, struct hw_wait, all), E_REQUEST_TIMED_OUT);
 }
@@ -39,11 +39,11 @@ static void waits_expire(struct timer *t)
 static void timeout_start(struct partitions *ps, struct hw_wait *w)
 {
     if (ps->stopping) /* nothing commits any more */
-        w->deadline = loop_now(ps->disk->loop);
+        w->deadline = loop_now(ps->owner->loop);
     list_add(&ps->waits.all, &w->all);
     if (w->deadline < ps->waits.timer_due) {
         ps->waits.timer_due = w->deadline;
-        timer_set(ps->disk->loop, &ps->waits.timer, w->deadline);
+        timer_set(ps->owner->loop, &ps->waits.timer, w->deadline);
     }
 }
 

@@ -6,10 +6,10 @@ enum { HELD_BACK_MS = 5 };
 
 /* ---- a watcher ---- */
 
-void watcher_init(struct watcher *w, struct loop *disk, enum reader reader, int32_t replica,
+void watcher_init(struct watcher *w, struct loop *owner, enum reader reader, int32_t replica,
                   void (*woken)(struct watcher *w))
 {
-    *w = (struct watcher){.loop = disk, .reader = reader, .replica = replica, .woken = woken};
+    *w = (struct watcher){.loop = owner, .reader = reader, .replica = replica, .woken = woken};
     list_init(&w->link);
     list_init(&w->watches);
     list_init(&w->ready);
@@ -153,7 +153,7 @@ static void release_held_back_wakes(struct timer *t)
  * A response for the high watermark alone would double the number of fetches. */
 static void delay_follower_wake(struct partitions *ps, struct partition *p)
 {
-    struct loop *loop = ps->disk->loop;
+    struct loop *loop = ps->owner->loop;
 
     notify_followers(ps, p, 0);
     if (partition_hw_is_held_back(p))

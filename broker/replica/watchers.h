@@ -1,5 +1,5 @@
 /* Wakes a waiting fetch when it has something to read.
- * Loop:   the partitions' DISK loop, except for watcher_init().
+ * Loop:   the partitions' serving loop, except for watcher_init().
  * Memory: a watcher and its watches are lent until it is woken or cleared. */
 #pragma once
 #include "broker/replica/partitions.h"
@@ -7,7 +7,7 @@
 /* Which records a fetch may read: all, those below the high watermark, or those below the last stable offset. */
 enum reader { READS_ALL, READS_REPLICATED, READS_COMMITTED };
 
-/* A waiting fetch on one DISK loop. Only watchers.c uses the fields. */
+/* A waiting fetch on one serving loop. Only watchers.c uses the fields. */
 struct watcher {
     struct list link;    /* for a follower: link in the loop's list */
     struct list watches; /* for a consumer: struct watch.of_watcher */

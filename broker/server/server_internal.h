@@ -25,8 +25,7 @@
 enum {
     LISTENERS_MAX = 16,
     FILES_OF_NODE = 32, /* files that are always open */
-    FILES_OF_NET_LOOP = 4,
-    FILES_OF_DISK_LOOP = 4
+    FILES_OF_LOOP = 8
 };
 
 enum phase { STARTING, RUNNING, STOPPING };
@@ -39,7 +38,7 @@ struct stage {
     void (*control)(struct server *s, struct msg *call);
     void (*acceptor)(struct server *s, struct msg *call);
     void (*each_net)(struct net_loop *l, struct msg *call);
-    void (*each_disk)(struct disk_loop *d, struct msg *call);
+    void (*each_serving)(struct serving_loop *d, struct msg *call);
 };
 extern const struct stage STOP_STAGES[];
 
@@ -69,11 +68,10 @@ struct server {
     struct arena arena;
     int64_t broker_epoch;
     enum phase phase;
-    bool leaving;                /* a controlled shutdown is in progress */
-    bool restarts;               /* the node stops to start again */
-    bool serves;                 /* it has the broker role */
-    int io_threads, net_threads; /* as set now; a change takes effect at the next start */
-    enum err why;                /* the reason for the stop */
+    bool leaving;  /* a controlled shutdown is in progress */
+    bool restarts; /* the node stops to start again */
+    bool serves;   /* it has the broker role */
+    enum err why;  /* the reason for the stop */
     char why_text[800];
     struct image_slot limits_slot; /* on the reader: limits.c */
     struct timer service_tick;     /* service.c */
@@ -119,11 +117,10 @@ void server_register(struct server *s,
 /* Controlled shutdown: other brokers take over this one's partitions, then it stops. */
 void server_leave(struct server *s);
 /* threads.c */
-struct disk_loop *disk_loop_start(struct server *s, int index);
+int serving_loop_count(const struct node *n);
+struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net);
 struct net_loop *net_loop_start(struct server *s, int index);
-void disk_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now);
 void net_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now);
-void on_configured(void *arg, const struct config *config);
 void loops_free(struct server *s);
 void certificates_on_config(struct server *s,
                             const struct config *config); /* on the reader: certificates.c */

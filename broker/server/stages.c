@@ -26,11 +26,11 @@ static void run_on_net(struct msg *call)
     server_of(l->node)->stage->each_net(l, call);
 }
 
-static void run_on_disk(struct msg *call)
+static void run_on_serving(struct msg *call)
 {
-    struct disk_loop *d = call_arg(call);
+    struct serving_loop *d = call_arg(call);
 
-    server_of(d->node)->stage->each_disk(d, call);
+    server_of(d->node)->stage->each_serving(d, call);
 }
 
 static void on_stage_ended(struct msg *call);
@@ -49,8 +49,8 @@ static void stage_run(struct server *s, const struct stage *stage)
         loop_post(n->net[ACCEPTOR_LOOP]->loop, call_group_add(g, s), run_on_acceptor);
     for (int i = 0; stage->each_net && i < n->n_net; i++)
         loop_post(n->net[i]->loop, call_group_add(g, n->net[i]), run_on_net);
-    for (int i = 0; stage->each_disk && n->disks && i < n->disks->n; i++)
-        loop_post(n->disks->v[i]->loop, call_group_add(g, n->disks->v[i]), run_on_disk);
+    for (int i = 0; stage->each_serving && n->serving && i < n->serving->n; i++)
+        loop_post(n->serving->v[i]->loop, call_group_add(g, n->serving->v[i]), run_on_serving);
     call_group_close(g);
 }
 
@@ -63,7 +63,7 @@ static void on_stage_ended(struct msg *call)
         server_fail(s, s->start_err, s->start_why, NULL);
     if (s->phase == STOPPING && s->stages != STOP_STAGES)
         stages_run(s, STOP_STAGES);
-    else if (next->control || next->acceptor || next->each_net || next->each_disk)
+    else if (next->control || next->acceptor || next->each_net || next->each_serving)
         stage_run(s, next);
     else if (s->stages == STOP_STAGES)
         server_free(s);

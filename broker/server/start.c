@@ -5,6 +5,7 @@
  * without the controller role has no controller listener, and fetches the metadata log from the voters. */
 #include "base/check.h"
 #include "base/ip.h"
+#include "base/pool.h"
 #include "base/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/node/lost_brokers.h"
@@ -20,34 +21,35 @@
 static bool check_file_limit(struct server *s)
 {
     int has = io_files_max(s->node.io);
-    int needs =
-        FILES_OF_NODE +
-        FILES_OF_NET_LOOP * (FIRST_CLIENT_LOOP + (int)config_int(s->node.config, C_num_network_threads)) +
-        FILES_OF_DISK_LOOP * (int)config_int(s->node.config, C_num_io_threads);
+    int needs = FILES_OF_NODE + FILES_OF_LOOP * (1 + serving_loop_count(&s->node));
 
     if (has < needs)
         snprintf(s->log_dirs.why, sizeof(s->log_dirs.why),
                  "this node needs %d open files at least, and may have %d: raise the limit (ulimit -n, or "
                  "LimitNOFILE= of "
-                 "its service), or lower num.network.threads and num.io.threads",
+                 "its service), or lower num.serving.threads",
                  needs, has);
     return has >= needs;
 }
 
-static void disk_loops_start(struct server *s)
+static void serving_loops_start(struct server *s)
 {
     struct node *n = &s->node;
-    int wanted = (int)config_int(control_config(n->control), C_num_io_threads);
-    struct disk_loops *t = heap_alloc(n->heap, sizeof(*t) + (size_t)wanted * sizeof(struct disk_loop *));
+    int wanted = serving_loop_count(n);
+    struct serving_loops *t =
+        heap_alloc(n->heap, sizeof(*t) + (size_t)wanted * sizeof(struct serving_loop *));
 
     n->throttles = heap_alloc(n->heap, sizeof(*n->throttles));
     n->unpacker = unpacker_start(n->io);
     n->state_memory.groups = heap_part(n->heap);
     n->state_memory.transactions = heap_part(n->heap);
-    n->disks = t;
+    n->serving = t;
     t->n = wanted;
-    for (int i = 0; i < wanted; i++)
-        t->v[i] = disk_loop_start(s, i);
+    n->net = heap_resize(n->heap, n->net, (size_t)(n->n_net + wanted) * sizeof(struct net_loop *));
+    for (int i = 0; i < wanted; i++, n->n_net++) {
+        n->net[n->n_net] = net_loop_start(s, n->n_net);
+        t->v[i] = serving_loop_new(s, n->net[n->n_net]);
+    }
 }
 
 /* Starts the NET loops of the controller listener, which are needed before the metadata is loaded. */
@@ -56,22 +58,12 @@ static void start_controller_net_loops(struct server *s)
     struct node *n = &s->node;
 
     n->net_shared = net_shared_new(n, &s->limits, handler_find);
-    n->net = heap_alloc(n->heap, FIRST_CLIENT_LOOP * sizeof(struct net_loop *));
-    for (; n->n_net < FIRST_CLIENT_LOOP; n->n_net++)
+    n->net = heap_alloc(n->heap, FIRST_SERVING_LOOP * sizeof(struct net_loop *));
+    for (; n->n_net < FIRST_SERVING_LOOP; n->n_net++)
         n->net[n->n_net] = net_loop_start(s, n->n_net);
     for (int i = 0; i < s->n_listeners; i++)
         if (s->listeners[i].config->controller)
             s->listeners[i].cluster = n->net[CLUSTER_LOOP];
-}
-
-static void net_loops_start(struct server *s)
-{
-    struct node *n = &s->node;
-    int wanted = FIRST_CLIENT_LOOP + (int)config_int(control_config(n->control), C_num_network_threads);
-
-    n->net = heap_resize(n->heap, n->net, (size_t)wanted * sizeof(struct net_loop *));
-    for (; n->n_net < wanted; n->n_net++)
-        n->net[n->n_net] = net_loop_start(s, n->n_net);
 }
 
 /* ---- listeners ---- */
@@ -170,7 +162,7 @@ static enum err listeners_resolve(struct server *s)
     return E_OK;
 }
 
-/* On a broker: starts the DISK loops and finds their partitions. */
+/* On a broker: starts the serving loops and finds their partitions. */
 static enum err partitions_start(struct server *s, const struct image *image)
 {
     struct node *n = &s->node;
@@ -178,11 +170,8 @@ static enum err partitions_start(struct server *s, const struct image *image)
 
     if (err)
         return err;
-    disk_loops_start(s);
+    serving_loops_start(s);
     log_storage_find_partitions(s->storage, image);
-    for (int i = 0; i < n->disks->n; i++)
-        control_add_image_slot(n->control, &n->disks->v[i]->slot, n->disks->v[i]->loop, LOOP_DISK,
-                               disk_loop_on_image);
     return E_OK;
 }
 
@@ -286,7 +275,6 @@ static void start_quorum(struct server *s, struct msg *call)
                                     .leader = on_leader,
                                     .quorum_lost = on_quorum_lost,
                                     .published = on_published,
-                                    .configured = on_configured,
                                     .failed = on_metadata_dir_failed,
                                     .restart = on_restart,
                                     .arg = s};
@@ -344,10 +332,9 @@ static void start_loops_and_publish(struct server *s, struct msg *call)
         return;
     }
     n->reader = loop_start(n->io, LOOP_DISK, "reader");
-    net_loops_start(s);
-    control_add_image_slot(n->control, &s->limits_slot, n->reader, LOOP_DISK, limits_on_image);
+    control_add_image_slot(n->control, &s->limits_slot, n->reader, false, limits_on_image);
     for (int i = 0; i < n->n_net; i++)
-        control_add_image_slot(n->control, &n->net[i]->slot, n->net[i]->loop, LOOP_NET, net_loop_on_image);
+        control_add_image_slot(n->control, &n->net[i]->slot, n->net[i]->loop, true, net_loop_on_image);
     if (n->monitor)
         monitor_subscribe_to_images(n->monitor);
     control_start_publishing(n->control);
@@ -364,7 +351,8 @@ static void open_client_listeners(struct server *s, struct msg *call)
 /* Starts to accept clients. Until now their connections have waited in the kernel's backlog. */
 static void accept_clients(struct server *s, struct msg *call)
 {
-    listeners_set_net_loops(s->node.net_shared, s->node.net + FIRST_CLIENT_LOOP, client_loops(&s->node));
+    listeners_set_net_loops(s->node.net_shared, s->node.net + FIRST_SERVING_LOOP,
+                            s->node.n_net - FIRST_SERVING_LOOP);
     loop_return(call);
 }
 
@@ -425,6 +413,7 @@ struct node *server_start(struct io *io, const struct server_options *options)
     s->options = *options;
     arena_init(&s->arena, n->heap, SIZE_MAX);
     s->control_loop = loop_start(io, LOOP_DISK, "control");
+    n->pool = pool_start(io);
     s->directory_reports = directory_reports_new(
         n, s->control_loop, &(struct directory_reports_ops){.failed = on_dir_failed, .arg = s});
     n->lost_brokers = lost_brokers_new(n->heap);

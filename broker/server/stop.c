@@ -3,6 +3,7 @@
  * Then, or at once after a fatal error, server_stop() runs STOP_STAGES.
  * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port refuses
  * connections. */
+#include "base/pool.h"
 #include "base/unpacker.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"
@@ -35,7 +36,7 @@ static void close_listeners(struct server *s, struct msg *call)
     loop_return(call);
 }
 
-static void stop_coordinators_and_replication(struct disk_loop *d, struct msg *call)
+static void stop_coordinators_and_replication(struct serving_loop *d, struct msg *call)
 {
     struct call_group *g = call_group_new(d->node->heap, d->loop, call);
 
@@ -75,7 +76,7 @@ static void end_net_loops(struct server *s, struct msg *call)
 
     if (s->node.monitor)
         monitor_stop_loop(s->node.monitor, call_group_add(g, NULL));
-    for (int i = 0; i < s->node.n_net; i++)
+    for (int i = 0; i < s->node.n_net && i < FIRST_SERVING_LOOP; i++)
         loop_stop(s->node.net[i]->loop, call_group_add(g, NULL));
     call_group_close(g);
 }
@@ -88,20 +89,25 @@ static void end_reader(struct server *s, struct msg *call)
         loop_return(call);
 }
 
-static void close_partitions(struct disk_loop *d, struct msg *call)
+static void close_partitions(struct serving_loop *d, struct msg *call)
 {
     partitions_close(d->partitions, call);
 }
 
-static void end_disk_loops(struct server *s, struct msg *call)
+static void end_serving_loops(struct server *s, struct msg *call)
 {
     struct call_group *g = call_group_new(s->node.heap, s->control_loop, call);
 
     if (s->node.unpacker)
         unpacker_stop(s->node.unpacker, call_group_add(g, NULL));
-    for (int i = 0; s->node.disks && i < s->node.disks->n; i++)
-        loop_stop(s->node.disks->v[i]->loop, call_group_add(g, NULL));
+    for (int i = 0; s->node.serving && i < s->node.serving->n; i++)
+        loop_stop(s->node.serving->v[i]->loop, call_group_add(g, NULL));
     call_group_close(g);
+}
+
+static void end_pool(struct server *s, struct msg *call)
+{
+    pool_stop(s->node.pool, s->control_loop, call);
 }
 
 static void mark_directories_clean(struct server *s, struct msg *call)
@@ -134,18 +140,19 @@ const struct stage STOP_STAGES[] = {
     /* Respond to the requests that wait, and close the connections. This is one stage, so that a slow disk or name server keeps no
      * connection open. */
     {.control = end_controller_calls,
-     .each_disk = stop_coordinators_and_replication,
+     .each_serving = stop_coordinators_and_replication,
      .each_net = drain_connections},
     {.acceptor = await_closed_connections},
     /* End the network. */
     {.control = disconnect_voters},
     {.control = end_net_loops},
-    /* Close the logs. All DISK loops keep running until every one has closed its logs, because a directory failure on one is reported to
+    /* Close the logs. All serving loops keep running until every one has closed its logs, because a directory failure on one is reported to
      * all. */
-    {.each_disk = log_storage_stop},
+    {.each_serving = log_storage_stop},
     {.control = end_reader},
-    {.each_disk = close_partitions},
-    {.control = end_disk_loops},
+    {.each_serving = close_partitions},
+    {.control = end_serving_loops},
+    {.control = end_pool},
     {.control = mark_directories_clean},
     {.control = close_metadata_log},
     {.control = stop_handling_signals},

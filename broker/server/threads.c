@@ -1,6 +1,6 @@
-/* Creates the loops of a node at its start and frees them at its end. A change of num.network.threads or
- * num.io.threads takes effect at the next start. */
+/* Creates the loops of a node at its start and frees them at its end. */
 #include "base/check.h"
+#include "base/pool.h"
 #include "base/unpacker.h"
 #include "broker/api/fetch_session.h"
 #include "broker/api/init_producer_id.h"
@@ -14,6 +14,28 @@ enum { FETCH_EVICTION_MS = 120000 };
 
 /* ---- creating loops ---- */
 
+/* Half of the cores are left to the kernel's network stack, the pool and Raft. On most machines, two cores also share one physical
+ * core. */
+int serving_loop_count(const struct node *n)
+{
+    int given = (int)config_int(n->config, C_num_serving_threads), half = io_cores(n->io) / 2;
+
+    if (!config_is_broker(n->config))
+        return 0;
+    return given > 0 ? given : half > 1 ? half : 1;
+}
+
+static void serving_loop_on_image(struct serving_loop *d, const struct published *old,
+                                  const struct published *now)
+{
+    d->image = now->image;
+    d->config = now->config;
+    partitions_on_new_image(d->partitions, old, now);
+    coordinators_on_new_image(d->coordinators, old, now);
+    if (!old)
+        log_storage_start_on_loop(d);
+}
+
 void net_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now)
 {
     struct net_loop *n = container_of(slot, struct net_loop, slot);
@@ -24,32 +46,22 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
     net_on_new_image(n->net);
     topic_rules_on_new_image(n->rules, old, now);
     transaction_checks_on_new_image(n->transaction_checks, old);
+    if (n->serving)
+        serving_loop_on_image(n->serving, old, now);
 }
 
-void disk_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now)
-{
-    struct disk_loop *d = container_of(slot, struct disk_loop, slot);
-
-    d->image = now->image;
-    d->config = now->config;
-    partitions_on_new_image(d->partitions, old, now);
-    coordinators_on_new_image(d->coordinators, old, now);
-    if (!old)
-        log_storage_start_on_loop(d);
-}
-
-struct disk_loop *disk_loop_start(struct server *s, int index)
+struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net)
 {
     struct node *n = &s->node;
-    struct disk_loop *d = heap_alloc(n->heap, sizeof(*d));
-    char name[24];
+    struct serving_loop *d = heap_alloc(n->heap, sizeof(*d));
 
-    snprintf(name, sizeof(name), "disk-%d", index);
     d->node = n;
-    d->index = index;
+    d->loop = net->loop;
+    d->index = net->index - FIRST_SERVING_LOOP;
+    d->net = net;
+    net->serving = d;
     list_init(&d->long_shards);
     d->config = n->config;
-    d->loop = loop_start(n->io, LOOP_DISK, name);
     log_storage_add_loop(s->storage, d);
     d->partitions = partitions_new(d);
     d->coordinators = coordinators_new(d);
@@ -61,21 +73,20 @@ struct net_loop *net_loop_start(struct server *s, int index)
     struct node *n = &s->node;
     struct net_loop *l = heap_alloc(n->heap, sizeof(*l));
     int slots = (int)config_int(n->config, C_max_incremental_fetch_session_cache_slots);
-    int started = (int)config_int(n->config, C_num_network_threads);
-    int loops = client_loops(n) > started ? client_loops(n) : started;
+    int loops = n->serving ? n->serving->n : 1;
     uint64_t seed;
 
     io_random(n->io, &seed, sizeof(seed));
-    if (index < FIRST_CLIENT_LOOP)
+    if (index < FIRST_SERVING_LOOP)
         snprintf(l->name, sizeof(l->name), "net-%s", index == CLUSTER_LOOP ? "cluster" : "acceptor");
     else
-        snprintf(l->name, sizeof(l->name), "net-%d", index - FIRST_CLIENT_LOOP);
+        snprintf(l->name, sizeof(l->name), "serving-%d", index - FIRST_SERVING_LOOP);
     l->node = n;
     l->index = index;
     l->config = n->config;
     l->controller = leader_apis_current(n->leader_apis);
     list_init(&l->broker_connections);
-    l->loop = loop_start(n->io, LOOP_NET, l->name);
+    l->loop = loop_start(n->io, index < FIRST_SERVING_LOOP ? LOOP_NET : LOOP_SERVING, l->name);
     l->names = (struct host_lookups){.io = n->io, .net = l->loop};
     l->codecs = codec_cache_new(n->heap);
     l->sessions = fetch_sessions_new(n->heap, seed, (slots + loops - 1) / loops,
@@ -105,19 +116,20 @@ void loops_free(struct server *s)
         heap_free(n->heap, l);
     }
     heap_free(n->heap, n->net);
-    for (int i = 0; n->disks && i < n->disks->n; i++) {
-        coordinators_drop(n->disks->v[i]->coordinators);
-        partitions_drop(n->disks->v[i]->partitions);
+    for (int i = 0; n->serving && i < n->serving->n; i++) {
+        coordinators_drop(n->serving->v[i]->coordinators);
+        partitions_drop(n->serving->v[i]->partitions);
     }
-    if (n->disks) {
+    if (n->serving) {
         log_storage_drop(s->storage);
-        for (int i = 0; i < n->disks->n; i++)
-            heap_free(n->heap, n->disks->v[i]);
+        for (int i = 0; i < n->serving->n; i++)
+            heap_free(n->heap, n->serving->v[i]);
         heap_drop(n->state_memory.groups);
         heap_drop(n->state_memory.transactions);
     }
-    heap_free(n->heap, n->disks);
+    heap_free(n->heap, n->serving);
     unpacker_drop(n->unpacker);
+    pool_drop(n->pool);
     monitor_drop(s->node.monitor);
     heap_free(n->heap, n->throttles);
     if (n->net_shared)
@@ -126,24 +138,4 @@ void loops_free(struct server *s)
     heap_free(n->heap, n->lost_brokers);
     directory_reports_drop(s->directory_reports);
     leader_apis_drop(n->leader_apis);
-}
-
-static void log_thread_change(struct server *s, const char *name, int wanted, int *last, int running)
-{
-    if (wanted != *last && wanted != running)
-        TRACE(s->node.io, threads_change_deferred, name, wanted, running);
-    *last = wanted;
-}
-
-void on_configured(void *arg, const struct config *config)
-{
-    struct server *s = arg;
-
-    if (s->phase != RUNNING)
-        return;
-    if (s->node.disks)
-        log_thread_change(s, "num.io.threads", (int)config_int(config, C_num_io_threads), &s->io_threads,
-                          s->node.disks->n);
-    log_thread_change(s, "num.network.threads", (int)config_int(config, C_num_network_threads),
-                      &s->net_threads, client_loops(&s->node));
 }

@@ -7,7 +7,7 @@
  *     4. respond   `responses` at once; `responses_committed` when the high watermark has passed all that the partition has
  *                  appended so far, in this step and in earlier ones
  *
- * Loop:   the DISK loop that owns the partition. It does nothing else between deciding and applying.
+ * Loop:   the serving loop that owns the partition. It does nothing else between deciding and applying.
  * Memory: a request is lent, with `in`, `out` and `arena`, until the core puts it into a list of the effects. That may happen much
  *         later, in the step of another request. Records and tasks last until step_effects_reset().
  * Always: every request gets one response: its wait ends by an event, by a deadline, or when the core is closed. */

@@ -8,18 +8,18 @@ enum {
 
 struct checkpointer {
     struct node *node;
-    struct disk_loop *first;
+    struct serving_loop *first;
     struct log_dirs *dirs;
-    struct loop *flusher; /* waits for the disks, so that no DISK loop does */
+    struct loop *flusher; /* waits for the disks, so that no serving loop does */
     struct timer timer;
     bool unsaved; /* a full disk kept the last checkpoint from being saved */
     atomic_bool stopping;
     struct msg *stopped;
     /* The checkpoint that is running: */
     struct msg call;
-    struct checkpoint *rows; /* ROWS_KINDS for each directory; NULL: none is running */
-    struct disk_loop *disk;  /* the loop that is being checkpointed */
-    uint32_t at;             /* position in that loop's partitions */
+    struct checkpoint *rows;    /* ROWS_KINDS for each directory; NULL: none is running */
+    struct serving_loop *owner; /* the loop that is being checkpointed */
+    uint32_t at;                /* position in that loop's partitions */
     struct file *files[WRITE_BACK_FILES];
     int n_files;
     bool dirty; /* a row of some loop may have changed */
@@ -50,7 +50,7 @@ static enum err rows_save(const struct checkpointer *c, const struct checkpoint 
     return err;
 }
 
-/* ---- on each DISK loop in turn ---- */
+/* ---- on each serving loop in turn ---- */
 
 static void find_large_files(struct msg *call);
 static void sync_logs(struct msg *call);
@@ -66,7 +66,7 @@ static void write_back_files(struct msg *call)
         (void)!file_write_back(f);
         file_unref(f);
     }
-    loop_post(c->disk->loop, call, find_large_files);
+    loop_post(c->owner->loop, call, find_large_files);
 }
 
 static void find_large_files(struct msg *call)
@@ -75,16 +75,16 @@ static void find_large_files(struct msg *call)
     struct open_log *o = NULL;
 
     for (int i = 0; i < SEARCH_STEP && c->n_files < WRITE_BACK_FILES && !atomic_load(&c->stopping) &&
-                    (o = store_next_open(c->disk->store, &c->at));
+                    (o = store_next_open(c->owner->store, &c->at));
          i++)
         c->n_files += log_find_large_unsynced(o->log, c->files + c->n_files, WRITE_BACK_FILES - c->n_files);
     if (c->n_files > 0) {
         loop_post(c->flusher, call, write_back_files);
     } else if (o) {
-        loop_post(c->disk->loop, call, find_large_files);
+        loop_post(c->owner->loop, call, find_large_files);
     } else {
         c->at = 0;
-        loop_post(c->disk->loop, call, sync_logs);
+        loop_post(c->owner->loop, call, sync_logs);
     }
 }
 
@@ -107,25 +107,25 @@ static bool sync_next_logs(struct checkpointer *c, struct store *st)
 static void sync_logs(struct msg *call)
 {
     struct checkpointer *c = container_of(call, struct checkpointer, call);
-    struct store *st = c->disk->store;
+    struct store *st = c->owner->store;
 
     if (sync_next_logs(c, st)) {
-        loop_post(c->disk->loop, call, sync_logs);
+        loop_post(c->owner->loop, call, sync_logs);
         return;
     }
     for (int i = 0; i < c->dirs->n; i++)
         store_add_rows(st, i, !c->unsaved, &c->rows[i * ROWS_KINDS]);
     c->dirty |= store_take_dirty(st);
     c->at = 0;
-    if (c->disk->index + 1 == c->node->disks->n) {
+    if (c->owner->index + 1 == c->node->serving->n) {
         loop_return(call);
         return;
     }
-    c->disk = c->node->disks->v[c->disk->index + 1];
-    loop_post(c->disk->loop, call, find_large_files);
+    c->owner = c->node->serving->v[c->owner->index + 1];
+    loop_post(c->owner->loop, call, find_large_files);
 }
 
-/* ---- on the first DISK loop ---- */
+/* ---- on the first serving loop ---- */
 
 /* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next checkpoint tries again. */
 static void write_checkpoint_files(struct checkpointer *c)
@@ -165,8 +165,8 @@ static void checkpoint_begin(struct timer *t)
 
     c->rows = rows_new(c->node->heap, c->dirs->n);
     c->dirty = false;
-    c->disk = c->first;
-    loop_call(c->first->loop, c->disk->loop, &c->call, find_large_files, checkpoint_end);
+    c->owner = c->first;
+    loop_call(c->first->loop, c->owner->loop, &c->call, find_large_files, checkpoint_end);
 }
 
 void checkpointer_schedule_next(struct checkpointer *c)
@@ -196,7 +196,7 @@ struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs)
     struct checkpointer *c = heap_alloc(node->heap, sizeof(*c));
 
     c->node = node;
-    c->first = node->disks->v[0];
+    c->first = node->serving->v[0];
     c->dirs = dirs;
     c->flusher = loop_start(node->io, LOOP_DISK, "flusher");
     list_init(&c->timer.link);
@@ -209,8 +209,8 @@ enum err checkpointer_write_last(struct checkpointer *c, int dir)
     struct checkpoint *rows = rows_new(c->node->heap, 1);
     enum err err;
 
-    for (int i = 0; i < c->node->disks->n; i++)
-        store_add_rows(c->node->disks->v[i]->store, dir, false, rows);
+    for (int i = 0; i < c->node->serving->n; i++)
+        store_add_rows(c->node->serving->v[i]->store, dir, false, rows);
     err = rows_save(c, rows, dir);
     rows_drop(c->node->heap, rows, 1);
     return err;

@@ -36,9 +36,9 @@ struct cleaner *cleaner_new(struct store *st)
     map_init(&c->rows, st->heap, seed);
     list_init(&c->timer.link);
     c->timer.fire = clean_dirtiest_log;
-    c->task.loop = st->disk->loop;
+    c->task.loop = st->owner->loop;
     c->task.io = st->io;
-    c->task.unpacker = st->disk->node->unpacker;
+    c->task.unpacker = st->owner->node->unpacker;
     c->task.done = on_task_done;
     return c;
 }
@@ -59,14 +59,14 @@ static struct cleaned *find_or_add_row(struct cleaner *c, struct slice name)
 
 static void schedule_cleaning(struct cleaner *c)
 {
-    int64_t backoff = config_int(c->store->disk->config, C_log_cleaner_backoff_ms);
+    int64_t backoff = config_int(c->store->owner->config, C_log_cleaner_backoff_ms);
 
     if (c->ticking || c->stopping || c->busy || c->ending ||
-        !config_bool(c->store->disk->config, C_log_cleaner_enable))
+        !config_bool(c->store->owner->config, C_log_cleaner_enable))
         return;
     c->ticking = true;
     backoff = backoff < 1 ? 1 : backoff < INT32_MAX ? backoff : INT32_MAX;
-    timer_set(c->store->disk->loop, &c->timer, loop_now(c->store->disk->loop) + backoff * NS_PER_MS);
+    timer_set(c->store->owner->loop, &c->timer, loop_now(c->store->owner->loop) + backoff * NS_PER_MS);
 }
 
 void cleaner_start(struct cleaner *c)
@@ -130,11 +130,11 @@ static int64_t step_bytes(const struct config *config)
 }
 
 /* This loop's share of the buffer. As in Kafka, a map has at most 2 GB. A smaller one only needs more passes. */
-static uint64_t offset_map_bytes(const struct disk_loop *disk)
+static uint64_t offset_map_bytes(const struct serving_loop *owner)
 {
-    int64_t all = config_int(disk->config, C_log_cleaner_dedupe_buffer_size);
-    int64_t most = io_memory_max(disk->node->io) / MAPS_SHARE;
-    int64_t bytes = (all < most ? all : most) / disk->node->disks->n;
+    int64_t all = config_int(owner->config, C_log_cleaner_dedupe_buffer_size);
+    int64_t most = io_memory_max(owner->node->io) / MAPS_SHARE;
+    int64_t bytes = (all < most ? all : most) / owner->node->serving->n;
 
     return bytes < 0 ? 0 : bytes < INT32_MAX ? (uint64_t)bytes : INT32_MAX;
 }
@@ -142,7 +142,7 @@ static uint64_t offset_map_bytes(const struct disk_loop *disk)
 static void clean_dirtiest_log(struct timer *t)
 {
     struct cleaner *c = container_of(t, struct cleaner, timer);
-    const struct config *config = c->store->disk->config;
+    const struct config *config = c->store->owner->config;
     double rate = config_double(config, C_log_cleaner_io_max_bytes_per_second);
     struct clean_range range;
     struct clean *cleaning;
@@ -156,7 +156,7 @@ static void clean_dirtiest_log(struct timer *t)
     }
     c->busy = o;
     c->task.bytes_per_second = rate > 0 ? rate : DBL_MAX;
-    cleaning = clean_new(o->log, &range, offset_map_bytes(c->store->disk), io_wall_ms(c->store->io));
+    cleaning = clean_new(o->log, &range, offset_map_bytes(c->store->owner), io_wall_ms(c->store->io));
     clean_set_limits(cleaning, config_double(config, C_log_cleaner_io_buffer_load_factor),
                      step_bytes(config));
     clean_task_start(&c->task, cleaning);

@@ -1,4 +1,4 @@
-/* Compacts the logs of one DISK loop, one at a time. Every log.cleaner.backoff.ms it looks for logs that are due, and cleans the
+/* Compacts the logs of one serving loop, one at a time. Every log.cleaner.backoff.ms it looks for logs that are due, and cleans the
  * dirtiest.
  * Loop:   the store's. No timer runs before the loop has a compacted partition.
  * Memory: the map of one cleaning: this loop's share of log.cleaner.dedupe.buffer.size. */

@@ -51,12 +51,12 @@ static void schedule_step(struct directory_moves *m)
         return;
     timer_stop(&m->timer);
     m->stepping = true;
-    loop_post(m->store->disk->loop, &m->step, advance_next_move);
+    loop_post(m->store->owner->loop, &m->step, advance_next_move);
 }
 
 static void schedule_step_after(struct directory_moves *m, int64_t ns)
 {
-    timer_set(m->store->disk->loop, &m->timer, loop_now(m->store->disk->loop) + ns);
+    timer_set(m->store->owner->loop, &m->timer, loop_now(m->store->owner->loop) + ns);
 }
 
 static void on_timer(struct timer *t)
@@ -141,7 +141,7 @@ static enum err copy_next_piece(struct store *st, struct directory_move *m)
 {
     struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(st->io)};
     struct throttle_rate rate =
-        throttle_rate(st->disk->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
+        throttle_rate(st->owner->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
     struct bytes bytes;
     enum err err;
 
@@ -157,8 +157,8 @@ static enum err copy_next_piece(struct store *st, struct directory_move *m)
     if (!err) {
         err = log_append(m->log, &a);
         m->unsynced += (int64_t)a.bytes.len;
-        throttle_add(&st->disk->node->throttles->directories, &rate, (int64_t)a.bytes.len,
-                     loop_now(st->disk->loop));
+        throttle_add(&st->owner->node->throttles->directories, &rate, (int64_t)a.bytes.len,
+                     loop_now(st->owner->loop));
     }
     bytes_drop(&bytes);
     if (!err && m->unsynced >= SYNC_BYTES) {
@@ -207,10 +207,10 @@ static enum err move_finish(struct store *st, struct directory_move *m)
         TRACE(st->io, partition_not_deleted, (int)strlen(name), name, err_text(err));
     placeholder_remove(st, m);
     move_free(st, m);
-    report_directory_chosen(st->disk->node, (struct partition_id){o->topic_id, o->stored->index},
+    report_directory_chosen(st->owner->node, (struct partition_id){o->topic_id, o->stored->index},
                             store_dir_id(st, o));
     maintenance_files_renamed(st->maintenance);
-    st->ops->log_synced(st->disk, o->user);
+    st->ops->log_synced(st->owner, o->user);
     return E_OK;
 }
 
@@ -252,8 +252,8 @@ static void advance_next_move(struct msg *msg)
     struct directory_moves *all = container_of(msg, struct directory_moves, step);
     struct store *st = all->store;
     struct throttle_rate rate =
-        throttle_rate(st->disk->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
-    int64_t wait = throttle_wait(&st->disk->node->throttles->directories, &rate, loop_now(st->disk->loop));
+        throttle_rate(st->owner->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
+    int64_t wait = throttle_wait(&st->owner->node->throttles->directories, &rate, loop_now(st->owner->loop));
     struct directory_move *m = list_first(&all->all, struct directory_move, link);
     enum err err;
 
@@ -323,7 +323,7 @@ static enum err move_begin(struct store *st, struct open_log *o, int dir)
 
 enum err directory_move_request(struct store *st, const struct partition_id *id, int dir)
 {
-    const struct image_topic *topic = image_topic_by_id(st->disk->image, id->topic_id);
+    const struct image_topic *topic = image_topic_by_id(st->owner->image, id->topic_id);
     const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
     const struct stored_partition *s;
     struct open_log *o;
@@ -333,10 +333,10 @@ enum err directory_move_request(struct store *st, const struct partition_id *id,
         return E_UNKNOWN_TOPIC_OR_PARTITION;
     if (store_dir_is_offline(st, dir))
         return E_KAFKA_STORAGE_ERROR;
-    is_replica = ids_has(partition_replicas(ip), st->disk->node->id);
+    is_replica = ids_has(partition_replicas(ip), st->owner->node->id);
     s = is_replica ? store_place(st, topic, id->index) : NULL;
     /* A move out of a cordoned directory can be cancelled: the replica stays there. */
-    if (config_is_cordoned(st->disk->config, dir) && !(s && s->dir == dir && s->open && s->open->move))
+    if (config_is_cordoned(st->owner->config, dir) && !(s && s->dir == dir && s->open && s->open->move))
         return E_INVALID_REPLICA_ASSIGNMENT;
     if (!is_replica) {
         store_place_in(st, topic, id->index, dir);

@@ -8,7 +8,7 @@
  * of the two logs is complete and has its usual name. After a clean shutdown the copy continues where it was; after a
  * crash it starts over.
  *
- * Loop:   the partition's DISK loop.
+ * Loop:   the partition's serving loop.
  * Memory: MOVE_BYTES while a piece is copied, a small struct for each move.
  * Always: the copy holds what the replica holds, up to the copy's end. If the replica was truncated since the last
  *         piece, the copy is truncated first.

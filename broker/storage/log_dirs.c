@@ -293,8 +293,8 @@ static void checkpoints_open(struct search *s)
         err = dir->offline ? E_OK : checkpoint_load(&s->rows[i], all->io, dir->path, name);
         if (err)
             TRACE(all->io, checkpoint_unreadable, dir->path, name, err_text(err));
-        for (int k = 0; k < s->node->disks->n && s->rows[i].rows.count > 0; k++)
-            store_mark_rows_stale(s->node->disks->v[k]->store);
+        for (int k = 0; k < s->node->serving->n && s->rows[i].rows.count > 0; k++)
+            store_mark_rows_stale(s->node->serving->v[k]->store);
     }
 }
 
@@ -310,8 +310,8 @@ static void mark_unreadable(struct search *s, enum err err)
 {
     s->log_dirs->dirs[s->dir].offline = true;
     TRACE(s->log_dirs->io, log_dir_failed, s->log_dirs->dirs[s->dir].path, err_text(err), "listing");
-    for (int i = 0; i < s->node->disks->n; i++)
-        store_mark_dir_unlisted(s->node->disks->v[i]->store, s->dir);
+    for (int i = 0; i < s->node->serving->n; i++)
+        store_mark_dir_unlisted(s->node->serving->v[i]->store, s->dir);
 }
 
 static void remove_deleted_dirs(struct search *s)

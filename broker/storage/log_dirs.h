@@ -28,7 +28,7 @@ struct log_dirs {
  * `why` has the reason, and no directory is locked. */
 enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config *config);
 /* Reserves space for metadata in each directory, or releases it if the disk is full (log/reserve.h). Each checkpoint
- * repeats this, on the first DISK loop. */
+ * repeats this, on the first serving loop. */
 void log_dirs_update_reserves(struct log_dirs *all);
 void log_dirs_drop(struct log_dirs *all);
 
@@ -42,7 +42,7 @@ enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image
 enum err log_dirs_mark_running(struct log_dirs *all);
 /* True if any directory has to be scanned after a power cut. On any loop. */
 bool log_dirs_must_recover(const struct log_dirs *all);
-/* log_dirs_mark_running() for these directories, after the scan. On the first DISK loop. */
+/* log_dirs_mark_running() for these directories, after the scan. On the first serving loop. */
 enum err log_dirs_mark_recovered(struct log_dirs *all);
 /* registered: this broker's newest registration, or NULL. Returns its epoch if no record can be missing since: the process that
  * registered closed each directory cleanly, or the machine hasn't restarted. Else -1. */

@@ -4,14 +4,26 @@
 struct log_storage {
     struct node *node;
     struct log_dirs *dirs;
+    struct pool_queue *queues; /* DIR_WORK_KINDS for each directory */
     struct checkpointer *checkpointer;
     int64_t previous_epoch;
     bool registered;
     /* Recovery after a power cut. */
     _Atomic int unscanned;
-    _Atomic int awaited; /* the DISK loops that still scan, and the registration */
+    _Atomic int awaited; /* the serving loops that still scan, and the registration */
     struct msg recovered;
 };
+
+static struct pool_queue *queues_new(const struct node *node, int n_dirs)
+{
+    static const int jobs_at_once[DIR_WORK_KINDS] = {
+        [DIR_SYNC] = 8, [DIR_READ] = 8, [DIR_OPEN] = 4, [DIR_BACKGROUND] = 4};
+    struct pool_queue *queues = heap_alloc(node->heap, (size_t)n_dirs * DIR_WORK_KINDS * sizeof(*queues));
+
+    for (int i = 0; i < n_dirs * DIR_WORK_KINDS; i++)
+        pool_queue_init(&queues[i], node->pool, jobs_at_once[i % DIR_WORK_KINDS]);
+    return queues;
+}
 
 enum err log_storage_new(struct node *node, struct log_dirs *dirs, const struct image *image,
                          struct log_storage **out)
@@ -26,15 +38,16 @@ enum err log_storage_new(struct node *node, struct log_dirs *dirs, const struct 
     s = heap_alloc(node->heap, sizeof(*s));
     s->node = node;
     s->dirs = dirs;
+    s->queues = queues_new(node, dirs->n);
     s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
     s->awaited = 1;
     *out = s;
     return E_OK;
 }
 
-void log_storage_add_loop(struct log_storage *s, struct disk_loop *disk)
+void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner)
 {
-    disk->store = store_new(s, disk, s->dirs);
+    owner->store = store_new(s, owner, s->dirs, s->queues);
     s->awaited++;
 }
 
@@ -51,7 +64,7 @@ int64_t log_storage_previous_epoch(const struct log_storage *s)
 
 /* ---- recovery after a power cut ---- */
 
-/* On the first DISK loop. */
+/* On the first serving loop. */
 static void on_recovery_ended(struct msg *msg)
 {
     struct log_storage *s = container_of(msg, struct log_storage, recovered);
@@ -66,7 +79,7 @@ static void on_recovery_ended(struct msg *msg)
 static void recovery_count_down(struct log_storage *s)
 {
     if (atomic_fetch_sub(&s->awaited, 1) == 1)
-        loop_post(s->node->disks->v[0]->loop, &s->recovered, on_recovery_ended);
+        loop_post(s->node->serving->v[0]->loop, &s->recovered, on_recovery_ended);
 }
 
 static void on_loop_scanned(struct store *st)
@@ -86,9 +99,9 @@ int log_storage_unscanned(const struct log_storage *s)
     return atomic_load(&s->unscanned);
 }
 
-void log_storage_start_on_loop(struct disk_loop *disk)
+void log_storage_start_on_loop(struct serving_loop *owner)
 {
-    struct store *st = disk->store;
+    struct store *st = owner->store;
     struct log_storage *s = st->storage;
 
     maintenance_start(st->maintenance);
@@ -96,18 +109,18 @@ void log_storage_start_on_loop(struct disk_loop *disk)
     directory_moves_resume(st->moves);
     if (log_dirs_must_recover(s->dirs))
         maintenance_scan_all(st->maintenance, &s->unscanned, on_loop_scanned);
-    else if (disk->index == 0)
+    else if (owner->index == 0)
         checkpointer_schedule_next(s->checkpointer);
 }
 
 /* ---- the stop ---- */
 
-void log_storage_stop(struct disk_loop *disk, struct msg *call)
+void log_storage_stop(struct serving_loop *owner, struct msg *call)
 {
-    struct store *st = disk->store;
-    struct call_group *g = call_group_new(st->heap, disk->loop, call);
+    struct store *st = owner->store;
+    struct call_group *g = call_group_new(st->heap, owner->loop, call);
 
-    if (disk->index == 0)
+    if (owner->index == 0)
         checkpointer_stop(st->storage->checkpointer, call_group_add(g, NULL));
     maintenance_stop(st->maintenance, call_group_add(g, NULL));
     cleaner_stop(st->cleaner, call_group_add(g, NULL));
@@ -117,8 +130,8 @@ void log_storage_stop(struct disk_loop *disk, struct msg *call)
 
 static bool is_dir_clean(const struct log_storage *s, int dir)
 {
-    for (int i = 0; i < s->node->disks->n; i++)
-        if (!store_dir_is_clean(s->node->disks->v[i]->store, dir))
+    for (int i = 0; i < s->node->serving->n; i++)
+        if (!store_dir_is_clean(s->node->serving->v[i]->store, dir))
             return false;
     return true;
 }
@@ -143,8 +156,9 @@ void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch)
 
 void log_storage_drop(struct log_storage *s)
 {
-    for (int i = 0; i < s->node->disks->n; i++)
-        store_drop(s->node->disks->v[i]->store);
+    for (int i = 0; i < s->node->serving->n; i++)
+        store_drop(s->node->serving->v[i]->store);
     checkpointer_drop(s->checkpointer);
+    heap_free(s->node->heap, s->queues);
     heap_free(s->node->heap, s);
 }

@@ -115,7 +115,7 @@ static void flush_due_logs(struct maintenance *m)
     if (n > 0 && log_sync(logs, n, LOG_SYNC_DATA) != E_OK)
         TRACE(st->io, sync_failed, n);
     for (int i = 0; i < n; i++)
-        st->ops->log_synced(st->disk, due[i]->user);
+        st->ops->log_synced(st->owner, due[i]->user);
 }
 
 /* ---- walking over all partitions ---- */
@@ -202,7 +202,7 @@ static void apply_retention(struct maintenance *m, const struct stored_partition
 
 static void on_retention_ended(struct maintenance *m)
 {
-    m->retention_due = ms_from_now(m, config_int(m->store->disk->config, C_log_retention_check_interval_ms));
+    m->retention_due = ms_from_now(m, config_int(m->store->owner->config, C_log_retention_check_interval_ms));
     m->files_due = 0; /* files may be unused by now */
     set_timer_no_later_than(m, loop_now(m->loop));
 }
@@ -273,7 +273,7 @@ struct maintenance *maintenance_new(struct store *st)
     struct maintenance *m = heap_alloc(st->heap, sizeof(*m));
 
     m->store = st;
-    m->loop = st->disk->loop;
+    m->loop = st->owner->loop;
     m->timer_due = m->flush_due = m->retention_due = m->files_due = INT64_MAX;
     list_init(&m->to_flush);
     list_init(&m->to_retain);

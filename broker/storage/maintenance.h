@@ -1,4 +1,4 @@
-/* The background work of a DISK loop: flush.ms, retention, expiry of producers, closing of unused files, and
+/* The background work of a serving loop: flush.ms, retention, expiry of producers, closing of unused files, and
  * deletion of renamed files after their delay. After a power cut it also scans all partitions.
  * Loop:   the store's.
  * Memory: lists of the logs that wait for flush.ms, and for the next step of retention. A walk over all partitions keeps only its

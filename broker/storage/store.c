@@ -34,20 +34,20 @@ static void on_dir_failed_elsewhere(struct msg *msg)
 static void on_dir_failed(void *arg, struct log_dir *failed)
 {
     struct store *st = arg;
-    const struct disk_loops *disks = st->disk->node->disks;
+    const struct serving_loops *serving = st->owner->node->serving;
     int index = 0;
 
     while (st->dirs[index].log_dir != failed)
         index++;
     if (!atomic_flag_test_and_set(&st->dirs[index].failure_known))
-        report_directory_failed(st->disk->node, st->dirs[index].id);
-    for (int i = 0; i < disks->n; i++) {
-        struct store_dir *dir = &disks->v[i]->store->dirs[index];
+        report_directory_failed(st->owner->node, st->dirs[index].id);
+    for (int i = 0; i < serving->n; i++) {
+        struct store_dir *dir = &serving->v[i]->store->dirs[index];
 
         if (!atomic_flag_test_and_set(&dir->failure_known))
-            loop_post(disks->v[i]->loop, &dir->failure, on_dir_failed_elsewhere);
+            loop_post(serving->v[i]->loop, &dir->failure, on_dir_failed_elsewhere);
     }
-    st->ops->dir_failed(st->disk, failed);
+    st->ops->dir_failed(st->owner, failed);
 }
 
 void store_mark_dir_unlisted(struct store *st, int dir)
@@ -72,7 +72,7 @@ bool store_dir_is_clean(const struct store *st, int dir)
 
 int store_dir_in_metadata(const struct store *st, const struct image_partition *ip)
 {
-    struct uuid id = partition_dir_of(ip, st->disk->node->id);
+    struct uuid id = partition_dir_of(ip, st->owner->node->id);
 
     if (directory_is_reserved(&id))
         return DIR_NOT_NAMED;
@@ -87,14 +87,14 @@ int store_dir_in_metadata(const struct store *st, const struct image_partition *
  * all are cordoned: an operator may still have assigned the partition to this broker. */
 static int dir_choose(const struct store *st)
 {
-    const struct config *config = st->disk->config;
+    const struct config *config = st->owner->config;
     bool any_uncordoned = false;
     int best = -1;
 
     for (int i = 0; i < st->n_dirs; i++)
         any_uncordoned |= !store_dir_is_offline(st, i) && !config_is_cordoned(config, i);
     for (int i = 0; i < st->n_dirs; i++) {
-        int at = (st->disk->index + i) % st->n_dirs;
+        int at = (st->owner->index + i) % st->n_dirs;
 
         if (!store_dir_is_offline(st, at) && !(any_uncordoned && config_is_cordoned(config, at)) &&
             (best < 0 || st->dirs[at].n_partitions < st->dirs[best].n_partitions))
@@ -170,7 +170,7 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
  * replica can be copied from there. Without a leader it stays offline, because the missing directory may have the only copy. */
 static bool is_led_elsewhere(const struct store *st, const struct image_partition *ip)
 {
-    return ip && ip->leader >= 0 && ip->leader != st->disk->node->id;
+    return ip && ip->leader >= 0 && ip->leader != st->owner->node->id;
 }
 
 /* is_new: the partition has just been created, so no directory can have its records. */
@@ -191,7 +191,7 @@ static struct stored_partition *find_or_assign_dir(struct store *st, const struc
     dir = dir_choose(st);
     if (dir < 0)
         return NULL;
-    report_directory_chosen(st->disk->node, partition_id_of(topic, index), st->dirs[dir].id);
+    report_directory_chosen(st->owner->node, partition_id_of(topic, index), st->dirs[dir].id);
     return stored_add_fresh(st, dir, topic->name, index);
 }
 
@@ -225,7 +225,7 @@ void store_report_dir(struct store *st, const struct image_topic *topic, const s
         return;
     s = store_find(st, topic->name, partition_index(ip));
     if (s)
-        report_directory_chosen(st->disk->node, partition_id_of(topic, s->index), st->dirs[s->dir].id);
+        report_directory_chosen(st->owner->node, partition_id_of(topic, s->index), st->dirs[s->dir].id);
 }
 
 bool store_is_offline(struct store *st, const struct image_topic *topic, int32_t index)
@@ -240,11 +240,11 @@ bool store_is_offline(struct store *st, const struct image_topic *topic, int32_t
 /* A topic without settings of its own costs nothing: its log borrows the loop's defaults. */
 static const struct log_config *settings_read(struct store *st, struct open_log *o)
 {
-    if (!topic_has_settings(st->disk->image, o->stored->topic))
+    if (!topic_has_settings(st->owner->image, o->stored->topic))
         return &st->defaults;
     if (!o->own_config)
         o->own_config = heap_alloc(st->heap, sizeof(*o->own_config));
-    topic_log_config(st->disk->config, st->disk->image, o->stored->topic, o->own_config);
+    topic_log_config(st->owner->config, st->owner->image, o->stored->topic, o->own_config);
     return o->own_config;
 }
 
@@ -326,6 +326,7 @@ enum err store_open(struct store *st, const struct image_topic *topic, int32_t i
     if (s && !s->open) {
         o = heap_alloc(st->heap, sizeof(*o));
         *o = (struct open_log){.stored = s, .user = user, .topic_id = topic->id};
+        list_init(&o->reservations);
         maintenance_init_log(o);
         err = log_load(st, o, image_partition(topic, index));
     }
@@ -345,9 +346,9 @@ enum err store_open(struct store *st, const struct image_topic *topic, int32_t i
 
 struct open_log *store_load(struct store *st, const struct stored_partition *s)
 {
-    const struct image_topic *topic = image_topic_by_name(st->disk->image, s->topic);
+    const struct image_topic *topic = image_topic_by_name(st->owner->image, s->topic);
 
-    if (!topic || !image_partition(topic, s->index) || st->ops->load(st->disk, topic, s->index) != E_OK)
+    if (!topic || !image_partition(topic, s->index) || st->ops->load(st->owner, topic, s->index) != E_OK)
         return NULL;
     return store_dir_is_offline(st, s->dir) ? NULL : s->open;
 }
@@ -371,7 +372,7 @@ struct uuid store_dir_id(const struct store *st, const struct open_log *o)
 
 void store_configure_defaults(struct store *st)
 {
-    topic_log_config(st->disk->config, st->disk->image, SLICE(""), &st->defaults);
+    topic_log_config(st->owner->config, st->owner->image, SLICE(""), &st->defaults);
 }
 
 void store_configure(struct store *st, struct open_log *o)
@@ -555,7 +556,7 @@ bool store_take_dirty(struct store *st)
 /* If the partition isn't open, the image has its topic's id. */
 static void topic_row_add(const struct store *st, const struct stored_partition *s, struct checkpoint *topics)
 {
-    const struct image_topic *t = s->open ? NULL : image_topic_by_name(st->disk->image, s->topic);
+    const struct image_topic *t = s->open ? NULL : image_topic_by_name(st->owner->image, s->topic);
 
     if (s->open || t)
         checkpoint_set(topics, s->topic, s->index, checkpoint_topic(s->open ? &s->open->topic_id : &t->id));
@@ -640,8 +641,8 @@ const struct log_env *store_env(const struct store *st)
 
 static struct log_env *env_new(struct store *st)
 {
-    const struct config *config = st->disk->node->config;
-    int64_t loops = config_int(config, C_num_io_threads);
+    const struct config *config = st->owner->node->config;
+    int64_t loops = st->owner->node->serving->n;
     int64_t files = io_files_max(st->io) / 4 / loops; /* a quarter of all descriptors is for logs */
 
     files = files < FILES_PER_LOOP_MAX ? files : FILES_PER_LOOP_MAX;
@@ -659,12 +660,14 @@ static struct log_env *env_new(struct store *st)
                                  .arg = st});
 }
 
-struct store *store_new(struct log_storage *storage, struct disk_loop *disk, const struct log_dirs *dirs)
+struct store *store_new(struct log_storage *storage, struct serving_loop *owner, const struct log_dirs *dirs,
+                        struct pool_queue *queues)
 {
-    struct store *st = heap_alloc(disk->node->heap, sizeof(*st));
+    struct store *st = heap_alloc(owner->node->heap, sizeof(*st));
     uint64_t seed;
 
-    *st = (struct store){.storage = storage, .disk = disk, .io = disk->node->io, .heap = disk->node->heap};
+    *st =
+        (struct store){.storage = storage, .owner = owner, .io = owner->node->io, .heap = owner->node->heap};
     io_random(st->io, &seed, sizeof(seed));
     map_init(&st->partitions, st->heap, seed);
     st->codecs = codec_cache_new(st->heap);
@@ -680,6 +683,7 @@ struct store *store_new(struct log_storage *storage, struct disk_loop *disk, con
         st->dirs[i] = (struct store_dir){.store = st,
                                          .log_dir = log_env_dir(st->env, dir->path),
                                          .past = dir->past,
+                                         .queues = &queues[i * DIR_WORK_KINDS],
                                          .id = dir->meta.directory_id,
                                          .failure_known = ATOMIC_FLAG_INIT};
         if (dir->offline)

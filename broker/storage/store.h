@@ -1,12 +1,13 @@
-/* The logs of one DISK loop: the directory of each partition, and the logs that are open.
+/* The logs of one serving loop: the directory of each partition, and the logs that are open.
  * The replicas (broker/replica) open logs, append to them and read them. The store does the rest in the background: flush.ms,
  * retention, compaction, moves between directories, and checkpoints.
  *
- * Loop:   the DISK loop that owns the partitions.
+ * Loop:   the serving loop that owns the partitions.
  * Memory: a partition that wasn't used since the start costs its name and three offsets. An open log that nobody uses costs
  *         some hundred bytes and no file descriptor.
  * Always: an open log stays open until store_close(), store_delete() or store_set_aside(). */
 #pragma once
+#include "base/pool.h"
 #include "broker/node/partition_id.h"
 #include "log/log.h"
 
@@ -19,11 +20,11 @@ struct partition; /* the user of an open log; the store only passes it back */
 /* Callbacks from the store to the replicas. */
 struct store_ops {
     /* Loads the partition unless it is loaded, which leads to store_open(). */
-    enum err (*load)(struct disk_loop *disk, const struct image_topic *topic, int32_t index);
+    enum err (*load)(struct serving_loop *owner, const struct image_topic *topic, int32_t index);
     int64_t (*high_watermark)(const struct partition *p);
     void (*log_replaced)(struct partition *p); /* by its copy in another directory */
-    void (*log_synced)(struct disk_loop *disk, struct partition *p);
-    void (*dir_failed)(struct disk_loop *disk, const struct log_dir *dir);
+    void (*log_synced)(struct serving_loop *owner, struct partition *p);
+    void (*dir_failed)(struct serving_loop *owner, const struct log_dir *dir);
 };
 void store_set_ops(struct store *st, const struct store_ops *ops);
 
@@ -46,6 +47,31 @@ void store_offsets_changed(
 /* Moves the log's start up to `offset`, and deletes the segments before it. */
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
 void store_close(struct store *st, struct open_log *o); /* syncs it first; after log_storage_stop() */
+
+/* ---- work in the pool ---- */
+
+/* Each log directory has a queue for each kind of work, which all loops share. So a slow disk delays no other directory, and slow syncs
+ * delay no reads. */
+enum dir_work {
+    DIR_SYNC,       /* syncs that a request waits for */
+    DIR_READ,       /* reads that a request waits for */
+    DIR_OPEN,       /* opening, recovering and creating logs */
+    DIR_BACKGROUND, /* checkpoints, deletions, compaction, moves */
+    DIR_WORK_KINDS
+};
+struct pool_queue *store_queue(const struct store *st, const struct open_log *o, enum dir_work kind);
+
+/* Several jobs of the pool may use a log's files while its loop appends and reads. Work that would disturb them, such as deleting or
+ * truncating the log, reserves it first. A reservation is granted when the jobs have ended and the earlier reservations are released. */
+bool store_job_begin(struct open_log *o); /* false: the log is reserved, or is about to be */
+void store_job_end(struct open_log *o);
+struct log_reservation {
+    struct list link;
+    struct msg *call;
+};
+void store_reserve(struct open_log *o, struct log_reservation *r,
+                   struct msg *call); /* returns `call` when it is granted */
+void store_release(struct open_log *o);
 
 /* ---- creating and deleting partitions ---- */
 

@@ -17,6 +17,7 @@ struct store_dir {
     struct log_dir_last_run past;
     struct uuid id; /* zero: the directory couldn't be read at the start */
     uint32_t n_partitions;
+    struct pool_queue *queues; /* one for each enum dir_work */
     bool close_failed;
     atomic_flag failure_known; /* set by the loop that posts `failure`, or by this one */
     struct msg failure;
@@ -42,13 +43,15 @@ struct open_log {
     struct uuid topic_id;
     struct log *log;
     struct log_config *own_config;      /* NULL: the topic has no settings, store.defaults apply */
+    int n_jobs;                         /* store_job_begin() */
+    struct list reservations;           /* the first one is granted if there are no jobs */
     struct log_maintenance maintenance; /* maintenance.c changes it */
     struct directory_move *move;        /* directory_moves.c changes it; NULL: there is none */
 };
 
 struct store {
     struct log_storage *storage;
-    struct disk_loop *disk;
+    struct serving_loop *owner;
     struct io *io;
     struct heap *heap;
     const struct store_ops *ops;
@@ -66,7 +69,8 @@ struct store {
     struct directory_moves *moves;
 };
 
-struct store *store_new(struct log_storage *storage, struct disk_loop *disk, const struct log_dirs *dirs);
+struct store *store_new(struct log_storage *storage, struct serving_loop *owner, const struct log_dirs *dirs,
+                        struct pool_queue *queues);
 void store_drop(struct store *st); /* after its loop has ended */
 
 /* ---- directories ---- */

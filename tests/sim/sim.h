@@ -25,6 +25,7 @@ struct sim_options {
     struct sim_range net;    /* the one-way latency of a TCP segment */
     struct sim_range skew;   /* the offset of a node's wall clock, chosen at its start */
     struct sim_range stall;  /* the duration of a disk stall or network stall */
+    struct sim_range cores;  /* of a node, chosen at each of its starts */
     int64_t tcp_timeout;     /* a connection attempt or unacknowledged bytes fail with E_TIMEOUT after this */
     uint32_t disk_stall_ppm; /* a file call is stalled */
     uint32_t disk_error_ppm; /* a file call fails with E_IO */

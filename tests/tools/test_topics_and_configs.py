@@ -43,7 +43,7 @@ def test_topic_settings_are_changed_listed_and_deleted(node):
 def test_broker_settings_are_changed_and_listed(node):
     assert len(node.json("configs --describe --broker 1 --all")[0]["configs"]) > 100
     node.weir("configs --alter --broker 1 --add-config num.io.threads=4")
-    assert "(takes effect at the next start)" in node.weir("configs --describe --broker 1").stdout
+    assert "num.io.threads=4" in node.weir("configs --describe --broker 1").stdout
     node.weir("configs --alter --broker-defaults --add-config log.retention.ms=77000")
     assert "log.retention.ms=77000" in node.weir("configs --describe --entity-type brokers").stdout
 

@@ -150,7 +150,6 @@ static bool entities_describe(struct tool *t, struct configs *s)
         in->resources.v[0].resource_name = e->name;
         in->resources.v[0].configuration_keys.n = -1;
         in->include_synonyms = true;
-        in->include_documentation = s->type->resource == CONFIG_BROKER;
         e->call = session_queue_call(t, route_for_entity(s, e->name), API_DescribeConfigs, in);
     }
     session_wait(t);
@@ -204,12 +203,6 @@ static const char *value_or_null_text(struct tool *t, struct slice value)
     return value.p ? arena_str(&t->arena, value) : "null";
 }
 
-static bool waits_for_restart(const config_entry *c)
-{
-    return c->documentation.p &&
-           memmem(c->documentation.p, c->documentation.len, CONFIG_WAITS, strlen(CONFIG_WAITS)) != NULL;
-}
-
 static void print_setting_row(struct tool *t, const config_entry *c)
 {
     struct rows *r = &t->rows;
@@ -221,8 +214,6 @@ static void print_setting_row(struct tool *t, const config_entry *c)
     row_str(r, "source", source_name(c->config_source));
     row_bool(r, "readOnly", c->read_only);
     row_bool(r, "sensitive", c->is_sensitive);
-    if (waits_for_restart(c))
-        row_bool(r, "waitsForRestart", true);
     rows_begin(r, "synonyms", NULL);
     for (int i = 0; i < c->synonyms.n; i++) {
         const struct DescribeConfigsResponse_DescribeConfigsSynonym *synonym = &c->synonyms.v[i];
@@ -239,7 +230,6 @@ static void print_setting_row(struct tool *t, const config_entry *c)
     rows_end(r);
     row_label(r, "synonyms", "{%s}", synonyms);
     row_label(r, "visible", "%s", c->is_sensitive ? "(secret)" : value_or_null_text(t, c->value));
-    row_label(r, "note", "%s", waits_for_restart(c) ? " (takes effect at the next start)" : "");
     row_end(r);
 }
 
@@ -248,13 +238,12 @@ static void configs_describe(struct tool *t, struct configs *s)
     static const struct column columns[] = {
         COLUMN("SETTING", "{name}"),
         COLUMN("FROM", "{source}"),
-        COLUMN("VALUE", "{visible}{note}"),
+        COLUMN("VALUE", "{visible}"),
         {0},
     };
-    const struct layout layout = {
-        .line = "  {name}={value|null} sensitive={sensitive} synonyms={synonyms}{note}\n",
-        .columns = columns,
-        .empty = screen_is_terminal(t) ? "none\n" : NULL};
+    const struct layout layout = {.line = "  {name}={value|null} sensitive={sensitive} synonyms={synonyms}\n",
+                                  .columns = columns,
+                                  .empty = screen_is_terminal(t) ? "none\n" : NULL};
     bool all = flag_given(&t->flags, "all");
     struct rows *r = &t->rows;
 

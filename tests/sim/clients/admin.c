@@ -128,7 +128,6 @@ static void alter_something(struct admin *a)
     char value[16];
 
     a->turns_durable = false;
-    a->threads_asked = false;
     switch (sim_below(c->s, 4)) {
     case 0: /* the topic counts as durable only from the response that enables it to the request that disables it */
         a->turns_durable = !clients_history(c, "turns", 0)->durable;
@@ -139,10 +138,9 @@ static void alter_something(struct admin *a)
         snprintf(value, sizeof(value), "%d", 100 + (int)sim_below(c->s, 3000));
         alter(a, TOPIC, sim_below(c->s, 2) ? "plain" : "durable", "segment.ms", value);
         break;
-    case 2: /* the broker rejects less than half or more than double the current value */
-        a->threads_asked = true;
-        snprintf(value, sizeof(value), "%d", 1 + (int)sim_below(c->s, 6));
-        alter(a, BROKER, "1", "num.io.threads", value);
+    case 2:
+        snprintf(value, sizeof(value), "%d", 100 + (int)sim_below(c->s, 20000));
+        alter(a, BROKER, "1", "log.cleaner.backoff.ms", value);
         break;
     default:
         snprintf(value, sizeof(value), "%d", 20000 + (int)sim_below(c->s, 300000));
@@ -376,7 +374,6 @@ static void altered(struct admin *a, const struct IncrementalAlterConfigsRespons
     if (out->responses.v[0].error_code)
         return;
     c->tally.settings++;
-    c->tally.threads += a->threads_asked;
     if (a->turns_durable)
         clients_history(c, "turns", 0)->durable = true;
 }

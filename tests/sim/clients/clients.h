@@ -18,7 +18,7 @@ enum { PRODUCER_FLIGHT = 4, HISTORIES_MAX = 12 };
 struct clients_tally {
     uint64_t produced, answered, silent, retried, refused, new_ids, duplicates;
     uint64_t fetched, waited, records, sessions, out_of_range, dials;
-    uint64_t topics_made, topics_gone, metadata, settings, threads, deleted, offsets, times;
+    uint64_t topics_made, topics_gone, metadata, settings, deleted, offsets, times;
     uint64_t too_early; /* batches rejected because the server's clock was far behind */
 };
 

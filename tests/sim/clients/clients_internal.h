@@ -95,7 +95,6 @@ struct admin {
     bool busy;
     int at; /* index of the topic in the current request */
     int64_t deleted_to;
-    bool threads_asked;
     bool turns_durable;
     enum churn churn[CHURN_MAX];
     struct uuid ids[CHURN_MAX];

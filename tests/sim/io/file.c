@@ -37,7 +37,7 @@ static struct loop *disk_loop(struct io *io)
 {
     struct loop *l = io->s->cur;
 
-    ASSERT(l && l->kind == LOOP_DISK && l->io == io); /* only the node's own DISK loops may make file calls */
+    ASSERT(l && l->kind != LOOP_NET && l->io == io); /* only the node's own loops may make file calls */
     return l;
 }
 

@@ -60,7 +60,7 @@ static void on_alarm(struct sim *s, void *arg, int64_t due)
 static void stop_begin(struct loop *l)
 {
     l->stopping = true;
-    if (l->kind == LOOP_NET)
+    if (l->kind != LOOP_DISK)
         net_close_loop(l);
 }
 
@@ -197,7 +197,7 @@ void loop_wait(struct loop *l, int64_t until)
 {
     struct sim *s = l->io->s;
 
-    ASSERT(s->cur == l && l->kind == LOOP_DISK);
+    ASSERT(s->cur == l && l->kind != LOOP_NET);
     if (until <= s->now)
         return;
     world_at(s, until, wait_over, l, 0);
@@ -208,7 +208,7 @@ void loop_unwind(struct loop *l)
 {
     struct sim *s = l->io->s;
 
-    ASSERT(s->cur == l && l->kind == LOOP_DISK);
+    ASSERT(s->cur == l && l->kind != LOOP_NET);
     l->in_callback = true; /* stays set, because the callback is never resumed */
     fiber_leave(&s->fibers);
     ASSERT(!"a crashed node's callback went on");

@@ -120,7 +120,7 @@ void sim_crash(struct sim *s, int node, enum sim_crash how)
     if (s->cur && s->cur->io == h->io) {
         s->crash_io = h->io; /* the crash happens once the callback has returned */
         s->crash_how = how;
-        if (s->cur->kind == LOOP_DISK)
+        if (s->cur->kind != LOOP_NET)
             loop_unwind(s->cur);
         return;
     }
@@ -309,6 +309,25 @@ void io_random(struct io *io, void *to, size_t len)
 int64_t io_memory_max(struct io *io)
 {
     return io->s->opt.memory_max ? io->s->opt.memory_max : INT64_C(2) << 30;
+}
+
+int io_cores(struct io *io)
+{
+    if (!io->cores)
+        io->cores = (int)world_draw(io->s, io->s->opt.cores);
+    return io->cores;
+}
+
+/* Only one callback runs at a time, and none waits while it has the lock. */
+void io_lock(struct io *io)
+{
+    ASSERT(!io->locked);
+    io->locked = true;
+}
+
+void io_unlock(struct io *io)
+{
+    io->locked = false;
 }
 
 int io_files_max(struct io *io)

@@ -97,7 +97,7 @@ void sim_name(struct sim *s, int node, enum err found, int64_t takes_ns)
 
 void net_own_loop(const struct loop *l)
 {
-    ASSERT(l->kind == LOOP_NET && l->io->s->cur == l);
+    ASSERT(l->kind != LOOP_DISK && l->io->s->cur == l);
 }
 
 static struct listening *listening_find(struct sim *s, int node, uint16_t port)

@@ -85,6 +85,8 @@ struct io {
     struct list files; /* open */
     struct loop *call[2];
     int n_loops;
+    int cores; /* 0: not chosen yet */
+    bool locked;
     int next_ticket;
     struct loop *stop_loop;
     struct msg *stop_msg;

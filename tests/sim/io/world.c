@@ -24,6 +24,7 @@ void *sim_alloc(size_t len)
 struct sim_options sim_plain(uint64_t seed)
 {
     return (struct sim_options){
+        .cores = {4, 4},
         .seed = seed,
         .cost = {1000, 5000},
         .post = {500, 3000},
@@ -68,6 +69,7 @@ struct sim_options sim_swarm(uint64_t seed)
     o.net_stall_ppm = random_ppm(&c, 5000);
     o.buffer_min = 512 + (uint32_t)rng_below(&c, 16384);
     o.buffer_max = o.buffer_min + (uint32_t)rng_below(&c, 262144);
+    o.cores = (struct sim_range){2, 8};
     return o;
 }
 

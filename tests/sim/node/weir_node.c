@@ -35,18 +35,14 @@ static void settings_load(struct weir_node *w, const char *const *sets, int n_se
               [WEIR_NODE_BROKER] = {"broker", "PLAINTEXT://:9092", "PLAINTEXT"},
               [WEIR_NODE_CONTROLLER] = {"controller", "CONTROLLER://:9093", "CONTROLLER"}};
     char quorum[WORDS];
-    const char *all[SETS_MAX] = {"controller.listener.names=CONTROLLER",
-                                 quorum,
-                                 "num.network.threads=2",
-                                 "num.io.threads=2",
-                                 "offsets.topic.replication.factor=1",
-                                 "transaction.state.log.replication.factor=1",
-                                 "transaction.state.log.min.isr=1"};
+    const char *all[SETS_MAX] = {
+        "controller.listener.names=CONTROLLER", quorum, "offsets.topic.replication.factor=1",
+        "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1"};
     struct config_load from = {.world = &world, .sets = all};
     char dirs[DIRS_MAX * 16] = "log.dirs=", id[WORDS], advertised_setting[WORDS], roles[WORDS],
                          listeners[WORDS];
     struct bytes why;
-    int n = 7;
+    int n = 5;
 
     for (int i = 0; i < w->n_dirs; i++)
         snprintf(dirs + strlen(dirs), sizeof(dirs) - strlen(dirs), "%s/data/%d", i ? "," : "", i);

@@ -292,7 +292,7 @@ static void pipeline_send(struct loop *loop, void *arg)
 /* If a session is closed while its large response is queued behind another one, the response still has the right topic names. */
 TEST(fetch_session, may_end_before_its_response_is_sent)
 {
-    const char *sets[] = {"num.network.threads=1"};
+    const char *sets[] = {"num.serving.threads=1"};
     struct pipeline p = {.w = node_world_new(1, 1, sets, 1)};
     const struct FetchResponse *out;
     struct FetchRequest *in;

@@ -10,7 +10,7 @@ struct fixture {
 
 static void fixture_init(struct fixture *b, uint64_t seed)
 {
-    static const char *const sets[] = {"transaction.state.log.num.partitions=1", "num.io.threads=1"};
+    static const char *const sets[] = {"transaction.state.log.num.partitions=1", "num.serving.threads=1"};
     struct FindCoordinatorRequest *find;
     struct InitProducerIdRequest *init;
     const struct InitProducerIdResponse *out;

@@ -109,7 +109,7 @@ static void idle(struct msg *msg)
  * the client's next connection. */
 TEST(visible_changes, a_change_is_visible_on_busy_network_threads)
 {
-    static const char *const sets[] = {"num.network.threads=3"};
+    static const char *const sets[] = {"num.serving.threads=3"};
     struct sim_options o = sim_plain(7);
     struct node_world *w;
     const struct node *n;

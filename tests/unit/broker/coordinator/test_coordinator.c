@@ -427,7 +427,7 @@ TEST(coordinator, a_slow_commit_survives_metadata_changes)
     int16_t err;
 
     o.file = (struct sim_range){5000000, 5000000};
-    w = single_node(&o, "num.io.threads=1", NULL);
+    w = single_node(&o, "num.serving.threads=1", NULL);
     CHECK_EQ(node_topic(w, "busy", 2, NULL, 0), 0);
     for (int i = 0; i < 2; i++) { /* a partition's first append is slow */
         node_produce_make(w, 1 + i, "busy", i, 1, &b, &in);

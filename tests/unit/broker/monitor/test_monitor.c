@@ -8,7 +8,8 @@
 
 enum { PORT = 9404, WAIT_MS = 10000 };
 
-static const char *const sets[] = {"metrics.listener=:9404", "metrics.partitions=true", "num.io.threads=2"};
+static const char *const sets[] = {"metrics.listener=:9404", "metrics.partitions=true",
+                                   "num.serving.threads=2"};
 
 /* An HTTP client that sends one text and reads until the connection is closed. */
 struct getter {

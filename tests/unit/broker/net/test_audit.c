@@ -8,7 +8,7 @@ static const struct authorizer refuses = {.super_users = NULL}, allows = {.super
 
 static struct node_world *begin(const struct authorizer *a)
 {
-    static const char *const sets[] = {"num.network.threads=1"};
+    static const char *const sets[] = {"num.serving.threads=1"};
     struct node_world *w = node_world_new(1, 1, sets, 1);
 
     CHECK_EQ(node_topic(w, "orders", 1, NULL, 0), 0);

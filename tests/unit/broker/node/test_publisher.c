@@ -44,11 +44,11 @@ static void on_created(struct control_call *call)
 
     CHECK(!call->err && a->out.topics.n == 1 && a->out.topics.v[0].error_code == 0);
     CHECK(image_topic_by_name(a->net->image, SLICE(a->name)));
-    for (int i = 0; i < n->n_net + n->disks->n; i++) {
+    for (int i = 0; i < n->n_net; i++) {
         struct image_check *l = &a->checks[a->n_checks++];
         *l = (struct image_check){.creation = a};
-        l->image = i < n->n_net ? &n->net[i]->image : &n->disks->v[i - n->n_net]->image;
-        loop_post(i < n->n_net ? n->net[i]->loop : n->disks->v[i - n->n_net]->loop, &l->msg, check_image);
+        l->image = &n->net[i]->image;
+        loop_post(n->net[i]->loop, &l->msg, check_image);
     }
 }
 
@@ -87,10 +87,10 @@ static void create_topic(struct msg *msg)
  * gets a message from it. */
 TEST(publisher, new_metadata_is_visible_before_the_response)
 {
-    static const char *const sets[] = {"num.network.threads=3", "num.io.threads=4"};
+    static const char *const sets[] = {"num.serving.threads=3"};
 
     for (uint64_t seed = 1; seed <= 10; seed++) {
-        struct node_world *w = node_world_new(seed, 1, sets, 2);
+        struct node_world *w = node_world_new(seed, 1, sets, 1);
         struct node *n = w->whole->node;
 
         for (int i = 0; i < n->n_net; i++) {
@@ -99,7 +99,7 @@ TEST(publisher, new_metadata_is_visible_before_the_response)
             arena_init(&a.arena, n->heap, SIZE_MAX);
             loop_post(a.net->loop, &a.go, create_topic);
             node_run(w, 1000);
-            CHECK(a.n_checks == n->n_net + n->disks->n && a.n_checked == a.n_checks);
+            CHECK(a.n_checks == n->n_net && a.n_checked == a.n_checks);
             CHECK_EQ(a.n_found, a.n_checks);
             arena_drop(&a.arena);
         }
@@ -131,7 +131,7 @@ static void idle_loop_begin(struct loop *loop, void *arg)
 {
     struct idle_loop *r = arg;
 
-    control_add_image_slot(r->node->control, &r->slot, r->loop, LOOP_DISK, idle_loop_adopted);
+    control_add_image_slot(r->node->control, &r->slot, r->loop, false, idle_loop_adopted);
 }
 
 static bool has_newest(void *arg)

@@ -247,7 +247,7 @@ static void delete_topic(struct node_world *w, const char *name)
 /* Returns a crashed node whose only topic is in the second of its two log directories. */
 static struct node_world *second_directory_world(void)
 {
-    static const char *const sets[] = {"num.io.threads=1"};
+    static const char *const sets[] = {"num.serving.threads=1"};
     struct node_world *w = node_world_new(4, 2, sets, 1);
     int64_t at;
 

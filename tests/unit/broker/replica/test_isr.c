@@ -6,7 +6,7 @@
 TEST(isr, many_changes_do_not_flood_the_log)
 {
     enum { PARTITIONS = 50 };
-    static const char *const sets[] = {"num.io.threads=1"};
+    static const char *const sets[] = {"num.serving.threads=1"};
     struct three_nodes w;
 
     three_nodes_init_with(&w, 1, sets, 1);

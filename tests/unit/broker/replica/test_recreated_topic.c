@@ -54,7 +54,7 @@ static void check_each_partition(struct node_world *w, int n, int records)
  * topic, whose directories have the same names. */
 TEST(recreate, a_stalled_disk_loses_no_new_records)
 {
-    static const char *const sets[] = {"num.io.threads=4"};
+    static const char *const sets[] = {"num.serving.threads=4"};
     const struct node_batch b = {.producer_id = -1, .n = RECORDS};
 
     for (uint64_t seed = 1; seed <= 6; seed++) {
@@ -87,7 +87,7 @@ TEST(recreate, a_stalled_disk_loses_no_new_records)
 /* Deleting a topic syncs the log directory once, not once per partition, which would block the disk thread for seconds. */
 TEST(recreate, partitions_of_a_deleted_topic_share_one_sync)
 {
-    static const char *const sets[] = {"num.io.threads=1"};
+    static const char *const sets[] = {"num.serving.threads=1"};
     struct node_world *w = node_world_new(1, 1, sets, 1);
     int64_t calls;
 

@@ -14,7 +14,7 @@ enum {
 
 static struct node_world *single_node(uint64_t seed, const char *set)
 {
-    const char *sets[] = {"transaction.state.log.num.partitions=1", "num.io.threads=1", set};
+    const char *sets[] = {"transaction.state.log.num.partitions=1", "num.serving.threads=1", set};
     struct node_world *w = node_world_new(seed, 1, sets, set ? 3 : 2);
 
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
@@ -88,7 +88,7 @@ TEST(verification, a_partition_is_added_for_clients_of_version_2)
 TEST(verification, one_request_covers_partitions_on_several_loops)
 {
     enum { PARTITIONS = 8 };
-    struct node_world *w = single_node(4, "num.io.threads=4");
+    struct node_world *w = single_node(4, "num.serving.threads=4");
     const struct txn_producer p = producer_new(w);
     const struct node_batch b = {.producer_id = p.id, .epoch = p.epoch, .n = 1, .transactional_id = "x"};
     struct ProduceRequest_PartitionProduceData partitions[PARTITIONS];
@@ -150,16 +150,16 @@ static void wait_ended(struct verification_wait *w, enum err err)
 static void disk_run(struct msg *msg)
 {
     struct at_partition *a = container_of(msg, struct at_partition, msg);
-    struct disk_loop *disk = a->w->whole->node->disks->v[0];
-    const struct image_topic *topic = image_topic_by_name(disk->image, SLICE("t"));
+    struct serving_loop *owner = a->w->whole->node->serving->v[0];
+    const struct image_topic *topic = image_topic_by_name(owner->image, SLICE("t"));
     struct partition *p;
 
     a->topic = topic->id;
-    CHECK_OK(partition_find(disk->partitions, &(struct partition_id){topic->id, 0}, &p));
+    CHECK_OK(partition_find(owner->partitions, &(struct partition_id){topic->id, 0}, &p));
     if (a->what == VERIFY)
-        a->must_ask = partition_verify(disk->partitions, p, &a->wait);
+        a->must_ask = partition_verify(owner->partitions, p, &a->wait);
     else
-        partition_verified(disk->partitions, &(struct partition_id){topic->id, 0}, a->wait.verify_id,
+        partition_verified(owner->partitions, &(struct partition_id){topic->id, 0}, a->wait.verify_id,
                            a->verdict);
     a->done = true;
 }
@@ -169,7 +169,7 @@ static void disk_post(struct loop *loop, void *arg)
     struct at_partition *a = arg;
 
     (void)loop;
-    loop_post(a->w->whole->node->disks->v[0]->loop, &a->msg, disk_run);
+    loop_post(a->w->whole->node->serving->v[0]->loop, &a->msg, disk_run);
 }
 
 static bool disk_done(void *arg)
@@ -177,7 +177,7 @@ static bool disk_done(void *arg)
     return ((struct at_partition *)arg)->done;
 }
 
-static void run_on_disk_loop(struct at_partition *a)
+static void run_on_serving_loop(struct at_partition *a)
 {
     a->done = false;
     CHECK(sim_call(a->w->sim, a->w->whole->io, LOOP_NET, disk_post, a));
@@ -189,14 +189,14 @@ static void verify(struct at_partition *a, struct node_world *w, int16_t epoch, 
     *a = (struct at_partition){
         .w = w,
         .wait = {.producer_id = 1, .producer_epoch = epoch, .sequence = sequence, .done = wait_ended}};
-    run_on_disk_loop(a);
+    run_on_serving_loop(a);
 }
 
 static void verdict(struct at_partition *a, enum err err)
 {
     a->what = RESPOND;
     a->verdict = err;
-    run_on_disk_loop(a);
+    run_on_serving_loop(a);
 }
 
 static void write_marker(struct node_world *w, int16_t epoch)
@@ -246,7 +246,7 @@ TEST(verification, a_late_marker_does_not_fail_the_next_transaction)
     struct at_partition a = {
         .w = w, .wait = {.producer_id = 1, .producer_epoch = 6, .add = true, .done = wait_ended}};
 
-    run_on_disk_loop(&a);
+    run_on_serving_loop(&a);
     write_marker(w, 6);
     CHECK(a.must_ask && !a.ended);
     write_marker(w, 7);
@@ -278,7 +278,7 @@ TEST(verification, keeps_the_order_of_a_producer)
 static void invent_producers(struct msg *msg)
 {
     struct at_partition *a = container_of(msg, struct at_partition, msg);
-    struct partitions *ps = a->w->whole->node->disks->v[0]->partitions;
+    struct partitions *ps = a->w->whole->node->serving->v[0]->partitions;
     struct partition *p = partition_find_loaded(ps, &(struct partition_id){a->topic, 0});
 
     for (int i = 0; i < VERIFICATIONS_MAX + 100; i++) {
@@ -301,7 +301,7 @@ TEST(verification, made_up_producer_ids_take_limited_memory)
 
     verify(&v, w, 5, 0);
     struct at_partition flood = {.w = w, .topic = v.topic, .msg.run = invent_producers};
-    loop_post(w->whole->node->disks->v[0]->loop, &flood.msg, invent_producers);
+    loop_post(w->whole->node->serving->v[0]->loop, &flood.msg, invent_producers);
     CHECK(sim_run(w->sim, disk_done, &flood, NS_PER_MS * 1000));
     CHECK(!v.ended);
     verdict(&v, E_OK);
@@ -325,15 +325,15 @@ static void late_wait_ended(struct hw_wait *w, enum err err)
 static void late_wait_begin(struct verification_wait *v, enum err err)
 {
     struct late_wait *l = container_of(v, struct late_wait, at.wait);
-    struct disk_loop *disk = l->at.w->whole->node->disks->v[0];
-    struct partition *p = partition_find_loaded(disk->partitions, &(struct partition_id){l->at.topic, 0});
+    struct serving_loop *owner = l->at.w->whole->node->serving->v[0];
+    struct partition *p = partition_find_loaded(owner->partitions, &(struct partition_id){l->at.topic, 0});
 
     (void)err;
     CHECK(p != NULL);
     l->hw.last_offset = INT64_MAX;
-    l->hw.deadline = loop_now(disk->loop) + 1000 * NS_PER_MS;
+    l->hw.deadline = loop_now(owner->loop) + 1000 * NS_PER_MS;
     l->hw.done = late_wait_ended;
-    partition_wait_for_hw(disk->partitions, p, &l->hw);
+    partition_wait_for_hw(owner->partitions, p, &l->hw);
 }
 
 /* If a topic is deleted while a Produce request waits for transaction verification, that wait ends. So does a wait for the high watermark
@@ -346,7 +346,7 @@ TEST(verification, topic_deletion_leaves_no_produce_waiting)
     struct DeleteTopicsRequest *in;
     struct slice name = SLICE("t");
 
-    run_on_disk_loop(&l.at);
+    run_on_serving_loop(&l.at);
     CHECK(l.at.must_ask);
     in = node_in(w, 0, API_DeleteTopics);
     in->topic_names.v = &name;

@@ -519,7 +519,7 @@ TEST(authorize, a_pattern_sees_only_permitted_topics)
     CHECK_EQ(out->error_code, 0);
     CHECK(out->assignment && out->assignment->topic_partitions.n == 1);
     CHECK(uuid_eq(out->assignment->topic_partitions.v[0].topic_id,
-                  image_topic_by_name(w->whole->node->net[FIRST_CLIENT_LOOP]->image, SLICE("free"))->id));
+                  image_topic_by_name(w->whole->node->net[FIRST_SERVING_LOOP]->image, SLICE("free"))->id));
     w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }

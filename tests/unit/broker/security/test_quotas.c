@@ -77,7 +77,7 @@ static void check_rate(int64_t bytes)
  * isn't throttled. */
 TEST(quotas, the_produce_quota_holds_across_network_threads)
 {
-    const char *const sets[] = {"num.network.threads=3"};
+    const char *const sets[] = {"num.serving.threads=3"};
     struct node_world *w = node_world_new(1, 1, sets, 1);
     struct load v[] = {{.wire = 1}, {.wire = 2}, {.wire = 3}}, free = {.wire = 0};
 

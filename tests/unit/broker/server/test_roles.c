@@ -202,7 +202,7 @@ TEST(roles, a_controller_runs_without_a_broker)
     struct roles_world w;
 
     world_init(&w, 1);
-    CHECK(!w.controller->node->disks);
+    CHECK(!w.controller->node->serving);
     write_one(&w, 0, "1000000");
     CHECK(fetch_all(&w, 1)->high_watermark > 3);
     stop(&w, w.controller);

@@ -21,7 +21,7 @@ static int64_t size_in(struct node_world *w, int dir)
 
 static uint8_t dir_id(struct node_world *w)
 {
-    const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
+    const struct image *image = w->whole->node->net[FIRST_SERVING_LOOP]->image;
 
     return partition_dir_of(image_partition(image_topic_by_name(image, SLICE("t")), 0), 1).b[0];
 }
@@ -471,7 +471,7 @@ TEST(directory_moves, cordoned_directories_get_nothing_new)
     CHECK_EQ(node_topic(w, "more", 8, NULL, 0), 0);
     node_run(w, 200);
     for (int p = 0; p < 8; p++) {
-        const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
+        const struct image *image = w->whole->node->net[FIRST_SERVING_LOOP]->image;
         CHECK_EQ(partition_dir_of(image_partition(image_topic_by_name(image, SLICE("more")), p), 1).b[0],
                  0x11);
     }

@@ -9,7 +9,7 @@ enum { PARTITIONS = 8 };
 /* Returns the directory that the metadata has for the partition, or -1. Directory i has the id 0x11 + i (weir_node.c). */
 static int dir_of(struct node_world *w, const char *topic, int p)
 {
-    const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
+    const struct image *image = w->whole->node->net[FIRST_SERVING_LOOP]->image;
     struct uuid dir = partition_dir_of(image_partition(image_topic_by_name(image, SLICE(topic)), p), 1);
 
     return dir.b[0] == dir.b[15] && dir.b[0] >= 0x11 ? dir.b[0] - 0x11 : -1;
@@ -104,7 +104,7 @@ TEST(dirs, empty_partitions_are_described)
 
 static int32_t leader_of(struct node_world *w, const char *topic, int p)
 {
-    const struct image *image = w->whole->node->net[FIRST_CLIENT_LOOP]->image;
+    const struct image *image = w->whole->node->net[FIRST_SERVING_LOOP]->image;
     return image_partition(image_topic_by_name(image, SLICE(topic)), p)->leader;
 }
 
@@ -125,7 +125,7 @@ TEST(dirs, a_failure_takes_their_partitions_offline)
     sim_fail_at(w->sim, 1, 2, SIM_EIO); /* the sync */
     CHECK_EQ(append(w, "t", lost), err_wire(E_KAFKA_STORAGE_ERROR));
     node_run(w, 100);
-    CHECK_EQ(image_broker(w->whole->node->net[FIRST_CLIENT_LOOP]->image, 1)->reg.dirs.n, 1);
+    CHECK_EQ(image_broker(w->whole->node->net[FIRST_SERVING_LOOP]->image, 1)->reg.dirs.n, 1);
     for (int p = 0; p < PARTITIONS; p++) {
         bool there = dir_of(w, "t", p) == 0;
         CHECK_EQ(leader_of(w, "t", p), there ? 1 : -1);
@@ -149,7 +149,7 @@ TEST(dirs, a_failure_takes_their_partitions_offline)
 static bool registered_again(void *arg)
 {
     const struct node_world *w = arg;
-    const struct image_broker *b = image_broker(w->whole->node->net[FIRST_CLIENT_LOOP]->image, 1);
+    const struct image_broker *b = image_broker(w->whole->node->net[FIRST_SERVING_LOOP]->image, 1);
 
     return b && !b->reg.fenced;
 }
@@ -179,7 +179,7 @@ TEST(dirs, a_failed_directory_stays_offline_after_reregistration)
     CHECK_EQ(out->error_code, 0);
     CHECK(sim_run(w->sim, registered_again, w, INT64_C(60) * 1000000000));
     node_run(w, 100);
-    CHECK_EQ(image_broker(w->whole->node->net[FIRST_CLIENT_LOOP]->image, 1)->reg.dirs.n, 1);
+    CHECK_EQ(image_broker(w->whole->node->net[FIRST_SERVING_LOOP]->image, 1)->reg.dirs.n, 1);
     CHECK_EQ(leader_of(w, "t", lost), -1);
     node_world_drop(w);
 }

@@ -7,7 +7,7 @@ enum { SEGMENTS = 5 * RETAIN_STEP };
 
 static struct node_world *begin(void)
 {
-    static const char *const sets[] = {"num.io.threads=1"};
+    static const char *const sets[] = {"num.serving.threads=1"};
 
     return node_world_new(1, 1, sets, 1);
 }
@@ -41,7 +41,7 @@ struct observer {
 static void observe(struct timer *timer)
 {
     struct observer *o = container_of(timer, struct observer, timer);
-    struct loop *loop = o->w->whole->node->disks->v[0]->loop;
+    struct loop *loop = o->w->whole->node->serving->v[0]->loop;
     uint64_t now = retired(o->w);
 
     o->most = now - o->seen > o->most ? now - o->seen : o->most;
@@ -70,7 +70,7 @@ TEST(maintenance, many_segments_are_deleted_a_few_at_a_time)
         CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 1})->error_code, 0);
     CHECK(files(w) > 3 * SEGMENTS);
     list_init(&o.timer.link);
-    loop_post(w->whole->node->disks->v[0]->loop, &o.start, observer_start);
+    loop_post(w->whole->node->serving->v[0]->loop, &o.start, observer_start);
 
     struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
@@ -106,9 +106,10 @@ static void produce_to_all(struct node_world *w, int n)
 TEST(checkpointer, syncs_all_logs)
 {
     enum { PARTITIONS = 300 };
-    static const char *const sets[] = {"num.io.threads=1", "log.flush.offset.checkpoint.interval.ms=5000"};
+    static const char *const sets[] = {"num.serving.threads=1",
+                                       "log.flush.offset.checkpoint.interval.ms=5000"};
     struct node_world *w = node_world_new(1, 1, sets, 2);
-    struct partitions *ps = w->whole->node->disks->v[0]->partitions;
+    struct partitions *ps = w->whole->node->serving->v[0]->partitions;
 
     CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
     produce_to_all(w, PARTITIONS);
@@ -130,7 +131,7 @@ TEST(maintenance, flush_ms_syncs_many_partitions_together)
     produce_to_all(w, PARTITIONS);
     sim_disk_speed(w->sim, 1, &(struct sim_range){10000000, 10000000});
     node_run(w, 5000 + 2 * PARTITIONS * 10 + 1000); /* each new log has two directories to sync */
-    struct partitions *ps = w->whole->node->disks->v[0]->partitions;
+    struct partitions *ps = w->whole->node->serving->v[0]->partitions;
     CHECK_EQ(ps->loaded.count, PARTITIONS);
     map_each (struct partition, p, &ps->loaded)
         CHECK_EQ(log_synced(p->log), 1);
@@ -147,7 +148,7 @@ TEST(maintenance, settings_of_a_topic_are_applied_together)
         {"leader.replication.throttled.replicas", "10:1,0:11, 1:1 ,12:1"},
         {"follower.replication.throttled.replicas", "*"}};
     struct node_world *w = begin();
-    struct partitions *ps = w->whole->node->disks->v[0]->partitions;
+    struct partitions *ps = w->whole->node->serving->v[0]->partitions;
     struct IncrementalAlterConfigsRequest *in;
     uint64_t before;
 

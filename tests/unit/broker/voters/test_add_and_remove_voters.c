@@ -49,7 +49,8 @@ static void voting_init_at(struct voting *w, uint64_t seed, const char *servers,
     for (int i = 0; i < N; i++) {
         char listeners[100];
         const char *sets[] = {"controller.quorum.voters=", servers, listeners,
-                              extra && (i == 0 || !strstr(extra, "voters=")) ? extra : "num.io.threads=2"};
+                              extra && (i == 0 || !strstr(extra, "voters=")) ? extra
+                                                                             : "num.serving.threads=2"};
 
         snprintf(listeners, sizeof(listeners), "listeners=PLAINTEXT://:9092,CONTROLLER://10.0.0.%d:9093",
                  i + 1);

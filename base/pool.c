@@ -1,0 +1,150 @@
+/* A job waits in its queue until the queue has a free turn, and then in pool.ready until a thread takes it.
+ * 1. io_lock() protects the pool and its queues. No job runs under it.
+ * 2. A thread becomes idle only if no job is ready. So a job that finds no idle thread, and can't start one, still runs. */
+#include "pool.h"
+#include "check.h"
+#include "trace.h"
+
+struct pool {
+    struct io *io;
+    struct list ready;   /* pool_job.link */
+    struct list threads; /* pool_thread.link */
+    struct list idle;    /* pool_thread.idle; the last one has worked most recently */
+    bool starved;        /* the last thread could not be started, which was logged */
+};
+
+struct pool_thread {
+    struct pool *pool;
+    struct loop *loop;
+    struct list link, idle;
+    struct msg run;
+    struct pool_job *job; /* NULL: it is idle */
+};
+
+/* Under the lock: takes the next ready job, or makes the thread idle. */
+static struct pool_job *take_ready_job(struct pool_thread *t)
+{
+    struct pool_job *job = list_first(&t->pool->ready, struct pool_job, link);
+
+    if (job)
+        list_remove(&job->link);
+    else
+        list_add(&t->pool->idle, &t->idle);
+    return job;
+}
+
+/* Under the lock: passes a finished job's turn on to the next job of its queue. */
+static void end_turn(struct pool_queue *q)
+{
+    struct pool_job *next = list_first(&q->waiting, struct pool_job, link);
+
+    if (next) {
+        list_remove(&next->link);
+        list_add(&q->pool->ready, &next->link);
+    } else {
+        q->free_turns++;
+    }
+}
+
+static void run_job(struct msg *msg)
+{
+    struct pool_thread *t = container_of(msg, struct pool_thread, run);
+    struct pool_job *job = t->job, *next;
+
+    job->loop = t->loop;
+    job->work(job);
+    io_lock(t->pool->io);
+    end_turn(job->queue);
+    next = t->job = take_ready_job(t);
+    io_unlock(t->pool->io);
+    if (next)
+        loop_post(t->loop, &t->run, run_job);
+    loop_return(&job->call); /* last, because the queue may be freed afterwards */
+}
+
+static struct pool_thread *thread_new(struct pool *p, struct loop *loop)
+{
+    struct pool_thread *t = heap_alloc(io_heap(p->io), sizeof(*t));
+
+    t->pool = p;
+    t->loop = loop;
+    list_add(&p->threads, &t->link);
+    return t;
+}
+
+/* Under the lock: returns a thread that has no job. NULL: the system has no more threads. */
+static struct pool_thread *take_or_start_thread(struct pool *p)
+{
+    struct loop *loop;
+
+    if (!list_empty(&p->idle)) {
+        struct pool_thread *t = container_of(p->idle.prev, struct pool_thread, idle);
+
+        list_remove(&t->idle);
+        return t;
+    }
+    loop = loop_try_start(p->io, "pool");
+    if (!loop && !p->starved)
+        TRACE(p->io, thread_not_started);
+    p->starved = !loop;
+    return loop ? thread_new(p, loop) : NULL;
+}
+
+void pool_call(struct loop *here, struct pool_queue *q, struct pool_job *job, pool_fn work, msg_fn done)
+{
+    struct pool *p = q->pool;
+    struct pool_thread *t = NULL;
+
+    call_begin(here, &job->call, done);
+    job->queue = q;
+    job->work = work;
+    io_lock(p->io);
+    if (q->free_turns == 0) {
+        list_add(&q->waiting, &job->link);
+    } else {
+        q->free_turns--;
+        list_add(&p->ready, &job->link);
+        if ((t = take_or_start_thread(p)))
+            t->job = take_ready_job(t);
+    }
+    io_unlock(p->io);
+    if (t)
+        loop_post(t->loop, &t->run, run_job);
+}
+
+void pool_queue_init(struct pool_queue *q, struct pool *p, int jobs_at_once)
+{
+    ASSERT(jobs_at_once > 0);
+    q->pool = p;
+    q->free_turns = jobs_at_once;
+    list_init(&q->waiting);
+}
+
+struct pool *pool_start(struct io *io)
+{
+    struct pool *p = heap_alloc(io_heap(io), sizeof(*p));
+
+    p->io = io;
+    list_init(&p->ready);
+    list_init(&p->threads);
+    list_init(&p->idle);
+    list_add(&p->idle, &thread_new(p, loop_start(io, LOOP_DISK, "pool"))->idle);
+    return p;
+}
+
+void pool_stop(struct pool *p, struct loop *here, struct msg *call)
+{
+    struct call_group *g = call_group_new(io_heap(p->io), here, call);
+
+    ASSERT(list_empty(&p->ready));
+    list_each (it, &p->threads)
+        loop_stop(container_of(it, struct pool_thread, link)->loop, call_group_add(g, NULL));
+    call_group_close(g);
+}
+
+void pool_drop(struct pool *p)
+{
+    list_each_safe (it, &p->threads)
+        heap_free(io_heap(p->io), container_of(it, struct pool_thread, link));
+    heap_free(io_heap(p->io), p);
+}

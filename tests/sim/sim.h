@@ -110,6 +110,14 @@ int64_t sim_disk_used(const struct sim *s, int node);
 void sim_disk_new(struct sim *s, int node);
 void sim_disk_stall(struct sim *s, int node,
                     int64_t until_ns); /* delays all file calls until then, even cached ones */
+/* Slows down the disk of one directory. Below that path, each call that waits for the disk takes `takes_ns` longer, but no longer than
+ * until `until_ns`. These are syncs, uncached reads, and listing, making and removing directories; what the page cache serves stays
+ * quick. With SIM_FOREVER as `takes_ns` the disk hangs, and as `until_ns` it stays slow. NULL ends this for later calls. The string
+ * isn't copied. */
+#define SIM_FOREVER (INT64_MAX / 2)
+void sim_disk_slow(struct sim *s, int node, const char *below, int64_t takes_ns, int64_t until_ns);
+/* Drops the files below that path from the page cache. */
+void sim_cache_drop(struct sim *s, int node, const char *below);
 /* Sets how long the node's syncs and uncached reads take; NULL: as in the options. */
 void sim_disk_speed(struct sim *s, int node, const struct sim_range *disk);
 void sim_log_behind(struct sim *s, int node, bool is); /* sets the result of io_log_is_behind() */

@@ -23,7 +23,11 @@ static struct disk *disk_of(struct io *io)
     return host_of(io)->disk;
 }
 
-enum cost { COST_FILE, COST_DISK };
+enum cost {
+    COST_FILE,  /* the page cache serves it */
+    COST_NAMES, /* a call on a directory: as quick, unless sim_disk_slow() says otherwise */
+    COST_DISK,
+};
 
 /* The outcome of a file call. */
 struct outcome {
@@ -48,8 +52,22 @@ static int64_t call_cost(struct sim *s, const struct host *h, enum cost cost)
     return world_draw(s, cost == COST_DISK ? s->opt.disk : s->opt.file);
 }
 
-/* can_fail: the call may return E_IO and E_FULL. */
-static struct outcome disk_call_begin(struct io *io, const char *what, enum cost cost, bool can_fail)
+static bool is_below(const char *path, const char *below)
+{
+    return below && strncmp(path, below, strlen(below)) == 0;
+}
+
+/* Returns when a call on `path` that is made now can begin. */
+static int64_t call_delayed_until(const struct sim *s, const struct host *h, const char *path, enum cost cost)
+{
+    int64_t at = s->now;
+
+    if (cost != COST_FILE && is_below(path, h->slow.below) && at < h->slow.until_ns)
+        at = at + h->slow.takes_ns < h->slow.until_ns ? at + h->slow.takes_ns : h->slow.until_ns;
+    return at > h->stall_until ? at : h->stall_until;
+}
+
+static struct outcome call_on(struct io *io, const char *path, const char *what, enum cost cost)
 {
     struct loop *l = disk_loop(io);
     struct sim *s = io->s;
@@ -63,13 +81,13 @@ static struct outcome disk_call_begin(struct io *io, const char *what, enum cost
         outcome.crash = h->fault <= SIM_CRASH_POWER;
         outcome.how = h->fault == SIM_CRASH_POWER ? SIM_POWER : SIM_PROCESS;
         outcome.half = outcome.crash && sim_below(s, 2);
-        if (!outcome.crash && can_fail)
+        if (!outcome.crash)
             outcome.err = h->fault == SIM_FULL ? E_FULL : E_IO;
         h->fail_at = 0;
     }
-    if (can_fail && sim_chance(s, s->opt.disk_error_ppm))
+    if (sim_chance(s, s->opt.disk_error_ppm))
         outcome.err = E_IO;
-    at = (h->stall_until > s->now ? h->stall_until : s->now) + call_cost(s, h, cost);
+    at = call_delayed_until(s, h, path, cost) + call_cost(s, h, cost);
     if (sim_chance(s, s->opt.disk_stall_ppm))
         at += world_draw(s, s->opt.stall);
     if (h->calls_until < at)
@@ -77,23 +95,16 @@ static struct outcome disk_call_begin(struct io *io, const char *what, enum cost
     loop_wait(l, at);
     if (outcome.crash && !outcome.half)
         sim_crash(s, io->node, outcome.how);
-    return outcome;
-}
-
-static bool is_broken(struct io *io, const char *path)
-{
-    const char *broken = host_of(io)->broken;
-
-    return broken && strncmp(path, broken, strlen(broken)) == 0;
-}
-
-static struct outcome call_on(struct io *io, const char *path, const char *what, enum cost cost)
-{
-    struct outcome outcome = disk_call_begin(io, what, cost, true);
-
-    if (!outcome.crash && is_broken(io, path))
+    if (!outcome.crash && is_below(path, h->broken))
         outcome.err = E_IO;
     return outcome;
+}
+
+/* Begins a call that a serving loop must leave to the pool. */
+static struct outcome blocking_call_on(struct io *io, const char *path, const char *what, enum cost cost)
+{
+    loop_may_block(io);
+    return call_on(io, path, what, cost);
 }
 
 /* Ends a file call after it has taken effect, and crashes the node if that was planned. */
@@ -220,7 +231,8 @@ static bool is_warm(const struct file *f, int64_t at, size_t len)
 enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got)
 {
     ASSERT(f->refs > 0 && at >= 0);
-    struct outcome outcome = call_on(f->io, f->path, "read", is_warm(f, at, len) ? COST_FILE : COST_DISK);
+    struct outcome outcome =
+        blocking_call_on(f->io, f->path, "read", is_warm(f, at, len) ? COST_FILE : COST_DISK);
 
     *got = 0;
     if (outcome.err == E_OK) {
@@ -285,7 +297,8 @@ enum err file_resize(struct file *f, int64_t size)
 enum err file_warm(struct file *f, int64_t at, size_t len)
 {
     ASSERT(f->refs > 0 && at >= 0);
-    struct outcome outcome = call_on(f->io, f->path, "warm", is_warm(f, at, len) ? COST_FILE : COST_DISK);
+    struct outcome outcome =
+        blocking_call_on(f->io, f->path, "warm", is_warm(f, at, len) ? COST_FILE : COST_DISK);
 
     if (!outcome.err)
         inode_page_set(f->ino, at, len, PAGE_WARM);
@@ -295,7 +308,7 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
 enum err file_write_back(struct file *f)
 {
     ASSERT(f->refs > 0 && f->writable);
-    struct outcome outcome = call_on(f->io, f->path, "write back", COST_DISK);
+    struct outcome outcome = blocking_call_on(f->io, f->path, "write back", COST_DISK);
 
     if (inode_failed(f->ino) && !outcome.err)
         outcome.err = E_IO;
@@ -311,16 +324,19 @@ enum err file_sync(struct file *const *v, int n)
     ASSERT(n > 0 && n <= SYNC_MAX);
     struct io *io = v[0]->io;
     struct rng *rng = &host_of(io)->rng;
+    const struct file *slowest = v[0];
     uint64_t *marks = heap_alloc(io->heap, (size_t)n * sizeof(*marks));
     enum err err = E_OK;
 
     for (int i = 0; i < n; i++) {
         ASSERT(v[i]->refs > 0 && v[i]->io == io && v[i]->writable);
         marks[i] = inode_mark(v[i]->ino);
+        if (is_below(v[i]->path, host_of(io)->slow.below))
+            slowest = v[i];
     }
-    struct outcome outcome = disk_call_begin(io, "sync", COST_DISK, true);
+    struct outcome outcome = blocking_call_on(io, slowest->path, "sync", COST_DISK);
     for (int i = 0; i < n; i++)
-        if (!outcome.crash && is_broken(io, v[i]->path))
+        if (!outcome.crash && is_below(v[i]->path, host_of(io)->broken))
             outcome.err = E_IO;
     int some = outcome.half ? (int)sim_below(io->s, (uint64_t)n + 1) : n;
     for (int i = 0; i < some; i++) {
@@ -359,7 +375,8 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
 size_t file_send(struct file *f, int64_t at, void *to, size_t len)
 {
     ASSERT(f->refs > 0);
-    ASSERT(is_warm(f, at, len)); /* a NET loop never waits for a disk: file_peek() or file_warm() first */
+    ASSERT(is_warm(f, at,
+                   len)); /* a loop with sockets never waits for a disk: file_peek() or file_warm() first */
     return inode_read(f->ino, at, to, len);
 }
 
@@ -372,7 +389,7 @@ struct name {
 
 enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
 {
-    struct outcome outcome = call_on(io, path, "list", COST_FILE);
+    struct outcome outcome = blocking_call_on(io, path, "list", COST_NAMES);
     struct inode *dir = disk_find(disk_of(io), path), *ino;
     enum err err = outcome.err;
     struct name *v;
@@ -399,7 +416,7 @@ enum err dir_list(struct io *io, const char *path, dir_cb each, void *arg)
 
 enum err dir_make(struct io *io, const char *path)
 {
-    struct outcome outcome = call_on(io, path, "mkdir", COST_FILE);
+    struct outcome outcome = blocking_call_on(io, path, "mkdir", COST_NAMES);
     struct inode *ino;
 
     if (!outcome.err)
@@ -409,7 +426,7 @@ enum err dir_make(struct io *io, const char *path)
 
 enum err dir_sync(struct io *io, const char *path)
 {
-    struct outcome outcome = call_on(io, path, "dirsync", COST_DISK);
+    struct outcome outcome = blocking_call_on(io, path, "dirsync", COST_DISK);
     struct inode *dir = disk_find(disk_of(io), path);
 
     if (!outcome.err && !dir)
@@ -431,7 +448,7 @@ enum err path_move(struct io *io, const char *from, const char *to)
 /* A crash or an error leaves a random part of the tree. */
 enum err path_remove(struct io *io, const char *path)
 {
-    struct outcome outcome = call_on(io, path, "remove", COST_FILE);
+    struct outcome outcome = blocking_call_on(io, path, "remove", COST_NAMES);
     int64_t names = disk_names(disk_of(io), path);
     enum err err;
 
@@ -497,6 +514,17 @@ void sim_files(struct sim *s, int node, const char *path,
     struct look look = {.each = each, .arg = arg};
 
     disk_walk(disk_at(s, node), path, look_each, &look);
+}
+
+static void cache_drop_each(void *arg, const char *path, struct inode *ino)
+{
+    if (!inode_is_dir(ino))
+        inode_page_set(ino, 0, (size_t)inode_size(ino), PAGE_COLD);
+}
+
+void sim_cache_drop(struct sim *s, int node, const char *below)
+{
+    disk_walk(disk_at(s, node), below, cache_drop_each, NULL);
 }
 
 /* Creates missing parent directories, and makes everything durable. */

@@ -158,7 +158,7 @@ void sim_exit(struct sim *s, int node)
     ASSERT(io && !s->cur && !io->paused && list_empty(&io->files));
     list_each (it, &io->loops) {
         struct loop *l = container_of(it, struct loop, link);
-        ASSERT(l->stopped || l == io->call[LOOP_NET] || l == io->call[LOOP_DISK]);
+        ASSERT(l->stopped || l == io->call[l->kind]);
     }
     trace_drop(io->trace, io->heap);
     ASSERT(heap_used(io->heap) == 0);
@@ -244,6 +244,15 @@ void sim_disk_limit(struct sim *s, int node, int64_t bytes)
 void sim_disk_stall(struct sim *s, int node, int64_t until_ns)
 {
     host_of(s, node)->stall_until = until_ns;
+}
+
+void sim_disk_slow(struct sim *s, int node, const char *below, int64_t takes_ns, int64_t until_ns)
+{
+    struct host *h = host_of(s, node);
+
+    h->slow.below = below;
+    h->slow.takes_ns = takes_ns;
+    h->slow.until_ns = until_ns;
 }
 
 void sim_disk_speed(struct sim *s, int node, const struct sim_range *disk)

@@ -32,6 +32,10 @@ struct host {
     enum sim_fault fault;
     const char *broken; /* sim_disk_break() */
     int64_t stall_until;
+    struct {
+        const char *below; /* NULL: none */
+        int64_t takes_ns, until_ns;
+    } slow;                 /* sim_disk_slow() */
     int64_t calls_until;    /* when the last file call in progress ends */
     struct sim_range speed; /* of syncs and cold reads; max 0: use the options */
     uint16_t next_port;
@@ -82,8 +86,8 @@ struct io {
     struct bytes recent_log; /* the newest log lines */
     int64_t wall_base;       /* ms */
     struct list loops;
-    struct list files; /* open */
-    struct loop *call[2];
+    struct list files;                   /* open */
+    struct loop *call[LOOP_SERVING + 1]; /* of sim_call() */
     int n_loops;
     int cores; /* 0: not chosen yet */
     bool locked;
@@ -142,6 +146,8 @@ void loop_wait(struct loop *loop,
 void loop_kill(struct loop *loop);   /* stops all callbacks; not for the running loop */
 void loop_resume(struct loop *loop); /* call it when the node's pause ends */
 void loop_unwind(struct loop *loop); /* on the DISK loop itself: abandons the current callback */
+void loop_may_block(struct io *io);  /* checks the caller of a function that only DISK loops may call */
+void blocking_report(void);
 
 /* file.c, socket.c */
 void files_kill(struct io *io);

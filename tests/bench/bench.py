@@ -3,8 +3,8 @@
 
     bench.py [--scale S] [--only GROUP,…] [--system kafka,weir] [--out FILE]
 
-Groups: start produce tls codecs java requests latency burst partitions many members groups tools, and of three nodes: three replicas
-failover takeover transactions. A scale of 1 produces 1 GB a row.
+Groups: start produce tls codecs java requests latency burst partitions many wider members groups tools, and of three nodes: three
+traffic three_java replicas failover takeover transactions. A scale of 1 produces 1 GB a row.
 README.md says what each row does."""
 import argparse
 import json
@@ -27,7 +27,8 @@ from harness.ports import free_port
 from harness.process import Process
 from measure import Meter, Reserve, Span, kernel_seconds, kernel_threads, touch_memory
 from rows import ROWS, table
-from three import ThreeNodes
+from three import Three, ThreeNodes
+from traffic import WORK, Traffic
 
 PARTITIONS = 6
 GB = 1e9
@@ -36,7 +37,7 @@ RESERVE_MORE = 0.5 * GB # for the client's queue
 BURST = 2 * 1000 ** 3
 
 
-class Bench(ThreeNodes):
+class Bench(ThreeNodes, Traffic):
     def __init__(self, system, scale, figures):
         self.system, self.scale, self.figures = system, scale, figures
         self.node = self.meter = None
@@ -184,27 +185,37 @@ class Bench(ThreeNodes):
         self.report("after_codecs_mib", self.meter.resident_mib())
         self.stop()
 
-    def group_java(self):
+    def java_rows(self, row, bootstrap, meter, replicas):
         """Imitates a typical application's producer: batches are small, because 5 ms of records are spread over twelve partitions."""
-        self.start("java")
-        self.create(["java"], 12)
         count = max(100000, int(self.scale * GB / 1024))
         # The first run warms up the JVM and isn't counted.
         for _ in range(2):
-            RESERVE.fill(count * 1024 + RESERVE_MORE)
-            with Span(self.meter) as span:
+            RESERVE.fill(replicas * count * 1024 + RESERVE_MORE)
+            with Span(meter) as span:
                 RESERVE.release()
                 done = subprocess.run(["java", "-Xmx512M", "-cp", kafka.class_path(kafka.SERVER),
                                        "org.apache.kafka.tools.ProducerPerformance", "--topic", "java", "--num-records",
                                        str(count), "--record-size", "1024", "--throughput", "-1", "--producer-props",
-                                       f"bootstrap.servers={self.node.bootstrap}", "acks=all", "linger.ms=5",
+                                       f"bootstrap.servers={bootstrap}", "acks=all", "linger.ms=5",
                                        "batch.size=65536"], capture_output=True, text=True, timeout=1800)
             if done.returncode or f"{count} records sent" not in done.stdout:
                 raise RuntimeError(f"{done.stdout[-1000:]}{done.stderr[-1000:]}")
-        self.report("java_us", span.cpu / count * 1e6)
-        self.report("java_all_us", (span.cpu + span.kernel) / count * 1e6)
-        self.report("java_per_s", float(re.search(r"([0-9.]+) records/sec", done.stdout.splitlines()[-1]).group(1)))
-        self.stop()
+        self.report(row + "_us", span.cpu / count * 1e6)
+        self.report(row + "_all_us", (span.cpu + span.kernel) / count * 1e6)
+        self.report(row + "_per_s", float(re.search(r"([0-9.]+) records/sec", done.stdout.splitlines()[-1]).group(1)))
+
+    def group_java(self):
+        self.start("java")
+        self.create(["java"], 12)
+        self.java_rows("java", self.node.bootstrap, self.meter, 1)
+
+    def group_three_java(self):
+        three = Three(self.system)
+        try:
+            three.create("java", 12)
+            self.java_rows("three_java", three.bootstrap, three.meter, 3)
+        finally:
+            three.stop()
 
     def group_requests(self):
         self.start("requests")
@@ -373,7 +384,7 @@ class Bench(ThreeNodes):
 
 
 OURS = {"partitions", "records", "size", "rate", "transactions"}
-GROUPS = [n[len("group_"):] for n in (*Bench.__dict__, *ThreeNodes.__dict__) if n.startswith("group_")]
+GROUPS = [n[len("group_"):] for n in (*Bench.__dict__, *ThreeNodes.__dict__, *Traffic.__dict__) if n.startswith("group_")]
 
 
 def floor(mode, *args):
@@ -418,6 +429,12 @@ def floors(scale, only, figures):
     if "members" in only:
         cpu, _, out = floor("members", max(100, int(1000 * scale)), 100)
         report("heartbeats_us", cpu * 1e6 / out["frames"])
+    if "traffic" in only:
+        rate = WORK["trickle"]["rate"]
+        done = subprocess.run([BIN / "bench_floor", "replicated", os.path.join(systems.DATA, "floor.replica"),
+                               str(int(rate * max(5, 20 * scale))), str(rate)], check=True, capture_output=True)
+        for what, value in json.loads(done.stdout).items():
+            report(f"trickle_{what}", value)
     if "latency" in only:
         for row, files in (("durable_1", 1), ("durable_300", 300)):
             done = subprocess.run([BIN / "bench_floor", "sync", os.path.join(systems.DATA, "floor.sync"),

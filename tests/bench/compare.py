@@ -1,12 +1,12 @@
 #!/usr/bin/python3
-"""Two builds of weir side by side: both run, measurements alternate, and the medians of the brokers' CPU are
+"""Several builds of weir side by side: all run, measurements alternate, and the medians of the brokers' CPU are
 printed. It shows differences of a few percent where single runs, an hour apart, differ by half.
 
-    compare.py ROW,… TURNS NAME=PROGRAM NAME=PROGRAM
+    compare.py ROW,… TURNS NAME=PROGRAM …
 
-Rows: produce_1k produce_16k produce_100 consume_1k request_5 request_1 durable_1 durable_300 heartbeat commit, and of three nodes
-replicated transaction, and with 10,000 more partitions idle_10k replicated_10k. Each turn is 0.3 GB, 20,000 requests, 4,000 records,
-500 transactions, or 10 s at rest. `make build/opt/bench_load` first; `chrt -r 5` before the command keeps a busy machine's other work
+Rows: produce_1k produce_16k produce_100 consume_1k request_5 request_1 durable_1 durable_300 heartbeat commit wider, and of three nodes
+replicated transaction trickle steady wide crowd, and with 10,000 more partitions idle_10k replicated_10k. Each turn is 0.3 GB,
+20,000 requests, 4,000 records, 500 transactions, 4 s of traffic, or 10 s at rest. `make build/opt/bench_load` first; `chrt -r 5` before the command keeps a busy machine's other work
 out of the figures."""
 import glob
 import os
@@ -17,6 +17,7 @@ import sys
 import bench
 import members
 import systems
+import traffic
 from measure import Span
 from three import Three
 
@@ -29,7 +30,7 @@ REQUEST = {"partitions": 1, "size": 1024, "acks": "all", "linger_ms": 0, "enable
 def start(name, program):
     systems.SYSTEMS[name] = systems.Weir(program)
     out = bench.Bench(name, 1, {})
-    out.group, out.three = None, None
+    out.group, out.three, out.traffic_topics = None, None, set()
     out.start("compare")
     return out
 
@@ -113,6 +114,16 @@ def replicated(node, row, topic):
     return {"µs": span.cpu / 4000 * 1e6, "p50 ms": out["p50_ms"], "p99 ms": out["p99_ms"]}
 
 
+def real_traffic(node, row, topic):
+    """Each row keeps its topic from turn to turn."""
+    where = node.node if row == "wider" else three_of(node)
+    if row not in node.traffic_topics:
+        node.traffic_topics.add(row)
+        partitions = traffic.WORK[row]["partitions"]
+        node.create([row], partitions) if row == "wider" else where.create(row, partitions)
+    return traffic.run(where.bootstrap, node.meter if row == "wider" else where.meter, row, row, 4)
+
+
 def transaction(node, row, topic):
     three_of(node)
     out, span = node.transactions(node.three, 500, topic)
@@ -120,7 +131,7 @@ def transaction(node, row, topic):
 
 
 KINDS = {"heartbeat": member, "commit": member, "transaction": transaction, "replicated": replicated, "idle": idle,
-         "produce": produce, "consume": consume, "request": request, "durable": durable}
+         "produce": produce, "consume": consume, "request": request, "durable": durable, **dict.fromkeys(traffic.WORK, real_traffic)}
 
 
 def compare(rows, turns, programs):
@@ -144,7 +155,7 @@ def compare(rows, turns, programs):
 
 
 def main():
-    if len(sys.argv) != 5:
+    if len(sys.argv) < 4:
         sys.exit(__doc__)
     figures = compare(sys.argv[1].split(","), int(sys.argv[2]), [a.split("=", 1) for a in sys.argv[3:]])
     for (row, unit), of in figures.items():

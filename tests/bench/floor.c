@@ -1,10 +1,11 @@
 /* Measures the minimum cost of a workload: only the system calls that every broker needs, on the same sockets and disk.
- * A child process is the client. Only the parent's CPU time is measured.
+ * A child process is the client. Its CPU time isn't measured.
  *
  *   floor produce FILE BYTES FRAME     receive frames into memory, CRC32C, append, respond with 64 bytes per frame
  *   floor consume FILE BYTES FRAME     a 64-byte request per frame; the response is 64 bytes and sendfile
  *   floor request FILE COUNT FLIGHT    as produce, with frames of 1 KiB and FLIGHT of them in flight
  *   floor members FILE ROUNDS N        in each round, each of N connections sends a request of 100 bytes and gets a response
+ *   floor replicated FILE COUNT RATE   three processes append 300 bytes each; the leader responds when both followers have
  *   floor sync FILE COUNT FILES        1 KiB appended and fdatasynced, each millisecond at the most, to FILES in turn
  *
  * Prints one line of JSON. */
@@ -267,14 +268,102 @@ static int members_mode(long rounds, int n)
     return 0;
 }
 
+/* ---- a replicated append ---- */
+
+enum { RECORD_FRAME = 300, FOLLOWERS = 2 };
+
+static void connect_pair(int fd[2])
+{
+    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof(at);
+    int l = socket(AF_INET, SOCK_STREAM, 0), one = 1;
+
+    check(bind(l, (struct sockaddr *)&at, len) == 0 && listen(l, 1) == 0, "listen");
+    check(getsockname(l, (struct sockaddr *)&at, &len) == 0, "getsockname");
+    fd[0] = socket(AF_INET, SOCK_STREAM, 0);
+    check(connect(fd[0], (struct sockaddr *)&at, len) == 0 && (fd[1] = accept(l, NULL, NULL)) >= 0,
+          "connect");
+    for (int i = 0; i < 2; i++) {
+        (void)!setsockopt(fd[i], IPPROTO_TCP, TCP_CONGESTION, "reno", 4);
+        setsockopt(fd[i], IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
+    }
+    close(l);
+}
+
+/* fd[0] brings the records. A follower has no other connection. */
+static void serve_replica(const char *path, long count, const int *fd, int followers)
+{
+    char name[4096], frame[RECORD_FRAME];
+    struct epoll_event events[1 + FOLLOWERS];
+    int file, awaited = 0;
+
+    snprintf(name, sizeof(name), "%s.%d", path, getpid());
+    check((file = open(name, O_RDWR | O_CREAT, 0600)) >= 0 && unlink(name) == 0, "open");
+    check((poller = epoll_create1(0)) >= 0, "epoll_create1");
+    for (int i = 0; i <= followers; i++)
+        check(epoll_ctl(poller, EPOLL_CTL_ADD, fd[i], &(struct epoll_event){EPOLLIN, {.u32 = (uint32_t)i}}) ==
+                  0,
+              "epoll_ctl");
+    for (long done = 0; done < count;) {
+        int ready = epoll_wait(poller, events, 1 + FOLLOWERS, -1);
+
+        for (int i = 0; i < ready; i++) {
+            uint32_t from = events[i].data.u32;
+
+            check(recv(fd[from], frame, sizeof(frame), 0) > 0, "recv");
+            awaited = from == 0 ? followers : awaited - 1;
+            if (from == 0)
+                check(pwrite(file, frame, sizeof(frame), done * RECORD_FRAME) == sizeof(frame), "pwrite");
+            for (int k = 1; from == 0 && k <= followers; k++)
+                write_all(fd[k], frame, sizeof(frame));
+            if (awaited == 0) {
+                write_all(fd[0], frame, RESPONSE_BYTES);
+                done++;
+            }
+        }
+    }
+    _exit(0);
+}
+
+static int replicated_mode(const char *path, long count, long rate)
+{
+    int pairs[1 + FOLLOWERS][2], leader[1 + FOLLOWERS], state;
+    char frame[RECORD_FRAME] = "";
+    struct rusage all;
+
+    for (int i = 0; i <= FOLLOWERS; i++) {
+        connect_pair(pairs[i]);
+        leader[i] = pairs[i][1];
+        if (i > 0 && fork() == 0)
+            serve_replica(path, count, &pairs[i][0], 0);
+    }
+    if (fork() == 0)
+        serve_replica(path, count, leader, FOLLOWERS);
+    for (int64_t i = 0, due = now_ns(); i < count; i++, due += NS_PER_S / rate) {
+        clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &(struct timespec){due / NS_PER_S, due % NS_PER_S},
+                        NULL);
+        write_all(pairs[0][0], frame, sizeof(frame));
+        check(recv(pairs[0][0], frame, RESPONSE_BYTES, MSG_WAITALL) == RESPONSE_BYTES, "recv");
+    }
+    while (wait(&state) > 0)
+        check(state == 0, "replica");
+    getrusage(RUSAGE_CHILDREN, &all);
+    printf("{\"us\": %.1f, \"switches\": %.2f}\n",
+           (seconds(all.ru_utime) + seconds(all.ru_stime)) * 1e6 / (double)count,
+           (double)(all.ru_nvcsw + all.ru_nivcsw) / (double)count);
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     struct rusage before;
 
-    check(argc == 5, "floor produce|consume|request|members|sync FILE N N");
+    check(argc == 5, "floor produce|consume|request|members|replicated|sync FILE N N");
     const char *mode = argv[1];
     if (strcmp(mode, "members") == 0)
         return members_mode(atol(argv[3]), atoi(argv[4]));
+    if (strcmp(mode, "replicated") == 0)
+        return replicated_mode(argv[2], atol(argv[3]), atol(argv[4]));
     if (strcmp(mode, "sync") == 0)
         return sync_mode(argv[2], atol(argv[3]), atoi(argv[4]));
     int file = open(argv[2], O_RDWR | O_CREAT, 0600), is_request = strcmp(mode, "request") == 0;

@@ -3,11 +3,13 @@
  *   load produce BROKERS TOPIC partitions=6 records=N size=1024 [librdkafka setting=value]…
  *   load consume BROKERS TOPIC partitions=6 records=N [setting=value]…
  *   load latency BROKERS TOPIC partitions=1 rate=1000 records=N size=1024 [setting=value]…
+ *   load traffic BROKERS TOPIC partitions=12 rate=500 records=N size=200 producers=1 groups=1 [setting=value]…
  *   load touch   BROKERS TOPIC partitions=N
  *   load transactions BROKERS TOPIC partitions=6 transactions=N records=10 size=1024 transactional.id=ID
  *
  * Prints one line of JSON. latency is an open loop: record i is due at i / rate, however slow the responses are, and its
- * latency counts from then until its acknowledgement. */
+ * latency counts from then until its acknowledgement. traffic is the same with random partitions, several producers, and a consumer in each
+ * group. It prints an empty line when its clients are connected, and begins when it has read one. */
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -24,7 +26,9 @@ struct load {
     rd_kafka_t *rk;
     rd_kafka_topic_t *topic;
     const char *topic_name;
+    rd_kafka_conf_t *conf; /* of `rk`, for further clients */
     long partitions, records, size, rate;
+    long producers, groups;
     long transactions; /* of `records` records each */
     char *pool;
     size_t pool_at;
@@ -39,6 +43,13 @@ static int64_t now_ns(void)
 
     clock_gettime(CLOCK_MONOTONIC, &ts);
     return (int64_t)ts.tv_sec * NS_PER_S + ts.tv_nsec;
+}
+
+static void sleep_until(int64_t ns)
+{
+    struct timespec ts = {.tv_sec = ns / NS_PER_S, .tv_nsec = ns % NS_PER_S};
+
+    clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &ts, NULL);
 }
 
 static void die(const char *what, const char *why)
@@ -175,9 +186,8 @@ static void latency(struct load *l)
     int64_t start = now_ns() + NS_PER_S / 10;
     for (long i = 0; i < l->records; i++) {
         int64_t due = start + i * NS_PER_S / l->rate;
-        struct timespec ts = {.tv_sec = due / NS_PER_S, .tv_nsec = due % NS_PER_S};
 
-        clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &ts, NULL);
+        sleep_until(due);
         send_one(l, (int32_t)(i % l->partitions), due);
     }
     l->sent_all = true;
@@ -187,6 +197,144 @@ static void latency(struct load *l)
     printf("{\"acked\": %ld, \"failed\": %ld, ", l->acked, l->failed);
     print_latencies(l->latency_ns, l->acked);
 }
+
+/* ---- traffic ---- */
+
+struct follower {
+    struct load *load;
+    rd_kafka_t *rk;
+    pthread_t thread;
+    _Atomic long at_end; /* how often it has reached the end of a partition before the first record */
+    int64_t *delay_ns;   /* of each record, from when it was due */
+};
+
+static void *follow(void *arg)
+{
+    struct follower *f = arg;
+
+    for (long n = 0; n < f->load->records;) {
+        rd_kafka_message_t *m = rd_kafka_consumer_poll(f->rk, 1000);
+        int64_t due;
+
+        if (m && !m->err && m->key_len == sizeof(due)) {
+            memcpy(&due, m->key, sizeof(due));
+            f->delay_ns[n++] = now_ns() - due;
+        } else if (m && m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF) {
+            f->at_end++;
+        }
+        if (m)
+            rd_kafka_message_destroy(m);
+    }
+    return NULL;
+}
+
+static rd_kafka_t *client_new(rd_kafka_type_t type, rd_kafka_conf_t *conf)
+{
+    char why[256];
+    rd_kafka_t *rk = rd_kafka_new(type, conf, why, sizeof(why));
+
+    if (!rk)
+        die("start", why);
+    return rk;
+}
+
+static void set(rd_kafka_conf_t *conf, const char *name, const char *value)
+{
+    char why[256];
+
+    if (rd_kafka_conf_set(conf, name, value, why, sizeof(why)) != RD_KAFKA_CONF_OK)
+        die(name, why);
+}
+
+static void follower_start(struct follower *f, struct load *l, long number)
+{
+    rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
+    rd_kafka_conf_t *conf = rd_kafka_conf_dup(l->conf);
+    char group[64];
+
+    snprintf(group, sizeof(group), "%lld-%ld", (long long)now_ns(), number);
+    set(conf, "group.id", group);
+    set(conf, "enable.partition.eof", "true");
+    set(conf, "log_level", "3"); /* it would warn of the producers' settings */
+    *f = (struct follower){.load = l, .rk = client_new(RD_KAFKA_CONSUMER, conf)};
+    f->delay_ns = calloc((size_t)l->records, sizeof(int64_t));
+    rd_kafka_poll_set_consumer(f->rk);
+    rd_kafka_topic_partition_list_add(topics, l->topic_name, RD_KAFKA_PARTITION_UA);
+    if (!f->delay_ns || rd_kafka_subscribe(f->rk, topics) || pthread_create(&f->thread, NULL, follow, f) != 0)
+        die("a consumer", "didn't start");
+}
+
+/* All producers report to l->rk, so that one thread takes their acknowledgements. */
+static rd_kafka_topic_t *producer_start(struct load *l)
+{
+    rd_kafka_t *rk = client_new(RD_KAFKA_PRODUCER, rd_kafka_conf_dup(l->conf));
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, l->topic_name, NULL);
+    const struct rd_kafka_metadata *metadata;
+
+    if (!topic || rd_kafka_metadata(rk, 0, topic, &metadata, 60000))
+        die("a producer", "didn't start");
+    rd_kafka_metadata_destroy(metadata);
+    rd_kafka_queue_forward(rd_kafka_queue_get_main(rk), rd_kafka_queue_get_main(l->rk));
+    return topic;
+}
+
+/* Each producer sends a record to each of the first partitions, and so has its id and a connection to every leader. */
+static void connect_producers(struct load *l, rd_kafka_topic_t **producers)
+{
+    const long partitions = l->partitions < 12 ? l->partitions : 12;
+
+    for (long i = 0; i < l->producers * partitions; i++) {
+        l->topic = producers[i / partitions];
+        send_one(l, (int32_t)(i % partitions), 0);
+    }
+    while (l->acked + l->failed < l->producers * partitions)
+        rd_kafka_poll(l->rk, 100);
+    l->acked = 0;
+}
+
+static void traffic(struct load *l)
+{
+    rd_kafka_topic_t **producers = calloc((size_t)l->producers, sizeof(*producers));
+    struct follower *followers = calloc((size_t)l->groups, sizeof(*followers));
+    pthread_t poller;
+
+    for (long i = 0; i < l->producers; i++)
+        producers[i] = producer_start(l);
+    connect_producers(l, producers);
+    for (long i = 0; i < l->groups; i++)
+        follower_start(&followers[i], l, i);
+    for (long i = 0; i < l->groups; i++)
+        while (followers[i].at_end < l->partitions)
+            sleep_until(now_ns() + NS_PER_S / 100);
+    l->latency_ns = calloc((size_t)l->records, sizeof(int64_t));
+    if (!l->latency_ns || pthread_create(&poller, NULL, poll_acks, l) != 0)
+        die("traffic", "no memory");
+    if (puts("") == EOF || fflush(stdout) == EOF || getchar() == EOF)
+        die("traffic", "nobody is listening");
+    int64_t start = now_ns();
+    for (long i = 0; i < l->records; i++) {
+        int64_t due = start + i * NS_PER_S / l->rate;
+
+        sleep_until(due);
+        if (rd_kafka_produce(producers[i % l->producers], (int32_t)(random() % l->partitions), 0,
+                             (void *)payload(l), (size_t)l->size, &due, sizeof(due),
+                             (void *)(intptr_t)due) != 0)
+            die("produce", rd_kafka_err2str(rd_kafka_last_error()));
+    }
+    l->sent_all = true;
+    pthread_join(poller, NULL);
+    if (l->failed)
+        die("traffic", "records were refused");
+    for (long i = 0; i < l->groups; i++)
+        pthread_join(followers[i].thread, NULL);
+    qsort(followers[0].delay_ns, (size_t)l->records, sizeof(int64_t), by_value);
+    printf("{\"consumed_p50_ms\": %.3f, \"consumed_p99_ms\": %.3f, ",
+           (double)followers[0].delay_ns[l->records / 2] / 1e6,
+           (double)followers[0].delay_ns[l->records * 99 / 100] / 1e6);
+    print_latencies(l->latency_ns, l->acked);
+}
+
+/* ---- the other modes ---- */
 
 static void must(const char *what, rd_kafka_error_t *error)
 {
@@ -258,14 +406,6 @@ static void consume(struct load *l)
     rd_kafka_topic_partition_list_destroy(all);
 }
 
-static void set(rd_kafka_conf_t *conf, const char *name, const char *value)
-{
-    char why[256];
-
-    if (rd_kafka_conf_set(conf, name, value, why, sizeof(why)) != RD_KAFKA_CONF_OK)
-        die(name, why);
-}
-
 /* Applies a name=value argument, which is either an option of this program or a librdkafka setting. */
 static void option(struct load *l, rd_kafka_conf_t *conf, char *arg)
 {
@@ -276,6 +416,8 @@ static void option(struct load *l, rd_kafka_conf_t *conf, char *arg)
                 {"records", &l->records},
                 {"size", &l->size},
                 {"rate", &l->rate},
+                {"producers", &l->producers},
+                {"groups", &l->groups},
                 {"transactions", &l->transactions}};
     char *value = strchr(arg, '=');
 
@@ -296,14 +438,11 @@ int main(int argc, char **argv)
     static const struct {
         const char *name;
         void (*run)(struct load *l);
-    } modes[] = {{"produce", produce},
-                 {"consume", consume},
-                 {"latency", latency},
-                 {"touch", touch},
-                 {"transactions", transactions}};
-    struct load l = {.partitions = 1, .size = 1024, .rate = 1000, .pool = pool_new()};
+    } modes[] = {{"produce", produce}, {"consume", consume}, {"latency", latency},
+                 {"traffic", traffic}, {"touch", touch},     {"transactions", transactions}};
+    struct load l = {
+        .partitions = 1, .size = 1024, .rate = 1000, .producers = 1, .groups = 1, .pool = pool_new()};
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
-    char why[256];
 
     if (argc < 4)
         die("arguments", "MODE BROKERS TOPIC name=value…");
@@ -321,9 +460,8 @@ int main(int argc, char **argv)
     rd_kafka_conf_set_opaque(conf, &l);
     for (int i = 4; i < argc; i++)
         option(&l, conf, argv[i]);
-    l.rk = rd_kafka_new(consumer ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER, conf, why, sizeof(why));
-    if (!l.rk)
-        die("start", why);
+    l.conf = rd_kafka_conf_dup(conf);
+    l.rk = client_new(consumer ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER, conf);
     if (!consumer && !(l.topic = rd_kafka_topic_new(l.rk, l.topic_name, NULL)))
         die("topic", rd_kafka_err2str(rd_kafka_last_error()));
     for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {

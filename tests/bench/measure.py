@@ -1,4 +1,5 @@
 """Measures the cost of a broker: its CPU time (from its cgroup, or else from /proc), that of the kernel's threads, and its memory."""
+import glob
 import os
 import time
 
@@ -46,6 +47,14 @@ class Meter:
             return int(at["user_usec"]) / 1e6, int(at["system_usec"]) / 1e6
         fields = stat_fields(f"/proc/{self.pid}/stat")
         return int(fields[11]) / TICKS, int(fields[12]) / TICKS
+
+    def switches(self):
+        """The context switches of all its threads."""
+        count = 0
+        for path in glob.glob(f"/proc/{self.pid}/task/*/status"):
+            with open(path) as f:
+                count += sum(int(line.split()[1]) for line in f if "ctxt_switches" in line)
+        return count
 
     def resident_mib(self):
         with open(f"/proc/{self.pid}/status") as f:

@@ -1,7 +1,22 @@
 """The table that is printed: for each row its name, unit, description and target."""
 
+
+def traffic_rows(name, what, target, switches="", p99=""):
+    return [(f"{name}_us", "µs", f"{what}: CPU of all nodes for a record", target), (f"{name}_switches", "", "  context switches", switches),
+            (f"{name}_p50_ms", "ms", "  to the acknowledgement: p50", ""), (f"{name}_p99_ms", "ms", "  p99", p99),
+            (f"{name}_consumed_p50_ms", "ms", "  to the consumer: p50", ""), (f"{name}_consumed_p99_ms", "ms", "  p99", "")]
+
+
 # (figure, unit, what, target)
 ROWS = [
+    *traffic_rows("trickle", "trickle: 3 nodes, 12 partitions, 500/s of 200 B", "≤ 1.5 × floor", switches="≤ 12"),
+    *traffic_rows("steady", "steady: the same, 20,000/s of 1 KB", "≤ 0.35 of a497231e"),
+    *traffic_rows("wide", "wide: 3 nodes, 1,000 partitions, 1,000/s", "≤ 0.35 of a497231e"),
+    *traffic_rows("crowd", "crowd: 3 nodes, 50 producers, 10 groups, 500/s", "≤ 0.4 of a497231e"),
+    *traffic_rows("wider", "wider: 1 node, 6,000 partitions, 2,000/s", "≤ 0.35 of a497231e"),
+    *traffic_rows("wider_first", "the same while the partitions get their first records", "", p99="≤ 100 ms"),
+    ("three_java_all_us", "µs", "3 nodes, Kafka's producer at full speed: CPU for a record", "≤ 1/4 of Kafka"),
+    ("three_java_per_s", "1/s", "  rate", ""),
     ("produce_1k_all", "s/GB", "produce 1 KB, acks=1, linger 5 ms: CPU", "≤ 1/4 of Kafka, ≤ 2 × floor"),
     ("produce_1k_kthreads", "s/GB", "  of that, kernel threads", ""),
     ("produce_1k_mb_s", "MB/s", "  rate", ""),

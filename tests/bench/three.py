@@ -30,6 +30,9 @@ class Meters:
     def cpu(self):
         return tuple(sum(times) for times in zip(*(m.cpu() for m in self.each)))
 
+    def switches(self):
+        return sum(m.switches() for m in self.each)
+
     def resident_mib(self):
         return sum(m.resident_mib() for m in self.each)
 

@@ -15,6 +15,9 @@
 #include <unistd.h>
 
 enum { READ_BYTES_PER_TURN = 512 * 1024, WRITE_BYTES_PER_TURN = 1024 * 1024, IOV_AT_ONCE = 64 };
+/* A range of a file up to COPIED_RANGE_MAX is copied and sent with the bytes around it. sendfile() would make three system calls and two
+ * TCP segments of that, and the second segment wakes the receiver again. */
+enum { COPIED_RANGE_MAX = 16 * 1024, COPIED_BYTES_MAX = 64 * 1024 };
 enum { LINGER_BYTES = 1024 * 1024 };
 
 /* Detection of dead peers. An idle connection uses TCP keepalive, which fails after idle + interval * count seconds.
@@ -252,51 +255,74 @@ static void advance_send_position(struct conn *c, size_t n)
     }
 }
 
-/* Fills iov with the next memory parts to send, up to the next file part. *more: a file part follows. */
-static int fill_iovecs(const struct conn *c, struct iovec *iov, size_t *len, bool *more)
+/* The pieces of one sendmsg(). */
+struct gathered {
+    struct iovec iov[IOV_AT_ONCE];
+    size_t n, len;
+    bool more; /* a part follows that isn't among them */
+    size_t copied;
+    uint8_t copies[COPIED_BYTES_MAX];
+};
+
+/* Adds a part from its byte `off` on. False: it has to wait for the next system call. */
+static bool gather_part(struct gathered *g, const struct part *p, size_t off)
+{
+    size_t len = part_len(p) - off;
+    uint8_t *copy = g->copies + g->copied;
+
+    if (len == 0)
+        return true;
+    if (g->n == IOV_AT_ONCE)
+        return false;
+    if (p->file) {
+        if (len > COPIED_RANGE_MAX || len > sizeof(g->copies) - g->copied ||
+            pread(file_fd(p->file), copy, len, p->at + (off_t)off) != (ssize_t)len)
+            return false;
+        g->copied += len;
+    }
+    g->iov[g->n++] = (struct iovec){.iov_base = p->file ? copy : p->mem.p + off, .iov_len = len};
+    g->len += len;
+    return true;
+}
+
+static void gather_next_parts(const struct conn *c, struct gathered *g)
 {
     size_t off = c->off;
-    int k = 0, part = c->part;
+    int part = c->part;
 
-    *len = 0;
-    *more = false;
-    for (const struct out *o = c->head; o; o = o->next, part = 0) {
-        for (; part < o->n; part++, off = 0) {
-            const struct part *p = &o->v[part];
-            *more = p->file != NULL;
-            if (*more || k == IOV_AT_ONCE)
-                return k;
-            if (p->mem.len == off)
-                continue;
-            iov[k++] = (struct iovec){.iov_base = p->mem.p + off, .iov_len = p->mem.len - off};
-            *len += p->mem.len - off;
-        }
-    }
-    return k;
+    g->n = g->len = g->copied = 0;
+    g->more = false;
+    for (const struct out *o = c->head; o && !g->more; o = o->next, part = 0)
+        for (; part < o->n && !g->more; part++, off = 0)
+            g->more = !gather_part(g, &o->v[part], off);
+}
+
+static ssize_t send_file_part(const struct conn *c)
+{
+    const struct part *p = &c->head->v[c->part];
+    off_t at = p->at + (off_t)c->off;
+    size_t left = p->len - c->off;
+    ssize_t n =
+        sendfile(c->fd, file_fd(p->file), &at, left < WRITE_BYTES_PER_TURN ? left : WRITE_BYTES_PER_TURN);
+
+    if (n == 0)
+        errno = EIO; /* the file is shorter than the range to send */
+    return n == 0 ? -1 : n;
 }
 
 /* Sends the next pieces and returns how many bytes the kernel took; *all: it may take more at once. */
 static ssize_t write_next(struct conn *c, bool *all)
 {
-    const struct part *p = &c->head->v[c->part];
-    struct iovec iov[IOV_AT_ONCE];
-    struct msghdr msg = {.msg_iov = iov};
-    size_t len;
-    bool more;
+    struct gathered g;
+    ssize_t n;
 
-    if (p->file) {
-        off_t at = p->at + (off_t)c->off;
-        size_t left = p->len - c->off;
-        ssize_t n =
-            sendfile(c->fd, file_fd(p->file), &at, left < WRITE_BYTES_PER_TURN ? left : WRITE_BYTES_PER_TURN);
-        *all = true;
-        if (n == 0)
-            errno = EIO; /* the file is shorter than the range to send */
-        return n == 0 ? -1 : n;
-    }
-    msg.msg_iovlen = (size_t)fill_iovecs(c, iov, &len, &more);
-    ssize_t n = sendmsg(c->fd, &msg, MSG_NOSIGNAL | (more ? MSG_MORE : 0));
-    *all = n >= 0 && (size_t)n == len;
+    gather_next_parts(c, &g);
+    *all = true;
+    if (g.n == 0)
+        return send_file_part(c);
+    n = sendmsg(c->fd, &(struct msghdr){.msg_iov = g.iov, .msg_iovlen = g.n},
+                MSG_NOSIGNAL | (g.more ? MSG_MORE : 0));
+    *all = n >= 0 && (size_t)n == g.len;
     return n;
 }
 

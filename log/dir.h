@@ -27,13 +27,14 @@
 
 struct log_dir {
     char *path;
-    bool offline;            /* permanent: all its logs return E_KAFKA_STORAGE_ERROR */
-    enum err why;            /* the error that took it offline */
-    bool deletions_unsynced; /* log_delete_unsynced() has renamed a log, and the rename isn't synced yet */
-    bool full;               /* the disk is full: appends get E_FULL until there is space */
-    int64_t full_retry_ms;   /* wall clock: no append is attempted before this time */
-    int64_t budget;          /* bytes that may be appended without checking the free space again */
-    int64_t budget_until_ms; /* when that budget expires */
+    bool offline;             /* permanent: all its logs return E_KAFKA_STORAGE_ERROR */
+    enum err why;             /* the error that took it offline */
+    const char *failed_while; /* and the operation */
+    bool deletions_unsynced;  /* log_delete_unsynced() has renamed a log, and the rename isn't synced yet */
+    bool full;                /* the disk is full: appends get E_FULL until there is space */
+    int64_t full_retry_ms;    /* wall clock: no append is attempted before this time */
+    int64_t budget;           /* bytes that may be appended without checking the free space again */
+    int64_t budget_until_ms;  /* when that budget expires */
 };
 
 /* meta.properties. E_NOENT: the directory isn't formatted; E_MALFORMED: a line is missing or wrong. */

@@ -14,6 +14,7 @@ struct log_env *log_env_new(const struct log_env_config *config)
     ASSERT(config->files_max >= SEGMENT_FILES && config->index_pages_max >= 1);
     *env =
         (struct log_env){.config = *config, .io = config->io, .heap = heap, .now_ms = io_wall_ms(config->io)};
+    env->dir_of_lent.offline = true;
     io_random(env->io, &env->seed, sizeof env->seed);
     list_init(&env->files);
     list_init(&env->pages);
@@ -64,6 +65,7 @@ void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const 
         return;
     dir->offline = true;
     dir->why = why;
+    dir->failed_while = what;
     if (why != E_KAFKA_STORAGE_ERROR && !env->config.silent)
         TRACE(env->io, log_dir_failed, dir->path, err_text(why), what);
     if (env->config.failed)

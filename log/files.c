@@ -35,6 +35,18 @@ void segment_files_close(struct segment *s)
             files_close(s->files[i]);
 }
 
+void files_move(struct segment *s, struct log_env *to)
+{
+    for (int i = 0; i < SEGMENT_FILES; i++) {
+        if (!s->files[i])
+            continue;
+        list_remove(&s->files[i]->link);
+        s->log->env->files_n--;
+        list_add(&to->files, &s->files[i]->link);
+        to->files_n++;
+    }
+}
+
 static bool is_file_closable(const struct log_file *f)
 {
     return !(f->segment->log->config->durable && f->segment->unsynced & 1 << f->kind);
@@ -42,7 +54,7 @@ static bool is_file_closable(const struct log_file *f)
 
 /* Closes files until at most files_max are open, except those of `keep`, which is in use. Flushing buffered index rows opens files, and
  * must not re-enter this function. */
-static void close_excess_files(struct log_env *env, const struct segment *keep)
+void files_close_excess(struct log_env *env, const struct segment *keep)
 {
     if (env->trimming)
         return;
@@ -104,7 +116,7 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
     /* The process has run out of descriptors: lower files_max and retry. */
     if (err == E_FILES && env->files_n > SEGMENT_FILES && !env->trimming) {
         env->config.files_max = env->files_n / 2 > SEGMENT_FILES ? env->files_n / 2 : SEGMENT_FILES;
-        close_excess_files(env, s);
+        files_close_excess(env, s);
         err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, &file);
     }
     heap_free(env->heap, path);
@@ -116,7 +128,7 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
     s->files[kind] = f;
     env->files_n++;
     env->counters.files_opened++;
-    close_excess_files(env, s);
+    files_close_excess(env, s);
     *out = file;
     return E_OK;
 }

@@ -186,7 +186,7 @@ static bool is_damaged_topic_id(struct uuid a, struct uuid b)
 }
 
 /* Checks partition.metadata. E_MALFORMED: it names another topic. A damaged, incomplete or missing file is written
- * again. */
+ * again, unless only that file can tell whose the records are. */
 static enum err verify_partition_metadata(struct log *log)
 {
     struct uuid found;
@@ -199,6 +199,8 @@ static enum err verify_partition_metadata(struct log *log)
         return uuid_is_zero(log->topic_id) || uuid_eq(found, log->topic_id) ? E_OK : E_MALFORMED;
     if ((err != E_NOENT && err != E_MALFORMED) || uuid_is_zero(log->topic_id))
         return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
+    if (log->opening->needs_id && log_size(log) > 0)
+        return E_MALFORMED;
     path = log_path(log);
     err = write_partition_metadata(log, path);
     heap_free(log->env->heap, path);
@@ -220,77 +222,164 @@ enum err log_epochs_save(struct log *log)
     return err;
 }
 
+/* Makes the log empty, as log_new() returns it. Its files stay as they are. */
+static void log_clear(struct log *log)
+{
+    for (uint32_t i = 0; i < log->segments_n; i++)
+        segment_free(log->segments[i]);
+    log->segments_n = 0;
+    epochs_drop(&log->epochs);
+    epochs_init(&log->epochs, log->env->heap);
+    producers_clear(&log->producers, 0);
+    log->start = log->end = log->synced = log->recovered = 0;
+    log->limit = INT64_MAX;
+    log->dir_exists = log->names_dirty = log->parent_dirty = log->id_dirty = log->epochs_dirty = false;
+}
+
 void log_abandon(struct log *log)
 {
     struct heap *h = log->env->heap;
 
-    for (uint32_t i = 0; i < log->segments_n; i++)
-        segment_free(log->segments[i]);
-    epochs_drop(&log->epochs);
-    producers_drop(&log->producers);
+    log_clear(log);
     list_remove(&log->link);
     heap_free(h, log->segments);
     heap_free(h, log->name);
     heap_free(h, log);
 }
 
-enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
-                  const struct log_config *config, const struct log_start *from, struct log **out)
+struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
+                    const struct log_config *config, bool new_copy)
 {
-    struct log_start start = *from;
-    struct log *log;
-    enum err err;
+    struct log *log = heap_alloc(env->heap, sizeof *log);
 
-    *out = NULL;
-    if (dir->offline)
-        return E_KAFKA_STORAGE_ERROR;
-    log = heap_alloc(env->heap, sizeof *log);
     log->env = env;
     log->dir = dir;
     log->name = heap_str(env->heap, SLICE(name));
     log->config = config;
     log->topic_id = *topic_id;
-    log->checkpointed = from->new_copy ? INT64_MAX : from->recovery_point;
+    log->checkpointed = new_copy ? INT64_MAX : 0;
     log->limit = INT64_MAX;
-    log->promised = from->promised;
-    log->opening = &start;
-    log->end = INT64_MAX; /* until recovery has found the end */
     list_add(&env->logs, &log->link);
     epochs_init(&log->epochs, env->heap);
     producers_init(&log->producers, env->heap, env->seed);
     log->producers.open_sum = &env->transactions_n;
-    log->active_ms = io_wall_ms(env->io);
+    return log;
+}
+
+enum err log_load(struct log *log, const struct log_start *from)
+{
+    struct log_start start = *from;
+    enum err err;
+
+    ASSERT(!log->loaded);
+    if (log->dir->offline)
+        return E_KAFKA_STORAGE_ERROR;
+    if (from->new_copy || from->recovery_point > log->checkpointed)
+        log->checkpointed = from->new_copy ? INT64_MAX : from->recovery_point;
+    log->promised = from->promised;
+    log->opening = &start;
+    log->end = INT64_MAX; /* until recovery has found the end */
+    log->active_ms = io_wall_ms(log->env->io);
     err = log_recover(log, &start, verify_partition_metadata);
-    if (err) {
-        if (err != E_MALFORMED && err != E_OFFSET_OUT_OF_RANGE)
-            err = log_handle_error(log, err, "opening a log");
-        log_abandon(log);
-        return err;
-    }
     log->opening = NULL;
+    log->loaded = !err;
+    if (err && err != E_MALFORMED && err != E_OFFSET_OUT_OF_RANGE)
+        err = log_handle_error(log, err, "opening a log");
+    if (err)
+        log_clear(log);
     log_assert_valid(log);
-    *out = log;
-    return E_OK;
+    return err;
+}
+
+bool log_is_loaded(const struct log *log)
+{
+    return log->loaded;
+}
+
+enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
+                  const struct log_config *config, const struct log_start *from, struct log **out)
+{
+    struct log *log = log_new(env, dir, name, topic_id, config, from->new_copy);
+    enum err err = log_load(log, from);
+
+    if (err)
+        log_abandon(log);
+    *out = err ? NULL : log;
+    return err;
+}
+
+static bool is_recovery_point_too_high(const struct log *log)
+{
+    return log->checkpointed > log->end && log->limit > log->end;
+}
+
+bool log_is_prepared(const struct log *log)
+{
+    return log->segments_n > 0 && !is_recovery_point_too_high(log);
+}
+
+enum err log_prepare_appends(struct log *log)
+{
+    enum { CREATION_BYTES = 8192 }; /* a block for the directory, and one for partition.metadata */
+    int64_t now_ms = io_wall_ms(log->env->io);
+    enum err err = E_OK;
+
+    ASSERT(log->loaded);
+    if (log->dir->offline)
+        return E_KAFKA_STORAGE_ERROR;
+    log->env->now_ms = now_ms;
+    if (log->segments_n == 0) {
+        err = log_is_still_full(log, now_ms) ? E_FULL : log_check_space(log, CREATION_BYTES, now_ms);
+        if (!err)
+            err = log_roll(log, log->end, now_ms);
+    }
+    return err ? err : log_limit_recovery_point(log);
+}
+
+/* Completes the indexes, and writes a snapshot of the producers. *snapshot is that file if it needs a sync. */
+static enum err write_final_state(struct log *log, struct file **snapshot)
+{
+    struct producers *p = &log->producers;
+    struct segment *s = log_active(log);
+    enum err err = !s || s->finished ? E_OK : segment_finish(s);
+    char *path;
+
+    if (!err && s && (p->n > 0 || p->snapshot > 0)) {
+        path = log_path(log);
+        err = snapshot_write(p, log->env->io, path, false);
+        if (!err && p->snapshot_dirty)
+            err = snapshot_open(p, log->env->io, path, snapshot);
+        log->names_dirty |= p->snapshot_dirty;
+        heap_free(log->env->heap, path);
+    }
+    return err ? log_handle_error(log, err, "closing a log") : E_OK;
+}
+
+enum err log_finish(struct log *const *v, int n)
+{
+    struct file *snapshots[FINISH_MAX] = {0};
+    enum err first = E_OK, err;
+    int snapshots_n = 0;
+
+    ASSERT(n <= FINISH_MAX);
+    for (int i = 0; i < n && !v[i]->dir->offline; i++) {
+        err = write_final_state(v[i], &snapshots[snapshots_n]);
+        snapshots_n += snapshots[snapshots_n] != NULL;
+        first = first ? first : err;
+    }
+    err = snapshots_n > 0 ? file_sync(snapshots, snapshots_n) : E_OK;
+    if (err)
+        first = log_handle_error(v[0], err, "closing a log");
+    while (snapshots_n > 0)
+        file_unref(snapshots[--snapshots_n]);
+    err = log_sync(v, n, LOG_SYNC_ALL);
+    return first ? first : err;
 }
 
 enum err log_close(struct log *log)
 {
-    struct segment *s = log_active(log);
-    enum err err = E_OK;
-    char *path;
+    enum err err = !log->dir->offline && log_active(log) ? log_finish(&log, 1) : E_OK;
 
-    if (!log->dir->offline && s) {
-        if (!s->finished)
-            err = segment_finish(s);
-        path = log_path(log);
-        if (!err && (log->producers.n > 0 || log->producers.snapshot > 0))
-            err = snapshot_write(&log->producers, log->env->io, path, true);
-        heap_free(log->env->heap, path);
-        if (err)
-            err = log_handle_error(log, err, "closing a log");
-        else
-            err = log_sync(&log, 1, LOG_SYNC_ALL);
-    }
     log_abandon(log);
     return err;
 }
@@ -378,7 +467,7 @@ static enum err write_recovery_file(struct log *log)
 
 enum err log_limit_recovery_point(struct log *log)
 {
-    enum err err = log->checkpointed > log->end && log->limit > log->end ? write_recovery_file(log) : E_OK;
+    enum err err = is_recovery_point_too_high(log) ? write_recovery_file(log) : E_OK;
 
     return err ? log_handle_error(log, err, "limiting the recovery point") : E_OK;
 }
@@ -400,7 +489,7 @@ uint32_t log_truncations(const struct log *log)
 
 int64_t log_size(const struct log *log)
 {
-    int64_t size = 0;
+    int64_t size = log->lent.size;
 
     for (uint32_t i = 0; i < log->segments_n; i++)
         size += log->segments[i]->size;
@@ -426,7 +515,7 @@ char *log_active_file(const struct log *log)
 
 struct log_dir *log_directory(const struct log *log)
 {
-    return log->dir;
+    return log_is_lent(log) ? log->lent.dir : log->dir;
 }
 
 const struct log_config *log_settings(const struct log *log)

@@ -93,6 +93,8 @@ struct log_start {
      * must reach the offset `synced`. */
     bool promised;
     int64_t synced;
+    bool
+        needs_id; /* the directory may be a deleted topic's: records count only if partition.metadata names this topic */
     struct log_dir_last_run past;
 };
 /* Opens the log at dir->path/name. If it doesn't exist, it is empty, and its first append creates the directory.
@@ -107,16 +109,28 @@ struct log_start {
  * E_KAFKA_STORAGE_ERROR  the directory is offline now */
 enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
                   const struct log_config *config, const struct log_start *from, struct log **out);
-/* Syncs everything and writes a producer snapshot, unless the directory is offline; frees the log. */
-enum err log_close(struct log *log);
-void log_abandon(struct log *log); /* frees the log without syncing */
+/* The two halves of log_open(). log_new() makes no file call; its log is empty, and may be read. Nothing is written to it before log_load()
+ * has succeeded. After an error the log is empty again. `new_copy` is as in struct log_start. */
+struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,
+                    const struct log_config *config, bool new_copy);
+enum err log_load(struct log *log, const struct log_start *from);
+bool log_is_loaded(const struct log *log);
+/* Does what the next append would wait for the disk for: above all, it creates the directory and the first segment. */
+enum err log_prepare_appends(struct log *log);
+bool log_is_prepared(const struct log *log);
+/* Syncs everything and writes producer snapshots, so that the next start scans nothing. The logs share the syncs, and must be in one
+ * directory. Returns the first error. */
+enum { FINISH_MAX = 64 };
+enum err log_finish(struct log *const *v, int n);
+enum err log_close(struct log *log); /* log_finish(), unless the directory is offline; frees the log */
+void log_abandon(struct log *log);   /* frees the log without syncing */
 /* Call it after a failed sync. Truncates the records appended since the last successful sync, because the next process would read them from
  * the page cache without knowing that they aren't on disk. */
 void log_truncate_unsynced(struct log *log);
 /* Renames the directory at once, durably; its files are deleted after file.delete.delay.ms. Frees the log. */
 enum err log_delete(struct log *log, int64_t now_ms);
-/* Like log_delete(), but many deletions share one sync, in log_deletions_sync(). Call that before the loop does other work, and before
- * creating a log with one of these names. An I/O error in it takes the directory offline. */
+/* Like log_delete(), but many deletions share one sync, in log_deletions_sync(). Call that before creating a log with one of these names.
+ * An I/O error in it takes the directory offline. The log need not be loaded. E_MALFORMED: the directory is another topic's, and stays. */
 enum err log_delete_unsynced(struct log *log, int64_t now_ms);
 void log_deletions_sync(struct log_env *env);
 /* Gives the log's directory another name, durably. E_FULL: try again. E_EXISTS: there is another directory of that name. */
@@ -124,6 +138,19 @@ enum err log_rename(struct log *log, const char *name);
 void log_configure(struct log *log, const struct log_config *config); /* switches to new settings */
 /* Closes files and frees buffers of a log that nobody uses. */
 enum err log_release_files(struct log *log);
+
+/* ---- lending: how a loop has another thread make the calls that wait for the disk ----
+ *
+ *     fork = log_env_fork(env);  lent = log_lend(log, fork);  ──►  log_truncate(lent, …)  ──►  log_env_join(fork);
+ *
+ * Only the borrower uses `fork` and `lent` in between. The loop may go on using `log`: its accessors return what they did before,
+ * except that it has no producers, and calls that need its files return E_KAFKA_STORAGE_ERROR. The loop must not free it.
+ * If the borrower frees `lent` (log_close(), log_delete()), the loop calls log_abandon(log) after the join. */
+struct log_env *log_env_fork(struct log_env *env);
+struct log *log_lend(struct log *log, struct log_env *fork);
+bool log_is_lent(const struct log *log);
+/* Returns the logs, passes on the files to remove and a failed or full directory, and frees `fork`. */
+void log_env_join(struct log_env *fork);
 
 /* ---- accessors ---- */
 int64_t log_start(const struct log *log);

@@ -43,7 +43,7 @@ struct log_env {
     int64_t now_ms;    /* the wall clock, as of the last call */
     struct list files; /* least recently used first */
     int files_n;
-    bool trimming;     /* close_excess_files() is running; prevents recursion */
+    bool trimming;     /* files_close_excess() is running; prevents recursion */
     struct list pages; /* cached index pages, least recently used first */
     int pages_n;
     struct list removals; /* by due_ms */
@@ -56,6 +56,14 @@ struct log_env {
     int64_t transactions_warned_ms;
     VECTOR(struct log_dir *) dirs;
     struct log_counters counters;
+    struct log_env *home;       /* of a fork */
+    struct log_dir dir_of_lent; /* log.dir while a log is lent; always offline */
+};
+
+/* What a log remembers while it is lent (lend.c). */
+struct log_lent {
+    struct log_dir *dir; /* NULL: it isn't lent */
+    int64_t size;
 };
 
 struct log {
@@ -79,6 +87,7 @@ struct log {
     int32_t jitter_ms;
     enum err sync_err;         /* the result of the sync in progress */
     uint32_t truncations;      /* counts truncations and restarts; a change cancels a running compaction */
+    bool loaded;               /* log_load() has succeeded */
     bool dir_exists;           /* the partition directory exists */
     bool promised;             /* as in struct log_start */
     struct log_start *opening; /* set only while the log is being opened */
@@ -89,6 +98,7 @@ struct log {
     struct uuid topic_id;
     struct epochs epochs;
     struct producers producers;
+    struct log_lent lent;
 };
 
 static inline struct segment *log_active(const struct log *log)
@@ -159,6 +169,8 @@ void producer_batch_from_view(const struct batch_view *v, struct producer_batch 
 
 /* ---- files.c ---- */
 void files_close(struct log_file *f);
+void files_move(struct segment *s, struct log_env *to); /* before s->log changes */
+void files_close_excess(struct log_env *env, const struct segment *keep);
 /* Closes the segments whose files haven't been used since `unused_since_ms`. */
 void files_close_idle(struct log_env *env, int64_t unused_since_ms);
 

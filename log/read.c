@@ -109,7 +109,7 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     enum err err = E_EOF;
 
     *out = (struct log_range){.base_offset = -1};
-    if (log->dir->offline)
+    if (log_directory(log)->offline || (log_is_lent(log) && offset != log->end))
         return E_KAFKA_STORAGE_ERROR;
     if (offset < log->start || offset > log->end)
         return E_OFFSET_OUT_OF_RANGE;

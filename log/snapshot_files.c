@@ -165,6 +165,15 @@ enum err snapshot_write(struct producers *p, struct io *io, const char *dir, boo
     return err;
 }
 
+enum err snapshot_open(const struct producers *p, struct io *io, const char *dir, struct file **out)
+{
+    char *path = snapshot_path(p->heap, dir, p->snapshot);
+    enum err err = file_open(io, path, FILE_WRITE, out);
+
+    heap_free(p->heap, path);
+    return err;
+}
+
 enum err snapshot_remove(struct io *io, const char *dir, int64_t offset)
 {
     struct heap *h = io_heap(io);

@@ -36,6 +36,8 @@ enum err snapshot_decode(struct producers *p, struct slice s);
 /* Writes the snapshot for offset p->end, unless it exists already (and is synced, if `sync` is set). Without `sync`, a power cut may tear
  * the file. */
 enum err snapshot_write(struct producers *p, struct io *io, const char *dir, bool sync);
+/* Opens the newest snapshot, so that the caller can sync it together with other files. */
+enum err snapshot_open(const struct producers *p, struct io *io, const char *dir, struct file **out);
 
 /* Sets `p` from the newest valid snapshot in (log_start, log_end], without expired producers. Deletes files outside
  * that range, and damaged ones. The log must then be applied from p->end on: the snapshot's offset, or log_start.

@@ -304,14 +304,23 @@ enum err log_apply_retention(struct log *log, int64_t now_ms, int64_t up_to, int
 
 /* ---- deleting and renaming a log ---- */
 
+/* Finds out whether a log that wasn't loaded has a directory. E_MALFORMED: it is another topic's. */
+static enum err find_own_directory(struct log *log)
+{
+    struct uuid id;
+    enum err err = log_dir_topic_id(log->env->io, log->dir->path, log->name, &id);
+
+    log->dir_exists = true; /* or else the rename finds nothing */
+    return !err && !uuid_eq(id, log->topic_id) ? E_MALFORMED : E_OK;
+}
+
 static enum err delete_log_directory(struct log *log, int64_t now_ms, bool sync)
 {
     struct log_env *env = log->env;
     char *name, *from, *to;
-    enum err err = E_OK;
+    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : log->loaded ? E_OK : find_own_directory(log);
 
-    if (!log->dir_exists || log->dir->offline) {
-        err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
+    if (err || !log->dir_exists) {
         log_abandon(log);
         return err;
     }
@@ -328,7 +337,7 @@ static enum err delete_log_directory(struct log *log, int64_t now_ms, bool sync)
     heap_free(env->heap, from);
     if (err) {
         heap_free(env->heap, to);
-        err = log_handle_error(log, err, "deleting a log");
+        err = err == E_NOENT && !log->loaded ? E_OK : log_handle_error(log, err, "deleting a log");
     } else {
         TRACE(env->io, log_deleted, log->name, to);
         log_remove_later(env, to, true, log_removal_ms(log, now_ms));

@@ -43,3 +43,51 @@ void store_release(struct open_log *o)
     list_remove(o->reservations.next);
     grant_first_reservation(o);
 }
+
+/* ---- a job that has a log to itself ---- */
+
+static void end_job(struct log_job *job, enum err err)
+{
+    struct open_log *o = job->open;
+
+    job->done(job, err);
+    store_release(o);
+}
+
+static void work_on_lent_log(struct pool_job *pool)
+{
+    struct log_job *job = container_of(pool, struct log_job, pool);
+
+    job->err = job->work(job, job->lent);
+}
+
+static void on_work_done(struct msg *call)
+{
+    struct log_job *job = container_of(call, struct log_job, pool.call);
+
+    log_env_join(job->fork);
+    maintenance_files_renamed(job->store->maintenance);
+    end_job(job, job->err);
+}
+
+static void on_log_reserved(struct msg *call)
+{
+    struct log_job *job = container_of(call, struct log_job, pool.call);
+    struct store *st = job->store;
+
+    if (job->begin && !job->begin(job)) {
+        end_job(job, E_CANCELED);
+        return;
+    }
+    job->fork = log_env_fork(st->env);
+    job->lent = log_lend(job->open->log, job->fork);
+    pool_call(st->owner->loop, store_queue(st, job->open, job->queue), &job->pool, work_on_lent_log,
+              on_work_done);
+}
+
+void store_run(struct store *st, struct open_log *o, struct log_job *job)
+{
+    job->store = st;
+    job->open = o;
+    store_reserve(o, &job->reservation, call_begin(st->owner->loop, &job->pool.call, on_log_reserved));
+}

@@ -73,6 +73,24 @@ void store_reserve(struct open_log *o, struct log_reservation *r,
                    struct msg *call); /* returns `call` when it is granted */
 void store_release(struct open_log *o);
 
+/* A job that has a log to itself, and may make any call of log.h except those that free it. store_run() reserves the log, lends it to the
+ * pool (log.h, "lending"), takes it back, calls `done`, and releases it. Meanwhile the partition isn't ready, so its requests wait. */
+struct log_job {
+    enum dir_work queue;
+    bool (*begin)(struct log_job *job); /* when the log is reserved; false skips `work`. May be NULL */
+    enum err (*work)(struct log_job *job, struct log *log); /* in the pool */
+    void (*done)(struct log_job *job, enum err err); /* may free the job. E_CANCELED: `work` was skipped */
+    struct open_log *open;                           /* set by store_run() */
+    /* ---- jobs.c's own ---- */
+    struct store *store;
+    struct log_reservation reservation;
+    struct pool_job pool;
+    struct log_env *fork;
+    struct log *lent;
+    enum err err;
+};
+void store_run(struct store *st, struct open_log *o, struct log_job *job);
+
 /* ---- creating and deleting partitions ---- */
 
 /* Chooses the directory of a partition that has just been created, and reports it to the controller. */

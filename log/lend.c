@@ -1,0 +1,167 @@
+/* Lends logs to another thread (log.h, "lending").
+ *
+ * The borrower gets a new struct log, to which the segments, files, epochs and producers move. The lender keeps its own struct as a
+ * stand-in. So the two threads share no memory, whatever the lender does with its pointer. A stand-in's `dir` is one that is always
+ * offline, which makes every function that needs files refuse it. */
+#include "base/check.h"
+#include "log/log_internal.h"
+
+enum { FORK_FILES_MAX = 256, FORK_PAGES_MAX = 8 };
+
+struct log_env *log_env_fork(struct log_env *home)
+{
+    struct log_env_config config = home->config;
+    struct log_env *fork;
+
+    config.codecs = codec_cache_new(home->heap);
+    config.files_max = config.files_max < FORK_FILES_MAX ? config.files_max : FORK_FILES_MAX;
+    config.index_pages_max = FORK_PAGES_MAX;
+    config.silent = true;
+    config.failed = NULL;
+    fork = log_env_new(&config);
+    fork->home = home;
+    fork->removals_n = home->removals_n; /* they count for REMOVALS_MAX */
+    return fork;
+}
+
+/* Returns the fork's copy of a directory. */
+static struct log_dir *copy_dir(struct log_env *fork, const struct log_dir *dir)
+{
+    int known = fork->dirs.n;
+    struct log_dir *copy = log_env_dir(fork, dir->path);
+    char *path = copy->path;
+
+    if (fork->dirs.n > known) {
+        *copy = *dir;
+        copy->path = path;
+    }
+    return copy;
+}
+
+/* Moves all state of `from` to `to`, which keeps its environment, directory and settings. */
+static void move_state(struct log *to, const struct log *from)
+{
+    const struct log kept = *to;
+
+    *to = *from;
+    to->link = kept.link;
+    to->env = kept.env;
+    to->dir = kept.dir;
+    to->config = kept.config;
+    to->producers.open_sum = &to->env->transactions_n;
+    from->env->transactions_n -= to->producers.open_n;
+    to->env->transactions_n += to->producers.open_n;
+    from->env->segments_n -= to->segments_n;
+    to->env->segments_n += to->segments_n;
+    for (uint32_t i = 0; i < to->segments_n; i++) {
+        index_pages_drop(to->segments[i]);
+        files_move(to->segments[i], to->env);
+        to->segments[i]->log = to;
+    }
+}
+
+/* Leaves `log` with copies of what the accessors return. */
+static void make_stand_in(struct log *log, const struct log *lent)
+{
+    struct heap *heap = log->env->heap;
+    const struct producers *p = &lent->producers;
+
+    log->lent = (struct log_lent){.dir = log->dir, .size = log_size(lent)};
+    log->dir = &log->env->dir_of_lent;
+    log->name = heap_str(heap, SLICE(lent->name));
+    log->segments = NULL;
+    log->segments_n = log->segments_capacity = 0;
+    epochs_init(&log->epochs, heap);
+    for (int i = 0; i < lent->epochs.n; i++)
+        *vector_add(heap, &log->epochs) = lent->epochs.v[i];
+    producers_init(&log->producers, heap, log->env->seed);
+    if (p->unstable_from < p->unstable_n) /* the last stable offset stays where it is */
+        producers_unstable_put(&log->producers, p->unstable[p->unstable_from].first, -1);
+}
+
+/* The borrower's log. log_abandon() frees all of it. */
+struct borrowed {
+    struct log log;
+    struct log *stand_in;
+    struct log_config config;
+};
+
+struct log *log_lend(struct log *log, struct log_env *fork)
+{
+    struct borrowed *b = heap_alloc(fork->heap, sizeof(*b));
+
+    ASSERT(fork->home == log->env && !log_is_lent(log));
+    b->stand_in = log;
+    b->config = *log->config;
+    b->log = (struct log){.env = fork, .dir = copy_dir(fork, log->dir), .config = &b->config};
+    list_add(&fork->logs, &b->log.link);
+    move_state(&b->log, log);
+    make_stand_in(log, &b->log);
+    return &b->log;
+}
+
+bool log_is_lent(const struct log *log)
+{
+    return log->lent.dir != NULL;
+}
+
+static void take_back(struct borrowed *b)
+{
+    struct log *log = b->stand_in;
+    struct heap *heap = log->env->heap;
+
+    if (log->checkpointed > b->log.checkpointed) /* a checkpoint was written meanwhile */
+        b->log.checkpointed = log->checkpointed;
+    heap_free(heap, log->name);
+    epochs_drop(&log->epochs);
+    producers_drop(&log->producers);
+    log->dir = log->lent.dir;
+    move_state(log, &b->log);
+    list_remove(&b->log.link);
+    heap_free(heap, b);
+}
+
+static void merge_dir(struct log_env *home, const struct log_dir *copy)
+{
+    struct log_dir *dir = log_env_dir(home, copy->path);
+
+    dir->deletions_unsynced |= copy->deletions_unsynced;
+    if (copy->full && copy->full_retry_ms > dir->full_retry_ms) {
+        dir->full = true;
+        dir->full_retry_ms = copy->full_retry_ms;
+    }
+    if (copy->offline)
+        log_dir_fail(home, dir, copy->why, copy->failed_while);
+}
+
+static void add_counters(struct log_counters *to, const struct log_counters *from)
+{
+    to->appends += from->appends;
+    to->bytes_in += from->bytes_in;
+    to->rolls += from->rolls;
+    to->syncs += from->syncs;
+    to->files_opened += from->files_opened;
+    to->index_reads += from->index_reads;
+    to->recovered_bytes += from->recovered_bytes;
+    to->truncations += from->truncations;
+}
+
+void log_env_join(struct log_env *fork)
+{
+    struct log_env *home = fork->home;
+
+    list_each_safe (it, &fork->logs)
+        take_back(container_of(it, struct borrowed, log.link));
+    files_close_excess(home, NULL);
+    list_each (it, &fork->removals) {
+        struct log_removal *r = container_of(it, struct log_removal, link);
+
+        log_remove_later(home, r->path, r->has_files, r->due_ms);
+        r->path = NULL;
+    }
+    add_counters(&home->counters, &fork->counters);
+    for (int i = 0; i < fork->dirs.n; i++)
+        merge_dir(home, fork->dirs.v[i]);
+    codec_cache_drop(fork->config.codecs);
+    log_env_drop(fork);
+}

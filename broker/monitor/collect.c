@@ -40,7 +40,7 @@ struct share {
     struct loop *reader;
     struct quorum_view quorum;
 
-    /* filled in by a NET loop */
+    /* filled in by a loop with connections */
     struct net_counts counts; /* without the topics */
     int64_t connections;
     VECTOR(struct topic_reads) reads;
@@ -111,36 +111,6 @@ static void collect_on_control_loop(struct msg *msg)
     s->reader = n->reader;
     s->quorum = control_quorum_view(n->control);
     loop_return(&s->msg);
-}
-
-static void collect_topic_reads(struct msg *msg)
-{
-    struct share *s = container_of(msg, struct share, msg);
-    struct net_counts *from = net_counts(s->net->net);
-    struct topic_reads *t = NULL;
-
-    for (int i = 0; i < STEP_ROWS && (t = map_next(&from->topics, &s->at)); i++)
-        *vector_add(&s->arena, &s->reads) = *t;
-    if (t)
-        loop_post(s->loop, msg, collect_topic_reads);
-    else
-        loop_return(&s->msg);
-}
-
-static void collect_on_net_loop(struct msg *msg)
-{
-    struct share *s = container_of(msg, struct share, msg);
-    const struct net_counts *from = net_counts(s->net->net);
-
-    record_queue_wait(s);
-    s->counts = *from;
-    s->counts.apis.v =
-        (void *)arena_copy(&s->arena, slice_of(from->apis.v, (size_t)from->apis.n * sizeof(*from->apis.v))).p;
-    s->counts.errors.v = (void *)arena_copy(&s->arena, slice_of(from->errors.v, (size_t)from->errors.n *
-                                                                                    sizeof(*from->errors.v)))
-                             .p;
-    s->connections = net_connections(s->net->net);
-    collect_topic_reads(msg);
 }
 
 /* A follower that hasn't fetched from this leader yet may lack everything. */
@@ -239,11 +209,42 @@ static void collect_on_serving_loop(struct msg *msg)
     struct share *s = container_of(msg, struct share, msg);
     int n_dirs = config_log_dirs(s->owner->node->config).n;
 
-    record_queue_wait(s);
     s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
         s->offline[i] = store_dir_is_offline(s->owner->store, i);
     collect_partitions(msg);
+}
+
+static void collect_topic_reads(struct msg *msg)
+{
+    struct share *s = container_of(msg, struct share, msg);
+    struct net_counts *from = net_counts(s->net->net);
+    struct topic_reads *t = NULL;
+
+    for (int i = 0; i < STEP_ROWS && (t = map_next(&from->topics, &s->at)); i++)
+        *vector_add(&s->arena, &s->reads) = *t;
+    if (t)
+        loop_post(s->loop, msg, collect_topic_reads);
+    else if (s->owner)
+        collect_on_serving_loop(msg);
+    else
+        loop_return(&s->msg);
+}
+
+static void collect_on_net_loop(struct msg *msg)
+{
+    struct share *s = container_of(msg, struct share, msg);
+    const struct net_counts *from = net_counts(s->net->net);
+
+    record_queue_wait(s);
+    s->counts = *from;
+    s->counts.apis.v =
+        (void *)arena_copy(&s->arena, slice_of(from->apis.v, (size_t)from->apis.n * sizeof(*from->apis.v))).p;
+    s->counts.errors.v = (void *)arena_copy(&s->arena, slice_of(from->errors.v, (size_t)from->errors.n *
+                                                                                    sizeof(*from->errors.v)))
+                             .p;
+    s->connections = net_connections(s->net->net);
+    collect_topic_reads(msg);
 }
 
 static void dir_add(struct share *s, const char *path)
@@ -608,7 +609,7 @@ static void on_collection_deadline(struct timer *timer)
     collection_end(container_of(timer, struct collection, deadline));
 }
 
-static struct share *share_new(struct collection *c, struct loop *loop, const char *name, int index)
+static struct share *share_new(struct collection *c, struct loop *loop, const char *name)
 {
     struct share *s = heap_alloc(c->of->node->heap, sizeof(*s));
 
@@ -617,7 +618,7 @@ static struct share *share_new(struct collection *c, struct loop *loop, const ch
     s->loop = loop;
     s->posted_ns = loop_now(c->of->loop);
     arena_init(&s->arena, c->of->node->heap, SIZE_MAX);
-    snprintf(s->name, sizeof(s->name), index < 0 ? "%s" : "%s-%d", name, index);
+    snprintf(s->name, sizeof(s->name), "%s", name);
     list_add(&c->shares, &s->link);
     c->awaited++;
     c->of->shares_out++;
@@ -639,7 +640,7 @@ static void on_group_lag_done(struct group_lag *lag)
 
 static void group_lag_request(struct collection *c)
 {
-    struct share *s = share_new(c, c->of->loop, "groups", -1);
+    struct share *s = share_new(c, c->of->loop, "groups");
 
     c->of->finds_lag = true;
     s->held = slot_hold(c->of->slot);
@@ -652,24 +653,23 @@ static void group_lag_request(struct collection *c)
 static void request_loop_shares(struct share *control)
 {
     struct collection *c = control->collection;
-    struct share *s;
 
     for (int i = 0; i < control->n_nets; i++) {
-        s = share_new(c, control->nets[i]->loop, control->nets[i]->name, -1);
-        s->net = control->nets[i];
+        struct net_loop *net = control->nets[i];
+
+        if (net->serving && !c->of->slot)
+            continue;
+        struct share *s = share_new(c, net->loop, net->name);
+        s->net = net;
+        s->owner = net->serving;
         share_request(s, collect_on_net_loop);
     }
     if (!c->of->slot)
         return;
-    for (int i = 0; control->serving && i < control->serving->n; i++) {
-        s = share_new(c, control->serving->v[i]->loop, "partitions", i);
-        s->owner = control->serving->v[i];
-        share_request(s, collect_on_serving_loop);
-    }
     if (control->serving && c->held && !c->of->finds_lag)
         group_lag_request(c);
     if (control->reader)
-        share_request(share_new(c, control->reader, "reader", -1), collect_on_reader_loop);
+        share_request(share_new(c, control->reader, "reader"), collect_on_reader_loop);
 }
 
 static struct collection *collection_new(struct collector *of)
@@ -693,7 +693,7 @@ static struct collection *collection_new(struct collector *of)
                                   .image = c->held ? c->held->image : NULL,
                                   .serves = config_is_broker(node->config),
                                   .controls = config_is_controller(node->config)};
-    s = share_new(c, control_loop(node->control), "control", -1);
+    s = share_new(c, control_loop(node->control), "control");
     s->returned = request_loop_shares;
     share_request(s, collect_on_control_loop);
     return c;

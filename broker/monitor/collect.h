@@ -37,7 +37,7 @@ struct collect_wait {
 };
 
 /* net: the monitor's loop. slot: has the newest image; if it is NULL,
- * only the control loop and the NET loops are asked, which is quick. */
+ * only the loops that never wait for a log directory are asked, which is quick. */
 struct collector *collector_new(struct net_loop *net, struct image_slot *slot);
 void collect(struct collector *c, struct collect_wait *w);
 /* Call it with true when too many controllers are dead to elect a leader; the metrics then show no active controller. Any loop. */

@@ -112,7 +112,7 @@ struct live_response {
     struct http_request *request;
 };
 
-/* serving loops aren't checked: a restart doesn't help against a slow disk. */
+/* Serving loops aren't checked: a restart doesn't help against a slow disk. */
 static void on_liveness_collected(struct collect_wait *w, struct collection *c)
 {
     struct live_response *a = container_of(w, struct live_response, wait);

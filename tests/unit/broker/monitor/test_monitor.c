@@ -333,7 +333,7 @@ TEST(monitor, does_not_wait_for_a_thread_that_hangs)
     live = get_begin(w, GET("/health/live"));
     text = get_wait(g, COLLECT_MS + 500);
     CHECK(strstr(text, "\nweir_loop_late{loop=\"reader\"} 1\n"));
-    CHECK(strstr(text, "\nweir_loop_late{loop=\"net-0\"} 0\n"));
+    CHECK(strstr(text, "\nweir_loop_late{loop=\"net-acceptor\"} 0\n"));
     CHECK(strstr(get_wait(live, 1), "HTTP/1.1 200 ")); /* a restart wouldn't help against a slow disk */
     node_run(w, 3000);
     get_end(g);

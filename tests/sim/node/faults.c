@@ -51,6 +51,15 @@ void fault_disk_stall(struct sim *s, int i)
     sim_disk_stall(s, i, sim_now(s) + (int64_t)sim_below(s, 1500) * NS_PER_MS);
 }
 
+void fault_directory_slow(struct sim *s, int i, int n_dirs)
+{
+    static const char *const dirs[] = {"/data/0", "/data/1", "/data/2", "/data/3"};
+    const char *dir = dirs[sim_below(s, (uint64_t)n_dirs)];
+    int64_t takes = sim_below(s, 2) ? SIM_FOREVER : (int64_t)sim_below(s, 2000) * NS_PER_MS;
+
+    sim_disk_slow(s, i, dir, takes, sim_now(s) + (int64_t)sim_below(s, 10000) * NS_PER_MS);
+}
+
 void fault_disk_fill(struct sim *s, int i)
 {
     int64_t left = (int64_t)sim_below(s, 20000), used = sim_disk_used(s, i);
@@ -70,6 +79,7 @@ void fault_over(struct sim *s, int i)
     sim_disk_limit(s, i, -1);
     sim_disk_speed(s, i, NULL);
     sim_disk_stall(s, i, 0);
+    sim_disk_slow(s, i, NULL, 0, 0);
     sim_fail_at(s, i, 0, SIM_EIO);
     if (sim_paused(s, i))
         sim_pause(s, i, false);

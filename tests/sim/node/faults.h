@@ -1,4 +1,4 @@
-/* Injects faults into node i of the nodes 1 .. n, with random details. Only a stall ends by itself; fault_over() and sim_heal() end the
+/* Injects faults into node i of the nodes 1 .. n, with random details. Stalls and slow directories end by themselves; fault_over() and sim_heal() end the
  * others. */
 #pragma once
 #include "tests/sim/sim.h"
@@ -9,6 +9,8 @@ void fault_link_slow(struct sim *s, int i, int n); /* slows its links to some ot
 void fault_resets(struct sim *s, int i, int n);
 void fault_disk_slow(struct sim *s, int i);
 void fault_disk_stall(struct sim *s, int i);
+/* Makes the syncs and uncached reads of one log directory slow, or lets them hang. */
+void fault_directory_slow(struct sim *s, int i, int n_dirs);
 /* Fills the disk as another program would. The space of the quorum's reserve may be taken too. */
 void fault_disk_fill(struct sim *s, int i);
 void fault_wall_jump(struct sim *s, int i); /* the node must be up */

@@ -2,6 +2,7 @@
  * break. clients/ checks responses against each partition's history, and this file checks the history against the disk after each crash.
  * At the end the node must recover in time, stop cleanly, and serve every acknowledged record again. */
 #include "tests/sim/clients/clients.h"
+#include "tests/sim/node/faults.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 #include "weir_node.h"
@@ -121,7 +122,7 @@ static void start(struct world *w)
 
 static void random_fault(struct world *w)
 {
-    switch (sim_below(w->s, 12)) {
+    switch (sim_below(w->s, 13)) {
     case 0:
     case 1:
         crash(w, SIM_PROCESS);
@@ -147,6 +148,10 @@ static void random_fault(struct world *w)
     case 9:
     case 10:
         wall_jump(w);
+        break;
+    case 11:
+        tally_add(TALLY_node_slow_directories, 1);
+        fault_directory_slow(w->s, NODE, w->node->n_dirs);
         break;
     default:
         if (w->node->io)

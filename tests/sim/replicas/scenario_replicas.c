@@ -166,7 +166,7 @@ static void random_fault(struct world *w)
 {
     int i = 1 + (int)sim_below(w->s, (uint64_t)w->n);
 
-    switch (sim_below(w->s, 16)) {
+    switch (sim_below(w->s, 17)) {
     case 0:
     case 1:
     case 2:
@@ -211,6 +211,10 @@ static void random_fault(struct world *w)
         break;
     case 14:
         stop(w, i);
+        break;
+    case 15:
+        tally_add(TALLY_replicas_slow_directories, 1);
+        fault_directory_slow(w->s, i, w->nodes[i]->n_dirs);
         break;
     default:
         if (sim_below(w->s, 2))

@@ -328,6 +328,42 @@ TEST(sim, a_file_call_in_progress_stays_delayed)
     sim_drop(t.s);
 }
 
+static void use_both_directories(struct loop *loop, void *arg)
+{
+    struct disk_test *t = arg;
+    const struct slice text = SLICE("y");
+
+    for (int64_t slow = 0; slow < 2; slow++) {
+        int64_t began = sim_now(t->s);
+        struct file *f;
+        size_t got;
+        char byte;
+
+        CHECK_OK(file_open(t->io, slow ? "/slow/f" : "/healthy/f", FILE_WRITE, &f));
+        CHECK_OK(file_write(f, 0, &text, 1));
+        CHECK_OK(file_read(f, 0, &byte, 1, &got));
+        CHECK_EQ((sim_now(t->s) - began) / NS_PER_MS, 0);
+        CHECK_OK(file_sync(&f, 1));
+        CHECK_EQ((sim_now(t->s) - began) / NS_PER_S, 2 * slow);
+        sim_cache_drop(t->s, 1, slow ? "/slow" : "/healthy");
+        CHECK_OK(file_read(f, 0, &byte, 1, &got));
+        CHECK_EQ((sim_now(t->s) - began) / NS_PER_S, 3 * slow); /* the fault ends during the read */
+        file_unref(f);
+    }
+}
+
+/* In a slow directory, syncs and uncached reads are late, but not what the page cache serves. Other directories are as quick as before. */
+TEST(sim, a_slow_directory_delays_only_what_waits_for_its_disk)
+{
+    struct disk_test t = begin(1);
+
+    CHECK_OK(sim_file_put(t.s, 1, "/healthy/f", "x", 1));
+    CHECK_OK(sim_file_put(t.s, 1, "/slow/f", "x", 1));
+    sim_disk_slow(t.s, 1, "/slow", 2 * NS_PER_S, sim_now(t.s) + 3500 * NS_PER_MS);
+    CHECK(sim_call(t.s, t.io, LOOP_DISK, use_both_directories, &t));
+    sim_drop(t.s);
+}
+
 static void peek(struct loop *loop, void *arg)
 {
     struct disk_test *t = arg;

@@ -259,7 +259,7 @@ TEST(metadata_disk_full, all_disks_hang)
 
         three_nodes_init(&w, seed);
         for (int i = 0; i < N; i++)
-            sim_disk_stall(w.sim, i + 1, sim_now(w.sim) + 9000 * NS_PER_MS);
+            sim_disk_slow(w.sim, i + 1, "/", SIM_FOREVER, sim_now(w.sim) + 9000 * NS_PER_MS);
         three_nodes_create_begin(&w, 0);
         three_nodes_wait_created(&w, 0, 15000);
         for (int i = 0; i < N; i++) {

@@ -6,7 +6,7 @@
 
 enum { SOON_MS = 15, STALL_MS = 400, NEVER_MS = 5000, BUSY = 40 };
 
-/* Does every NET loop of node i have the last topic? */
+/* Does every loop of node i that serves requests have the last topic? */
 static bool is_visible(const struct three_nodes *w, int i)
 {
     const struct node *n = w->v[i]->node;
@@ -21,7 +21,7 @@ static bool is_visible(const struct three_nodes *w, int i)
 
 static void stall(struct three_nodes *w, int i, int64_t ms)
 {
-    sim_disk_stall(w->sim, i + 1, sim_now(w->sim) + ms * NS_PER_MS);
+    sim_disk_slow(w->sim, i + 1, "/", SIM_FOREVER, sim_now(w->sim) + ms * NS_PER_MS);
 }
 
 static int follower(const struct three_nodes *w)

@@ -402,44 +402,48 @@ TEST(coordinator, describing_one_group_many_times_is_limited)
     node_world_drop(w);
 }
 
-static void grow(struct node_world *w, int partitions)
+static void grow(struct node_world *w, int wire, int partitions)
 {
-    struct CreatePartitionsRequest *in = node_in(w, 3, API_CreatePartitions);
+    struct CreatePartitionsRequest *in = node_in(w, wire, API_CreatePartitions);
     const struct CreatePartitionsResponse *out;
 
     in->timeout_ms = 5000;
-    PROTO_ARRAY_NEW(&w->requests[3].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&w->requests[wire].arena, CreatePartitionsRequest_CreatePartitionsTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("t0");
     in->topics.v[0].count = partitions;
     in->topics.v[0].assignments.n = -1;
-    out = node_request(w, 3, 3, in);
+    out = node_request(w, wire, 3, in);
     CHECK_EQ(out->results.v[0].error_code, 0);
 }
 
-/* An OffsetCommit that waits for the disk is stored under the right topic name, even if the cluster metadata from which it took the name is
- * replaced and freed meanwhile. */
+/* An OffsetCommit that waits for its coordinator's loop is stored under the right topic name, even if the cluster metadata from which it took
+ * the name is replaced and freed meanwhile. */
 TEST(coordinator, a_slow_commit_survives_metadata_changes)
 {
     struct sim_options o = sim_plain(8);
-    const struct node_batch b = {.producer_id = -1, .n = 1};
-    struct node_world *w;
-    const void *in;
+    struct node_world *w = single_node(&o, "num.serving.threads=4", NULL); /* one for each connection */
+    int served[NODE_WIRES], n = 0;
     int16_t err;
 
-    o.file = (struct sim_range){5000000, 5000000};
-    w = single_node(&o, "num.serving.threads=1", NULL);
-    CHECK_EQ(node_topic(w, "busy", 2, NULL, 0), 0);
-    for (int i = 0; i < 2; i++) { /* a partition's first append is slow */
-        node_produce_make(w, 1 + i, "busy", i, 1, &b, &in);
-        node_send(w, 1 + i, 9, in);
+    sim_disk_stall(w->sim, 1, sim_now(w->sim) + 4500 * NS_PER_MS);
+    node_send(w, 0, COMMIT, commit_of(&w->requests[0], 41));
+    node_run(w, 1);
+    sim_disk_stall(w->sim, 1, 0); /* only the coordinator's write stays stalled */
+    for (int i = 1; i < NODE_WIRES; i++) {
+        node_send(w, i, 3, node_in(w, i, API_ApiVersions));
+        node_run(w, 1);
+        if (node_has_response(w, i))
+            served[n++] = i;
     }
-    grow(w, 2);
-    node_send(w, 0, COMMIT, commit_of(&w->requests[0], 42));
-    for (int partitions = 3; partitions < 7; partitions++)
-        grow(w, partitions);
-    CHECK(!node_has_response(w, 1) && !node_has_response(w, 2));
-    CHECK_EQ(commit_error(node_wait(w, 0, 5000)), 0);
-    CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err), 42);
+    CHECK(n >= 2);
+    int commits = served[0], grows = served[1];
+    grow(w, grows, 2);
+    node_send(w, commits, COMMIT, commit_of(&w->requests[commits], 42));
+    for (int partitions = 3; partitions < 6; partitions++)
+        grow(w, grows, partitions);
+    CHECK(!node_has_response(w, commits));
+    CHECK_EQ(commit_error(node_wait(w, commits, 5000)), 0);
+    CHECK_EQ(fetched_offset(node_request(w, commits, FETCH, fetch_of(&w->requests[commits])), &err), 42);
     node_world_drop(w);
 }
 

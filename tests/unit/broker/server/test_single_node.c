@@ -271,7 +271,7 @@ TEST(node, full_disk_refuses_and_recovers)
     node_world_drop(w);
 }
 
-/* While a Produce waits for a stalled disk, requests on other connections get prompt responses. */
+/* While a Produce waits for a sync that hangs, requests on other connections get prompt responses. */
 TEST(node, stalled_disk_delays_nobody_else)
 {
     struct node_world *w = node_world_new(10, 1, NULL, 0);
@@ -282,11 +282,11 @@ TEST(node, stalled_disk_delays_nobody_else)
 
     CHECK_EQ(node_topic(w, "t", 1, durable, 1), 0);
     CHECK_EQ(produce_ok(w, "t", 0, 5), 0);
-    sim_disk_stall(w->sim, 1, sim_now(w->sim) + 3000000000);
+    sim_disk_slow(w->sim, 1, "/", SIM_FOREVER, sim_now(w->sim) + 3000000000);
     node_produce_make(w, 1, "t", 0, -1, &b, &produce);
     node_send(w, 1, 9, produce);
     node_run(w, 50);
-    for (int i = 2; i < NODE_WIRES; i++) { /* both NET loops */
+    for (int i = 2; i < NODE_WIRES; i++) { /* both serving loops */
         before = sim_now(w->sim);
         in = node_in(w, i, API_Metadata);
         in->topics.n = -1;

@@ -1,6 +1,10 @@
 /* sim SEEDS [FIRST [SCENARIO]] [-v | -t]: runs every scenario for every seed. -v prints the traces, -t the tallies.
- * A process runs seed after seed until one fails; the next process goes on with the seed after it. */
+ * A process runs seed after seed until one fails; the next process goes on with the seed after it.
+ *
+ * sim failover BROKERS PARTITIONS LOOPS[-LOOPS]: runs the scenario `failover` once at that size, and prints its figures. With a range, each
+ * start of a broker draws its number of serving loops from it. */
 #include "base/check.h"
+#include "failover/failover.h"
 #include "scenario.h"
 #include "tally.h"
 #include <signal.h>
@@ -104,6 +108,33 @@ static int run_all(struct run run, uint64_t *passed)
     return failed;
 }
 
+static int usage(const char *program)
+{
+    fprintf(stderr, "usage: %s SEEDS [FIRST [SCENARIO]] [-v | -t]\n", program);
+    fprintf(stderr, "       %s failover BROKERS PARTITIONS LOOPS[-LOOPS]\n", program);
+    fprintf(stderr, "       with %d to %d brokers, and a multiple of %d partitions\n", FAILOVER_BROKERS_MIN,
+            FAILOVER_BROKERS_MAX, FAILOVER_TOPIC_PARTITIONS);
+    return 2;
+}
+
+static int measure_failover(char **argv)
+{
+    struct sim_options o = sim_plain(1);
+    char *range;
+    long brokers = strtol(argv[2], NULL, 10), partitions = strtol(argv[3], NULL, 10);
+    long loops = strtol(argv[4], &range, 10), loops_max = *range ? strtol(range + 1, NULL, 10) : loops;
+
+    if (brokers < FAILOVER_BROKERS_MIN || brokers > FAILOVER_BROKERS_MAX || partitions < 1 ||
+        partitions % FAILOVER_TOPIC_PARTITIONS != 0 || loops < 1 || loops_max < loops)
+        return usage(argv[0]);
+    o.cores = (struct sim_range){2 * loops, 2 * loops_max + 1};
+    o.memory_max = INT64_C(16) << 30;
+    struct sim *s = sim_new_with(&o);
+    failover_measure(s, (int)brokers, (int)partitions);
+    sim_drop(s);
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
     bool print = argc > 1 && strcmp(argv[argc - 1], "-v") == 0;
@@ -111,10 +142,10 @@ int main(int argc, char **argv)
     int n = argc - print - tallies, failed = 0;
     uint64_t passed = 0;
 
-    if (n < 2 || n > 4) {
-        fprintf(stderr, "usage: %s SEEDS [FIRST [SCENARIO]] [-v | -t]\n", argv[0]);
-        return 2;
-    }
+    if (argc == 5 && strcmp(argv[1], "failover") == 0)
+        return measure_failover(argv);
+    if (n < 2 || n > 4)
+        return usage(argv[0]);
     tally_share();
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         struct run run = {.row = &rows[i], .print = print, .program = argv[0]};

@@ -65,8 +65,15 @@ def test_everything_in_the_tally_happens(scenario):
     happened = set()
     for first in range(FIRST + SEEDS, FIRST + SEEDS + 1000, CHUNK):
         counts = dict(re.findall(rf"^tally ({scenario}_\w+) +(\d+)$", simulate(scenario, first, CHUNK, "-t"), re.M))
-        assert counts or scenario == "io"
+        assert counts or scenario in ("io", "failover")
         happened |= {name for name, count in counts.items() if int(count)}
         if happened == set(counts):
             break
     assert happened == set(counts)
+
+
+@pytest.mark.parametrize("brokers, partitions", [pytest.param(10, 1000, marks=pytest.mark.basic), pytest.param(50, 50000, marks=pytest.mark.soak)])
+def test_large_failover(brokers, partitions):
+    """A cluster whose brokers have different numbers of serving loops loses a broker, and then its active controller. Every partition gets
+    a leader, keeps its records, and has a full ISR again in the end."""
+    assert "heap of a broker" in run(BIN / "sim", "failover", brokers, partitions, "1-4", timeout=None).stdout

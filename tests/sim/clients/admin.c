@@ -22,22 +22,6 @@ static void ask(struct admin *a, int version, const void *in)
     (void)wire_send(&a->link.wire, &a->ask, version, in);
 }
 
-static void settings_split(struct arena *a, const char *text, struct CreateTopicsRequest_CreatableTopic *t)
-{
-    struct CreateTopicsRequest_CreatableTopicConfig *c;
-    int n = 0;
-
-    PROTO_ARRAY_NEW(a, CreateTopicsRequest_CreatableTopicConfig, t->configs, 8);
-    while (*text) {
-        size_t len = strcspn(text, ","), eq = strcspn(text, "=");
-        c = &t->configs.v[n++];
-        c->name = slice_of(text, eq);
-        c->value = slice_of(text + eq + 1, len - eq - 1);
-        text += len + (text[len] == ',');
-    }
-    t->configs.n = n;
-}
-
 static void assign(struct admin *a, struct CreateTopicsRequest_CreatableTopic *t)
 {
     struct arena *m = &a->ask.arena;
@@ -60,7 +44,7 @@ static void create(struct admin *a, const char *name, int partitions, const char
     in->topics.v[0].name = arena_copy(&a->ask.arena, SLICE(name));
     in->topics.v[0].num_partitions = partitions;
     in->topics.v[0].replication_factor = (int16_t)(a->link.c->brokers ? a->link.c->replicas : 1);
-    settings_split(&a->ask.arena, settings, &in->topics.v[0]);
+    wire_topic_settings(&a->ask, &in->topics.v[0], settings);
     if (a->link.c->one_of_several && !a->link.c->brokers)
         assign(a, &in->topics.v[0]);
     ask(a, 7, in);

@@ -1,5 +1,7 @@
 #include "caller.h"
 #include "base/check.h"
+#include "proto/batch.h"
+#include <stdlib.h>
 #include <string.h>
 
 static const int64_t PAUSE_NS = 300000000, TIMEOUT_NS = 8000000000;
@@ -68,7 +70,7 @@ static void begin(struct msg *msg)
 void caller_start(struct caller *c, struct sim *s, struct io *io, struct loop *loop, int nodes,
                   void (*run)(struct caller *c))
 {
-    ASSERT(nodes < CALLER_NODES);
+    c->wires = calloc((size_t)nodes + 1, sizeof(*c->wires));
     c->s = s;
     c->io = io;
     c->loop = loop;
@@ -82,6 +84,7 @@ void caller_drop(struct caller *c)
     if (c->fiber)
         fiber_drop(&c->fibers, c->fiber);
     fibers_drop(&c->fibers);
+    free(c->wires);
 }
 
 void caller_sleep(struct caller *c, int64_t ns)
@@ -161,4 +164,41 @@ int caller_coordinator(struct caller *c, int8_t key_type, const char *key)
         if (out)
             pause_a_moment(c);
     }
+}
+
+void caller_create_topic(struct caller *c, const char *name, int partitions, int replicas,
+                         const char *settings)
+{
+    for (;; pause_a_moment(c)) {
+        struct CreateTopicsRequest *in = caller_in(c, API_CreateTopics);
+        const struct CreateTopicsResponse *out;
+
+        PROTO_ARRAY_NEW(&c->ask.arena, CreateTopicsRequest_CreatableTopic, in->topics, 1);
+        in->topics.v[0].name = SLICE(name);
+        in->topics.v[0].num_partitions = partitions;
+        in->topics.v[0].replication_factor = (int16_t)replicas;
+        wire_topic_settings(&c->ask, &in->topics.v[0], settings);
+        out = caller_request(c, any_node(c), 7, in);
+        if (out && (!out->topics.v[0].error_code || out->topics.v[0].error_code == E_TOPIC_ALREADY_EXISTS))
+            return;
+    }
+}
+
+struct slice caller_batch(struct caller *c, int64_t producer_id, int32_t sequence, struct slice value)
+{
+    const struct batch_record record = {.timestamp = io_wall_ms(c->io), .key = value, .value = value};
+    struct batch_spec spec;
+    struct bytes bytes;
+
+    batch_spec_init(&spec);
+    spec.producer_id = producer_id;
+    spec.producer_epoch = producer_id < 0 ? -1 : 0;
+    spec.base_sequence = sequence;
+    spec.v = &record;
+    spec.n = 1;
+    bytes_init(&bytes, io_heap(c->io));
+    batch_build(NULL, &spec, &bytes);
+    struct slice batch = arena_copy(&c->ask.arena, bytes_slice(&bytes));
+    bytes_drop(&bytes);
+    return batch;
 }

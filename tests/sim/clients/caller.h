@@ -13,8 +13,6 @@
 #include "connection.h"
 #include "tests/sim/io/fiber.h"
 
-enum { CALLER_NODES = 8 };
-
 struct caller {
     struct sim *s;
     struct io *io;
@@ -22,9 +20,9 @@ struct caller {
     void (*run)(struct caller *c);
     struct fibers fibers;
     struct fiber *fiber;
-    struct wire wires[CALLER_NODES]; /* by node */
-    int n;                           /* nodes 1 .. n */
-    const struct wire *dials;        /* run() waits until this connection is open */
+    struct wire *wires;       /* by node */
+    int n;                    /* nodes 1 .. n */
+    const struct wire *dials; /* run() waits until this connection is open */
     struct wire_request ask;
     struct timer timer;
     struct msg start;
@@ -43,3 +41,8 @@ void caller_sleep(struct caller *c, int64_t ns);
 int caller_leader(struct caller *c, const char *topic, int32_t partition);
 /* Finds the coordinator of a group (key_type 0) or of a transactional id (1). */
 int caller_coordinator(struct caller *c, int8_t key_type, const char *key);
+/* Retries until the topic exists. settings: "name=value,name=value". */
+void caller_create_topic(struct caller *c, const char *name, int partitions, int replicas,
+                         const char *settings);
+/* Returns a batch of one record for the current request. Its key is its value. producer_id -1: not idempotent. */
+struct slice caller_batch(struct caller *c, int64_t producer_id, int32_t sequence, struct slice value);

@@ -55,6 +55,9 @@ void wire_cut(struct wire *w);                         /* closes the connection 
 void wire_request_init(struct wire_request *a, struct io *io);
 /* Returns a request body with default values. Frees the previous request and response of `a`. */
 void *wire_in(struct wire_request *a, int16_t key);
+/* Gives a topic of that request its settings, from "name=value,name=value". The text isn't copied. */
+void wire_topic_settings(struct wire_request *a, struct CreateTopicsRequest_CreatableTopic *t,
+                         const char *text);
 /* Sends the request. If the connection isn't open, returns false and `done` won't run. Version -1 is our newest stable version. */
 bool wire_send(struct wire *w, struct wire_request *a, int version, const void *in);
 void wire_request_drop(struct wire_request *a);

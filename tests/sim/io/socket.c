@@ -121,6 +121,18 @@ void net_drop(struct sim *s)
     }
 }
 
+int sim_connections(const struct sim *s, int node)
+{
+    int n = 0;
+
+    list_each (it, &s->conns) {
+        const struct conn *c = container_of(it, struct conn, link);
+        for (int i = 0; i < 2; i++)
+            n += c->end[i].node == node && c->end[i].state == END_OPEN;
+    }
+    return n;
+}
+
 void sim_tap_set(struct sim *s, sim_tap tap, void *arg)
 {
     s->tap = tap;

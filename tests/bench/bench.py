@@ -3,8 +3,8 @@
 
     bench.py [--scale S] [--only GROUP,…] [--system kafka,weir] [--out FILE]
 
-Groups: start produce tls codecs java requests latency burst partitions many wider members groups tools, and of three nodes: three
-traffic three_java replicas failover takeover transactions. A scale of 1 produces 1 GB a row.
+Groups: start produce tls codecs java requests latency burst partitions many wider members groups tools slow_disk, and of three nodes:
+three traffic three_java replicas failover takeover transactions. A scale of 1 produces 1 GB a row.
 README.md says what each row does."""
 import argparse
 import json
@@ -27,6 +27,7 @@ from harness.ports import free_port
 from harness.process import Process
 from measure import Meter, Reserve, Span, kernel_seconds, kernel_threads, touch_memory
 from rows import ROWS, table
+from slow_disk import SlowDisk
 from three import Three, ThreeNodes
 from traffic import WORK, Traffic
 
@@ -37,7 +38,7 @@ RESERVE_MORE = 0.5 * GB # for the client's queue
 BURST = 2 * 1000 ** 3
 
 
-class Bench(ThreeNodes, Traffic):
+class Bench(ThreeNodes, Traffic, SlowDisk):
     def __init__(self, system, scale, figures):
         self.system, self.scale, self.figures = system, scale, figures
         self.node = self.meter = None
@@ -384,7 +385,8 @@ class Bench(ThreeNodes, Traffic):
 
 
 OURS = {"partitions", "records", "size", "rate", "transactions"}
-GROUPS = [n[len("group_"):] for n in (*Bench.__dict__, *ThreeNodes.__dict__, *Traffic.__dict__) if n.startswith("group_")]
+GROUPS = [n[len("group_"):] for n in (*Bench.__dict__, *ThreeNodes.__dict__, *Traffic.__dict__, *SlowDisk.__dict__)
+          if n.startswith("group_")]
 
 
 def floor(mode, *args):

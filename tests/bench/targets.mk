@@ -6,9 +6,12 @@ $(B)/bench_load: tests/bench/load.c
 $(B)/bench_floor: tests/bench/floor.c
 	@mkdir -p $(@D)
 	$(CC) $(ALL_CFLAGS) $< -o $@ -lisal
+$(B)/bench_slow_syncs.so: tests/bench/slow_syncs.c
+	@mkdir -p $(@D)
+	$(CC) $(ALL_CFLAGS) -fPIC -shared $< -o $@
 SCALE ?= 0.3
 bench: ## weir beside Apache Kafka, figures and ratios (SCALE=gigabytes ONLY=groups SYSTEM=kafka,weir; needs Java and Maven)
-	@$(BUILD) all $(B)/bench_load $(B)/bench_floor
+	@$(BUILD) all $(B)/bench_load $(B)/bench_floor $(B)/bench_slow_syncs.so
 	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM)) --out build/bench.json
 
 # Rows of the product's trace go through the bench: it notes the pauses of the control loop.

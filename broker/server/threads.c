@@ -80,7 +80,7 @@ struct net_loop *net_loop_start(struct server *s, int index)
     if (index < FIRST_SERVING_LOOP)
         snprintf(l->name, sizeof(l->name), "net-%s", index == CLUSTER_LOOP ? "cluster" : "acceptor");
     else
-        snprintf(l->name, sizeof(l->name), "serving-%d", index - FIRST_SERVING_LOOP);
+        snprintf(l->name, sizeof(l->name), "serving-%d", (uint16_t)(index - FIRST_SERVING_LOOP));
     l->node = n;
     l->index = index;
     l->config = n->config;

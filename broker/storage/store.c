@@ -291,7 +291,7 @@ static enum err sync_recovered_records(struct log *log)
     return err;
 }
 
-static enum err log_load(struct store *st, struct open_log *o, const struct image_partition *ip)
+static enum err open_log_load(struct store *st, struct open_log *o, const struct image_partition *ip)
 {
     const struct log_config *config = settings_read(st, o);
     /* A replica may have been here before, unless its partition is new. */
@@ -328,7 +328,7 @@ enum err store_open(struct store *st, const struct image_topic *topic, int32_t i
         *o = (struct open_log){.stored = s, .user = user, .topic_id = topic->id};
         list_init(&o->reservations);
         maintenance_init_log(o);
-        err = log_load(st, o, image_partition(topic, index));
+        err = open_log_load(st, o, image_partition(topic, index));
     }
     if (err) {
         TRACE(st->io, partition_not_loaded, (int)topic->name.len, (const char *)topic->name.p, index,

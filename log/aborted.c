@@ -70,6 +70,8 @@ enum err aborted_add(struct segment *s, const struct aborted *a)
         return undo_err ? undo_err : err;
     }
     s->aborted_n++;
+    if (s == log_active(s->log))
+        segment_tail(s)->aborted_last = a->last;
     s->unsynced |= 1 << SEGMENT_ABORTED;
     return E_OK;
 }
@@ -162,6 +164,8 @@ enum err aborted_find(struct segment *s, int64_t from, int64_t upto, struct abor
     enum err err = load_row_count(s);
 
     *more = true;
+    if (s->tail && from > s->tail->aborted_last)
+        return err;
     if (!err && s->aborted_n > 0)
         err = find_first_row_from(s, from, &i);
     for (; !err && *more && i < s->aborted_n; i += rows.n) {

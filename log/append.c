@@ -232,7 +232,7 @@ static void add_batch_to_group(struct group *g, const struct batch_view *v)
     g->slices[2 * g->n] = slice_of(head, BATCH_HEAD);
     g->slices[2 * g->n + 1] = slice_of(v->p + BATCH_HEAD, v->len - BATCH_HEAD);
     g->views[g->n] = *v;
-    g->index_info[g->n] = (struct segment_batch){v->last_offset, v->max_timestamp, v->len};
+    g->index_info[g->n] = (struct segment_batch){v->base_offset, v->last_offset, v->max_timestamp, v->len};
     g->n++;
     g->len += v->len;
     g->next = v->last_offset + 1;

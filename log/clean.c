@@ -375,8 +375,10 @@ static enum err flush_output_batches(struct clean *c)
         return E_OK;
     v = heap_alloc(c->log->env->heap, (all.len / BATCH_HEAD + 1) * sizeof(*v));
     while (!batch_next(&rest, &b))
-        v[n++] = (struct segment_batch){
-            .last_offset = b.last_offset, .max_timestamp = b.max_timestamp, .len = b.len};
+        v[n++] = (struct segment_batch){.base_offset = b.base_offset,
+                                        .last_offset = b.last_offset,
+                                        .max_timestamp = b.max_timestamp,
+                                        .len = b.len};
     ASSERT(rest.len == 0);
     enum err err = segment_append(c->fresh, &all, 1, v, n);
     heap_free(c->log->env->heap, v);

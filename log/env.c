@@ -3,7 +3,7 @@
 #include "log/log_internal.h"
 #include "log/whole_file.h"
 
-enum { FILE_IDLE_MS = 60000, FULL_RETRY_MS = 500 };
+enum { FULL_RETRY_MS = 500 };
 enum { REMOVE_STEP = 64, LISTED_PER_REMOVAL = 32 /* listing so many files takes as long as deleting one */ };
 
 struct log_env *log_env_new(const struct log_env_config *config)
@@ -210,7 +210,7 @@ int64_t log_env_run_due(struct log_env *env, int64_t now_ms)
         remove_path_or_queue_files(env, r);
         left -= 1 + (env->removals_n - had) / LISTED_PER_REMOVAL;
     }
-    files_close_idle(env, now_ms - FILE_IDLE_MS);
+    files_close_idle(env);
     next = r ? r->due_ms : INT64_MAX;
     if (env->files_n > 0 && now_ms + FILE_IDLE_MS < next)
         next = now_ms + FILE_IDLE_MS;

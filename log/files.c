@@ -3,6 +3,7 @@
 #include "log/log_internal.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #define REBUILD_SUFFIX ".tmp" /* of indexes that are being rebuilt; startup deletes such files */
 
@@ -52,42 +53,56 @@ static bool is_file_closable(const struct log_file *f)
     return !(f->segment->log->config->durable && f->segment->unsynced & 1 << f->kind);
 }
 
-/* Closes files until at most files_max are open, except those of `keep`, which is in use. Flushing buffered index rows opens files, and
- * must not re-enter this function. */
-void files_close_excess(struct log_env *env, const struct segment *keep)
+static void mark_used(struct log_env *env, struct log_file *f)
 {
-    if (env->trimming)
-        return;
-    env->trimming = true;
-    for (struct list *it = env->files.next; it != &env->files && env->files_n > env->config.files_max;) {
-        struct log_file *f = container_of(it, struct log_file, link);
-
-        it = it->next;
-        if (f->segment == keep || !is_file_closable(f))
-            continue;
-        if (f->segment->tail) {
-            segment_release_files(f->segment);
-            it = env->files.next;
-        } else {
-            files_close(f);
-        }
-    }
-    env->trimming = false;
+    f->used_ms = env->now_ms;
+    list_remove(&f->link);
+    list_add(&env->files, &f->link);
 }
 
-void files_close_idle(struct log_env *env, int64_t unused_since_ms)
+/* Closes files until at most files_max are open, except those of `keep`, which is in use. If many in a row can't be closed, it leaves the
+ * rest to the next call. */
+void files_close_excess(struct log_env *env, const struct segment *keep)
 {
-    for (struct list *it = env->files.next; it != &env->files;) {
-        struct log_file *f = container_of(it, struct log_file, link);
+    enum { KEPT_MAX = 4 * SEGMENT_FILES };
 
-        if (f->used_ms > unused_since_ms)
-            break;
-        it = it->next;
-        if (!is_file_closable(f))
-            continue;
-        segment_release_files(f->segment);
-        it = env->files.next;
+    for (int kept = 0; env->files_n > env->config.files_max && kept < KEPT_MAX;) {
+        struct log_file *f = list_first(&env->files, struct log_file, link);
+
+        if (f->segment != keep && is_file_closable(f)) {
+            files_close(f);
+        } else {
+            mark_used(env, f);
+            kept++;
+        }
     }
+}
+
+/* Frees the buffers of the active segments whose .log is closed. It visits all logs, so it does that only once in FILE_IDLE_MS. */
+static void release_idle_segments(struct log_env *env)
+{
+    if (llabs(env->now_ms - env->released_ms) < FILE_IDLE_MS)
+        return;
+    env->released_ms = env->now_ms;
+    list_each (it, &env->logs) {
+        struct segment *s = log_active(container_of(it, struct log, link));
+
+        if (s && s->tail && !s->files[SEGMENT_LOG])
+            segment_release_files(s);
+    }
+}
+
+void files_close_idle(struct log_env *env)
+{
+    struct log_file *f;
+
+    while ((f = list_first(&env->files, struct log_file, link)) && f->used_ms <= env->now_ms - FILE_IDLE_MS) {
+        if (is_file_closable(f))
+            files_close(f);
+        else
+            mark_used(env, f);
+    }
+    release_idle_segments(env);
 }
 
 enum err segment_file(struct segment *s, enum segment_file kind, struct file **out)
@@ -99,9 +114,7 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
     char *path;
 
     if (f) {
-        f->used_ms = env->now_ms;
-        list_remove(&f->link);
-        list_add(&env->files, &f->link);
+        mark_used(env, f);
         *out = f->file;
         return E_OK;
     }
@@ -114,7 +127,7 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
         s->log->names_dirty = true;
     }
     /* The process has run out of descriptors: lower files_max and retry. */
-    if (err == E_FILES && env->files_n > SEGMENT_FILES && !env->trimming) {
+    if (err == E_FILES && env->files_n > SEGMENT_FILES) {
         env->config.files_max = env->files_n / 2 > SEGMENT_FILES ? env->files_n / 2 : SEGMENT_FILES;
         files_close_excess(env, s);
         err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, &file);

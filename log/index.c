@@ -1,5 +1,5 @@
-/* Searches and truncates the two index files of a segment, .index and .timeindex, through a few cached pages.
- * segment.c appends to them. */
+/* The two index files of a segment, .index and .timeindex. Rows are read through a few cached pages, and added through the segment's
+ * tail. */
 #include "base/check.h"
 #include "log/log_internal.h"
 #include "proto/bigend.h"
@@ -13,6 +13,25 @@ static uint32_t rows_per_page(enum segment_file kind)
 {
     return (uint32_t)sizeof((struct index_page *)0)->bytes / row_size(kind);
 }
+
+static uint32_t row_count(const struct segment *s, enum segment_file kind)
+{
+    return kind == SEGMENT_INDEX ? s->index_n : s->time_n;
+}
+
+static uint32_t rows_in_file(const struct segment *s, enum segment_file kind)
+{
+    const struct segment_tail *t = s->tail;
+
+    return row_count(s, kind) - (!t ? 0 : kind == SEGMENT_INDEX ? t->index_n : t->time_n);
+}
+
+static uint8_t *tail_rows(const struct segment *s, enum segment_file kind)
+{
+    return kind == SEGMENT_INDEX ? s->tail->index : s->tail->time;
+}
+
+/* ---- cached pages ---- */
 
 static void page_drop(struct index_page *page)
 {
@@ -82,22 +101,36 @@ static enum err page_load(struct segment *s, enum segment_file kind, uint32_t nu
     return E_OK;
 }
 
-/* Returns the bytes of row i, which must be in the file and not in the tail. */
-static enum err row_find(struct segment *s, enum segment_file kind, uint32_t i, const uint8_t **out)
+static struct index_page *page_find(const struct segment *s, enum segment_file kind, uint32_t number)
 {
-    uint32_t number = i / rows_per_page(kind);
     struct index_page *page = s->pages;
-    enum err err;
 
     while (page && (page->kind != kind || page->number != number))
         page = page->next;
+    return page;
+}
+
+/* ---- reading rows ---- */
+
+/* Returns the bytes of row i. E_MALFORMED: the file has become shorter. */
+static enum err row_find(struct segment *s, enum segment_file kind, uint32_t i, const uint8_t **out)
+{
+    uint32_t number = i / rows_per_page(kind), in_file = rows_in_file(s, kind);
+    struct index_page *page;
+    enum err err = E_OK;
+
+    ASSERT(i < row_count(s, kind));
+    if (i >= in_file) {
+        *out = tail_rows(s, kind) + (size_t)(i - in_file) * row_size(kind);
+        return E_OK;
+    }
+    page = page_find(s, kind, number);
     if (page)
         page_touch(page);
-    else {
+    else
         err = page_load(s, kind, number, &page);
-        if (err)
-            return err;
-    }
+    if (err)
+        return err;
     i %= rows_per_page(kind);
     if (i >= page->rows)
         return E_MALFORMED;
@@ -124,16 +157,9 @@ enum err index_load_row_counts(struct segment *s)
 
 enum err index_get(struct segment *s, uint32_t i, struct index_row *out)
 {
-    uint32_t in_file = s->index_n - (s->tail ? s->tail->index_n : 0);
     const uint8_t *p;
-    enum err err;
+    enum err err = row_find(s, SEGMENT_INDEX, i, &p);
 
-    ASSERT(i < s->index_n);
-    if (i >= in_file) {
-        *out = s->tail->index[i - in_file];
-        return E_OK;
-    }
-    err = row_find(s, SEGMENT_INDEX, i, &p);
     if (!err)
         *out = (struct index_row){.offset = s->base + get_be32(p), .at = get_be32(p + 4)};
     return err;
@@ -141,29 +167,58 @@ enum err index_get(struct segment *s, uint32_t i, struct index_row *out)
 
 enum err time_get(struct segment *s, uint32_t i, struct time_row *out)
 {
-    uint32_t in_file = s->time_n - (s->tail ? s->tail->time_n : 0);
     const uint8_t *p;
-    enum err err;
+    enum err err = row_find(s, SEGMENT_TIME, i, &p);
 
-    ASSERT(i < s->time_n);
-    if (i >= in_file) {
-        *out = s->tail->time[i - in_file];
-        return E_OK;
-    }
-    err = row_find(s, SEGMENT_TIME, i, &p);
     if (!err)
         *out = (struct time_row){.timestamp = (int64_t)get_be64(p), .offset = s->base + get_be32(p + 8)};
     return err;
 }
 
-/* Narrows the binary search to the tail or to the most recently used page, if `offset` lies in one of them. */
+enum err index_load_last_rows(struct segment *s)
+{
+    struct index_row row = {.at = 0};
+    struct time_row time = {.timestamp = -1};
+    enum err err;
+
+    if (s->indexed_at >= 0)
+        return E_OK;
+    err = index_load_row_counts(s);
+    if (!err && s->index_n > 0)
+        err = index_get(s, s->index_n - 1, &row);
+    if (!err && s->time_n > 0)
+        err = time_get(s, s->time_n - 1, &time);
+    if (err)
+        return err;
+    s->indexed_at =
+        row.at < s->size && row.at <= INT32_MAX ? (int32_t)row.at : 0; /* the row may be damaged */
+    s->max_indexed = time.timestamp >= s->max_timestamp;
+    return E_OK;
+}
+
+/* ---- searching ---- */
+
+/* Each column of both indexes rises from row to row. */
+enum column { INDEX_OFFSET, INDEX_POSITION, TIME_TIMESTAMP, TIME_OFFSET };
+
+static enum err column_get(struct segment *s, enum column column, uint32_t i, int64_t *value)
+{
+    struct index_row row = {0};
+    struct time_row time = {0};
+    enum err err = column < TIME_TIMESTAMP ? index_get(s, i, &row) : time_get(s, i, &time);
+
+    *value = (const int64_t[]){row.offset, row.at, time.timestamp, time.offset}[column];
+    return err;
+}
+
+/* Narrows a search for `offset` to the tail or to the most recently used page, if it lies in one of them. */
 static void narrow_search_range(const struct segment *s, int64_t offset, uint32_t *low, uint32_t *high)
 {
     const struct index_page *page = s->pages;
     uint32_t first;
 
-    if (s->tail && s->tail->index_n > 0 && s->tail->index[0].offset <= offset) {
-        *low = s->index_n - s->tail->index_n;
+    if (s->tail && s->tail->index_n > 0 && s->base + get_be32(s->tail->index) <= offset) {
+        *low = rows_in_file(s, SEGMENT_INDEX) + 1;
         return;
     }
     if (!page || page->kind != SEGMENT_INDEX || page->rows == 0)
@@ -171,101 +226,30 @@ static void narrow_search_range(const struct segment *s, int64_t offset, uint32_
     first = page->number * rows_per_page(SEGMENT_INDEX);
     if (first + page->rows <= *high && s->base + get_be32(page->bytes) <= offset &&
         offset < s->base + get_be32(page->bytes + (size_t)(page->rows - 1) * INDEX_ROW)) {
-        *low = first;
+        *low = first + 1;
         *high = first + page->rows;
     }
 }
 
-enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
+/* Counts the leading rows whose value in `column` is <= `max`. The last of them is <= `max` even if the index is damaged. */
+static enum err count_rows_up_to(struct segment *s, enum column column, int64_t max, uint32_t *n)
 {
     uint32_t low = 0, high;
-    struct index_row row;
     enum err err = index_load_row_counts(s);
 
-    *out = (struct index_row){.offset = s->base};
     if (err)
         return err;
-    high = s->index_n;
-    narrow_search_range(s, offset, &low, &high);
+    high = column < TIME_TIMESTAMP ? s->index_n : s->time_n;
+    if (column == INDEX_OFFSET)
+        narrow_search_range(s, max, &low, &high);
     while (low < high) {
         uint32_t mid = low + (high - low) / 2;
+        int64_t value;
 
-        err = index_get(s, mid, &row);
+        err = column_get(s, column, mid, &value);
         if (err)
             return err;
-        if (row.offset <= offset) {
-            *out = row;
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return E_OK;
-}
-
-enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset)
-{
-    uint32_t low = 0, high;
-    struct index_row row;
-    enum err err = index_load_row_counts(s);
-
-    *offset = INT64_MAX;
-    for (high = err ? 0 : s->index_n; low < high;) {
-        uint32_t mid = low + (high - low) / 2;
-
-        err = index_get(s, mid, &row);
-        if (err)
-            return err;
-        if (row.at < at) {
-            low = mid + 1;
-        } else {
-            *offset = row.offset;
-            high = mid;
-        }
-    }
-    return err;
-}
-
-enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out)
-{
-    uint32_t low = 0, high;
-    struct time_row row;
-    enum err err = index_load_row_counts(s);
-
-    *out = (struct time_row){.timestamp = -1, .offset = s->base};
-    if (err)
-        return err;
-    high = s->time_n;
-    while (low < high) {
-        uint32_t mid = low + (high - low) / 2;
-
-        err = time_get(s, mid, &row);
-        if (err)
-            return err;
-        if (row.timestamp <= timestamp) {
-            *out = row;
-            low = mid + 1;
-        } else {
-            high = mid;
-        }
-    }
-    return E_OK;
-}
-
-/* Counts the leading rows whose offset is below `offset`. The time index is sorted by offset too. */
-static enum err count_rows_below(struct segment *s, enum segment_file kind, int64_t offset, uint32_t *n)
-{
-    uint32_t low = 0, high = kind == SEGMENT_INDEX ? s->index_n : s->time_n;
-
-    while (low < high) {
-        uint32_t mid = low + (high - low) / 2;
-        struct index_row row = {0};
-        struct time_row time = {0};
-        enum err err = kind == SEGMENT_INDEX ? index_get(s, mid, &row) : time_get(s, mid, &time);
-
-        if (err)
-            return err;
-        if ((kind == SEGMENT_INDEX ? row.offset : time.offset) < offset)
+        if (value <= max)
             low = mid + 1;
         else
             high = mid;
@@ -274,33 +258,139 @@ static enum err count_rows_below(struct segment *s, enum segment_file kind, int6
     return E_OK;
 }
 
+enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
+{
+    uint32_t n;
+    enum err err = count_rows_up_to(s, INDEX_OFFSET, offset, &n);
+
+    *out = (struct index_row){.offset = s->base};
+    return err || n == 0 ? err : index_get(s, n - 1, out);
+}
+
+enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset)
+{
+    uint32_t n;
+    enum err err = count_rows_up_to(s, INDEX_POSITION, at - 1, &n);
+
+    *offset = INT64_MAX;
+    return err || n == s->index_n ? err : column_get(s, INDEX_OFFSET, n, offset);
+}
+
+enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out)
+{
+    uint32_t n;
+    enum err err = count_rows_up_to(s, TIME_TIMESTAMP, timestamp, &n);
+
+    *out = (struct time_row){.timestamp = -1, .offset = s->base};
+    return err || n == 0 ? err : time_get(s, n - 1, out);
+}
+
+/* ---- adding and removing rows ---- */
+
+/* Moves the *n rows that the tail has of one index to its file. After an error they stay in the tail. */
+static enum err rows_write(struct segment *s, enum segment_file kind, uint32_t *n)
+{
+    uint32_t first = rows_in_file(s, kind);
+    struct slice rows = slice_of(tail_rows(s, kind), (size_t)*n * row_size(kind));
+    struct index_page *last;
+    struct file *file;
+    enum err err = segment_file(s, kind, &file);
+
+    if (err || *n == 0)
+        return err;
+    err = file_write(file, (int64_t)first * row_size(kind), &rows, 1);
+    s->unsynced |= (uint8_t)(1 << kind);
+    last = page_find(s, kind, first / rows_per_page(kind));
+    if (last)
+        page_drop(last);
+    if (!err)
+        *n = 0;
+    return err;
+}
+
+enum err segment_tail_write(struct segment *s)
+{
+    struct segment_tail *t = s->tail;
+    enum err err;
+
+    if (!t || (t->index_n == 0 && t->time_n == 0))
+        return E_OK;
+    err = rows_write(s, SEGMENT_INDEX, &t->index_n);
+    return err ? err : rows_write(s, SEGMENT_TIME, &t->time_n);
+}
+
+enum err index_row_add(struct segment *s, struct index_row row)
+{
+    struct segment_tail *t = segment_tail(s);
+    enum err err = t->index_n == INDEX_TAIL_MAX ? segment_tail_write(s) : E_OK;
+    uint8_t *p;
+
+    if (err)
+        return err;
+    p = t->index + (size_t)t->index_n++ * INDEX_ROW;
+    put_be32(p, (uint32_t)(row.offset - s->base));
+    put_be32(p + 4, (uint32_t)row.at);
+    s->index_n++;
+    s->indexed_at = (int32_t)row.at;
+    return E_OK;
+}
+
+enum err time_row_add(struct segment *s)
+{
+    struct segment_tail *t;
+    enum err err;
+    uint8_t *p;
+
+    if (s->max_indexed || s->max_timestamp < 0)
+        return E_OK;
+    t = segment_tail(s);
+    err = t->time_n == INDEX_TAIL_MAX ? segment_tail_write(s) : E_OK;
+    if (err)
+        return err;
+    p = t->time + (size_t)t->time_n++ * TIME_ROW;
+    put_be64(p, (uint64_t)s->max_timestamp);
+    put_be32(p + 8, (uint32_t)(s->max_timestamp_offset - s->base));
+    s->time_n++;
+    s->max_indexed = true;
+    return E_OK;
+}
+
+static enum err rows_keep(struct segment *s, enum segment_file kind, uint32_t n)
+{
+    int64_t size, bytes = (int64_t)n * row_size(kind);
+    struct file *file;
+    enum err err = segment_file(s, kind, &file);
+
+    if (!err)
+        err = file_size(file, &size);
+    if (!err && size != bytes)
+        err = file_resize(file, bytes);
+    s->unsynced |= (uint8_t)(1 << kind);
+    return err;
+}
+
+enum err index_keep_rows(struct segment *s, uint32_t index_n, uint32_t time_n)
+{
+    enum err err = rows_keep(s, SEGMENT_INDEX, index_n);
+
+    if (!err)
+        err = rows_keep(s, SEGMENT_TIME, time_n);
+    segment_indexes_forget(s);
+    if (!err) {
+        s->index_n = index_n;
+        s->time_n = time_n;
+    }
+    return err;
+}
+
 enum err index_truncate(struct segment *s, int64_t offset)
 {
-    struct file *file;
-    uint32_t index_n = 0, time_n = 0;
+    uint32_t index_n, time_n;
     enum err err = segment_tail_write(s);
 
     if (!err)
-        err = index_load_row_counts(s);
+        err = count_rows_up_to(s, INDEX_OFFSET, offset - 1, &index_n);
     if (!err)
-        err = count_rows_below(s, SEGMENT_INDEX, offset, &index_n);
-    if (!err)
-        err = count_rows_below(s, SEGMENT_TIME, offset, &time_n);
-    index_pages_drop(s);
-    if (!err)
-        err = segment_file(s, SEGMENT_INDEX, &file);
-    if (!err)
-        err = file_resize(file, (int64_t)index_n * INDEX_ROW);
-    if (!err)
-        err = segment_file(s, SEGMENT_TIME, &file);
-    if (!err)
-        err = file_resize(file, (int64_t)time_n * TIME_ROW);
-    if (err)
-        return err;
-    s->index_n = index_n;
-    s->time_n = time_n;
-    s->unsynced |= 1 << SEGMENT_INDEX | 1 << SEGMENT_TIME;
-    heap_free(s->log->env->heap, s->tail); /* its time_last is stale now */
-    s->tail = NULL;
-    return E_OK;
+        err = count_rows_up_to(s, TIME_OFFSET, offset - 1, &time_n);
+    return err ? err : index_keep_rows(s, index_n, time_n);
 }

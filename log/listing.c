@@ -59,7 +59,7 @@ static void add_listed_segment(void *arg, const char *name, bool is_dir)
     if (end != name + BASE_DIGITS || base < 0 || strcmp(end, ".log") != 0)
         return;
     s = segment_new(l->log, base, "");
-    s->index_n = INDEX_UNKNOWN;
+    segment_indexes_forget(s);
     s->last_end = -1;
     s->max_timestamp = INT64_MIN;
     s->no_index = true; /* cleared once both index files are found */

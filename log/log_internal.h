@@ -2,6 +2,7 @@
 #pragma once
 #include "base/list.h"
 #include "base/trace.h"
+#include "log/recent.h"
 #include "log/segment.h"
 
 /* No leader may move a log beyond this offset, so that later appends can't overflow. */
@@ -43,8 +44,8 @@ struct log_env {
     int64_t now_ms;    /* the wall clock, as of the last call */
     struct list files; /* least recently used first */
     int files_n;
-    bool trimming;     /* files_close_excess() is running; prevents recursion */
-    struct list pages; /* cached index pages, least recently used first */
+    int64_t released_ms; /* when idle segments were last released */
+    struct list pages;   /* cached index pages, least recently used first */
     int pages_n;
     struct list removals; /* by due_ms */
     int64_t removals_n;
@@ -171,8 +172,8 @@ void producer_batch_from_view(const struct batch_view *v, struct producer_batch 
 void files_close(struct log_file *f);
 void files_move(struct segment *s, struct log_env *to); /* before s->log changes */
 void files_close_excess(struct log_env *env, const struct segment *keep);
-/* Closes the segments whose files haven't been used since `unused_since_ms`. */
-void files_close_idle(struct log_env *env, int64_t unused_since_ms);
+enum { FILE_IDLE_MS = 60000 };
+void files_close_idle(struct log_env *env); /* those that weren't used for FILE_IDLE_MS */
 
 /* ---- index.c: rows of a segment's two indexes ---- */
 enum err index_load_row_counts(struct segment *s); /* computes the row counts from the file sizes */
@@ -185,13 +186,19 @@ struct time_row {
     int64_t offset;
 };
 struct segment_tail {
-    int64_t since_row; /* bytes appended since the last row */
-    int64_t time_last; /* timestamp of the last time row; -1: none */
+    struct recent recent;
+    int64_t aborted_last; /* no marker in .txnindex is after this offset */
+    /* The last rows of both indexes, which aren't in the files yet. */
     uint32_t index_n;
     uint32_t time_n;
-    struct index_row index[INDEX_TAIL_MAX];
-    struct time_row time[INDEX_TAIL_MAX];
+    uint8_t index[INDEX_TAIL_MAX * INDEX_ROW];
+    uint8_t time[INDEX_TAIL_MAX * TIME_ROW];
 };
+struct segment_tail *segment_tail(struct segment *s); /* creates it if there is none */
+enum err index_load_last_rows(struct segment *s);     /* fills indexed_at, max_indexed and the row counts */
+/* These two add a row to the tail. After an error the index is valid, but lacks the row. */
+enum err index_row_add(struct segment *s, struct index_row row);
+enum err time_row_add(struct segment *s); /* does nothing unless max_timestamp has risen since the last row */
 /* Finds the last index row whose offset is <= `offset`. Returns {base, 0} if there is none. */
 enum err index_floor(struct segment *s, int64_t offset, struct index_row *out);
 enum err index_get(struct segment *s, uint32_t i, struct index_row *out);
@@ -201,6 +208,6 @@ enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset
 enum err time_get(struct segment *s, uint32_t i, struct time_row *out);
 /* Finds the last time index row whose timestamp is <= `timestamp`. Returns {-1, base} if there is none. */
 enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out);
-enum err time_row_add(struct segment *s); /* adds a row if max_timestamp has risen since the last one */
 enum err index_truncate(struct segment *s, int64_t offset); /* removes the rows from `offset` on */
+enum err index_keep_rows(struct segment *s, uint32_t index_n, uint32_t time_n); /* removes all later rows */
 void index_pages_drop(struct segment *s);

@@ -15,6 +15,14 @@ void log_range_drop(struct log_range *r)
     r->len = 0;
 }
 
+/* Like segment_find(), but only the offsets and the length in *head are certain to be set. */
+static enum err find_batch(struct segment *s, int64_t offset, int64_t *at, struct batch_view *head)
+{
+    if (s->tail && !s->damage && recent_find(&s->tail->recent, offset, at, head))
+        return E_OK;
+    return segment_find(s, offset, at, head);
+}
+
 /* Finds the file position at which a read from `at` must stop: after the last batch below up_to, or at the next damaged part. */
 static enum err find_read_end_position(struct log *log, uint32_t i, int64_t at, int64_t up_to, int64_t *end)
 {
@@ -25,7 +33,7 @@ static enum err find_read_end_position(struct log *log, uint32_t i, int64_t at, 
 
     *end = s->size;
     if (up_to < log_segment_end(log, i))
-        err = segment_find(s, up_to, end, &head);
+        err = find_batch(s, up_to, end, &head);
     if (*end > damaged)
         *end = damaged;
     return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
@@ -55,12 +63,13 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
     return E_OK;
 }
 
-/* Collects the aborted transactions that have records in the range. The index maps the range's end position to an offset. */
+/* Collects the aborted transactions that have records from `offset` to the position `cut`. If max_bytes has cut the range before `end`, the
+ * index maps that position to an offset. */
 static enum err collect_aborted_in_range(struct log *log, uint32_t i, int64_t offset,
-                                         const struct log_limits *limits, const struct log_range *r)
+                                         const struct log_limits *limits, int64_t cut, int64_t end)
 {
-    int64_t upto;
-    enum err err = index_offset_at_position(log->segments[i], r->at + (int64_t)r->len, &upto);
+    int64_t upto = INT64_MAX;
+    enum err err = cut < end ? index_offset_at_position(log->segments[i], cut, &upto) : E_OK;
 
     if (upto > log_segment_end(log, i))
         upto = log_segment_end(log, i);
@@ -77,7 +86,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     struct file *file;
     int64_t at, end = 0;
     size_t max_len;
-    enum err err = segment_find(s, offset, &at, &head);
+    enum err err = find_batch(s, offset, &at, &head);
 
     if (err)
         return err;
@@ -96,8 +105,9 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     if (out->len == 0)
         return E_OK;
     out->file = file_ref(file);
+    out->warm = s->tail && recent_is_warm(&s->tail->recent, at, io_wall_ms(log->env->io));
     if (limits->aborted)
-        err = collect_aborted_in_range(log, i, offset, limits, out);
+        err = collect_aborted_in_range(log, i, offset, limits, at + (int64_t)out->len, end);
     if (err)
         log_range_drop(out);
     return err;

@@ -48,29 +48,6 @@ static enum err count_valid_rows(struct segment *s, int64_t limit, uint32_t *ind
     return err;
 }
 
-static enum err index_resize(struct segment *s, enum segment_file part, int64_t bytes)
-{
-    struct file *file;
-    int64_t size;
-    enum err err = segment_file(s, part, &file);
-
-    if (!err)
-        err = file_size(file, &size);
-    return err || size == bytes ? err : file_resize(file, bytes);
-}
-
-static enum err truncate_indexes(struct segment *s, uint32_t index_n, uint32_t time_n)
-{
-    enum err err = index_resize(s, SEGMENT_INDEX, (int64_t)index_n * INDEX_ROW);
-
-    if (!err)
-        err = index_resize(s, SEGMENT_TIME, (int64_t)time_n * TIME_ROW);
-    s->index_n = index_n;
-    s->time_n = time_n;
-    index_pages_drop(s);
-    return err;
-}
-
 /* Begins a scan at the last index row below `from`, and loads the times before it. If a row doesn't match its batch,
  * both indexes are cleared and the scan begins at the segment's start. */
 static enum err begin_segment_scan(struct segment *s, int64_t from, struct segment_walk *w)
@@ -80,7 +57,7 @@ static enum err begin_segment_scan(struct segment *s, int64_t from, struct segme
     enum err err = keep ? count_valid_rows(s, from, &index_n, &time_n) : E_MALFORMED;
 
     if (!err)
-        err = truncate_indexes(s, index_n, time_n);
+        err = index_keep_rows(s, index_n, time_n);
     if (!err)
         err = segment_walk_row(w, s, INT64_MAX, SCAN_AHEAD);
     if (!err) {
@@ -94,7 +71,7 @@ static enum err begin_segment_scan(struct segment *s, int64_t from, struct segme
         TRACE(s->log->env->io, log_index_rebuilt, s->log->name, (long long)s->base);
     s->max_timestamp = -1;
     s->max_timestamp_offset = s->base;
-    err = segment_indexes_clear(s);
+    err = index_keep_rows(s, 0, 0);
     return err ? err : segment_walk_open(w, s, SCAN_AHEAD);
 }
 
@@ -151,7 +128,7 @@ static enum err validate_and_index_batches(struct segment_walk *w, int64_t *good
         if (err == E_CORRUPT_MESSAGE) {
             err = handle_invalid_batch(w, &torn);
         } else if (!err) {
-            struct segment_batch note = {v.last_offset, v.max_timestamp, v.len};
+            struct segment_batch note = {v.base_offset, v.last_offset, v.max_timestamp, v.len};
 
             err = segment_index_batch(s, &note, w->at - (int64_t)v.len);
             if (!s->rebuilding)
@@ -667,6 +644,8 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
     err = state_recover(log, from, path, rewrite_from);
     if (!err)
         err = roll_if_damaged(log);
+    if (!err)
+        err = segment_load_for_appends(log_active(log));
 out:
     heap_free(log->env->heap, path);
     return err;

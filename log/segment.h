@@ -8,17 +8,18 @@
  *     <offset>.recovery empty: recovery scans from this offset on, overriding the checkpoint (log_limit_recovery_point())
  *
  * The indexes get a row for the first batch after each index.interval.bytes. Rows wait in memory (the tail) until
- * there are INDEX_TAIL_MAX, a sync, a roll or an idle time. Losing them makes a search longer, never wrong.
+ * there are INDEX_TAIL_MAX, a sync, a roll or an idle time. Losing them makes a search longer, never wrong. The next row is due by
+ * its distance from the last one in the index, so closed files, restarts and truncations don't delay it.
  *
  * Suffixes: .deleted: will be deleted soon; .cleaned: compaction is writing it; .swap: it is replacing other
  *           segments.
  * Loop:   the log's.
- * Memory: about 100 bytes while idle. */
+ * Memory: under 200 bytes while idle, and 1 KB more while it is appended to. */
 #pragma once
 #include "log/log.h"
 
 enum segment_file { SEGMENT_LOG, SEGMENT_INDEX, SEGMENT_TIME, SEGMENT_ABORTED, SEGMENT_FILES };
-enum { INDEX_ROW = 8, TIME_ROW = 12, INDEX_TAIL_MAX = 64 };
+enum { INDEX_ROW = 8, TIME_ROW = 12, INDEX_TAIL_MAX = 32 };
 #define INDEX_UNKNOWN UINT32_MAX
 
 struct log_file;
@@ -35,17 +36,19 @@ struct segment {
     int64_t max_timestamp_offset;
     int64_t first_timestamp;  /* of its first batch, for rolling; INT64_MIN: not loaded */
     struct index_page *pages; /* cached, of both indexes */
+    int32_t indexed_at;       /* position in the last index row; 0: no row; -1: not loaded */
     uint32_t index_n;         /* rows, those in the tail included; INDEX_UNKNOWN: not loaded */
     uint32_t time_n;
     uint32_t aborted_n;    /* rows of .txnindex; INDEX_UNKNOWN: not loaded */
     uint8_t unsynced;      /* a bit per segment_file */
+    bool max_indexed;      /* the time index has max_timestamp; loaded with indexed_at */
     bool finished;         /* the indexes are complete and written to their files */
     bool no_index;         /* an index is missing; recovery rebuilds both */
     bool rebuilding;       /* the indexes are being rebuilt in ".tmp" files */
     bool preallocated;     /* the file is longer than `size` */
     struct damage *damage; /* its known damaged parts (damage.h) */
     struct log_file *files[SEGMENT_FILES];
-    struct segment_tail *tail; /* index rows not yet written; NULL while idle */
+    struct segment_tail *tail; /* what the latest appends have left in memory; NULL while idle */
 };
 
 struct segment *segment_new(struct log *log, int64_t base, const char *suffix); /* no file yet */
@@ -61,6 +64,7 @@ void segment_files_close(struct segment *s);
 /* Appends n slices that make up whole batches, which `batches` describes. On an error nothing is appended: the file is truncated again, or
  * the directory goes offline. */
 struct segment_batch {
+    int64_t base_offset;
     int64_t last_offset;
     int64_t max_timestamp;
     size_t len;
@@ -71,14 +75,17 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n,
 int32_t segment_index_interval(const struct segment *s);
 /* Updates the indexes and timestamps for the batch at position `at` of the .log file. Called by segment_append() and by recovery. */
 enum err segment_index_batch(struct segment *s, const struct segment_batch *b, int64_t at);
-enum err segment_tail_ensure(struct segment *s); /* creates s->tail if there is none */
-enum err segment_tail_write(struct segment *s);  /* writes the buffered index rows */
+/* Loads all that an append needs to know of the segment's files, so that appends never read. */
+enum err segment_load_for_appends(struct segment *s);
+enum err segment_tail_write(struct segment *s); /* writes the buffered index rows */
 enum err segment_finish(struct segment *s); /* on roll or close: completes the indexes, trims preallocation */
-/* Truncates the segment at the start of the batch that contains `offset`. Call segment_load_timestamps() after updating the log's end. */
+/* Truncates the segment at the start of the batch that contains `offset`. Call segment_load_for_appends() after updating the log's end. */
 enum err segment_truncate(struct segment *s, int64_t offset);
-void segment_release_files(struct segment *s); /* tries to write the buffered index rows; closes all files */
-void segment_indexes_close(struct segment *s); /* closes the indexes and drops their cached state */
-enum err segment_indexes_clear(struct segment *s);
+void segment_release_files(
+    struct segment *s); /* for an idle segment: closes its files, and frees its buffers */
+void segment_indexes_forget(
+    struct segment *s); /* drops all that memory has of the indexes, unwritten rows too */
+void segment_indexes_close(struct segment *s);       /* the same, and closes their files */
 enum err segment_indexes_install(struct segment *s); /* syncs rebuilt indexes and renames them into place */
 enum err segment_rename(struct segment *s,
                         const char *suffix); /* renames all its files; skips missing ones */

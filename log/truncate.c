@@ -109,7 +109,7 @@ enum err log_truncate(struct log *log, int64_t offset)
     if (s->size == 0) /* also if a broken disk has shortened the file */
         s->last_end = s->base;
     log->end = s->last_end >= log->start && s->last_end <= offset ? s->last_end : offset;
-    err = segment_load_timestamps(s); /* may find a damaged part that extends to the log's end */
+    err = segment_load_for_appends(s); /* may find a damaged part that extends to the log's end */
     if (!err)
         err = adjust_state_to_new_end(log);
     if (err)

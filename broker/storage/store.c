@@ -6,10 +6,10 @@
 enum { PRODUCERS_SHARE = 8 }; /* producers' state may take an eighth of the node's memory */
 /* A segment takes only 200 bytes of memory, but also four inodes, and time at each start. */
 enum { MEMORY_PER_SEGMENT = 16384 };
-enum {
-    FILES_PER_LOOP_MAX = 512,     /* open descriptors that a loop keeps */
-    INDEX_PAGES_PER_LOOP_MAX = 64 /* of 4 KiB */
-};
+/* Logs may have a quarter of the descriptors. Connections have a half (net/limits.c). */
+enum { FILES_SHARE = 4, FILES_PER_LOOP_MIN = 4 };
+/* Cached index pages, of 4 KiB, may take a thousandth of the memory. */
+enum { MEMORY_PER_INDEX_PAGE = 4 << 20, INDEX_PAGES_PER_LOOP_MIN = 64 };
 
 static const char *stored_name(const struct stored_partition *s)
 {
@@ -643,14 +643,16 @@ static struct log_env *env_new(struct store *st)
 {
     const struct config *config = st->owner->node->config;
     int64_t loops = st->owner->node->serving->n;
-    int64_t files = io_files_max(st->io) / 4 / loops; /* a quarter of all descriptors is for logs */
+    int64_t files = io_files_max(st->io) / FILES_SHARE / loops;
+    int64_t pages = io_memory_max(st->io) / MEMORY_PER_INDEX_PAGE / loops;
 
-    files = files < FILES_PER_LOOP_MAX ? files : FILES_PER_LOOP_MAX;
+    files = files > FILES_PER_LOOP_MIN ? files : FILES_PER_LOOP_MIN;
+    pages = pages > INDEX_PAGES_PER_LOOP_MIN ? pages : INDEX_PAGES_PER_LOOP_MIN;
     return log_env_new(
         &(struct log_env_config){.io = st->io,
                                  .codecs = st->codecs,
-                                 .files_max = files < 3 ? 3 : (int)files,
-                                 .index_pages_max = INDEX_PAGES_PER_LOOP_MAX,
+                                 .files_max = (int)files,
+                                 .index_pages_max = (int)pages,
                                  .producer_expiration_ms = config_int(config, C_producer_id_expiration_ms),
                                  .producers_bytes_max = io_memory_max(st->io) / PRODUCERS_SHARE / loops,
                                  .segments_max = io_memory_max(st->io) / MEMORY_PER_SEGMENT / loops,

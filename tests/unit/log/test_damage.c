@@ -370,6 +370,7 @@ static void fill_and_sync(struct run *r)
         CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
         CHECK_OK(world_checkpoint(&r->w));
     }
+    CHECK_OK(log_release_files(r->w.log)); /* so that each segment has index files */
     world_drop(&r->w);
 }
 

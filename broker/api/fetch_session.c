@@ -6,7 +6,7 @@
 struct pool {
     struct map owners;
     struct list lru; /* least recently used first */
-    int n;
+    int n, slots;
     size_t bytes, bytes_max, owner_bytes_max;
 };
 
@@ -21,31 +21,30 @@ struct fetch_owner {
 struct fetch_sessions {
     struct heap *heap;
     uint64_t seed;
-    int slots;
     int64_t eviction_ms;
     struct map by_id;
     struct pool clients, followers;
 };
 
-static void pool_init(struct fetch_sessions *s, struct pool *p, size_t bytes_max, size_t owner_bytes_max)
+static void pool_init(struct fetch_sessions *s, struct pool *p, int slots, size_t bytes_max,
+                      size_t owner_bytes_max)
 {
-    *p = (struct pool){.bytes_max = bytes_max, .owner_bytes_max = owner_bytes_max};
+    *p = (struct pool){.slots = slots, .bytes_max = bytes_max, .owner_bytes_max = owner_bytes_max};
     map_init(&p->owners, s->heap, s->seed);
     list_init(&p->lru);
 }
 
-struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int slots, size_t clients_bytes,
-                                          int64_t eviction_ms)
+struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int loops, int slots,
+                                          size_t clients_bytes, int64_t eviction_ms)
 {
     struct fetch_sessions *s = heap_alloc(h, sizeof(*s));
 
     s->heap = h;
     s->seed = seed;
-    s->slots = slots;
     s->eviction_ms = eviction_ms;
     map_init(&s->by_id, h, seed);
-    pool_init(s, &s->clients, clients_bytes, clients_bytes / 2);
-    pool_init(s, &s->followers, FETCH_FOLLOWERS_BYTES, FETCH_FOLLOWERS_BYTES);
+    pool_init(s, &s->clients, (slots + loops - 1) / loops, clients_bytes, clients_bytes / 2);
+    pool_init(s, &s->followers, slots, FETCH_FOLLOWERS_BYTES, FETCH_FOLLOWERS_BYTES);
     return s;
 }
 
@@ -262,9 +261,9 @@ static size_t session_bytes_needed(const struct FetchRequest *in)
     return bytes;
 }
 
-static bool pool_has_capacity(const struct fetch_sessions *s, const struct pool *p, int slots, size_t bytes)
+static bool pool_has_capacity(const struct pool *p, int slots, size_t bytes)
 {
-    return p->n + slots <= s->slots && p->bytes + bytes <= p->bytes_max;
+    return p->n + slots <= p->slots && p->bytes + bytes <= p->bytes_max;
 }
 
 static bool user_has_capacity(const struct pool *p, struct slice user, size_t bytes)
@@ -285,12 +284,12 @@ static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int 
 
         if (now_ms - old->used_ms <= s->eviction_ms)
             break;
-        bool must_evict = user_has_capacity(p, user.name, bytes) ? !pool_has_capacity(s, p, slots, bytes)
+        bool must_evict = user_has_capacity(p, user.name, bytes) ? !pool_has_capacity(p, slots, bytes)
                                                                  : slice_eq(old->owner->name, user.name);
         if (must_evict && !old->busy)
             session_free(s, old);
     }
-    return pool_has_capacity(s, p, slots, bytes) && user_has_capacity(p, user.name, bytes);
+    return pool_has_capacity(p, slots, bytes) && user_has_capacity(p, user.name, bytes);
 }
 
 /* Returns NULL if there is no such session, or it belongs to another user. */

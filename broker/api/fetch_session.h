@@ -6,8 +6,8 @@
  *         FETCH_SESSION_ID_NOT_FOUND, as after a restart, and starts a new session.
  * Owner:  a session belongs to the user who began it. For every other user it doesn't exist. All anonymous
  *         clients are one user.
- * Memory: clients and followers have separate pools, so neither evicts the other. Each has the loop's part of
- *         max.incremental.fetch.session.cache.slots and a limit in bytes. One user's sessions may take half of the
+ * Memory: clients and followers have separate pools, so neither evicts the other. Each has a limit in sessions
+ *         (max.incremental.fetch.session.cache.slots) and in bytes. One user's sessions may take half of the
  *         clients' bytes. If there is no space, the response has no session.
  * Idle:   a follower's session may have thousands of partitions, and few of them change. The others are idle: a
  *         fetch reads them only if they have changed since the last one. Their serving loop knows that, so a fetch lends
@@ -75,8 +75,9 @@ struct fetch_session {
 };
 
 struct fetch_sessions;
-struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int slots, size_t clients_bytes,
-                                          int64_t eviction_ms);
+/* For one of `loops`. Its clients get their part of `slots`. Its followers get all, because each broker has a session on every loop. */
+struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int loops, int slots,
+                                          size_t clients_bytes, int64_t eviction_ms);
 void fetch_sessions_drop(struct fetch_sessions *s);
 int fetch_sessions_count(const struct fetch_sessions *s);
 

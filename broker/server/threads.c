@@ -89,8 +89,8 @@ struct net_loop *net_loop_start(struct server *s, int index)
     l->loop = loop_start(n->io, index < FIRST_SERVING_LOOP ? LOOP_NET : LOOP_SERVING, l->name);
     l->names = (struct host_lookups){.io = n->io, .net = l->loop};
     l->codecs = codec_cache_new(n->heap);
-    l->sessions = fetch_sessions_new(n->heap, seed, (slots + loops - 1) / loops,
-                                     FETCH_CLIENTS_BYTES / (size_t)loops, FETCH_EVICTION_MS);
+    l->sessions = fetch_sessions_new(n->heap, seed, loops, slots, FETCH_CLIENTS_BYTES / (size_t)loops,
+                                     FETCH_EVICTION_MS);
     l->rules = heap_alloc(n->heap, sizeof(*l->rules));
     topic_rules_init(l->rules, n->heap, seed);
     l->producer_ids = producer_ids_new(l);

@@ -21,7 +21,7 @@ static void rig_init(struct rig *g, int slots)
 {
     memset(g, 0, sizeof(*g));
     g->heap = heap_new(true);
-    g->sessions = fetch_sessions_new(g->heap, 7, slots, CLIENTS_BYTES, 1000);
+    g->sessions = fetch_sessions_new(g->heap, 7, 1, slots, CLIENTS_BYTES, 1000);
     g->user.name = SLICE("alice");
 }
 
@@ -253,6 +253,20 @@ TEST(fetch_session, clients_never_evict_followers)
     CHECK_EQ(fill_cache(&g, "eve", 2000, 5000), 2);
     CHECK_OK(fetch_session_open(g.sessions, follower, make_request(&g, 11, 1, 0, 0), 12, 99, 5000, &s));
     fetch_session_close(g.sessions, s);
+    rig_end(&g);
+}
+
+/* The serving loops divide the session slots of consumers among them, but each loop has all slots for followers. */
+TEST(fetch_session, followers_have_all_slots_on_every_loop)
+{
+    struct rig g;
+
+    rig_init(&g, 0);
+    fetch_sessions_drop(g.sessions);
+    g.sessions = fetch_sessions_new(g.heap, 7, 4, 8, CLIENTS_BYTES, 1000);
+    CHECK_EQ(fill_cache(&g, "eve", 1000, 0), 2);
+    g.user.follower = true;
+    CHECK_EQ(fill_cache(&g, "node", 2000, 0), 8);
     rig_end(&g);
 }
 

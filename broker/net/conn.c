@@ -497,9 +497,9 @@ bool conn_leave_loop(struct conn *c, struct bytes *unread)
     return true;
 }
 
-void conn_enter_loop(struct conn *c, struct slice unread)
+void conn_enter_loop(struct conn *c, struct net *net, struct slice unread)
 {
-    ASSERT(!c->net->stopping);
+    c->net = net;
     conn_link(c);
     stream_move_in(&c->stream, c->net->loop, c->ticket, &c->net->tls_buffers);
     stash_unparsed_bytes(c, unread);
@@ -563,7 +563,8 @@ static void on_shutdown_grace_over(struct timer *timer)
 
 void net_finish_stop_if_idle(struct net *net)
 {
-    if (!net->stopping || net->n_conns || net->n_requests || net->n_fetches || !net->stopped)
+    if (!net->stopping || net->n_conns || net->n_leaving || net->n_requests || net->n_fetches ||
+        !net->stopped)
         return;
     timer_stop(&net->grace);
     timer_stop(&net->slow);

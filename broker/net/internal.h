@@ -94,9 +94,10 @@ struct net {
     struct list conns;            /* the longest idle first */
     struct list transfers;        /* net_request.turn: frames being read and responses being sent */
     int n_conns;
-    int n_admitted; /* counted by the acceptor */
-    int n_requests; /* including those whose connection has closed */
-    int n_fetches;  /* key fetches in progress (key_fetch.c) */
+    _Atomic int n_admitted; /* counted by the acceptor, and changed when a connection moves (nodes.c) */
+    int n_leaving;          /* connections on their way to another loop */
+    int n_requests;         /* including those whose connection has closed */
+    int n_fetches;          /* key fetches in progress (key_fetch.c) */
     struct timer idle;
     struct timer grace;
     struct timer slow; /* runs while there are transfers */
@@ -172,7 +173,8 @@ struct conn {
     bool beyond_limits; /* its listener was full, so it doesn't count there */
     bool on_trial;      /* it is beyond the limits, and not yet known to be a node's */
     struct pending_conn trial;
-    struct conn_move *move; /* set while it moves to the cluster's loop; it isn't read meanwhile */
+    struct conn_move *move; /* set while it waits to leave its loop; it isn't read meanwhile */
+    bool placed;            /* its loop is chosen for good */
     enum conn_state state;
     bool has_started;          /* it has started a request */
     bool has_broker_client_id; /* its client id is that of a broker */
@@ -206,7 +208,7 @@ void conn_adopt(struct msg *msg); /* on its own loop */
 /* Takes a connection off its loop, and adds what has arrived but isn't parsed to `unread`. False: try again
  * later, because requests or sends are in progress. */
 bool conn_leave_loop(struct conn *c, struct bytes *unread);
-void conn_enter_loop(struct conn *c, struct slice unread); /* next, on the new loop, which is c->net */
+void conn_enter_loop(struct conn *c, struct net *net, struct slice unread); /* next, on the loop of `net` */
 
 void conn_read_frame(struct conn *c, struct net_request *q); /* the request has been admitted */
 void conn_close(struct conn *c);                             /* closes at once and drops pending responses */
@@ -235,7 +237,7 @@ void identity_copy(const struct conn *c, struct net_request *q); /* copies the p
 
 enum request_route {
     ROUTE_HERE,
-    ROUTE_MOVES,  /* drop the request: it is read again on the cluster's loop */
+    ROUTE_MOVES,  /* drop the request: it is read again on another loop */
     ROUTE_REFUSED /* close the connection: the listener is full */
 };
 enum request_route request_route(struct request *r); /* r is decoded */

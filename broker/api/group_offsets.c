@@ -238,8 +238,7 @@ static void make_commit_transactional(struct coordinator_calls *calls)
                                           .add = add,
                                           .old_client = r->version < 4,
                                           .partitions = &t->partition,
-                                          .partitions_n = 1,
-                                          .net = r->net};
+                                          .partitions_n = 1};
 }
 
 /* Clients before Kafka 2.0 fail on COORDINATOR_LOAD_IN_PROGRESS, but retry after COORDINATOR_NOT_AVAILABLE. */

@@ -522,7 +522,6 @@ static void verifications_prepare(struct request *r, struct scatter *sc)
             .old_client = r->version < 11,
             .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*state->verification->check.partitions)),
             .owner = shard->owner,
-            .net = r->net,
             .done = on_verification_returned};
     }
 }

@@ -1,14 +1,14 @@
 /* Writes the markers that end a transaction: it sends WriteTxnMarkers to the leader of each partition of the
  * transaction.
  *
- *     DISK: ending_begin() ─► a queue for each leader ─► NET: WriteTxnMarkers ─► leader
- *     DISK: written(), when all partitions have their marker ◄─ NET: response ◄─────┘
+ *     ending_begin() ─► a queue for each leader ─► WriteTxnMarkers ─► leader
+ *     written(), when all partitions have their marker ◄─ response ◄─────┘
  *
  * Transactions that end in the same turn of the loop share one request to each leader. A partition without a
  * leader waits until it has one. If a marker can't be written, it is tried again later, or as soon as another
  * broker leads the partition. A partition that doesn't exist any more counts as written.
  *
- * Loop:   the serving loop of the transactions. The connections are on one NET loop. Partitions that this broker
+ * Loop:   the serving loop of the transactions, which also has the connections. Partitions that this broker
  *         leads get their markers by the same request, but without a socket.
  * Memory: some bytes for each partition of an ending transaction. For each leader, at most REQUESTS_MAX
  *         requests with MARKERS_MAX partitions each.
@@ -45,7 +45,6 @@ void ending_drop(struct ending *e);
 
 /* Call this after a new image. Markers for a former leader are sent to the new one. */
 void marker_sender_on_new_image(struct marker_sender *s);
-/* Stops sending. Returns `call` when the connections have closed. The NET loop must run
- * until then. */
+/* Stops sending. Returns `call` when the connections have closed. */
 void marker_sender_stop(struct marker_sender *s, struct msg *call);
 void marker_sender_drop(struct marker_sender *s);

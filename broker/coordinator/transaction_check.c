@@ -143,10 +143,10 @@ static const struct image_broker *find_coordinator_broker(const struct image *im
 static void send_check(struct msg *msg)
 {
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
-    struct transaction_checks *cs = c->net->transaction_checks;
-    const struct image_broker *b = find_coordinator_broker(c->net->image, c->transactional_id);
+    struct transaction_checks *cs = c->owner->net->transaction_checks;
+    const struct image_broker *b = find_coordinator_broker(c->owner->image, c->transactional_id);
 
-    arena_init(&c->arena, c->net->node->heap, SIZE_MAX);
+    arena_init(&c->arena, c->owner->node->heap, SIZE_MAX);
     if (!cs->channel || !b) {
         set_all_errors(c, cs->channel ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
         return_checks(c);
@@ -161,12 +161,12 @@ static void send_check(struct msg *msg)
     channel_send(cs->channel, &c->call);
 }
 
-/* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to the NET loop. */
+/* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to its loop. */
 void transaction_check_start(struct transaction_check *first)
 {
     for (struct transaction_check *c = first; c; c = c->next)
         call_begin(c->owner->loop, &c->msg, on_check_completed);
-    loop_post(first->net->loop, &first->msg, send_check);
+    loop_post(first->owner->loop, &first->msg, send_check);
 }
 
 /* ---- start and stop ---- */

@@ -2,14 +2,14 @@
  * transaction.version 1 add partitions to the transaction themselves, so the coordinator only verifies
  * them. For clients of version 2 the coordinator adds them.
  *
- *     DISK: partition_verify() ─► transaction_check_start() ─► NET: AddPartitionsToTxn ─► coordinator
- *     DISK: done() ◄─ partition_verified() ◄────────────────── NET: response ◄────────────────┘
+ *     partition_verify() ─► transaction_check_start() ─► AddPartitionsToTxn ─► coordinator
+ *     done() ◄─ partition_verified() ◄────────────────── response ◄────────────────┘
  *
  * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
  * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
  * that takes too long.
  *
- * Loop:   the serving loop of the partitions. Each NET loop has its own connections to coordinators.
+ * Loop:   the serving loop of the partitions. The loop of a chain's first check sends the request, on its own connection.
  * Memory: a check is lent until `done`, with all that it points to.
  * Order:  `done` runs once for each check, after partition_verified() has got the result for each of its
  *         partitions. It never runs inside transaction_check_start().
@@ -42,7 +42,6 @@ struct transaction_check {
     struct transaction_check_partition *partitions; /* grouped by topic */
     int32_t partitions_n;
     struct serving_loop *owner; /* the loop that owns the partitions */
-    struct net_loop *net;       /* any; only the first check's is used */
     void (*done)(struct transaction_check *c);
     /* The same transaction's partitions on another serving loop. One request covers the whole chain. */
     struct transaction_check *next;
@@ -54,7 +53,7 @@ struct transaction_check {
 
 void transaction_check_start(struct transaction_check *first);
 
-/* One for each NET loop. */
+/* One for each loop. */
 struct transaction_checks *transaction_checks_new(struct net_loop *net);
 /* Call this after a new image. It fails the checks that wait for a fenced or removed broker. */
 void transaction_checks_on_new_image(struct transaction_checks *cs, const struct published *old);

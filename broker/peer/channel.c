@@ -11,7 +11,7 @@ struct channel {
     char client_id[48];
     struct msg stop;
     struct msg *stopped; /* the call of channel_stop() */
-    /* used by the NET loop */
+    /* used by the loop of the connections */
     struct client *client; /* NULL before the first call */
     int n_calls;
 };
@@ -21,7 +21,7 @@ static bool is_home_net(const struct channel *ch)
     return ch->o.home == ch->o.net->loop;
 }
 
-/* ---- on the NET loop ---- */
+/* ---- on the loop of the connections ---- */
 
 static void client_open(struct channel *ch)
 {
@@ -117,6 +117,7 @@ static void call_send(struct msg *msg)
     sent->timeout_ns = call->timeout_ms * NS_PER_MS;
     sent->response_more = call->response_more;
     sent->records_max = call->records_max;
+    sent->buffer = call->buffer;
     sent->done = on_client_call_done;
     ch->n_calls++;
     client_send_portions(ch->client, sent);
@@ -197,7 +198,7 @@ void channel_cancel(struct channel *ch, int32_t node)
     loop_post(ch->o.net->loop, &c->msg, disconnect_node);
 }
 
-/* Runs after the last `done`, because the NET loop has returned all calls before this one. */
+/* Runs after the last `done`, because the loop of the connections has returned all calls before this one. */
 static void channel_free(struct msg *call)
 {
     struct channel *ch = container_of(call, struct channel, stop);

@@ -66,6 +66,7 @@ struct node_call {
     struct arena *arena;
     int64_t timeout_ms;                /* 0: the channel's */
     size_t response_more, records_max; /* raise the limits of the response */
+    struct bytes *buffer; /* NULL, or memory for the response's frame that the caller reuses: see client.h */
     /* Optional hooks, run on `net`, for work that must not wait for `home` or slow it down. prepare() runs before the request is encoded
      * and may change the fields above; an error from it ends the call. inspect() runs when the result is known, and may change it. */
     enum err (*prepare)(struct node_call *call);
@@ -92,7 +93,7 @@ void channel_cancel(struct channel *ch, int32_t node);
  * until then. `ch` may be NULL. */
 void channel_stop(struct channel *ch, struct msg *call);
 
-/* These two are for inspect(), or for done() if `home` is the NET loop. Their results are lent for that callback. */
+/* These two are for inspect(), or for done() if `home` is the loop of `net`. Their results are lent for that callback. */
 const struct ApiVersionsResponse *node_call_versions(
     const struct node_call *call); /* if a response came from another node */
 const char *node_call_error_text(

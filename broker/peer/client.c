@@ -70,13 +70,7 @@ static void on_timer(struct timer *timer)
 
 static struct peer *find_peer_by_node(struct client *c, int32_t node)
 {
-    list_each (it, &c->peers) {
-        struct peer *p = container_of(it, struct peer, link);
-
-        if (p->node == node)
-            return p;
-    }
-    return NULL;
+    return map_get(&c->by_node, slice_of(&node, sizeof(node)));
 }
 
 void client_set_address(struct client *c, int32_t node, struct slice host, uint16_t port)
@@ -403,6 +397,7 @@ static void client_free(struct client *c)
         peer_free(container_of(c->peers.next, struct peer, link));
     client_forget_leaders(c);
     map_drop(&c->topics);
+    map_drop(&c->by_node);
     arena_drop(&c->metadata_arena);
     timer_stop(&c->timer);
     stream_buffers_drop(&c->tls_buffers);
@@ -534,6 +529,7 @@ enum err client_new(const struct client_options *options, struct client **out)
     c->closed = ignore_closed;
     arena_init(&c->metadata_arena, h, SIZE_MAX);
     map_init(&c->topics, h, seed);
+    map_init(&c->by_node, h, seed);
     if (!bootstrap_parse(peer_new(c, -1), c->bootstrap_text) && options->bootstrap) {
         client_free(c);
         return E_INVALID_REQUEST;

@@ -1,7 +1,7 @@
 /* The client of brokers and tools: sends generated request structs to the right node, negotiates versions and
  * pipelines.
  *
- * Loop:   a NET loop; every call and callback runs there.
+ * Loop:   a NET or SERVING loop; every call and callback runs there.
  * Memory: a call is lent, with `in` and `arena`, until `done`. The response and the frame that it points into
  *         come from `arena`, which must have no limit.
  * Limits: a response may take RESPONSE_USUAL_MAX, plus 16 times the size of its request (for a result of each element), plus
@@ -94,6 +94,8 @@ struct client_call {
     struct arena *arena;
     int64_t timeout_ns; /* 0: the client's */
     size_t response_more, records_max;
+    struct bytes
+        *buffer; /* NULL, or receives the frame from a connection in place of the arena; grows as needed */
     void (*done)(struct client_call *call);
     void *arg;
     /* the response */

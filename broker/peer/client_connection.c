@@ -216,6 +216,16 @@ static void on_frame_complete(struct peer *p)
     call_finish(call, err);
 }
 
+static uint8_t *frame_alloc(const struct client_call *call, size_t size)
+{
+    if (!call->buffer)
+        return arena_alloc(call->arena, size);
+    if (call->buffer->capacity < size) /* so that nothing is copied, and it grows no more than needed */
+        bytes_drop(call->buffer);
+    call->buffer->len = 0;
+    return bytes_more(call->buffer, size);
+}
+
 /* A response that is too large ends only its own call: the calls behind it may be those of other clients. */
 static void frame_begin(struct peer *p)
 {
@@ -226,7 +236,7 @@ static void frame_begin(struct peer *p)
     if (!call || size < 4 || size > INT32_MAX || (!fits && is_setup_call(p, call))) {
         peer_fail(p, E_MALFORMED);
     } else if (fits) {
-        p->frame = slice_of(arena_alloc(call->arena, size), size);
+        p->frame = slice_of(frame_alloc(call, size), size);
         p->read = 0;
     } else {
         p->got = 0;
@@ -439,6 +449,8 @@ struct peer *peer_new(struct client *c, int32_t node)
     arena_init(&p->arena, c->heap, SIZE_MAX);
     arena_init(&p->login_arena, c->heap, SIZE_MAX);
     list_add(&c->peers, &p->link);
+    if (node >= 0 || c->by_node.count == 0)
+        (void)map_put(&c->by_node, slice_of(&p->node, sizeof(p->node)), p);
     return p;
 }
 

@@ -65,6 +65,7 @@ struct client {
     char *client_id;
     char *software_version;
     struct list peers;       /* the bootstrap connection is the first */
+    struct map by_node;      /* node id -> peer; -1: the bootstrap connection */
     struct list all;         /* all calls */
     struct list fresh;       /* not yet routed */
     struct list unrouted;    /* wait for metadata */

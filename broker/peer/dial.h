@@ -17,7 +17,7 @@ const struct config_peers *dial_peer_settings(const struct node *node, enum dial
 void dial_renew_credentials(struct node *node, const struct config *c, enum dial_to to);
 /* The endpoint for other brokers (config_brokers()), else the first one. NULL: none. */
 const struct endpoint *dial_broker_endpoint(const struct node *node, const struct image_broker *b);
-/* On that NET loop: the address of a broker from its registration, or of a controller from controller.quorum.voters or else its
+/* On that loop: the address of a broker from its registration, or of a controller from controller.quorum.voters or else its
  * registration. Lent for this callback. False: unknown. */
 bool dial_find_address(const struct net_loop *net, enum dial_to to, int32_t id, struct slice *host,
                        uint16_t *port);

@@ -461,6 +461,12 @@ static void record_appended_group(struct log *log, struct log_append *a, const s
     }
 }
 
+bool log_flush_due(const struct log *log)
+{
+    return log_unsynced(log) &&
+           (log->config->durable || log->end - log->synced >= log->config->flush_messages);
+}
+
 enum err log_append(struct log *log, struct log_append *a)
 {
     struct slice rest = a->bytes;
@@ -498,8 +504,7 @@ enum err log_append(struct log *log, struct log_append *a)
     if (err == E_EOF)
         err = a->base_offset < 0 ? E_CORRUPT_MESSAGE : E_OK;
     log->env->counters.appends++;
-    a->flush_due =
-        log_unsynced(log) && (log->config->durable || log->end - log->synced >= log->config->flush_messages);
+    a->flush_due = log_flush_due(log);
     log_assert_valid(log);
     return err;
 }

@@ -218,6 +218,7 @@ enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
 /* Returns up to `max` large unsynced files, which would make log_sync() slow. Call file_write_back() for them on another loop first. The
  * caller unrefs them. */
 int log_find_large_unsynced(struct log *log, struct file **v, int max);
+bool log_flush_due(const struct log *log); /* by flush.messages or log.durable */
 /* When flush.ms requires a sync; INT64_MAX: never. */
 int64_t log_sync_due(const struct log *log);
 
@@ -286,6 +287,8 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms);
 /* Call it before batches are appended FROM_LEADER. After DeleteRecords the leader's log may start within its first batch; an empty log
  * then begins where that batch does. */
 enum err log_align_start_to_batch(struct log *log, struct slice batches, int64_t now_ms);
+/* True if that would restart the log, at *base. */
+bool log_starts_inside_batch(const struct log *log, struct slice batches, int64_t *base);
 /* Advances the end offset to `offset` without appending. Used when copying a log whose last offsets no longer have records. */
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);
 /* DeleteRecords: hides everything before `offset`; log_apply_retention() later deletes whole segments. E_OFFSET_OUT_OF_RANGE: past up_to. An

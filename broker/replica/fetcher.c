@@ -9,12 +9,14 @@
 
 enum {
     FRESH_WAIT_MS = 10, /* max_wait_ms for newly followed partitions, so later ones hardly wait */
-    VERSION_MIN = 17,   /* topics by id, the follower's epoch and directory */
+    JOB_WAIT_MS = 10,   /* how long a stream delays its next request for jobs in the pool */
+    VERSION_MIN = 17,   /* topics by id, the follower's epoch */
     NO_SESSION = -1,
     THROTTLE_POLL_MS = 100, /* how often a stream that waits checks whether the rate has changed */
     THROTTLE_PARTS = 4,     /* a throttled request asks for 1/4 of the rate's bytes per second */
     LARGE_BATCH_SHARE = 4,  /* a batch above its topic's limit may take 1/4 of the memory */
     LARGE_POLL_MS = 20,     /* how often a stream checks whether it is its turn to fetch one */
+    BUFFER_KEPT_MS = 1000,  /* a buffer is freed when no response has filled half of it for so long */
     /* The memory that one partition takes in a response, without its records. */
     PARTITION_BYTES =
         2 * (sizeof(struct FetchResponse_FetchableTopicResponse) + sizeof(struct FetchResponse_PartitionData))
@@ -23,137 +25,484 @@ enum {
 enum stream_kind { STREAM_STEADY, STREAM_FRESH, STREAM_THROTTLED, STREAM_KINDS };
 
 struct fetch_stream {
-    struct list link;
-    struct fetchers *fetchers;
+    struct leader *leader;
+    struct partitions *ps;
     enum stream_kind kind;
-    int32_t leader;
-    struct list followed;  /* struct following.link: partitions that the next request may name */
-    struct list unchanged; /* the others: the same as in the last request, so it leaves them out */
-    int32_t session;       /* at the leader; 0: none */
-    int32_t session_epoch; /* of the next request; 0: it names all partitions */
-    bool left;             /* a partition left the stream since the last request */
-    int32_t batch_max;     /* the largest max.message.bytes of the partitions in the session */
-    bool large; /* the last response was too large; while `busy`, it has throttles.large_batch_taken */
-    bool busy;
-    struct backoff backoff; /* after errors; its timer also serves the other waits of the stream */
+    /* Its partitions, by following.link. */
+    struct list changed;   /* the next request names them */
+    struct list unchanged; /* the session has them as they are */
+    struct list working;   /* the next request waits for their jobs */
+    struct timer job_wait; /* ends that wait */
+    /* The session at the leader. */
+    int32_t session;                       /* 0: none */
+    int32_t session_epoch;                 /* of the current or next request; 0: it names all partitions */
+    int32_t batch_max;                     /* the largest max.message.bytes of its partitions */
+    VECTOR(struct partition_id) forgotten; /* have left the stream since the last request */
+    /* The request and its response, which is kept until nothing is `working`. */
+    bool busy;           /* the request is on its way */
+    bool too_large;      /* the last response was, so the next one may be larger */
+    bool has_large_turn; /* it has set throttles.large_batch_taken */
+    struct backoff
+        backoff; /* after a request has failed; its timer also serves other waits before a request */
     struct arena arena;
-    struct FetchRequest *in;
+    struct bytes buffer; /* the response's frame */
+    int64_t buffer_needed_at;
     struct node_call call;
+};
+
+struct leader {
+    struct list link;
+    int32_t id;
+    struct fetch_stream streams[STREAM_KINDS];
 };
 
 struct fetchers {
     struct partitions *ps;
     struct channel *channels[STREAM_KINDS]; /* NULL: no stream of that kind has sent a request yet */
-    struct list streams;
-    uint64_t replicated_bytes;
+    struct list leaders;
     bool stopping;
 };
 
-static void send_fetch_if_ready(struct fetch_stream *s);
-static void on_response(struct node_call *call);
+/* Work in the pool that must end before the partition is fetched again. */
+struct follower_job {
+    struct msg call;
+    struct partitions *ps;
+    struct partition *partition; /* NULL: it was forgotten meanwhile */
+    struct follower_work work;
+    const struct FetchResponse_PartitionData
+        *response; /* that needs the work; valid while the stream waits */
+    int32_t leader_epoch;
+    int64_t began;
+};
 
-/* ---- requests ---- */
+static void stream_continue(struct fetch_stream *s);
+static void on_job_ended(struct msg *call);
 
-/* True if the partition's state is unchanged since the last request of the session. */
-static bool leader_knows_fetch_state(const struct fetch_stream *s, const struct partition *p)
+/* ---- joining and leaving streams ---- */
+
+static struct partition *first_partition(const struct list *list)
+{
+    return list_first(list, struct partition, following.link);
+}
+
+static void move_to_end(struct list *list, struct partition *p)
+{
+    list_remove(&p->following.link);
+    list_add(list, &p->following.link);
+}
+
+static bool has_partitions(const struct fetch_stream *s)
+{
+    return !list_empty(&s->changed) || !list_empty(&s->unchanged) || !list_empty(&s->working);
+}
+
+static void stream_wait(struct fetch_stream *s, int64_t ns)
+{
+    struct loop *loop = s->ps->owner->loop;
+
+    timer_set(loop, &s->backoff.timer, loop_now(loop) + ns);
+}
+
+static void leave_stream(struct partition *p)
+{
+    struct following *f = &p->following;
+
+    if (f->stream && f->stream->kind == STREAM_STEADY)
+        *vector_add(f->stream->ps->heap, &f->stream->forgotten) = p->id;
+    list_remove(&f->link);
+    f->stream = NULL;
+    f->sent_offset = -1;
+    f->ready = false;
+}
+
+static void join_stream(struct fetch_stream *s, struct partition *p)
+{
+    leave_stream(p);
+    list_add(&s->changed, &p->following.link);
+    p->following.stream = s;
+}
+
+static bool is_throttled(const struct partition *p)
+{
+    return p->throttled_follower && follower_lags(p);
+}
+
+static struct fetch_stream *entry_stream(const struct partition *p)
+{
+    return &p->following.leader->streams[is_throttled(p) ? STREAM_THROTTLED : STREAM_FRESH];
+}
+
+/* The stream sends at the end of the loop's turn, so that partitions that resume together share a request. */
+static void resume_fetching(struct partition *p)
+{
+    struct fetch_stream *s = entry_stream(p);
+
+    join_stream(s, p);
+    if (!s->busy && !backoff_is_waiting(&s->backoff))
+        stream_wait(s, 0);
+}
+
+static void on_retry_due(struct timer *t)
+{
+    resume_fetching(container_of(t, struct partition, following.retry));
+}
+
+/* True for errors that mean that a new leader or topic hasn't reached both brokers yet. */
+static bool is_stale_metadata_error(enum err err)
+{
+    return err == E_NOT_LEADER_OR_FOLLOWER || err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH ||
+           err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_REPLICA_NOT_AVAILABLE;
+}
+
+static void back_off(struct partitions *ps, struct partition *p, enum err err)
+{
+    struct following *f = &p->following;
+    int64_t ms =
+        backoff_ms(f->failures, BACKOFF_FIRST_MS, config_int(ps->owner->config, C_replica_fetch_backoff_ms));
+
+    if (!is_stale_metadata_error(err))
+        TRACE(ps->io, follower_failed, log_name(p->log), p->rep.leader, err_text(err));
+    leave_stream(p);
+    f->failures += f->failures < INT8_MAX;
+    f->retry.fire = on_retry_due;
+    timer_set(ps->owner->loop, &f->retry, loop_now(ps->owner->loop) + ms * NS_PER_MS);
+}
+
+/* Decides where a partition goes on after a response or a job with that result. */
+static void place_partition(struct partitions *ps, struct partition *p, enum err err)
 {
     const struct following *f = &p->following;
 
-    return s->session_epoch > 0 && f->sent_end == log_end(p->log) && f->sent_epoch == p->rep.leader_epoch &&
-           f->sent_hw == p->rep.hw && f->sent_start == log_start(p->log);
+    if (!f->leader || f->job)
+        return;
+    if (err)
+        back_off(ps, p, err);
+    else if (!f->stream || (is_throttled(p) && f->stream->kind != STREAM_THROTTLED))
+        resume_fetching(p);
 }
 
-static void request_add_partition(const struct partitions *ps, struct partition *p,
-                                  struct FetchRequest_FetchTopic *t, struct arena *a)
+/* The steady stream takes the partitions that are ready. One that the session is about to forget needs another response first, because
+ * a request can't both forget a partition and add it. */
+static void take_ready_partitions(struct fetch_stream *steady)
 {
-    struct FetchRequest_FetchPartition *out;
+    struct fetch_stream *fresh = &steady->leader->streams[STREAM_FRESH];
 
-    p->following.sent_end = log_end(p->log);
-    p->following.sent_epoch = p->rep.leader_epoch;
-    p->following.sent_hw = p->rep.hw;
-    p->following.sent_start = log_start(p->log);
-    t->topic_id = p->id.topic_id;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, t->partitions, 1);
-    out = &t->partitions.v[0];
-    out->partition = p->id.index;
-    out->current_leader_epoch = p->rep.leader_epoch;
-    out->fetch_offset = log_end(p->log);
-    out->last_fetched_epoch = epochs_latest(log_epochs(p->log));
-    out->log_start_offset = log_start(p->log);
-    out->partition_max_bytes = (int32_t)config_int(ps->owner->config, C_replica_fetch_max_bytes);
-    out->replica_directory_id = store_dir_id(ps->store, p->open);
-    out->high_watermark = p->rep.hw;
+    if (!has_partitions(steady)) {
+        steady->session_epoch = 0;
+        vector_drop(steady->ps->heap, &steady->forgotten);
+    }
+    for (int i = 0; i < steady->forgotten.n; i++) {
+        struct partition *p = partition_find_loaded(steady->ps, &steady->forgotten.v[i]);
+
+        if (p && p->following.stream == fresh)
+            p->following.ready = false;
+    }
+    list_each_safe (it, &fresh->changed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (p->following.ready)
+            join_stream(steady, p);
+    }
 }
+
+/* Partitions leave the throttled stream when they have caught up, or when the settings have changed. */
+static void release_unthrottled(struct fetch_stream *throttled)
+{
+    list_each_safe (it, &throttled->changed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (!is_throttled(p))
+            resume_fetching(p);
+    }
+}
+
+/* ---- jobs ---- */
+
+/* `p` is in a stream. */
+static void job_start(struct partitions *ps, struct partition *p, struct follower_work work,
+                      const struct FetchResponse_PartitionData *response)
+{
+    struct follower_job *job = heap_alloc(ps->heap, sizeof(*job));
+
+    *job = (struct follower_job){.ps = ps,
+                                 .partition = p,
+                                 .work = work,
+                                 .response = response,
+                                 .leader_epoch = p->rep.leader_epoch,
+                                 .began = loop_now(ps->owner->loop)};
+    p->following.job = job;
+    if (p->following.slow)
+        leave_stream(p);
+    else
+        move_to_end(&p->following.stream->working, p);
+    follower_work_start(ps, p, &job->work, call_begin(ps->owner->loop, &job->call, on_job_ended));
+}
+
+static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
+                                   const struct FetchResponse_PartitionData *in)
+{
+    struct follower_work work;
+    enum err err = follower_apply(ps, p, in, &work);
+
+    if (work.kind != WORK_NONE) {
+        job_start(ps, p, work, in);
+    } else if (!err) {
+        p->following.ready = true;
+        p->following.failures = 0;
+    }
+    return err;
+}
+
+/* Keeps invariant 2 of fetcher.h, whatever has made a flush due: an append, a time as leader, a restart or a new setting. */
+static void start_due_flushes(struct fetch_stream *s)
+{
+    struct partition *p;
+    struct list unchecked;
+
+    list_init(&unchecked);
+    list_take(&unchecked, &s->changed);
+    while ((p = first_partition(&unchecked))) {
+        move_to_end(&s->changed, p);
+        if (log_flush_due(p->log))
+            job_start(s->ps, p, (struct follower_work){.kind = WORK_FLUSH}, NULL);
+    }
+}
+
+static void on_job_wait_ended(struct timer *t)
+{
+    struct fetch_stream *s = container_of(t, struct fetch_stream, job_wait);
+    struct partition *p;
+
+    while ((p = first_partition(&s->working)))
+        leave_stream(p);
+    stream_continue(s);
+}
+
+static enum err continue_after_job(const struct follower_job *job)
+{
+    struct partition *p = job->partition;
+    enum err err;
+
+    if (!p->following.leader || job->leader_epoch != p->rep.leader_epoch)
+        return E_OK;
+    err = follower_work_end(job->ps, p, &job->work);
+    if (err || !job->work.precedes_append || !p->following.stream)
+        return err;
+    return apply_or_start_job(job->ps, p, job->response);
+}
+
+static void on_job_ended(struct msg *call)
+{
+    struct follower_job *job = container_of(call, struct follower_job, call);
+    struct partitions *ps = job->ps;
+    struct partition *p = job->partition;
+
+    if (p) {
+        struct fetch_stream *s = p->following.stream;
+
+        p->following.job = NULL;
+        p->following.slow = loop_now(ps->owner->loop) - job->began >= JOB_WAIT_MS * NS_PER_MS;
+        if (s)
+            move_to_end(&s->changed, p);
+        place_partition(ps, p, continue_after_job(job));
+        if (s && list_empty(&s->working))
+            stream_continue(s);
+    }
+    heap_free(ps->heap, job);
+}
+
+/* ---- responses ---- */
 
 static struct throttle_rate follower_rate(const struct fetch_stream *s)
 {
-    return throttle_rate(s->fetchers->ps->owner->config, C_follower_replication_throttled_rate);
+    return throttle_rate(s->ps->owner->config, C_follower_replication_throttled_rate);
+}
+
+static void charge_throttle(const struct fetch_stream *s, struct slice records)
+{
+    const struct serving_loop *owner = s->ps->owner;
+    struct throttle_rate rate = follower_rate(s);
+
+    throttle_add(&owner->node->throttles->follower, &rate, (int64_t)records.len, loop_now(owner->loop));
+}
+
+static void on_partition_response(struct fetch_stream *s, const struct uuid *topic,
+                                  const struct FetchResponse_PartitionData *in)
+{
+    struct partition *p = partition_find_loaded(s->ps, &(struct partition_id){*topic, in->partition_index});
+
+    if (s->kind == STREAM_THROTTLED)
+        charge_throttle(s, in->records);
+    if (!p || p->following.stream != s)
+        return;
+    if (p->following.job) /* the response names it twice */
+        return;
+    /* Without a session, those that got records go last, so that all are served in turn. */
+    if (s->kind == STREAM_STEADY || in->records.len > 0)
+        move_to_end(&s->changed, p);
+    if (p->following.sent_offset == follower_fetch_offset(p))
+        place_partition(s->ps, p, apply_or_start_job(s->ps, p, in));
+}
+
+static void track_leader_connection(const struct fetch_stream *s, enum err err)
+{
+    const struct serving_loop *owner = s->ps->owner;
+
+    if (err == E_EOF || err == E_RESET)
+        lost_brokers_add(owner->node->lost_brokers, s->leader->id, loop_now(owner->loop));
+    else if (!err)
+        lost_brokers_remove(owner->node->lost_brokers, s->leader->id);
+}
+
+static void apply_response(struct fetch_stream *s, const struct FetchResponse *out)
+{
+    bool has_session = s->kind == STREAM_STEADY && out->session_id && s->session_epoch < INT32_MAX;
+
+    s->session = s->kind == STREAM_STEADY ? out->session_id : 0;
+    s->session_epoch = has_session ? s->session_epoch + 1 : 0;
+    for (int i = 0; i < out->responses.n; i++)
+        for (int j = 0; j < out->responses.v[i].partitions.n; j++)
+            on_partition_response(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
+}
+
+/* The buffer stays while the stream needs it, because new memory of that size costs a page fault for each page. */
+static void release_response(struct fetch_stream *s)
+{
+    const struct serving_loop *owner = s->ps->owner;
+
+    arena_reset(&s->arena);
+    if (s->buffer.len > s->buffer.capacity / 2)
+        s->buffer_needed_at = loop_now(owner->loop);
+    s->buffer.len = 0;
+    if (s->has_large_turn || loop_now(owner->loop) - s->buffer_needed_at > BUFFER_KEPT_MS * NS_PER_MS)
+        bytes_drop(&s->buffer);
+    if (s->has_large_turn)
+        atomic_store(&owner->node->throttles->large_batch_taken, false);
+    s->has_large_turn = false;
+}
+
+static void on_response(struct node_call *call)
+{
+    struct fetch_stream *s = container_of(call, struct fetch_stream, call);
+    const struct FetchResponse *out = call->out;
+
+    track_leader_connection(s, call->err);
+    if (s->ps->fetchers->stopping)
+        return;
+    if (call->err == E_MESSAGE_TOO_LARGE && s->too_large)
+        TRACE(s->ps->io, follower_response_too_large, s->leader->id, (long long)call->records_max);
+    s->too_large = call->err == E_MESSAGE_TOO_LARGE && !s->too_large;
+    if (out && !out->error_code) {
+        apply_response(s, out);
+        backoff_reset(&s->backoff);
+    } else {
+        if (!out || s->session_epoch == 0) /* else the leader has only lost the session */
+            backoff_wait(&s->backoff, s->ps->owner->loop);
+        s->session_epoch = 0;
+        release_response(s);
+    }
+    s->busy = false;
+    stream_continue(s);
+}
+
+/* ---- requests ---- */
+
+static void fill_partition(struct fetch_stream *s, struct partition *p,
+                           struct FetchRequest_FetchPartition *out)
+{
+    out->partition = p->id.index;
+    out->current_leader_epoch = p->rep.leader_epoch;
+    out->fetch_offset = p->following.sent_offset = follower_fetch_offset(p);
+    out->last_fetched_epoch = epochs_latest(log_epochs(p->log));
+    out->log_start_offset = log_start(p->log);
+    out->partition_max_bytes = (int32_t)config_int(s->ps->owner->config, C_replica_fetch_max_bytes);
+    out->high_watermark = p->rep.hw;
+    if (log_settings(p->log)->max_message_bytes > s->batch_max)
+        s->batch_max = log_settings(p->log)->max_message_bytes;
+}
+
+/* Adjacent partitions of a topic share its entry. The order stays, because the leader serves the partitions in that order. */
+static void add_changed_partitions(struct fetch_stream *s, struct FetchRequest *in)
+{
+    struct FetchRequest_FetchPartition *slot;
+    struct FetchRequest_FetchTopic *t = NULL;
+    int n = 0;
+
+    list_each (it, &s->changed)
+        n++;
+    slot = proto_new(&FetchRequest_FetchPartition_type, &s->arena, n);
+    in->topics.v = proto_new(&FetchRequest_FetchTopic_type, &s->arena, n);
+    list_each (it, &s->changed) {
+        struct partition *p = container_of(it, struct partition, following.link);
+
+        if (!t || !uuid_eq(t->topic_id, p->id.topic_id)) {
+            t = &in->topics.v[in->topics.n++];
+            t->topic_id = p->id.topic_id;
+            t->partitions.v = slot;
+        }
+        fill_partition(s, p, slot++);
+        t->partitions.n++;
+    }
+}
+
+static void add_forgotten_partitions(struct fetch_stream *s, struct FetchRequest *in)
+{
+    int32_t *slot = arena_alloc(&s->arena, (size_t)s->forgotten.n * sizeof(*slot));
+    struct FetchRequest_ForgottenTopic *t = NULL;
+
+    in->forgotten_topics_data.v = proto_new(&FetchRequest_ForgottenTopic_type, &s->arena, s->forgotten.n);
+    for (int i = 0; i < s->forgotten.n; i++) {
+        const struct partition_id *id = &s->forgotten.v[i];
+
+        if (!t || !uuid_eq(t->topic_id, id->topic_id)) {
+            t = &in->forgotten_topics_data.v[in->forgotten_topics_data.n++];
+            t->topic_id = id->topic_id;
+            t->partitions.v = slot;
+        }
+        *slot++ = id->index;
+        t->partitions.n++;
+    }
 }
 
 /* A throttled stream asks for small responses, so that its records arrive evenly. */
 static int32_t response_bytes_max(const struct fetch_stream *s)
 {
-    int64_t max = config_int(s->fetchers->ps->owner->config, C_replica_fetch_response_max_bytes);
+    int64_t max = config_int(s->ps->owner->config, C_replica_fetch_response_max_bytes);
     int64_t part = s->kind == STREAM_THROTTLED ? follower_rate(s).bytes / THROTTLE_PARTS : max;
 
     return (int32_t)(part < max ? part : max);
 }
 
-static void build_fetch_request(struct fetch_stream *s)
+static struct FetchRequest *build_request(struct fetch_stream *s)
 {
-    struct partitions *ps = s->fetchers->ps;
-    const struct config *c = ps->owner->config;
-    const struct image_broker *self = image_broker(ps->owner->image, ps->owner->node->id);
-    bool steady = s->kind == STREAM_STEADY;
-    int n = 0;
+    const struct serving_loop *owner = s->ps->owner;
+    const struct image_broker *self = image_broker(owner->image, owner->node->id);
+    struct FetchRequest *in = proto_new(&FetchRequest_type, &s->arena, 1);
 
-    commit_sync_now(ps); /* the leader treats records below the fetch offset as stored */
-    s->in = proto_new(&FetchRequest_type, &s->arena, 1);
-    s->in->replica_state.replica_id = ps->owner->node->id;
-    s->in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
-    s->in->max_wait_ms =
-        s->kind == STREAM_FRESH ? FRESH_WAIT_MS : (int32_t)config_int(c, C_replica_fetch_wait_max_ms);
-    s->in->min_bytes = (int32_t)config_int(c, C_replica_fetch_min_bytes);
-    s->in->max_bytes = response_bytes_max(s);
-    s->left = false;
-    if (s->session_epoch == 0) {
-        list_take(&s->followed, &s->unchanged);
+    in->replica_state.replica_id = owner->node->id;
+    in->replica_state.replica_epoch = self ? self->reg.epoch : -1;
+    in->max_wait_ms = s->kind == STREAM_FRESH
+                          ? FRESH_WAIT_MS
+                          : (int32_t)config_int(owner->config, C_replica_fetch_wait_max_ms);
+    in->min_bytes = (int32_t)config_int(owner->config, C_replica_fetch_min_bytes);
+    in->max_bytes = response_bytes_max(s);
+    in->session_id = s->session;
+    in->session_epoch = s->kind == STREAM_STEADY ? s->session_epoch : NO_SESSION;
+    if (s->session_epoch == 0)
         s->batch_max = 0;
-    }
-    s->in->session_id = steady ? s->session : 0;
-    s->in->session_epoch = steady ? s->session_epoch : NO_SESSION;
-    list_each (it, &s->followed)
-        n += !leader_knows_fetch_state(s, container_of(it, struct partition, following.link));
-    PROTO_ARRAY_NEW(&s->arena, FetchRequest_FetchTopic, s->in->topics, n);
-    n = 0;
-    list_each (it, &s->followed) {
-        struct partition *p = container_of(it, struct partition, following.link);
-
-        if (!leader_knows_fetch_state(s, p))
-            request_add_partition(ps, p, &s->in->topics.v[n++], &s->arena);
-        if (log_settings(p->log)->max_message_bytes > s->batch_max)
-            s->batch_max = log_settings(p->log)->max_message_bytes;
-    }
-    if (steady)
-        list_take(&s->unchanged, &s->followed);
-}
-
-/* Runs on the NET loop, so that a busy disk doesn't delay the report of a lost leader. */
-static void track_leader_connection(struct node_call *call)
-{
-    const struct fetch_stream *s = container_of(call, struct fetch_stream, call);
-    const struct net_loop *net = s->fetchers->ps->owner->net;
-
-    if (call->err == E_EOF || call->err == E_RESET)
-        lost_brokers_add(net->node->lost_brokers, s->leader, loop_now(net->loop));
-    else if (!call->err)
-        lost_brokers_remove(net->node->lost_brokers, s->leader);
+    else if (s->forgotten.n > 0)
+        add_forgotten_partitions(s, in);
+    add_changed_partitions(s, in);
+    vector_drop(s->ps->heap, &s->forgotten);
+    if (s->kind == STREAM_STEADY)
+        list_take(&s->unchanged, &s->changed);
+    return in;
 }
 
 static struct channel *get_or_open_channel(const struct fetch_stream *s)
 {
-    struct channel **channel = &s->fetchers->channels[s->kind];
-    const struct serving_loop *owner = s->fetchers->ps->owner;
+    struct channel **channel = &s->ps->fetchers->channels[s->kind];
+    const struct serving_loop *owner = s->ps->owner;
 
     if (!*channel) {
         const struct channel_options o = {.home = owner->loop,
@@ -167,392 +516,160 @@ static struct channel *get_or_open_channel(const struct fetch_stream *s)
     return *channel;
 }
 
-/* The leader sends its first batch whole, even if that is more than was asked for. */
-static void prepare_fetch_call(struct fetch_stream *s)
+static void send_request(struct fetch_stream *s)
 {
-    const struct partitions *ps = s->fetchers->ps;
+    const struct FetchRequest *in = build_request(s);
 
-    s->call = (struct node_call){.to = to_node(s->leader),
+    s->call = (struct node_call){.to = to_node(s->leader->id),
                                  .api_key = API_Fetch,
                                  .version_min = VERSION_MIN,
-                                 .in = s->in,
+                                 .in = in,
                                  .arena = &s->arena,
-                                 .inspect = track_leader_connection,
+                                 .buffer = &s->buffer,
+                                 .response_more = (size_t)s->ps->loaded.count * PARTITION_BYTES,
                                  .done = on_response};
-    s->call.response_more = (size_t)ps->loaded.count * PARTITION_BYTES;
-    s->call.records_max = (size_t)s->in->max_bytes + (size_t)s->batch_max;
-    if (s->large)
-        s->call.records_max += (size_t)io_memory_max(ps->io) / LARGE_BATCH_SHARE;
-}
-
-/* The next request names all partitions and begins a new session in place of this one. */
-static void session_end(struct fetch_stream *s)
-{
-    s->session_epoch = 0;
-    s->left = true;
-}
-
-static struct fetch_stream *find_stream(struct fetchers *f, int32_t leader, enum stream_kind kind)
-{
-    struct fetch_stream *s;
-
-    list_each (it, &f->streams) {
-        s = container_of(it, struct fetch_stream, link);
-        if (s->leader == leader && s->kind == kind)
-            return s;
-    }
-    return NULL;
-}
-
-static void stream_add_partition(struct fetch_stream *s, struct partition *p)
-{
-    fetchers_forget(p);
-    list_add(&s->followed, &p->following.link);
-    p->following.stream = s;
-}
-
-/* Moves the partitions whose last fetch succeeded to the steady stream. A pending response of the fresh stream is then ignored for
- * them. */
-static void take_ready_partitions(struct fetch_stream *steady)
-{
-    struct fetch_stream *fresh = find_stream(steady->fetchers, steady->leader, STREAM_FRESH);
-
-    if (!fresh)
-        return;
-    list_each_safe (it, &fresh->followed) {
-        struct partition *p = container_of(it, struct partition, following.link);
-
-        if (p->following.ready)
-            stream_add_partition(steady, p);
-    }
-}
-
-static bool is_throttled(const struct partition *p)
-{
-    return p->throttled_follower && p->following.lags;
-}
-
-/* Partitions that are no longer throttled, because settings have changed, leave the throttled stream. */
-static void release_unthrottled(struct fetch_stream *throttled)
-{
-    struct fetch_stream *fresh = find_stream(throttled->fetchers, throttled->leader, STREAM_FRESH);
-
-    list_each_safe (it, &throttled->followed) {
-        struct partition *p = container_of(it, struct partition, following.link);
-
-        if (!is_throttled(p))
-            stream_add_partition(fresh, p);
-    }
-    send_fetch_if_ready(fresh);
-}
-
-static void stream_wait(struct fetch_stream *s, int64_t ns)
-{
-    struct loop *loop = s->fetchers->ps->owner->loop;
-
-    timer_set(loop, &s->backoff.timer, loop_now(loop) + ns);
+    /* The leader sends its first batch whole, even if that is more than was asked for. */
+    s->call.records_max = (size_t)in->max_bytes + (size_t)s->batch_max;
+    if (s->has_large_turn)
+        s->call.records_max += (size_t)io_memory_max(s->ps->io) / LARGE_BATCH_SHARE;
+    s->busy = true;
+    channel_send(get_or_open_channel(s), &s->call);
 }
 
 /* Returns true if the rate is used up. A timer continues the stream then. */
 static bool wait_if_throttled(struct fetch_stream *s)
 {
-    const struct serving_loop *owner = s->fetchers->ps->owner;
+    const struct serving_loop *owner = s->ps->owner;
     struct throttle_rate rate = follower_rate(s);
     int64_t ns = throttle_wait(&owner->node->throttles->follower, &rate, loop_now(owner->loop));
 
     if (ns > 0)
-        stream_wait(s,
-                    ns < (int64_t)THROTTLE_POLL_MS * NS_PER_MS ? ns : (int64_t)THROTTLE_POLL_MS * NS_PER_MS);
+        stream_wait(s, ns < THROTTLE_POLL_MS * NS_PER_MS ? ns : THROTTLE_POLL_MS * NS_PER_MS);
     return ns > 0;
 }
 
-static void send_fetch_if_ready(struct fetch_stream *s)
+/* Returns true if another stream is fetching a large batch. A timer continues this one then. */
+static bool wait_for_large_turn(struct fetch_stream *s)
 {
-    struct fetchers *f = s->fetchers;
+    s->has_large_turn = !atomic_exchange(&s->ps->owner->node->throttles->large_batch_taken, true);
+    if (!s->has_large_turn)
+        stream_wait(s, LARGE_POLL_MS * NS_PER_MS);
+    return !s->has_large_turn;
+}
 
-    if (s->busy || backoff_is_waiting(&s->backoff) || f->stopping)
+/* Returns true if jobs are running. The last one's end, or a timer, continues the stream then. */
+static bool wait_for_jobs(struct fetch_stream *s)
+{
+    struct loop *loop = s->ps->owner->loop;
+
+    if (list_empty(&s->working))
+        timer_stop(&s->job_wait);
+    else if (list_empty(&s->job_wait.link))
+        timer_set(loop, &s->job_wait, loop_now(loop) + JOB_WAIT_MS * NS_PER_MS);
+    return !list_empty(&s->working);
+}
+
+/* Sends the stream's next request, unless it has to wait for something. Whatever ends that wait calls this again. */
+static void stream_continue(struct fetch_stream *s)
+{
+    if (s->busy || backoff_is_waiting(&s->backoff))
         return;
     if (s->kind == STREAM_STEADY)
         take_ready_partitions(s);
-    if (s->kind == STREAM_THROTTLED) {
-        release_unthrottled(s);
-        if (!list_empty(&s->followed) && wait_if_throttled(s))
-            return;
-    }
-    if (list_empty(&s->followed) && list_empty(&s->unchanged))
+    if (s->session_epoch == 0)
+        list_take(&s->changed, &s->unchanged);
+    start_due_flushes(s);
+    if (wait_for_jobs(s))
         return;
-    if (s->large && atomic_exchange(&f->ps->owner->node->throttles->large_batch_taken, true)) {
-        stream_wait(s, (int64_t)LARGE_POLL_MS * NS_PER_MS);
-        return;
-    }
-    build_fetch_request(s);
-    prepare_fetch_call(s);
-    s->busy = true;
-    channel_send(get_or_open_channel(s), &s->call);
-}
-
-/* ---- responses ---- */
-
-/* Truncates this log at the offset where it diverges from the leader's. */
-static enum err truncate_to_leader(struct partitions *ps, struct partition *p, int32_t epoch, int64_t end)
-{
-    struct epoch_end own = log_epoch_end(p->log, epoch);
-    int64_t to = own.end < end ? own.end : end;
-    enum err err;
-
-    if (to < log_start(p->log))
-        to = log_start(p->log);
-    TRACE(ps->io, follower_truncates, log_name(p->log), (long long)to, (long long)log_end(p->log),
-          p->rep.leader);
-    err = log_truncate(p->log, to);
-    store_truncated(ps->store, p->open);
-    partition_advance_hw(ps, p);
-    return err;
-}
-
-/* Empties the log and restarts it at the leader's start offset. That is needed if the leader's log starts after our end. It is also
- * needed if our log was restarted and has no epochs yet, and the leader's log ends before ours after an unclean election. */
-static enum err restart_log_at(struct partitions *ps, struct partition *p, int64_t start)
-{
-    enum err err;
-
-    if (start <= log_end(p->log) && epochs_latest(log_epochs(p->log)) >= 0)
-        return E_OFFSET_OUT_OF_RANGE;
-    TRACE(ps->io, follower_restarts, log_name(p->log), (long long)start, (long long)log_end(p->log),
-          p->rep.leader);
-    err = log_restart_at(p->log, start, io_wall_ms(ps->io));
-    store_truncated(ps->store, p->open);
-    partition_advance_hw(ps, p);
-    if (!err && replication_follow_leader_hw(
-                    &p->rep, start)) /* the leader's high watermark is at least its log start */
-        partition_hw_rose(ps, p);
-    return err;
-}
-
-static enum err append_records(struct partitions *ps, struct partition *p, struct slice records)
-{
-    struct log_append a = {.bytes = batches_trim_partial(records),
-                           .origin = LOG_FROM_LEADER,
-                           .now_ms = io_wall_ms(ps->io),
-                           .base_offset = -1};
-    enum err err;
-
-    if (records.len == 0)
-        return E_OK;
-    if (a.bytes.len == 0)
-        return E_CORRUPT_MESSAGE;
-    err = log_align_start_to_batch(p->log, a.bytes, a.now_ms);
-    if (!err)
-        err = log_append(p->log, &a);
-    if (err && a.base_offset < 0) {
-        partition_advance_hw(ps, p); /* the log may have been restarted */
-        return err;
-    }
-    ps->fetchers->replicated_bytes += a.bytes.len;
-    if (a.flush_due) /* even after an error: earlier batches stay appended */
-        commit_sync_later(ps, p);
-    partition_advance_hw(ps, p);
-    store_appended(ps->store, p->open);
-    return err;
-}
-
-static enum err apply_partition_response(struct partitions *ps, struct partition *p,
-                                         const struct FetchResponse_PartitionData *in)
-{
-    enum err err = in->error_code ? err_of_wire(in->error_code) : E_OK;
-
-    if (err == E_OFFSET_OUT_OF_RANGE && in->log_start_offset >= 0)
-        return restart_log_at(ps, p, in->log_start_offset);
-    if (err)
-        return err;
-    if (in->diverging_epoch.epoch >= 0)
-        return truncate_to_leader(ps, p, in->diverging_epoch.epoch, in->diverging_epoch.end_offset);
-    err = append_records(ps, p, in->records);
-    if (err)
-        return err;
-    p->following.lags = in->high_watermark > log_end(p->log);
-    if (replication_follow_leader_hw(&p->rep, in->high_watermark))
-        partition_hw_rose(ps, p); /* consumers may read from a follower */
-    if (in->log_start_offset > log_start(p->log) && in->log_start_offset <= p->rep.hw)
-        err = log_start_set(p->log, in->log_start_offset, p->rep.hw);
-    return err;
-}
-
-/* True for errors that mean that a new leader or topic hasn't reached both brokers yet. The fetch is retried shortly. */
-static bool is_stale_metadata_error(enum err err)
-{
-    return err == E_NOT_LEADER_OR_FOLLOWER || err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH ||
-           err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_REPLICA_NOT_AVAILABLE;
-}
-
-static void charge_throttle(const struct fetch_stream *s, struct slice records)
-{
-    const struct serving_loop *owner = s->fetchers->ps->owner;
-    struct throttle_rate rate = follower_rate(s);
-
+    release_response(s);
+    if (s->kind == STREAM_FRESH)
+        stream_continue(&s->leader->streams[STREAM_STEADY]);
     if (s->kind == STREAM_THROTTLED)
-        throttle_add(&owner->node->throttles->follower, &rate, (int64_t)records.len, loop_now(owner->loop));
-}
-
-/* Returns true after an error that makes the stream back off. */
-static bool on_partition_response(struct fetch_stream *s, const struct uuid *topic,
-                                  const struct FetchResponse_PartitionData *in)
-{
-    struct partitions *ps = s->fetchers->ps;
-    struct partition *p = partition_find_loaded(ps, &(struct partition_id){*topic, in->partition_index});
-    enum err err;
-
-    charge_throttle(s, in->records);
-    if (!p || p->following.stream != s)
-        return false;
-    if (in->records.len > 0 || s->kind != STREAM_THROTTLED) {
-        list_remove(&p->following.link); /* to the end, so that a throttled stream serves all in turn */
-        list_add(&s->followed, &p->following.link);
+        release_unthrottled(s);
+    if (!has_partitions(s)) {
+        arena_drop(&s->arena);
+        bytes_drop(&s->buffer);
+        return;
     }
-    if (p->following.sent_end != log_end(p->log) || p->following.sent_epoch != p->rep.leader_epoch ||
-        log_directory(p->log)->offline)
-        return false;
-    err = apply_partition_response(ps, p, in);
-    p->following.ready = err == E_OK;
-    if (!err && s->kind != STREAM_THROTTLED && is_throttled(p)) {
-        struct fetch_stream *throttled = find_stream(s->fetchers, s->leader, STREAM_THROTTLED);
-
-        stream_add_partition(throttled, p);
-        send_fetch_if_ready(throttled);
-    }
-    if (!err)
-        return false;
-    if (!is_stale_metadata_error(err))
-        TRACE(ps->io, follower_failed, log_name(p->log), s->leader, err_text(err));
-    if (s->kind == STREAM_STEADY) {
-        struct fetch_stream *fresh = find_stream(s->fetchers, s->leader, STREAM_FRESH);
-
-        stream_add_partition(fresh, p);
-        send_fetch_if_ready(fresh);
-        return false;
-    }
-    return true;
+    if ((s->kind == STREAM_THROTTLED && wait_if_throttled(s)) || (s->too_large && wait_for_large_turn(s)))
+        return;
+    send_request(s);
 }
 
 static void on_wait_ended(struct timer *t)
 {
-    send_fetch_if_ready(container_of(t, struct fetch_stream, backoff.timer));
+    stream_continue(container_of(t, struct fetch_stream, backoff.timer));
 }
 
-/* Returns true if the leader has lost the session, so that the request must be repeated with all partitions. */
-static bool session_update(struct fetch_stream *s, const struct FetchResponse *out)
+/* ---- the partitions to follow ---- */
+
+static struct leader *find_or_add_leader(struct fetchers *f, int32_t id)
 {
-    if (!out || out->error_code) {
-        session_end(s);
-        return out && s->in->session_epoch > 0;
+    struct leader *l;
+
+    list_each (it, &f->leaders) {
+        l = container_of(it, struct leader, link);
+        if (l->id == id)
+            return l;
     }
-    s->session = out->session_id;
-    s->session_epoch =
-        out->session_id && !s->left && s->in->session_epoch < INT32_MAX ? s->in->session_epoch + 1 : 0;
-    return false;
-}
+    l = heap_alloc(f->ps->heap, sizeof(*l));
+    l->id = id;
+    for (int kind = 0; kind < STREAM_KINDS; kind++) {
+        struct fetch_stream *s = &l->streams[kind];
 
-/* The response isn't needed any more. */
-static void release_response(struct fetch_stream *s)
-{
-    const struct partitions *ps = s->fetchers->ps;
-    bool too_large = s->call.err == E_MESSAGE_TOO_LARGE;
-
-    arena_reset(&s->arena);
-    if (s->large && too_large)
-        TRACE(ps->io, follower_response_too_large, s->leader, (long long)s->call.records_max);
-    if (s->large)
-        atomic_store(&ps->owner->node->throttles->large_batch_taken, false);
-    s->large = too_large && !s->large;
-    s->busy = false;
-}
-
-static void on_response(struct node_call *call)
-{
-    struct fetch_stream *s = container_of(call, struct fetch_stream, call);
-    struct fetchers *f = s->fetchers;
-    const struct FetchResponse *out = s->call.err ? NULL : s->call.out;
-    bool failed = !out || out->error_code;
-
-    if (f->stopping)
-        return;
-    if (session_update(s, out)) {
-        release_response(s);
-        send_fetch_if_ready(s);
-        return;
+        *s =
+            (struct fetch_stream){.leader = l, .ps = f->ps, .kind = kind, .job_wait.fire = on_job_wait_ended};
+        list_init(&s->changed);
+        list_init(&s->unchanged);
+        list_init(&s->working);
+        list_init(&s->job_wait.link);
+        backoff_init(&s->backoff, on_wait_ended);
+        s->backoff.max_ms = config_int(f->ps->owner->config, C_replica_fetch_backoff_ms);
+        arena_init(&s->arena, f->ps->heap, SIZE_MAX);
+        bytes_init(&s->buffer, f->ps->heap);
     }
-    for (int i = 0; !failed && i < out->responses.n; i++)
-        for (int j = 0; j < out->responses.v[i].partitions.n; j++)
-            failed |=
-                on_partition_response(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);
-    release_response(s);
-    commit_sync_now(f->ps); /* the next request acknowledges these records */
-    if (failed)
-        backoff_wait(&s->backoff, f->ps->owner->loop);
-    else
-        backoff_reset(&s->backoff);
-    if (s->kind != STREAM_STEADY)
-        send_fetch_if_ready(find_stream(f, s->leader, STREAM_STEADY));
-    send_fetch_if_ready(s);
+    list_add(&f->leaders, &l->link);
+    return l;
 }
 
-uint64_t partitions_replicated_bytes(const struct partitions *ps)
+/* A job goes on, and the partition isn't fetched from any leader until it has ended. */
+static void stop_following(struct partition *p)
 {
-    return ps->fetchers->replicated_bytes;
-}
-
-/* ---- adding and removing partitions ---- */
-
-void fetchers_forget(struct partition *p)
-{
-    if (p->following.stream)
-        session_end(p->following.stream);
-    list_remove(&p->following.link);
-    p->following.sent_end = -1;
-    p->following.stream = NULL;
-}
-
-static void stream_new(struct fetchers *f, int32_t leader, enum stream_kind kind)
-{
-    struct fetch_stream *s = heap_alloc(f->ps->heap, sizeof(*s));
-
-    s->fetchers = f;
-    s->leader = leader;
-    s->kind = kind;
-    list_init(&s->followed);
-    list_init(&s->unchanged);
-    backoff_init(&s->backoff, on_wait_ended);
-    s->backoff.max_ms = config_int(f->ps->owner->config, C_replica_fetch_backoff_ms);
-    arena_init(&s->arena, f->ps->heap, SIZE_MAX);
-    list_add(&f->streams, &s->link);
+    leave_stream(p);
+    timer_stop(&p->following.retry);
+    p->following.leader = NULL;
 }
 
 void fetchers_update(struct fetchers *f, struct partition *p)
 {
-    struct fetch_stream *s;
-
-    fetchers_forget(p);
-    if (p->rep.role != ROLE_FOLLOWER || f->stopping)
+    stop_following(p);
+    if (p->rep.role != ROLE_FOLLOWER || f->stopping || log_directory(p->log)->offline)
         return;
-    if (!find_stream(f, p->rep.leader, STREAM_STEADY))
-        for (int kind = 0; kind < STREAM_KINDS; kind++)
-            stream_new(f, p->rep.leader, kind);
-    p->following.ready = false;
-    p->following.lags = true;
-    s = find_stream(f, p->rep.leader, is_throttled(p) ? STREAM_THROTTLED : STREAM_FRESH);
-    stream_add_partition(s, p);
-    backoff_reset(&s->backoff); /* the back-off was for other partitions */
-    send_fetch_if_ready(s);
+    p->following.leader = find_or_add_leader(f, p->rep.leader);
+    p->following.failures = 0;
+    follower_begin_epoch(p);
+    if (p->following.job)
+        return;
+    backoff_reset(&entry_stream(p)->backoff); /* the leader may be back */
+    resume_fetching(p);
 }
 
-/* ---- beginning and end ---- */
+void fetchers_forget(struct partition *p)
+{
+    stop_following(p);
+    if (p->following.job)
+        p->following.job->partition = NULL;
+    p->following.job = NULL;
+}
+
+/* ---- start and stop ---- */
 
 struct fetchers *fetchers_new(struct partitions *ps)
 {
     struct fetchers *f = heap_alloc(ps->heap, sizeof(*f));
 
     f->ps = ps;
-    list_init(&f->streams);
+    list_init(&f->leaders);
     return f;
 }
 
@@ -561,20 +678,31 @@ void fetchers_stop(struct fetchers *f, struct msg *call)
     struct call_group *g = call_group_new(f->ps->heap, f->ps->owner->loop, call);
 
     f->stopping = true;
-    list_each (it, &f->streams)
-        backoff_reset(&container_of(it, struct fetch_stream, link)->backoff);
-    for (int kind = 0; kind < STREAM_KINDS; kind++)
+    map_each (struct partition, p, &f->ps->loaded)
+        fetchers_forget(p);
+    for (int kind = 0; kind < STREAM_KINDS; kind++) {
+        list_each (it, &f->leaders) {
+            struct fetch_stream *s = &container_of(it, struct leader, link)->streams[kind];
+
+            backoff_reset(&s->backoff);
+            timer_stop(&s->job_wait);
+        }
         channel_stop(f->channels[kind], call_group_add(g, NULL));
+    }
     call_group_close(g);
 }
 
 void fetchers_drop(struct fetchers *f)
 {
-    list_each_safe (it, &f->streams) {
-        struct fetch_stream *s = container_of(it, struct fetch_stream, link);
+    list_each_safe (it, &f->leaders) {
+        struct leader *l = container_of(it, struct leader, link);
 
-        arena_drop(&s->arena);
-        heap_free(f->ps->heap, s);
+        for (int kind = 0; kind < STREAM_KINDS; kind++) {
+            arena_drop(&l->streams[kind].arena);
+            bytes_drop(&l->streams[kind].buffer);
+            vector_drop(f->ps->heap, &l->streams[kind].forgotten);
+        }
+        heap_free(f->ps->heap, l);
     }
     heap_free(f->ps->heap, f);
 }

@@ -1,26 +1,29 @@
-/* Copies records from the leaders to the follower replicas of one serving loop.
+/* Copies records from the leaders to the follower replicas of one serving loop. follower.h applies them.
  *
- *     serving loop                              NET loop
- *     stream ───────── FetchRequest ───────► channel ─► leader
- *     append, high watermark, next request ◄ channel ◄─ leader
- *
- * For each leader there are three streams. Each has a connection of its own, because responses leave a connection in
- * order:
- *   steady     waits at the leader until there are records (replica.fetch.wait.max.ms)
- *   fresh      has the partitions that are newly followed or had an error, and hardly waits (FRESH_WAIT_MS). Before
- *              its next request, the steady stream takes over those whose response had no error
+ * For each leader there are three streams. Each has a connection of its own, because responses leave a connection in order:
+ *   steady     waits at the leader until there are records (replica.fetch.wait.max.ms). It has a fetch session (KIP-227): a request
+ *              names only the partitions that were in the last response, or that have joined or left the stream
+ *   fresh      has the partitions that begin or resume fetching, and hardly waits (FRESH_WAIT_MS). Before its next request, the steady
+ *              stream takes over those whose last response was good
  *   throttled  has the partitions that lag and are in follower.replication.throttled.replicas. It asks for no more than
  *              follower.replication.throttled.rate allows
- * So a new partition never waits behind a long poll, and no partition waits behind a throttled one. The steady stream
- * has a fetch session (KIP-227): its requests name only partitions whose state here has changed, and the leader responds
- * only with partitions that have changed.
+ * So a new partition never waits behind a long poll, and no partition waits behind a throttled one.
  *
- * Loop:   the partitions' serving loop; the connections are on one NET loop.
+ *     request ─► response ─► append ─► the pool syncs, truncates or creates logs, if needed ─► next request
+ *
+ * A partition that would delay the others leaves its stream, and later resumes in the fresh one:
+ *   after an error     until its back-off is over
+ *   for a slow job     until the job has ended. A stream waits JOB_WAIT_MS for its partitions' jobs in the pool, so that one request
+ *                      acknowledges them all. It doesn't wait for a partition whose last job took longer than that.
+ *
+ * Loop:   the partitions' serving loop, which also has the connections.
  * Memory: one response for each stream: replica.fetch.response.max.bytes, and one batch of the topics' max.message.bytes. The leader
  *         can have a larger batch if that setting was lowered later. The stream drops such a response and fetches it again,
  *         and may then use a quarter of the node's memory more. Only one stream of the node does so at a time.
- * Always: a partition is in one stream at most. A response for a partition counts only if the leader epoch and the
- *         end of the log are still those of the request. */
+ * Always: 1. A partition is in one stream at most, and has one job at most. No request names it while the job runs.
+ *         2. A fetch offset acknowledges the records before it. So no request names a partition whose flush is due.
+ *         3. A response counts for a partition only if it has been in that stream since the request, and its log has the same end.
+ *            A new leader epoch takes it out of its stream. */
 #pragma once
 #include "base/io.h"
 #include "base/list.h"
@@ -29,26 +32,25 @@
 struct partition;
 struct partitions;
 struct fetchers;
-struct fetch_stream;
 
-/* A partition's place in a stream. */
+/* A partition's place in the streams. Only fetcher.c uses the fields. */
 struct following {
-    struct list link;
-    struct fetch_stream *stream; /* NULL: the partition isn't being fetched */
-    /* The values that the last request sent for this partition. */
-    int64_t sent_end;   /* our log end offset; -1: not sent yet */
-    int64_t sent_start; /* our log start offset */
-    int64_t sent_hw;
-    int32_t sent_epoch; /* the leader epoch */
-    bool ready;         /* its last response was good: the steady stream may take it */
-    bool lags;          /* false: the last response showed that no committed records are missing */
+    struct leader *leader;       /* NULL: the partition isn't followed */
+    struct fetch_stream *stream; /* NULL: it waits for `job` or `retry` */
+    struct list link;            /* in a list of its stream */
+    struct follower_job *job;
+    struct timer retry;
+    int64_t sent_offset; /* the fetch offset that its stream has sent last; -1: none */
+    int8_t failures;     /* since the last good response */
+    bool ready;          /* it had a good response in this stream: the steady stream may take it */
+    bool slow;           /* its last job took longer than a stream waits */
 };
 
 struct fetchers *fetchers_new(struct partitions *ps);
-/* Starts or stops fetching a partition after its leader or leader epoch has changed. */
+/* Starts or stops fetching a partition after it was loaded, or its leader or leader epoch has changed. */
 void fetchers_update(struct fetchers *f, struct partition *p);
-/* Stops fetching a partition. Must be called before the partition is freed. */
+/* Stops fetching a partition for good. Must be called before the partition is freed. */
 void fetchers_forget(struct partition *p);
-/* Stops sending requests. `call` returns once nothing is left on the NET loop, which must run until then. */
+/* Stops sending requests and starting jobs. Returns `call` when the connections have closed. */
 void fetchers_stop(struct fetchers *f, struct msg *call);
 void fetchers_drop(struct fetchers *f);

@@ -2,7 +2,7 @@
  *
  * Loop:   the serving loop that owns the partitions (node/partition_id.h).
  * Memory: a partition is loaded when it is first used, or when it begins to follow. A pointer to it is valid until the callback
- *         returns; a caller that waits keeps its id. Timers belong to the loop, not to partitions.
+ *         returns; a caller that waits keeps its id.
  * Order:  the loop writes all appends of one turn, then syncs those that must be on disk, then responds. With acks=all, the
  *         high watermark rises before the response is sent. An append wakes the waiting followers. A rise of the high
  *         watermark wakes the waiting consumers at once, and reaches the followers a few milliseconds later.
@@ -88,7 +88,7 @@ struct received {
     uint64_t bytes, records;
 };
 struct received partition_received(const struct partition *p);
-uint64_t partitions_replicated_bytes(const struct partitions *ps); /* copied from leaders (fetcher.c) */
+uint64_t partitions_replicated_bytes(const struct partitions *ps); /* copied from leaders (follower.c) */
 
 /* ---- waiting for the followers (waits.c) ---- */
 

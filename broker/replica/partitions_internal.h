@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/replica/fetcher.h"
+#include "broker/replica/follower.h"
 #include "broker/replica/partitions.h"
 #include "broker/storage/store.h"
 
@@ -74,6 +75,16 @@ struct loop_verification {
     int count;               /* verifications in all partitions of the loop */
 };
 
+struct partition_follower {
+    /* ---- follower.c's own ---- */
+    int64_t leader_hw, leader_start; /* from the last good response; -1: unknown */
+    bool lags;
+};
+struct loop_follower {
+    /* ---- follower.c's own ---- */
+    uint64_t replicated_bytes;
+};
+
 struct loop_follow_metadata {
     /* ---- follow_metadata.c's own ---- */
     bool has_image;
@@ -95,6 +106,7 @@ struct partition {
     struct partition_watchers watchers;
     struct partition_isr isr;
     struct partition_verification verification;
+    struct partition_follower follower;
     struct following following; /* fetcher.c */
 };
 
@@ -114,6 +126,7 @@ struct partitions {
     struct loop_watchers watchers;
     struct loop_isr isr;
     struct loop_verification verification;
+    struct loop_follower follower;
     struct fetchers *fetchers;
 };
 

@@ -118,7 +118,8 @@ void three_nodes_format(struct sim *sim, struct weir_node *v, int n)
     sim_exit(sim, v->id);
 }
 
-static void begin(struct three_nodes *w, uint64_t seed, const char *const *more, int n, bool formatted)
+static void begin(struct three_nodes *w, uint64_t seed, const char *const *more, int n,
+                  const char *const *own, bool formatted)
 {
     const char *sets[OURS + MORE_MAX] = {
         "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093", "metadata.log.dir=/meta",
@@ -139,7 +140,9 @@ static void begin(struct three_nodes *w, uint64_t seed, const char *const *more,
                  i + 1);
         snprintf(advertised, sizeof(advertised),
                  "advertised.listeners=PLAINTEXT://10.0.0.%d:9092,CONTROLLER://node%d:9093", i + 1, i + 1);
-        w->v[i] = weir_node_new(w->sim, i + 1, 1, sets, OURS + n);
+        if (own)
+            sets[OURS + n] = own[i];
+        w->v[i] = weir_node_new(w->sim, i + 1, 1, sets, OURS + n + (own != NULL));
         weir_node_dir(w->v[i], "/meta", (uint8_t)(0x20 + i));
         if (formatted)
             three_nodes_format(w->sim, w->v[i], N);
@@ -160,12 +163,17 @@ void three_nodes_init_formatted(struct three_nodes *w, uint64_t seed)
     static const char *const sets[] = {
         "controller.quorum.voters=", "controller.quorum.bootstrap.servers=node1:9093,node2:9093,node3:9093"};
 
-    begin(w, seed, sets, 2, true);
+    begin(w, seed, sets, 2, NULL, true);
 }
 
 void three_nodes_init_with(struct three_nodes *w, uint64_t seed, const char *const *more, int n)
 {
-    begin(w, seed, more, n, false);
+    begin(w, seed, more, n, NULL, false);
+}
+
+void three_nodes_init_each(struct three_nodes *w, uint64_t seed, const char *const own[N])
+{
+    begin(w, seed, NULL, 0, own, false);
 }
 
 void three_nodes_drop(struct three_nodes *w)

@@ -22,6 +22,8 @@ struct three_nodes {
 void three_nodes_init(struct three_nodes *w, uint64_t seed);
 /* With more settings, "name=value". */
 void three_nodes_init_with(struct three_nodes *w, uint64_t seed, const char *const *more, int n);
+/* With one more setting, which differs from node to node. */
+void three_nodes_init_each(struct three_nodes *w, uint64_t seed, const char *const own[N]);
 /* Like three_nodes_init(), but without controller.quorum.voters: each directory is formatted with all three voters. */
 void three_nodes_init_formatted(struct three_nodes *w, uint64_t seed);
 /* Formats v's directory /meta with the voters 1 to n; v is down. */

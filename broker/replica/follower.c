@@ -1,0 +1,159 @@
+#include "broker/replica/partitions_internal.h"
+#include "proto_gen.h"
+
+void follower_begin_epoch(struct partition *p)
+{
+    p->follower = (struct partition_follower){.leader_hw = -1, .leader_start = -1, .lags = true};
+}
+
+/* That is the log's end, unless an empty log was restarted at a batch that begins before the leader's start. */
+int64_t follower_fetch_offset(const struct partition *p)
+{
+    return log_end(p->log) > p->follower.leader_start ? log_end(p->log) : p->follower.leader_start;
+}
+
+bool follower_lags(const struct partition *p)
+{
+    return p->follower.lags;
+}
+
+/* ---- responses ---- */
+
+/* The log is truncated at the offset where it diverges from the leader's. */
+static struct follower_work plan_truncation(struct partitions *ps, struct partition *p, int32_t epoch,
+                                            int64_t end)
+{
+    struct epoch_end own = log_epoch_end(p->log, epoch);
+    int64_t to = own.end < end ? own.end : end;
+
+    if (to < log_start(p->log))
+        to = log_start(p->log);
+    TRACE(ps->io, follower_truncates, log_name(p->log), (long long)to, (long long)log_end(p->log),
+          p->rep.leader);
+    p->follower.leader_hw = p->follower.leader_start = -1;
+    return (struct follower_work){.kind = WORK_TRUNCATE, .offset = to};
+}
+
+/* The log is emptied and restarts at the leader's start offset. That is needed if the leader's log starts after our end. It is also
+ * needed if our log was restarted and has no epochs yet, and the leader's log ends before ours after an unclean election. */
+static enum err plan_restart(struct partitions *ps, struct partition *p, int64_t start,
+                             struct follower_work *work)
+{
+    if (start <= log_end(p->log) && epochs_latest(log_epochs(p->log)) >= 0)
+        return E_OFFSET_OUT_OF_RANGE;
+    TRACE(ps->io, follower_restarts, log_name(p->log), (long long)start, (long long)log_end(p->log),
+          p->rep.leader);
+    p->follower.leader_hw = start; /* at least */
+    p->follower.leader_start = -1;
+    *work = (struct follower_work){.kind = WORK_RESTART, .offset = start};
+    return E_OK;
+}
+
+static struct follower_work plan_work_before_append(struct partitions *ps, const struct partition *p,
+                                                    struct slice records)
+{
+    int64_t base;
+
+    if (!partition_is_ready(ps, &p->id, FOR_APPENDING))
+        return (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
+    if (log_starts_inside_batch(p->log, records, &base))
+        return (struct follower_work){.kind = WORK_RESTART, .offset = base, .precedes_append = true};
+    return (struct follower_work){.kind = WORK_NONE};
+}
+
+static enum err append_records(struct partitions *ps, struct partition *p, struct slice records)
+{
+    struct log_append a = {.bytes = batches_trim_partial(records),
+                           .origin = LOG_FROM_LEADER,
+                           .now_ms = io_wall_ms(ps->io),
+                           .base_offset = -1};
+    enum err err = a.bytes.len > 0 ? log_append(p->log, &a) : E_CORRUPT_MESSAGE;
+
+    partition_advance_hw(ps, p); /* even after an error: earlier batches stay appended */
+    if (a.base_offset >= 0) {
+        ps->follower.replicated_bytes += a.bytes.len;
+        store_appended(ps->store, p->open);
+    }
+    return err;
+}
+
+/* Takes over the leader's high watermark and log start, as far as this log reaches. With log.durable it reaches further after a flush,
+ * and a fetch session doesn't repeat them. */
+static enum err follow_leader_offsets(struct partitions *ps, struct partition *p)
+{
+    const struct partition_follower *f = &p->follower;
+
+    if (replication_follow_leader_hw(&p->rep, f->leader_hw))
+        partition_hw_rose(ps, p); /* consumers may read from a follower */
+    if (f->leader_start > log_start(p->log) && f->leader_start <= p->rep.hw)
+        return log_start_set(p->log, f->leader_start, p->rep.hw);
+    return E_OK;
+}
+
+enum err follower_apply(struct partitions *ps, struct partition *p,
+                        const struct FetchResponse_PartitionData *in, struct follower_work *work)
+{
+    const int64_t offset = follower_fetch_offset(p);
+    enum err err = in->error_code ? err_of_wire(in->error_code) : E_OK;
+
+    *work = (struct follower_work){.kind = WORK_NONE};
+    if (err == E_OFFSET_OUT_OF_RANGE && in->log_start_offset >= 0)
+        return plan_restart(ps, p, in->log_start_offset, work);
+    if (err)
+        return err;
+    if (in->diverging_epoch.epoch >= 0) {
+        *work = plan_truncation(ps, p, in->diverging_epoch.epoch, in->diverging_epoch.end_offset);
+        return E_OK;
+    }
+    p->follower.leader_hw = in->high_watermark;
+    p->follower.leader_start = in->log_start_offset < offset ? in->log_start_offset : offset;
+    if (in->records.len > 0) {
+        *work = plan_work_before_append(ps, p, in->records);
+        if (work->kind != WORK_NONE)
+            return E_OK;
+        err = append_records(ps, p, in->records);
+        if (err)
+            return err;
+    }
+    p->follower.lags = in->high_watermark > log_end(p->log);
+    return follow_leader_offsets(ps, p);
+}
+
+uint64_t partitions_replicated_bytes(const struct partitions *ps)
+{
+    return ps->follower.replicated_bytes;
+}
+
+/* ---- work in the pool ---- */
+
+void follower_work_start(struct partitions *ps, struct partition *p, const struct follower_work *work,
+                         struct msg *call)
+{
+    if (work->kind == WORK_PREPARE)
+        partition_prepare(ps, &p->id, FOR_APPENDING, call);
+    else if (work->kind == WORK_FLUSH)
+        partition_flush(ps, p, call);
+    else
+        partition_truncate(ps, p, work->offset, work->kind == WORK_RESTART ? RESTART_AT : TRUNCATE_AT, call);
+}
+
+static bool has_worked(struct partitions *ps, const struct partition *p, const struct follower_work *work)
+{
+    switch (work->kind) {
+    case WORK_PREPARE:
+        return partition_is_ready(ps, &p->id, FOR_APPENDING);
+    case WORK_FLUSH:
+        return !log_flush_due(p->log);
+    case WORK_TRUNCATE:
+        return log_end(p->log) <= work->offset;
+    default:
+        return log_end(p->log) == work->offset;
+    }
+}
+
+enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work)
+{
+    if (!has_worked(ps, p, work))
+        return log_directory(p->log)->full ? E_FULL : E_KAFKA_STORAGE_ERROR;
+    return follow_leader_offsets(ps, p);
+}

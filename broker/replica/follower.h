@@ -1,0 +1,31 @@
+/* What a leader's fetch responses do to one follower replica: appends, truncations, the high watermark and the log's start.
+ * fetcher.h brings the responses, and decides when the partition is fetched again.
+ *
+ * Loop:  the partition's serving loop. Nothing here waits for the disk: such work is described to the caller, which starts it.
+ * Order: between follower_work_start() and follower_work_end(), the partition isn't fetched, and no response is applied to it. */
+#pragma once
+#include "base/io.h"
+
+struct FetchResponse_PartitionData;
+struct partition;
+struct partitions;
+
+struct follower_work {
+    enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_TRUNCATE, WORK_RESTART } kind;
+    int64_t offset; /* WORK_TRUNCATE, WORK_RESTART */
+    bool
+        precedes_append; /* the response's records aren't appended yet: apply it again afterwards, or fetch them again */
+};
+
+void follower_begin_epoch(struct partition *p);
+int64_t follower_fetch_offset(const struct partition *p);
+bool follower_lags(
+    const struct partition *p); /* false: the last response showed that no committed records are missing */
+
+/* Applies the response to a request with follower_fetch_offset(), as far as that needs no `work`. */
+enum err follower_apply(struct partitions *ps, struct partition *p,
+                        const struct FetchResponse_PartitionData *in, struct follower_work *work);
+void follower_work_start(struct partitions *ps, struct partition *p, const struct follower_work *work,
+                         struct msg *call);
+/* Call it when `call` has returned, if the partition is still there and has the same leader epoch. Returns the work's result. */
+enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work);

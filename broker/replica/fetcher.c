@@ -244,16 +244,18 @@ static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
     struct follower_work work;
     enum err err = follower_apply(ps, p, in, &work);
 
-    if (work.kind != WORK_NONE) {
-        job_start(ps, p, work, in);
-    } else if (!err) {
+    if (err || !p->following.stream) /* its directory may have failed meanwhile */
+        return err;
+    if (work.kind == WORK_NONE || work.kind == WORK_FLUSH) {
         p->following.ready = true;
         p->following.failures = 0;
     }
-    return err;
+    if (work.kind != WORK_NONE)
+        job_start(ps, p, work, in);
+    return E_OK;
 }
 
-/* Keeps invariant 2 of fetcher.h, whatever has made a flush due: an append, a time as leader, a restart or a new setting. */
+/* Keeps invariant 2 of fetcher.h, whatever has left records unsynced: an error, a time as leader, a restart or a new setting. */
 static void start_due_flushes(struct fetch_stream *s)
 {
     struct partition *p;

@@ -61,7 +61,8 @@ static struct follower_work plan_work_before_append(struct partitions *ps, const
     return (struct follower_work){.kind = WORK_NONE};
 }
 
-static enum err append_records(struct partitions *ps, struct partition *p, struct slice records)
+static enum err append_records(struct partitions *ps, struct partition *p, struct slice records,
+                               struct follower_work *work)
 {
     struct log_append a = {.bytes = batches_trim_partial(records),
                            .origin = LOG_FROM_LEADER,
@@ -74,6 +75,8 @@ static enum err append_records(struct partitions *ps, struct partition *p, struc
         ps->follower.replicated_bytes += a.bytes.len;
         store_appended(ps->store, p->open);
     }
+    if (!err && a.flush_due)
+        work->kind = WORK_FLUSH;
     return err;
 }
 
@@ -111,7 +114,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
         *work = plan_work_before_append(ps, p, in->records);
         if (work->kind != WORK_NONE)
             return E_OK;
-        err = append_records(ps, p, in->records);
+        err = append_records(ps, p, in->records, work);
         if (err)
             return err;
     }

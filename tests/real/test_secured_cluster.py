@@ -34,8 +34,9 @@ def authority(tmp_path):
 
 @pytest.fixture
 def cluster(tmp_path, authority):
-    """Three nodes that require a certificate and a password."""
+    """Three nodes that require a certificate and a password. They have several loops, so followers' connections move after their login."""
     cluster = secured_cluster(tmp_path, "SASL_SSL", [
+        "num.serving.threads=3",
         "sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
         f'sasl.jaas.config={PLAIN} username="node" password="between nodes" user_node="between nodes" user_alice="secret";',
         f"ssl.truststore.location={authority.file}", "ssl.client.auth=required"])

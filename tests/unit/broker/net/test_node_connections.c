@@ -69,6 +69,22 @@ TEST(nodes, closing_a_connection_while_it_changes_threads_leaks_nothing)
     }
 }
 
+/* A thread that has begun to stop takes no connection from another thread. The old thread closes it. */
+TEST(nodes, a_thread_that_stops_takes_no_connection)
+{
+    struct net_world *w = controller_listener(1, NULL);
+    struct raw *r;
+
+    w->loops[1].net->stopping = true;
+    r = heartbeat_send(w, 2);
+    net_world_run(w, 50);
+    CHECK(r->closed);
+    CHECK_EQ(w->n_heartbeats[0] + w->n_heartbeats[1], 0);
+    w->loops[1].net->stopping = false;
+    raw_free(r);
+    net_world_drop(w);
+}
+
 /* If a client without the permission CLUSTER_ACTION sends a broker heartbeat, its connection doesn't move to the thread reserved for
  * traffic between nodes. */
 TEST(nodes, the_thread_for_nodes_needs_cluster_action)

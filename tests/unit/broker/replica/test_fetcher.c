@@ -294,22 +294,21 @@ static uint64_t fetches_served(const struct serving_loop *loop)
 /* If both brokers have the same number of loops, the loop that owns a partition serves its fetches, so they cross no thread. */
 TEST(fetcher, is_served_by_the_loop_of_its_partitions)
 {
-    enum { LOOPS = 4 };
     static const char four[] = "num.serving.threads=4";
-    const struct node *leader;
-    struct world w;
 
-    world_init_with(&w, (const char *const[]){four, four, four}, 2 * LOOPS, "min.insync.replicas", "2");
-    leader = w.nodes.v[LEADER]->node;
-    for (int partition = 0; partition < 2 * LOOPS; partition++) {
-        const struct serving_loop *owner = partition_loop(leader, SLICE("t"), partition);
-        uint64_t before = fetches_served(owner);
+    for (int partitions = 1; partitions <= 3; partitions++) {
+        const struct node *leader;
+        struct world w;
 
+        world_init_with(&w, (const char *const[]){four, four, four}, partitions, "min.insync.replicas", "2");
+        leader = w.nodes.v[LEADER]->node;
         for (int i = 0; i < 10; i++)
-            produce(&w, partition, -1, 1);
-        CHECK(fetches_served(owner) >= before + 10);
+            produce(&w, 0, -1, 1);
+        CHECK(fetches_served(partition_loop(leader, SLICE("t"), 0)) >= 10);
+        for (int i = partitions; i < 4; i++) /* the loops without a partition */
+            CHECK_EQ(fetches_served(partition_loop(leader, SLICE("t"), i)), 0);
+        world_drop(&w);
     }
-    world_drop(&w);
 }
 
 /* Brokers with different numbers of loops replicate quickly, and keep their sessions: a connection doesn't move back and forth. */

@@ -274,18 +274,23 @@ char *log_dir_unique_name(struct io *io, const char *name, const char *ending)
     return (char *)to.p;
 }
 
-enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name)
+enum err log_dir_mark_stray_unsynced(struct io *io, const char *dir, const char *name)
 {
     char *stray = log_dir_unique_name(io, name, "-stray");
     char *from = path_join(io_heap(io), dir, name), *to = path_join(io_heap(io), dir, stray);
     enum err err = path_move(io, from, to);
 
-    if (!err)
-        err = dir_sync(io, dir);
     heap_free(io_heap(io), stray);
     heap_free(io_heap(io), from);
     heap_free(io_heap(io), to);
     return err;
+}
+
+enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name)
+{
+    enum err err = log_dir_mark_stray_unsynced(io, dir, name);
+
+    return err ? err : dir_sync(io, dir);
 }
 
 enum err log_dir_topic_id(struct io *io, const char *dir, const char *name, struct uuid *out)

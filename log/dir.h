@@ -78,5 +78,6 @@ bool log_dir_parse(const char *name, enum log_dir_kind *kind, struct slice *topi
 char *log_dir_unique_name(struct io *io, const char *name, const char *ending);
 enum err log_dir_mark_stray(struct io *io, const char *dir,
                             const char *name); /* renames to <name>.<uuid>-stray */
+enum err log_dir_mark_stray_unsynced(struct io *io, const char *dir, const char *name);
 enum err log_dir_topic_id(struct io *io, const char *dir, const char *name,
                           struct uuid *out); /* reads partition.metadata */

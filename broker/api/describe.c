@@ -1,4 +1,5 @@
 /* DescribeProducers and DescribeLogDirs: the state of partitions, collected from the serving loops. */
+#include "base/call.h"
 #include "base/vector.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
@@ -94,7 +95,9 @@ struct replica_info {
 
 /* The results of one loop. */
 struct found_list {
-    struct arena *arena; /* the shard's */
+    struct shard *shard;
+    struct msg loaded;
+    bool loading; /* a replica's size isn't known yet */
     VECTOR(struct replica_info) replica_info;
 };
 
@@ -156,21 +159,29 @@ static void add_replica(struct store *st, const struct image_topic *t, int32_t i
 
     if (!store_locate(st, t, index, &at))
         return;
-    topic = arena_copy(list->arena, t->name);
-    *vector_add(list->arena, &list->replica_info) =
+    topic = arena_copy(&list->shard->arena, t->name);
+    *vector_add(&list->shard->arena, &list->replica_info) =
         (struct replica_info){.topic = topic, .index = index, .dir = at.dir, .size = at.size};
     if (at.future_dir >= 0)
-        *vector_add(list->arena, &list->replica_info) = (struct replica_info){.topic = topic,
-                                                                              .index = index,
-                                                                              .dir = at.future_dir,
-                                                                              .size = at.future_size,
-                                                                              .lag = at.future_lag,
-                                                                              .future = true};
+        *vector_add(&list->shard->arena, &list->replica_info) = (struct replica_info){.topic = topic,
+                                                                                      .index = index,
+                                                                                      .dir = at.future_dir,
+                                                                                      .size = at.future_size,
+                                                                                      .lag = at.future_lag,
+                                                                                      .future = true};
 }
 
-static void collect_replicas(struct serving_loop *owner, const struct DescribeLogDirsRequest *in,
-                             struct found_list *list)
+static void load_replica(struct store *st, const struct image_topic *t, int32_t index,
+                         struct found_list *list)
 {
+    list->loading |= store_load_for_locate(st, t, index);
+}
+
+static void visit_replicas(struct found_list *list, void (*visit)(struct store *, const struct image_topic *,
+                                                                  int32_t, struct found_list *))
+{
+    const struct log_dirs_call *c = list->shard->scatter->state;
+    struct serving_loop *owner = list->shard->owner;
     struct image_topics topics = image_topics_from(owner->image, SLICE_NULL);
     const struct image_topic *t;
     const struct image_partition *p;
@@ -180,8 +191,8 @@ static void collect_replicas(struct serving_loop *owner, const struct DescribeLo
         while ((p = image_partitions_next(&all)))
             if (partition_loop(owner->node, t->name, partition_index(p)) == owner &&
                 ids_has(partition_replicas(p), owner->node->id) &&
-                is_partition_requested(in, t->name, partition_index(p)))
-                add_replica(owner->store, t, partition_index(p), list);
+                is_partition_requested(c->in, t->name, partition_index(p)))
+                visit(owner->store, t, partition_index(p), list);
     }
 }
 
@@ -206,16 +217,28 @@ static void add_space(const struct serving_loop *owner, struct log_dirs_call *c)
     }
 }
 
+static void describe_loaded_replicas(struct msg *call)
+{
+    struct found_list *list = container_of(call, struct found_list, loaded);
+    struct shard *shard = list->shard;
+
+    visit_replicas(list, add_replica);
+    if (shard->owner->index == 0)
+        add_space(shard->owner, shard->scatter->state);
+    shard_return(shard);
+}
+
 static void describe_loop_replicas(struct shard *shard)
 {
-    struct log_dirs_call *c = shard->scatter->state;
     struct found_list *list = shard->state;
 
-    list->arena = &shard->arena;
-    collect_replicas(shard->owner, c->in, list);
-    if (shard->owner->index == 0)
-        add_space(shard->owner, c);
-    shard_return(shard);
+    list->shard = shard;
+    visit_replicas(list, load_replica);
+    call_begin(shard->owner->loop, &list->loaded, describe_loaded_replicas);
+    if (list->loading)
+        store_await_loads(shard->owner->store, &list->loaded);
+    else
+        loop_return(&list->loaded);
 }
 
 static int compare_locations(const void *a, const void *b)

@@ -236,6 +236,7 @@ void produce(struct request *r)
     struct produce *s = arena_alloc(&r->arena, sizeof(*s));
 
     sc->must_finish = true; /* respond_to_produce() frees the recompressed batches */
+    sc->use = FOR_APPENDING;
     s->scatter = sc;
     s->batches.request = r;
     s->batches.done = on_batches_checked;

@@ -163,6 +163,7 @@ void write_txn_markers(struct request *r)
     bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ||
                    authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
 
+    s->use = FOR_APPENDING;
     if (allowed)
         request_exempt_from_quota(r);
     PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerResult, out->markers, in->markers.n);

@@ -68,6 +68,7 @@ struct coordinator_calls *coordinator_calls_new(struct request *r, const struct 
                                           .new_producer_id = -1};
     calls->run = coordinator_call_decide;
     calls->scatter = scatter_new(r, on_call_arrived, on_all_calls_arrived, on_all_calls_returned);
+    calls->scatter->uses_no_logs = true;
     calls->scatter->state = calls;
     calls->done = done;
     return calls;

@@ -358,7 +358,7 @@ static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *la
     list_each (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
 
-        if (c->phase != COORDINATOR_LOADING)
+        if (c->phase != COORDINATOR_LOADING || c->preparing)
             continue;
         if (c->not_before_ns <= loop_now(set->owner->loop))
             return c;
@@ -373,6 +373,35 @@ static void schedule_loading(struct coordinator_set *set)
         return;
     set->posted = true;
     loop_post(set->owner->loop, &set->load, load_next_chunk);
+}
+
+/* A wait for the pool to load a partition's log. The coordinator may end meanwhile. */
+struct preparation {
+    struct msg call;
+    struct coordinator_set *set;
+    int32_t partition;
+};
+
+static void on_log_prepared(struct msg *call)
+{
+    struct preparation *w = container_of(call, struct preparation, call);
+    struct coordinator *c = find_in_set(w->set, w->partition);
+
+    if (c)
+        c->preparing = false;
+    schedule_loading(w->set);
+    heap_free(w->set->owner->node->heap, w);
+}
+
+/* A coordinator appends without waiting, so its log needs its files from the beginning. */
+static void prepare_log(struct coordinator *c)
+{
+    struct preparation *w = heap_alloc(c->owner->node->heap, sizeof(*w));
+
+    *w = (struct preparation){.set = c->set, .partition = c->partition};
+    c->preparing = true;
+    partition_prepare(c->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, FOR_APPENDING,
+                      call_begin(c->owner->loop, &w->call, on_log_prepared));
 }
 
 static void retry_load(struct timer *t)
@@ -399,6 +428,7 @@ static void load_end(struct coordinator *c, enum err err)
     if (err && !err_damaged(err)) { /* for example a full disk, which may have space later */
         TRACE(io, coordinator_loads_later, set->kind->topic, c->partition, err_text(err));
         c->not_before_ns = loop_now(set->owner->loop) + LOAD_RETRY_MS * NS_PER_MS;
+        prepare_log(c);
         return;
     }
     c->phase = err ? COORDINATOR_FAILED : COORDINATOR_ACTIVE;
@@ -548,7 +578,7 @@ static void coordinator_begin(struct coordinator_set *set, const struct image_to
     io_random(set->owner->node->io, &seed, sizeof(seed));
     c->core = c->kind->open(c, seed);
     list_add(&set->list, &c->link);
-    schedule_loading(set);
+    prepare_log(c);
 }
 
 static void coordinator_end(struct coordinator *c)

@@ -105,6 +105,7 @@ struct coordinator {
     int32_t skipped;    /* records that were skipped because of an error */
     int64_t began_ns;
     int64_t not_before_ns; /* after an error, loading waits until then */
+    bool preparing;        /* the pool loads its log */
 };
 
 /* Finds the active coordinator of a partition.

@@ -127,7 +127,7 @@ struct serving_loop {
     const struct image *image;
     const struct config *config;
     struct list
-        long_shards; /* replica/scatter.c: shards of requests that take several steps, and shards queued behind them */
+        long_shards; /* replica/scatter.c: shards that wait for the pool or take several steps, and shards queued behind them */
     struct store *store;               /* storage/store.h */
     struct partitions *partitions;     /* replica/partitions.h */
     struct coordinators *coordinators; /* coordinator/coordinator.h */

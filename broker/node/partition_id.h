@@ -4,6 +4,8 @@
 #include "broker/node/node.h"
 #include "metadata/topic_name.h"
 
+enum partition_use { FOR_READING, FOR_APPENDING };
+
 struct partition_id {
     struct uuid topic_id;
     int32_t index;

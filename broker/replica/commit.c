@@ -26,10 +26,11 @@ void commit_forget(struct partition *p)
 
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a, bool *must_flush)
 {
-    enum err err;
+    enum err err = partition_check_prepared(ps, p);
 
     a->leader_epoch = p->rep.leader_epoch;
-    err = log_append(p->log, a);
+    if (!err)
+        err = log_append(p->log, a);
     if (err)
         return err;
     if (!a->duplicate) {

@@ -40,7 +40,8 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     bool led = p->rep.role == ROLE_LEADER;
     int64_t hw = p->rep.hw;
 
-    if (!ip) /* it is about to be deleted */
+    if (!ip ||
+        p->n_truncations > 0) /* it is about to be deleted; or the end of the truncation calls this again */
         return;
     s = (struct replication_state){.leader = ip->leader,
                                    .leader_epoch = ip->leader_epoch,
@@ -88,7 +89,7 @@ static void apply_replica_change(struct partitions *ps, const struct image_topic
     if (p)
         partition_apply_metadata(ps, p);
     else if (ip->leader >= 0 && ip->leader != self)
-        (void)partition_load(ps, topic, index, &p);
+        store_load_later(ps->store, topic, index);
 }
 
 /* If the replica was moved to another broker while this one was down, its directory is left to the operator, as in Kafka. */
@@ -202,12 +203,10 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
 
     if (!old || old->config != now->config)
         apply_new_defaults(ps);
-    /* A topic may have been deleted and created again: its old directories must be gone first. */
+    /* A topic may have been deleted and created again: its old partitions must leave the store first. */
     image_diff(old ? old->image : NULL, now->image,
                &(struct image_diff){.partition = delete_if_gone, .arg = ps});
-    store_sync_deletions(ps->store);
     image_diff(old ? old->image : NULL, now->image, &ops);
-    store_sync_deletions(ps->store); /* of replicas that have moved away */
     if (old)
         image_diff(
             old->image, now->image,

@@ -21,17 +21,15 @@ void partition_configure(struct partitions *ps, struct partition *p, struct slic
     store_configure(ps->store, p->open);
 }
 
-enum err partition_load(struct partitions *ps, const struct image_topic *topic, int32_t index,
-                        struct partition **out)
+static void on_loaded(struct serving_loop *owner, struct open_log *o, const struct partition_id *id)
 {
+    struct partitions *ps = owner->partitions;
+    const struct image_topic *topic = image_topic_by_id(owner->image, id->topic_id);
     struct partition *p = heap_alloc(ps->heap, sizeof(*p));
-    enum err err = store_open(ps->store, topic, index, p, &p->open);
 
-    if (err) {
-        heap_free(ps->heap, p);
-        return err;
-    }
-    p->id = partition_id_of(topic, index);
+    open_log_set_user(o, p);
+    p->id = *id;
+    p->open = o;
     p->log = open_log_current(p->open);
     p->loaded_end = log_end(p->log);
     read_throttle_settings(ps, p, topic->name);
@@ -47,18 +45,6 @@ enum err partition_load(struct partitions *ps, const struct image_topic *topic, 
     list_init(&p->following.link);
     map_put(&ps->loaded, partition_id_key(&p->id), p);
     partition_apply_metadata(ps, p);
-    *out = p;
-    return E_OK;
-}
-
-static void partition_free(struct partitions *ps, struct partition *p)
-{
-    map_remove(&ps->loaded, partition_id_key(&p->id));
-    commit_forget(p);
-    watchers_forget(p);
-    fetchers_forget(p);
-    replication_drop(&p->rep, ps->heap);
-    heap_free(ps->heap, p);
 }
 
 /* The fetches that are woken don't find the partition any more. */
@@ -66,7 +52,12 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
 {
     waits_end(p, err);
     watchers_wake_all(ps, p);
-    partition_free(ps, p);
+    map_remove(&ps->loaded, partition_id_key(&p->id));
+    commit_forget(p);
+    watchers_forget(p);
+    fetchers_forget(p);
+    replication_drop(&p->rep, ps->heap);
+    heap_free(ps->heap, p);
 }
 
 /* ---- finding ---- */
@@ -76,49 +67,39 @@ struct partition *partition_find_loaded(struct partitions *ps, const struct part
     return map_get(&ps->loaded, partition_id_key(id));
 }
 
-enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out)
+/* Returns the topic if the image has a replica of the partition on this broker. */
+static const struct image_topic *topic_of_replica(const struct partitions *ps, const struct partition_id *id)
 {
-    const struct image_topic *topic;
-    const struct image_partition *ip;
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
 
-    *out = partition_find_loaded(ps, id);
-    if (*out && log_directory((*out)->log)->offline)
-        return E_KAFKA_STORAGE_ERROR;
-    if (*out)
-        return (*out)->rep.role == ROLE_LEADER ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
-    topic = image_topic_by_id(ps->owner->image, id->topic_id);
-    ip = topic ? image_partition(topic, id->index) : NULL;
+    return ip && ids_has(partition_replicas(ip), ps->owner->node->id) ? topic : NULL;
+}
+
+/* Loads a partition that has no files. If *out stays NULL, returns why. */
+static enum err find_unloaded(struct partitions *ps, const struct partition_id *id, struct partition **out)
+{
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);
+    const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
+
     if (!ip)
         return E_UNKNOWN_TOPIC_OR_PARTITION;
-    if (ip->leader == ps->owner->node->id)
-        return partition_load(ps, topic, id->index, out);
-    if (!partition_check_leader(ip, ps->owner->node->id) && store_is_offline(ps->store, topic, id->index))
-        return E_KAFKA_STORAGE_ERROR; /* that is why it has no leader */
-    return E_NOT_LEADER_OR_FOLLOWER;
+    if (partition_check_leader(ip, ps->owner->node->id))
+        return E_NOT_LEADER_OR_FOLLOWER;
+    if (ip->leader == ps->owner->node->id && store_try_load(ps->store, topic, id->index))
+        *out = partition_find_loaded(ps, id);
+    return store_has_failed(ps->store, topic, id->index) ? E_KAFKA_STORAGE_ERROR : E_NOT_LEADER_OR_FOLLOWER;
 }
 
-bool partition_is_ready(struct partitions *ps, const struct partition_id *id, enum partition_use use)
+enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out)
 {
-    return partition_find_loaded(ps, id) != NULL;
-}
+    enum err err = (*out = partition_find_loaded(ps, id)) ? E_OK : find_unloaded(ps, id, out);
 
-void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
-                       struct msg *call)
-{
-    struct partition *p;
-
-    (void)!partition_find(ps, id, &p);
-    loop_return(call);
-}
-
-void partition_truncate(struct partitions *ps, struct partition *p, int64_t offset, enum truncation how,
-                        struct msg *call)
-{
-    (void)!(how == RESTART_AT ? log_restart_at(p->log, offset, io_wall_ms(ps->io))
-                              : log_truncate(p->log, offset));
-    store_truncated(ps->store, p->open);
-    partition_advance_hw(ps, p);
-    loop_return(call);
+    if (!*out)
+        return err;
+    if (log_directory((*out)->log)->offline)
+        return E_KAFKA_STORAGE_ERROR;
+    return (*out)->rep.role == ROLE_LEADER ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
 }
 
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out)
@@ -129,6 +110,96 @@ enum err partition_find_replica(struct partitions *ps, const struct partition_id
         return partition_find(ps, id, out);
     *out = p;
     return E_OK;
+}
+
+/* ---- work in the pool ---- */
+
+bool partition_is_ready(struct partitions *ps, const struct partition_id *id, enum partition_use use)
+{
+    const struct partition *p = partition_find_loaded(ps, id);
+
+    if (!p) {
+        const struct image_topic *topic = topic_of_replica(ps, id);
+
+        if (topic && !store_try_load(ps->store, topic, id->index))
+            return false;
+        p = partition_find_loaded(ps, id);
+    }
+    if (!p || log_directory(p->log)->offline)
+        return true;
+    return p->n_truncations == 0 && !log_is_lent(p->log) && (use == FOR_READING || log_is_prepared(p->log));
+}
+
+void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
+                       struct msg *call)
+{
+    const struct image_topic *topic = topic_of_replica(ps, id);
+
+    if (topic)
+        store_prepare(ps->store, topic, id->index, use, call);
+    else if (call)
+        loop_return(call);
+}
+
+enum err partition_check_prepared(struct partitions *ps, struct partition *p)
+{
+    if (log_is_prepared(p->log))
+        return E_OK;
+    if (log_directory(p->log)->offline || log_is_lent(p->log))
+        return E_KAFKA_STORAGE_ERROR;
+    partition_prepare(ps, &p->id, FOR_APPENDING, NULL);
+    return E_FULL;
+}
+
+struct truncation_job {
+    struct log_job job;
+    struct partitions *ps;
+    int64_t offset;
+    enum truncation how;
+    int64_t now_ms;
+    struct msg *call;
+};
+
+static enum err truncate_log(struct log_job *job, struct log *log)
+{
+    const struct truncation_job *t = container_of(job, struct truncation_job, job);
+    enum err err;
+
+    if (t->how == RESTART_AT)
+        err = log_restart_at(log, t->offset, t->now_ms);
+    else /* retention may have moved the start meanwhile */
+        err = log_truncate(log, t->offset > log_start(log) ? t->offset : log_start(log));
+    return err ? err : log_prepare_appends(log);
+}
+
+static void on_truncated(struct log_job *job, enum err err)
+{
+    struct truncation_job *t = container_of(job, struct truncation_job, job);
+    struct partition *p = open_log_user(job->open);
+
+    if (p) {
+        p->n_truncations--;
+        store_truncated(t->ps->store, p->open);
+        partition_apply_metadata(t->ps, p);
+    }
+    loop_return(t->call);
+    heap_free(t->ps->heap, t);
+}
+
+void partition_truncate(struct partitions *ps, struct partition *p, int64_t offset, enum truncation how,
+                        struct msg *call)
+{
+    struct truncation_job *t = heap_alloc(ps->heap, sizeof(*t));
+
+    ASSERT(p->rep.role != ROLE_LEADER);
+    *t = (struct truncation_job){.job = {.queue = DIR_OPEN, .work = truncate_log, .done = on_truncated},
+                                 .ps = ps,
+                                 .offset = offset,
+                                 .how = how,
+                                 .now_ms = io_wall_ms(ps->io),
+                                 .call = call};
+    p->n_truncations++;
+    store_run(ps->store, p->open, &t->job);
 }
 
 /* ---- a partition's state ---- */
@@ -195,12 +266,9 @@ struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch)
 
 /* ---- callbacks of the store ---- */
 
-static enum err on_load(struct serving_loop *owner, const struct image_topic *topic, int32_t index)
+static void on_closing(struct serving_loop *owner, struct partition *p)
 {
-    struct partition_id id = partition_id_of(topic, index);
-    struct partition *p = partition_find_loaded(owner->partitions, &id);
-
-    return p ? E_OK : partition_load(owner->partitions, topic, index, &p);
+    partition_unload(owner->partitions, p, E_NOT_LEADER_OR_FOLLOWER);
 }
 
 static void on_log_replaced(struct partition *p)
@@ -223,7 +291,9 @@ static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
         }
 }
 
-static const struct store_ops STORE_OPS = {.load = on_load,
+static const struct store_ops STORE_OPS = {.loaded = on_loaded,
+                                           .closing = on_closing,
+                                           .job_done = on_log_synced,
                                            .high_watermark = partition_hw,
                                            .log_replaced = on_log_replaced,
                                            .log_synced = on_log_synced,
@@ -273,12 +343,7 @@ static void close_all_partitions(struct msg *msg)
         loop_post(ps->owner->loop, msg, close_all_partitions);
         return;
     }
-    map_each (struct partition, p, &ps->loaded) {
-        watchers_wake_all(ps, p);
-        store_close(ps->store, p->open);
-        partition_free(ps, p);
-    }
-    loop_return(ps->closed);
+    store_close(ps->store, ps->closed);
 }
 
 void partitions_close(struct partitions *ps, struct msg *call)

@@ -97,6 +97,7 @@ struct partition {
     struct open_log *open;
     struct log *log; /* open_log_current() */
     int64_t loaded_end;
+    int n_truncations;       /* that haven't ended; the partition keeps its role until then */
     bool throttled_leader;   /* leader.replication.throttled.replicas names it on this broker */
     bool throttled_follower; /* the same for follower.replication.throttled.replicas */
 
@@ -136,8 +137,8 @@ static inline int64_t partitions_now_ms(const struct partitions *ps)
 }
 
 /* partitions.c */
-enum err partition_load(struct partitions *ps, const struct image_topic *topic, int32_t index,
-                        struct partition **out); /* it isn't loaded yet */
+/* Refuses an append that would wait for the disk, because the preparation has failed or was skipped, and has the pool try again. */
+enum err partition_check_prepared(struct partitions *ps, struct partition *p);
 void partition_configure(struct partitions *ps, struct partition *p, struct slice topic);
 /* Ends the partition's waits with `err`, and frees it. The caller has the store delete its log. */
 void partition_unload(struct partitions *ps, struct partition *p, enum err err);

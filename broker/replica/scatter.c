@@ -1,8 +1,13 @@
 #include "broker/replica/scatter.h"
 #include "base/call.h"
 #include "base/check.h"
+#include "broker/replica/partitions.h"
 
-enum { STEP_NS = 2 * NS_PER_MS };
+enum {
+    STEP_NS = 2 * NS_PER_MS,
+    ITEMS_PER_CLOCK = 64, /* items that are found ready between two looks at the clock */
+    WAITS_MAX = 64        /* partitions that the pool prepares for one shard at a time */
+};
 
 struct scatter *scatter_new(struct request *r, void (*each)(struct shard *, struct scatter_item *),
                             void (*pass)(struct shard *), void (*done)(struct scatter *))
@@ -85,6 +90,12 @@ static struct shard *find_long_shard(struct serving_loop *owner, const void *sen
     return NULL;
 }
 
+static void join_long_shards(struct shard *shard)
+{
+    if (list_empty(&shard->link))
+        list_add(&shard->owner->long_shards, &shard->link);
+}
+
 static void process_shard_items(struct msg *call)
 {
     struct shard *shard = container_of(call, struct shard, call), *behind;
@@ -100,18 +111,69 @@ static void process_shard_items(struct msg *call)
         else
             s->each(shard, item);
         if (shard->current && loop_spent(shard->owner->loop) > until) {
-            if (list_empty(&shard->link))
-                list_add(&shard->owner->long_shards, &shard->link);
+            join_long_shards(shard);
             loop_post(shard->owner->loop, call, process_shard_items);
             return;
         }
     }
     if (!list_empty(&shard->link)) {
         list_remove(&shard->link);
-        if ((behind = find_long_shard(shard->owner, s->sender)))
+        behind = find_long_shard(shard->owner, s->sender);
+        if (behind && behind->n_waits == 0) /* else its last wait starts it */
             loop_post(shard->owner->loop, &behind->call, process_shard_items);
     }
     s->pass(shard);
+}
+
+/* What a shard waits for before its items are processed: a partition, or its own next step. */
+struct shard_wait {
+    struct msg call;
+    struct shard *shard;
+};
+
+static void prepare_shard_items(struct shard *shard);
+
+static void on_wait_ended(struct msg *call)
+{
+    struct shard_wait *w = container_of(call, struct shard_wait, call);
+    struct shard *shard = w->shard;
+
+    heap_free(shard->owner->node->heap, w);
+    shard->n_waits--;
+    prepare_shard_items(shard);
+}
+
+static struct msg *wait_new(struct shard *shard)
+{
+    struct shard_wait *w = heap_alloc(shard->owner->node->heap, sizeof(*w));
+
+    w->shard = shard;
+    shard->n_waits++;
+    return call_begin(shard->owner->loop, &w->call, on_wait_ended);
+}
+
+/* Runs even while the shard is queued behind another one, so that the pool works for both at once. */
+static void prepare_shard_items(struct shard *shard)
+{
+    struct partitions *ps = shard->owner->partitions;
+    enum partition_use use = shard->scatter->use;
+    const struct scatter_item *item;
+    const struct shard *first;
+
+    for (int n = 1; shard->n_waits < WAITS_MAX && (item = shard->unprepared); n++) {
+        shard->unprepared = item->next;
+        if (!partition_is_ready(ps, &item->id, use))
+            partition_prepare(ps, &item->id, use, wait_new(shard));
+        if (n % ITEMS_PER_CLOCK == 0 && loop_spent(shard->owner->loop) > STEP_NS) {
+            loop_return(wait_new(shard));
+            break;
+        }
+    }
+    first = find_long_shard(shard->owner, shard->scatter->sender);
+    if (shard->n_waits > 0 || (first && first != shard))
+        join_long_shards(shard);
+    else
+        process_shard_items(&shard->call);
 }
 
 static void on_shard_arrived(struct msg *call)
@@ -119,11 +181,9 @@ static void on_shard_arrived(struct msg *call)
     struct shard *shard = container_of(call, struct shard, call);
 
     shard->current = shard->first;
+    shard->unprepared = shard->scatter->uses_no_logs ? NULL : shard->first;
     shard->holds = 1;
-    if (find_long_shard(shard->owner, shard->scatter->sender))
-        list_add(&shard->owner->long_shards, &shard->link);
-    else
-        process_shard_items(call);
+    prepare_shard_items(shard);
 }
 
 /* ---- on the request's loop ---- */

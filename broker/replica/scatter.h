@@ -2,10 +2,10 @@
  * request's loop when all have finished. A shard is the part of a request that one loop gets. A pass is one trip there and back. The
  * shard of the request's own loop runs in the same turn, on the same thread.
  *
- *   scatter_add() per partition → scatter_send() ─► owner: each(item) …, pass(shard) ─► shard_return() ─► done()
+ *   scatter_add() per partition → scatter_send() ─► owner: prepare, each(item) …, pass(shard) ─► shard_return() ─► done()
  *
  * Loop:   scatter_*() on the request's loop; each(), pass() and shard_return() on the shard's owner.
- * Steps:  a shard with many items takes several callbacks, so that its loop serves others in between.
+ * Steps:  a shard first waits until the pool has prepared all its partitions (partition_prepare()). One with many items takes several callbacks, so that its loop serves others in between.
  * Memory: all from the request's arena; on its owner, from the shard's. Only loops that take part have a shard. Items are embedded in the handler's own structs and
  *         lent until done().
  * Limit:  once the request has exceeded its memory, the remaining items get E_NOMEM instead of each(), and the request fails
@@ -30,11 +30,13 @@ struct shard {
     struct serving_loop *owner;
     struct scatter_item *first;
     struct scatter_item *last;
-    void *state;                  /* the handler's own: scatter.shard_state_bytes, zeroed */
-    struct arena arena;           /* allocations last as long as the request */
-    int holds;                    /* shard_hold() */
-    struct scatter_item *current; /* the next one for each() */
-    struct list link;             /* in serving_loop.long_shards */
+    void *state;                     /* the handler's own: scatter.shard_state_bytes, zeroed */
+    struct arena arena;              /* allocations last as long as the request */
+    int holds;                       /* shard_hold() */
+    struct scatter_item *current;    /* the next one for each() */
+    struct scatter_item *unprepared; /* the next one to prepare */
+    int n_waits;                     /* before each() may begin */
+    struct list link;                /* in serving_loop.long_shards */
 };
 
 struct scatter {
@@ -46,6 +48,8 @@ struct scatter {
     void (*done)(struct scatter *s);
     /* Run pass() and done() even if the request has exceeded its memory, because they free other resources. */
     bool must_finish;
+    enum partition_use use; /* for which the partitions are prepared; FOR_READING unless it is set */
+    bool uses_no_logs;      /* the items only say which loops take part, so nothing is prepared */
     size_t shard_state_bytes;
     struct shard *shards;
     struct shard **by_loop; /* by the owner's index; NULL while there is at most one shard */

@@ -24,6 +24,7 @@ struct directory_moves {
     struct store *store;
     struct list all; /* struct directory_move */
     struct list found;
+    struct msg found_loaded;
     struct msg step;
     bool stepping; /* `step` is on its way */
     struct timer timer;
@@ -342,7 +343,7 @@ enum err directory_move_request(struct store *st, const struct partition_id *id,
         store_place_in(st, topic, id->index, dir);
         return E_REPLICA_NOT_AVAILABLE;
     }
-    o = s ? store_load(st, s) : NULL;
+    o = s && !store_dir_is_offline(st, s->dir) ? s->open : NULL;
     return o ? move_begin(st, o, dir) : E_KAFKA_STORAGE_ERROR;
 }
 
@@ -405,7 +406,7 @@ static void restart_found_move(struct store *st, const struct found_copy *f, str
 static void resume_found_move(struct store *st, const struct found_copy *f)
 {
     const struct stored_partition *s = map_get(&st->partitions, replica_name_of_copy(f));
-    struct open_log *o = s && s->dir != f->dir ? store_load(st, s) : NULL;
+    struct open_log *o = s && s->dir != f->dir && !store_dir_is_offline(st, s->dir) ? s->open : NULL;
     enum err err = E_KAFKA_STORAGE_ERROR;
 
     if (!st->dirs[f->dir].past.clean) {
@@ -418,8 +419,10 @@ static void resume_found_move(struct store *st, const struct found_copy *f)
         TRACE(st->io, copy_not_resumed, dir_path(st, f->dir), f->name, err_text(err));
 }
 
-void directory_moves_resume(struct directory_moves *m)
+static void resume_found_moves(struct msg *call)
 {
+    struct directory_moves *m = container_of(call, struct directory_moves, found_loaded);
+
     while (!list_empty(&m->found)) {
         struct found_copy *f = list_first(&m->found, struct found_copy, link);
 
@@ -428,6 +431,23 @@ void directory_moves_resume(struct directory_moves *m)
             resume_found_move(m->store, f);
         heap_free(m->store->heap, f);
     }
+}
+
+void directory_moves_resume(struct directory_moves *m)
+{
+    struct store *st = m->store;
+    struct call_group *loads = call_group_new(
+        st->heap, st->owner->loop, call_begin(st->owner->loop, &m->found_loaded, resume_found_moves));
+
+    list_each (it, &m->found) {
+        const struct stored_partition *s =
+            map_get(&st->partitions, replica_name_of_copy(container_of(it, struct found_copy, link)));
+        const struct image_topic *topic = s ? image_topic_by_name(st->owner->image, s->topic) : NULL;
+
+        if (topic && image_partition(topic, s->index))
+            store_prepare(st, topic, s->index, FOR_READING, call_group_add(loads, NULL));
+    }
+    call_group_close(loads);
 }
 
 /* ---- for the store ---- */
@@ -504,6 +524,6 @@ void directory_moves_stop(struct directory_moves *all, struct msg *call)
 
 void directory_moves_drop(struct directory_moves *m)
 {
-    directory_moves_resume(m);
+    resume_found_moves(&m->found_loaded);
     heap_free(m->store->heap, m);
 }

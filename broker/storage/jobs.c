@@ -58,15 +58,25 @@ static void work_on_lent_log(struct pool_job *pool)
 {
     struct log_job *job = container_of(pool, struct log_job, pool);
 
-    job->err = job->work(job, job->lent);
+    job->err = log_is_loaded(job->lent) ? E_OK : store_read_files(job->store->io, job->lent, &job->from);
+    if (!job->err)
+        job->err = job->work(job, job->lent);
 }
 
 static void on_work_done(struct msg *call)
 {
     struct log_job *job = container_of(call, struct log_job, pool.call);
+    struct store *st = job->store;
+    struct open_log *o = job->open;
 
     log_env_join(job->fork);
-    maintenance_files_renamed(job->store->maintenance);
+    maintenance_files_renamed(st->maintenance);
+    if (job->from.new_copy) { /* the checkpoint files may have the rows of the directory that was set aside */
+        o->stored->recovery_point = log_is_loaded(o->log) ? INT64_MAX : 0;
+        o->stored->start = -1;
+    }
+    if (o->user)
+        st->ops->job_done(st->owner, o->user);
     end_job(job, job->err);
 }
 
@@ -74,11 +84,13 @@ static void on_log_reserved(struct msg *call)
 {
     struct log_job *job = container_of(call, struct log_job, pool.call);
     struct store *st = job->store;
+    const struct stored_partition *s = job->open->stored;
 
-    if (job->begin && !job->begin(job)) {
+    if ((!s->open && !s->opening) || (job->begin && !job->begin(job))) {
         end_job(job, E_CANCELED);
         return;
     }
+    job->from = store_log_start(st, job->open);
     job->fork = log_env_fork(st->env);
     job->lent = log_lend(job->open->log, job->fork);
     pool_call(st->owner->loop, store_queue(st, job->open, job->queue), &job->pool, work_on_lent_log,

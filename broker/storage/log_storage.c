@@ -9,15 +9,20 @@ struct log_storage {
     int64_t previous_epoch;
     bool registered;
     /* Recovery after a power cut. */
-    _Atomic int unscanned;
-    _Atomic int awaited; /* the serving loops that still scan, and the registration */
+    _Atomic int n_scanning; /* serving loops */
+    _Atomic int awaited;    /* the serving loops that still scan, and the registration */
     struct msg recovered;
 };
 
 static struct pool_queue *queues_new(const struct node *node, int n_dirs)
 {
-    static const int jobs_at_once[DIR_WORK_KINDS] = {
-        [DIR_SYNC] = 8, [DIR_READ] = 8, [DIR_OPEN] = 4, [DIR_BACKGROUND] = 4};
+    const int jobs_at_once[DIR_WORK_KINDS] = {
+        [DIR_SYNC] = 8,
+        [DIR_READ] = 8,
+        [DIR_OPEN] = 4,
+        [DIR_CREATE] = 2,
+        [DIR_BACKLOG] = (int)config_int(node->config, C_num_recovery_threads_per_data_dir),
+        [DIR_BACKGROUND] = 4};
     struct pool_queue *queues = heap_alloc(node->heap, (size_t)n_dirs * DIR_WORK_KINDS * sizeof(*queues));
 
     for (int i = 0; i < n_dirs * DIR_WORK_KINDS; i++)
@@ -82,9 +87,22 @@ static void recovery_count_down(struct log_storage *s)
         loop_post(s->node->serving->v[0]->loop, &s->recovered, on_recovery_ended);
 }
 
-static void on_loop_scanned(struct store *st)
+static void on_loop_scanned(struct msg *call)
 {
-    recovery_count_down(st->storage);
+    struct store *st = container_of(call, struct store, scanned);
+
+    atomic_fetch_sub(&st->storage->n_scanning, 1);
+    if (!st->stopping)
+        recovery_count_down(st->storage);
+}
+
+/* Loading a partition scans it. */
+static void scan_partitions(struct store *st)
+{
+    atomic_fetch_add(&st->storage->n_scanning, 1);
+    map_each (struct stored_partition, s, &st->partitions)
+        store_load_files_later(st, s);
+    store_await_loads(st, call_begin(st->owner->loop, &st->scanned, on_loop_scanned));
 }
 
 void log_storage_registered(struct log_storage *s)
@@ -96,7 +114,11 @@ void log_storage_registered(struct log_storage *s)
 
 int log_storage_unscanned(const struct log_storage *s)
 {
-    return atomic_load(&s->unscanned);
+    int n = 0;
+
+    for (int i = 0; atomic_load(&s->n_scanning) > 0 && i < s->node->serving->n; i++)
+        n += atomic_load(&s->node->serving->v[i]->store->n_loading);
+    return n;
 }
 
 void log_storage_start_on_loop(struct serving_loop *owner)
@@ -108,7 +130,7 @@ void log_storage_start_on_loop(struct serving_loop *owner)
     cleaner_start(st->cleaner);
     directory_moves_resume(st->moves);
     if (log_dirs_must_recover(s->dirs))
-        maintenance_scan_all(st->maintenance, &s->unscanned, on_loop_scanned);
+        scan_partitions(st);
     else if (owner->index == 0)
         checkpointer_schedule_next(s->checkpointer);
 }
@@ -120,6 +142,7 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
     struct store *st = owner->store;
     struct call_group *g = call_group_new(st->heap, owner->loop, call);
 
+    store_stop_loading(st);
     if (owner->index == 0)
         checkpointer_stop(st->storage->checkpointer, call_group_add(g, NULL));
     maintenance_stop(st->maintenance, call_group_add(g, NULL));

@@ -3,9 +3,9 @@
  *     log_storage_new()              control     refuses directories without their metadata; removes the clean markers
  *     log_storage_add_loop()         control     for each serving loop: creates its store (store.h)
  *     log_storage_find_partitions()  control     lists the directories, and reads the checkpoints
- *     log_storage_start_on_loop()              each DISK   begins maintenance; after a power cut, scans every partition
+ *     log_storage_start_on_loop()    each loop   begins maintenance; after a power cut, scans every partition
  *     log_storage_registered()       control
- *     log_storage_stop()             each DISK   ends maintenance and checkpoints; the replicas close their logs next
+ *     log_storage_stop()             each loop   ends loads, maintenance and checkpoints; the replicas close their logs next
  *     log_storage_mark_clean()       control     after the serving loops have ended: last checkpoints, clean markers
  *     log_storage_drop()             control
  *

@@ -17,19 +17,16 @@ struct maintenance {
     struct list to_retain; /* logs with more segments to delete */
     int64_t retention_due;
     int64_t files_due;
-    /* A walk over all partitions, for retention or for the scan after a power cut. */
+    /* A walk over all partitions, for retention. */
     const struct walk *walk; /* NULL: none is under way */
     struct msg step;
     uint32_t at;
-    _Atomic int *unscanned; /* partitions left to scan on all loops */
-    int unscanned_here;     /* on this loop; an estimate, as partitions may be added or deleted */
-    void (*scanned)(struct store *st);
     bool stopping;
     struct msg *stopped;
 };
 
 struct walk {
-    void (*each)(struct maintenance *m, const struct stored_partition *s);
+    void (*each)(struct maintenance *m, struct stored_partition *s);
     void (*end)(struct maintenance *m);
 };
 
@@ -125,7 +122,7 @@ static void visit_next_partitions(struct msg *msg)
     struct maintenance *m = container_of(msg, struct maintenance, step);
     int64_t until = loop_spent(m->loop) + STEP_NS;
     const struct walk *walk = m->walk;
-    const struct stored_partition *s = NULL;
+    struct stored_partition *s = NULL;
 
     if (m->stopping) {
         m->walk = NULL;
@@ -182,12 +179,21 @@ static void continue_retention(struct maintenance *m, struct open_log *o)
         log_failure(m, o->stored, err_text(err));
 }
 
-static void apply_retention(struct maintenance *m, const struct stored_partition *s)
+void maintenance_loaded(struct maintenance *m, struct open_log *o)
 {
-    struct open_log *o = s->fresh ? NULL : store_load(m->store, s);
+    if (!o->stored->retention_due)
+        return;
+    list_add(&m->to_retain, &o->maintenance.to_retain);
+    set_timer_no_later_than(m, loop_now(m->loop));
+}
+
+static void apply_retention(struct maintenance *m, struct stored_partition *s)
+{
+    struct open_log *o = s->open;
     enum err err;
 
-    if (!o)
+    s->retention_due = store_load_files_later(m->store, s);
+    if (!o || log_is_lent(o->log) || store_dir_is_offline(m->store, s->dir))
         return;
     err = maintenance_apply_retention(m, o);
     if (!err) {
@@ -208,38 +214,6 @@ static void on_retention_ended(struct maintenance *m)
 }
 
 static const struct walk RETENTION = {apply_retention, on_retention_ended};
-
-/* ---- the scan after a power cut ---- */
-
-static void scan_partition(struct maintenance *m, const struct stored_partition *s)
-{
-    struct open_log *o = store_load(m->store, s);
-
-    if (m->unscanned_here > 0) {
-        m->unscanned_here--;
-        atomic_fetch_sub(m->unscanned, 1);
-    }
-    if (o && log_release_files(o->log) != E_OK)
-        log_failure(m, s, "its files could not be closed");
-}
-
-static void on_scan_ended(struct maintenance *m)
-{
-    atomic_fetch_sub(m->unscanned, m->unscanned_here);
-    m->scanned(m->store);
-    set_timer_no_later_than(m, m->retention_due);
-}
-
-static const struct walk SCAN = {scan_partition, on_scan_ended};
-
-void maintenance_scan_all(struct maintenance *m, _Atomic int *unscanned, void (*scanned)(struct store *st))
-{
-    m->unscanned = unscanned;
-    m->scanned = scanned;
-    m->unscanned_here = (int)m->store->partitions.count;
-    atomic_fetch_add(unscanned, m->unscanned_here);
-    walk_begin(m, &SCAN);
-}
 
 /* ---- the timer ---- */
 

@@ -1,5 +1,5 @@
 /* The background work of a serving loop: flush.ms, retention, expiry of producers, closing of unused files, and
- * deletion of renamed files after their delay. After a power cut it also scans all partitions.
+ * deletion of renamed files after their delay.
  * Loop:   the store's.
  * Memory: lists of the logs that wait for flush.ms, and for the next step of retention. A walk over all partitions keeps only its
  *         position, so partitions may be added or removed meanwhile.
@@ -19,12 +19,11 @@ struct log_maintenance {
 struct maintenance;
 struct maintenance *maintenance_new(struct store *st);
 void maintenance_start(struct maintenance *m);
-/* Loads every partition, which scans it, and keeps count in *unscanned. Then `scanned` runs, unless maintenance was stopped before. */
-void maintenance_scan_all(struct maintenance *m, _Atomic int *unscanned, void (*scanned)(struct store *st));
 void maintenance_stop(struct maintenance *m, struct msg *call);
 void maintenance_drop(struct maintenance *m);
 
 void maintenance_init_log(struct open_log *o);
+void maintenance_loaded(struct maintenance *m, struct open_log *o);
 void maintenance_forget(struct open_log *o);
 void maintenance_appended(struct maintenance *m, struct open_log *o);
 /* Deletes the segments that have expired or lie before the log start offset: the first ones now, the others in later steps. */

@@ -1,4 +1,3 @@
-#include "broker/config/topic_config.h"
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "log/reserve.h"
@@ -10,16 +9,6 @@ enum { MEMORY_PER_SEGMENT = 16384 };
 enum { FILES_SHARE = 4, FILES_PER_LOOP_MIN = 4 };
 /* Cached index pages, of 4 KiB, may take a thousandth of the memory. */
 enum { MEMORY_PER_INDEX_PAGE = 4 << 20, INDEX_PAGES_PER_LOOP_MIN = 64 };
-
-static const char *stored_name(const struct stored_partition *s)
-{
-    return (const char *)s->name.p;
-}
-
-static const char *log_dir_path_of(const struct store *st, const struct stored_partition *s)
-{
-    return st->dirs[s->dir].log_dir->path;
-}
 
 /* ---- directories ---- */
 
@@ -123,6 +112,7 @@ static struct stored_partition *stored_add(struct store *st, int dir, struct sli
     s->index = index;
     s->dir = dir;
     s->start = -1;
+    list_init(&s->backlog);
     map_put(&st->partitions, s->name, s);
     st->dirs[dir].n_partitions++;
     return s;
@@ -138,13 +128,14 @@ static struct stored_partition *stored_add_fresh(struct store *st, int dir, stru
     return s;
 }
 
-static void stored_forget(struct store *st, struct stored_partition *s)
+void store_forget(struct store *st, struct stored_partition *s)
 {
     if (!s->fresh)
         store_mark_rows_stale(st);
+    store_leave_backlog(st, s);
     map_remove(&st->partitions, s->name);
     st->dirs[s->dir].n_partitions--;
-    heap_free(st->heap, s);
+    s->open = s->opening = NULL;
 }
 
 /* Registers a partition directory that was found at the start. Returns false if it is known already or its name is invalid. */
@@ -210,10 +201,11 @@ void store_place_in(struct store *st, const struct image_topic *topic, int32_t i
 {
     struct stored_partition *s = store_find(st, topic->name, index);
 
-    if (s && !s->fresh)
+    if (s && (!s->fresh || s->opening))
         return;
     if (s)
-        stored_forget(st, s);
+        store_forget(st, s);
+    heap_free(st->heap, s);
     stored_add_fresh(st, dir, topic->name, index);
 }
 
@@ -228,136 +220,21 @@ void store_report_dir(struct store *st, const struct image_topic *topic, const s
         report_directory_chosen(st->owner->node, partition_id_of(topic, s->index), st->dirs[s->dir].id);
 }
 
-bool store_is_offline(struct store *st, const struct image_topic *topic, int32_t index)
-{
-    const struct stored_partition *s = store_place(st, topic, index);
-
-    return !s || store_dir_is_offline(st, s->dir);
-}
-
-/* ---- opening a log ---- */
-
-/* A topic without settings of its own costs nothing: its log borrows the loop's defaults. */
-static const struct log_config *settings_read(struct store *st, struct open_log *o)
-{
-    if (!topic_has_settings(st->owner->image, o->stored->topic))
-        return &st->defaults;
-    if (!o->own_config)
-        o->own_config = heap_alloc(st->heap, sizeof(*o->own_config));
-    topic_log_config(st->owner->config, st->owner->image, o->stored->topic, o->own_config);
-    return o->own_config;
-}
-
-/* new_copy: the checkpoint files may have the rows of an earlier replica with this name. */
-static enum err open_log_files(struct store *st, struct open_log *o, bool new_copy,
-                               const struct log_config *config)
-{
-    struct stored_partition *s = o->stored;
-    struct log_start from = {.recovery_point = new_copy ? 0 : s->recovery_point,
-                             .new_copy = new_copy,
-                             .start = s->start,
-                             .hw = s->hw,
-                             .past = st->dirs[s->dir].past};
-    enum err err =
-        log_open(st->env, st->dirs[s->dir].log_dir, stored_name(s), &o->topic_id, config, &from, &o->log);
-
-    if (!err && new_copy) /* the checkpoint file's value is unknown */
-        s->recovery_point = INT64_MAX;
-    return err;
-}
-
-/* The directory belongs to another topic of the same name. It is renamed and left to the operator. This partition begins empty. */
-static enum err set_aside_stray_dir(struct store *st, struct stored_partition *s)
-{
-    enum err err = log_dir_mark_stray(st->io, log_dir_path_of(st, s), stored_name(s));
-
-    TRACE(st->io, partition_stray, log_dir_path_of(st, s), stored_name(s), err_text(err));
-    s->recovery_point = 0;
-    s->start = -1;
-    return err;
-}
-
-/* A scan may find acknowledged records that are only in the page cache. With log.durable the high watermark can't pass them
- * before they are on disk. If they can't be synced, the partition isn't served, because consumers would miss these records. */
-static enum err sync_recovered_records(struct log *log)
-{
-    enum err err;
-
-    if (!log_settings(log)->durable || log_synced(log) == log_end(log))
-        return E_OK;
-    err = log_sync(&log, 1, LOG_SYNC_DATA);
-    if (err)
-        log_abandon(log);
-    return err;
-}
-
-static enum err open_log_load(struct store *st, struct open_log *o, const struct image_partition *ip)
-{
-    const struct log_config *config = settings_read(st, o);
-    /* A replica may have been here before, unless its partition is new. */
-    bool new_copy = o->stored->fresh && st->stale_rows > 0 && ip && ip->partition_epoch > 0;
-    enum err err = open_log_files(st, o, new_copy, config);
-
-    if (err == E_MALFORMED) {
-        err = set_aside_stray_dir(st, o->stored);
-        if (!err)
-            err = open_log_files(st, o, true, config);
-    }
-    return err ? err : sync_recovered_records(o->log);
-}
-
-/* Its log is closed, deleted or abandoned. */
-static void open_log_free(struct store *st, struct open_log *o)
-{
-    ASSERT(!o->move);
-    maintenance_forget(o);
-    o->stored->open = NULL;
-    heap_free(st->heap, o->own_config);
-    heap_free(st->heap, o);
-}
-
-enum err store_open(struct store *st, const struct image_topic *topic, int32_t index, struct partition *user,
-                    struct open_log **out)
-{
-    struct stored_partition *s = store_place(st, topic, index);
-    struct open_log *o = NULL;
-    enum err err = E_KAFKA_STORAGE_ERROR;
-
-    if (s && !s->open) {
-        o = heap_alloc(st->heap, sizeof(*o));
-        *o = (struct open_log){.stored = s, .user = user, .topic_id = topic->id};
-        list_init(&o->reservations);
-        maintenance_init_log(o);
-        err = open_log_load(st, o, image_partition(topic, index));
-    }
-    if (err) {
-        TRACE(st->io, partition_not_loaded, (int)topic->name.len, (const char *)topic->name.p, index,
-              err_text(err));
-        if (o)
-            open_log_free(st, o);
-        return err_wire(err) == -1 ? E_KAFKA_STORAGE_ERROR : err;
-    }
-    s->open = *out = o;
-    s->fresh = false;
-    st->dirty = true;
-    cleaner_track_log(st->cleaner, o);
-    return E_OK;
-}
-
-struct open_log *store_load(struct store *st, const struct stored_partition *s)
-{
-    const struct image_topic *topic = image_topic_by_name(st->owner->image, s->topic);
-
-    if (!topic || !image_partition(topic, s->index) || st->ops->load(st->owner, topic, s->index) != E_OK)
-        return NULL;
-    return store_dir_is_offline(st, s->dir) ? NULL : s->open;
-}
-
 /* ---- an open log ---- */
 
 struct log *open_log_current(const struct open_log *o)
 {
     return o->log;
+}
+
+void open_log_set_user(struct open_log *o, struct partition *user)
+{
+    o->user = user;
+}
+
+struct partition *open_log_user(const struct open_log *o)
+{
+    return o->user;
 }
 
 int64_t open_log_checkpointed_hw(const struct open_log *o)
@@ -368,20 +245,6 @@ int64_t open_log_checkpointed_hw(const struct open_log *o)
 struct uuid store_dir_id(const struct store *st, const struct open_log *o)
 {
     return st->dirs[o->stored->dir].id;
-}
-
-void store_configure_defaults(struct store *st)
-{
-    topic_log_config(st->owner->config, st->owner->image, SLICE(""), &st->defaults);
-}
-
-void store_configure(struct store *st, struct open_log *o)
-{
-    const struct log_config *config = settings_read(st, o);
-
-    log_configure(o->log, config);
-    directory_move_configure(o, config);
-    cleaner_track_log(st->cleaner, o);
 }
 
 void store_appended(struct store *st, struct open_log *o)
@@ -432,99 +295,6 @@ static int64_t recovery_point_to_save(const struct store *st, const struct open_
     int64_t recovered = log_recovery_point(o->log), hw = st->ops->high_watermark(o->user);
 
     return recovered < hw ? recovered : hw;
-}
-
-void store_close(struct store *st, struct open_log *o)
-{
-    struct stored_partition *s = o->stored;
-    int unclean_dir = directory_move_close(st->moves, o);
-    enum err err;
-
-    if (unclean_dir >= 0)
-        st->dirs[unclean_dir].close_failed = true;
-    s->start = log_start(o->log);
-    s->recovery_point = recovery_point_to_save(st, o);
-    s->hw = st->ops->high_watermark(o->user);
-    s->closed = true;
-    err = log_sync(&o->log, 1, LOG_SYNC_ALL);
-    if (err) {
-        log_abandon(o->log);
-    } else {
-        s->recovery_point = recovery_point_to_save(st, o);
-        err = log_close(o->log);
-    }
-    if (err) {
-        st->dirs[s->dir].close_failed = true;
-        TRACE(st->io, partition_not_closed, (int)s->name.len, stored_name(s), err_text(err));
-    }
-    open_log_free(st, o);
-}
-
-/* ---- deleting a partition ---- */
-
-/* True if the directory belongs to another topic of the same name. */
-static bool is_of_other_topic(const struct store *st, const struct stored_partition *s, struct uuid topic_id)
-{
-    struct uuid id;
-
-    if (s->open)
-        return !uuid_eq(s->open->topic_id, topic_id);
-    return log_dir_topic_id(st->io, log_dir_path_of(st, s), stored_name(s), &id) == E_OK &&
-           !uuid_eq(id, topic_id);
-}
-
-void store_delete(struct store *st, const struct image_topic *topic, int32_t index)
-{
-    struct stored_partition *s = store_find(st, topic->name, index);
-    struct open_log *o;
-    enum err err;
-
-    if (s && s->fresh) {
-        stored_forget(st, s);
-        return;
-    }
-    if (!s || is_of_other_topic(st, s, topic->id))
-        return;
-    o = s->open;
-    if (!o && store_open(st, topic, index, NULL, &o) != E_OK) /* only an open log can be deleted */
-        return;
-    cleaner_forget(st->cleaner, s);
-    directory_move_cancel(st->moves, o);
-    TRACE(st->io, partition_deleted, log_name(o->log));
-    err = log_delete_unsynced(o->log, io_wall_ms(st->io));
-    if (err)
-        TRACE(st->io, partition_not_deleted, (int)s->name.len, stored_name(s), err_text(err));
-    open_log_free(st, o);
-    stored_forget(st, s);
-    maintenance_files_renamed(st->maintenance);
-}
-
-void store_sync_deletions(struct store *st)
-{
-    log_deletions_sync(st->env);
-}
-
-void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index)
-{
-    struct stored_partition *s = store_find(st, topic->name, index);
-    enum err err;
-
-    if (!s)
-        return;
-    cleaner_forget(st->cleaner, s);
-    if (s->open) {
-        directory_move_cancel(st->moves, s->open);
-        log_abandon(s->open->log);
-        open_log_free(st, s->open);
-    }
-    err = log_dir_mark_stray(st->io, log_dir_path_of(st, s), stored_name(s));
-    if (err)
-        TRACE(st->io, partition_not_set_aside, log_dir_path_of(st, s), stored_name(s), err_text(err));
-    else
-        TRACE(st->io, partition_set_aside, log_dir_path_of(st, s), stored_name(s), log_dir_path_of(st, s),
-              stored_name(s));
-    stored_forget(st, s);
-    st->dirty = true;
 }
 
 /* ---- the rows of the checkpoint files ---- */
@@ -598,7 +368,7 @@ struct open_log *store_next_open(const struct store *st, uint32_t *at)
     const struct stored_partition *s;
 
     while ((s = map_next(&st->partitions, at)))
-        if (s->open)
+        if (s->open && !log_is_lent(s->open->log))
             return s->open;
     return NULL;
 }
@@ -616,13 +386,17 @@ bool store_next(const struct store *st, uint32_t *at, struct stored_summary *out
     return s != NULL;
 }
 
-/* Returns false if the replica is offline or can't be loaded. */
+bool store_load_for_locate(struct store *st, const struct image_topic *topic, int32_t index)
+{
+    return store_load_files_later(st, store_find(st, topic->name, index));
+}
+
 bool store_locate(struct store *st, const struct image_topic *topic, int32_t index,
                   struct replica_location *out)
 {
     const struct stored_partition *s = store_place(st, topic, index);
 
-    if (!s || store_dir_is_offline(st, s->dir) || (!s->fresh && !store_load(st, s)))
+    if (!s || store_dir_is_offline(st, s->dir) || (!s->fresh && !s->open))
         return false;
     *out = (struct replica_location){.dir = s->dir, .future_dir = -1};
     if (s->open) {
@@ -672,6 +446,8 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
         (struct store){.storage = storage, .owner = owner, .io = owner->node->io, .heap = owner->node->heap};
     io_random(st->io, &seed, sizeof(seed));
     map_init(&st->partitions, st->heap, seed);
+    map_init(&st->unclaimed, st->heap, seed);
+    map_init(&st->removals, st->heap, seed);
     st->codecs = codec_cache_new(st->heap);
     st->env = env_new(st);
     st->maintenance = maintenance_new(st);
@@ -688,6 +464,8 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
                                          .queues = &queues[i * DIR_WORK_KINDS],
                                          .id = dir->meta.directory_id,
                                          .failure_known = ATOMIC_FLAG_INIT};
+        list_init(&st->dirs[i].backlog);
+        list_init(&st->dirs[i].unloading);
         if (dir->offline)
             store_mark_dir_unlisted(st, i);
     }
@@ -702,10 +480,14 @@ void store_set_ops(struct store *st, const struct store_ops *ops)
 void store_drop(struct store *st)
 {
     map_each (struct stored_partition, s, &st->partitions) {
-        ASSERT(!s->open);
-        stored_forget(st, s);
+        ASSERT(!s->open && !s->opening);
+        heap_free(st->heap, s);
     }
+    map_each (char, name, &st->unclaimed)
+        heap_free(st->heap, name);
     map_drop(&st->partitions);
+    map_drop(&st->unclaimed);
+    map_drop(&st->removals);
     maintenance_drop(st->maintenance);
     cleaner_drop(st->cleaner);
     directory_moves_drop(st->moves);

@@ -1,11 +1,12 @@
 /* The logs of one serving loop: the directory of each partition, and the logs that are open.
- * The replicas (broker/replica) open logs, append to them and read them. The store does the rest in the background: flush.ms,
+ * The replicas (broker/replica) have logs loaded, append to them and read them. The store does the rest in the background: flush.ms,
  * retention, compaction, moves between directories, and checkpoints.
  *
  * Loop:   the serving loop that owns the partitions.
  * Memory: a partition that wasn't used since the start costs its name and three offsets. An open log that nobody uses costs
  *         some hundred bytes and no file descriptor.
- * Always: an open log stays open until store_close(), store_delete() or store_set_aside(). */
+ * Always: an open log stays open until store_close(), store_delete() or store_set_aside(). Its struct stays valid until its jobs have
+ *         ended and its reservations are released. */
 #pragma once
 #include "base/pool.h"
 #include "broker/node/partition_id.h"
@@ -19,8 +20,11 @@ struct partition; /* the user of an open log; the store only passes it back */
 
 /* Callbacks from the store to the replicas. */
 struct store_ops {
-    /* Loads the partition unless it is loaded, which leads to store_open(). */
-    enum err (*load)(struct serving_loop *owner, const struct image_topic *topic, int32_t index);
+    void (*loaded)(struct serving_loop *owner, struct open_log *o,
+                   const struct partition_id *id);                    /* sets its user */
+    void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
+    void (*job_done)(struct serving_loop *owner,
+                     struct partition *p); /* store_run() may have changed its log */
     int64_t (*high_watermark)(const struct partition *p);
     void (*log_replaced)(struct partition *p); /* by its copy in another directory */
     void (*log_synced)(struct serving_loop *owner, struct partition *p);
@@ -28,12 +32,28 @@ struct store_ops {
 };
 void store_set_ops(struct store *st, const struct store_ops *ops);
 
+/* ---- loading (loading.c) ---- */
+
+/* The pool reads a partition's files, and scans them if the last process didn't close the log. Then ops.loaded runs. For a partition that
+ * has no files it runs at once, inside these calls. */
+
+/* Loads the partition if that takes no job. Returns false if it does; true also if its directory is offline. */
+bool store_try_load(struct store *st, const struct image_topic *topic, int32_t index);
+/* Loads it for a request, and creates its files FOR_APPENDING. Returns `call`, which may be NULL, whether that has worked or not. */
+void store_prepare(struct store *st, const struct image_topic *topic, int32_t index, enum partition_use use,
+                   struct msg *call);
+/* Loads it in the background, num.recovery.threads.per.data.dir at a time. Returns false if there is nothing to wait for. */
+bool store_load_later(struct store *st, const struct image_topic *topic, int32_t index);
+void store_await_loads(struct store *st,
+                       struct msg *call); /* returns `call` when no partition is being loaded */
+/* True if the partition's directory has failed or is missing, or its last load has failed. */
+bool store_has_failed(struct store *st, const struct image_topic *topic, int32_t index);
+
 /* ---- open logs ---- */
 
-/* Opens a partition's log, with the settings of the loop's image. If the last process didn't close the log, this scans it. */
-enum err store_open(struct store *st, const struct image_topic *topic, int32_t index, struct partition *user,
-                    struct open_log **out);
-struct log *open_log_current(const struct open_log *o); /* valid until ops.log_replaced */
+void open_log_set_user(struct open_log *o, struct partition *user);
+struct partition *open_log_user(const struct open_log *o); /* NULL: the partition is gone */
+struct log *open_log_current(const struct open_log *o);    /* valid until ops.log_replaced */
 int64_t open_log_checkpointed_hw(const struct open_log *o);
 struct uuid store_dir_id(const struct store *st, const struct open_log *o);
 
@@ -46,7 +66,8 @@ void store_offsets_changed(
     struct store *st); /* a high watermark has changed, so the next checkpoint must be written */
 /* Moves the log's start up to `offset`, and deletes the segments before it. */
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
-void store_close(struct store *st, struct open_log *o); /* syncs it first; after log_storage_stop() */
+/* Syncs and closes all logs, and waits for the deletions. After log_storage_stop(). */
+void store_close(struct store *st, struct msg *call);
 
 /* ---- work in the pool ---- */
 
@@ -55,7 +76,9 @@ void store_close(struct store *st, struct open_log *o); /* syncs it first; after
 enum dir_work {
     DIR_SYNC,       /* syncs that a request waits for */
     DIR_READ,       /* reads that a request waits for */
-    DIR_OPEN,       /* opening, recovering and creating logs */
+    DIR_OPEN,       /* loading a log for a request, and truncating one */
+    DIR_CREATE,     /* creating the files of a new log, which takes no sync */
+    DIR_BACKLOG,    /* loading the logs that no request waits for */
     DIR_BACKGROUND, /* checkpoints, deletions, compaction, moves */
     DIR_WORK_KINDS
 };
@@ -74,7 +97,8 @@ void store_reserve(struct open_log *o, struct log_reservation *r,
 void store_release(struct open_log *o);
 
 /* A job that has a log to itself, and may make any call of log.h except those that free it. store_run() reserves the log, lends it to the
- * pool (log.h, "lending"), takes it back, calls `done`, and releases it. Meanwhile the partition isn't ready, so its requests wait. */
+ * pool (log.h, "lending"), takes it back, calls `done`, and releases it. Meanwhile the partition isn't ready, so its requests wait.
+ * A log whose files haven't been read yet is loaded first. The job is skipped if the partition was deleted before its turn. */
 struct log_job {
     enum dir_work queue;
     bool (*begin)(struct log_job *job); /* when the log is reserved; false skips `work`. May be NULL */
@@ -87,6 +111,7 @@ struct log_job {
     struct pool_job pool;
     struct log_env *fork;
     struct log *lent;
+    struct log_start from;
     enum err err;
 };
 void store_run(struct store *st, struct open_log *o, struct log_job *job);
@@ -98,11 +123,9 @@ void store_place_new(struct store *st, const struct image_topic *topic, int32_t 
 /* Reports the directory of a replica if it is fixed already and the image doesn't name it: AlterReplicaLogDirs has chosen it, or
  * the replica's files are still there. */
 void store_report_dir(struct store *st, const struct image_topic *topic, const struct image_partition *ip);
-/* True if the partition's directory has failed or is missing. */
-bool store_is_offline(struct store *st, const struct image_topic *topic, int32_t index);
-/* Deletes a partition, open or not, if it is here. Its directory is renamed now and removed later. */
+/* Deletes a partition, open or not, if it is here. The pool renames its directory, and removes it later. A new partition of the same name
+ * may be used at once: its load waits until the rename is durable. */
 void store_delete(struct store *st, const struct image_topic *topic, int32_t index);
-void store_sync_deletions(struct store *st); /* makes all these renames durable */
 /* Like store_delete(), but the renamed directory is left to the operator. */
 void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index);
 
@@ -117,7 +140,9 @@ struct replica_location {
     int64_t future_size;
     int64_t future_lag; /* in offsets */
 };
-/* Returns false if the replica is offline. One that was never used has no files yet, and size 0. */
+/* The size of a replica that has files is known once it is loaded. If this returns true, call store_await_loads(). */
+bool store_load_for_locate(struct store *st, const struct image_topic *topic, int32_t index);
+/* Returns false if the replica is offline or not loaded. One that was never used has no files yet, and size 0. */
 bool store_locate(struct store *st, const struct image_topic *topic, int32_t index,
                   struct replica_location *out);
 

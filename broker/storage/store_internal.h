@@ -1,4 +1,4 @@
-/* Structs shared by the files of storage/. Only store.c changes them, unless a field says otherwise. */
+/* Structs shared by the files of storage/. Only store.c, loading.c and unloading.c change them, unless a field says otherwise. */
 #pragma once
 #include "base/call.h"
 #include "base/check.h"
@@ -21,6 +21,12 @@ struct store_dir {
     bool close_failed;
     atomic_flag failure_known; /* set by the loop that posts `failure`, or by this one */
     struct msg failure;
+    struct list backlog;   /* stored_partition.backlog: partitions to load in the background */
+    int n_from_backlog;    /* loads that have left it and not ended */
+    struct list unloading; /* reserved logs that wait for a job of unloading.c */
+    int n_unload_jobs;
+    struct msg start_unloading;
+    bool unloading_posted;
 };
 
 /* A partition that has, or will have, a directory. */
@@ -29,20 +35,29 @@ struct stored_partition {
     struct slice topic; /* the beginning of `name` */
     int32_t index;
     int dir;                /* index in log.dirs */
-    bool fresh;             /* placed since this start and never opened: it has no directory */
+    bool fresh;             /* placed since this start and never loaded */
     bool closed;            /* by store_close() */
+    bool retention_due;     /* maintenance.c waits for its load */
     int64_t recovery_point; /* while it is open: as the checkpoint file has it */
     int64_t start;
     int64_t hw;
-    struct open_log *open; /* NULL: not loaded, and the offsets above are current */
+    struct open_log *open;    /* NULL: not loaded, and the offsets above are current */
+    struct open_log *opening; /* its load has begun, or has failed */
+    struct list backlog;
 };
+
+static inline const char *stored_name(const struct stored_partition *s)
+{
+    return (const char *)s->name.p;
+}
 
 struct open_log {
     struct stored_partition *stored;
-    struct partition *user;
+    struct partition *user; /* NULL: it isn't loaded yet, or the partition is gone */
     struct uuid topic_id;
     struct log *log;
-    struct log_config *own_config;      /* NULL: the topic has no settings, store.defaults apply */
+    struct log_config *own_config; /* NULL: the topic has no settings, store.defaults apply */
+    bool load_failed;
     int n_jobs;                         /* store_job_begin() */
     struct list reservations;           /* the first one is granted if there are no jobs */
     struct log_maintenance maintenance; /* maintenance.c changes it */
@@ -62,8 +77,16 @@ struct store {
     bool unlisted;              /* store_mark_dir_unlisted() was called */
     struct log_config defaults; /* of topics without settings of their own */
     struct map partitions;      /* name → struct stored_partition */
-    bool dirty;                 /* an offset in the checkpoint files may be out of date */
-    int stale_rows;             /* checkpoints left until the rows of deleted replicas are out of the files */
+    struct map unclaimed;       /* names of directories that are on a disk, but not in `partitions` */
+    struct map removals;        /* name → the last removal of that name that hasn't ended */
+    _Atomic int n_loading;      /* loads in the backlogs and under way; other loops may read it */
+    VECTOR(struct msg *) await_loads;
+    int n_unloading;
+    bool stopping;      /* no load begins any more */
+    struct msg *closed; /* the call of store_close() */
+    struct msg scanned; /* log_storage.c's call for the scan after a power cut */
+    bool dirty;         /* an offset in the checkpoint files may be out of date */
+    int stale_rows;     /* checkpoints left until the rows of deleted replicas are out of the files */
     struct maintenance *maintenance;
     struct cleaner *cleaner;
     struct directory_moves *moves;
@@ -94,11 +117,28 @@ struct stored_partition *store_find(const struct store *st, struct slice topic, 
 struct stored_partition *store_place(struct store *st, const struct image_topic *topic, int32_t index);
 /* Chooses the directory for a replica that this broker doesn't have yet. The choice is forgotten at a restart. */
 void store_place_in(struct store *st, const struct image_topic *topic, int32_t index, int dir);
-/* Returns a partition's open log, and loads it if necessary. NULL: it can't be loaded, it is offline, or the metadata doesn't have it. */
-struct open_log *store_load(struct store *st, const struct stored_partition *s);
-struct open_log *store_next_open(const struct store *st, uint32_t *at); /* as map_next() */
+void store_forget(struct store *st, struct stored_partition *s);        /* the caller frees it */
+struct open_log *store_next_open(const struct store *st, uint32_t *at); /* as map_next(); skips lent logs */
 /* From now on the partition uses `copy`, which lies in `dir`. The caller deletes the old log. */
 void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir);
+
+/* ---- loading.c ---- */
+
+struct open_log *open_log_new(struct store *st, struct stored_partition *s, const struct image_topic *topic);
+/* store_load_later(), unless `s` is NULL, was never written, or isn't in the metadata. */
+bool store_load_files_later(struct store *st, const struct stored_partition *s);
+void store_leave_backlog(struct store *st, struct stored_partition *s);
+void store_stop_loading(struct store *st);
+struct log_start store_log_start(const struct store *st, const struct open_log *o);
+/* In the pool: log_load(). Sets from->new_copy if it has set the directory aside. */
+enum err store_read_files(struct io *io, struct log *log, struct log_start *from);
+
+/* ---- unloading.c ---- */
+
+void store_add_unclaimed(struct store *st, struct slice name);
+bool store_may_have_directory(const struct store *st, struct slice name); /* for a fresh partition */
+/* Keeps jobs off a new log until the removal of its predecessor with the same name has ended. */
+void store_follow_removal(struct store *st, struct open_log *o);
 
 /* ---- checkpoints ---- */
 

@@ -161,6 +161,7 @@ enum err log_create_dir(struct log *log)
     char *path = log_path(log);
     enum err err = dir_make(log->env->io, path);
 
+    ASSERT(log->loaded);
     if (err == E_EXISTS)
         err = E_OK;
     if (!err && !uuid_is_zero(log->topic_id))

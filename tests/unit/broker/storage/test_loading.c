@@ -1,0 +1,234 @@
+/* Tests how the pool loads, creates and deletes partitions while disks are slow, on a whole node with one serving loop. */
+#include "base/trace.h"
+#include "broker/storage/store_internal.h"
+#include "tests/unit/broker/support/node_world.h"
+
+static const struct node_batch ONE = {.producer_id = -1, .n = 1};
+
+static struct node_world *begin(uint64_t seed, int n_dirs)
+{
+    static const char *const sets[] = {"num.serving.threads=1"};
+
+    return node_world_new(seed, n_dirs, sets, 1);
+}
+
+static struct store *store_of(const struct node_world *w)
+{
+    return w->whole->node->serving->v[0]->store;
+}
+
+/* Returns the first partition of t from `from` on that lies in the directory. */
+static int partition_in(const struct node_world *w, int dir, int from)
+{
+    while (store_find(store_of(w), SLICE("t"), from)->dir != dir)
+        from++;
+    return from;
+}
+
+static void slow_down(struct node_world *w, const char *path, int64_t for_ms)
+{
+    sim_disk_slow(w->sim, 1, path, SIM_FOREVER, sim_now(w->sim) + for_ms * NS_PER_MS);
+}
+
+static void send_produce(struct node_world *w, int wire, int partition)
+{
+    const void *in;
+
+    node_produce_make(w, wire, "t", partition, 1, &ONE, &in);
+    node_send(w, wire, 9, in);
+}
+
+static const struct ProduceResponse_PartitionProduceResponse *await_produce(struct node_world *w, int wire,
+                                                                            int64_t ms)
+{
+    return ((const struct ProduceResponse *)node_wait(w, wire, ms))->responses.v[0].partition_responses.v;
+}
+
+static void delete_topic(struct node_world *w)
+{
+    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
+    struct slice name = SLICE("t");
+
+    in->topic_names.v = &name;
+    in->topic_names.n = 1;
+    in->timeout_ms = 1000;
+    CHECK_EQ(((struct DeleteTopicsResponse *)node_request(w, 0, 5, in))->responses.v[0].error_code, 0);
+}
+
+/* Creates the topic t with one record in each partition. */
+static void fill_topic(struct node_world *w, int partitions)
+{
+    CHECK_EQ(node_topic(w, "t", partitions, NULL, 0), 0);
+    for (int p = 0; p < partitions; p++)
+        CHECK_EQ(node_produce(w, "t", p, &ONE)->error_code, 0);
+}
+
+static void restart(struct node_world *w)
+{
+    node_world_stop(w);
+    node_world_start(w);
+}
+
+/* Reading a partition that was never written makes no file call. */
+TEST(loading, an_unwritten_partition_is_read_without_files)
+{
+    struct node_world *w = begin(1, 1);
+    int64_t calls;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    node_run(w, 100);
+    calls = sim_file_calls(w->sim, 1);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 0);
+    CHECK_EQ(node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, "t", 0, 0, 0, 1)))->error_code, 0);
+    CHECK_EQ(sim_file_calls(w->sim, 1), calls);
+    node_world_drop(w);
+}
+
+/* While loads hang in one directory, a partition in another directory is loaded at once. */
+TEST(loading, a_hanging_directory_delays_no_other)
+{
+    struct node_world *w = begin(1, 2);
+
+    fill_topic(w, 4);
+    restart(w);
+    slow_down(w, "/data/1", 3000);
+    send_produce(w, 1, partition_in(w, 1, 0));
+    node_run(w, 10);
+    send_produce(w, 2, partition_in(w, 0, 0));
+    CHECK_EQ(await_produce(w, 2, 500)->base_offset, 1);
+    CHECK(!node_has_response(w, 1));
+    CHECK_EQ(await_produce(w, 1, 10000)->base_offset, 1);
+    node_world_drop(w);
+}
+
+/* After a power cut, a request waits for the scan of its own partition, and not for the scans of all the others. */
+TEST(loading, a_request_overtakes_the_scan)
+{
+    enum { PARTITIONS = 100 };
+    struct node_world *w = begin(1, 2);
+    int last;
+
+    fill_topic(w, PARTITIONS);
+    restart(w);
+    node_world_crash(w, SIM_POWER);
+    sim_disk_slow(w->sim, 1, "/data/1", 100 * NS_PER_MS, SIM_FOREVER);
+    node_world_start(w);
+    last = container_of(store_of(w)->dirs[1].backlog.prev, struct stored_partition, backlog)->index;
+    CHECK_EQ(node_offset(w, "t", last, -1), 1);
+    CHECK(!list_empty(&store_of(w)->dirs[1].backlog));
+    node_world_drop(w);
+}
+
+struct pipelined {
+    struct node_world *w;
+    const void *in[2];
+};
+
+static void send_on_one_connection(struct loop *loop, void *arg)
+{
+    struct pipelined *two = arg;
+
+    for (int i = 0; i < 2; i++) {
+        two->w->responded[i] = false;
+        CHECK(wire_send(&two->w->wires[0], &two->w->requests[i], 9, two->in[i]));
+    }
+}
+
+/* A request that waits for the creation of one of its partitions isn't overtaken by the next request of its connection. */
+TEST(loading, a_waiting_request_is_not_overtaken)
+{
+    struct node_world *w = begin(1, 1);
+    struct pipelined two = {.w = w};
+    struct ProduceRequest_TopicProduceData *topic;
+    struct slice records;
+
+    CHECK_EQ(node_topic(w, "t", 2, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "t", 0, &ONE)->error_code, 0);
+    for (int i = 0; i < 2; i++)
+        node_produce_make(w, i, "t", 0, 1, &ONE, &two.in[i]);
+    topic = ((const struct ProduceRequest *)two.in[0])->topic_data.v;
+    records = topic->partition_data.v[0].records;
+    PROTO_ARRAY_NEW(&w->requests[0].arena, ProduceRequest_PartitionProduceData, topic->partition_data, 2);
+    for (int i = 0; i < 2; i++)
+        topic->partition_data.v[i] =
+            (struct ProduceRequest_PartitionProduceData){.index = i, .records = records};
+    slow_down(w, "/data/0/t-1", 300);
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, send_on_one_connection, &two));
+    CHECK_EQ(await_produce(w, 1, 1000)->base_offset, 2);
+    node_world_drop(w);
+}
+
+/* If a topic is deleted and created again during the load of a partition, the waiting request fails, and the new topic is empty. */
+TEST(loading, a_topic_is_recreated_during_its_load)
+{
+    struct node_world *w = begin(1, 1);
+
+    fill_topic(w, 1);
+    restart(w);
+    slow_down(w, "/data/0/t-0", 3000);
+    send_produce(w, 1, 0);
+    node_run(w, 10);
+    delete_topic(w);
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    send_produce(w, 2, 0);
+    CHECK(!node_has_response(w, 1));
+    CHECK_EQ(await_produce(w, 1, 5000)->error_code, err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    CHECK_EQ(await_produce(w, 2, 5000)->base_offset, 0);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_partition_stray), 0);
+    node_world_drop(w);
+}
+
+/* A power cut that undoes the renames of a deleted topic doesn't bring its records into a new topic of the same name. */
+TEST(loading, a_power_cut_brings_no_deleted_records_back)
+{
+    enum { PARTITIONS = 16 };
+
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct node_world *w = begin(seed, 2);
+
+        fill_topic(w, PARTITIONS);
+        slow_down(w, "/data/1", 1000);
+        delete_topic(w);
+        CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
+        node_world_crash(w, SIM_POWER);
+        node_world_start(w);
+        for (int p = 0; p < PARTITIONS; p++)
+            CHECK_EQ(node_offset(w, "t", p, -1), 0);
+        node_world_drop(w);
+    }
+}
+
+/* A directory that a deleted topic has left without a topic id isn't taken for that of a new topic with the same name. */
+TEST(loading, a_leftover_without_a_topic_id_is_set_aside)
+{
+    struct node_world *w = begin(1, 1);
+    const char *segment = "/data/0/t-0/00000000000000000000.log";
+    uint8_t records[256];
+    size_t len;
+
+    fill_topic(w, 1);
+    CHECK_OK(sim_file_read(w->sim, 1, segment, 0, records, sizeof(records), &len));
+    delete_topic(w);
+    node_world_stop(w);
+    CHECK_OK(sim_file_put(w->sim, 1, segment, records, len));
+    node_world_start(w);
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 0);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_partition_stray), 1);
+    node_world_drop(w);
+}
+
+/* A stop waits for the loads that have begun, and leaves the directory clean. */
+TEST(loading, a_stop_waits_for_loads)
+{
+    struct node_world *w = begin(1, 1);
+
+    fill_topic(w, 1);
+    restart(w);
+    slow_down(w, "/data/0/t-0", 5000);
+    send_produce(w, 1, 0);
+    node_run(w, 10);
+    node_world_stop(w);
+    CHECK(sim_file_size(w->sim, 1, "/data/0/.kafka_cleanshutdown") > 0);
+    node_world_drop(w);
+}

@@ -8,6 +8,7 @@
 #include <limits.h>
 #include <netdb.h>
 #include <netinet/in.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -16,18 +17,16 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-/* With at least this many files on one file system, syncfs() replaces fdatasync(). Measured on ext4 with 1 KiB unsynced per file:
- * fdatasync takes 0.2 ms per file; syncfs takes 0.2 ms, and 0.35 ms for 8 files, but 1.5 ms or more if the disk is busy. */
-enum { SYNCFS_FROM = 8 };
 enum { WRITE_BACK_BYTES = 8 * 1024 * 1024 };
 enum { IOV_AT_ONCE = 64, WARM_STEP = 16 * 1024, PAGES_AT_ONCE = 1024, FTW_FDS = 16 };
 
 struct file {
     struct heap *heap;
     int fd;
-    dev_t dev;
     atomic_int refs;
-    atomic_bool sync_failed; /* permanent: the kernel may have discarded pages that it couldn't write */
+    /* The kernel reports a failed write to only one caller. So threads take turns to wait for a file, and the first one leaves a note. */
+    pthread_mutex_t sync_lock;
+    bool sync_failed; /* permanent: the kernel may have discarded pages that it couldn't write */
 };
 
 enum err err_of_errno(int error)
@@ -77,21 +76,15 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
 {
     int flags = (how & FILE_WRITE ? O_RDWR : O_RDONLY) | (how & (FILE_CREATE | FILE_NEW) ? O_CREAT : 0) |
                 (how & FILE_NEW ? O_EXCL : 0);
-    struct stat st;
 
     assert_may_block();
     int fd = open(path, flags | O_CLOEXEC, how & FILE_PRIVATE ? 0600 : FILE_MODE);
     if (fd < 0)
         return err_of_errno(errno);
-    if (fstat(fd, &st) != 0) {
-        enum err err = err_of_errno(errno);
-        close(fd);
-        return err;
-    }
     struct file *f = heap_alloc(io->heap, sizeof(*f));
     f->heap = io->heap;
     f->fd = fd;
-    f->dev = st.st_dev;
+    pthread_mutex_init(&f->sync_lock, NULL);
     atomic_init(&f->refs, 1);
     *out = f;
     return E_OK;
@@ -111,6 +104,7 @@ void file_unref(struct file *f)
     if (before > 1)
         return;
     close(f->fd);
+    pthread_mutex_destroy(&f->sync_lock);
     heap_free(f->heap, f);
 }
 
@@ -239,54 +233,36 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     return err;
 }
 
-static enum err record_sync_result(struct file *f, int result)
-{
-    enum err err = err_of_syscall(result);
+enum { WHOLE_FILE = -1 };
 
-    if (err)
-        atomic_store(&f->sync_failed, true);
+/* Syncs the WHOLE_FILE, or writes back the piece that begins at `at`. */
+static enum err wait_for_disk(struct file *f, int64_t at)
+{
+    const unsigned write_and_wait =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    enum err err = E_IO;
+
+    pthread_mutex_lock(&f->sync_lock);
+    if (!f->sync_failed)
+        err = err_of_syscall(at == WHOLE_FILE ? fdatasync(f->fd)
+                                              : sync_file_range(f->fd, at, WRITE_BACK_BYTES, write_and_wait));
+    f->sync_failed = err != E_OK;
+    pthread_mutex_unlock(&f->sync_lock);
     return err;
 }
 
-/* Syncs the file system of v[at], and so all files on it. */
-static enum err sync_file_system(struct file *const *v, int n, int at)
-{
-    enum err err = err_of_syscall(syncfs(v[at]->fd));
-
-    for (int i = at; i < n && err; i++)
-        if (v[i]->dev == v[at]->dev)
-            atomic_store(&v[i]->sync_failed, true);
-    return err;
-}
-
-static int count_files_on_device(struct file *const *v, int n, dev_t dev)
-{
-    int count = 0;
-
-    for (int i = 0; i < n; i++)
-        count += v[i]->dev == dev;
-    return count;
-}
-
+/* Starts the writes of all files first, so that the disk gets them together, and one commit of the journal covers most files.
+ * syncfs() would wait for the writes of all other programs, too. */
 enum err file_sync(struct file *const *v, int n)
 {
-    enum err err = E_OK, one;
-    dev_t whole = 0;
-    bool any = false;
+    enum err err = E_OK;
 
     assert_may_block();
+    for (int i = 0; i < n && n > 1; i++)
+        (void)!sync_file_range(v[i]->fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* fdatasync() reports the errors */
     for (int i = 0; i < n; i++) {
-        if (atomic_load(&v[i]->sync_failed)) {
-            one = E_IO;
-        } else if (any && v[i]->dev == whole) {
-            continue;
-        } else if (n - i >= SYNCFS_FROM && count_files_on_device(v + i, n - i, v[i]->dev) >= SYNCFS_FROM) {
-            one = sync_file_system(v, n, i);
-            whole = v[i]->dev;
-            any = true;
-        } else {
-            one = record_sync_result(v[i], fdatasync(v[i]->fd));
-        }
+        enum err one = wait_for_disk(v[i], WHOLE_FILE);
+
         err = err ? err : one;
     }
     return err;
@@ -297,13 +273,11 @@ enum err file_sync(struct file *const *v, int n)
 enum err file_write_back(struct file *f)
 {
     int64_t end = 0;
-    enum err err = atomic_load(&f->sync_failed) ? E_IO : file_size(f, &end);
+    enum err err = file_size(f, &end);
 
     assert_may_block();
     for (int64_t at = 0; at < end && !err; at += WRITE_BACK_BYTES)
-        err = record_sync_result(f, sync_file_range(f->fd, at, WRITE_BACK_BYTES,
-                                                    SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
-                                                        SYNC_FILE_RANGE_WAIT_AFTER));
+        err = wait_for_disk(f, at);
     return err;
 }
 

@@ -132,30 +132,79 @@ static bool is_txn_index_full(const struct segment *s)
     return s->aborted_n != INDEX_UNKNOWN && s->aborted_n >= SEGMENT_ABORTED_MAX;
 }
 
+/* ROLL_NEAR_BYTES is small, because the sync that follows writes all of the segment. */
+bool log_roll_is_near(const struct log *log)
+{
+    enum { ROLL_NEAR_BYTES = 1 << 20, ROLL_NEAR_MS = 600000 };
+    const struct segment *s = log_active(log);
+    int64_t soon_ms = log->env->now_ms + ROLL_NEAR_MS;
+
+    return s->size >= ROLL_NEAR_BYTES || s->size >= log->config->segment_bytes / 4 ||
+           are_indexes_full(log, s) ||
+           is_roll_due_by_time(log, s, s->max_timestamp > soon_ms ? s->max_timestamp : soon_ms, soon_ms);
+}
+
+static bool roll_needs_sync(const struct log *log)
+{
+    return log->first_name_unsynced && log->segments_n > 0 && log_active(log)->size > 0;
+}
+
+enum err log_prepare_roll(struct log *log)
+{
+    enum err err;
+
+    if (!roll_needs_sync(log))
+        return E_OK;
+    err = log_names_sync(log);
+    log->first_name_unsynced = err != E_OK;
+    return err ? log_handle_error(log, err, "rolling a segment") : E_OK;
+}
+
+/* The leader's log has a gap that no segment can span. */
+static enum err skip_gap(struct log *log, int64_t offset, int64_t now_ms)
+{
+    enum err err = log->segments_n == 0 ? log_roll(log, log->end, now_ms) : E_OK;
+
+    return err ? err : log_skip_to(log, offset, now_ms);
+}
+
 static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t last_offset, int64_t now_ms)
 {
     struct segment *s = log_active(log);
+    bool too_far = last_offset - (s ? s->base : log->end) > INT32_MAX;
     enum err err;
 
-    if (last_offset - log->end > INT32_MAX) /* the leader's log has a gap that no segment can span */
-        return log->start < log->end ? log_skip_to(log, v->base_offset, now_ms)
-                                     : log_restart_at(log, v->base_offset, now_ms);
+    if (roll_needs_sync(log) && log->env->config.never_wait)
+        return too_far ? E_FULL : E_OK;
+    if (last_offset - log->end > INT32_MAX)
+        return skip_gap(log, v->base_offset, now_ms);
     if (!s)
         return log_roll(log, log->end, now_ms);
     err = segment_load_timestamps(s);
     if (err)
         return log_handle_error(log, err, "reading timestamps");
-    if ((s->size > 0 && is_roll_due_by_size(log, v->len, now_ms)) || last_offset - s->base > INT32_MAX ||
-        is_txn_index_full(s) ||
+    if ((s->size > 0 && is_roll_due_by_size(log, v->len, now_ms)) || too_far || is_txn_index_full(s) ||
         ((are_indexes_full(log, s) || is_roll_due_by_time(log, s, v->max_timestamp, now_ms)) &&
-         may_roll(log, s->size + (int64_t)v->len, now_ms)))
-        return log_roll(log, log->end, now_ms);
+         may_roll(log, s->size + (int64_t)v->len, now_ms))) {
+        err = log_prepare_roll(log);
+        return err ? err : log_roll(log, log->end, now_ms);
+    }
     return E_OK;
 }
 
+/* True if another append of `len` bytes would need a roll that has to wait for a sync. */
+static bool is_next_roll_held_up(const struct log *log, size_t len)
+{
+    const struct segment *s = log_active(log);
+
+    return roll_needs_sync(log) && log->env->config.never_wait &&
+           (s->size + (int64_t)len > log->config->segment_bytes || are_indexes_full(log, s));
+}
+
 /* Creates an empty segment file, whose name preserves the end offset across a restart. A power cut may lose records of the old segment and
- * keep the new one. Recovery detects that gap and drops what follows it. It can't detect a missing first segment, so the directory is
- * synced before the second segment is created. */
+ * keep the new one. Recovery detects that gap and drops what follows it. It can't detect a missing first segment, so that one's name has
+ * to be on disk before records go into a second one. A loop that may wait calls log_prepare_roll(). On other loops the first segment grows
+ * until a sync has ended. That is rare, because log_sync_due() asks for the sync early, and is_next_roll_held_up() makes producers wait. */
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
 {
     struct segment *old = log_active(log), *fresh;
@@ -169,8 +218,6 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         err = log_create_dir(log);
     if (!err && old)
         err = segment_finish(old);
-    if (!err && old && log->segments_n == 1)
-        err = log_names_sync(log);
     if (!err && old) {
         path = log_path(log);
         err = snapshot_write(&log->producers, log->env->io, path, false);
@@ -187,6 +234,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         segment_files_close(old);
     log_segment_push(log, fresh);
     log->names_dirty = true;
+    log->first_name_unsynced |= !old;
     log->active_ms = now_ms;
     if (log->config->segment_jitter_ms > 0) {
         uint64_t random;
@@ -354,14 +402,8 @@ static enum err write_batch_group(struct log *log, struct group *g)
     bool aborted;
     enum err err;
 
-    if (g->views[0].leader_epoch >= 0 &&
-        epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset)) {
-        err = log_epochs_save(log);
-        if (err) {
-            (void)epochs_truncate_end(&log->epochs, log->end);
-            return log_handle_error(log, err, "saving a leader epoch");
-        }
-    }
+    if (g->views[0].leader_epoch >= 0)
+        log->epochs_dirty |= epochs_assign(&log->epochs, g->views[0].leader_epoch, g->views[0].base_offset);
     err = write_txn_index_row(log, g, &aborted);
     if (!err)
         err = segment_append(log_active(log), g->slices, 2 * g->n, g->index_info, g->n);
@@ -461,12 +503,6 @@ static void record_appended_group(struct log *log, struct log_append *a, const s
     }
 }
 
-bool log_flush_due(const struct log *log)
-{
-    return log_unsynced(log) &&
-           (log->config->durable || log->end - log->synced >= log->config->flush_messages);
-}
-
 enum err log_append(struct log *log, struct log_append *a)
 {
     struct slice rest = a->bytes;
@@ -504,7 +540,7 @@ enum err log_append(struct log *log, struct log_append *a)
     if (err == E_EOF)
         err = a->base_offset < 0 ? E_CORRUPT_MESSAGE : E_OK;
     log->env->counters.appends++;
-    a->flush_due = log_flush_due(log);
+    a->flush_due = log_flush_due(log) || is_next_roll_held_up(log, a->bytes.len);
     log_assert_valid(log);
     return err;
 }

@@ -93,11 +93,9 @@ static void view_drop(struct log *log, struct clean_view *view)
 static int64_t compactable_end(struct log *log, int64_t stable_end)
 {
     int64_t settled = log->synced_stable < log->synced ? log->synced_stable : log->synced;
-    struct file *large;
 
-    if (!log_unsynced(log) || log_find_large_unsynced(log, &large, 1) == 0)
+    if (!log_unsynced(log) || !log_has_much_to_sync(log))
         return stable_end;
-    file_unref(large);
     return stable_end < settled ? stable_end : settled;
 }
 

@@ -150,16 +150,9 @@ enum err epochs_load(struct epochs *e, struct io *io, const char *dir)
     return err;
 }
 
-enum err epochs_save(const struct epochs *e, struct io *io, const char *dir, bool sync)
+void epochs_encode(const struct epochs *e, struct bytes *out)
 {
-    struct bytes text;
-
-    bytes_init(&text, e->heap);
-    bytes_printf(&text, "0\n%d\n", e->n);
+    bytes_printf(out, "0\n%d\n", e->n);
     for (int i = 0; i < e->n; i++)
-        bytes_printf(&text, "%d %lld\n", e->v[i].epoch, (long long)e->v[i].start);
-    enum err err = sync ? whole_file_replace(io, dir, EPOCHS_FILE, bytes_slice(&text))
-                        : whole_file_swap(io, dir, EPOCHS_FILE, bytes_slice(&text));
-    bytes_drop(&text);
-    return err;
+        bytes_printf(out, "%d %lld\n", e->v[i].epoch, (long long)e->v[i].start);
 }

@@ -10,10 +10,9 @@
  * Memory: a log without epochs allocates nothing; 16 bytes a row.
  * Always: epochs and start offsets rise strictly from row to row, none is negative.
  *
- * A new epoch is saved before its first batch is written. After a truncation, the file may be saved later. So
- * after a crash the file may have rows for offsets that the log doesn't have. Opening the log removes them. A
- * power cut may tear a file that wasn't synced. If the file is missing or damaged, opening the log rebuilds it:
- * it calls epochs_assign() for each batch. */
+ * The sync that advances the recovery point replaces the file (sync.c). So after a crash the rows before that point
+ * are right. Later ones may be missing or out of date, and opening the log finds them by its scan. If the file is
+ * missing or damaged, opening the log rebuilds it: it calls epochs_assign() for each batch. */
 #pragma once
 #include "base/io.h"
 #include "base/vector.h"
@@ -54,6 +53,4 @@ struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t lo
 
 /* Loads the file. Returns E_NOENT if it is missing and E_MALFORMED if it can't be parsed. `e` is empty after any error. */
 enum err epochs_load(struct epochs *e, struct io *io, const char *dir);
-/* Replaces the file atomically. Without `sync`, a power cut may leave it missing or malformed (but never with wrong rows) until the caller
- * has synced it and its directory. */
-enum err epochs_save(const struct epochs *e, struct io *io, const char *dir, bool sync);
+void epochs_encode(const struct epochs *e, struct bytes *out); /* the text of the file */

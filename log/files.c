@@ -50,7 +50,7 @@ void files_move(struct segment *s, struct log_env *to)
 
 static bool is_file_closable(const struct log_file *f)
 {
-    return !(f->segment->log->config->durable && f->segment->unsynced & 1 << f->kind);
+    return !(f->segment->log->config->durable && (f->segment->unsynced | f->segment->syncing) & 1 << f->kind);
 }
 
 static void mark_used(struct log_env *env, struct log_file *f)

@@ -209,20 +209,6 @@ static enum err verify_partition_metadata(struct log *log)
     return err;
 }
 
-/* With one segment, a torn epochs file is quickly rebuilt from the batch headers, so it is only synced with the log. With more segments a
- * rebuild would be slow, so the file is synced now. That happens only when the epochs change. */
-enum err log_epochs_save(struct log *log)
-{
-    bool now = log->segments_n > 1;
-    char *path = log_path(log);
-    enum err err = epochs_save(&log->epochs, log->env->io, path, now);
-
-    if (!now)
-        log->epochs_dirty = log->names_dirty = true;
-    heap_free(log->env->heap, path);
-    return err;
-}
-
 /* Makes the log empty, as log_new() returns it. Its files stay as they are. */
 static void log_clear(struct log *log)
 {
@@ -235,6 +221,7 @@ static void log_clear(struct log *log)
     log->start = log->end = log->synced = log->recovered = 0;
     log->limit = INT64_MAX;
     log->dir_exists = log->names_dirty = log->parent_dirty = log->id_dirty = log->epochs_dirty = false;
+    log->first_name_unsynced = false;
 }
 
 void log_abandon(struct log *log)
@@ -388,7 +375,7 @@ enum err log_close(struct log *log)
 enum err log_release_files(struct log *log)
 {
     for (uint32_t i = 0; i < log->segments_n; i++)
-        if (!(log->config->durable && log->segments[i]->unsynced))
+        if (!(log->config->durable && (log->segments[i]->unsynced | log->segments[i]->syncing)))
             segment_release_files(log->segments[i]);
     return log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
 }
@@ -423,7 +410,7 @@ int64_t log_recovery_point(const struct log *log)
 
 /* ---- the .recovery file, which overrides a recovery point that is too high ---- */
 
-static char *recovery_file_path(const struct log *log)
+char *log_limit_path(const struct log *log)
 {
     char *dir = log_path(log), *path, name[BASE_DIGITS + sizeof(LIMIT_SUFFIX)];
 
@@ -435,7 +422,7 @@ static char *recovery_file_path(const struct log *log)
 
 static enum err remove_recovery_file(struct log *log)
 {
-    char *path = log->limit < INT64_MAX ? recovery_file_path(log) : NULL;
+    char *path = log->limit < INT64_MAX ? log_limit_path(log) : NULL;
     enum err err = path ? path_remove(log->env->io, path) : E_OK;
 
     heap_free(log->env->heap, path);
@@ -454,7 +441,7 @@ static enum err write_recovery_file(struct log *log)
     if (err)
         return err;
     log->limit = log->end;
-    path = recovery_file_path(log);
+    path = log_limit_path(log);
     err = file_open(log->env->io, path, FILE_WRITE | FILE_CREATE, &file);
     heap_free(log->env->heap, path);
     if (!err) {
@@ -475,12 +462,8 @@ enum err log_limit_recovery_point(struct log *log)
 
 void log_checkpointed(struct log *log, int64_t recovery_point)
 {
-    enum err err = log->dir->offline ? E_OK : remove_recovery_file(log);
-
     ASSERT(recovery_point <= log->recovered);
     log->checkpointed = recovery_point;
-    if (err)
-        (void)log_handle_error(log, err, "removing the limit of the recovery point");
 }
 
 uint32_t log_truncations(const struct log *log)

@@ -29,8 +29,9 @@ struct log_env_config {
     int64_t producers_bytes_max;
     /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
     int64_t segments_max;
-    bool in_steps; /* log_apply_retention() and log_env_run_due() do only a short step's work in one call */
-    bool silent;   /* failed directories aren't logged here; the owner does it (log_dir.why) */
+    bool in_steps;   /* log_apply_retention() and log_env_run_due() do only a short step's work in one call */
+    bool never_wait; /* log_append() waits for no sync; the owner syncs when log_sync_due() says so */
+    bool silent;     /* failed directories aren't logged here; the owner does it (log_dir.why) */
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
@@ -158,7 +159,7 @@ int64_t log_end(const struct log *log);
 int64_t log_synced(const struct log *log); /* records before it are on disk */
 /* For the checkpoint: everything before it is on disk, also the indexes. */
 int64_t log_recovery_point(const struct log *log);
-/* Notifies the log that the checkpoint file now has this recovery point, or a smaller one. */
+/* Notifies the log that the checkpoint file has this recovery point or a smaller one, and gets no larger one before the next call. */
 void log_checkpointed(struct log *log, int64_t recovery_point);
 uint32_t log_truncations(
     const struct log *log);              /* how often it was truncated or restarted at another offset */
@@ -194,7 +195,8 @@ struct log_append {
     int64_t last_offset;
     int64_t max_timestamp;
     bool duplicate; /* a resent batch; the offsets are those of the original */
-    bool flush_due; /* flush.messages or log.durable: sync before it is acknowledged */
+    bool
+        flush_due; /* sync before it is acknowledged: log_flush_due(), or the next roll needs that (append.c) */
 };
 /* E_OK                  appended (or a duplicate, which changes nothing)
  * E_RECORD_LIST_TOO_LARGE   more than segment.bytes from a client
@@ -210,16 +212,28 @@ enum err log_append(struct log *log, struct log_append *a);
 /* ---- flush ---- */
 enum log_sync_how {
     LOG_SYNC_DATA, /* only the records */
-    LOG_SYNC_ALL   /* also the indexes; advances the recovery point to the log's end */
+    LOG_SYNC_ALL   /* also the indexes and the leader epochs; advances the recovery point to the log's end */
 };
 /* Syncs many logs together. If a sync fails, that log's directory goes offline, and the other logs are still synced. Returns the first
  * error. */
 enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
-/* Returns up to `max` large unsynced files, which would make log_sync() slow. Call file_write_back() for them on another loop first. The
- * caller unrefs them. */
-int log_find_large_unsynced(struct log *log, struct file **v, int max);
-bool log_flush_due(const struct log *log); /* by flush.messages or log.durable */
-/* When flush.ms requires a sync; INT64_MAX: never. */
+
+/* The same in steps, for a loop that must not wait. The sync covers what each log had when it was added. Until its end the logs may be
+ * appended to, read, and synced again, and they may lose segments. They must not be freed, renamed or lent. */
+struct log_sync;
+struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how);
+void log_sync_add(struct log_sync *sync, struct log *log); /* all logs of a sync lie in one directory */
+/* These two wait for the disk, on any DISK loop; they touch no log. The first is optional: it writes large files a piece at a time, so that
+ * appends to them hardly wait during the second. */
+void log_sync_write_back(struct log_sync *sync);
+void log_sync_run(struct log_sync *sync);
+enum err log_sync_end(struct log_sync *sync); /* advances the logs' offsets, and frees `sync` */
+
+bool log_needs_sync(const struct log *log, enum log_sync_how how);
+bool log_has_much_to_sync(const struct log *log); /* a sync may take long */
+/* True if log.durable or flush.messages requires a sync before the last records are acknowledged. */
+bool log_flush_due(const struct log *log);
+/* The wall time at which flush.ms, or the first roll of a new log, requires a sync; INT64_MAX: never. */
 int64_t log_sync_due(const struct log *log);
 
 /* ---- read ---- */

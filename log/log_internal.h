@@ -86,16 +86,20 @@ struct log {
     int64_t unsynced_ms;   /* time of the oldest unsynced append */
     int64_t active_ms;     /* when the active segment was created, or the log was opened */
     int32_t jitter_ms;
-    enum err sync_err;         /* the result of the sync in progress */
     uint32_t truncations;      /* counts truncations and restarts; a change cancels a running compaction */
+    struct log_start *opening; /* set only while the log is being opened */
     bool loaded;               /* log_load() has succeeded */
     bool dir_exists;           /* the partition directory exists */
     bool promised;             /* as in struct log_start */
-    struct log_start *opening; /* set only while the log is being opened */
     bool names_dirty;          /* the partition directory needs a sync */
     bool parent_dirty;         /* its parent directory needs a sync */
     bool id_dirty;             /* partition.metadata needs a sync */
-    bool epochs_dirty;         /* leader-epoch-checkpoint needs a sync */
+    bool epochs_dirty;         /* the next LOG_SYNC_ALL has to write leader-epoch-checkpoint */
+    bool first_name_unsynced;  /* a power cut may lose the first segment: see log_roll() */
+    /* The syncs that are running (sync.c). */
+    bool saving_epochs;
+    uint8_t syncing; /* which of the flags above they have taken over */
+    uint8_t syncs_n;
     struct uuid topic_id;
     struct epochs epochs;
     struct producers producers;
@@ -129,10 +133,13 @@ enum {
     LOG_TRANSACTIONS_FEW = 4,
 };
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms);
-/* Call it before an append. After a truncation, or if the replica is a new copy, the checkpoint may have a recovery
- * point after the log's end. Then a start would assume that new records before that point had been synced. The
- * .recovery file prevents that. E_FULL: try again. */
+enum err log_prepare_roll(struct log *log);   /* syncs the first segment's name, if a roll needs that */
+bool log_roll_is_near(const struct log *log); /* the first segment may be full before the next checkpoint */
+/* After a truncation, or if the replica is a new copy, the checkpoint may have a recovery point after the log's end. Then a start would
+ * assume that new records before that point had been synced. The .recovery file prevents that. log_prepare_appends() and truncations
+ * write it. E_FULL: try again. */
 enum err log_limit_recovery_point(struct log *log);
+char *log_limit_path(const struct log *log); /* of the .recovery file; the caller frees it */
 /* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
 void log_remove_later(struct log_env *env, char *path, bool is_dir, int64_t due_ms); /* takes the path */
@@ -148,9 +155,7 @@ enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms);
  * data gives E_CORRUPT_MESSAGE. Any other error takes the directory offline. */
 enum err log_handle_error(struct log *log, enum err err, const char *doing);
 void log_assert_valid(const struct log *log); /* the invariants of log.c */
-/* Saves the epochs after a change, before the first batch of a new epoch is written. */
-enum err log_epochs_save(struct log *log);
-enum { BASE_DIGITS = 20 }; /* of the offset in a file's name */
+enum { BASE_DIGITS = 20 };                    /* of the offset in a file's name */
 #define METADATA_FILE "partition.metadata"
 #define LIMIT_SUFFIX  ".recovery"
 void log_segment_push(struct log *log, struct segment *s);

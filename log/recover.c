@@ -452,7 +452,7 @@ static bool are_epochs_equal(const struct epochs *a, const struct epochs *b)
     return same;
 }
 
-/* Merges the saved leader epochs from before the scanned range with those that the scan found. Saves the file if it has changed. */
+/* Merges the saved leader epochs from before the scanned range with those that the scan found. The next checkpoint saves them. */
 static enum err epochs_rebuild(struct log *log, const char *path)
 {
     struct epochs scanned = log->epochs, saved;
@@ -471,8 +471,7 @@ static enum err epochs_rebuild(struct log *log, const char *path)
         (void)epochs_assign(&log->epochs, scanned.v[i].epoch, scanned.v[i].start);
     (void)epochs_truncate_end(&log->epochs, log->end);
     (void)epochs_truncate_start(&log->epochs, log->start);
-    if (!err && !are_epochs_equal(&log->epochs, &saved))
-        err = log_epochs_save(log);
+    log->epochs_dirty = !are_epochs_equal(&log->epochs, &saved);
     epochs_drop(&scanned);
     epochs_drop(&saved);
     return err;
@@ -488,6 +487,32 @@ static enum err rebuild_missing_indexes(struct log *log, uint32_t n)
         if (log->segments[i]->no_index)
             err = rebuild_indexes(log->segments[i]);
     return err;
+}
+
+/* A failed write or a preallocation is cut off without a sync. If the segment was then rolled exactly at the recovery point, a power cut may
+ * have brought those bytes back, and the scan doesn't see them. They follow the segment's last offset, so no record is lost with them. */
+static enum err trim_segment_ending_at(struct log *log, int64_t point)
+{
+    struct segment *s = log_segment_at(log, point - 1);
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err = E_MALFORMED;
+
+    if (!s || log_segment_at(log, point)->base != point)
+        return E_OK;
+    s->unsynced |= 1 << SEGMENT_LOG; /* after a process crash, the cut may be in the page cache only */
+    if (!s->no_index)
+        err = segment_walk_row(&w, s, INT64_MAX, HEADS_AHEAD);
+    if (err == E_MALFORMED)
+        err = segment_walk_open(&w, s, SCAN_AHEAD);
+    if (err)
+        return err;
+    while (!err && w.next < point)
+        err = segment_walk_batch(&w, &v);
+    segment_walk_close(&w);
+    if (err)
+        return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
+    return truncate_torn_tail(s, w.at, point);
 }
 
 static enum err segments_recover(struct log *log, const struct log_start *from)
@@ -508,13 +533,16 @@ static enum err segments_recover(struct log *log, const struct log_start *from)
         point = log->segments[0]->base;
     if (from->past.same_boot && last_indexed_offset(active) < point)
         point = last_indexed_offset(active);
-    err = rebuild_missing_indexes(log, log_segment_number(log, log_segment_at(log, point)));
+    err = trim_segment_ending_at(log, from->recovery_point);
+    if (!err)
+        err = rebuild_missing_indexes(log, log_segment_number(log, log_segment_at(log, point)));
     if (!err)
         err = recover_segments_from(log, point);
     log->recovered = from->recovery_point < log->end ? from->recovery_point : log->end;
     if (log->recovered < 0)
         log->recovered = 0;
     log->synced = log->recovered;
+    log->first_name_unsynced = log->segments_n == 1 && log->recovered <= log->segments[0]->base;
     return err;
 }
 
@@ -543,7 +571,9 @@ static enum err roll_if_damaged(struct log *log)
 
     if (s && !s->damage && s->last_end == log->end)
         return E_OK;
-    err = log_roll(log, log->end, io_wall_ms(log->env->io));
+    err = log_prepare_roll(log);
+    if (!err)
+        err = log_roll(log, log->end, io_wall_ms(log->env->io));
     return err ? err : log_sync(&log, 1, LOG_SYNC_ALL);
 }
 

@@ -108,9 +108,6 @@ enum err segment_append(struct segment *s, const struct slice *bytes, int n,
     if (err) {
         enum err undo_err = file_resize(file, at); /* the failed write may have left partial data */
 
-        /* Sync now, because the next append may roll the segment, and later syncs would then skip it. */
-        if (!undo_err)
-            undo_err = file_sync(&file, 1);
         s->preallocated = false;
         return log_handle_error(s->log, undo_err ? undo_err : err, "appending");
     }

@@ -42,6 +42,7 @@ struct segment {
     uint32_t aborted_n;    /* rows of .txnindex; INDEX_UNKNOWN: not loaded */
     uint8_t unsynced;      /* a bit per segment_file */
     bool max_indexed;      /* the time index has max_timestamp; loaded with indexed_at */
+    uint8_t syncing;       /* the same, for the files that a running sync includes (sync.c) */
     bool finished;         /* the indexes are complete and written to their files */
     bool no_index;         /* an index is missing; recovery rebuilds both */
     bool rebuilding;       /* the indexes are being rebuilt in ".tmp" files */

@@ -1,20 +1,51 @@
-/* Syncs the files of many logs with one call.
+/* Syncs the files of many logs together, while their loop goes on appending.
  *
- * Each log has two offsets for this. Before `synced`, the records are on disk. Before `recovered`, their index
- * rows are on disk, too. `recovered` goes into the recovery checkpoint. So after a power cut every index row
- * before the checkpoint is right, and later ones are rebuilt. */
+ * Each log has two offsets for this. Before `synced`, the records are on disk. Before `recovered`, their index rows and leader epochs
+ * are on disk, too. `recovered` goes into the recovery checkpoint, and recovery rebuilds what comes after it.
+ *
+ * 1. log_sync_add() moves the marks of what has changed from `unsynced` to `syncing`. So a later write marks its file again.
+ * 2. A sync includes both kinds of marks. So it never relies on another sync that is still running.
+ * 3. The last of a log's running syncs clears `syncing`. A sync that fails moves those marks back.
+ * 4. An open file is synced through the descriptor that wrote it, because a new one may not report a failed write. */
 #include "base/check.h"
 #include "log/log_internal.h"
 #include "log/whole_file.h"
 
-enum { SYNC_FILES_MAX = 256, LARGE_BYTES = 8 * 1024 * 1024 };
+enum {
+    FILES_AT_ONCE = 1024,
+    OPENED_AT_ONCE = 64, /* descriptors that a sync may have of its own */
+    LARGE_BYTES = 8 * 1024 * 1024
+};
+enum { SYNCING_NAMES = 1, SYNCING_PARENT = 2, SYNCING_ID = 4 }; /* log.syncing */
+#define EPOCHS_TMP_FILE EPOCHS_FILE ".tmp"
 
-/* Files that are synced together, and the log that owns each. */
-struct sync_batch {
+struct sync_file {
+    struct file *file; /* NULL: it is closed, and has a path */
+    char *path;
+};
+
+/* What a sync covers of one log. */
+struct sync_part {
+    struct log *log; /* not for log_sync_run() */
+    int64_t end, stable;
+    uint32_t truncations;
+    bool recovers;       /* it advances the recovery point */
+    bool names_first;    /* it makes the name of the first segment durable */
+    char *dir;           /* the partition's directory, if that needs a sync */
+    struct bytes epochs; /* the new leader-epoch-checkpoint; empty: it is unchanged */
+    char *limit;         /* a .recovery file to remove */
+};
+
+struct log_sync {
+    struct io *io;
+    struct heap *heap;
     enum log_sync_how how;
-    int n;
-    struct file *files[SYNC_FILES_MAX];
-    struct log *owners[SYNC_FILES_MAX];
+    int64_t began_ms;
+    const char *parent; /* the log directory, if that needs a sync */
+    VECTOR(struct sync_part) parts;
+    VECTOR(struct sync_file) files;
+    enum err add_err; /* the first error of a log that was left out */
+    enum err err;     /* of log_sync_run() */
 };
 
 static uint8_t file_kinds_to_sync(enum log_sync_how how)
@@ -22,189 +53,340 @@ static uint8_t file_kinds_to_sync(enum log_sync_how how)
     return how == LOG_SYNC_ALL ? (1 << SEGMENT_FILES) - 1 : 1 << SEGMENT_LOG;
 }
 
-/* Unsynced indexes also require a sync: a clean shutdown writes the last time index row after the records were synced, and the next startup
- * relies on that row. */
-static bool is_sync_needed(const struct log *log, enum log_sync_how how)
+/* Returns the number of the first segment that may have changed since the recovery point was at `recovered`. That includes a segment
+ * which ends exactly there: a roll or a failed write may have changed it afterwards. */
+static uint32_t first_changed_segment(const struct log *log, int64_t recovered)
 {
-    const struct segment *s = log_active(log);
+    const struct segment *s = log_segment_at(log, recovered - 1);
 
-    if (how == LOG_SYNC_ALL && s && s->unsynced)
+    return s ? log_segment_number(log, s) : 0;
+}
+
+/* The .recovery file has served its purpose once everything before the checkpoint's recovery point is on disk. */
+static bool is_limit_obsolete(const struct log *log)
+{
+    return log->limit < INT64_MAX && log->checkpointed <= log->recovered;
+}
+
+bool log_needs_sync(const struct log *log, enum log_sync_how how)
+{
+    if (log_unsynced(log) || log->names_dirty || log->id_dirty || log->syncing)
         return true;
-    return log->synced < log->end || log->names_dirty || log->id_dirty || log->epochs_dirty ||
-           (how == LOG_SYNC_ALL && log->recovered < log->end);
+    if (how == LOG_SYNC_DATA)
+        return false;
+    for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n; i++)
+        if (log->segments[i]->unsynced | log->segments[i]->syncing)
+            return true;
+    return log->recovered < log->end || log->epochs_dirty || is_limit_obsolete(log);
 }
 
-static void record_sync_error(struct log *log, enum err err)
+/* ---- the beginning, on the logs' loop ---- */
+
+struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how)
 {
-    if (!log->sync_err)
-        log->sync_err = err;
+    struct log_sync *sync = heap_alloc(io_heap(io), sizeof(*sync));
+
+    *sync = (struct log_sync){.io = io, .heap = io_heap(io), .how = how, .began_ms = io_wall_ms(io)};
+    return sync;
 }
 
-/* If syncing all files fails, each is synced alone to find out which ones failed. That needs the same descriptors,
- * because a new one doesn't report the error. */
-static void sync_files(struct sync_batch *b)
+static void add_segment_files(struct log_sync *sync, struct segment *s)
 {
-    enum err err = b->n > 0 ? file_sync(b->files, b->n) : E_OK;
+    uint8_t kinds = (s->unsynced | s->syncing) & file_kinds_to_sync(sync->how);
 
-    for (int i = 0; i < b->n; i++) {
-        if (err)
-            record_sync_error(b->owners[i], file_sync(&b->files[i], 1));
-        file_unref(b->files[i]);
-    }
-    b->n = 0;
-}
-
-/* Adds a file to the batch, which takes over the reference. */
-static void add_to_sync_batch(struct sync_batch *b, struct log *log, struct file *file)
-{
-    b->files[b->n] = file;
-    b->owners[b->n++] = log;
-    if (b->n == SYNC_FILES_MAX)
-        sync_files(b);
-}
-
-static enum err add_unsynced_segment_files(struct segment *s, struct sync_batch *b)
-{
-    enum err err = b->how == LOG_SYNC_ALL ? segment_tail_write(s) : E_OK;
-    uint8_t mask = file_kinds_to_sync(b->how);
-
-    for (int kind = 0; kind < SEGMENT_FILES && !err; kind++) {
-        struct file *file;
-
-        if (!(s->unsynced & mask & 1 << kind))
+    s->unsynced &= (uint8_t)~kinds;
+    s->syncing |= kinds;
+    for (int kind = 0; kind < SEGMENT_FILES; kind++) {
+        if (!(kinds & 1 << kind))
             continue;
-        err = segment_file(s, (enum segment_file)kind, &file);
-        if (!err)
-            add_to_sync_batch(b, s->log, file_ref(file));
+        struct sync_file *f = vector_add(sync->heap, &sync->files);
+        if (s->files[kind])
+            f->file = file_ref(s->files[kind]->file);
+        else
+            f->path = segment_path(s, (enum segment_file)kind, s->suffix);
     }
-    return err;
 }
 
-static enum err add_named_file_to_batch(struct log *log, const char *name, struct sync_batch *b)
+/* Only one sync at a time may write the epochs file. A second one leaves the recovery point to the first. */
+static void add_recovery_files(struct log_sync *sync, struct sync_part *part)
 {
-    struct heap *h = log->env->heap;
-    char *dir = log_path(log), *path = path_join(h, dir, name);
-    struct file *file;
-    enum err err = file_open(log->env->io, path, FILE_WRITE, &file);
+    struct log *log = part->log;
 
-    if (!err)
-        add_to_sync_batch(b, log, file);
-    heap_free(h, path);
-    heap_free(h, dir);
-    return err == E_NOENT ? E_OK : err;
+    part->recovers = !log->saving_epochs;
+    if (part->recovers && log->epochs_dirty) {
+        epochs_encode(&log->epochs, &part->epochs);
+        log->epochs_dirty = false;
+        log->saving_epochs = log->names_dirty = true;
+    }
+    if (is_limit_obsolete(log)) {
+        part->limit = log_limit_path(log);
+        log->limit = INT64_MAX;
+    }
 }
 
-static void add_unsynced_log_files(struct log *log, struct sync_batch *b)
+static void add_names(struct log_sync *sync, struct sync_part *part)
+{
+    struct log *log = part->log;
+
+    log->syncing |= (log->names_dirty ? SYNCING_NAMES : 0) | (log->parent_dirty ? SYNCING_PARENT : 0) |
+                    (log->id_dirty ? SYNCING_ID : 0);
+    log->names_dirty = log->parent_dirty = log->id_dirty = false;
+    part->names_first = log->first_name_unsynced;
+    if (log->syncing)
+        part->dir = log_path(log);
+    if (log->syncing & SYNCING_PARENT)
+        sync->parent = log->dir->path;
+    if (log->syncing & SYNCING_ID)
+        vector_add(sync->heap, &sync->files)->path = path_join(sync->heap, part->dir, METADATA_FILE);
+    if (part->epochs.len > 0)
+        vector_add(sync->heap, &sync->files)->path = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
+}
+
+static enum err write_index_rows(struct log *log)
 {
     enum err err = E_OK;
 
-    for (uint32_t i = log->segments_n; i-- > 0 && !err;) {
-        err = add_unsynced_segment_files(log->segments[i], b);
-        if (log->segments[i]->base <= log->recovered)
-            break;
-    }
-    if (!err && log->id_dirty)
-        err = add_named_file_to_batch(log, METADATA_FILE, b);
-    if (!err && log->epochs_dirty)
-        err = add_named_file_to_batch(log, EPOCHS_FILE, b);
-    record_sync_error(log, err);
+    for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n && !err; i++)
+        err = segment_tail_write(log->segments[i]);
+    return err ? log_handle_error(log, err, "syncing") : E_OK;
 }
 
-static enum err sync_changed_directories(struct log *log)
+void log_sync_add(struct log_sync *sync, struct log *log)
 {
-    char *path;
-    enum err err = E_OK;
+    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
 
-    if (log->names_dirty) {
-        path = log_path(log);
-        err = dir_sync(log->env->io, path);
-        heap_free(log->env->heap, path);
-        log->names_dirty = err;
-    }
-    if (!err && log->parent_dirty) {
-        err = dir_sync(log->env->io, log->dir->path);
-        log->parent_dirty = err;
-    }
+    ASSERT(sync->parts.n == 0 || sync->parts.v[0].log->dir == log->dir);
+    if (!err && sync->how == LOG_SYNC_ALL)
+        err = write_index_rows(log);
+    if (!sync->add_err)
+        sync->add_err = err;
+    if (err || !log_needs_sync(log, sync->how))
+        return;
+
+    struct sync_part *part = vector_add(sync->heap, &sync->parts);
+    part->log = log;
+    part->end = log->end;
+    part->stable = producers_last_stable_offset(&log->producers, log->producers.replicated);
+    part->truncations = log->truncations;
+    bytes_init(&part->epochs, sync->heap);
+    log->syncs_n++;
+    for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n; i++)
+        add_segment_files(sync, log->segments[i]);
+    if (sync->how == LOG_SYNC_ALL)
+        add_recovery_files(sync, part);
+    add_names(sync, part);
+}
+
+/* ---- the wait for the disk, on any DISK loop ---- */
+
+static enum err write_epochs_file(const struct log_sync *sync, const struct sync_part *part)
+{
+    char *path = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
+    enum err err = whole_file_write(sync->io, path, bytes_slice(&part->epochs), false);
+
+    heap_free(sync->heap, path);
     return err;
 }
 
-static void mark_synced(struct log *log, enum log_sync_how how)
+static enum err rename_epochs_file(const struct log_sync *sync, const struct sync_part *part)
 {
-    for (uint32_t i = log->segments_n; i-- > 0;) {
-        log->segments[i]->unsynced &= (uint8_t)~file_kinds_to_sync(how);
-        if (log->segments[i]->base <= log->recovered)
-            break;
-    }
-    log->id_dirty = log->epochs_dirty = false;
-    log->synced = log->end;
-    log->synced_stable = producers_last_stable_offset(&log->producers, log->producers.replicated);
-    if (how == LOG_SYNC_ALL)
-        log->recovered = log->end;
+    char *from = path_join(sync->heap, part->dir, EPOCHS_TMP_FILE);
+    char *to = path_join(sync->heap, part->dir, EPOCHS_FILE);
+    enum err err = path_move(sync->io, from, to);
+
+    heap_free(sync->heap, from);
+    heap_free(sync->heap, to);
+    return err;
 }
 
-/* Completes a log's sync after its files: reports their error, or syncs the directories and advances the synced offsets. */
-static enum err finish_log_sync(struct log *log, enum log_sync_how how)
+/* Syncs some of the files from number *next on, and advances *next. A missing file belongs to a segment that was deleted meanwhile. */
+static enum err sync_next_files(const struct log_sync *sync, int *next)
 {
-    enum err err = log->sync_err;
+    struct file *files[FILES_AT_ONCE];
+    int n = 0, opened = 0;
+    enum err err = E_OK;
 
-    if (err)
-        return log_handle_error(log, err, "syncing");
-    err = sync_changed_directories(log);
-    if (err)
-        return log_handle_error(log, err, "syncing names");
-    mark_synced(log, how);
+    while (*next < sync->files.n && n < FILES_AT_ONCE && opened < OPENED_AT_ONCE) {
+        const struct sync_file *f = &sync->files.v[*next];
+
+        if (f->file)
+            files[n++] = file_ref(f->file);
+        else if (!(err = file_open(sync->io, f->path, FILE_WRITE, &files[n])))
+            n++, opened++;
+        if (err && err != E_NOENT)
+            break;
+        err = E_OK;
+        ++*next;
+    }
+    if (err == E_FILES && opened > 0) /* the next round has their descriptors */
+        err = E_OK;
+    if (!err && n > 0 && file_sync(files, n))
+        err =
+            E_IO; /* even on a full disk: the kernel may have dropped the data, so a retry must not succeed */
+    while (n > 0)
+        file_unref(files[--n]);
+    return err;
+}
+
+/* Each step is done for all logs before the next one begins, so that they share the commits of the file system's journal. */
+void log_sync_run(struct log_sync *sync)
+{
+    const struct sync_part *parts = sync->parts.v;
+    enum err err = E_OK;
+
+    for (int i = 0; i < sync->parts.n && !err; i++) {
+        if (parts[i].limit) /* if it stays, the next recovery only scans more */
+            (void)!path_remove(sync->io, parts[i].limit);
+        if (parts[i].epochs.len > 0)
+            err = write_epochs_file(sync, &parts[i]);
+    }
+    for (int next = 0; next < sync->files.n && !err;)
+        err = sync_next_files(sync, &next);
+    for (int i = 0; i < sync->parts.n && !err; i++)
+        if (parts[i].epochs.len > 0)
+            err = rename_epochs_file(sync, &parts[i]);
+    for (int i = 0; i < sync->parts.n && !err; i++)
+        if (parts[i].dir)
+            err = dir_sync(sync->io, parts[i].dir);
+    if (!err && sync->parent)
+        err = dir_sync(sync->io, sync->parent);
+    sync->err = err;
+}
+
+/* Nobody appends to a closed file. After an error, the sync of the file fails, too. */
+void log_sync_write_back(struct log_sync *sync)
+{
+    for (int i = 0; i < sync->files.n; i++) {
+        struct file *file = sync->files.v[i].file;
+        int64_t size;
+
+        if (file && file_size(file, &size) == E_OK && size >= LARGE_BYTES)
+            (void)!file_write_back(file);
+    }
+}
+
+/* ---- the end, on the logs' loop ---- */
+
+static void end_syncing_marks(const struct log_sync *sync, const struct sync_part *part, bool failed)
+{
+    struct log *log = part->log;
+    bool last = --log->syncs_n == 0;
+
+    for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n; i++) {
+        struct segment *s = log->segments[i];
+        bool complete =
+            !failed && part->recovers && log_segment_end(log, i) < part->end; /* no later sync looks at it */
+
+        if (failed)
+            s->unsynced |= s->syncing & file_kinds_to_sync(sync->how);
+        if (last || complete)
+            s->syncing = 0;
+    }
+    if (failed) {
+        log->names_dirty |= (log->syncing & SYNCING_NAMES) != 0;
+        log->parent_dirty |= (log->syncing & SYNCING_PARENT) != 0;
+        log->id_dirty |= (log->syncing & SYNCING_ID) != 0;
+    }
+    if (last)
+        log->syncing = 0;
+}
+
+static enum err end_part(const struct log_sync *sync, const struct sync_part *part)
+{
+    struct log *log = part->log;
+    enum err err = sync->err || log->dir->offline ? log_handle_error(log, sync->err, "syncing") : E_OK;
+
+    end_syncing_marks(sync, part, err != E_OK);
+    if (part->epochs.len > 0) {
+        log->saving_epochs = false;
+        log->epochs_dirty |= err != E_OK;
+    }
+    log->env->counters.syncs++;
+    if (err || part->truncations != log->truncations)
+        return err;
+    if (part->end >= log->synced) {
+        log->synced = part->end;
+        log->synced_stable = part->stable;
+        log->unsynced_ms = sync->began_ms; /* what is unsynced now was appended since then */
+    }
+    if (part->names_first)
+        log->first_name_unsynced = false;
+    if (part->recovers && part->end > log->recovered)
+        log->recovered = part->end;
+    log_assert_valid(log);
     return E_OK;
+}
+
+enum err log_sync_end(struct log_sync *sync)
+{
+    struct heap *h = sync->heap;
+    enum err first = sync->add_err;
+
+    for (int i = 0; i < sync->parts.n; i++) {
+        struct sync_part *part = &sync->parts.v[i];
+        enum err err = end_part(sync, part);
+
+        first = first ? first : err;
+        heap_free(h, part->dir);
+        heap_free(h, part->limit);
+        bytes_drop(&part->epochs);
+    }
+    for (int i = 0; i < sync->files.n; i++) {
+        if (sync->files.v[i].file)
+            file_unref(sync->files.v[i].file);
+        heap_free(h, sync->files.v[i].path);
+    }
+    vector_drop(h, &sync->parts);
+    vector_drop(h, &sync->files);
+    heap_free(h, sync);
+    return first;
 }
 
 enum err log_sync(struct log *const *v, int n, enum log_sync_how how)
 {
-    struct sync_batch b = {.how = how};
     enum err first = E_OK;
 
-    for (int i = 0; i < n; i++) {
-        v[i]->sync_err = E_OK;
-        if (!v[i]->dir->offline && is_sync_needed(v[i], how))
-            add_unsynced_log_files(v[i], &b);
-    }
-    sync_files(&b);
-    for (int i = 0; i < n; i++) {
-        enum err one = E_OK;
+    for (int i = 0; i < n;) {
+        const struct log_dir *dir = v[i]->dir;
+        struct log_sync *sync = log_sync_begin(v[i]->env->io, how);
 
-        if (v[i]->dir->offline)
-            one = E_KAFKA_STORAGE_ERROR;
-        else if (!is_sync_needed(v[i], how))
-            continue;
-        else
-            one = finish_log_sync(v[i], how);
-        if (!first)
-            first = one;
-        v[i]->env->counters.syncs++;
-        log_assert_valid(v[i]);
+        while (i < n && v[i]->dir == dir)
+            log_sync_add(sync, v[i++]);
+        log_sync_run(sync);
+        enum err err = log_sync_end(sync);
+        first = first ? first : err;
     }
     return first;
 }
 
-int log_find_large_unsynced(struct log *log, struct file **v, int max)
+/* ---- when to sync ---- */
+
+bool log_has_much_to_sync(const struct log *log)
 {
-    int n = 0;
+    for (uint32_t i = first_changed_segment(log, log->recovered); i < log->segments_n; i++) {
+        const struct segment *s = log->segments[i];
 
-    for (uint32_t i = log->segments_n; i-- > 0 && n < max && !log->dir->offline;) {
-        struct segment *s = log->segments[i];
-
-        if (s->size >= LARGE_BYTES && s->unsynced & 1 << SEGMENT_LOG &&
-            segment_file(s, SEGMENT_LOG, &v[n]) == E_OK)
-            file_ref(v[n++]);
-        if (s->base <= log->recovered)
-            break;
+        if (s->size >= LARGE_BYTES && (s->unsynced | s->syncing) & 1 << SEGMENT_LOG)
+            return true;
     }
-    return n;
+    return false;
+}
+
+bool log_flush_due(const struct log *log)
+{
+    return log_unsynced(log) &&
+           (log->config->durable || log->end - log->synced >= log->config->flush_messages);
 }
 
 int64_t log_sync_due(const struct log *log)
 {
     int64_t due;
 
-    if (!log_unsynced(log) || log->config->flush_ms == INT64_MAX ||
+    if (!log_unsynced(log))
+        return INT64_MAX;
+    if (log->first_name_unsynced && log->segments_n > 0 && log_roll_is_near(log))
+        return 0;
+    if (log->config->flush_ms == INT64_MAX ||
         __builtin_add_overflow(log->unsynced_ms, log->config->flush_ms, &due))
         return INT64_MAX;
     return due;

@@ -69,22 +69,20 @@ static enum err segments_drop(struct log *log, uint32_t first, uint32_t n, bool 
 /* After a truncation, adjusts the synced offsets, the leader epochs and the producer state to the new end. */
 static enum err adjust_state_to_new_end(struct log *log)
 {
-    enum err err, saved = E_OK;
-
     log->synced = log->synced < log->end ? log->synced : log->end;
     log->recovered = log->recovered < log->end ? log->recovered : log->end;
-    if (epochs_truncate_end(&log->epochs, log->end))
-        saved = log_epochs_save(log);
-    /* Rebuild the producers even if a full disk prevented saving the epochs, because the log stays in use. */
-    err = log_producers_rebuild(log, log->end);
-    return saved ? saved : err;
+    log->epochs_dirty |= epochs_truncate_end(&log->epochs, log->end);
+    return log_producers_rebuild(log, log->end);
 }
 
 /* Syncs a truncation immediately. Otherwise a power cut could bring the old bytes back after newly appended ones. */
 static enum err truncation_sync(struct log *log)
 {
+    enum err err;
+
     log->names_dirty = true;
-    return log_sync(&log, 1, LOG_SYNC_ALL);
+    err = log_sync(&log, 1, LOG_SYNC_ALL);
+    return err ? err : log_limit_recovery_point(log);
 }
 
 enum err log_truncate(struct log *log, int64_t offset)
@@ -146,9 +144,8 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     if (err)
         return log_handle_error(log, err, "resetting a log");
     log->start = log->end = log->synced = log->recovered = offset;
-    if (epochs_truncate_end(&log->epochs, 0) && log->dir_exists)
-        err = log_epochs_save(log);
-    if (!err && log->dir_exists)
+    log->epochs_dirty |= epochs_truncate_end(&log->epochs, 0);
+    if (log->dir_exists)
         err = log_producers_rebuild(log, offset);
     producers_clear(&log->producers, offset);
     if (!err)
@@ -186,7 +183,9 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
         return E_KAFKA_STORAGE_ERROR;
     ASSERT(offset >= log->end);
     log->env->now_ms = now_ms;
-    err = log_roll(log, offset, now_ms);
+    err = log_prepare_roll(log);
+    if (!err)
+        err = log_roll(log, offset, now_ms);
     if (err)
         return err;
     log->end = offset;
@@ -204,12 +203,7 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
     if (offset <= log->start)
         return E_OK;
     log->start = offset;
-    if (epochs_truncate_start(&log->epochs, offset)) {
-        enum err err = log_epochs_save(log);
-
-        if (err)
-            return log_handle_error(log, err, "moving the log's start");
-    }
+    log->epochs_dirty |= epochs_truncate_start(&log->epochs, offset);
     log_assert_valid(log);
     return E_OK;
 }

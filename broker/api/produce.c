@@ -5,7 +5,7 @@
  *  2. NET   on_batches_checked() sends each serving loop its shard of the request (replica/scatter.h).
  *  3. DISK  part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
  *           api/fetch.c responds to them. Each follower appends what it receives and fetches again (replica/fetcher.c).
- *  4. DISK  With log.durable or flush.messages, the shard waits for a flush, which it shares with the loop's other appends.
+ *  4. DISK  With log.durable or flush.messages, the shard waits for a flush, which it shares with other appends (storage/flush.h).
  *  5. DISK  With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
  *           is its acknowledgement: api/fetch_part.c calls partition_on_follower_fetch() in replica/isr.c, which may raise
  *           the high watermark.
@@ -54,7 +54,7 @@ struct produce_shard {
     struct shard *shard;
     int pending; /* events until step 3 ends: the end of the pass, the coordinator's response, each unverified batch */
     bool must_flush;
-    struct flush_wait flush;
+    struct msg flushed;
     struct shard_verification *verification; /* NULL: no batch is to be verified */
 };
 
@@ -297,10 +297,11 @@ static void part_append(struct shard *shard, struct produce_part *part)
     if (!err && s->acks == ACKS_ALL && !replication_enough(partition_replication(p)))
         err = E_NOT_ENOUGH_REPLICAS;
     if (!err)
-        err = partition_append(ps, p, &a, &part->must_flush);
+        err = partition_append(ps, p, &a);
     part->item.err = err;
     if (err)
         return;
+    part->must_flush = a.flush_due;
     state->must_flush |= part->must_flush;
     part->last_offset = a.last_offset;
     part->leader_epoch = a.leader_epoch;
@@ -351,10 +352,20 @@ static void count_down_appends(struct shard *shard)
 
 /* ---- 4. wait for the flush ---- */
 
-/* The flush may have failed, so this checks that the batches are on disk. */
-static void on_shard_flushed(struct flush_wait *w)
+/* After a change of the leader epoch, another leader may have overwritten the records. */
+static enum err check_still_leader(const struct partition *p, const struct produce_part *part)
 {
-    struct shard *shard = container_of(w, struct produce_shard, flush)->shard;
+    const struct replication *r = p ? partition_replication(p) : NULL;
+
+    if (!r)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    return r->role == ROLE_LEADER && r->leader_epoch == part->leader_epoch ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
+}
+
+/* The flush may have failed, so this checks that the batches are on disk. */
+static void on_shard_flushed(struct msg *call)
+{
+    struct shard *shard = container_of(call, struct produce_shard, flushed)->shard;
 
     for (struct scatter_item *it = shard->first; it; it = it->next) {
         struct produce_part *part = container_of(it, struct produce_part, item);
@@ -363,9 +374,8 @@ static void on_shard_flushed(struct flush_wait *w)
         if (it->err || !part->must_flush)
             continue;
         p = partition_find_loaded(shard->owner->partitions, &it->id);
-        if (!p)
-            it->err = E_UNKNOWN_TOPIC_OR_PARTITION;
-        else if (log_synced(partition_log(p)) <= part->last_offset)
+        it->err = check_still_leader(p, part);
+        if (!it->err && log_synced(partition_log(p)) <= part->last_offset)
             it->err = E_KAFKA_STORAGE_ERROR;
     }
     await_replicas(shard);
@@ -373,11 +383,20 @@ static void on_shard_flushed(struct flush_wait *w)
 
 static void await_flush(struct shard *shard)
 {
+    struct serving_loop *owner = shard->owner;
     struct produce_shard *state = shard->state;
+    struct call_group *g = call_group_new(owner->node->heap, owner->loop,
+                                          call_begin(owner->loop, &state->flushed, on_shard_flushed));
 
     state->shard = shard;
-    state->flush.done = on_shard_flushed;
-    partitions_flush(shard->owner->partitions, &state->flush);
+    for (struct scatter_item *it = shard->first; it; it = it->next) {
+        struct partition *p;
+
+        if (container_of(it, struct produce_part, item)->must_flush &&
+            (p = partition_find_loaded(owner->partitions, &it->id)))
+            partition_flush(owner->partitions, p, call_group_add(g, NULL));
+    }
+    call_group_close(g);
 }
 
 /* ---- 5. wait for the followers ---- */
@@ -388,16 +407,6 @@ static void on_part_replicated(struct hw_wait *w, enum err err)
 
     part->item.err = err;
     shard_release(part->shard);
-}
-
-/* After a change of the leader epoch, another leader may have overwritten the records. */
-static enum err check_still_leader(const struct partition *p, const struct produce_part *part)
-{
-    const struct replication *r = p ? partition_replication(p) : NULL;
-
-    if (!r)
-        return E_UNKNOWN_TOPIC_OR_PARTITION;
-    return r->role == ROLE_LEADER && r->leader_epoch == part->leader_epoch ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
 }
 
 /* Each batch that waits holds the shard. The last release returns it to the NET loop. */

@@ -71,7 +71,6 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
                            .transaction_version = part->in->transaction_version};
     struct marker marker = marker_from_request(part->in);
     struct bytes batch;
-    bool flush;
     enum err err = partition_find(ps, &part->item.id, p);
 
     if (err)
@@ -81,10 +80,8 @@ static enum err marker_append(struct partitions *ps, struct marker_part *part, s
     bytes_init(&batch, node->heap);
     marker_build(&marker, a.now_ms, &batch);
     a.bytes = bytes_slice(&batch);
-    err = partition_append(ps, *p, &a, &flush);
+    err = partition_append(ps, *p, &a);
     bytes_drop(&batch);
-    if (!err && flush)
-        partitions_flush(ps, NULL);
     part->replicated.last_offset = a.last_offset;
     return err;
 }

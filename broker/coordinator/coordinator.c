@@ -144,16 +144,13 @@ static enum err batch_append(struct coordinator *c, struct partition *p, struct 
                            .origin = LOG_FROM_COORDINATOR,
                            .now_ms = io_wall_ms(c->owner->node->io),
                            .transaction_version = transaction_version};
-    bool flush;
     enum err err;
 
     if (!replication_enough(partition_replication(p)))
         return E_NOT_ENOUGH_REPLICAS;
-    err = partition_append(ps, p, &a, &flush);
+    err = partition_append(ps, p, &a);
     if (err)
         return err;
-    if (flush)
-        partitions_flush(ps, NULL);
     c->end = a.last_offset + 1;
     return E_OK;
 }

@@ -10,7 +10,6 @@
  *   reader    DISK loop: reads files ahead for clients that are behind; reloads certificates and limits
  *   unpacker  DISK loop: long work on records, one job at a time           (base/unpacker.h)
  *   quorum    DISK loop: writes and reads the metadata log                 (quorum/storage.h)
- *   flusher   DISK loop: writes large files back before a checkpoint       (storage/checkpointer.h)
  *   monitor   NET loop: the status page and /metrics                       (monitor/)
  *   names     DISK loops, started on demand: DNS lookups, Kerberos logins  (node/host_lookup.h)
  *

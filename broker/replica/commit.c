@@ -1,30 +1,14 @@
 /* Takes a leader's records from the append to the high watermark:
  *
- *     partition_append() ─► the flush of this turn, if one is due ─► partition_advance_hw() ─┬► partition_hw_rose()
- *                                a follower's next fetch ─► partition_on_follower_fetch() ───┘   (isr.c)
+ *     partition_append() ─► a flush, if one is due ─► partition_advance_hw() ─┬► partition_hw_rose()
+ *                 a follower's next fetch ─► partition_on_follower_fetch() ───┘   (isr.c)
  *
- * All appends of one turn of the serving loop share one flush. replication.h decides how far the high watermark rises. */
+ * The pool does the flush (storage/flush.h). replication.h decides how far the high watermark rises. */
 #include "broker/replica/partitions_internal.h"
-
-void commit_init(struct partitions *ps)
-{
-    list_init(&ps->commit.unsynced);
-    list_init(&ps->commit.flush_waits);
-}
-
-void commit_init_partition(struct partition *p)
-{
-    list_init(&p->commit.unsynced);
-}
-
-void commit_forget(struct partition *p)
-{
-    list_remove(&p->commit.unsynced);
-}
 
 /* ---- the append ---- */
 
-enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a, bool *must_flush)
+enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
 {
     enum err err = partition_check_prepared(ps, p);
 
@@ -39,12 +23,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
         p->commit.received.records += (uint64_t)(a->last_offset - a->base_offset + 1);
     }
     watchers_appended(ps, p, a->duplicate ? 0 : (int64_t)a->bytes.len);
-    *must_flush =
-        a->flush_due || (a->duplicate && log_settings(p->log)->durable && a->last_offset >= p->rep.hw);
-    if (*must_flush) {
-        commit_sync_later(ps, p);
-        return E_OK;
-    }
+    if (a->flush_due)
+        partition_flush(ps, p, NULL);
     partition_advance_hw(ps, p);
     store_appended(ps->store, p->open);
     return E_OK;
@@ -60,81 +40,9 @@ enum err partition_delete_records(struct partitions *ps, struct partition *p, in
     return store_delete_records(ps->store, p->open, offset);
 }
 
-/* ---- the flush ---- */
-
-void commit_sync_later(struct partitions *ps, struct partition *p)
-{
-    if (list_empty(&p->commit.unsynced))
-        list_add(&ps->commit.unsynced, &p->commit.unsynced);
-}
-
-/* If a log can't be synced, its directory is offline afterwards. Callers that wait for the flush have to check that. */
-void commit_sync_now(struct partitions *ps)
-{
-    struct log *logs[SYNC_MAX];
-    struct list synced;
-    int n;
-
-    do {
-        n = 0;
-        list_init(&synced);
-        while (n < SYNC_MAX && !list_empty(&ps->commit.unsynced)) {
-            struct partition *p = list_first(&ps->commit.unsynced, struct partition, commit.unsynced);
-
-            list_remove(&p->commit.unsynced);
-            list_add(&synced, &p->commit.unsynced);
-            logs[n++] = p->log;
-        }
-        if (n > 0 && log_sync(logs, n, LOG_SYNC_DATA) != E_OK)
-            TRACE(ps->io, sync_failed, n);
-        list_each_safe (it, &synced) {
-            struct partition *p = container_of(it, struct partition, commit.unsynced);
-
-            list_remove(it);
-            partition_advance_hw(ps, p);
-            watchers_wake_all(ps, p);
-            store_appended(ps->store, p->open);
-        }
-    } while (n == SYNC_MAX);
-}
-
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call)
 {
-    commit_sync_later(ps, p);
-    commit_sync_now(ps);
-    loop_return(call);
-}
-
-static void sync_and_end_flush_waits(struct msg *msg)
-{
-    struct partitions *ps = container_of(msg, struct partitions, commit.flush);
-    struct list waits;
-
-    ps->commit.flush_posted = false;
-    commit_sync_now(ps);
-    list_init(&waits);
-    list_take(&waits, &ps->commit.flush_waits);
-    list_each_safe (it, &waits) {
-        struct flush_wait *w = container_of(it, struct flush_wait, link);
-
-        list_remove(it);
-        w->done(w); /* may free w */
-    }
-}
-
-void partitions_flush(struct partitions *ps, struct flush_wait *w)
-{
-    if (w)
-        list_add(&ps->commit.flush_waits, &w->link);
-    if (ps->commit.flush_posted)
-        return;
-    ps->commit.flush_posted = true;
-    loop_post(ps->owner->loop, &ps->commit.flush, sync_and_end_flush_waits);
-}
-
-bool commit_is_pending(const struct partitions *ps)
-{
-    return ps->commit.flush_posted;
+    store_flush(ps->store, p->open, call);
 }
 
 /* ---- the high watermark ---- */
@@ -146,12 +54,15 @@ static bool invariants_hold(const struct partition *p)
            (!log_settings(p->log)->durable || p->rep.hw <= log_synced(p->log));
 }
 
+/* A leader holds back the records that wait for a flush. If a setting has just made older records wait too, clients can still read those. */
 void partition_advance_hw(struct partitions *ps, struct partition *p)
 {
-    int64_t to = log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log);
-    bool not_synced = p->rep.role == ROLE_LEADER && to < p->rep.end; /* log.durable has just been set */
+    bool leads = p->rep.role == ROLE_LEADER;
+    bool held_back = leads ? log_flush_due(p->log) : log_settings(p->log)->durable;
+    int64_t to = held_back ? log_synced(p->log) : log_end(p->log);
+    bool not_synced = leads && to < p->rep.end;
 
-    if (not_synced) /* clients can still read what they could read before */
+    if (not_synced)
         to = p->rep.end;
     if (replication_set_log_end(&p->rep, to, partitions_now_ms(ps)))
         partition_hw_rose(ps, p);

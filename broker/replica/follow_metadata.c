@@ -149,8 +149,8 @@ static void on_broker_changed(void *arg, const struct image_broker *before, cons
 static void partition_reconfigure(struct partitions *ps, struct partition *p, struct slice topic)
 {
     partition_configure(ps, p, topic);
-    if (log_settings(p->log)->durable && log_synced(p->log) < log_end(p->log))
-        commit_sync_later(ps, p);
+    if (log_flush_due(p->log))
+        partition_flush(ps, p, NULL);
     partition_apply_metadata(ps, p); /* min.insync.replicas may have changed */
     partition_advance_hw(ps, p);
 }
@@ -213,7 +213,6 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
             &(struct image_diff){.config = on_config_changed, .arg = &(struct configs_walk){.ps = ps}});
     ps->follow_metadata.has_image = true;
     ps->follow_metadata.registered |= is_registered(ps);
-    commit_sync_now(ps);
 }
 
 bool partitions_registered(const struct partitions *ps)

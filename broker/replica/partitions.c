@@ -38,7 +38,6 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
         open_log_checkpointed_hw(p->open), (int32_t)config_int(ps->owner->config, C_replica_lag_time_max_ms));
     if (p->rep.hw < log_start(p->log))
         p->rep.hw = log_start(p->log);
-    commit_init_partition(p);
     waits_init_partition(p);
     watchers_init_partition(p);
     verifications_init_partition(p);
@@ -53,7 +52,6 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
     waits_end(p, err);
     watchers_wake_all(ps, p);
     map_remove(&ps->loaded, partition_id_key(&p->id));
-    commit_forget(p);
     watchers_forget(p);
     fetchers_forget(p);
     replication_drop(&p->rep, ps->heap);
@@ -279,6 +277,7 @@ static void on_log_replaced(struct partition *p)
 static void on_log_synced(struct serving_loop *owner, struct partition *p)
 {
     partition_advance_hw(owner->partitions, p);
+    watchers_wake_all(owner->partitions, p);
 }
 
 static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
@@ -313,7 +312,6 @@ struct partitions *partitions_new(struct serving_loop *owner)
     store_set_ops(ps->store, &STORE_OPS);
     io_random(ps->io, &seed, sizeof(seed));
     map_init(&ps->loaded, ps->heap, seed);
-    commit_init(ps);
     waits_init(ps);
     watchers_init(ps);
     isr_init(ps);
@@ -335,17 +333,6 @@ void partitions_stop_replication(struct partitions *ps, struct msg *call)
     fetchers_stop(ps->fetchers, call);
 }
 
-static void close_all_partitions(struct msg *msg)
-{
-    struct partitions *ps = container_of(msg, struct partitions, close);
-
-    if (commit_is_pending(ps)) {
-        loop_post(ps->owner->loop, msg, close_all_partitions);
-        return;
-    }
-    store_close(ps->store, ps->closed);
-}
-
 void partitions_close(struct partitions *ps, struct msg *call)
 {
     ASSERT(ps->stopping);
@@ -353,8 +340,7 @@ void partitions_close(struct partitions *ps, struct msg *call)
     waits_stop(ps);
     watchers_stop(ps);
     isr_stop(ps);
-    ps->closed = call;
-    loop_post(ps->owner->loop, &ps->close, close_all_partitions);
+    store_close(ps->store, call);
 }
 
 void partitions_drop(struct partitions *ps)

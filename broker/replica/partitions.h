@@ -3,11 +3,11 @@
  * Loop:   the serving loop that owns the partitions (node/partition_id.h).
  * Memory: a partition is loaded when it is first used, or when it begins to follow. A pointer to it is valid until the callback
  *         returns; a caller that waits keeps its id.
- * Order:  the loop writes all appends of one turn, then syncs those that must be on disk, then responds. With acks=all, the
+ * Order:  the loop writes all appends of one turn, the pool syncs those that must be on disk, then the loop responds. With acks=all, the
  *         high watermark rises before the response is sent. An append wakes the waiting followers. A rise of the high
  *         watermark wakes the waiting consumers at once, and reaches the followers a few milliseconds later.
  * Always: 1. high watermark <= log end; on the leader also log start <= high watermark
- *         2. with log.durable, high watermark <= what is on disk
+ *         2. with log.durable, high watermark <= what is on disk; a leader on which it was just set needs one flush to get there
  *         3. the high watermark of a partition never moves back while this process leads it */
 #pragma once
 #include "base/list.h"
@@ -70,16 +70,12 @@ struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch);
 
 /* ---- a leader writes (commit.c) ---- */
 
-/* Appends record batches in the current leader epoch, and sets a->leader_epoch. If *must_flush is set, they have to be on disk before
- * the client gets its response: the caller has to call partitions_flush(). */
-enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a, bool *must_flush);
-/* Syncs the appends of this turn together, after the messages that are queued now. Then w->done runs, in the order of these calls. It has
- * to check its partitions: the sync may have failed, and a partition may be gone. `w` may be NULL. */
-struct flush_wait {
-    struct list link;
-    void (*done)(struct flush_wait *w);
-};
-void partitions_flush(struct partitions *ps, struct flush_wait *w);
+/* Appends record batches in the current leader epoch, and sets a->leader_epoch. If a->flush_due is set, a flush has begun. A caller that
+ * responds without waiting for the high watermark has to wait for that flush. */
+enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a);
+/* Returns `call`, which may be NULL, when the records that the log has now are on disk, or the sync has failed, or the partition is gone.
+ * log_synced() tells which. Also for followers. */
+void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);
 /* Deletes the records before `offset`. E_OFFSET_OUT_OF_RANGE: it is above the high watermark. */
 enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset);
 

@@ -11,15 +11,7 @@
 
 struct partition_commit {
     /* ---- commit.c's own ---- */
-    struct list unsynced; /* while a flush is due */
     struct received received;
-};
-struct loop_commit {
-    /* ---- commit.c's own ---- */
-    struct list unsynced;    /* partitions with appends that wait for the flush of this turn */
-    struct list flush_waits; /* struct flush_wait.link */
-    struct msg flush;
-    bool flush_posted;
 };
 
 struct partition_waits {
@@ -119,10 +111,8 @@ struct partitions {
     struct store *store;
     struct map loaded; /* struct partition_id → struct partition */
     bool stopping;     /* since partitions_stop_replication() */
-    struct msg close, *closed;
 
     struct loop_follow_metadata follow_metadata;
-    struct loop_commit commit;
     struct loop_waits waits;
     struct loop_watchers watchers;
     struct loop_isr isr;
@@ -154,14 +144,6 @@ void partition_truncate(struct partitions *ps, struct partition *p, int64_t offs
 void partition_apply_metadata(struct partitions *ps, struct partition *p);
 
 /* commit.c */
-void commit_init(struct partitions *ps);
-void commit_init_partition(struct partition *p);
-void commit_forget(struct partition *p);
-void commit_sync_later(struct partitions *ps, struct partition *p); /* by the next commit_sync_now() */
-/* Returns `call` when the records that the log has now are on disk, or the sync has failed, or the partition is gone. */
-void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);
-void commit_sync_now(struct partitions *ps);
-bool commit_is_pending(const struct partitions *ps); /* a flush is queued but hasn't run yet */
 /* Raises the high watermark if it can. Called after the log grew, was synced, or (a follower's) was truncated. */
 void partition_advance_hw(struct partitions *ps, struct partition *p);
 void partition_hw_rose(struct partitions *ps,

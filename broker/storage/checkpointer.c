@@ -1,195 +1,283 @@
 #include "broker/storage/store_internal.h"
 
 enum {
-    WRITE_BACK_FILES = 16, /* files that the flusher gets at a time */
-    SEARCH_STEP = 256,     /* logs that one step searches for large unsynced files */
-    SYNC_STEP = 64         /* logs that one step syncs */
+    SEARCH_STEP = 1024, /* open logs that one step looks at */
+    SYNC_STEP = 64,     /* logs that share a sync */
+    ROWS_STEP = 256,    /* partitions whose rows one step adds */
+    METADATA_DIR = -1   /* a directory that has only the metadata log: just its reserve is updated */
 };
 
 struct checkpointer {
     struct node *node;
     struct serving_loop *first;
     struct log_dirs *dirs;
-    struct loop *flusher; /* waits for the disks, so that no serving loop does */
-    struct timer timer;
-    bool unsaved; /* a full disk kept the last checkpoint from being saved */
+    struct pool_queue metadata_queue;
     atomic_bool stopping;
-    struct msg *stopped;
-    /* The checkpoint that is running: */
-    struct msg call;
-    struct checkpoint *rows;    /* ROWS_KINDS for each directory; NULL: none is running */
-    struct serving_loop *owner; /* the loop that is being checkpointed */
-    uint32_t at;                /* position in that loop's partitions */
-    struct file *files[WRITE_BACK_FILES];
-    int n_files;
-    bool dirty; /* a row of some loop may have changed */
+    int n;
+    struct dir_checkpoint *v;
 };
 
-static struct checkpoint *rows_new(struct heap *heap, int n_dirs)
-{
-    struct checkpoint *rows = heap_alloc(heap, (size_t)n_dirs * ROWS_KINDS * sizeof(*rows));
+/* The fields from `sync` on belong to the loop or the thread that has the call. */
+struct dir_checkpoint {
+    struct checkpointer *all;
+    int dir; /* index in log.dirs, or METADATA_DIR */
+    const char *path;
+    struct pool_queue *queue;
+    struct timer timer;
+    bool running;
+    struct msg *started, *stopped;
 
-    for (int i = 0; i < n_dirs * ROWS_KINDS; i++)
+    struct sync_job sync;       /* sync.job.call is the call */
+    struct serving_loop *owner; /* the loop that is visited */
+    uint32_t at;                /* position in that loop's partitions */
+    bool changed;               /* the files have to be written */
+    bool saved;                 /* they have the rows that were last added */
+    struct checkpoint rows[ROWS_KINDS];
+    enum err err;
+};
+
+static struct dir_checkpoint *checkpoint_of(struct msg *call)
+{
+    return container_of(call, struct dir_checkpoint, sync.job.call);
+}
+
+static void rows_init(struct checkpoint rows[ROWS_KINDS], struct heap *heap)
+{
+    for (int i = 0; i < ROWS_KINDS; i++)
         checkpoint_init(&rows[i], heap, 0);
-    return rows;
 }
 
-static void rows_drop(struct heap *heap, struct checkpoint *rows, int n_dirs)
+static void rows_drop(struct checkpoint rows[ROWS_KINDS])
 {
-    for (int i = 0; i < n_dirs * ROWS_KINDS; i++)
+    for (int i = 0; i < ROWS_KINDS; i++)
         checkpoint_drop(&rows[i]);
-    heap_free(heap, rows);
 }
 
-static enum err rows_save(const struct checkpointer *c, const struct checkpoint rows[ROWS_KINDS], int dir)
+static enum err rows_save(const struct dir_checkpoint *d)
 {
     enum err err = E_OK;
 
     for (int i = 0; i < ROWS_KINDS && !err; i++)
-        err = checkpoint_save(&rows[i], c->node->io, c->dirs->dirs[dir].path, checkpoint_names[i]);
+        err = checkpoint_save(&d->rows[i], d->all->node->io, d->path, checkpoint_names[i]);
     return err;
 }
 
-/* ---- on each serving loop in turn ---- */
+/* ---- on the first serving loop: the end ---- */
 
-static void find_large_files(struct msg *call);
-static void sync_logs(struct msg *call);
-
-/* On the flusher. If it fails, the later sync of the file returns the error. */
-static void write_back_files(struct msg *call)
+static void schedule_next(struct dir_checkpoint *d)
 {
-    struct checkpointer *c = container_of(call, struct checkpointer, call);
+    const struct serving_loop *first = d->all->first;
+    int64_t ms = config_int(first->config, C_log_flush_offset_checkpoint_interval_ms);
+    int64_t starts_ms = config_int(first->config, C_log_flush_start_offset_checkpoint_interval_ms);
 
-    while (c->n_files > 0) {
-        struct file *f = c->files[--c->n_files];
-
-        (void)!file_write_back(f);
-        file_unref(f);
-    }
-    loop_post(c->owner->loop, call, find_large_files);
+    d->running = false;
+    if (d->stopped)
+        loop_return(d->stopped);
+    else
+        timer_set(first->loop, &d->timer,
+                  loop_now(first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS);
 }
-
-static void find_large_files(struct msg *call)
-{
-    struct checkpointer *c = container_of(call, struct checkpointer, call);
-    struct open_log *o = NULL;
-
-    for (int i = 0; i < SEARCH_STEP && c->n_files < WRITE_BACK_FILES && !atomic_load(&c->stopping) &&
-                    (o = store_next_open(c->owner->store, &c->at));
-         i++)
-        c->n_files += log_find_large_unsynced(o->log, c->files + c->n_files, WRITE_BACK_FILES - c->n_files);
-    if (c->n_files > 0) {
-        loop_post(c->flusher, call, write_back_files);
-    } else if (o) {
-        loop_post(c->owner->loop, call, find_large_files);
-    } else {
-        c->at = 0;
-        loop_post(c->owner->loop, call, sync_logs);
-    }
-}
-
-/* Returns true if there are more logs to look at. */
-static bool sync_next_logs(struct checkpointer *c, struct store *st)
-{
-    struct log *logs[SYNC_STEP];
-    struct open_log *o = NULL;
-    int n = 0;
-
-    while (n < SYNC_STEP && (o = store_next_open(st, &c->at)))
-        if (log_recovery_point(o->log) < log_end(o->log) && !log_directory(o->log)->offline)
-            logs[n++] = o->log;
-    c->dirty |= n > 0;
-    if (n > 0 && log_sync(logs, n, LOG_SYNC_ALL) != E_OK)
-        TRACE(c->node->io, sync_failed, n);
-    return o != NULL;
-}
-
-static void sync_logs(struct msg *call)
-{
-    struct checkpointer *c = container_of(call, struct checkpointer, call);
-    struct store *st = c->owner->store;
-
-    if (sync_next_logs(c, st)) {
-        loop_post(c->owner->loop, call, sync_logs);
-        return;
-    }
-    for (int i = 0; i < c->dirs->n; i++)
-        store_add_rows(st, i, !c->unsaved, &c->rows[i * ROWS_KINDS]);
-    c->dirty |= store_take_dirty(st);
-    c->at = 0;
-    if (c->owner->index + 1 == c->node->serving->n) {
-        loop_return(call);
-        return;
-    }
-    c->owner = c->node->serving->v[c->owner->index + 1];
-    loop_post(c->owner->loop, call, find_large_files);
-}
-
-/* ---- on the first serving loop ---- */
 
 /* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next checkpoint tries again. */
-static void write_checkpoint_files(struct checkpointer *c)
+static void on_files_written(struct msg *call)
 {
-    struct store *st = c->first->store;
+    struct dir_checkpoint *d = checkpoint_of(call);
+    struct store *st = d->all->first->store;
 
-    c->unsaved = false;
-    for (int i = 0; i < c->dirs->n; i++) {
-        enum err err = store_dir_is_offline(st, i) ? E_OK : rows_save(c, &c->rows[i * ROWS_KINDS], i);
+    d->saved = !d->err;
+    if (d->err == E_FULL || d->err == E_FILES)
+        TRACE(st->io, checkpoint_failed, d->path, err_text(d->err));
+    else if (d->err)
+        log_dir_fail(st->env, st->dirs[d->dir].log_dir, d->err, "saving checkpoints");
+    schedule_next(d);
+}
 
-        c->unsaved |= err == E_FULL;
-        if (err == E_FULL)
-            TRACE(c->node->io, checkpoint_failed, c->dirs->dirs[i].path, err_text(err));
-        else if (err)
-            log_dir_fail(st->env, st->dirs[i].log_dir, err, "saving checkpoints");
+/* ---- 3. write the files ---- */
+
+static void write_files(struct pool_job *job)
+{
+    struct dir_checkpoint *d = checkpoint_of(&job->call);
+
+    log_dirs_update_reserve(d->all->dirs, d->path);
+    d->err = d->changed ? rows_save(d) : E_OK;
+    rows_drop(d->rows);
+}
+
+static void begin_writing(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+    struct checkpointer *c = d->all;
+
+    if (d->stopped || (d->dir != METADATA_DIR && store_dir_is_offline(c->first->store, d->dir))) {
+        rows_drop(d->rows);
+        schedule_next(d);
+    } else {
+        pool_call(c->first->loop, d->queue, &d->sync.job, write_files, on_files_written);
     }
 }
 
-static void checkpoint_end(struct msg *call)
+/* Takes the call to the next loop for `visit`. After the last one, it goes to the first for `then`. */
+static void visit_next_loop(struct dir_checkpoint *d, msg_fn visit, msg_fn then)
 {
-    struct checkpointer *c = container_of(call, struct checkpointer, call);
+    const struct serving_loops *serving = d->all->node->serving;
+    int next = d->owner->index + 1;
 
-    log_dirs_update_reserves(c->dirs);
-    if (c->dirty)
-        write_checkpoint_files(c);
-    rows_drop(c->node->heap, c->rows, c->dirs->n);
-    c->rows = NULL;
-    if (c->stopped)
-        loop_return(c->stopped);
+    d->at = 0;
+    d->owner = serving->v[next % serving->n];
+    loop_post(d->owner->loop, &d->sync.job.call, next < serving->n ? visit : then);
+}
+
+/* ---- 2. add the rows ---- */
+
+static void add_rows(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    if (!atomic_load(&d->all->stopping) &&
+        store_add_rows(d->owner->store, d->dir, d->saved, d->rows, &d->at, ROWS_STEP))
+        loop_post(d->owner->loop, call, add_rows);
     else
-        checkpointer_schedule_next(c);
+        visit_next_loop(d, add_rows, begin_writing);
 }
 
-static void checkpoint_begin(struct timer *t)
+static void on_all_synced(struct msg *call)
 {
-    struct checkpointer *c = container_of(t, struct checkpointer, timer);
-
-    c->rows = rows_new(c->node->heap, c->dirs->n);
-    c->dirty = false;
-    c->owner = c->first;
-    loop_call(c->first->loop, c->owner->loop, &c->call, find_large_files, checkpoint_end);
+    if (checkpoint_of(call)->changed)
+        add_rows(call);
+    else
+        begin_writing(call);
 }
 
-void checkpointer_schedule_next(struct checkpointer *c)
-{
-    int64_t ms = config_int(c->first->config, C_log_flush_offset_checkpoint_interval_ms);
-    int64_t starts_ms = config_int(c->first->config, C_log_flush_start_offset_checkpoint_interval_ms);
+/* ---- 1. sync the logs ---- */
 
-    if (!atomic_load(&c->stopping))
-        timer_set(c->first->loop, &c->timer,
-                  loop_now(c->first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS);
+static void sync_next_logs(struct msg *call);
+static void sync_if_changed(struct msg *call);
+
+static void run_sync(struct pool_job *job)
+{
+    struct log_sync *sync = container_of(job, struct sync_job, job)->sync;
+
+    log_sync_write_back(sync);
+    log_sync_run(sync);
+}
+
+static void on_logs_synced(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    sync_job_end(d->owner->store, &d->sync, NULL);
+    sync_next_logs(call);
+}
+
+/* A log can't be truncated or deleted during its sync. So a log that takes long is the last one of its job. */
+static void sync_next_logs(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+    struct store *st = d->owner->store;
+    bool wanted = !atomic_load(&d->all->stopping) && !store_dir_is_offline(st, d->dir);
+    struct open_log *o = NULL;
+
+    for (int i = 0; wanted && i < SEARCH_STEP && d->sync.logs.n < SYNC_STEP; i++) {
+        if (!(o = store_next_open(st, &d->at)))
+            break;
+        if (o->stored->dir == d->dir && log_needs_sync(o->log, LOG_SYNC_ALL) &&
+            sync_job_add(st, &d->sync, o, LOG_SYNC_ALL) && log_has_much_to_sync(o->log))
+            break;
+    }
+    if (d->sync.logs.n > 0)
+        pool_call(d->owner->loop, d->queue, &d->sync.job, run_sync, on_logs_synced);
+    else if (o)
+        loop_post(d->owner->loop, call, sync_next_logs);
+    else
+        visit_next_loop(d, sync_if_changed, on_all_synced);
+}
+
+static void sync_if_changed(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    if (store_begin_checkpoint(d->owner->store, d->dir, d->saved)) {
+        d->changed = true;
+        sync_next_logs(call);
+    } else {
+        visit_next_loop(d, sync_if_changed, on_all_synced);
+    }
+}
+
+/* ---- on the first serving loop: the beginning ---- */
+
+static void begin_checkpoint(struct timer *t)
+{
+    struct dir_checkpoint *d = container_of(t, struct dir_checkpoint, timer);
+
+    d->running = true;
+    d->owner = d->all->first;
+    d->changed = !d->saved;
+    rows_init(d->rows, d->all->node->heap);
+    if (d->dir == METADATA_DIR)
+        begin_writing(&d->sync.job.call);
+    else
+        sync_if_changed(&d->sync.job.call);
+}
+
+static void mark_recovered(struct pool_job *job)
+{
+    struct dir_checkpoint *d = checkpoint_of(&job->call);
+    enum err err = log_dirs_mark_recovered(d->all->dirs, d->dir);
+
+    if (err)
+        TRACE(d->all->node->io, checkpoint_failed, d->path, err_text(err));
+}
+
+static void on_marked_recovered(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    loop_return(d->started);
+    schedule_next(d);
+}
+
+void checkpointer_start(struct checkpointer *c, struct msg *call)
+{
+    struct call_group *g = call_group_new(c->node->heap, c->first->loop, call);
+
+    for (int i = 0; i < c->n && !atomic_load(&c->stopping); i++) {
+        struct dir_checkpoint *d = &c->v[i];
+
+        if (d->dir == METADATA_DIR || !log_dirs_must_recover(c->dirs)) {
+            schedule_next(d);
+            continue;
+        }
+        d->running = true;
+        d->started = call_group_add(g, NULL);
+        pool_call(c->first->loop, d->queue, &d->sync.job, mark_recovered, on_marked_recovered);
+    }
+    call_group_close(g);
 }
 
 void checkpointer_stop(struct checkpointer *c, struct msg *call)
 {
+    struct call_group *g = call_group_new(c->node->heap, c->first->loop, call);
+
     atomic_store(&c->stopping, true);
-    timer_stop(&c->timer);
-    if (c->rows)
-        c->stopped = call;
-    else
-        loop_return(call);
+    for (int i = 0; i < c->n; i++) {
+        timer_stop(&c->v[i].timer);
+        if (c->v[i].running)
+            c->v[i].stopped = call_group_add(g, NULL);
+    }
+    call_group_close(g);
 }
 
 /* ---- on the control loop ---- */
+
+static void add_directory(struct checkpointer *c, int dir, const char *path, struct pool_queue *queue)
+{
+    struct dir_checkpoint *d = &c->v[c->n++];
+
+    *d = (struct dir_checkpoint){
+        .all = c, .dir = dir, .path = path, .queue = queue, .timer.fire = begin_checkpoint, .saved = true};
+    list_init(&d->timer.link);
+}
 
 struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs)
 {
@@ -198,27 +286,30 @@ struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs)
     c->node = node;
     c->first = node->serving->v[0];
     c->dirs = dirs;
-    c->flusher = loop_start(node->io, LOOP_DISK, "flusher");
-    list_init(&c->timer.link);
-    c->timer.fire = checkpoint_begin;
+    c->v = heap_alloc(node->heap, (size_t)(dirs->n + 1) * sizeof(*c->v));
+    for (int i = 0; i < dirs->n; i++)
+        add_directory(c, i, dirs->dirs[i].path, &c->first->store->dirs[i].queues[DIR_BACKGROUND]);
+    pool_queue_init(&c->metadata_queue, node->pool, 1);
+    if (dirs->metadata.lock)
+        add_directory(c, METADATA_DIR, dirs->metadata.path, &c->metadata_queue);
     return c;
 }
 
 enum err checkpointer_write_last(struct checkpointer *c, int dir)
 {
-    struct checkpoint *rows = rows_new(c->node->heap, 1);
+    struct dir_checkpoint *d = &c->v[dir];
     enum err err;
 
+    rows_init(d->rows, c->node->heap);
     for (int i = 0; i < c->node->serving->n; i++)
-        store_add_rows(c->node->serving->v[i]->store, dir, false, rows);
-    err = rows_save(c, rows, dir);
-    rows_drop(c->node->heap, rows, 1);
+        (void)store_add_rows(c->node->serving->v[i]->store, dir, false, d->rows, &(uint32_t){0}, INT32_MAX);
+    err = rows_save(d);
+    rows_drop(d->rows);
     return err;
 }
 
 void checkpointer_drop(struct checkpointer *c)
 {
-    ASSERT(!c->rows);
-    loop_stop(c->flusher, NULL);
+    heap_free(c->node->heap, c->v);
     heap_free(c->node->heap, c);
 }

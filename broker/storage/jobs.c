@@ -41,6 +41,7 @@ void store_release(struct open_log *o)
 {
     ASSERT(o->n_jobs == 0 && !list_empty(&o->reservations));
     list_remove(o->reservations.next);
+    flush_resume(o);
     grant_first_reservation(o);
 }
 

@@ -43,6 +43,7 @@ void store_configure(struct store *st, struct open_log *o)
 
     log_configure(o->log, config);
     directory_move_configure(o, config);
+    flush_schedule(o);
     cleaner_track_log(st->cleaner, o);
 }
 
@@ -52,7 +53,7 @@ struct open_log *open_log_new(struct store *st, struct stored_partition *s, cons
 {
     const struct image_partition *ip = image_partition(topic, s->index);
     /* A replica may have been here before, unless its partition is new. The checkpoint files may still have its rows. */
-    bool new_copy = s->fresh && st->stale_rows > 0 && ip && ip->partition_epoch > 0;
+    bool new_copy = s->fresh && st->dirs[s->dir].stale_rows != STALE_NONE && ip && ip->partition_epoch > 0;
     struct open_log *o = heap_alloc(st->heap, sizeof(*o));
 
     *o = (struct open_log){.stored = s, .topic_id = topic->id};
@@ -62,6 +63,7 @@ struct open_log *open_log_new(struct store *st, struct stored_partition *s, cons
         s->recovery_point = INT64_MAX;
     list_init(&o->reservations);
     maintenance_init_log(o);
+    flush_init_log(st->flusher, o);
     store_follow_removal(st, o);
     s->opening = o;
     return o;

@@ -99,7 +99,7 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
     return err;
 }
 
-static void update_reserve(struct log_dirs *all, const char *path)
+void log_dirs_update_reserve(const struct log_dirs *all, const char *path)
 {
     bool disk_full;
     enum err err = log_reserve_update(all->io, path, &disk_full);
@@ -112,9 +112,9 @@ void log_dirs_update_reserves(struct log_dirs *all)
 {
     for (int i = 0; i < all->n; i++)
         if (!all->dirs[i].offline)
-            update_reserve(all, all->dirs[i].path);
+            log_dirs_update_reserve(all, all->dirs[i].path);
     if (all->metadata.lock) /* a directory of its own */
-        update_reserve(all, all->metadata.path);
+        log_dirs_update_reserve(all, all->metadata.path);
 }
 
 static bool had_power_cut(const struct locked_dir *d)
@@ -122,23 +122,17 @@ static bool had_power_cut(const struct locked_dir *d)
     return !d->past.clean && !d->past.same_boot;
 }
 
-/* Marks either the directories that had a power cut, or the others. */
-static enum err mark_dirs_running(struct log_dirs *all, bool power_cut)
-{
-    for (int i = 0; i < all->n; i++) {
-        enum err err;
-        if (all->dirs[i].offline || had_power_cut(&all->dirs[i]) != power_cut)
-            continue;
-        err = log_dir_mark_running(all->io, all->dirs[i].path, &all->dirs[i].past);
-        if (err)
-            return refuse(all, err, all->dirs[i].path, err_text(err));
-    }
-    return E_OK;
-}
-
 enum err log_dirs_mark_running(struct log_dirs *all)
 {
-    return mark_dirs_running(all, false);
+    for (int i = 0; i < all->n; i++) {
+        const struct locked_dir *d = &all->dirs[i];
+        enum err err =
+            d->offline || had_power_cut(d) ? E_OK : log_dir_mark_running(all->io, d->path, &d->past);
+
+        if (err)
+            return refuse(all, err, d->path, err_text(err));
+    }
+    return E_OK;
 }
 
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered)
@@ -161,9 +155,11 @@ bool log_dirs_must_recover(const struct log_dirs *all)
     return false;
 }
 
-enum err log_dirs_mark_recovered(struct log_dirs *all)
+enum err log_dirs_mark_recovered(const struct log_dirs *all, int dir)
 {
-    return mark_dirs_running(all, true);
+    const struct locked_dir *d = &all->dirs[dir];
+
+    return d->offline || !had_power_cut(d) ? E_OK : log_dir_mark_running(all->io, d->path, &d->past);
 }
 
 /* ---- finding the partitions in the directories ---- */

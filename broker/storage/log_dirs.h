@@ -27,9 +27,9 @@ struct log_dirs {
 /* Locks all directories, reads their meta.properties, and how the last process left them. Writes nothing. After an error,
  * `why` has the reason, and no directory is locked. */
 enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config *config);
-/* Reserves space for metadata in each directory, or releases it if the disk is full (log/reserve.h). Each checkpoint
- * repeats this, on the first serving loop. */
+/* Reserves space for metadata in each directory, or releases it if the disk is full (log/reserve.h). */
 void log_dirs_update_reserves(struct log_dirs *all);
+void log_dirs_update_reserve(const struct log_dirs *all, const char *path); /* each checkpoint, in the pool */
 void log_dirs_drop(struct log_dirs *all);
 
 /* ---- for storage/ ---- */
@@ -42,8 +42,8 @@ enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image
 enum err log_dirs_mark_running(struct log_dirs *all);
 /* True if any directory has to be scanned after a power cut. On any loop. */
 bool log_dirs_must_recover(const struct log_dirs *all);
-/* log_dirs_mark_running() for these directories, after the scan. On the first serving loop. */
-enum err log_dirs_mark_recovered(struct log_dirs *all);
+/* log_dirs_mark_running() for one of these directories, after the scan. In the pool. */
+enum err log_dirs_mark_recovered(const struct log_dirs *all, int dir);
 /* registered: this broker's newest registration, or NULL. Returns its epoch if no record can be missing since: the process that
  * registered closed each directory cleanly, or the machine hasn't restarted. Else -1. */
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered);

@@ -69,16 +69,21 @@ int64_t log_storage_previous_epoch(const struct log_storage *s)
 
 /* ---- recovery after a power cut ---- */
 
+static void on_checkpointer_started(struct msg *call)
+{
+    struct log_storage *s = container_of(call, struct log_storage, recovered);
+
+    if (s->dirs->scanning)
+        TRACE(s->node->io, recovery_ends);
+}
+
 /* On the first serving loop. */
 static void on_recovery_ended(struct msg *msg)
 {
     struct log_storage *s = container_of(msg, struct log_storage, recovered);
 
-    if (log_dirs_mark_recovered(s->dirs) != E_OK)
-        TRACE(s->node->io, checkpoint_failed, "a log directory", s->dirs->why);
-    if (s->dirs->scanning)
-        TRACE(s->node->io, recovery_ends);
-    checkpointer_schedule_next(s->checkpointer);
+    checkpointer_start(s->checkpointer,
+                       call_begin(s->node->serving->v[0]->loop, msg, on_checkpointer_started));
 }
 
 static void recovery_count_down(struct log_storage *s)
@@ -132,7 +137,7 @@ void log_storage_start_on_loop(struct serving_loop *owner)
     if (log_dirs_must_recover(s->dirs))
         scan_partitions(st);
     else if (owner->index == 0)
-        checkpointer_schedule_next(s->checkpointer);
+        on_recovery_ended(&s->recovered);
 }
 
 /* ---- the stop ---- */
@@ -145,6 +150,7 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
     store_stop_loading(st);
     if (owner->index == 0)
         checkpointer_stop(st->storage->checkpointer, call_group_add(g, NULL));
+    flusher_stop(st->flusher, call_group_add(g, NULL));
     maintenance_stop(st->maintenance, call_group_add(g, NULL));
     cleaner_stop(st->cleaner, call_group_add(g, NULL));
     directory_moves_stop(st->moves, call_group_add(g, NULL));

@@ -12,8 +12,6 @@ struct maintenance {
     struct loop *loop;
     struct timer timer;
     int64_t timer_due;
-    struct list to_flush; /* logs that wait for flush.ms */
-    int64_t flush_due;
     struct list to_retain; /* logs with more segments to delete */
     int64_t retention_due;
     int64_t files_due;
@@ -47,13 +45,11 @@ static int64_t ms_from_now(const struct maintenance *m, int64_t ms)
 
 void maintenance_init_log(struct open_log *o)
 {
-    list_init(&o->maintenance.to_flush);
     list_init(&o->maintenance.to_retain);
 }
 
 void maintenance_forget(struct open_log *o)
 {
-    list_remove(&o->maintenance.to_flush);
     list_remove(&o->maintenance.to_retain);
 }
 
@@ -63,56 +59,9 @@ void maintenance_files_renamed(struct maintenance *m)
     set_timer_no_later_than(m, m->files_due);
 }
 
-/* ---- flush.ms ---- */
-
-static void flush_later(struct maintenance *m, struct open_log *o)
-{
-    int64_t due = log_sync_due(o->log), in;
-
-    if (due == INT64_MAX || !list_empty(&o->maintenance.to_flush))
-        return;
-    list_add(&m->to_flush, &o->maintenance.to_flush);
-    in = due - io_wall_ms(m->store->io);
-    due = ms_from_now(m, in > 0 ? in : 0);
-    if (due < m->flush_due)
-        m->flush_due = due;
-    set_timer_no_later_than(m, due);
-}
-
 void maintenance_appended(struct maintenance *m, struct open_log *o)
 {
     o->maintenance.appended = true;
-    flush_later(m, o);
-}
-
-/* Syncs up to SYNC_MAX logs whose flush.ms has expired, with one flush. The rest follow in the next turn. */
-static void flush_due_logs(struct maintenance *m)
-{
-    struct store *st = m->store;
-    int64_t now = io_wall_ms(st->io);
-    struct open_log *due[SYNC_MAX];
-    struct log *logs[SYNC_MAX];
-    struct list waiting;
-    int n = 0;
-
-    list_init(&waiting);
-    list_take(&waiting, &m->to_flush);
-    m->flush_due = INT64_MAX;
-    list_each_safe (it, &waiting) {
-        struct open_log *o = container_of(it, struct open_log, maintenance.to_flush);
-
-        list_remove(it);
-        if (n == SYNC_MAX || log_sync_due(o->log) > now) {
-            flush_later(m, o);
-            continue;
-        }
-        due[n] = o;
-        logs[n++] = o->log;
-    }
-    if (n > 0 && log_sync(logs, n, LOG_SYNC_DATA) != E_OK)
-        TRACE(st->io, sync_failed, n);
-    for (int i = 0; i < n; i++)
-        st->ops->log_synced(st->owner, due[i]->user);
 }
 
 /* ---- walking over all partitions ---- */
@@ -223,8 +172,6 @@ static void run_due_maintenance(struct timer *t)
     int64_t now = loop_now(m->loop);
 
     m->timer_due = INT64_MAX;
-    if (m->flush_due <= now)
-        flush_due_logs(m);
     if (!list_empty(&m->to_retain))
         continue_retention(m, list_first(&m->to_retain, struct open_log, maintenance.to_retain));
     if (m->files_due <= now) {
@@ -236,7 +183,7 @@ static void run_due_maintenance(struct timer *t)
         m->retention_due = INT64_MAX;
         walk_begin(m, &RETENTION);
     }
-    set_timer_no_later_than(m, list_empty(&m->to_retain) ? m->flush_due : now);
+    set_timer_no_later_than(m, list_empty(&m->to_retain) ? INT64_MAX : now);
     set_timer_no_later_than(m, m->files_due);
     if (!m->walk) /* else the end of the walk sets it */
         set_timer_no_later_than(m, m->retention_due);
@@ -248,8 +195,7 @@ struct maintenance *maintenance_new(struct store *st)
 
     m->store = st;
     m->loop = st->owner->loop;
-    m->timer_due = m->flush_due = m->retention_due = m->files_due = INT64_MAX;
-    list_init(&m->to_flush);
+    m->timer_due = m->retention_due = m->files_due = INT64_MAX;
     list_init(&m->to_retain);
     list_init(&m->timer.link);
     m->timer.fire = run_due_maintenance;

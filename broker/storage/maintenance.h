@@ -1,7 +1,7 @@
-/* The background work of a serving loop: flush.ms, retention, expiry of producers, closing of unused files, and
+/* The background work of a serving loop: retention, expiry of producers, closing of unused files, and
  * deletion of renamed files after their delay.
  * Loop:   the store's.
- * Memory: lists of the logs that wait for flush.ms, and for the next step of retention. A walk over all partitions keeps only its
+ * Memory: a list of the logs that wait for the next step of retention. A walk over all partitions keeps only its
  *         position, so partitions may be added or removed meanwhile.
  * Always: the timer is set to what is due first. All work is cut into short steps, and the loop's other messages run between them. */
 #pragma once
@@ -11,7 +11,6 @@
 /* Part of each open log. */
 struct log_maintenance {
     /* ---- maintenance.c's own ---- */
-    struct list to_flush;  /* linked while it waits for flush.ms */
     struct list to_retain; /* while it has more segments to delete */
     bool appended;         /* records were appended since the last retention check */
 };

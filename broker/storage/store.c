@@ -249,7 +249,9 @@ struct uuid store_dir_id(const struct store *st, const struct open_log *o)
 
 void store_appended(struct store *st, struct open_log *o)
 {
+    st->dirty = true;
     maintenance_appended(st->maintenance, o);
+    flush_schedule(o);
 }
 
 void store_truncated(struct store *st, struct open_log *o)
@@ -310,17 +312,22 @@ int64_t checkpoint_topic(const struct uuid *topic_id)
 
 void store_mark_rows_stale(struct store *st)
 {
-    /* The next checkpoint doesn't have these rows. The one after it knows whether the next one was saved. */
-    st->stale_rows = 2;
+    for (int i = 0; i < st->n_dirs; i++)
+        st->dirs[i].stale_rows = STALE_SOME;
     st->dirty = true;
 }
 
-bool store_take_dirty(struct store *st)
+bool store_begin_checkpoint(struct store *st, int dir, bool saved)
 {
-    bool dirty = st->dirty;
+    struct store_dir *d = &st->dirs[dir];
+    bool changed = d->changed || st->dirty;
 
-    st->dirty = false;
-    return dirty;
+    for (int i = 0; i < st->n_dirs; i++)
+        st->dirs[i].changed |= st->dirty;
+    st->dirty = d->changed = false;
+    if (d->stale_rows == STALE_BEING_REPLACED && saved)
+        d->stale_rows = STALE_NONE;
+    return changed;
 }
 
 /* If the partition isn't open, the image has its topic's id. */
@@ -332,33 +339,49 @@ static void topic_row_add(const struct store *st, const struct stored_partition 
         checkpoint_set(topics, s->topic, s->index, checkpoint_topic(s->open ? &s->open->topic_id : &t->id));
 }
 
-void store_add_rows(struct store *st, int dir, bool saved, struct checkpoint *rows)
+static void add_partition_rows(struct store *st, struct stored_partition *s, int dir, bool saved,
+                               struct checkpoint rows[ROWS_KINDS])
 {
-    if (dir == 0 && st->stale_rows > 0)
-        st->stale_rows = saved ? st->stale_rows - 1 : 2;
-    map_each (struct stored_partition, s, &st->partitions) {
-        const struct open_log *o = s->open;
-        int64_t start = o ? log_start(o->log) : s->start, recovery;
+    const struct open_log *o = s->open;
+    int64_t start = o ? log_start(o->log) : s->start, recovery;
 
-        if (s->fresh || (s->dir != dir && start <= 0))
-            continue;
-        /* Each directory also has the starts of partitions in other directories. So if a partition has moved, and a crash comes after
-         * its old directory's file was written and before its new one's, the records that were deleted stay deleted. */
-        if (start >= 0)
-            checkpoint_set(&rows[ROWS_START], s->topic, s->index, start);
-        topic_row_add(st, s, &rows[ROWS_TOPICS]);
-        if (s->dir != dir)
-            continue;
-        recovery = o ? recovery_point_to_save(st, o) : s->recovery_point;
-        /* The log has to know the larger of two recovery points: s has the one in the file, and this one will be saved soon. */
-        if (o && saved && s->recovery_point <= log_recovery_point(o->log))
-            log_checkpointed(o->log, recovery > s->recovery_point ? recovery : s->recovery_point);
-        if (saved || recovery > s->recovery_point)
-            s->recovery_point = recovery;
-        checkpoint_set(&rows[ROWS_RECOVERY], s->topic, s->index, recovery);
-        checkpoint_set(&rows[ROWS_HW], s->topic, s->index, o ? st->ops->high_watermark(o->user) : s->hw);
+    if (s->fresh || (s->dir != dir && start <= 0))
+        return;
+    /* Each directory also has the starts of partitions in other directories. So if a partition has moved, and a crash comes after
+     * its old directory's file was written and before its new one's, the records that were deleted stay deleted. */
+    if (start >= 0)
+        checkpoint_set(&rows[ROWS_START], s->topic, s->index, start);
+    topic_row_add(st, s, &rows[ROWS_TOPICS]);
+    if (s->dir != dir)
+        return;
+    recovery = o ? recovery_point_to_save(st, o) : s->recovery_point;
+    /* The log has to know the larger of two recovery points: s has the one in the file, and this one will be saved soon. */
+    if (o && s->recovery_point <= log_recovery_point(o->log))
+        log_checkpointed(o->log, recovery > s->recovery_point ? recovery : s->recovery_point);
+    /* The next checkpoint tells the log that the file's recovery point has fallen, and syncs what this one has left out. */
+    if (o && (recovery < s->recovery_point || log_needs_sync(o->log, LOG_SYNC_ALL)))
+        st->dirs[dir].changed = true;
+    if (saved || recovery > s->recovery_point)
+        s->recovery_point = recovery;
+    checkpoint_set(&rows[ROWS_RECOVERY], s->topic, s->index, recovery);
+    checkpoint_set(&rows[ROWS_HW], s->topic, s->index, o ? st->ops->high_watermark(o->user) : s->hw);
+}
+
+bool store_add_rows(struct store *st, int dir, bool saved, struct checkpoint rows[ROWS_KINDS], uint32_t *at,
+                    int max)
+{
+    if (*at == 0 && st->dirs[dir].stale_rows == STALE_SOME)
+        st->dirs[dir].stale_rows = STALE_BEING_REPLACED;
+    for (int i = 0; i < max; i++) {
+        struct stored_partition *s = map_next(&st->partitions, at);
+
+        if (!s) {
+            cleaner_add_rows(st->cleaner, dir, &rows[ROWS_CLEANED]);
+            return false;
+        }
+        add_partition_rows(st, s, dir, saved, rows);
     }
-    cleaner_add_rows(st->cleaner, dir, &rows[ROWS_CLEANED]);
+    return true;
 }
 
 /* ---- walking and describing ---- */
@@ -431,6 +454,7 @@ static struct log_env *env_new(struct store *st)
                                  .producers_bytes_max = io_memory_max(st->io) / PRODUCERS_SHARE / loops,
                                  .segments_max = io_memory_max(st->io) / MEMORY_PER_SEGMENT / loops,
                                  .in_steps = true,
+                                 .never_wait = true,
                                  .keep_free = (int64_t)2 * LOG_RESERVE_BYTES,
                                  .failed = on_dir_failed,
                                  .arg = st});
@@ -454,6 +478,7 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
     st->cleaner = cleaner_new(st);
     st->moves = directory_moves_new(st);
     st->n_dirs = dirs->n;
+    st->flusher = flusher_new(st);
     st->dirs = heap_alloc(st->heap, (size_t)dirs->n * sizeof(*st->dirs));
     for (int i = 0; i < dirs->n; i++) {
         const struct locked_dir *dir = &dirs->dirs[i];
@@ -488,6 +513,7 @@ void store_drop(struct store *st)
     map_drop(&st->partitions);
     map_drop(&st->unclaimed);
     map_drop(&st->removals);
+    flusher_drop(st->flusher);
     maintenance_drop(st->maintenance);
     cleaner_drop(st->cleaner);
     directory_moves_drop(st->moves);

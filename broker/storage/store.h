@@ -12,7 +12,7 @@
 #include "broker/node/partition_id.h"
 #include "log/log.h"
 
-enum { SYNC_MAX = 256 /* the most logs that one flush syncs */ };
+enum { SYNC_MAX = 1024 /* the most logs that one flush syncs */ };
 
 struct store;
 struct open_log;
@@ -61,6 +61,9 @@ struct uuid store_dir_id(const struct store *st, const struct open_log *o);
 void store_configure_defaults(struct store *st);
 void store_configure(struct store *st, struct open_log *o); /* the topic's settings may have changed */
 void store_appended(struct store *st, struct open_log *o);
+/* Has the pool sync the records that the log has now (flush.h). Returns `call`, which may be NULL, when they are on disk, or the sync has
+ * failed, or the log is gone. */
+void store_flush(struct store *st, struct open_log *o, struct msg *call);
 void store_truncated(struct store *st, struct open_log *o);
 void store_offsets_changed(
     struct store *st); /* a high watermark has changed, so the next checkpoint must be written */

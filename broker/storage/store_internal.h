@@ -6,6 +6,7 @@
 #include "broker/storage/checkpointer.h"
 #include "broker/storage/cleaner.h"
 #include "broker/storage/directory_moves.h"
+#include "broker/storage/flush.h"
 #include "broker/storage/maintenance.h"
 #include "broker/storage/store.h"
 #include "log/checkpoint.h"
@@ -19,6 +20,9 @@ struct store_dir {
     uint32_t n_partitions;
     struct pool_queue *queues; /* one for each enum dir_work */
     bool close_failed;
+    bool changed; /* since its last checkpoint began */
+    /* Whether the checkpoint files may have rows of replicas that aren't here. */
+    enum { STALE_NONE, STALE_BEING_REPLACED, STALE_SOME } stale_rows;
     atomic_flag failure_known; /* set by the loop that posts `failure`, or by this one */
     struct msg failure;
     struct list backlog;   /* stored_partition.backlog: partitions to load in the background */
@@ -61,6 +65,7 @@ struct open_log {
     int n_jobs;                         /* store_job_begin() */
     struct list reservations;           /* the first one is granted if there are no jobs */
     struct log_maintenance maintenance; /* maintenance.c changes it */
+    struct log_flush flush;             /* flush.c changes it */
     struct directory_move *move;        /* directory_moves.c changes it; NULL: there is none */
 };
 
@@ -86,7 +91,7 @@ struct store {
     struct msg *closed; /* the call of store_close() */
     struct msg scanned; /* log_storage.c's call for the scan after a power cut */
     bool dirty;         /* an offset in the checkpoint files may be out of date */
-    int stale_rows;     /* checkpoints left until the rows of deleted replicas are out of the files */
+    struct flusher *flusher;
     struct maintenance *maintenance;
     struct cleaner *cleaner;
     struct directory_moves *moves;
@@ -143,7 +148,9 @@ void store_follow_removal(struct store *st, struct open_log *o);
 /* ---- checkpoints ---- */
 
 void store_mark_rows_stale(struct store *st); /* the files may have rows of replicas that aren't here */
-/* Adds this loop's rows to a directory's ROWS_KINDS checkpoints. `saved` is true if the rows of the previous call were written. */
-void store_add_rows(struct store *st, int dir, bool saved, struct checkpoint *rows);
-bool store_take_dirty(struct store *st);               /* true: a row may have changed since the last call */
+/* For both, `saved` is true if the rows that were last added for this directory were written. The first returns true if a log or a row may
+ * have changed since its last call. The second adds the rows of up to `max` partitions from *at on, and returns true if there are more. */
+bool store_begin_checkpoint(struct store *st, int dir, bool saved);
+bool store_add_rows(struct store *st, int dir, bool saved, struct checkpoint rows[ROWS_KINDS], uint32_t *at,
+                    int max);
 int64_t checkpoint_topic(const struct uuid *topic_id); /* the number that CHECKPOINT_TOPICS has for a topic */

@@ -165,6 +165,7 @@ static void end_unload(struct unload *u)
     else
         record_removed(st, u);
     maintenance_forget(o);
+    flush_forget(o);
     log_abandon(o->log);
     heap_free(st->heap, o->own_config);
     heap_free(st->heap, o);
@@ -297,6 +298,7 @@ static void remove_partition(struct store *st, const struct image_topic *topic, 
     cleaner_forget(st->cleaner, s);
     directory_move_cancel(st->moves, o);
     maintenance_forget(o);
+    flush_forget(o);
     map_put(&st->removals, s->name, unload(st, o, ending));
     o->user = NULL;
     store_forget(st, s);

@@ -23,6 +23,7 @@ enum err world_start(struct log_world *w, struct io *io)
                                     .index_pages_max = 4,
                                     .producer_expiration_ms =
                                         w->transactions || w->idempotent ? INT64_MAX : 86400000,
+                                    .never_wait = w->never_wait,
                                     .failed = dir_failed,
                                     .arg = w};
     struct uuid id = {{1, 2, 3}};

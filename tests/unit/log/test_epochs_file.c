@@ -1,32 +1,47 @@
 #include "log/epochs.h"
+#include "proto/bigend.h"
 #include "tests/unit/log/fault_sweep.h"
+#include "tests/unit/log/log_world.h"
 
-static struct epochs make_epochs(struct io *io, int n)
+/* Opens the log t-0, appends a batch for each of the first n epochs that it lacks, and syncs it as a checkpoint does. */
+static enum err save_epochs(struct io *io, int n)
 {
-    struct epochs e;
+    struct codec_cache *codecs = codec_cache_new(io_heap(io));
+    struct log_env *env = log_env_new(
+        &(struct log_env_config){.io = io, .codecs = codecs, .files_max = 8, .index_pages_max = 4});
+    struct log_config config;
+    struct log *log;
+    enum err err;
 
-    epochs_init(&e, io_heap(io));
-    for (int i = 0; i < n; i++)
-        (void)epochs_assign(&e, i * 3, i * 100);
-    return e;
+    log_config_init(&config);
+    err = log_open(env, log_env_dir(env, "."), "t-0", &(struct uuid){0}, &config,
+                   &(struct log_start){.start = -1}, &log);
+    for (int i = err ? n : log_epochs(log)->n; i < n && !err; i++) {
+        struct bytes batch;
+
+        bytes_init(&batch, io_heap(io));
+        world_batch(io_heap(io), i, i * 100, &batch);
+        put_be32(batch.p + 12, (uint32_t)i * 3); /* the leader epoch */
+        err = log_append(log, &(struct log_append){.bytes = bytes_slice(&batch), .origin = LOG_FROM_LEADER});
+        bytes_drop(&batch);
+    }
+    if (!err)
+        err = log_sync(&log, 1, LOG_SYNC_ALL);
+    if (log)
+        log_abandon(log);
+    log_env_drop(env);
+    codec_cache_drop(codecs);
+    return err;
 }
 
 static void save_two(struct sweep *w)
 {
-    struct epochs e = make_epochs(w->io, 2);
-
-    CHECK_OK(dir_make(w->io, "t-0"));
-    CHECK_OK(dir_sync(w->io, "."));
-    CHECK_OK(epochs_save(&e, w->io, "t-0", true));
-    epochs_drop(&e);
+    CHECK_OK(save_epochs(w->io, 2));
 }
 
 static void save_three(struct sweep *w)
 {
-    struct epochs e = make_epochs(w->io, 3);
-
-    w->err = epochs_save(&e, w->io, "t-0", true);
-    epochs_drop(&e);
+    w->err = save_epochs(w->io, 3);
 }
 
 static void check_old_or_new(struct sweep *w)
@@ -59,18 +74,15 @@ TEST_EACH(epochs_file, save_is_atomic, faults)
 static void check_file_format(struct loop *loop, void *arg)
 {
     struct io *io = arg;
-    struct epochs e = make_epochs(io, 3);
+    struct epochs e;
     char text[100];
     size_t got;
     struct file *f;
 
-    (void)loop;
+    epochs_init(&e, io_heap(io));
     CHECK_EQ(epochs_load(&e, io, "none"), E_NOENT);
     CHECK_EQ(e.n, 0);
-    epochs_drop(&e);
-    e = make_epochs(io, 3);
-    CHECK_OK(dir_make(io, "t-0"));
-    CHECK_OK(epochs_save(&e, io, "t-0", true));
+    CHECK_OK(save_epochs(io, 3));
     CHECK_OK(file_open(io, "t-0/leader-epoch-checkpoint", 0, &f));
     CHECK_OK(file_read(f, 0, text, sizeof(text), &got));
     file_unref(f);

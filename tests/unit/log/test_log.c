@@ -514,17 +514,18 @@ static void checkpoint_too_high(struct run *r)
     truncated_to = w->base[10];
     CHECK_OK(log_truncate(w->log, truncated_to));
     w->n = 10;
-    CHECK(!is_limited_to(r, truncated_to));
-    append_n(w, 1);
     CHECK(is_limited_to(r, truncated_to));
+    append_n(w, 1);
     CHECK_OK(world_sync(w, LOG_SYNC_ALL));
+    CHECK(is_limited_to(r, truncated_to));
     CHECK_OK(world_checkpoint(w));
+    CHECK_OK(world_sync(w, LOG_SYNC_ALL));
     CHECK(!is_limited_to(r, truncated_to));
     CHECK_OK(world_stop(w));
 }
 
-/* If a log is truncated below its checkpointed recovery point, the next append creates a .recovery file that tells crash recovery to scan
- * from the truncation offset. The next checkpoint deletes that file. */
+/* If a log is truncated below its checkpointed recovery point, the truncation creates a .recovery file that tells crash recovery to scan
+ * from the truncation offset. Once the checkpoint has a lower recovery point, the next sync deletes that file. */
 TEST(log, truncation_below_the_recovery_point_leaves_a_marker_file)
 {
     on_disk_loop(checkpoint_too_high, NULL);

@@ -101,8 +101,7 @@ static void produce_to_all(struct node_world *w, int n)
     (void)node_request(w, 0, 9, made);
 }
 
-/* A periodic checkpoint advances the recovery point of every log, even if a disk thread has too many logs to sync in one event loop
- * iteration. */
+/* A periodic checkpoint advances the recovery point of every log, even if a loop has too many logs for one sync. */
 TEST(checkpointer, syncs_all_logs)
 {
     enum { PARTITIONS = 300 };
@@ -135,6 +134,7 @@ TEST(maintenance, flush_ms_syncs_many_partitions_together)
     CHECK_EQ(ps->loaded.count, PARTITIONS);
     map_each (struct partition, p, &ps->loaded)
         CHECK_EQ(log_synced(p->log), 1);
+    sim_disk_speed(w->sim, 1, NULL);
     node_world_drop(w);
 }
 

@@ -1,0 +1,141 @@
+/* Tests syncs that run while the log is in use, and what a power cut leaves of appends that never wait for a sync. */
+#include "tests/unit/log/log_world.h"
+
+enum { NODE = 1, SEEDS = 40 };
+
+struct run {
+    struct sim *sim;
+    struct io *io;
+    struct log_world w;
+    void (*act)(struct run *r);
+};
+
+static void start_and_act(struct loop *loop, void *arg)
+{
+    struct run *r = arg;
+
+    CHECK_OK(world_start(&r->w, r->io));
+    r->act(r);
+    r->w.promised = log_synced(r->w.log);
+}
+
+static void check_after_power_cut(struct loop *loop, void *arg)
+{
+    struct run *r = arg;
+    struct log_world *w = &r->w;
+    int64_t size = 0;
+
+    CHECK_OK(world_start(w, r->io));
+    CHECK(log_start(w->log) == 0 && log_end(w->log) >= w->promised);
+    world_adopt_end(w);
+    world_verify(w);
+    for (int i = 0; i < w->n; i++) {
+        struct bytes batch;
+
+        world_batch(io_heap(r->io), i, w->base[i], &batch);
+        size += (int64_t)batch.len;
+        bytes_drop(&batch);
+    }
+    CHECK_EQ(log_size(w->log), size);
+    world_drop(w);
+}
+
+/* Cuts the power after `act`. The log must have its beginning, all that it called synced, and nothing but its batches. */
+static void act_and_cut_power(void (*act)(struct run *r))
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        struct run r = {.sim = sim_new(seed), .w.never_wait = true, .act = act};
+
+        world_config(&r.w);
+        r.io = sim_node(r.sim, NODE);
+        CHECK(sim_call(r.sim, r.io, LOOP_DISK, start_and_act, &r));
+        sim_crash(r.sim, NODE, SIM_POWER);
+        r.io = sim_node(r.sim, NODE);
+        CHECK(sim_call(r.sim, r.io, LOOP_DISK, check_after_power_cut, &r));
+        sim_drop(r.sim);
+    }
+}
+
+static void append(struct run *r, int n)
+{
+    while (n-- > 0)
+        CHECK_OK(world_append(&r->w));
+}
+
+static struct log_sync *begin(struct run *r, enum log_sync_how how)
+{
+    struct log_sync *sync = log_sync_begin(r->io, how);
+
+    log_sync_add(sync, r->w.log);
+    return sync;
+}
+
+static void append_during_a_sync(struct run *r)
+{
+    struct log *log = r->w.log;
+
+    append(r, 1);
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_DATA));
+    append(r, 3);
+    int64_t covered = log_end(log);
+    struct log_sync *sync = begin(r, LOG_SYNC_ALL);
+    log_sync_run(sync);
+    append(r, 30);
+    CHECK_OK(log_sync_end(sync));
+    CHECK(log_synced(log) == covered && log_recovery_point(log) == covered);
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_DATA));
+}
+
+/* A sync doesn't cover the appends and rolls that come while it runs. The next one does. */
+TEST(log_sync, covers_only_what_the_log_had_at_its_beginning)
+{
+    act_and_cut_power(append_during_a_sync);
+}
+
+static void overtake_a_sync(struct run *r)
+{
+    append(r, 3);
+    (void)begin(r, LOG_SYNC_ALL);
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_DATA));
+    CHECK_EQ(log_synced(r->w.log), log_end(r->w.log));
+}
+
+/* A flush that overtakes a checkpoint's sync syncs the same records and names itself. */
+TEST(log_sync, does_not_rely_on_a_sync_that_is_still_running)
+{
+    act_and_cut_power(overtake_a_sync);
+}
+
+static void append_many_segments(struct run *r)
+{
+    append(r, 40);
+    CHECK_EQ(log_sync_due(r->w.log), 0);
+}
+
+/* A new log asks for a sync before its first roll. If the power is cut first, it may lose its end, but not only its beginning. */
+TEST(log_sync, new_log_never_loses_only_its_first_segment)
+{
+    act_and_cut_power(append_many_segments);
+}
+
+static void roll_after_a_failed_write(struct run *r)
+{
+    struct log_world *w = &r->w;
+    struct bytes batch;
+
+    append(r, 3);
+    CHECK_OK(world_sync(w, LOG_SYNC_ALL));
+    CHECK_OK(world_checkpoint(w));
+    world_batch(io_heap(r->io), w->n, 0, &batch);
+    sim_fail_at(r->sim, NODE, 1, SIM_FULL);
+    CHECK_EQ(log_append(w->log, &(struct log_append){.bytes = bytes_slice(&batch)}), E_FULL);
+    bytes_drop(&batch);
+    w->config.segment_index_bytes = 4; /* each append rolls */
+    append(r, 1);
+}
+
+/* The bytes of a failed write don't come back, even if their segment ends at the recovery point. */
+TEST(log_sync, failed_write_stays_undone_after_a_power_cut)
+{
+    act_and_cut_power(roll_after_a_failed_write);
+}

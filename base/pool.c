@@ -1,4 +1,5 @@
-/* A job waits in its queue until the queue has a free turn, and then in pool.ready until a thread takes it.
+/* A job waits in its queue until the queue has a free turn, then likewise in the outer queue if there is one, and then in pool.ready
+ * until a thread takes it.
  * 1. io_lock() protects the pool and its queues. No job runs under it.
  * 2. A thread becomes idle only if no job is ready. So a job that finds no idle thread, and can't start one, still runs. */
 #include "pool.h"
@@ -33,17 +34,17 @@ static struct pool_job *take_ready_job(struct pool_thread *t)
     return job;
 }
 
-/* Under the lock: passes a finished job's turn on to the next job of its queue. */
-static void end_turn(struct pool_queue *q)
+/* Under the lock: gives the free turns of `q`, and of the queues around it, to the jobs that wait for them. */
+static void grant_turns(struct pool_queue *q)
 {
-    struct pool_job *next = list_first(&q->waiting, struct pool_job, link);
+    for (; q; q = q->outer)
+        while (q->free_turns > 0 && q->pauses <= 0 && !list_empty(&q->waiting)) {
+            struct list *first = q->waiting.next;
 
-    if (next) {
-        list_remove(&next->link);
-        list_add(&q->pool->ready, &next->link);
-    } else {
-        q->free_turns++;
-    }
+            q->free_turns--;
+            list_remove(first);
+            list_add(q->outer ? &q->outer->waiting : &q->pool->ready, first);
+        }
 }
 
 static void run_job(struct msg *msg)
@@ -52,9 +53,12 @@ static void run_job(struct msg *msg)
     struct pool_job *job = t->job, *next;
 
     job->loop = t->loop;
-    job->work(job);
+    if (!atomic_load(&job->canceled))
+        job->work(job);
     io_lock(t->pool->io);
-    end_turn(job->queue);
+    for (struct pool_queue *q = job->queue; q; q = q->outer)
+        q->free_turns++;
+    grant_turns(job->queue); /* makes one job ready at most */
     next = t->job = take_ready_job(t);
     io_unlock(t->pool->io);
     if (next)
@@ -90,34 +94,67 @@ static struct pool_thread *take_or_start_thread(struct pool *p)
     return loop ? thread_new(p, loop) : NULL;
 }
 
-void pool_call(struct loop *here, struct pool_queue *q, struct pool_job *job, pool_fn work, msg_fn done)
+/* Finds threads for the jobs of `q` that may begin. It wakes them after it has released the lock, which they will need. */
+static void start_jobs_and_unlock(struct pool_queue *q)
 {
     struct pool *p = q->pool;
-    struct pool_thread *t = NULL;
+    struct pool_thread *t;
+    struct list to_wake;
 
+    list_init(&to_wake);
+    grant_turns(q);
+    while (!list_empty(&p->ready) && (t = take_or_start_thread(p))) {
+        t->job = take_ready_job(t);
+        list_add(&to_wake, &t->idle);
+    }
+    io_unlock(p->io);
+    while ((t = list_first(&to_wake, struct pool_thread, idle))) {
+        list_remove(&t->idle);
+        loop_post(t->loop, &t->run, run_job);
+    }
+}
+
+void pool_call(struct loop *here, struct pool_queue *q, struct pool_job *job, pool_fn work, msg_fn done)
+{
     call_begin(here, &job->call, done);
     job->queue = q;
     job->work = work;
-    io_lock(p->io);
-    if (q->free_turns == 0) {
-        list_add(&q->waiting, &job->link);
-    } else {
-        q->free_turns--;
-        list_add(&p->ready, &job->link);
-        if ((t = take_or_start_thread(p)))
-            t->job = take_ready_job(t);
-    }
-    io_unlock(p->io);
-    if (t)
-        loop_post(t->loop, &t->run, run_job);
+    atomic_store(&job->canceled, false);
+    io_lock(q->pool->io);
+    list_add(&q->waiting, &job->link);
+    start_jobs_and_unlock(q);
+}
+
+void pool_cancel(struct pool_job *job)
+{
+    atomic_store(&job->canceled, true);
+}
+
+void pool_queue_pause(struct pool_queue *q)
+{
+    io_lock(q->pool->io);
+    q->pauses++;
+    io_unlock(q->pool->io);
+}
+
+void pool_queue_resume(struct pool_queue *q)
+{
+    io_lock(q->pool->io);
+    q->pauses--; /* negative for a moment if it overtakes another thread's pause */
+    start_jobs_and_unlock(q);
 }
 
 void pool_queue_init(struct pool_queue *q, struct pool *p, int jobs_at_once)
 {
     ASSERT(jobs_at_once > 0);
-    q->pool = p;
-    q->free_turns = jobs_at_once;
+    *q = (struct pool_queue){.pool = p, .free_turns = jobs_at_once};
     list_init(&q->waiting);
+}
+
+void pool_queue_init_within(struct pool_queue *q, struct pool_queue *outer, int jobs_at_once)
+{
+    pool_queue_init(q, outer->pool, jobs_at_once);
+    q->outer = outer;
 }
 
 struct pool *pool_start(struct io *io)

@@ -11,12 +11,15 @@
  * Order:  the jobs of a queue begin in the order of pool_call(). `done` is called once, and never inside pool_call(). */
 #pragma once
 #include "call.h"
+#include <stdatomic.h>
 
 struct pool;
 
 struct pool_queue { /* only pool.c uses the fields */
     struct pool *pool;
-    int free_turns; /* how many more of its jobs may run now */
+    struct pool_queue *outer; /* NULL: it isn't within another queue */
+    int free_turns;           /* how many more of its jobs may run now */
+    int pauses;
     struct list waiting;
 };
 
@@ -29,6 +32,7 @@ struct pool_job {
     struct pool_queue *queue;
     pool_fn work;
     struct list link;
+    atomic_bool canceled;
 };
 
 /* Starts the first thread. If the system refuses later ones, jobs wait for the threads that there are. */
@@ -38,4 +42,12 @@ void pool_stop(struct pool *p, struct loop *here, struct msg *call);
 void pool_drop(struct pool *p); /* after it has stopped */
 
 void pool_queue_init(struct pool_queue *q, struct pool *p, int jobs_at_once);
+/* A job that has its turn in `q` then waits for a turn in `outer`. So the queues within `outer` take turns, however long they are. */
+void pool_queue_init_within(struct pool_queue *q, struct pool_queue *outer, int jobs_at_once);
+/* No job of `q` begins while there have been more pauses than resumes. Any loop. */
+void pool_queue_pause(struct pool_queue *q);
+void pool_queue_resume(struct pool_queue *q);
+
 void pool_call(struct loop *here, struct pool_queue *q, struct pool_job *job, pool_fn work, msg_fn done);
+/* If `work` hasn't begun, it is left out. `done` is still called, in the job's turn. Has no effect on a job that isn't in the pool. */
+void pool_cancel(struct pool_job *job);

@@ -1,110 +1,86 @@
 #include "unpacker.h"
-#include "base/time.h"
 #include "check.h"
-#include <stdatomic.h>
 
-enum { QUEUES = 64, RESULTS_MAX_BYTES = 32 << 20, RETRY_MS = 2 };
+enum {
+    USER_QUEUES = 64,
+    /* What the machine must have for each job that runs at a time. A hostile batch can take some hundred MiB. */
+    CORES_PER_JOB = 4,
+    GIB_PER_JOB = 2,
+    RESULT_BYTES_PER_JOB = 32 << 20
+};
 
 struct unpacker {
     struct heap *heap;
-    struct loop *loop;
-    struct codec_cache *codecs;
-    struct list queues[QUEUES]; /* by the user's hash, so users may share one */
-    int turn;                   /* the queue of the last job */
-    int waiting; /* jobs in the queues; while there are any, `next` is posted or `retry` is set */
-    struct msg next;
-    struct timer retry; /* while too many results wait */
+    struct pool_queue all;                /* paused while there are too many results */
+    struct pool_queue users[USER_QUEUES]; /* within `all`; by the user's hash, so users may share one */
+    int64_t results_bytes_max;
     _Atomic int64_t results_bytes;
 };
 
-static void run_next_job(struct msg *msg)
+/* Each job has codecs of its own. Making them takes little time compared with the job, and no memory stays behind. */
+static void run_with_codecs(struct pool_job *pooled)
 {
-    struct unpacker *u = container_of(msg, struct unpacker, next);
+    struct unpack_job *job = container_of(pooled, struct unpack_job, pooled);
+    struct codec_cache *codecs = codec_cache_new(job->unpacker->heap);
 
-    if (!unpacker_has_capacity(u)) {
-        timer_set(u->loop, &u->retry, loop_now(u->loop) + RETRY_MS * NS_PER_MS);
-        return;
-    }
-    do
-        u->turn = (u->turn + 1) % QUEUES;
-    while (list_empty(&u->queues[u->turn]));
-    struct unpack_job *job = container_of(u->queues[u->turn].next, struct unpack_job, link);
-
-    list_remove(&job->link);
-    job->began_ns = loop_spent(u->loop);
-    job->work(job, u->codecs);
+    job->work(job, codecs);
+    codec_cache_drop(codecs);
     job->took_ns = unpack_job_spent(job);
-    loop_return(&job->call);
-    if (--u->waiting > 0)
-        loop_post(u->loop, &u->next, run_next_job); /* runs after the jobs that have arrived meanwhile */
-}
-
-static void on_retry_timer(struct timer *timer)
-{
-    run_next_job(&container_of(timer, struct unpacker, retry)->next);
-}
-
-static void enqueue_job(struct msg *call)
-{
-    struct unpack_job *job = container_of(call, struct unpack_job, call);
-    struct unpacker *u = job->unpacker;
-
-    list_add(&u->queues[job->user % QUEUES], &job->link);
-    if (u->waiting++ == 0)
-        loop_post(u->loop, &u->next, run_next_job);
 }
 
 void unpacker_call(struct loop *here, struct unpacker *u, struct unpack_job *job, unpack_fn work, msg_fn done)
 {
     job->unpacker = u;
     job->work = work;
-    loop_call(here, u->loop, &job->call, enqueue_job, done);
+    pool_call(here, &u->users[job->user % USER_QUEUES], &job->pooled, run_with_codecs, done);
 }
 
 int64_t unpack_job_spent(const struct unpack_job *job)
 {
-    return loop_spent(job->unpacker->loop) - job->began_ns;
+    return loop_spent(job->pooled.loop);
 }
 
 void unpacker_count_results(struct unpacker *u, int64_t bytes)
 {
-    atomic_fetch_add(&u->results_bytes, bytes);
+    int64_t before = atomic_fetch_add(&u->results_bytes, bytes);
+    bool was_full = before >= u->results_bytes_max, is_full = before + bytes >= u->results_bytes_max;
+
+    if (is_full && !was_full)
+        pool_queue_pause(&u->all);
+    else if (was_full && !is_full)
+        pool_queue_resume(&u->all);
 }
 
 bool unpacker_has_capacity(const struct unpacker *u)
 {
-    return atomic_load(&u->results_bytes) < RESULTS_MAX_BYTES;
+    return atomic_load(&u->results_bytes) < u->results_bytes_max;
 }
 
-struct unpacker *unpacker_start(struct io *io)
+static int count_jobs_at_once(struct io *io)
+{
+    int by_cores = io_cores(io) / CORES_PER_JOB, by_memory = (int)(io_memory_max(io) >> 30) / GIB_PER_JOB;
+    int jobs = by_cores < by_memory ? by_cores : by_memory;
+
+    return jobs > 1 ? jobs : 1;
+}
+
+struct unpacker *unpacker_new(struct io *io, struct pool *pool)
 {
     struct unpacker *u = heap_alloc(io_heap(io), sizeof(*u));
+    int jobs = count_jobs_at_once(io);
 
     u->heap = io_heap(io);
-    u->codecs = codec_cache_new(u->heap);
-    for (int i = 0; i < QUEUES; i++)
-        list_init(&u->queues[i]);
-    u->retry.fire = on_retry_timer;
-    list_init(&u->retry.link);
-    u->loop = loop_start(io, LOOP_DISK, "unpacker");
+    u->results_bytes_max = (int64_t)jobs * RESULT_BYTES_PER_JOB;
+    pool_queue_init(&u->all, pool, jobs);
+    for (int i = 0; i < USER_QUEUES; i++)
+        pool_queue_init_within(&u->users[i], &u->all, jobs);
     return u;
-}
-
-void unpacker_stop(struct unpacker *u, struct msg *call)
-{
-    loop_stop(u->loop, call);
-}
-
-struct loop *unpacker_loop(const struct unpacker *u)
-{
-    return u->loop;
 }
 
 void unpacker_drop(struct unpacker *u)
 {
     if (!u)
         return;
-    ASSERT(u->waiting == 0 && u->results_bytes == 0);
-    codec_cache_drop(u->codecs);
+    ASSERT(u->results_bytes == 0);
     heap_free(u->heap, u);
 }

@@ -31,7 +31,7 @@ static void continue_compaction(struct msg *msg);
 
 static void on_long_batch_done(struct msg *call)
 {
-    struct clean_task *t = container_of(call, struct clean_task, job.call);
+    struct clean_task *t = container_of(call, struct clean_task, job.pooled.call);
 
     if (!t->clean) /* it was stopped meanwhile */
         clean_drop(t->lent);

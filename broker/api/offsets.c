@@ -126,7 +126,7 @@ static void search_batch_on_unpacker(struct unpack_job *job, struct codec_cache 
 {
     struct list_shard *l = container_of(job, struct list_shard, job);
 
-    if (is_too_late(l, unpacker_loop(job->unpacker))) {
+    if (is_too_late(l, job->pooled.loop)) {
         log_range_drop(&l->search.batch);
         l->next->err = E_REQUEST_TIMED_OUT;
     } else {
@@ -136,7 +136,7 @@ static void search_batch_on_unpacker(struct unpack_job *job, struct codec_cache 
 
 static void on_batch_searched(struct msg *call)
 {
-    find_shard_offsets(&container_of(call, struct list_shard, job.call)->step);
+    find_shard_offsets(&container_of(call, struct list_shard, job.pooled.call)->step);
 }
 
 static void find_shard_offsets(struct msg *msg)

@@ -1,7 +1,7 @@
 /* Produce. The sections of this file are the steps of a request, in their order:
  *
  *  1. NET   produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly checks run
- *           on the unpacker's thread.
+ *           by the unpacker.
  *  2. NET   on_batches_checked() sends each serving loop its shard of the request (replica/scatter.h).
  *  3. DISK  part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
  *           api/fetch.c responds to them. Each follower appends what it receives and fetches again (replica/fetcher.c).

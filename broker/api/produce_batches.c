@@ -3,7 +3,7 @@
 #include "proto/recompress.h"
 #include "proto_gen.h"
 
-/* The limit on decompressed bytes grows with the request's size, so many small requests cost the NET loop no more than a large one. */
+/* The limit on decompressed bytes grows with the request's size, so many small requests cost the loop no more than a large one. */
 enum { UNPACKED_PER_BYTE = 64, SHORT_BYTES_MAX = 2 << 20 };
 enum {
     LONG_BYTES_ANY = 32 << 20,
@@ -73,7 +73,7 @@ static enum err recompress(struct heap *heap, struct codec_cache *codecs, struct
     return err;
 }
 
-/* Checks a batch if it is unchecked, and recompresses it if necessary. E_BUSY: too expensive for the NET loop; the call may be
+/* Checks a batch if it is unchecked, and recompresses it if necessary. E_BUSY: too expensive for the request's loop; the call may be
  * repeated. */
 static enum err prepare_batch(struct request *r, struct codec_cache *codecs, struct produce_batch *batch,
                               bool has_capacity)
@@ -114,7 +114,7 @@ static void prepare_on_unpacker(struct unpack_job *job, struct codec_cache *code
 
 static void on_unpacker_done(struct msg *call)
 {
-    struct unpack_job *job = container_of(call, struct unpack_job, call);
+    struct unpack_job *job = container_of(call, struct unpack_job, pooled.call);
     struct produce_batches *b = container_of(job, struct produce_batches, job);
 
     b->request->on_close = NULL;
@@ -129,9 +129,9 @@ static void on_connection_closed(struct request *r)
     atomic_store(&b->gone, true);
 }
 
-/* Prepares the batches on the NET loop. Returns false if that is too expensive. All results are freed then, because the unpacker may
+/* Prepares the batches on the request's loop. Returns false if that is too expensive. All results are freed then, because the unpacker may
  * wait for their memory before it runs this request. */
-static bool try_prepare_on_net_loop(struct produce_batches *b)
+static bool try_prepare_here(struct produce_batches *b)
 {
     struct request *r = b->request;
     struct unpacker *unpacker = r->net->node->unpacker;
@@ -156,7 +156,7 @@ void produce_batches_check(struct produce_batches *b)
 {
     struct request *r = b->request;
 
-    if (!b->first || try_prepare_on_net_loop(b)) {
+    if (!b->first || try_prepare_here(b)) {
         b->done(b);
         return;
     }

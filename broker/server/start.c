@@ -40,7 +40,7 @@ static void serving_loops_start(struct server *s)
         heap_alloc(n->heap, sizeof(*t) + (size_t)wanted * sizeof(struct serving_loop *));
 
     n->throttles = heap_alloc(n->heap, sizeof(*n->throttles));
-    n->unpacker = unpacker_start(n->io);
+    n->unpacker = unpacker_new(n->io, n->pool);
     n->state_memory.groups = heap_part(n->heap);
     n->state_memory.transactions = heap_part(n->heap);
     n->serving = t;

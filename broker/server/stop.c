@@ -4,7 +4,6 @@
  * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port refuses
  * connections. */
 #include "base/pool.h"
-#include "base/unpacker.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"
 #include "broker/peer/client_security.h"
@@ -98,8 +97,6 @@ static void end_serving_loops(struct server *s, struct msg *call)
 {
     struct call_group *g = call_group_new(s->node.heap, s->control_loop, call);
 
-    if (s->node.unpacker)
-        unpacker_stop(s->node.unpacker, call_group_add(g, NULL));
     for (int i = 0; s->node.serving && i < s->node.serving->n; i++)
         loop_stop(s->node.serving->v[i]->loop, call_group_add(g, NULL));
     call_group_close(g);

@@ -25,8 +25,8 @@ REQUEST_BYTES = 140 << 20  # allowed growth of resident memory per request: the 
 # The kernel charges a thread for interrupts, and a virtual machine for the first use of a page. That only ever adds time, so the processor
 # time of a case is the least of up to this many measurements. Too much memory or a crash fails the first time.
 MEASUREMENTS = 5
-# The node's own measurement, by CLOCK_THREAD_CPUTIME_ID. The unpacker exists for long work and serves no connection, so it doesn't count.
-SLOW_CALLBACK = re.compile(r"loop (?!unpacker)(\S+): one callback took \d+ us \((0x[0-9a-f]+)\) and computed for (\d+) us")
+# The node's own measurement, by CLOCK_THREAD_CPUTIME_ID. The pool exists for long work and serves no connection, so it doesn't count.
+SLOW_CALLBACK = re.compile(r"loop (?!pool)(\S+): one callback took \d+ us \((0x[0-9a-f]+)\) and computed for (\d+) us")
 
 Callback = namedtuple("Callback", "ms loop address")
 

@@ -25,7 +25,7 @@ static void note_user(struct unpack_job *job, struct codec_cache *codecs)
 
 static void count_done(struct msg *call)
 {
-    container_of(call, struct queued, job.call)->queue->done++;
+    container_of(call, struct queued, job.pooled.call)->queue->done++;
 }
 
 static bool all_done(void *arg)
@@ -37,7 +37,7 @@ static void add_jobs(struct loop *loop, void *arg)
 {
     struct queue *q = arg;
 
-    q->unpacker = unpacker_start(q->io);
+    q->unpacker = unpacker_new(q->io, pool_start(q->io));
     unpacker_count_results(q->unpacker, INT32_MAX);
     for (int i = 0; i < JOBS; i++) {
         q->jobs[i] = (struct queued){.job = {.user = i < 4 ? 1 : 2}, .queue = q};

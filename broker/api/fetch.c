@@ -81,7 +81,7 @@ struct fetch {
     bool skips_idle;               /* unchanged partitions become idle in the session */
     bool pass_running;             /* the shards are at their serving loops */
     _Atomic bool gone;             /* the connection has closed, so read-ahead can stop */
-    struct msg read_ahead;         /* call to the read-ahead loop */
+    struct pool_job read_ahead;
 };
 
 static void on_shard_wake(struct msg *msg);
@@ -385,18 +385,17 @@ static void respond_and_release(struct fetch *f)
 
 static void on_read_ahead_done(struct msg *msg)
 {
-    respond_and_release(container_of(msg, struct fetch, read_ahead));
+    respond_and_release(container_of(msg, struct fetch, read_ahead.call));
 }
 
-static void read_ranges_ahead(struct msg *msg)
+static void read_ranges_ahead(struct pool_job *job)
 {
-    struct fetch *f = container_of(msg, struct fetch, read_ahead);
+    struct fetch *f = container_of(job, struct fetch, read_ahead);
 
     for (struct fetch_part *p = f->parts; p; p = p->next)
         if (p->len > 0 && !p->warm && !atomic_load(&f->gone) &&
             file_warm(p->range.file, p->range.at, p->len) != E_OK)
             p->item.err = E_KAFKA_STORAGE_ERROR;
-    loop_return(msg);
 }
 
 /* Divides max.bytes among the ranges in request order. Returns true if all that will be sent is in memory. */
@@ -426,8 +425,7 @@ static void read_ahead_and_respond(struct fetch *f)
         respond_and_release(f);
         return;
     }
-    loop_call(f->r->net->loop, f->r->net->node->reader, &f->read_ahead, read_ranges_ahead,
-              on_read_ahead_done);
+    pool_call(f->r->net->loop, &f->r->net->dialing, &f->read_ahead, read_ranges_ahead, on_read_ahead_done);
 }
 
 static bool is_any_shard_watching(const struct fetch *f)

@@ -5,7 +5,7 @@
 #include "base/vector.h"
 #include "broker/controller/control.h"
 #include "broker/monitor/group_lag.h"
-#include "broker/monitor/process.h"
+#include "broker/monitor/system.h"
 #include "broker/net/net.h"
 #include "broker/replica/partitions.h"
 #include "broker/storage/store.h"
@@ -15,6 +15,8 @@ enum {
     STEP_ROWS = 400, /* how many rows another loop fills in before it does other work */
     FRESH_MS = 250,  /* a request within this time after a collection gets the same numbers */
 };
+
+#define COLLECT_NS ((int64_t)COLLECT_MS * NS_PER_MS)
 
 /* One loop's share of the metrics. That loop fills it in and sends it back. */
 struct share {
@@ -26,7 +28,7 @@ struct share {
     void (*returned)(struct share *s);
     struct loop *loop;
     struct net_loop *net;
-    struct serving_loop *owner;
+    struct serving_loop *owner; /* NULL: the loop has no partitions */
     char name[24];
     int64_t posted_ns, waited_ns;
     bool back;
@@ -36,8 +38,6 @@ struct share {
     /* filled in by the control loop */
     struct net_loop **nets;
     int n_nets;
-    struct serving_loops *serving;
-    struct loop *reader;
     struct quorum_view quorum;
 
     /* filled in by a loop with connections */
@@ -55,11 +55,6 @@ struct share {
     /* The lag of the consumer groups, collected from the serving loops and from other brokers. */
     struct group_lag lag;
     struct published *held;
-
-    /* filled in by the reader loop */
-    struct process_reading process;
-    struct dir_numbers dirs[DIRS_MAX];
-    int n_dirs;
 };
 
 struct collector {
@@ -67,9 +62,10 @@ struct collector {
     struct loop *loop;
     struct net_loop *net;
     _Atomic bool quorum_lost;
-    struct image_slot *slot;    /* NULL: the serving loops and the reader are skipped */
-    struct collection *current; /* the collection in progress */
-    struct collection *newest;  /* the last finished one, with a reference */
+    struct image_slot *slot;      /* NULL: the serving loops are skipped */
+    struct system_reader *system; /* NULL if `slot` is */
+    struct collection *current;   /* the collection in progress */
+    struct collection *newest;    /* the last finished one, with a reference */
     int shares_out;
     bool
         finds_lag; /* one lag query at a time, so that copies of offsets don't pile up if a serving loop hangs */
@@ -107,8 +103,6 @@ static void collect_on_control_loop(struct msg *msg)
     s->n_nets = n->n_net;
     s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
-    s->serving = n->serving;
-    s->reader = n->reader;
     s->quorum = control_quorum_view(n->control);
     loop_return(&s->msg);
 }
@@ -204,15 +198,15 @@ static void collect_partitions(struct msg *msg)
         loop_return(&s->msg);
 }
 
-static void collect_on_serving_loop(struct msg *msg)
+static void collect_on_serving_loop(struct share *s)
 {
-    struct share *s = container_of(msg, struct share, msg);
     int n_dirs = config_log_dirs(s->owner->node->config).n;
 
+    s->at = 0;
     s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
         s->offline[i] = store_dir_is_offline(s->owner->store, i);
-    collect_partitions(msg);
+    loop_post(s->loop, &s->msg, collect_partitions);
 }
 
 static void collect_topic_reads(struct msg *msg)
@@ -226,7 +220,7 @@ static void collect_topic_reads(struct msg *msg)
     if (t)
         loop_post(s->loop, msg, collect_topic_reads);
     else if (s->owner)
-        collect_on_serving_loop(msg);
+        collect_on_serving_loop(s);
     else
         loop_return(&s->msg);
 }
@@ -247,46 +241,18 @@ static void collect_on_net_loop(struct msg *msg)
     collect_topic_reads(msg);
 }
 
-static void dir_add(struct share *s, const char *path)
-{
-    struct dir_numbers *d = &s->dirs[s->n_dirs];
-
-    for (int i = 0; i < s->n_dirs; i++)
-        if (strcmp(s->dirs[i].path, path) == 0)
-            return;
-    if (s->n_dirs == DIRS_MAX)
-        return;
-    *d = (struct dir_numbers){.path = path};
-    d->known = path_space(s->of->node->io, path, &d->free, &d->bytes) == E_OK;
-    s->n_dirs++;
-}
-
-static void collect_on_reader_loop(struct msg *msg)
-{
-    struct share *s = container_of(msg, struct share, msg);
-    const struct config *config = s->of->node->config;
-    struct config_list dirs = config_log_dirs(config);
-
-    record_queue_wait(s);
-    for (int i = 0; i < dirs.n && config_is_broker(config); i++)
-        dir_add(s, dirs.v[i]);
-    dir_add(s, config_metadata_dir(config));
-    process_read(s->of->node->io, &s->process);
-    loop_return(&s->msg);
-}
-
 /* ---- merging, on the monitor's loop ---- */
 
-static void merge_loop_numbers(struct numbers *n, const struct share *s)
+static void add_loop(struct numbers *n, const char *name, int64_t waited_ns)
 {
     struct loop_numbers *l = &n->loops[n->n_loops];
 
     if (n->n_loops == LOOPS_MAX)
         return;
     n->n_loops++;
-    snprintf(l->name, sizeof(l->name), "%s", s->name);
-    l->late = !s->back;
-    l->waited_ns = s->back ? s->waited_ns : (int64_t)COLLECT_MS * NS_PER_MS;
+    snprintf(l->name, sizeof(l->name), "%s", name);
+    l->late = waited_ns >= COLLECT_NS;
+    l->waited_ns = waited_ns;
     l->cpu_seconds = -1;
 }
 
@@ -456,8 +422,10 @@ static void topics_merge(struct collection *c, int partitions)
     map_drop(&ids);
 }
 
-static void process_merge(struct numbers *n, const struct share *s)
+/* The threads of the pool count as one loop, which is late while a directory hangs. */
+static void merge_system_numbers(struct numbers *n, const struct system_numbers *s)
 {
+    add_loop(n, "pool", s->slowest_ns);
     n->process = s->process.process;
     for (int i = 0; i < n->n_loops; i++)
         for (int j = 0; j < s->process.n_threads; j++)
@@ -482,7 +450,7 @@ static void merge_shares(struct collection *c)
     struct numbers *n = &c->numbers;
     struct node *node = c->of->node;
     int apis = 1, errors = 1, partitions = 1;
-    const struct share *reader = NULL, *owner = NULL;
+    const struct share *owner = NULL;
 
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
@@ -495,7 +463,7 @@ static void merge_shares(struct collection *c)
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
         if (s->loop != c->of->loop)
-            merge_loop_numbers(n, s);
+            add_loop(n, s->name, s->back ? s->waited_ns : COLLECT_NS);
         if (!s->back)
             continue;
         if (s->lag.n > 0) {
@@ -505,7 +473,6 @@ static void merge_shares(struct collection *c)
         merge_request_counts(c, s);
         merge_followers(n, s);
         n->replicated_bytes += s->replicated_bytes;
-        reader = s->n_dirs ? s : reader;
         owner = s->owner ? s : owner;
         if (s->n_nets)
             n->quorum = s->quorum;
@@ -513,8 +480,8 @@ static void merge_shares(struct collection *c)
     if (atomic_load(&c->of->quorum_lost))
         n->quorum.leader = -1;
     topics_merge(c, partitions);
-    if (reader)
-        process_merge(n, reader);
+    if (c->of->system)
+        merge_system_numbers(n, system_numbers(c->of->system));
     for (int i = 0; owner && i < n->n_dirs; i++)
         n->dirs[i].offline = owner->offline[i];
     events_read(node, n);
@@ -527,7 +494,11 @@ static void merge_shares(struct collection *c)
 
 static void stop_if_idle(struct collector *c)
 {
-    if (c->stopping && c->shares_out == 0 && !c->posted)
+    if (!c->stopping || c->shares_out > 0 || c->posted)
+        return;
+    if (c->system)
+        system_reader_stop(c->system, c->stopped);
+    else
         loop_return(c->stopped);
 }
 
@@ -664,12 +635,8 @@ static void request_loop_shares(struct share *control)
         s->owner = net->serving;
         share_request(s, collect_on_net_loop);
     }
-    if (!c->of->slot)
-        return;
-    if (control->serving && c->held && !c->of->finds_lag)
+    if (control->n_nets > FIRST_SERVING_LOOP && c->held && !c->of->finds_lag)
         group_lag_request(c);
-    if (control->reader)
-        share_request(share_new(c, control->reader, "reader"), collect_on_reader_loop);
 }
 
 static struct collection *collection_new(struct collector *of)
@@ -686,7 +653,7 @@ static struct collection *collection_new(struct collector *of)
     list_init(&c->waiting);
     list_init(&c->deadline.link);
     c->deadline.fire = on_collection_deadline;
-    timer_set(of->loop, &c->deadline, c->began_ns + (int64_t)COLLECT_MS * NS_PER_MS);
+    timer_set(of->loop, &c->deadline, c->began_ns + COLLECT_NS);
     c->held = of->slot && of->slot->now ? slot_hold(of->slot) : NULL;
     c->numbers = (struct numbers){.node_id = node->id,
                                   .cluster_id = node->cluster_id,
@@ -696,6 +663,9 @@ static struct collection *collection_new(struct collector *of)
     s = share_new(c, control_loop(node->control), "control");
     s->returned = request_loop_shares;
     share_request(s, collect_on_control_loop);
+    if (of->system)
+        system_read(of->system,
+                    call_begin(of->loop, &share_new(c, of->loop, "system")->msg, on_share_returned));
     return c;
 }
 
@@ -736,6 +706,7 @@ struct collector *collector_new(struct net_loop *net, struct image_slot *slot)
     c->loop = net->loop;
     c->net = net;
     c->slot = slot;
+    c->system = slot ? system_reader_new(c->node, c->loop) : NULL;
     list_init(&c->served);
     return c;
 }
@@ -757,5 +728,6 @@ void collector_drop(struct collector *c)
     ASSERT(!c->current && list_empty(&c->served));
     if (c->newest)
         collection_release(c->newest);
+    system_reader_drop(c->system);
     heap_free(c->node->heap, c);
 }

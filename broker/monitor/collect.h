@@ -1,6 +1,7 @@
 /* Collects the metrics of this node from its loops.
  *
  *   monitor ──► control loop: the list of loops, the state of the quorum
+ *      ├──────► the pool: the process and the space of the directories (system.h)
  *      ├──────► every loop: fills in its share, in short steps ──► merged into struct numbers
  *      └──────► serving loops and other brokers: the lag of consumer groups (group_lag.h)
  *

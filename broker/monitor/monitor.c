@@ -511,7 +511,7 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     host_name(node->io, m->machine, sizeof(m->machine));
     m->loop = loop_start(node->io, LOOP_NET, "monitor");
     m->net = (struct net_loop){.node = node, .loop = m->loop, .config = node->config};
-    m->net.names = (struct host_lookups){.io = node->io, .net = m->loop};
+    pool_queue_init(&m->net.dialing, node->pool, DIALING_JOBS);
     list_init(&m->recount.link);
     m->recount.fire = health_recount;
     m->http = http_new(node->io, m->loop, route_http_request, m);
@@ -594,6 +594,5 @@ void monitor_drop(struct monitor *m)
 {
     if (!m)
         return;
-    host_lookup_stop(&m->net.names);
     heap_free(m->node->heap, m);
 }

@@ -48,18 +48,26 @@ static void read_thread_cpu(void *arg, const char *name, bool is_dir)
     const struct task_walk *w = arg;
     struct process_reading *out = w->out;
     char path[64], text[FILE_BYTES], *open, *close;
+    struct thread_reading *t = out->threads;
 
-    if (out->n_threads == THREADS_MAX)
-        return;
     snprintf(path, sizeof(path), "/proc/self/task/%.20s/stat", name);
     read_text(w->io, path, text);
     open = strchr(text, '(');
     close = strrchr(text, ')');
     if (!open || !close || close < open)
         return;
-    snprintf(out->threads[out->n_threads].name, sizeof(out->threads[0].name), "%.*s", (int)(close - open - 1),
-             open + 1);
-    out->threads[out->n_threads++].cpu_seconds = cpu_seconds_from_stat(text);
+    struct slice thread = slice_of(open + 1, (size_t)(close - open - 1));
+
+    while (t < out->threads + out->n_threads && !slice_eq(thread, SLICE(t->name)))
+        t++;
+    if (t == out->threads + THREADS_MAX)
+        return;
+    if (t == out->threads + out->n_threads) {
+        out->n_threads++;
+        snprintf(t->name, sizeof(t->name), "%.*s", (int)thread.len, (char *)thread.p);
+        t->cpu_seconds = 0;
+    }
+    t->cpu_seconds += cpu_seconds_from_stat(text);
 }
 
 static void count_dir_entry(void *arg, const char *name, bool is_dir)

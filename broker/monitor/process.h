@@ -1,5 +1,5 @@
 /* Reads this process's processor time, memory and open files from /proc.
- * Loop: a serving loop. */
+ * Loop: the pool, because a process with many open files takes long. */
 #pragma once
 #include "base/io.h"
 #include "broker/monitor/numbers.h"
@@ -8,7 +8,8 @@ enum { THREADS_MAX = LOOPS_MAX };
 
 struct process_reading {
     struct process_numbers process;
-    struct {
+    /* Threads with the same name, which are those of the pool, share a row. */
+    struct thread_reading {
         char name[24];
         double cpu_seconds;
     } threads[THREADS_MAX];

@@ -7,7 +7,9 @@
  * 3. Each loop has LOGIN_SLOTS for such connections, and LOGIN_BYTES_MAX for their frames and the state of their logins.
  *    pending_conns.h says which connection is closed beyond that. The controller listener's connections log in on the acceptor's
  *    loop, so that clients of the other listeners can't lock nodes out.
- * 4. The response to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes. */
+ * 4. The response to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes.
+ * 5. TLS handshakes and the steps of slow SASL mechanisms run in the pool. Each loop has a queue for either, with one job at a time. So a
+ *    flood of logins delays only other logins on the same loops, and a Kerberos step that hangs delays no TLS handshake. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
@@ -16,7 +18,7 @@ enum {
     LOGIN_SLOTS = 2000,
     TLS_SLOTS = 4, /* a connection with TLS takes this many, because its handshake needs memory (tls.h) */
     LOGIN_BYTES_MAX = 8 << 20,
-    /* Tokens stay queued for the GSSAPI thread even after their connections close, so they need a limit of their own. */
+    /* Tokens stay queued in the pool even after their connections close, so they need a limit of their own. */
     STEP_BYTES = 4096, /* the cost of one step, in addition to its frame */
     STEPS_BYTES_MAX = LOGIN_BYTES_MAX + LOGIN_SLOTS * STEP_BYTES,
 };
@@ -25,13 +27,13 @@ enum {
 void logins_init(struct net *net)
 {
     pending_conns_init(&net->unauthenticated, net->io, LOGIN_SLOTS, LOGIN_BYTES_MAX);
-    net->logins = (struct host_lookups){.io = net->io, .net = net->loop, .max = LOGIN_THREADS};
+    pool_queue_init(&net->handshakes, net->shared->node->pool, 1);
+    pool_queue_init(&net->logins, net->shared->node->pool, 1);
 }
 
 void logins_drop(struct net *net)
 {
     pending_conns_drop(&net->unauthenticated);
-    host_lookup_stop(&net->logins);
 }
 
 void login_wait_end(struct conn *c)
@@ -217,8 +219,7 @@ static enum err process_sasl_token(struct conn *c, struct slice token, struct au
                                      .scram = scram_find,
                                      .refusal = login_refusal_reason,
                                      .arg = c,
-                                     .now_ms = io_wall_ms(c->net->io),
-                                     .keys = token_keys_newest(c->security ? c->security->keys : NULL)};
+                                     .now_ms = io_wall_ms(c->net->io)};
     int64_t now = loop_now(c->net->loop);
     enum err err = authentication_process_token(
         a, token, &world, c->net->heap, c->security ? c->security->session_ms[a->mechanism] : 0, now, out);
@@ -241,9 +242,8 @@ static void on_refused_conn_closed(struct request *r)
     request_respond(r); /* its connection has closed, so nothing is sent */
 }
 
-static void token_respond(void *arg)
+static void token_respond(struct request *r)
 {
-    struct request *r = arg;
     const struct SaslAuthenticateRequest *in = r->in;
     struct SaslAuthenticateResponse *out = r->out;
     struct auth_result response = {.token = SLICE("")};
@@ -277,9 +277,9 @@ static void token_respond(void *arg)
 
 /* After SaslHandshake version 0, tokens and their responses have only a length in front and no request header. They count
  * as SaslAuthenticate. */
-static void bare_token_respond(void *arg)
+static void bare_token_respond(struct request *r)
 {
-    struct net_request *q = container_of((struct request *)arg, struct net_request, r);
+    struct net_request *q = container_of(r, struct net_request, r);
     struct conn *c = q->r.conn;
     struct auth_result response;
     enum err err = c ? process_sasl_token(c, q->r.frame, &response) : E_CANCELED;
@@ -304,29 +304,80 @@ static void bare_token_respond(void *arg)
     request_finish_encoded(q, E_OK);
 }
 
-static void on_token_processed(void *arg)
+static void respond_to_token(struct request *r)
 {
-    struct net_request *q = container_of((struct request *)arg, struct net_request, r);
+    if (r->in)
+        token_respond(r);
+    else
+        bare_token_respond(r);
+}
 
-    q->net->login_bytes -= STEP_BYTES + q->r.frame.len;
-    (q->r.in ? token_respond : bare_token_respond)(arg);
+/* A step of a slow mechanism, in the pool. It may outlive its connection. */
+struct login_step {
+    struct pool_job job;
+    struct request *request;
+    struct slice token;
+    struct io *io;
+    struct auth_exchange *exchange;
+    struct listener_security *security; /* a reference, for the rules and the keys */
+};
+
+static void run_login_step(struct pool_job *job)
+{
+    struct login_step *s = container_of(job, struct login_step, job);
+    const struct sasl_world world = {
+        .now_ms = io_wall_ms(s->io), .keys = token_keys_newest(s->security->keys), .io = s->io};
+
+    auth_exchange_step(s->exchange, s->token, &world);
+}
+
+static void cancel_login_step(struct request *r)
+{
+    pool_cancel(&((struct login_step *)r->state)->job);
+}
+
+static void on_login_step_done(struct msg *call)
+{
+    struct login_step *s = container_of(call, struct login_step, job.call);
+    struct request *r = s->request;
+    struct net *net = r->net->net;
+
+    if (r->conn)
+        authentication_return_exchange(&r->conn->authentication, s->exchange);
+    else
+        auth_exchange_drop(s->exchange, net->heap);
+    listener_security_unref(s->security);
+    heap_free(net->heap, s);
+    net->login_bytes -= STEP_BYTES + r->frame.len;
+    r->on_close = NULL;
+    respond_to_token(r);
 }
 
 /* Responds when the mechanism has a result for the token. The connection isn't read until then (conn.c). */
 static void start_processing_token(struct request *r, struct slice token)
 {
-    struct gssapi *g = r->conn ? authentication_gssapi(&r->conn->authentication) : NULL;
+    struct auth_exchange *lent = r->conn ? authentication_lend_exchange(&r->conn->authentication) : NULL;
     struct net *net = r->net->net;
+    struct login_step *s;
 
-    if (g && net->login_bytes > STEPS_BYTES_MAX) {
+    if (!lent) {
+        respond_to_token(r);
+        return;
+    }
+    if (net->login_bytes > STEPS_BYTES_MAX) {
+        authentication_return_exchange(&r->conn->authentication, lent);
         request_abort(r);
         return;
     }
     net->login_bytes += STEP_BYTES + r->frame.len;
-    if (g)
-        gssapi_start(g, &net->logins, token, on_token_processed, r);
-    else
-        on_token_processed(r);
+    r->state = s = heap_alloc(net->heap, sizeof(*s));
+    *s = (struct login_step){.request = r,
+                             .token = token,
+                             .io = net->io,
+                             .exchange = lent,
+                             .security = listener_security_ref(r->conn->security)};
+    r->on_close = cancel_login_step;
+    pool_call(net->loop, &net->logins, &s->job, run_login_step, on_login_step_done);
 }
 
 void sasl_authenticate(struct request *r)

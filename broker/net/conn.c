@@ -34,9 +34,9 @@ bool conn_is_unauthenticated(const struct conn *c)
 static bool may_read_next_request(const struct conn *c)
 {
     return c->state == CONN_OPEN && !c->paused && !is_throttled(c) &&
-           c->authentication.state != AUTH_FAILED &&
-           !gssapi_is_running(authentication_gssapi(&c->authentication)) && list_empty(&c->wait) &&
-           !c->move && c->n_requests < (conn_is_unauthenticated(c) ? 1 : CONN_REQUESTS_MAX) &&
+           c->authentication.state != AUTH_FAILED && !authentication_is_lent(&c->authentication) &&
+           list_empty(&c->wait) && !c->move &&
+           c->n_requests < (conn_is_unauthenticated(c) ? 1 : CONN_REQUESTS_MAX) &&
            c->unsent < CONN_UNSENT_MAX;
 }
 
@@ -468,7 +468,8 @@ void conn_adopt(struct msg *msg)
     struct stream_tls tls = {.context = c->security ? c->security->tls : NULL,
                              .io = net->io,
                              .buffers = &net->tls_buffers,
-                             .reader = &net->shared->node->reader};
+                             .handshakes = &net->handshakes,
+                             .file_reads = &net->tls_file_reads};
 
     list_init(&c->wait);
     list_init(&c->requests);
@@ -678,6 +679,7 @@ struct net *net_new(struct net_shared *s, struct net_loop *loop)
     list_init(&net->transfers);
     list_init(&net->pool);
     net->tls_buffers.heap = s->heap;
+    pool_queue_init(&net->tls_file_reads, s->node->pool, TLS_FILE_READS);
     logins_init(net);
     pending_conns_init(&net->trials, s->io, TRIAL_SLOTS, 0);
     list_init(&net->waiting);

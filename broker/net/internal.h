@@ -28,10 +28,10 @@ enum {
     SLOW_BYTES = 128 * 1024,   /* while others wait for memory, a transfer must move this much per SLOW_NS */
     SLOW_NS = 2 * NS_PER_S,    /* a slower connection is closed after this time */
     BLOCKED_BYTES = 32 * 1024, /* more memory may be queued behind a waiting request only for SLOW_NS */
-    LOGIN_THREADS = 1,         /* per loop; a step of a login takes less than a millisecond */
-    LOGIN_FRAME_FIRST = 512,   /* the memory for a frame before the login; it doubles whenever it is full */
-    TRIAL_SLOTS = 16,          /* on each loop, for connections on trial (nodes.c) */
-    FRAME_MIN = 10,            /* bytes of the shortest header: key, version, correlation id, client id */
+    TLS_FILE_READS = 4, /* of a loop at a time: records that left the page cache before they were encrypted */
+    LOGIN_FRAME_FIRST = 512, /* the memory for a frame before the login; it doubles whenever it is full */
+    TRIAL_SLOTS = 16,        /* on each loop, for connections on trial (nodes.c) */
+    FRAME_MIN = 10,          /* bytes of the shortest header: key, version, correlation id, client id */
     PARTS_INLINE = 4,
 };
 
@@ -114,8 +114,9 @@ struct net {
     struct stream_buffers tls_buffers;
     struct pending_conns unauthenticated; /* connections that haven't logged in yet */
     struct pending_conns trials;          /* connections on trial: nodes.c */
-    struct host_lookups logins;           /* threads for steps of GSSAPI */
-    size_t login_bytes;                   /* memory of the GSSAPI steps that wait for those threads */
+    struct pool_queue handshakes, logins; /* for TLS and for slow SASL mechanisms: authenticate.c */
+    size_t login_bytes;                   /* memory of the steps in `logins` */
+    struct pool_queue tls_file_reads;
     uint8_t scratch[SCRATCH_BYTES];
 };
 

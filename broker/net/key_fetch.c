@@ -18,7 +18,7 @@
 #define FIRST_KEYS_NS (1 * NS_PER_S)  /* between two attempts while there are no keys */
 #define LOOK_NS       (10 * NS_PER_S) /* how often the timer checks whether newer keys are needed */
 #define RESPONSE_NS   (10 * NS_PER_S) /* the timeout for each address */
-/* Replaced keys are kept until KEPT newer sets have come, because another loop may be using them in a callback. */
+/* Replaced keys are kept until KEPT newer sets have come, because a job of the pool may be using them. */
 enum { KEPT = 16, ADDRS_MAX = 8, RESPONSE_MAX = 256 * 1024 };
 
 struct token_keys {
@@ -249,8 +249,11 @@ static const struct sock_ops server_ops = {.open = on_server_connected,
 /* Connects to the next address, unless the response is complete. */
 static void try_next_address(struct key_fetch *f)
 {
-    const struct stream_tls tls = {
-        .context = f->keys->tls, .host = f->keys->url.host, .io = f->net->io, .buffers = &f->buffers};
+    const struct stream_tls tls = {.context = f->keys->tls,
+                                   .host = f->keys->url.host,
+                                   .io = f->net->io,
+                                   .buffers = &f->buffers,
+                                   .handshakes = &f->net->owner->dialing};
 
     if (f->stopping || f->response.state == HTTP_DONE || f->tried == f->lookup.n) {
         fetch_end(f);
@@ -285,12 +288,13 @@ static void on_refresh_or_timeout(struct timer *timer)
     }
     f->busy = true;
     f->tried = 0;
-    f->lookup = (struct lookup){.host = f->keys->url.host,
+    f->lookup = (struct lookup){.io = f->net->io,
+                                .host = f->keys->url.host,
                                 .port = f->keys->url.port,
                                 .v = f->addrs,
                                 .max = ADDRS_MAX,
                                 .done = on_host_resolved};
-    host_lookup_start(&f->net->owner->names, &f->lookup);
+    host_lookup_start(f->net->loop, &f->net->owner->dialing, &f->lookup);
 }
 
 struct key_fetch *key_fetch_start(struct net *net, struct token_keys *k, const char *listener)

@@ -6,9 +6,10 @@
  * 1. At most one send on the socket is in progress. Meanwhile, tls_output_buffer() collects further bytes for the peer.
  * 2. If the owner has no buffer for received bytes (`stalled`), nothing is read until it calls stream_resume_reading().
  * 3. `done` of a send runs when the socket has taken its last encrypted byte.
- * 4. ops->closed() is the owner's last callback. It is delayed while a file is being read. */
+ * 4. ops->closed() is the owner's last callback. It is delayed while the link has a job in the pool.
+ * 5. While the link has a job, which makes a step of the handshake or reads a file, nothing is encrypted or sent. During a step of the
+ *    handshake, only the job uses `tls` and `unread`, and nothing is received. */
 #include "broker/net/stream.h"
-#include "base/call.h"
 #include "base/check.h"
 
 enum {
@@ -22,19 +23,20 @@ struct tls_link {
     struct stream *stream;
     const struct sock_ops *ops; /* the owner's */
     struct stream_buffers *buffers;
-    struct loop *const *reader;
+    struct pool_queue *handshakes, *file_reads;
     struct heap *heap;
     struct tls *tls;
-    bool open;    /* the handshake is complete */
-    bool closing; /* the owner has closed it */
-    bool dialled; /* this is the client's side */
-    bool heard;   /* the peer has sent something; a port probe doesn't */
+    enum tls_result handshake; /* the result of its last step */
+    bool open;                 /* the owner knows that the handshake is complete */
+    bool closing;              /* the owner has closed it */
+    bool dialled;              /* this is the client's side */
+    bool heard;                /* the peer has sent something; a port probe doesn't */
     bool failed;
     bool ended;      /* nothing more is sent */
     bool stalled;    /* the owner had no buffer */
     bool reading;    /* process_ciphertext() runs */
     enum err why;    /* of the failure */
-    uint8_t *unread; /* received while it was stalled */
+    uint8_t *unread; /* received during the handshake, or while it was stalled */
     size_t unread_at, unread_len;
     struct timer again;
     /* to send: not yet encrypted */
@@ -47,9 +49,9 @@ struct tls_link {
     struct part wire_part;
     struct out wire;
     bool writing;
-    struct msg warm; /* asks the reader loop to load a file range into the page cache */
-    bool warming;
-    bool closed; /* the socket has closed, and a file is still being read */
+    struct pool_job job;
+    bool in_pool;
+    bool closed; /* the socket has closed, and the job hasn't ended yet */
     enum err closed_why;
 };
 
@@ -79,24 +81,23 @@ static size_t part_len(const struct part *p)
 
 static void on_file_prefetched(struct msg *msg)
 {
-    struct tls_link *l = container_of(msg, struct tls_link, warm);
+    struct tls_link *l = container_of(msg, struct tls_link, job.call);
 
-    l->warming = false;
+    l->in_pool = false;
     if (l->closed)
         notify_owner_and_free_link(l);
     else
         link_flush(l);
 }
 
-/* On the reader's loop. If it fails, the next attempt to copy the piece says why. */
-static void prefetch_file_part(struct msg *msg)
+/* If it fails, the next attempt to copy the piece fails the link. */
+static void prefetch_file_part(struct pool_job *job)
 {
-    struct tls_link *l = container_of(msg, struct tls_link, warm);
+    struct tls_link *l = container_of(job, struct tls_link, job);
     const struct part *p = &l->head->v[l->part];
 
     if (file_warm(p->file, p->at + (int64_t)l->off, p->len - l->off) != E_OK)
-        l->reader = NULL;
-    loop_return(msg);
+        l->file_reads = NULL;
 }
 
 /* Copies the next bytes of a part. Returns 0 if they must be read from disk first, or can't be read. */
@@ -112,9 +113,9 @@ static size_t part_copy(struct tls_link *l, const struct part *p, uint8_t *to, s
     err = file_peek(p->file, p->at + (int64_t)l->off, to, n, &n);
     if (n > 0)
         return n;
-    if (err == E_COLD && l->reader && *l->reader) {
-        l->warming = true;
-        loop_call(l->stream->sock.loop, *l->reader, &l->warm, prefetch_file_part, on_file_prefetched);
+    if (err == E_COLD && l->file_reads) {
+        l->in_pool = true;
+        pool_call(l->stream->sock.loop, l->file_reads, &l->job, prefetch_file_part, on_file_prefetched);
     } else {
         link_fail(l, E_IO);
     }
@@ -167,7 +168,7 @@ static void encrypt_next_record(struct tls_link *l)
     }
     if (record.len && tls_write(l->tls, record) != TLS_DONE)
         link_fail(l, E_TLS);
-    if (!l->warming)
+    if (!l->in_pool)
         skip_encrypted_parts(l);
 }
 
@@ -190,7 +191,7 @@ static void on_ciphertext_sent(struct out *wire, enum err err)
     link_flush(l);
     if (!l->writing) {
         bytes_drop(&l->sending);
-        if (tls_output_buffer(l->tls)->len == 0)
+        if (!l->in_pool && tls_output_buffer(l->tls)->len == 0)
             bytes_drop(tls_output_buffer(l->tls));
     }
 }
@@ -201,11 +202,11 @@ static void link_flush(struct tls_link *l)
     struct bytes *out = tls_output_buffer(l->tls), empty = l->sending;
     bool last;
 
-    if (l->writing || l->ended || l->warming)
+    if (l->writing || l->ended || l->in_pool)
         return;
-    while (l->open && l->head && !l->warming && !l->failed && out->len < STREAM_SEALED_MAX)
+    while (l->open && l->head && !l->in_pool && !l->failed && out->len < STREAM_SEALED_MAX)
         encrypt_next_record(l);
-    last = l->failed || (l->closing && (!l->open || (!l->head && !l->warming)));
+    last = l->failed || (l->closing && (!l->open || (!l->head && !l->in_pool)));
     if (last && !l->failed)
         tls_send_close_notify(l->tls);
     l->ended = last;
@@ -223,20 +224,6 @@ static void link_flush(struct tls_link *l)
 }
 
 /* ---- Receiving ---- */
-
-static void continue_handshake(struct tls_link *l)
-{
-    enum tls_result r = tls_handshake(l->tls);
-
-    if (r == TLS_MORE)
-        return;
-    if (r != TLS_DONE) {
-        link_fail(l, E_TLS);
-        return;
-    }
-    l->open = true;
-    l->ops->open(&l->stream->sock);
-}
 
 /* Hands decrypted bytes to the owner while it has buffer space. */
 static void deliver_plaintext(struct tls_link *l)
@@ -267,8 +254,6 @@ static void process_ciphertext(struct tls_link *l, struct slice in)
 {
     l->reading = true;
     tls_receive(l->tls, in);
-    if (!l->open && !l->failed)
-        continue_handshake(l);
     if (l->open)
         deliver_plaintext(l);
     l->reading = false;
@@ -287,7 +272,7 @@ static struct slice link_get_buffer(struct sock *s)
     struct tls_link *l = link_from_sock(s);
     size_t want = RECORD_BUFFER_BYTES;
 
-    if (l->closing || l->failed || l->unread || l->stalled)
+    if (l->closing || l->failed || l->unread || l->stalled || (l->in_pool && !l->open))
         return SLICE_NULL;
     if (l->open) {
         struct slice buffer = l->ops->get_buffer(s);
@@ -302,6 +287,16 @@ static struct slice link_get_buffer(struct sock *s)
     return slice_of(l->buffers->in, want);
 }
 
+static void keep_unread(struct tls_link *l, struct slice bytes)
+{
+    l->unread = heap_resize(l->heap, NULL, bytes.len);
+    memcpy(l->unread, bytes.p, bytes.len);
+    l->unread_at = 0;
+    l->unread_len = bytes.len;
+}
+
+static void start_handshake_step(struct tls_link *l);
+
 /* Bytes that don't fit into the owner's buffer are kept until stream_resume_reading(). */
 static void on_ciphertext_received(struct sock *s, size_t len)
 {
@@ -310,14 +305,15 @@ static void on_ciphertext_received(struct sock *s, size_t len)
     size_t rest;
 
     l->heard = true;
+    if (!l->open) {
+        keep_unread(l, in);
+        start_handshake_step(l);
+        return;
+    }
     process_ciphertext(l, in);
     rest = tls_unread_bytes(l->tls);
-    if (rest && !l->closing && !l->failed) {
-        l->unread = heap_resize(l->heap, NULL, rest);
-        memcpy(l->unread, in.p + in.len - rest, rest);
-        l->unread_at = 0;
-        l->unread_len = rest;
-    }
+    if (rest && !l->closing && !l->failed)
+        keep_unread(l, slice_of(in.p + in.len - rest, rest));
     tls_receive_end(l->tls);
 }
 
@@ -339,15 +335,50 @@ static void process_unread_ciphertext(struct timer *timer)
         sock_resume_reading(&l->stream->sock);
 }
 
+/* ---- The handshake ---- */
+
+static void run_handshake_step(struct pool_job *job)
+{
+    struct tls_link *l = container_of(job, struct tls_link, job);
+
+    tls_receive(l->tls, slice_of(l->unread, l->unread_len));
+    l->handshake = tls_handshake(l->tls);
+    l->unread_at = l->unread_len - tls_unread_bytes(l->tls);
+    tls_receive_end(l->tls);
+}
+
+static void on_handshake_step_done(struct msg *call)
+{
+    struct tls_link *l = container_of(call, struct tls_link, job.call);
+
+    l->in_pool = false;
+    if (l->handshake == TLS_FAILED || l->handshake == TLS_ENDED)
+        link_fail(l, E_TLS);
+    if (l->closed) {
+        notify_owner_and_free_link(l);
+        return;
+    }
+    if (l->handshake == TLS_DONE && !l->closing) {
+        l->open = true;
+        l->ops->open(&l->stream->sock);
+    }
+    process_unread_ciphertext(&l->again); /* also sends the step's output, and reads on */
+}
+
+static void start_handshake_step(struct tls_link *l)
+{
+    l->in_pool = true;
+    pool_call(l->stream->sock.loop, l->handshakes, &l->job, run_handshake_step, on_handshake_step_done);
+}
+
 /* ---- Start and end ---- */
 
 static void on_link_open(struct sock *s)
 {
     struct tls_link *l = link_from_sock(s);
 
-    if (l->closing || l->open) /* open: it has moved to this loop */
-        return;
-    process_ciphertext(l, SLICE_NULL); /* a client speaks first */
+    if (l->dialled && !l->open && !l->closing) /* a client speaks first */
+        start_handshake_step(l);
 }
 
 /* `done` may send more, which is canceled too. */
@@ -361,6 +392,15 @@ static void cancel_sends(struct out **list)
     }
 }
 
+static enum err reason_for_close(const struct tls_link *l)
+{
+    bool peer_left = l->closed_why == E_EOF || l->closed_why == E_RESET;
+
+    if (l->failed)
+        return l->why;
+    return peer_left && l->handshake != TLS_DONE && (l->heard || l->dialled) ? E_TLS : l->closed_why;
+}
+
 static void notify_owner_and_free_link(struct tls_link *l)
 {
     struct stream *s = l->stream;
@@ -368,7 +408,7 @@ static void notify_owner_and_free_link(struct tls_link *l)
     cancel_sends(&l->sealed);
     cancel_sends(&l->head);
     cancel_sends(&l->late);
-    l->ops->closed(&s->sock, l->closed_why); /* may free the stream */
+    l->ops->closed(&s->sock, reason_for_close(l)); /* may free the stream */
     tls_free(l->tls);
     bytes_drop(&l->sending);
     heap_free(l->heap, l->unread);
@@ -380,11 +420,9 @@ static void on_socket_closed(struct sock *s, enum err why)
     struct tls_link *l = link_from_sock(s);
 
     timer_stop(&l->again);
-    l->closed_why = l->failed ? l->why : why;
-    if (!l->open && !l->failed && (l->heard || l->dialled) && (why == E_EOF || why == E_RESET))
-        l->closed_why = E_TLS;
+    l->closed_why = why;
     l->closed = l->closing = l->ended = true;
-    if (!l->warming)
+    if (!l->in_pool)
         notify_owner_and_free_link(l);
 }
 
@@ -401,7 +439,9 @@ static void link_new(struct stream *s, const struct sock_ops *ops, const struct 
     l->stream = s;
     l->ops = ops;
     l->buffers = how->buffers;
-    l->reader = how->reader;
+    l->handshakes = how->handshakes;
+    l->file_reads = how->file_reads;
+    l->handshake = TLS_MORE;
     l->heap = h;
     l->tls = tls_new(how->context, how->io, how->host);
     l->tail = &l->head;
@@ -434,7 +474,7 @@ bool stream_move_out(struct stream *s, int *ticket)
 {
     struct tls_link *l = s->tls;
 
-    if ((l && (l->writing || l->warming || l->failed)) || !sock_release(&s->sock, ticket))
+    if ((l && (l->writing || l->in_pool || l->failed)) || !sock_release(&s->sock, ticket))
         return false;
     if (l) {
         timer_stop(&l->again);
@@ -489,6 +529,8 @@ void stream_close(struct stream *s)
 {
     struct tls_link *l = s->tls;
 
+    if (l && !l->open)
+        pool_cancel(&l->job); /* so that evicted connections leave the queue quickly */
     if (!l) {
         sock_close(&s->sock);
     } else if (l->closed) {

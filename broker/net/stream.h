@@ -4,13 +4,13 @@
  *   socket ──► one read buffer of the loop ──► tls ──► ops->get_buffer() and ops->received()
  *   socket ◄── up to STREAM_SEALED_MAX bytes ◄── tls ◄── stream_send(), in pieces
  *
- * Loop:   a NET loop.
+ * Loop:   a NET or SERVING loop. The steps of a handshake run in the pool, because their signatures take milliseconds.
  * Memory: a quiet TLS connection holds only its TLS state. While it sends, it holds STREAM_SEALED_MAX encrypted bytes.
  *         While its owner has no free buffer, it holds the bytes of one read.
  * Order:  with TLS, ops->open() comes after the handshake. If that fails, ops->closed() comes with E_TLS.
- * Files:  if a piece isn't in the page cache, `reader`, a DISK loop, reads it first, because a NET loop never waits. */
+ * Files:  if a piece isn't in the page cache, the pool reads it first. */
 #pragma once
-#include "base/io.h"
+#include "base/pool.h"
 #include "broker/net/tls.h"
 
 enum { STREAM_SEALED_MAX = 128 * 1024 };
@@ -35,7 +35,8 @@ struct stream_tls {
     const char *host; /* the name that the server's certificate must have; NULL for servers; lent */
     struct io *io;
     struct stream_buffers *buffers;
-    struct loop *const *reader; /* NULL: no files are sent */
+    struct pool_queue *handshakes;
+    struct pool_queue *file_reads; /* NULL: no files are sent */
 };
 
 void stream_adopt(struct stream *s, struct loop *loop, const struct sock_ops *ops, int ticket,

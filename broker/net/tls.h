@@ -2,7 +2,7 @@
  *
  *   struct tls_context   certificates, keys and rules of a listener or a client. It never changes, and
  *                        connections of any loop share it. For new certificates, a new context is made.
- *   struct tls           one connection, of one loop
+ *   struct tls           one connection, used by one thread at a time
  *
  * Memory: tls_receive() borrows its bytes until tls_receive_end(). OpenSSL itself allocates with
  *         malloc(): about 10 KB for each connection, and 34 KB more while records are in progress. A

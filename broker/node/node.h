@@ -6,12 +6,14 @@
  *             requests of clients to the active controller
  *   net[2…]   SERVING loops, also in serving[]: each has a share of the connections (net/, api/) and a
  *             share of the partitions (replica/, storage/, coordinator/)
- *   pool      DISK loops, started on demand: everything that may block      (base/pool.h)
- *   reader    DISK loop: reads files ahead for clients that are behind; reloads certificates and limits
- *   unpacker  DISK loop: long work on records, one job at a time           (base/unpacker.h)
  *   quorum    DISK loop: writes and reads the metadata log                 (quorum/storage.h)
  *   monitor   NET loop: the status page and /metrics                       (monitor/)
- *   names     DISK loops, started on demand: DNS lookups, Kerberos logins  (node/host_lookup.h)
+ *   pool      DISK loops, started on demand: everything that may block or takes long (base/pool.h). Its queues:
+ *               of each log directory   syncs, reads, opening logs, background work     (storage/store.h)
+ *               of each loop            lookups, TLS handshakes, logins                 (node/host_lookup.h, net/internal.h)
+ *               of the node             long work on records                            (base/unpacker.h)
+ *                                       reloading certificates and limits               (server/reload.c)
+ *                                       the monitor's look at the process and the disks (monitor/system.h)
  *
  * A request begins and ends on its connection's loop. It stays on that thread unless another loop owns one of its partitions.
  *
@@ -40,7 +42,6 @@ struct monitor;
 struct net;
 struct net_shared;
 struct partitions;
-struct pool;
 struct store;
 struct topic_rules_cache;
 struct throttles;
@@ -107,7 +108,7 @@ struct net_loop {
     const struct config *config;
     struct api_ranges controller;   /* what the active controller supports: peer/leader_apis.h */
     struct net *net;                /* connections and their requests (net/net.h) */
-    struct host_lookups names;      /* resolves hosts for this loop */
+    struct pool_queue dialing;      /* for the connections that it opens (node/host_lookup.h) */
     struct list broker_connections; /* connections of brokers: controller/controller_tasks.c */
     struct fetch_sessions *sessions;
     uint64_t topics_version;                       /* grows when topics or partitions of the image change */
@@ -154,7 +155,6 @@ struct node {
     int n_net;
     struct serving_loops *serving; /* NULL: not a broker, or the metadata isn't loaded yet */
     struct pool *pool;
-    struct loop *reader;       /* see the list of loops above */
     struct unpacker *unpacker; /* base/unpacker.h; NULL if `serving` is */
 
     /* shared by the control plane and the data plane */

@@ -30,7 +30,7 @@ static void client_open(struct channel *ch)
     struct client_options o = {
         .io = node->io,
         .net = net->loop,
-        .names = &net->names,
+        .dialing = &net->dialing,
         .client_id = ch->client_id,
         .software_version = WEIR_VERSION_TEXT,
         .security = ch->o.to == DIAL_BROKERS ? node->to_brokers : node->to_controllers,

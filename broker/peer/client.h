@@ -30,7 +30,7 @@ enum { RESPONSE_USUAL_MAX = 256 * 1024, CLIENT_PORTION = 5000 };
 struct client_options {
     struct io *io;
     struct loop *net;           /* of the client */
-    struct host_lookups *names; /* of that loop */
+    struct pool_queue *dialing; /* that loop's queue for lookups, TLS handshakes and logins */
     /* host:port, separated by commas; [v6]:port. NULL: client_set_address() gives all addresses */
     const char *bootstrap;
     const char *client_id;

@@ -337,7 +337,8 @@ static void peer_dial(struct peer *p)
     tls = (struct stream_tls){.context = client_security_tls(o->security),
                               .host = p->hosts.v[p->host - 1].name,
                               .io = o->io,
-                              .buffers = &p->client->tls_buffers};
+                              .buffers = &p->client->tls_buffers,
+                              .handshakes = o->dialing};
     stream_dial(&p->stream, o->net, &peer_ops, &p->addrs[p->addr++], &tls);
 }
 
@@ -345,11 +346,16 @@ static void lookup_done(struct lookup *l);
 
 static void peer_lookup(struct peer *p)
 {
+    const struct client_options *o = &p->client->o;
     const struct peer_host *h = &p->hosts.v[p->host];
 
-    p->lookup = (struct lookup){
-        .host = h->name, .port = h->port, .v = p->addrs, .max = PEER_ADDRS_MAX, .done = lookup_done};
-    host_lookup_start(p->client->o.names, &p->lookup);
+    p->lookup = (struct lookup){.io = o->io,
+                                .host = h->name,
+                                .port = h->port,
+                                .v = p->addrs,
+                                .max = PEER_ADDRS_MAX,
+                                .done = lookup_done};
+    host_lookup_start(o->net, o->dialing, &p->lookup);
 }
 
 /* Tries the next address, looks up the next host, or gives up. */
@@ -412,6 +418,8 @@ static void on_socket_closed(struct sock *s, enum err why)
 
 void peer_fail(struct peer *p, enum err why)
 {
+    if (p->client->closing)
+        pool_cancel(&p->lookup.job);
     if (p->state == PEER_IDLE || p->state == PEER_LOOKUP || p->state == PEER_CLOSING)
         return;
     p->state = PEER_CLOSING;

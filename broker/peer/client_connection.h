@@ -49,6 +49,13 @@ struct peer {
     struct sasl_client login; /* client_login.c */
     struct client_call login_call;
     struct arena login_arena;
+    struct {
+        struct pool_job job; /* uses `login` and `login_arena` */
+        bool running;
+        struct slice in, out; /* the server's token, and the next one for it */
+        bool done;
+        enum err err;
+    } login_step;
     bool login_closed;   /* the connection has closed while a step of the login still runs */
     int64_t login_again; /* when to log in again, before the session ends; 0: never */
     uint8_t head[4];
@@ -98,7 +105,7 @@ void peer_add_call(struct peer *p, struct client_call *call); /* sends it now or
 void peer_fail(struct peer *p, enum err why);                 /* ends the connection and its calls */
 void peer_transmit(struct peer *p, struct client_call *call);
 void peer_login(struct peer *p); /* ends in peer_set_ready() or peer_fail() */
-/* Returns false if a login step still runs on another thread. peer_end() is called when that step ends. */
+/* Returns false if a login step still runs in the pool. peer_end() is called when that step ends. */
 bool peer_login_stop(struct peer *p);
 void peer_end(struct peer *p); /* the connection has closed: tries the next address, or ends its calls */
 void peer_set_ready(struct peer *p); /* the connection can carry calls, after a first or a repeated login */

@@ -50,62 +50,65 @@ static void authenticate_done(struct client_call *call)
     process_server_token(p, out->auth_bytes);
 }
 
-/* token: the server's last one; null in the first step. */
-static void send_next_sasl_token(struct peer *p, struct slice token)
+static void run_login_step(struct pool_job *job)
+{
+    struct peer *p = container_of(job, struct peer, login_step.job);
+    uint8_t random[SCRAM_NONCE];
+
+    io_random(p->login.io, random, sizeof(random));
+    p->login_step.err =
+        sasl_client_step(&p->login, p->login_step.in, random, &p->login_step.out, &p->login_step.done);
+}
+
+static void send_token_or_finish(struct peer *p)
 {
     struct SaslAuthenticateRequest *in;
-    uint8_t random[SCRAM_NONCE];
-    struct slice next;
-    bool done;
-    enum err err;
 
-    io_random(p->client->o.io, random, sizeof(random));
-    err = sasl_client_step(&p->login, token, random, &next, &done);
-    if (err && p->login.gssapi) {
-        struct gssapi_result result;
-
-        gssapi_result(p->login.gssapi, &result);
-        fail_login(p, E_SASL_AUTHENTICATION_FAILED, result.why ? SLICE(result.why) : SLICE_NULL);
-    } else if (err) {
-        fail_login(p, err, SLICE("the server couldn't prove that it knows this user"));
-    } else if (done) {
+    if (p->login_step.err) {
+        fail_login(p, p->login.gssapi ? E_SASL_AUTHENTICATION_FAILED : p->login_step.err,
+                   p->login.why ? SLICE(p->login.why) : SLICE_NULL);
+    } else if (p->login_step.done) {
         arena_reset(&p->login_arena);
-        gssapi_drop(p->login.gssapi);
-        p->login.gssapi = NULL;
+        (void)peer_login_stop(p);
         peer_set_ready(p);
     } else {
         in = proto_new(&SaslAuthenticateRequest_type, &p->login_arena, 1);
-        in->auth_bytes = next;
+        in->auth_bytes = p->login_step.out;
         send_login_request(p, API_SaslAuthenticate, in, authenticate_done);
     }
 }
 
-static void kerberos_done(void *arg)
+static void on_login_step_done(struct msg *call)
 {
-    struct peer *p = arg;
+    struct peer *p = container_of(call, struct peer, login_step.job.call);
 
+    p->login_step.running = false;
     if (p->login_closed) {
         (void)peer_login_stop(p);
         peer_end(p);
     } else if (p->state == PEER_LOGIN) {
-        send_next_sasl_token(p, SLICE_NULL);
+        send_token_or_finish(p);
     }
 }
 
+/* token: the server's last one, from login_arena; null in the first step. */
 static void process_server_token(struct peer *p, struct slice token)
 {
-    if (p->login.gssapi)
-        gssapi_start(p->login.gssapi, p->client->o.names, token, kerberos_done, p);
-    else
-        send_next_sasl_token(p, token);
+    const struct client_options *o = &p->client->o;
+
+    p->login_step.running = true;
+    p->login_step.in = token;
+    pool_call(o->net, o->dialing, &p->login_step.job, run_login_step, on_login_step_done);
 }
 
-/* Frees the login's state. Returns false if a Kerberos step is still running; kerberos_done() then ends the connection. */
+/* Frees the login's state. Returns false if a step is still in the pool; on_login_step_done() then ends the connection. */
 bool peer_login_stop(struct peer *p)
 {
-    p->login_closed = gssapi_is_running(p->login.gssapi);
-    if (p->login_closed)
+    p->login_closed = p->login_step.running;
+    if (p->login_closed) {
+        pool_cancel(&p->login_step.job);
         return false;
+    }
     gssapi_drop(p->login.gssapi);
     p->login.gssapi = NULL;
     return true;
@@ -140,7 +143,7 @@ void peer_login(struct peer *p)
 
     p->state = PEER_LOGIN;
     arena_reset(&p->login_arena);
-    p->login = (struct sasl_client){.login = login, .arena = &p->login_arena};
+    p->login = (struct sasl_client){.login = login, .arena = &p->login_arena, .io = p->client->o.io};
     if (login->mechanism == SASL_GSSAPI)
         p->login.gssapi =
             gssapi_new(p->client->heap, &login->kerberos,

@@ -10,7 +10,7 @@ struct port_prober {
     struct msg close;
     /* used by the NET loop */
     struct loop *net;
-    struct host_lookups *names;
+    struct pool_queue *dialing;
     struct list dialling;
     bool closing;
 };
@@ -92,10 +92,15 @@ static void dial_resolved_address(struct lookup *l)
 static void start_host_lookup(struct msg *msg)
 {
     struct port_probe *probe = container_of(msg, struct port_probe, msg);
+    struct port_prober *k = probe->prober;
 
-    probe->lookup = (struct lookup){
-        .host = probe->host, .port = probe->port, .v = &probe->at, .max = 1, .done = dial_resolved_address};
-    host_lookup_start(probe->prober->names, &probe->lookup);
+    probe->lookup = (struct lookup){.io = k->node->io,
+                                    .host = probe->host,
+                                    .port = probe->port,
+                                    .v = &probe->at,
+                                    .max = 1,
+                                    .done = dial_resolved_address};
+    host_lookup_start(k->net, k->dialing, &probe->lookup);
 }
 
 static void on_all_probes_closed(struct msg *msg)
@@ -151,7 +156,7 @@ struct port_prober *port_prober_new(struct node *node, struct loop *control)
 void port_prober_open(struct port_prober *k, struct net_loop *net)
 {
     k->net = net->loop;
-    k->names = &net->names;
+    k->dialing = &net->dialing;
 }
 
 void port_prober_drop(struct port_prober *k)

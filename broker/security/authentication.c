@@ -6,15 +6,22 @@ enum { AGAIN_MS = 1000 }; /* a client may re-authenticate at most once in this t
 struct auth_exchange {
     struct arena arena;
     struct sasl_server server;
+    enum err err; /* of the last step */
+    struct sasl_result result;
 };
+
+void auth_exchange_drop(struct auth_exchange *x, struct heap *h)
+{
+    if (!x)
+        return;
+    gssapi_drop(x->server.gssapi);
+    arena_drop(&x->arena);
+    heap_free(h, x);
+}
 
 static void exchange_drop(struct authentication *a, struct heap *h)
 {
-    if (!a->exchange)
-        return;
-    gssapi_drop(a->exchange->server.gssapi);
-    arena_drop(&a->exchange->arena);
-    heap_free(h, a->exchange);
+    auth_exchange_drop(a->exchange, h);
     a->exchange = NULL;
 }
 
@@ -83,9 +90,32 @@ size_t authentication_bytes(const struct authentication *a)
     return a->exchange ? a->exchange->arena.used : 0;
 }
 
-struct gssapi *authentication_gssapi(const struct authentication *a)
+struct auth_exchange *authentication_lend_exchange(struct authentication *a)
 {
-    return a->state == AUTH_TOKENS ? a->exchange->server.gssapi : NULL;
+    struct auth_exchange *x = a->exchange;
+
+    if (a->state != AUTH_TOKENS || !sasl_server_is_slow(a->mechanism))
+        return NULL;
+    a->exchange = NULL;
+    x->err = E_BUSY; /* if the job is canceled */
+    x->result = (struct sasl_result){.token = SLICE("")};
+    return x;
+}
+
+bool authentication_is_lent(const struct authentication *a)
+{
+    return a->state == AUTH_TOKENS && !a->exchange;
+}
+
+void authentication_return_exchange(struct authentication *a, struct auth_exchange *x)
+{
+    ASSERT(authentication_is_lent(a));
+    a->exchange = x;
+}
+
+void auth_exchange_step(struct auth_exchange *x, struct slice token, const struct sasl_world *w)
+{
+    x->err = sasl_server_step(&x->server, token, w, &x->result);
 }
 
 /* The session ends after connections.max.reauth.ms or when the token expires, whichever is earlier. */
@@ -111,7 +141,10 @@ enum err authentication_process_token(struct authentication *a, struct slice tok
     *out = (struct auth_result){.token = SLICE("")};
     if (a->state != AUTH_TOKENS)
         return E_ILLEGAL_SASL_STATE;
-    err = sasl_server_step(&a->exchange->server, token, w, &response);
+    if (!sasl_server_is_slow(a->mechanism))
+        auth_exchange_step(a->exchange, token, w);
+    err = a->exchange->err;
+    response = a->exchange->result;
     if (!err && response.done && a->again && !slice_eq(a->name, response.user)) {
         err = E_SASL_AUTHENTICATION_FAILED;
         response.why = "Cannot change principals during re-authentication";

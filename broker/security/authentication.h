@@ -13,7 +13,7 @@
  *    ended, the server accepts only that.
  * 5. After a failed authentication, the server accepts nothing more.
  *
- * Loop:   the connection's. Time is an argument.
+ * Loop:   the connection's, but auth_exchange_step() runs in the pool. Time is an argument.
  * Memory: an exchange and its tokens are on the heap until it ends. */
 #pragma once
 #include "broker/security/sasl.h"
@@ -27,10 +27,10 @@ struct authentication {
     bool bare;
     bool again; /* the client authenticates again: it was AUTH_READY before */
     enum sasl_mechanism mechanism;
-    struct auth_exchange *exchange;
-    struct slice name; /* on the heap */
-    int64_t ends_ns;   /* of the session; 0: never */
-    int64_t begun_ns;  /* of the last exchange */
+    struct auth_exchange *exchange; /* NULL in AUTH_TOKENS: it is lent */
+    struct slice name;              /* on the heap */
+    int64_t ends_ns;                /* of the session; 0: never */
+    int64_t begun_ns;               /* of the last exchange */
 };
 
 void authentication_begin(struct authentication *a, bool sasl);
@@ -46,8 +46,15 @@ enum err authentication_handshake(struct authentication *a, const struct sasl_ru
 
 size_t authentication_bytes(const struct authentication *a); /* the memory of the exchange in progress */
 
-/* For GSSAPI, returns the state whose gssapi_start() must process each token before authentication_process_token(). NULL for other mechanisms. */
-struct gssapi *authentication_gssapi(const struct authentication *a);
+/* A slow mechanism (sasl_server_is_slow()) gets each token twice. First the exchange is lent to a job of the pool, which calls
+ * auth_exchange_step(). When it is back, authentication_process_token() acts on the result. Nothing may be read from the client in between.
+ * If the connection closes meanwhile, the borrower drops the exchange. */
+struct auth_exchange *authentication_lend_exchange(
+    struct authentication *a); /* NULL: the next step isn't slow */
+bool authentication_is_lent(const struct authentication *a);
+void authentication_return_exchange(struct authentication *a, struct auth_exchange *x);
+void auth_exchange_step(struct auth_exchange *x, struct slice token, const struct sasl_world *w);
+void auth_exchange_drop(struct auth_exchange *x, struct heap *h); /* NULL is fine */
 
 struct auth_result {
     struct slice token;  /* valid until authentication_free_finished_exchange() */

@@ -21,11 +21,6 @@ struct gssapi {
     enum stage stage;
     struct slice in;
     struct bytes out, why, principal, realm;
-    enum err err;
-    struct slow_work work;
-    bool running, dropped;
-    void (*done)(void *arg);
-    void *arg;
 };
 
 struct gssapi *gssapi_new(struct heap *h, const struct kerberos_login *login, const char *service)
@@ -50,10 +45,6 @@ void gssapi_drop(struct gssapi *g)
 {
     if (!g)
         return;
-    if (g->running) {
-        g->dropped = true;
-        return;
-    }
     struct bytes *const all[] = {&g->out, &g->why, &g->principal, &g->realm};
 
     kerberos_end(&g->kerberos);
@@ -62,8 +53,6 @@ void gssapi_drop(struct gssapi *g)
     arena_drop(&g->arena);
     heap_free(g->heap, g);
 }
-
-/* ---- On the thread ---- */
 
 static enum err fail_authentication(struct gssapi *g, const char *why)
 {
@@ -138,62 +127,19 @@ static enum err process_server_token(struct gssapi *g)
     return E_OK;
 }
 
-static void process_token_on_worker(struct slow_work *w)
+enum err gssapi_step(struct gssapi *g, struct io *io, struct slice token, struct gssapi_result *out)
 {
-    struct gssapi *g = container_of(w, struct gssapi, work);
+    enum err err;
 
-    g->out.len = g->why.len = 0;
-    g->err = g->kerberos.service ? process_server_token(g) : process_client_token(g);
-}
-
-/* ---- On the NET loop ---- */
-
-static void on_token_processed(struct slow_work *w)
-{
-    struct gssapi *g = container_of(w, struct gssapi, work);
-
-    g->running = false;
-    if (w->no_thread) {
-        g->err = E_BUSY;
-        g->out.len = g->why.len = 0;
-        bytes_printf(&g->why, "no thread could be started for the login");
-    }
-    if (g->dropped) {
-        void (*done)(void *arg) = g->done;
-        void *arg = g->arg;
-
-        gssapi_drop(g);
-        done(arg);
-        return;
-    }
-    g->done(g->arg); /* may drop it */
-}
-
-void gssapi_start(struct gssapi *g, struct host_lookups *threads, struct slice token, void (*done)(void *arg),
-                  void *arg)
-{
-    ASSERT(!g->running && g->stage != END);
-    g->running = true;
-    g->done = done;
-    g->arg = arg;
+    ASSERT(g->stage != END);
+    g->kerberos.io = io;
     g->in = token;
-    g->kerberos.io = threads->io;
-    g->work = (struct slow_work){.run = process_token_on_worker, .done = on_token_processed};
-    slow_work_start(threads, &g->work);
-}
-
-bool gssapi_is_running(const struct gssapi *g)
-{
-    return g && g->running;
-}
-
-void gssapi_result(const struct gssapi *g, struct gssapi_result *out)
-{
-    ASSERT(!g->running);
-    *out = (struct gssapi_result){.err = g->err,
-                                  .why = g->err ? (const char *)g->why.p : NULL,
+    g->out.len = g->why.len = 0;
+    err = g->kerberos.service ? process_server_token(g) : process_client_token(g);
+    *out = (struct gssapi_result){.why = err ? (const char *)g->why.p : NULL,
                                   .token = g->out.len ? bytes_slice(&g->out) : SLICE(""),
-                                  .done = !g->err && g->stage == END,
+                                  .done = !err && g->stage == END,
                                   .principal = bytes_slice(&g->principal),
                                   .realm = bytes_slice(&g->realm)};
+    return err;
 }

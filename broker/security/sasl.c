@@ -388,14 +388,13 @@ static enum err process_oauth_message(struct sasl_server *s, struct slice token,
 
 /* ---- GSSAPI ---- */
 
-static enum err kerberos_result(struct sasl_server *s, struct sasl_result *out)
+static enum err process_kerberos_token(struct sasl_server *s, struct slice token, const struct sasl_world *w,
+                                       struct sasl_result *out)
 {
     struct gssapi_result result;
     struct bytes user;
-    enum err err;
+    enum err err = gssapi_step(s->gssapi, w->io, token, &result);
 
-    gssapi_result(s->gssapi, &result);
-    err = result.err;
     out->token = result.token;
     out->detail = result.why;
     if (err || !result.done)
@@ -411,12 +410,17 @@ static enum err kerberos_result(struct sasl_server *s, struct sasl_result *out)
     return E_SASL_AUTHENTICATION_FAILED;
 }
 
+bool sasl_server_is_slow(enum sasl_mechanism m)
+{
+    return m == SASL_GSSAPI || m == SASL_OAUTHBEARER;
+}
+
 enum err sasl_server_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
                           struct sasl_result *out)
 {
     *out = (struct sasl_result){.token = SLICE("")};
     if (s->mechanism == SASL_GSSAPI)
-        return kerberos_result(s, out);
+        return process_kerberos_token(s, token, w, out);
     if (s->mechanism == SASL_OAUTHBEARER)
         return process_oauth_message(s, token, w, out);
     return s->mechanism == SASL_PLAIN ? verify_plain_login(s, token, out)
@@ -444,11 +448,12 @@ enum err sasl_client_step(struct sasl_client *c, struct slice token, const uint8
     *done = false;
     if (c->gssapi) {
         struct gssapi_result result;
+        enum err err = gssapi_step(c->gssapi, c->io, token, &result);
 
-        gssapi_result(c->gssapi, &result);
+        c->why = result.why;
         *out = result.token;
         *done = result.done;
-        return result.err;
+        return err;
     }
     if (c->login->mechanism == SASL_PLAIN) {
         if (step == 0)
@@ -471,6 +476,7 @@ enum err sasl_client_step(struct sasl_client *c, struct slice token, const uint8
         *out = scram_begin(&c->scram, SLICE(c->login->user), random);
         return E_OK;
     }
+    c->why = "the server couldn't prove that it knows this user";
     if (step == 1)
         return scram_prove(&c->scram, token, SLICE(c->login->password), out);
     *done = true;

@@ -5,6 +5,7 @@
  *   struct sasl_server   one authentication of a client on a listener
  *   struct sasl_client   one authentication of this process at another node
  *
+ * Loop:   a step that may wait or take a millisecond belongs in the pool: see sasl_server_step() and sasl_client_step().
  * Memory: tokens are from the exchange's arena. A token from the peer is lent for the call. */
 #pragma once
 #include "base/err.h"
@@ -53,6 +54,7 @@ struct sasl_world {
     void *arg;
     int64_t now_ms;        /* wall clock */
     struct jwt_keys *keys; /* the newest ones, if the listener fetches them; NULL: none yet */
+    struct io *io;         /* for Kerberos */
 };
 
 struct sasl_server {
@@ -62,7 +64,7 @@ struct sasl_server {
     int step;
     struct slice user;
     struct scram scram;
-    struct gssapi *gssapi; /* GSSAPI: gssapi_start() takes the client's token before each step */
+    struct gssapi *gssapi; /* NULL: another mechanism */
     const char *why;       /* OAUTHBEARER: why the token was refused; the client must acknowledge it first */
     bool unknown;          /* there is no such user; the exchange continues, so that the client can't tell */
 };
@@ -77,6 +79,9 @@ struct sasl_result {
     const char *detail;
 };
 
+/* True for the mechanisms whose steps belong in the pool: Kerberos may wait, and a token's signature may be checked against many keys.
+ * These steps use only now_ms, keys and io of the sasl_world. PLAIN and SCRAM take microseconds, because the client stretches the password. */
+bool sasl_server_is_slow(enum sasl_mechanism m);
 /* E_SASL_AUTHENTICATION_FAILED: refused. E_BUSY: the client should connect again. */
 enum err sasl_server_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
                           struct sasl_result *out);
@@ -100,9 +105,12 @@ struct sasl_client {
     struct arena *arena;
     int step;
     struct scram scram;
-    struct gssapi *gssapi; /* GSSAPI: gssapi_start() takes the server's token before each step */
+    struct gssapi *gssapi; /* NULL: another mechanism */
+    struct io *io;         /* for Kerberos */
+    const char *why;       /* after an error; NULL: the error says it all */
 };
 /* Makes the next token for the server from the server's last `token`, which is null in
- * the first call. `done`: there is nothing more to send. random: SCRAM_NONCE bytes. */
+ * the first call. `done`: there is nothing more to send. random: SCRAM_NONCE bytes.
+ * Call it in the pool: Kerberos may wait, and SCRAM stretches the password. */
 enum err sasl_client_step(struct sasl_client *c, struct slice token, const uint8_t *random, struct slice *out,
                           bool *done);

@@ -61,6 +61,8 @@ static void free_and_report_result(struct msg *msg)
         net_free(f->net.net);
     if (f->node.net_shared)
         net_shared_drop(f->node.net_shared);
+    if (f->node.pool)
+        pool_drop(f->node.pool);
     listener_security_unref(f->listener.security); /* NULL if the listener was opened and took it over */
     client_security_unref(f->node.to_brokers);
     client_security_unref(f->node.to_controllers);
@@ -84,13 +86,20 @@ static void stop_handling_signals(struct msg *msg)
     loop_post(f->control, &f->end, free_and_report_result);
 }
 
+static void stop_pool(struct msg *msg)
+{
+    struct forming *f = container_of(msg, struct forming, end);
+
+    pool_stop(f->node.pool, f->control, call_begin(f->control, &f->end, stop_handling_signals));
+}
+
 /* On the control loop. */
 static void on_network_closed(struct msg *msg)
 {
     struct forming *f = container_of(msg, struct forming, end);
 
     f->closed = true;
-    loop_stop(f->net.loop, call_begin(f->control, &f->end, stop_handling_signals));
+    loop_stop(f->net.loop, call_begin(f->control, &f->end, stop_pool));
 }
 
 /* On the NET loop. */
@@ -98,7 +107,6 @@ static void on_connections_closed(struct msg *call)
 {
     struct forming *f = container_of(call, struct forming, end);
 
-    host_lookup_stop(&f->net.names);
     loop_post(f->control, &f->end, on_network_closed);
 }
 
@@ -378,7 +386,8 @@ static void begin_forming(struct msg *msg)
     f->net.node = &f->node;
     f->net.config = c;
     f->net.loop = loop_start(f->node.io, LOOP_NET, "net-0");
-    f->net.names = (struct host_lookups){.io = f->node.io, .net = f->net.loop};
+    f->node.pool = pool_start(f->node.io);
+    pool_queue_init(&f->net.dialing, f->node.pool, DIALING_JOBS);
     f->net.net = net_new(f->node.net_shared, &f->net);
     loop_post(f->net.loop, &f->begin, begin_network);
 }

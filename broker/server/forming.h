@@ -15,7 +15,7 @@
  *  4. The cluster id alone doesn't make a node a voter. The quorum decides that (quorum/initial_voters.h,
  *     membership.c).
  *
- * Loop:   two loops of its own. `done` runs on one of them, a DISK loop, after the last connection has closed.
+ * Loop:   two loops and a pool of its own. `done` runs on one of them, a DISK loop, after the last connection has closed.
  * Memory: the settings are lent until `done`. */
 #pragma once
 #include "broker/config/config.h"

@@ -1,5 +1,5 @@
 /* Shared by the files that start and stop a node. start.c and stop.c each have a table of stages, which stages.c runs.
- * register.c registers the node, threads.c creates its loops, limits.c and certificates.c apply changed settings, and service.c
+ * register.c registers the node, threads.c creates its loops, reload.c applies changed settings, and service.c
  * reports to the service manager.
  * Loop: the control loop, unless a stage or a comment names another one. */
 #pragma once
@@ -30,6 +30,7 @@ enum {
 
 enum phase { STARTING, RUNNING, STOPPING };
 
+struct reloader;
 struct server;
 
 /* One stage of the start or the stop. A field says on which loops its function runs. The next stage begins when
@@ -73,16 +74,10 @@ struct server {
     bool serves;   /* it has the broker role */
     enum err why;  /* the reason for the stop */
     char why_text[800];
-    struct image_slot limits_slot; /* on the reader: limits.c */
-    struct timer service_tick;     /* service.c */
-    /* used by the reader: certificates.c */
-    const struct config *certificates_config;
-    uint8_t certificates[LISTENERS_MAX][DIGEST_MAX]; /* a digest of each listener's settings and files */
-    uint8_t peer_certificates[2][DIGEST_MAX];        /* the same for each enum dial_to */
-    bool certificates_known;
-    struct timer certificates_tick;
-    struct addr monitor_at; /* metrics.listener; port 0: there is none */
-    bool watchdog_waits;    /* for the NET loops */
+    struct reloader *reloader; /* NULL: no image has been published yet */
+    struct timer service_tick; /* service.c */
+    struct addr monitor_at;    /* metrics.listener; port 0: there is none */
+    bool watchdog_waits;       /* for the NET loops */
     struct msg watchdog, signal;
 };
 
@@ -122,7 +117,6 @@ struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net);
 struct net_loop *net_loop_start(struct server *s, int index);
 void net_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now);
 void loops_free(struct server *s);
-void certificates_on_config(struct server *s,
-                            const struct config *config); /* on the reader: certificates.c */
-/* On the reader: resolves changed network limits and sends them to the acceptor. */
-void limits_on_image(struct image_slot *slot, const struct published *old, const struct published *now);
+/* reload.c */
+struct reloader *reloader_start(struct server *s);
+void reloader_stop(struct reloader *r, struct msg *call); /* heap_free() frees it, after control_stop() */

@@ -33,8 +33,8 @@ static void status_report(struct server *s)
 
     if (s->phase == STARTING) {
         snprintf(text, sizeof(text), "EXTEND_TIMEOUT_USEC=%d000000\nSTATUS=Starting: %s", START_MORE_S,
-                 s->node.reader ? "registering with the active controller"
-                                : "loading the metadata, or waiting for other controllers");
+                 s->loaded ? "registering with the active controller"
+                           : "loading the metadata, or waiting for other controllers");
     } else {
         int others = count_other_nodes(s, control_image(s->node.control));
 

@@ -331,8 +331,7 @@ static void start_loops_and_publish(struct server *s, struct msg *call)
         loop_return(call);
         return;
     }
-    n->reader = loop_start(n->io, LOOP_DISK, "reader");
-    control_add_image_slot(n->control, &s->limits_slot, n->reader, false, limits_on_image);
+    s->reloader = reloader_start(s);
     for (int i = 0; i < n->n_net; i++)
         control_add_image_slot(n->control, &n->net[i]->slot, n->net[i]->loop, true, net_loop_on_image);
     if (n->monitor)

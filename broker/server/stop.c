@@ -80,10 +80,10 @@ static void end_net_loops(struct server *s, struct msg *call)
     call_group_close(g);
 }
 
-static void end_reader(struct server *s, struct msg *call)
+static void stop_reloader(struct server *s, struct msg *call)
 {
-    if (s->node.reader)
-        loop_stop(s->node.reader, call);
+    if (s->reloader)
+        reloader_stop(s->reloader, call);
     else
         loop_return(call);
 }
@@ -146,9 +146,9 @@ const struct stage STOP_STAGES[] = {
     /* Close the logs. All serving loops keep running until every one has closed its logs, because a directory failure on one is reported to
      * all. */
     {.each_serving = log_storage_stop},
-    {.control = end_reader},
     {.each_serving = close_partitions},
     {.control = end_serving_loops},
+    {.control = stop_reloader},
     {.control = end_pool},
     {.control = mark_directories_clean},
     {.control = close_metadata_log},
@@ -196,6 +196,7 @@ void server_free(struct server *s)
     memcpy(text, s->why_text, sizeof(text));
     TRACE(s->node.io, server_stopped);
     registration_drop(s->registration);
+    heap_free(heap, s->reloader);
     loops_free(s);
     for (int i = 0; i < s->n_listeners; i++) /* NULL if the listener was opened and took it over */
         listener_security_unref(s->listeners[i].security);

@@ -87,7 +87,7 @@ struct net_loop *net_loop_start(struct server *s, int index)
     l->controller = leader_apis_current(n->leader_apis);
     list_init(&l->broker_connections);
     l->loop = loop_start(n->io, index < FIRST_SERVING_LOOP ? LOOP_NET : LOOP_SERVING, l->name);
-    l->names = (struct host_lookups){.io = n->io, .net = l->loop};
+    pool_queue_init(&l->dialing, n->pool, DIALING_JOBS);
     l->codecs = codec_cache_new(n->heap);
     l->sessions = fetch_sessions_new(n->heap, seed, loops, slots, FETCH_CLIENTS_BYTES / (size_t)loops,
                                      FETCH_EVICTION_MS);
@@ -106,7 +106,6 @@ void loops_free(struct server *s)
     for (int i = 0; i < n->n_net; i++) {
         struct net_loop *l = n->net[i];
         net_free(l->net);
-        host_lookup_stop(&l->names);
         codec_cache_drop(l->codecs);
         fetch_sessions_drop(l->sessions);
         topic_rules_drop(l->rules);

@@ -77,7 +77,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The thread {{ $labels.loop }} of {{ $labels.instance }} doesn't respond"
-          action: "If it is a disk thread, the disk hangs: look at the kernel's log; otherwise restart the node, and report the bug with the node's log."
+          action: "If it is the pool or a serving thread, a disk hangs: look at the kernel's log; otherwise restart the node, and report the bug with the node's log."
 
       - alert: WeirDataDamaged
         expr: weir_events_total{event=~"log_damaged|log_batch_damaged|log_segment_missing|log_end_missing"} > 0

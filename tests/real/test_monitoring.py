@@ -146,7 +146,7 @@ def test_each_other_fault_fires_its_alert(tmp_path):
         prometheus = Prometheus(cluster.start_with_traffic(), minute=2)
 
         crowd = Crowd(second, 1100).start()
-        with stuck_thread(first, "reader"), open(f"{disk.path}/filler", "wb") as filler:
+        with stuck_thread(first, "net-acceptor"), open(f"{disk.path}/filler", "wb") as filler:
             os.posix_fallocate(filler.fileno(), 0, int(shutil.disk_usage(disk.path).free * 0.95))
             prometheus.wait_for_alerts("WeirConnectionsRefused", "WeirThreadStuck", "WeirDiskAlmostFull", "WeirDiskFull")
         crowd.end()

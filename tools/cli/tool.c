@@ -200,9 +200,10 @@ bool tool_read_client_options(struct tool *t, const char *servers)
 void tool_start_net_loop(struct tool *t)
 {
     t->net = loop_start(t->io, LOOP_NET, "net");
-    t->names = (struct host_lookups){.io = t->io, .net = t->net};
+    t->pool = pool_start(t->io);
+    pool_queue_init(&t->dialing, t->pool, DIALING_JOBS);
     t->options.net = t->net;
-    t->options.names = &t->names;
+    t->options.dialing = &t->dialing;
     t->running = true;
 }
 

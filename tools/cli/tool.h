@@ -52,7 +52,8 @@ struct tool {
     /* Used only by commands that send requests. */
     bool running; /* loops have started: main() waits for them */
     struct loop *net;
-    struct host_lookups names;
+    struct pool *pool;
+    struct pool_queue dialing;
     struct client_options options;
     struct client *client;
     int timeout_ms; /* of a request, and of all retries together; 0: a minute */

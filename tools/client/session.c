@@ -131,12 +131,19 @@ static void start_pause_on_loop(struct msg *msg)
     timer_set(s->t->net, &s->timer, loop_now(s->t->net) + s->pause_ms * NS_PER_MS);
 }
 
+static void on_pool_stopped(struct msg *call)
+{
+    struct session *s = container_of(call, struct session, msg);
+
+    pool_drop(s->t->pool);
+    loop_stop(s->t->net, NULL);
+}
+
 static void on_client_closed(void *arg)
 {
     struct session *s = arg;
 
-    host_lookup_stop(&s->t->names);
-    loop_stop(s->t->net, NULL);
+    pool_stop(s->t->pool, s->t->net, call_begin(s->t->net, &s->msg, on_pool_stopped));
 }
 
 static void close_client_on_loop(struct msg *msg)

@@ -133,3 +133,19 @@ TEST(pool, jobs_run_even_if_no_thread_can_be_started)
     for (int i = 0; i < JOBS; i++)
         CHECK_EQ(w.jobs[i].began_as, i);
 }
+
+static void cancel_last_slow_job(struct loop *loop, void *arg)
+{
+    pool_cancel(&((struct pool_world *)arg)->jobs[JOBS - 1].job);
+}
+
+/* A job that is canceled while it waits is done without its work. */
+TEST(pool, a_canceled_job_does_no_work)
+{
+    struct pool_world w = {0};
+
+    world_start(&w, true);
+    CHECK(sim_call(w.sim, w.io, LOOP_NET, cancel_last_slow_job, &w));
+    world_finish(&w);
+    CHECK_EQ(w.begun, JOBS - 1);
+}

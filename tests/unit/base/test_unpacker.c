@@ -12,7 +12,7 @@ struct queue {
         struct queue *queue;
     } jobs[JOBS];
     char users[JOBS + 1]; /* in the order in which their jobs ran */
-    int ran, done;
+    int ran, done, running, running_max;
 };
 
 static void note_user(struct unpack_job *job, struct codec_cache *codecs)
@@ -21,6 +21,10 @@ static void note_user(struct unpack_job *job, struct codec_cache *codecs)
 
     (void)codecs;
     q->users[q->ran++] = (char)('0' + job->user);
+    if (++q->running > q->running_max)
+        q->running_max = q->running;
+    CHECK_OK(dir_sync(q->io, "/")); /* takes some time */
+    q->running--;
 }
 
 static void count_done(struct msg *call)
@@ -45,11 +49,21 @@ static void add_jobs(struct loop *loop, void *arg)
     }
 }
 
+static struct sim *machine_new(int cores, int gib)
+{
+    struct sim_options o = sim_plain(1);
+
+    o.cores = (struct sim_range){cores, cores};
+    o.memory_max = (int64_t)gib << 30;
+    o.disk = (struct sim_range){10 * NS_PER_MS, 10 * NS_PER_MS};
+    return sim_new_with(&o);
+}
+
 /* Queued decompression jobs wait until memory for their results is available. Then the jobs of two users run alternately, even though one
  * user queued all of its jobs first. */
 TEST(unpacker, jobs_of_different_users_alternate)
 {
-    struct sim *s = sim_new(1);
+    struct sim *s = machine_new(4, 2);
     struct queue q = {.io = sim_node(s, 1)};
 
     CHECK(sim_call(s, q.io, LOOP_NET, add_jobs, &q));
@@ -57,6 +71,23 @@ TEST(unpacker, jobs_of_different_users_alternate)
     unpacker_count_results(q.unpacker, -INT32_MAX);
     CHECK(sim_run(s, all_done, &q, 100000000));
     CHECK_STR(q.users, "121211");
+    sim_drop(s);
+}
+
+static const struct machine {
+    int cores, gib, jobs;
+} machines[] = {{2, 64, 1}, {12, 64, 3}, {64, 4, 2}, {64, 1, 1}};
+
+/* As many jobs run at a time as both the cores and the memory allow, also if most of them belong to one user. */
+TEST_EACH(unpacker, jobs_at_a_time_follow_the_machine, machines)
+{
+    struct sim *s = machine_new(row->cores, row->gib);
+    struct queue q = {.io = sim_node(s, 1)};
+
+    CHECK(sim_call(s, q.io, LOOP_NET, add_jobs, &q));
+    unpacker_count_results(q.unpacker, -INT32_MAX);
+    CHECK(sim_run(s, all_done, &q, NS_PER_S));
+    CHECK_EQ(q.running_max, row->jobs);
     sim_drop(s);
 }
 

@@ -2,6 +2,7 @@
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
 #include "broker/monitor/http.h"
+#include "broker/monitor/system.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <proto_gen.h>
 #include <stdlib.h>
@@ -320,27 +321,64 @@ TEST(monitor, a_large_group_hides_no_lag)
     node_world_drop(w);
 }
 
+struct holder {
+    struct msg msg;
+    struct io *io;
+};
+
+/* Keeps its loop waiting while the disk is stalled. */
+static void hold_loop(struct msg *msg)
+{
+    int64_t bytes_free, bytes;
+
+    (void)path_space(container_of(msg, struct holder, msg)->io, "/", &bytes_free, &bytes);
+}
+
 /* If one of the broker's threads hangs, /metrics is served without that thread's values and reports it as late. It does no harm if the
  * thread delivers them afterwards. */
 TEST(monitor, does_not_wait_for_a_thread_that_hangs)
 {
     struct node_world *w = node_world_new(4, 1, sets, 3);
+    struct holder holder = {.io = w->whole->io};
     struct getter *g, *live;
     const char *text;
 
     sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)(COLLECT_MS + 2000) * NS_PER_MS);
+    loop_post(w->whole->node->serving->v[0]->loop, &holder.msg, hold_loop);
     g = get_begin(w, GET("/metrics"));
     live = get_begin(w, GET("/health/live"));
     text = get_wait(g, COLLECT_MS + 500);
-    CHECK(strstr(text, "\nweir_loop_late{loop=\"reader\"} 1\n"));
+    CHECK(strstr(text, "\nweir_loop_late{loop=\"serving-0\"} 1\n"));
     CHECK(strstr(text, "\nweir_loop_late{loop=\"net-acceptor\"} 0\n"));
     CHECK(strstr(get_wait(live, 1), "HTTP/1.1 200 ")); /* a restart wouldn't help against a slow disk */
     node_run(w, 3000);
     get_end(g);
     g = get(w, GET("/metrics"));
-    CHECK(strstr((const char *)g->got.p, "\nweir_loop_late{loop=\"reader\"} 0\n"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_loop_late{loop=\"serving-0\"} 0\n"));
     get_end(g);
     get_end(live);
+    node_world_drop(w);
+}
+
+/* A directory that hangs delays one scrape by SYSTEM_WAIT_MS, and later ones not at all. The pool is reported as late meanwhile. */
+TEST(monitor, does_not_wait_for_a_directory_that_hangs)
+{
+    struct node_world *w = node_world_new(4, 1, sets, 3);
+    struct getter *g;
+
+    /* Nothing but the monitor uses this directory. */
+    sim_disk_slow(w->sim, 1, "/proc", SIM_FOREVER, sim_now(w->sim) + (COLLECT_MS + 2000) * NS_PER_MS);
+    g = get_begin(w, GET("/metrics"));
+    (void)get_wait(g, SYSTEM_WAIT_MS + 100);
+    get_end(g);
+    node_run(w, COLLECT_MS);
+    g = get_begin(w, GET("/metrics"));
+    CHECK(strstr(get_wait(g, 100), "\nweir_loop_late{loop=\"pool\"} 1\n"));
+    get_end(g);
+    node_run(w, 3000);
+    g = get(w, GET("/metrics"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_loop_late{loop=\"pool\"} 0\n"));
+    get_end(g);
     node_world_drop(w);
 }
 

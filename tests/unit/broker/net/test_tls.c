@@ -1,4 +1,5 @@
 /* TLS between a client and the listener of net_world, in the simulator. */
+#include "broker/net/internal.h"
 #include "broker/net/tls_internal.h"
 #include "broker/peer/client.h"
 #include "broker/peer/client_security.h"
@@ -16,7 +17,7 @@ struct secure {
     const char *own[16]; /* the client's settings */
     const char *protocol, *mechanism;
     struct io *io;
-    struct host_lookups names;
+    struct pool_queue dialing;
     struct client_security *security; /* NULL: client_run() makes one from `own` */
     struct client *client_;
     struct arena arena; /* of its calls */
@@ -88,14 +89,14 @@ static void client_run(struct loop *loop, void *arg)
     struct secure *s = arg;
     struct client_options o = {.io = s->io,
                                .net = loop,
-                               .names = &s->names,
+                               .dialing = &s->dialing,
                                .bootstrap = "10.0.0.1:9092",
                                .client_id = "tool",
                                .software_version = "1.0",
                                .timeout_ns = INT64_C(20) * 1000000000};
     const struct security_settings own = settings_list(s->own);
 
-    s->names = (struct host_lookups){.io = s->io, .net = loop};
+    pool_queue_init(&s->dialing, pool_start(s->io), DIALING_JOBS);
     o.security = client_security_ref(s->security);
     if (!o.security)
         CHECK_OK(
@@ -121,11 +122,16 @@ static void client_run(struct loop *loop, void *arg)
     }
 }
 
+static void client_begin(struct secure *s)
+{
+    s->io = sim_node(s->w->sim, 2);
+    CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_run, s));
+}
+
 static void secure_run(struct secure *s, int64_t ms)
 {
     net_world_start(s->w);
-    s->io = sim_node(s->w->sim, 2);
-    CHECK(sim_call(s->w->sim, s->io, LOOP_NET, client_run, s));
+    client_begin(s);
     net_world_run(s->w, ms);
     CHECK_EQ(s->done, s->n_calls);
 }
@@ -167,6 +173,24 @@ TEST(tls, a_certificate_names_the_principal)
     secure_run(s, 200);
     CHECK_OK(s->calls[0]->err);
     CHECK(strcmp(s->name, "CN=client,OU=dev,O=Example") == 0);
+    secure_drop(s);
+}
+
+/* A handshake waits in the pool, not on the connection's loop. The listener may close the connection meanwhile, and frees it afterwards. */
+TEST(tls, a_connection_is_closed_while_its_handshake_waits)
+{
+    struct secure *s = secure_new(1, "SSL", DAY_S, "IP:10.0.0.1");
+    struct net *net;
+
+    net_world_start(s->w);
+    net = s->w->loops[0].net;
+    pool_queue_pause(&net->handshakes);
+    client_begin(s);
+    net_world_run(s->w, 21000); /* the timeouts of the login and of the call pass */
+    CHECK(s->done == 1 && s->calls[0]->err && net->n_conns > 0);
+    pool_queue_resume(&net->handshakes);
+    net_world_run(s->w, 100);
+    CHECK_EQ(net->n_conns, 0);
     secure_drop(s);
 }
 
@@ -407,6 +431,24 @@ TEST_EACH(tls, kerberos_names_the_user, kerberos_cases)
     secure_run(s, 1000);
     CHECK_EQ(s->calls[0]->err, row->err);
     CHECK(strcmp(s->name, row->err ? "" : "alice") == 0);
+    secure_drop(s);
+}
+
+/* A step of a slow login waits in the pool. If the connection closes meanwhile, the step's memory is freed when it comes back. */
+TEST(tls, a_connection_is_closed_while_its_login_waits)
+{
+    struct secure *s = kerberos_new(12, "SASL_PLAINTEXT", "kafka.keytab");
+    struct net *net;
+
+    net_world_start(s->w);
+    net = s->w->loops[0].net;
+    pool_queue_pause(&net->logins);
+    client_begin(s);
+    net_world_run(s->w, 21000); /* the timeouts of the login and of the call pass */
+    CHECK(s->done == 1 && s->calls[0]->err && net->n_conns == 0 && net->login_bytes > 0);
+    pool_queue_resume(&net->logins);
+    net_world_run(s->w, 100);
+    CHECK_EQ(net->login_bytes, 0);
     secure_drop(s);
 }
 

@@ -104,9 +104,8 @@ TEST(host_lookup, controllers_retry_failed_lookups)
     }
 }
 
-/* If a node can't start a thread for a DNS lookup, it logs that and keeps running. It finds the other nodes once threads are available
- * again. */
-TEST(host_lookup, a_lookup_without_a_thread_is_tried_again)
+/* If a node can't start more threads, it logs that and still finds the other nodes. */
+TEST(host_lookup, lookups_need_no_further_threads)
 {
     struct three_nodes w;
 
@@ -114,8 +113,56 @@ TEST(host_lookup, a_lookup_without_a_thread_is_tried_again)
     weir_node_crash(w.v[0], SIM_PROCESS);
     sim_no_threads(w.sim, 1, true);
     weir_node_start(w.v[0]);
-    three_nodes_run(&w, SOON_MS);
-    CHECK(!weir_node_ready(w.v[0]) && trace_count(io_trace(w.v[0]->io), TR_thread_not_started) > 0);
-    sim_no_threads(w.sim, 1, false);
+    CHECK(sim_run(w.sim, weir_node_ready, w.v[0], LONG_MS * NS_PER_MS));
+    CHECK(trace_count(io_trace(w.v[0]->io), TR_thread_not_started) > 0);
     end(&w);
+}
+
+struct lookups {
+    struct io *io;
+    struct pool_queue dialing;
+    struct lookup slow[DIALING_JOBS], address;
+    struct addr found[DIALING_JOBS + 1];
+};
+
+static void forget_host(struct lookup *l)
+{
+    l->host = NULL;
+}
+
+static void start_lookups(struct loop *loop, void *arg)
+{
+    struct lookups *all = arg;
+
+    pool_queue_init(&all->dialing, pool_start(all->io), DIALING_JOBS);
+    for (int i = 0; i <= DIALING_JOBS; i++) {
+        struct lookup *l = i < DIALING_JOBS ? &all->slow[i] : &all->address;
+
+        *l = (struct lookup){.io = all->io,
+                             .host = i < DIALING_JOBS ? "node2" : "10.0.0.3",
+                             .port = 9092,
+                             .v = &all->found[i],
+                             .max = 1,
+                             .done = forget_host};
+        host_lookup_start(loop, &all->dialing, l);
+    }
+}
+
+static bool is_done(void *arg)
+{
+    return !((struct lookup *)arg)->host;
+}
+
+/* An IP address is ready at once, although slow names take all turns of the queue. */
+TEST(host_lookup, an_ip_address_waits_for_no_name)
+{
+    struct sim *s = sim_new(1);
+    struct lookups all = {.io = sim_node(s, 1)};
+    const struct addr expected = sim_addr(3, 9092);
+
+    sim_name(s, 2, E_TIMEOUT, LONG_MS * NS_PER_MS);
+    CHECK(sim_call(s, all.io, LOOP_NET, start_lookups, &all));
+    CHECK(sim_run(s, is_done, &all.address, NS_PER_S) && !is_done(&all.slow[0]));
+    CHECK(all.address.n == 1 && memcmp(all.address.v, &expected, sizeof(expected)) == 0);
+    sim_drop(s);
 }

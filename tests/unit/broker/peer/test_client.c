@@ -5,7 +5,7 @@
 struct tool {
     struct net_world *w;
     struct io *io;
-    struct host_lookups names;
+    struct pool_queue dialing;
     struct client *client;
     const char *bootstrap;
     int64_t timeout_ns, setup_ns;
@@ -23,7 +23,7 @@ static void tool_begin(struct loop *loop, void *arg)
     struct tool *t = arg;
     struct client_options o = {.io = t->io,
                                .net = loop,
-                               .names = &t->names,
+                               .dialing = &t->dialing,
                                .bootstrap = t->bootstrap,
                                .client_id = "tool",
                                .software_version = "1.0",
@@ -31,7 +31,7 @@ static void tool_begin(struct loop *loop, void *arg)
                                .setup_ns = t->setup_ns,
                                .setup_max_ns = 2 * t->setup_ns};
 
-    t->names = (struct host_lookups){.io = t->io, .net = loop};
+    pool_queue_init(&t->dialing, pool_start(t->io), DIALING_JOBS);
     arena_init(&t->arena, io_heap(t->io), SIZE_MAX);
     t->new_err = client_new(&o, &t->client);
     if (!t->new_err)

@@ -14,7 +14,7 @@ static const struct split_api {
 
 struct caller {
     struct io *io;
-    struct host_lookups names;
+    struct pool_queue dialing;
     struct client *client;
     int16_t key;
     struct arena arena;
@@ -67,7 +67,7 @@ static void send_request(struct loop *loop, void *arg)
     struct caller *a = arg;
     const struct client_options o = {.io = a->io,
                                      .net = loop,
-                                     .names = &a->names,
+                                     .dialing = &a->dialing,
                                      .bootstrap = "10.0.0.1:9092",
                                      .client_id = "tool",
                                      .software_version = "1.0",
@@ -77,7 +77,7 @@ static void send_request(struct loop *loop, void *arg)
     struct arena *arena = &a->arena;
     char *in;
 
-    a->names = (struct host_lookups){.io = a->io, .net = loop};
+    pool_queue_init(&a->dialing, pool_start(a->io), DIALING_JOBS);
     CHECK_OK(client_new(&o, &a->client));
     arena_init(arena, io_heap(a->io), SIZE_MAX);
     in = proto_new(proto_api(a->key)->request, arena, 1);

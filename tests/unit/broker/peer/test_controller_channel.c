@@ -35,8 +35,8 @@ static void on_net(struct loop *loop, void *arg)
 {
     struct caller *c = arg;
 
-    c->net = (struct net_loop){
-        .node = &c->node, .loop = loop, .image = c->image, .names = {.io = c->io, .net = loop}};
+    c->net = (struct net_loop){.node = &c->node, .loop = loop, .image = c->image};
+    pool_queue_init(&c->net.dialing, pool_start(c->io), DIALING_JOBS);
     c->nets[0] = &c->net;
 }
 
@@ -172,7 +172,6 @@ static void drop_run(struct loop *loop, void *arg)
     struct caller *c = arg;
 
     controller_channel_drop(c->channel);
-    host_lookup_stop(&c->net.names);
     leader_apis_drop(c->node.leader_apis);
     net_shared_drop(c->node.net_shared);
     image_unref(c->image, &c->free_list);

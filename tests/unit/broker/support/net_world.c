@@ -159,6 +159,7 @@ static void start_run(struct loop *loop, void *arg)
     w->acceptor = loop;
     w->node.io = w->io;
     w->node.heap = io_heap(w->io);
+    w->node.pool = pool_start(w->io);
     w->node.lost_brokers = lost_brokers_new(w->node.heap);
     w->shared = w->node.net_shared = net_shared_new(&w->node, &w->limits, test_serve);
     for (int i = 0; i < NET_WORLD_LOOPS; i++) {
@@ -166,7 +167,7 @@ static void start_run(struct loop *loop, void *arg)
 
         *l = (struct net_loop){.node = &w->node, .index = i};
         l->loop = i == 0 ? loop : loop_start(w->io, LOOP_NET, "net");
-        l->names = (struct host_lookups){.io = w->io, .net = l->loop};
+        pool_queue_init(&l->dialing, w->node.pool, DIALING_JOBS);
         l->net = net_new(w->shared, l);
         w->loop_ptrs[i] = l;
     }
@@ -221,10 +222,9 @@ static void drop_end(struct loop *loop, void *arg)
     struct net_world *w = arg;
 
     (void)loop;
-    for (int i = 0; i < NET_WORLD_LOOPS; i++) {
+    for (int i = 0; i < NET_WORLD_LOOPS; i++)
         net_free(w->loops[i].net);
-        host_lookup_stop(&w->loops[i].names);
-    }
+    pool_drop(w->node.pool);
     net_shared_drop(w->shared);
     heap_free(w->node.heap, w->node.lost_brokers);
 }

@@ -73,7 +73,8 @@ static void lone_piece(void *arg, struct snapshot_id id, int64_t at, int64_t siz
 static void lone_net(struct loop *loop, void *arg)
 {
     struct lone *l = arg;
-    l->net = (struct net_loop){.node = &l->node, .loop = loop, .names = {.io = l->io, .net = loop}};
+    l->net = (struct net_loop){.node = &l->node, .loop = loop};
+    pool_queue_init(&l->net.dialing, pool_start(l->io), DIALING_JOBS);
 }
 
 static void lone_begin(struct loop *loop, void *arg)

@@ -1,0 +1,189 @@
+/* Applies changed certificates, keys, tokens and connection limits while the node runs. A check begins every CHECK_NS, and at once when a
+ * setting changes. One check runs at a time:
+ *
+ *   control: start_check() ──► pool: read_changes() ──► control ──► acceptor: apply_changes() ──► control: end_check()
+ *
+ * New connections use the new certificates; existing ones keep the old. If the new certificates can't be used, the old ones stay in use and
+ * a warning says why. */
+#include "broker/net/listener_security.h"
+#include "broker/server/server_internal.h"
+
+#define CHECK_NS (30 * NS_PER_S)
+
+struct reloader {
+    struct server *server;
+    struct image_slot slot;
+    struct pool_queue queue;
+    struct timer tick;
+    bool settings_changed; /* since the last check began */
+    struct msg *stopped;   /* the call of reloader_stop() */
+
+    /* The check in progress. */
+    struct published *held; /* its settings; NULL: there is none */
+    struct pool_job job;
+    bool has_limits;
+    struct net_limits limits;
+    struct listener_security *renewed[LISTENERS_MAX]; /* NULL: unchanged */
+
+    /* Digests of settings and files, as the last check found them. */
+    bool has_digests;
+    uint8_t listeners[LISTENERS_MAX][DIGEST_MAX];
+    uint8_t peers[2][DIGEST_MAX]; /* for each enum dial_to */
+};
+
+/* ---- in the pool ---- */
+
+/* Updates the digest of a listener's settings and files. Returns true if they have changed since the last check. */
+static bool update_digest(struct reloader *r, const char *listener, const char *more, uint8_t *last)
+{
+    uint8_t digest[DIGEST_MAX] = {0};
+    bool changed;
+
+    listener_security_digest(r->server->node.io, r->held->config, listener, more, digest);
+    changed = r->has_digests && memcmp(digest, last, DIGEST_MAX) != 0;
+    memcpy(last, digest, DIGEST_MAX);
+    return changed;
+}
+
+/* NULL: the listener stays as it is. */
+static struct listener_security *read_listener_if_changed(struct reloader *r, int i)
+{
+    const struct config_listener *l = r->server->listeners[i].config;
+    struct io *io = r->server->node.io;
+    struct listener_security *renewed;
+    char why[400];
+
+    if (strcmp(l->protocol, "PLAINTEXT") == 0 || !update_digest(r, l->name, NULL, r->listeners[i]))
+        return NULL;
+    if (listener_security_new(io, r->held->config, l, why, sizeof(why), &renewed)) {
+        TRACE(io, net_certificates_bad, l->name, why);
+        return NULL;
+    }
+    TRACE(io, net_certificates_new, l->name);
+    return renewed;
+}
+
+/* Renews the credentials for this node's own connections to brokers or controllers. The node may have no such listener itself. */
+static void renew_peer_credentials_if_changed(struct reloader *r, enum dial_to to)
+{
+    struct node *node = &r->server->node;
+    const struct config_peers *peers = dial_peer_settings(node, to);
+
+    if (strcmp(peers->protocol, "PLAINTEXT") != 0 &&
+        update_digest(r, peers->listener ? peers->listener : "", "sasl.oauthbearer.token.endpoint.url",
+                      r->peers[to]))
+        dial_renew_credentials(node, r->held->config, to);
+}
+
+static void read_changes(struct pool_job *job)
+{
+    struct reloader *r = container_of(job, struct reloader, job);
+    struct server *s = r->server;
+
+    for (int i = 0; i < s->n_listeners; i++)
+        r->renewed[i] = read_listener_if_changed(r, i);
+    renew_peer_credentials_if_changed(r, DIAL_BROKERS);
+    renew_peer_credentials_if_changed(r, DIAL_CONTROLLERS);
+    r->has_digests = true;
+    if (r->has_limits) /* they may have host names */
+        net_limits_from_config(s->node.io, s->node.heap, r->held->config, &r->limits);
+}
+
+/* ---- on the acceptor's loop ---- */
+
+/* Takes what the check has found. It leaves the previous limits in their place, which end_check() frees. */
+static void apply_changes(struct msg *call)
+{
+    struct reloader *r = container_of(call, struct reloader, job.call);
+    struct server *s = r->server;
+
+    for (int i = 0; i < s->n_listeners; i++) {
+        if (r->renewed[i])
+            listener_security_set(s->node.net_shared, s->listeners[i].config, r->renewed[i]);
+        r->renewed[i] = NULL;
+    }
+    if (r->has_limits) {
+        struct net_limits previous = s->limits;
+
+        net_limits_set(s->node.net_shared, &r->limits);
+        s->limits = r->limits;
+        r->limits = previous;
+    }
+    loop_return(call);
+}
+
+/* ---- on the control loop ---- */
+
+static void start_check(struct reloader *r);
+
+static void end_check(struct msg *call)
+{
+    struct reloader *r = container_of(call, struct reloader, job.call);
+    struct server *s = r->server;
+
+    for (int i = 0; i < s->n_listeners; i++) /* they are left only if the node stops */
+        listener_security_unref(r->renewed[i]);
+    if (r->has_limits)
+        heap_free(s->node.heap, (void *)r->limits.per_ip);
+    slot_release(&r->slot, r->held);
+    r->held = NULL;
+    if (r->stopped)
+        loop_return(r->stopped);
+    else if (r->settings_changed)
+        start_check(r);
+    else
+        timer_set(s->control_loop, &r->tick, loop_now(s->control_loop) + CHECK_NS);
+}
+
+static void on_changes_read(struct msg *call)
+{
+    struct server *s = container_of(call, struct reloader, job.call)->server;
+
+    if (s->phase == STOPPING) /* the acceptor's loop may have ended */
+        end_check(call);
+    else
+        loop_call(s->control_loop, s->node.net[ACCEPTOR_LOOP]->loop, call, apply_changes, end_check);
+}
+
+static void start_check(struct reloader *r)
+{
+    if (r->held || r->server->phase == STOPPING)
+        return;
+    r->held = slot_hold(&r->slot);
+    r->has_limits = r->settings_changed;
+    r->settings_changed = false;
+    pool_call(r->server->control_loop, &r->queue, &r->job, read_changes, on_changes_read);
+}
+
+static void on_tick(struct timer *timer)
+{
+    start_check(container_of(timer, struct reloader, tick));
+}
+
+static void on_new_image(struct image_slot *slot, const struct published *old, const struct published *now)
+{
+    struct reloader *r = container_of(slot, struct reloader, slot);
+
+    r->settings_changed |= now->config != (old ? old->config : r->server->node.config);
+    if (r->settings_changed || !old)
+        start_check(r);
+}
+
+struct reloader *reloader_start(struct server *s)
+{
+    struct reloader *r = heap_alloc(s->node.heap, sizeof(*r));
+
+    r->server = s;
+    r->tick.fire = on_tick;
+    pool_queue_init(&r->queue, s->node.pool, 1);
+    control_add_image_slot(s->node.control, &r->slot, s->control_loop, false, on_new_image);
+    return r;
+}
+
+void reloader_stop(struct reloader *r, struct msg *call)
+{
+    timer_stop(&r->tick);
+    r->stopped = call;
+    if (!r->held)
+        loop_return(call);
+}

@@ -15,6 +15,7 @@ void coordinator_call_decide(struct coordinator_call *call)
     if (c->kind->defer && c->kind->defer(c, call))
         return;
     now = coordinator_now(c);
+    call->request.commits_alone = coordinator_commits_alone(c);
     c->kind->request(c->core, &call->request, now, c->fx);
     coordinator_finish_step(c, now);
 }

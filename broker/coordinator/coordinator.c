@@ -210,6 +210,14 @@ static enum err append_marker(struct coordinator *c, const struct marker *m, int
     return to_coordinator_error(err);
 }
 
+bool coordinator_commits_alone(struct coordinator *c)
+{
+    struct partition *p;
+
+    return find_led_partition(c, &p) == E_OK &&
+           replication_commits_alone(partition_replication(p), loop_now(c->owner->loop) / NS_PER_MS);
+}
+
 static void on_records_committed(struct hw_wait *hw, enum err err)
 {
     struct coordinator_wait *w = container_of(hw, struct coordinator_wait, hw);

@@ -129,6 +129,8 @@ struct coordinator *coordinators_next(struct serving_loop *owner, const struct c
 struct step_time coordinator_now(const struct coordinator *c);
 void coordinator_finish_step(struct coordinator *c, struct step_time now);
 
+bool coordinator_commits_alone(struct coordinator *c); /* see replication_commits_alone() */
+
 /* Calls `done`, perhaps inside this call, when all records that the core has applied are on all in-sync replicas. The result is E_OK,
  * E_NOT_COORDINATOR, or E_COORDINATOR_NOT_AVAILABLE after kind->commit_timeout or if too few replicas are left. */
 struct coordinator_wait {

@@ -182,7 +182,8 @@ static void fetch_requested_offsets(const struct groups *gs, struct arena *a, co
 }
 
 /* Adds a no-op record, so that the response waits until it has committed. Only the current leader can commit it. So a broker that has
- * lost leadership without knowing it can't return stale offsets. */
+ * lost leadership without knowing it can't return stale offsets. The proof is that the followers fetch the record: without
+ * followers it proves nothing, and isn't written. */
 static void prove_leadership(struct step *s, struct slice group)
 {
     struct OffsetCommitKey key = {.group = group, .topic = SLICE(""), .partition = -1};
@@ -195,7 +196,7 @@ void offsets_fetch(struct step *s, struct step_request *r)
     const struct OffsetFetchRequest *in = r->in;
     struct OffsetFetchResponse *out = r->out;
 
-    if (in->require_stable && in->groups.n > 0)
+    if (in->require_stable && in->groups.n > 0 && !r->commits_alone)
         prove_leadership(s, in->groups.v[0].group_id);
     PROTO_ARRAY_NEW(r->arena, OffsetFetchResponse_OffsetFetchResponseGroup, out->groups, in->groups.n);
     for (int32_t i = 0; i < in->groups.n; i++) {

@@ -69,6 +69,14 @@ static bool hw_waits_for(const struct replication *r, const struct replica *f, i
     return f->in_isr || f->proposed || (may_join_isr(f) && is_caught_up(r, f, now_ms));
 }
 
+bool replication_commits_alone(const struct replication *r, int64_t now_ms)
+{
+    for (int i = 0; i < r->n; i++)
+        if (hw_waits_for(r, &r->followers[i], now_ms))
+            return false;
+    return r->role == ROLE_LEADER && replication_enough(r);
+}
+
 /* Returns true if the high watermark rose. */
 static bool hw_advance(struct replication *r, int64_t now_ms)
 {

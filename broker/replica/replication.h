@@ -93,6 +93,8 @@ struct replica *replication_follower(const struct replication *r,
 int replication_isr_size(const struct replication *r); /* with the leader */
 /* Records below it are deleted on all live replicas. log_start: the leader's. */
 int64_t replication_low_watermark(const struct replication *r, int64_t log_start);
+/* True if this broker leads, and a record that it appends now would commit without any follower. */
+bool replication_commits_alone(const struct replication *r, int64_t now_ms);
 /* True if enough replicas are in sync for acks=all. Checked before an append, and again when the high watermark has passed it. */
 static inline bool replication_enough(const struct replication *r)
 {

@@ -48,6 +48,7 @@ struct step_request {
     int64_t new_producer_id;              /* an unused producer id; -1: none */
     bool wants_producer_id; /* set instead of a response: send the request again with new_producer_id */
     bool matched_earlier;   /* its regular expression was matched with the topics of an older image */
+    bool commits_alone; /* when it was first decided, a record would have committed without any follower */
 };
 
 /* The results of a step, which the caller carries out. */

@@ -30,7 +30,7 @@ static int16_t commit_error(const void *response)
     return out->topics.v[0].partitions.v[0].error_code;
 }
 
-static const void *fetch_of(struct wire_request *a)
+static void *fetch_of(struct wire_request *a)
 {
     struct OffsetFetchRequest *in = wire_in(a, API_OffsetFetch);
 
@@ -280,6 +280,25 @@ TEST(coordinator, waiting_join_does_not_delay_shutdown)
     began = sim_now(w->sim);
     node_world_stop(w);
     CHECK(w->whole->stopped_at - began < 1000000000);
+    node_world_drop(w);
+}
+
+/* A coordinator without followers returns stable offsets on a full disk, however often it is asked. */
+TEST(coordinator, a_sole_replica_returns_stable_offsets_on_a_full_disk)
+{
+    struct sim_options o = sim_plain(6);
+    struct node_world *w = single_node(&o, NULL, NULL);
+    int16_t err;
+
+    CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], 7))), 0);
+    sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1));
+    for (int i = 0; i < 100; i++) { /* as many records wouldn't fit into the rest of a page */
+        struct OffsetFetchRequest *in = fetch_of(&w->requests[0]);
+
+        in->require_stable = true;
+        CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, in), &err), 7);
+    }
+    sim_disk_limit(w->sim, 1, -1);
     node_world_drop(w);
 }
 

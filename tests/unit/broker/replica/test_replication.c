@@ -251,3 +251,21 @@ TEST(replication, partition_state_with_older_epochs_is_ignored)
     CHECK(w.r.role == ROLE_LEADER && w.r.leader_epoch == 5);
     fixture_drop(&w);
 }
+
+/* A leader commits alone only if no follower is in sync or about to be, and min.insync.replicas allows it. */
+TEST(replication, commits_alone_only_without_followers)
+{
+    struct fixture w;
+
+    fixture_init(&w);
+    CHECK(!replication_commits_alone(&w.r, w.now_ms));
+    w.replicas[0].in_isr = w.replicas[1].in_isr = false;
+    apply_image(&w);
+    CHECK(!replication_commits_alone(&w.r, w.now_ms));
+    w.state.min_isr = 1;
+    apply_image(&w);
+    CHECK(replication_commits_alone(&w.r, w.now_ms));
+    follower_fetch(&w, 2, 10);
+    CHECK(!replication_commits_alone(&w.r, w.now_ms));
+    fixture_drop(&w);
+}

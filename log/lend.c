@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "log/log_internal.h"
 
-enum { FORK_FILES_MAX = 256, FORK_PAGES_MAX = 8 };
+enum { FORK_FILES_MAX = 32, FORK_PAGES_MAX = 8 };
 
 struct log_env *log_env_fork(struct log_env *home)
 {

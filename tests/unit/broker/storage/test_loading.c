@@ -30,12 +30,26 @@ static void slow_down(struct node_world *w, const char *path, int64_t for_ms)
     sim_disk_slow(w->sim, 1, path, SIM_FOREVER, sim_now(w->sim) + for_ms * NS_PER_MS);
 }
 
-static void send_produce(struct node_world *w, int wire, int partition)
+/* Makes a Produce request with one record for each of the partitions. */
+static const void *make_produce(struct node_world *w, int wire, const int *partitions, int n)
 {
+    struct ProduceRequest_TopicProduceData *topic;
+    struct slice records;
     const void *in;
 
-    node_produce_make(w, wire, "t", partition, 1, &ONE, &in);
-    node_send(w, wire, 9, in);
+    node_produce_make(w, wire, "t", 0, 1, &ONE, &in);
+    topic = ((const struct ProduceRequest *)in)->topic_data.v;
+    records = topic->partition_data.v[0].records;
+    PROTO_ARRAY_NEW(&w->requests[wire].arena, ProduceRequest_PartitionProduceData, topic->partition_data, n);
+    for (int i = 0; i < n; i++)
+        topic->partition_data.v[i] =
+            (struct ProduceRequest_PartitionProduceData){.index = partitions[i], .records = records};
+    return in;
+}
+
+static void send_produce(struct node_world *w, int wire, int partition)
+{
+    node_send(w, wire, 9, make_produce(w, wire, &partition, 1));
 }
 
 static const struct ProduceResponse_PartitionProduceResponse *await_produce(struct node_world *w, int wire,
@@ -87,15 +101,38 @@ TEST(loading, an_unwritten_partition_is_read_without_files)
 /* While loads hang in one directory, a partition in another directory is loaded at once. */
 TEST(loading, a_hanging_directory_delays_no_other)
 {
+    enum { HANGING = 10 };
     struct node_world *w = begin(1, 2);
+    int hanging[HANGING];
 
-    fill_topic(w, 4);
+    fill_topic(w, 2 * HANGING);
     restart(w);
+    for (int i = 0; i < HANGING; i++)
+        hanging[i] = partition_in(w, 1, i > 0 ? hanging[i - 1] + 1 : 0);
     slow_down(w, "/data/1", 3000);
-    send_produce(w, 1, partition_in(w, 1, 0));
+    node_send(w, 1, 9, make_produce(w, 1, hanging, HANGING));
     node_run(w, 10);
     send_produce(w, 2, partition_in(w, 0, 0));
     CHECK_EQ(await_produce(w, 2, 500)->base_offset, 1);
+    CHECK(!node_has_response(w, 1));
+    CHECK_EQ(await_produce(w, 1, 10000)->base_offset, 1);
+    node_world_drop(w);
+}
+
+/* While loads hang, a new partition in the same directory is created at once. */
+TEST(loading, hanging_loads_delay_no_creation)
+{
+    static const int hanging[] = {10, 11, 12, 13, 14, 15, 16, 17};
+    struct node_world *w = begin(1, 1);
+
+    CHECK_EQ(node_topic(w, "t", 20, NULL, 0), 0);
+    node_request(w, 0, 9, make_produce(w, 0, hanging, 8));
+    restart(w);
+    slow_down(w, "/data/0/t-1", 3000);
+    node_send(w, 1, 9, make_produce(w, 1, hanging, 8));
+    node_run(w, 10);
+    send_produce(w, 2, 0);
+    CHECK_EQ(await_produce(w, 2, 500)->error_code, 0);
     CHECK(!node_has_response(w, 1));
     CHECK_EQ(await_produce(w, 1, 10000)->base_offset, 1);
     node_world_drop(w);
@@ -139,19 +176,11 @@ TEST(loading, a_waiting_request_is_not_overtaken)
 {
     struct node_world *w = begin(1, 1);
     struct pipelined two = {.w = w};
-    struct ProduceRequest_TopicProduceData *topic;
-    struct slice records;
 
     CHECK_EQ(node_topic(w, "t", 2, NULL, 0), 0);
     CHECK_EQ(node_produce(w, "t", 0, &ONE)->error_code, 0);
-    for (int i = 0; i < 2; i++)
-        node_produce_make(w, i, "t", 0, 1, &ONE, &two.in[i]);
-    topic = ((const struct ProduceRequest *)two.in[0])->topic_data.v;
-    records = topic->partition_data.v[0].records;
-    PROTO_ARRAY_NEW(&w->requests[0].arena, ProduceRequest_PartitionProduceData, topic->partition_data, 2);
-    for (int i = 0; i < 2; i++)
-        topic->partition_data.v[i] =
-            (struct ProduceRequest_PartitionProduceData){.index = i, .records = records};
+    two.in[0] = make_produce(w, 0, (const int[]){0, 1}, 2);
+    two.in[1] = make_produce(w, 1, (const int[]){0}, 1);
     slow_down(w, "/data/0/t-1", 300);
     CHECK(sim_call(w->sim, w->client, LOOP_NET, send_on_one_connection, &two));
     CHECK_EQ(await_produce(w, 1, 1000)->base_offset, 2);

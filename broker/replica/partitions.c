@@ -131,7 +131,7 @@ bool partition_is_ready(struct partitions *ps, const struct partition_id *id, en
 void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
                        struct msg *call)
 {
-    const struct image_topic *topic = topic_of_replica(ps, id);
+    const struct image_topic *topic = partition_is_ready(ps, id, use) ? NULL : topic_of_replica(ps, id);
 
     if (topic)
         store_prepare(ps->store, topic, id->index, use, call);

@@ -26,7 +26,7 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
 /* True once an image shows this process as registered. Older images show what the previous process led. */
 bool partitions_registered(const struct partitions *ps);
 /* Stops following, and ends all waits for the high watermark: followers can't fetch from a broker that stops, so the stop would
- * otherwise wait for the timeouts of producers. The NET loops run until `call` is returned. */
+ * otherwise wait for the timeouts of producers. */
 void partitions_stop_replication(struct partitions *ps, struct msg *call);
 void partitions_close(struct partitions *ps, struct msg *call); /* all logs; after log_storage_stop() */
 void partitions_drop(struct partitions *ps);                    /* after its loop has ended */

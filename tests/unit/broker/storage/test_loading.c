@@ -210,7 +210,7 @@ TEST(loading, a_topic_is_recreated_during_its_load)
 /* A power cut that undoes the renames of a deleted topic doesn't bring its records into a new topic of the same name. */
 TEST(loading, a_power_cut_brings_no_deleted_records_back)
 {
-    enum { PARTITIONS = 16 };
+    enum { PARTITIONS = 64 };
 
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct node_world *w = begin(seed, 2);

@@ -220,7 +220,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         err = segment_finish(old);
     if (!err && old) {
         path = log_path(log);
-        err = snapshot_write(&log->producers, log->env->io, path, false);
+        err = snapshot_write(&log->producers, log->env->io, path);
         heap_free(log->env->heap, path);
     }
     fresh = segment_new(log, base, "");

@@ -15,7 +15,7 @@
  *
  * The files weir-* are ours. Kafka ignores them.
  *
- * Loop: a `struct log_dir` belongs to one DISK loop. Loops that share a directory have one each. The loop
+ * Loop: a `struct log_dir` belongs to one loop. Loops that share a directory have one each. The loop
  *       that detects a failure notifies the others (log_env.failed), and they call log_dir_fail(). The functions
  *       that take a path keep no state. */
 #pragma once

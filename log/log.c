@@ -334,7 +334,7 @@ static enum err write_final_state(struct log *log, struct file **snapshot)
 
     if (!err && s && (p->n > 0 || p->snapshot > 0)) {
         path = log_path(log);
-        err = snapshot_write(p, log->env->io, path, false);
+        err = snapshot_write(p, log->env->io, path);
         if (!err && p->snapshot_dirty)
             err = snapshot_open(p, log->env->io, path, snapshot);
         log->names_dirty |= p->snapshot_dirty;

@@ -1,6 +1,6 @@
 /* One partition's append-only log, in Kafka's format on disk (log/segment.h has the files).
- * Loop:   a DISK loop: a log belongs to the loop of its log_env; every call may wait for the disk and is done
- *         when it returns. Nothing here keeps a timer: the owner calls log_env_run_due().
+ * Loop:   a log belongs to the loop of its log_env, and every call is done when it returns. A serving loop leaves the calls that wait
+ *         for the disk to the pool: see "lending". Nothing here keeps a timer: the owner calls log_env_run_due().
  * Memory: an idle log uses a few hundred bytes and no descriptor. log_append() borrows its bytes for the
  *         call; log_read() returns a reference to a file and copies nothing.
  * Order:  offsets rise; an append is all or nothing to readers in this process.
@@ -18,7 +18,7 @@
 struct log;
 struct log_env;
 
-/* ---- the environment that all logs of one DISK loop share ---- */
+/* ---- the environment that all logs of one loop share ---- */
 struct log_env_config {
     struct io *io;
     struct codec_cache *codecs;

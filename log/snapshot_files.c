@@ -144,21 +144,19 @@ void snapshot_list_drop(struct snapshot_list *l)
     vector_drop(l->heap, l);
 }
 
-enum err snapshot_write(struct producers *p, struct io *io, const char *dir, bool sync)
+enum err snapshot_write(struct producers *p, struct io *io, const char *dir)
 {
     struct bytes out;
 
-    if (p->end <= p->snapshot && !(sync && p->snapshot_dirty))
+    if (p->end <= p->snapshot)
         return E_OK;
     char *path = snapshot_path(p->heap, dir, p->end);
     bytes_init(&out, p->heap);
     snapshot_encode(p, &out);
-    enum err err = whole_file_write(io, path, bytes_slice(&out), sync);
-    if (!err && sync)
-        err = dir_sync(io, dir);
+    enum err err = whole_file_write(io, path, bytes_slice(&out), false);
     if (!err) {
         p->snapshot = p->end;
-        p->snapshot_dirty = !sync;
+        p->snapshot_dirty = true;
     }
     bytes_drop(&out);
     heap_free(p->heap, path);

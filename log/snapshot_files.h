@@ -33,9 +33,8 @@ void snapshot_encode(const struct producers *p, struct bytes *out);
 /* Adds the rows to `p`. E_MALFORMED, E_CORRUPT_MESSAGE: nothing is added. */
 enum err snapshot_decode(struct producers *p, struct slice s);
 
-/* Writes the snapshot for offset p->end, unless it exists already (and is synced, if `sync` is set). Without `sync`, a power cut may tear
- * the file. */
-enum err snapshot_write(struct producers *p, struct io *io, const char *dir, bool sync);
+/* Writes the snapshot for offset p->end, unless it exists already. Until it is synced, a power cut may tear the file. */
+enum err snapshot_write(struct producers *p, struct io *io, const char *dir);
 /* Opens the newest snapshot, so that the caller can sync it together with other files. */
 enum err snapshot_open(const struct producers *p, struct io *io, const char *dir, struct file **out);
 

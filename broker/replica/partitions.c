@@ -292,7 +292,6 @@ static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
 
 static const struct store_ops STORE_OPS = {.loaded = on_loaded,
                                            .closing = on_closing,
-                                           .job_done = on_log_synced,
                                            .high_watermark = partition_hw,
                                            .log_replaced = on_log_replaced,
                                            .log_synced = on_log_synced,

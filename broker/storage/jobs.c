@@ -77,7 +77,7 @@ static void on_work_done(struct msg *call)
         o->stored->start = -1;
     }
     if (o->user)
-        st->ops->job_done(st->owner, o->user);
+        st->ops->log_synced(st->owner, o->user);
     end_job(job, job->err);
 }
 

@@ -23,11 +23,9 @@ struct store_ops {
     void (*loaded)(struct serving_loop *owner, struct open_log *o,
                    const struct partition_id *id);                    /* sets its user */
     void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
-    void (*job_done)(struct serving_loop *owner,
-                     struct partition *p); /* store_run() may have changed its log */
     int64_t (*high_watermark)(const struct partition *p);
     void (*log_replaced)(struct partition *p); /* by its copy in another directory */
-    void (*log_synced)(struct serving_loop *owner, struct partition *p);
+    void (*log_synced)(struct serving_loop *owner, struct partition *p); /* or changed by store_run() */
     void (*dir_failed)(struct serving_loop *owner, const struct log_dir *dir);
 };
 void store_set_ops(struct store *st, const struct store_ops *ops);

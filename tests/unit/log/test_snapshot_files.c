@@ -76,13 +76,28 @@ TEST(snapshot_files, golden_bytes)
     heap_drop(h);
 }
 
+static enum err write_durably(struct producers *p, struct io *io)
+{
+    struct file *file;
+    enum err err = snapshot_write(p, io, "t-0");
+
+    CHECK_EQ(p->snapshot, err ? 0 : p->end);
+    if (!err)
+        err = snapshot_open(p, io, "t-0", &file);
+    if (err)
+        return err;
+    err = file_sync(&file, 1);
+    file_unref(file);
+    return err ? err : dir_sync(io, "t-0");
+}
+
 static void write_first(struct sweep *w)
 {
     struct producers p = make_producers(w->io, 3);
 
     CHECK_OK(dir_make(w->io, "t-0"));
     CHECK_OK(dir_sync(w->io, "."));
-    CHECK_OK(snapshot_write(&p, w->io, "t-0", true));
+    CHECK_OK(write_durably(&p, w->io));
     producers_drop(&p);
 }
 
@@ -90,8 +105,7 @@ static void write_second(struct sweep *w)
 {
     struct producers p = make_producers(w->io, 5);
 
-    w->err = snapshot_write(&p, w->io, "t-0", true);
-    CHECK_EQ(p.snapshot, w->err ? 0 : 50);
+    w->err = write_durably(&p, w->io);
     producers_drop(&p);
 }
 
@@ -130,8 +144,8 @@ static void in_sim(void (*fn)(struct loop *loop, void *arg))
 static void write_at(struct io *io, int n)
 {
     struct producers p = make_producers(io, n);
-    CHECK_OK(snapshot_write(&p, io, "t-0", false));
-    CHECK_OK(snapshot_write(&p, io, "t-0", false));
+    CHECK_OK(snapshot_write(&p, io, "t-0"));
+    CHECK_OK(snapshot_write(&p, io, "t-0"));
     producers_drop(&p);
 }
 

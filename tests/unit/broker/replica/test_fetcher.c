@@ -227,6 +227,24 @@ TEST(fetcher, acknowledges_only_what_is_synced)
     world_drop(&w);
 }
 
+/* A partition whose syncs take two seconds delays the others once, for some milliseconds. It is still copied. */
+TEST(fetcher, a_slow_sync_delays_other_partitions_only_once)
+{
+    struct world w;
+
+    world_init(&w, 2, "flush.messages", "100"); /* only partition 0 gets so many */
+    slow_down_follower(&w, 2000);
+    for (int i = 0; i < 4; i++) {
+        produce(&w, 0, 1, 100);
+        CHECK(produce(&w, 1, -1, 1) < (i == 0 ? 20 : 5));
+        CHECK(produce(&w, 1, -1, 1) < 5);
+        produce(&w, 0, -1, 1);
+        three_nodes_run(&w.nodes, 1000); /* the steady stream has it again */
+    }
+    CHECK_EQ(log_end(follower_log(&w, 0)), 1 + 4 * 101);
+    world_drop(&w);
+}
+
 static void delete_records(struct world *w, int64_t before)
 {
     struct DeleteRecordsRequest *in = wire_in(&w->nodes.requests[LEADER], API_DeleteRecords);

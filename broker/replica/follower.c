@@ -43,8 +43,7 @@ static enum err plan_restart(struct partitions *ps, struct partition *p, int64_t
         return E_OFFSET_OUT_OF_RANGE;
     TRACE(ps->io, follower_restarts, log_name(p->log), (long long)start, (long long)log_end(p->log),
           p->rep.leader);
-    p->follower.leader_hw = start; /* at least */
-    p->follower.leader_start = -1;
+    p->follower.leader_hw = p->follower.leader_start = -1;
     *work = (struct follower_work){.kind = WORK_RESTART, .offset = start};
     return E_OK;
 }

@@ -178,6 +178,8 @@ static void on_truncated(struct log_job *job, enum err err)
     if (p) {
         p->n_truncations--;
         store_truncated(t->ps->store, p->open);
+        if (replication_follow_leader_hw(&p->rep, log_start(p->log))) /* it may lead from now on */
+            partition_hw_rose(t->ps, p);
         partition_apply_metadata(t->ps, p);
     }
     loop_return(t->call);

@@ -265,7 +265,7 @@ TEST(fetcher, a_slow_disk_copies_a_log_that_starts_inside_a_batch)
 {
     struct world w;
 
-    world_init(&w, 1, "min.insync.replicas", "1");
+    world_init(&w, 1, "retention.ms", "-1");
     CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(const int32_t[]){1}, 1}), 0);
     three_nodes_wait_reassigned(&w.nodes, 0);
     produce(&w, 0, -1, 10);
@@ -273,6 +273,7 @@ TEST(fetcher, a_slow_disk_copies_a_log_that_starts_inside_a_batch)
     slow_down_follower(&w, 50);
     CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(const int32_t[]){1, 2}, 2}), 0);
     three_nodes_wait_reassigned(&w.nodes, 0);
+    CHECK_EQ(log_start(follower_log(&w, 0)), 5);
     CHECK_EQ(log_end(follower_log(&w, 0)), 11);
     world_drop(&w);
 }

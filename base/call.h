@@ -38,12 +38,6 @@ static inline void loop_return(struct msg *call)
     loop_post(call->caller, call, call->done);
 }
 
-/* The same, but doesn't wake the caller's loop: see loop_post_quietly(). */
-static inline void loop_return_quietly(struct msg *call)
-{
-    loop_post_quietly(call->caller, call, call->done);
-}
-
 /* Makes several calls at once. `call` is returned when all of them have returned, even if there are none.
  *
  *     struct call_group *g = call_group_new(heap, here, call);

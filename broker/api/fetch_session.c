@@ -1,18 +1,27 @@
-#include "fetch_session.h"
+#include "broker/api/fetch_session.h"
+#include "base/call.h"
 #include "base/check.h"
-#include "metadata/topic_name.h"
+#include <stdlib.h>
+
+/* A partition of a session in the cache. */
+struct session_part {
+    struct fetch_part part;
+    uint64_t rank;         /* its place in the session's order */
+    int64_t hw, log_start; /* as the last response had them; -1: the next one has to name the partition */
+    uint8_t key[];         /* partition_key() */
+};
 
 /* The sessions of all clients, or of all followers. */
-struct pool {
+struct cache {
     struct map owners;
     struct list lru; /* least recently used first */
     int n, slots;
     size_t bytes, bytes_max, owner_bytes_max;
 };
 
-/* A user who has sessions in a pool. */
+/* A user who has sessions in a cache. */
 struct fetch_owner {
-    struct pool *pool;
+    struct cache *cache;
     struct slice name;
     int n;
     size_t bytes;
@@ -23,13 +32,15 @@ struct fetch_sessions {
     uint64_t seed;
     int64_t eviction_ms;
     struct map by_id;
-    struct pool clients, followers;
+    struct cache clients, followers;
+    int n_closing;       /* sessions that have ended, but whose sets haven't closed yet */
+    struct msg *stopped; /* fetch_sessions_stop() */
 };
 
-static void pool_init(struct fetch_sessions *s, struct pool *p, int slots, size_t bytes_max,
-                      size_t owner_bytes_max)
+static void cache_init(struct fetch_sessions *s, struct cache *p, int slots, size_t bytes_max,
+                       size_t owner_bytes_max)
 {
-    *p = (struct pool){.slots = slots, .bytes_max = bytes_max, .owner_bytes_max = owner_bytes_max};
+    *p = (struct cache){.slots = slots, .bytes_max = bytes_max, .owner_bytes_max = owner_bytes_max};
     map_init(&p->owners, s->heap, s->seed);
     list_init(&p->lru);
 }
@@ -43,12 +54,12 @@ struct fetch_sessions *fetch_sessions_new(struct heap *h, uint64_t seed, int loo
     s->seed = seed;
     s->eviction_ms = eviction_ms;
     map_init(&s->by_id, h, seed);
-    pool_init(s, &s->clients, (slots + loops - 1) / loops, clients_bytes, clients_bytes / 2);
-    pool_init(s, &s->followers, slots, FETCH_FOLLOWERS_BYTES, FETCH_FOLLOWERS_BYTES);
+    cache_init(s, &s->clients, (slots + loops - 1) / loops, clients_bytes, clients_bytes / 2);
+    cache_init(s, &s->followers, slots, FETCH_FOLLOWERS_BYTES, FETCH_FOLLOWERS_BYTES);
     return s;
 }
 
-static struct pool *pool_for_user(struct fetch_sessions *s, struct fetch_user user)
+static struct cache *cache_for_user(struct fetch_sessions *s, struct fetch_user user)
 {
     return user.follower ? &s->followers : &s->clients;
 }
@@ -58,7 +69,7 @@ static void set_session_bytes(struct fetch_session *session, size_t bytes)
     struct fetch_owner *o = session->owner;
 
     o->bytes = o->bytes - session->bytes + bytes;
-    o->pool->bytes = o->pool->bytes - session->bytes + bytes;
+    o->cache->bytes = o->cache->bytes - session->bytes + bytes;
     session->bytes = bytes;
 }
 
@@ -67,8 +78,9 @@ static size_t session_bytes(const struct fetch_session *session)
 {
     const struct map *m = &session->partitions;
 
-    return sizeof(*session) + sizeof(*session->owner) + session->owner->name.len + session->requested_bytes +
-           m->rows_capacity * sizeof(*m->rows) + (m->index_mask + 1) * sizeof(*m->index);
+    return sizeof(*session) + sizeof(*session->owner) + session->owner->name.len + session->parts_bytes +
+           session->set.shard_bytes + m->rows_capacity * sizeof(*m->rows) +
+           (m->index_mask + 1) * sizeof(*m->index);
 }
 
 static struct slice id_key(const int32_t *id)
@@ -76,41 +88,63 @@ static struct slice id_key(const int32_t *id)
     return slice_of(id, sizeof(*id));
 }
 
-static void free_partition(struct fetch_sessions *s, struct fetch_session *session,
-                           struct requested_partition *w)
+/* ---- the end of a session ---- */
+
+static void return_stop_if_idle(struct fetch_sessions *s)
 {
-    map_remove(&session->partitions, w->key);
-    list_remove(&w->link);
-    session->requested_bytes -= sizeof(*w) + w->key.len;
-    heap_free(s->heap, w);
+    if (!s->stopped || s->n_closing > 0)
+        return;
+    loop_return(s->stopped);
+    s->stopped = NULL;
+}
+
+static void on_set_closed(struct fetch_set *set)
+{
+    struct fetch_session *session = container_of(set, struct fetch_session, set);
+    struct fetch_sessions *s = session->sessions;
+
+    map_each (struct session_part, p, &session->partitions)
+        heap_free(s->heap, p);
+    map_drop(&session->partitions);
+    heap_free(s->heap, session);
+    s->n_closing--;
+    return_stop_if_idle(s);
+}
+
+static void remove_from_cache(struct fetch_sessions *s, struct fetch_session *session)
+{
+    struct fetch_owner *o = session->owner;
+
+    map_remove(&s->by_id, id_key(&session->id));
+    list_remove(&session->lru);
+    set_session_bytes(session, 0);
+    o->cache->n--;
+    if (--o->n > 0)
+        return;
+    map_remove(&o->cache->owners, o->name);
+    heap_free(s->heap, o);
 }
 
 static void session_free(struct fetch_sessions *s, struct fetch_session *session)
 {
-    struct fetch_owner *o = session->owner;
-
     ASSERT(!session->busy);
-    list_take(&session->order, &session->idle);
-    list_each_safe (it, &session->order)
-        free_partition(s, session, container_of(it, struct requested_partition, link));
-    map_drop(&session->partitions);
-    map_remove(&s->by_id, id_key(&session->id));
-    list_remove(&session->lru);
-    set_session_bytes(session, 0);
-    heap_free(s->heap, session);
-    o->pool->n--;
-    if (--o->n > 0)
-        return;
-    map_remove(&o->pool->owners, o->name);
-    heap_free(s->heap, o);
+    if (session->id)
+        remove_from_cache(s, session);
+    s->n_closing++;
+    fetch_set_close(&session->set, on_set_closed);
+}
+
+void fetch_sessions_stop(struct fetch_sessions *s, struct msg *call)
+{
+    map_each (struct fetch_session, session, &s->by_id)
+        session_free(s, session);
+    s->stopped = call;
+    return_stop_if_idle(s);
 }
 
 void fetch_sessions_drop(struct fetch_sessions *s)
 {
-    map_each (struct fetch_session, session, &s->by_id) {
-        session->busy = false;
-        session_free(s, session);
-    }
+    ASSERT(s->by_id.count == 0 && s->n_closing == 0);
     map_drop(&s->clients.owners);
     map_drop(&s->followers.owners);
     map_drop(&s->by_id);
@@ -122,23 +156,7 @@ int fetch_sessions_count(const struct fetch_sessions *s)
     return (int)s->by_id.count;
 }
 
-void requested_partition_init(const struct FetchRequest_FetchTopic *topic,
-                              const struct FetchRequest_FetchPartition *p, struct requested_partition *out)
-{
-    *out = (struct requested_partition){.topic_id = topic->topic_id,
-                                        .topic = topic->topic,
-                                        .partition = p->partition,
-                                        .leader_epoch =
-                                            p->current_leader_epoch < 0 ? -1 : p->current_leader_epoch,
-                                        .last_fetched_epoch = p->last_fetched_epoch,
-                                        .max_bytes = p->partition_max_bytes,
-                                        .offset = p->fetch_offset,
-                                        .own_start = p->log_start_offset,
-                                        .known_hw = p->high_watermark,
-                                        .hw = -1,
-                                        .log_start = -1};
-    list_init(&out->link);
-}
+/* ---- the partitions of a session ---- */
 
 /* Writes the key into the caller's buffer: the topic's id or name, and the index. */
 static struct slice partition_key(uint8_t *buf, bool by_id, struct uuid id, struct slice topic,
@@ -152,75 +170,30 @@ static struct slice partition_key(uint8_t *buf, bool by_id, struct uuid id, stru
     return slice_of(buf, len + sizeof(partition));
 }
 
-static void mark_partition_active(struct fetch_session *session, struct requested_partition *w)
-{
-    if (!w->idle)
-        return;
-    w->idle = false;
-    list_remove(&w->link);
-    list_add(&session->order, &w->link);
-}
-
-void fetch_session_set_idle(struct fetch_session *session, struct requested_partition *w)
-{
-    w->idle = true;
-    list_remove(&w->link);
-    list_add(&session->idle, &w->link);
-}
-
-struct requested_partition *fetch_session_wake(struct fetch_session *session, struct uuid topic_id,
-                                               int32_t partition)
-{
-    uint8_t buf[sizeof(topic_id.b) + sizeof(partition)];
-    struct requested_partition *w =
-        map_get(&session->partitions, partition_key(buf, true, topic_id, SLICE_NULL, partition));
-
-    if (!w || !w->idle)
-        return NULL;
-    mark_partition_active(session, w);
-    return w;
-}
-
-void fetch_session_wake_all(struct fetch_session *session, int64_t now_ms)
-{
-    list_each_safe (it, &session->idle)
-        mark_partition_active(session, container_of(it, struct requested_partition, link));
-    session->all_active_ms = now_ms;
-}
-
 /* Adds or updates a partition of the session. A name that is too long for a topic isn't stored. */
 static void put_partition(struct fetch_sessions *s, struct fetch_session *session,
                           const struct FetchRequest_FetchTopic *t,
-                          const struct FetchRequest_FetchPartition *p)
+                          const struct FetchRequest_FetchPartition *in)
 {
     uint8_t buf[TOPIC_NAME_MAX + sizeof(int32_t)];
-    struct requested_partition now, *w;
+    struct session_part *p;
     struct slice key;
 
     if (t->topic.len > TOPIC_NAME_MAX)
         return;
-    requested_partition_init(t, p, &now);
-    key = partition_key(buf, session->by_id, now.topic_id, now.topic, now.partition);
-    w = map_get(&session->partitions, key);
-    if (!w) {
-        w = heap_alloc(s->heap, sizeof(*w) + key.len);
-        *w = now;
-        w->key = slice_of(w + 1, key.len);
-        memcpy(w->key.p, key.p, key.len);
-        w->topic = slice_of(w->key.p, session->by_id ? 0 : now.topic.len);
-        list_init(&w->link);
-        list_add(&session->order, &w->link);
-        map_put(&session->partitions, w->key, w);
-        session->requested_bytes += sizeof(*w) + key.len;
-        return;
+    key = partition_key(buf, session->by_id, t->topic_id, t->topic, in->partition);
+    p = map_get(&session->partitions, key);
+    if (!p) {
+        p = heap_alloc(s->heap, sizeof(*p) + key.len);
+        memcpy(p->key, key.p, key.len);
+        fetch_part_init(&p->part, slice_of(p->key, t->topic.len), t->topic_id, in->partition);
+        p->rank = session->next_rank++;
+        p->hw = p->log_start = -1;
+        map_put(&session->partitions, slice_of(p->key, key.len), p);
+        session->parts_bytes += sizeof(*p) + key.len;
     }
-    mark_partition_active(session, w);
-    w->leader_epoch = now.leader_epoch;
-    w->last_fetched_epoch = now.last_fetched_epoch;
-    w->max_bytes = now.max_bytes;
-    w->offset = now.offset;
-    w->own_start = now.own_start;
-    w->known_hw = now.known_hw;
+    fetch_part_ask(&p->part, in);
+    fetch_set_activate(&session->set, &p->part);
 }
 
 static void put_request_partitions(struct fetch_sessions *s, struct fetch_session *session,
@@ -231,8 +204,7 @@ static void put_request_partitions(struct fetch_sessions *s, struct fetch_sessio
             put_partition(s, session, &in->topics.v[i], &in->topics.v[i].partitions.v[j]);
 }
 
-static void remove_forgotten_partitions(struct fetch_sessions *s, struct fetch_session *session,
-                                        const struct FetchRequest *in)
+static void remove_forgotten_partitions(struct fetch_session *session, const struct FetchRequest *in)
 {
     uint8_t buf[TOPIC_NAME_MAX + sizeof(int32_t)];
 
@@ -242,17 +214,77 @@ static void remove_forgotten_partitions(struct fetch_sessions *s, struct fetch_s
             continue;
         for (int32_t j = 0; j < t->partitions.n; j++) {
             struct slice key = partition_key(buf, session->by_id, t->topic_id, t->topic, t->partitions.v[j]);
-            struct requested_partition *w = map_get(&session->partitions, key);
-            if (w)
-                free_partition(s, session, w);
+            struct session_part *p = map_remove(&session->partitions, key);
+
+            if (!p)
+                continue;
+            session->parts_bytes -= sizeof(*p) + key.len;
+            fetch_set_forget(&session->set, &p->part);
         }
     }
 }
 
+bool fetch_session_is_empty(const struct fetch_session *session)
+{
+    return session->partitions.count == 0 && session->set.n_active == 0;
+}
+
+void fetch_session_activate_all(struct fetch_session *session)
+{
+    map_each (struct session_part, p, &session->partitions)
+        fetch_set_activate(&session->set, &p->part);
+}
+
+static int compare_ranks(const void *a, const void *b)
+{
+    const struct session_part *const *x = a, *const *y = b;
+
+    return (*x)->rank < (*y)->rank ? -1 : (*x)->rank > (*y)->rank;
+}
+
+void fetch_session_sort(struct fetch_session *session)
+{
+    struct fetch_set *set = &session->set;
+    struct session_part **v;
+    size_t n = 0;
+
+    if (!session->id || set->n_active < 2)
+        return;
+    v = heap_alloc(set->heap, (size_t)set->n_active * sizeof(*v));
+    list_each (it, &set->active)
+        v[n++] = container_of(it, struct session_part, part.active);
+    qsort(v, n, sizeof(*v), compare_ranks);
+    list_init(&set->active);
+    for (size_t i = 0; i < n; i++)
+        list_add(&set->active, &v[i]->part.active);
+    heap_free(set->heap, v);
+}
+
+bool fetch_session_must_send(struct fetch_session *session, struct fetch_part *part, bool has_records)
+{
+    struct session_part *p;
+    bool changed;
+
+    if (!session->id)
+        return true;
+    p = container_of(part, struct session_part, part);
+    changed = part->err || has_records || part->diverging.epoch >= 0 || part->nearest >= 0 ||
+              p->hw != part->hw || p->log_start != part->log_start;
+    p->hw = part->err ? -1 : part->hw; /* the response after an error names the partition, too */
+    p->log_start = part->log_start;
+    if (has_records)
+        p->rank = session->next_rank++;
+    if (part->is_idle)
+        fetch_set_deactivate(&session->set, part);
+    return changed;
+}
+
+/* ---- limits ---- */
+
 /* The memory for the request's partitions if all are new to the session. A map has capacity for twice its rows. */
 static size_t session_bytes_needed(const struct FetchRequest *in)
 {
-    const size_t each = sizeof(struct requested_partition) + sizeof(struct uuid) + sizeof(int32_t) +
+    const size_t each = sizeof(struct session_part) + sizeof(struct uuid) + sizeof(int32_t) +
                         2 * (sizeof(struct map_row) + 2 * sizeof(uint32_t));
     size_t bytes = 0;
 
@@ -261,12 +293,12 @@ static size_t session_bytes_needed(const struct FetchRequest *in)
     return bytes;
 }
 
-static bool pool_has_capacity(const struct pool *p, int slots, size_t bytes)
+static bool cache_has_capacity(const struct cache *p, int slots, size_t bytes)
 {
     return p->n + slots <= p->slots && p->bytes + bytes <= p->bytes_max;
 }
 
-static bool user_has_capacity(const struct pool *p, struct slice user, size_t bytes)
+static bool user_has_capacity(const struct cache *p, struct slice user, size_t bytes)
 {
     const struct fetch_owner *o = map_get(&p->owners, user);
 
@@ -277,27 +309,29 @@ static bool user_has_capacity(const struct pool *p, struct slice user, size_t by
 static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
                           int64_t now_ms)
 {
-    struct pool *p = pool_for_user(s, user);
+    struct cache *p = cache_for_user(s, user);
 
     list_each_safe (it, &p->lru) {
         struct fetch_session *old = container_of(it, struct fetch_session, lru);
 
         if (now_ms - old->used_ms <= s->eviction_ms)
             break;
-        bool must_evict = user_has_capacity(p, user.name, bytes) ? !pool_has_capacity(p, slots, bytes)
+        bool must_evict = user_has_capacity(p, user.name, bytes) ? !cache_has_capacity(p, slots, bytes)
                                                                  : slice_eq(old->owner->name, user.name);
         if (must_evict && !old->busy)
             session_free(s, old);
     }
-    return pool_has_capacity(p, slots, bytes) && user_has_capacity(p, user.name, bytes);
+    return cache_has_capacity(p, slots, bytes) && user_has_capacity(p, user.name, bytes);
 }
+
+/* ---- a request ---- */
 
 /* Returns NULL if there is no such session, or it belongs to another user. */
 static struct fetch_session *session_find(struct fetch_sessions *s, struct fetch_user user, int32_t id)
 {
     struct fetch_session *session = map_get(&s->by_id, id_key(&id));
 
-    return session && session->owner->pool == pool_for_user(s, user) &&
+    return session && session->owner->cache == cache_for_user(s, user) &&
                    slice_eq(session->owner->name, user.name)
                ? session
                : NULL;
@@ -305,13 +339,13 @@ static struct fetch_session *session_find(struct fetch_sessions *s, struct fetch
 
 static struct fetch_owner *find_or_add_owner(struct fetch_sessions *s, struct fetch_user user)
 {
-    struct pool *p = pool_for_user(s, user);
+    struct cache *p = cache_for_user(s, user);
     struct fetch_owner *o = map_get(&p->owners, user.name);
 
     if (o)
         return o;
     o = heap_alloc(s->heap, sizeof(*o) + user.name.len);
-    o->pool = p;
+    o->cache = p;
     o->name = slice_of(o + 1, user.name.len);
     memcpy(o->name.p, user.name.p, user.name.len);
     map_put(&p->owners, o->name, o);
@@ -324,18 +358,18 @@ static struct fetch_session *session_new(struct fetch_sessions *s, struct fetch_
     struct fetch_session *session = heap_alloc(s->heap, sizeof(*session));
 
     owner->n++;
-    owner->pool->n++;
+    owner->cache->n++;
     session->owner = owner;
     session->id = id;
     session->epoch = 1;
     session->by_id = by_id;
     session->used_ms = now_ms;
-    list_init(&session->order);
-    list_init(&session->idle);
+    session->sessions = s;
+    fetch_set_init(&session->set, s->heap, true);
     list_init(&session->lru);
     map_init(&session->partitions, s->heap, s->seed);
     map_put(&s->by_id, id_key(&session->id), session);
-    list_add(&owner->pool->lru, &session->lru);
+    list_add(&owner->cache->lru, &session->lru);
     return session;
 }
 
@@ -375,12 +409,12 @@ enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, co
         return E_FETCH_SESSION_TOPIC_ID_ERROR;
     session->used_ms = now_ms;
     list_remove(&session->lru);
-    list_add(&session->owner->pool->lru, &session->lru);
+    list_add(&session->owner->cache->lru, &session->lru);
     if (!make_capacity(s, user, 0, session_bytes_needed(in), now_ms)) {
         session_free(s, session);
         return E_FETCH_SESSION_ID_NOT_FOUND;
     }
-    remove_forgotten_partitions(s, session, in);
+    remove_forgotten_partitions(session, in);
     put_request_partitions(s, session, in);
     set_session_bytes(session, session_bytes(session));
     session->epoch = session->epoch == INT32_MAX ? 1 : session->epoch + 1;
@@ -389,26 +423,38 @@ enum err fetch_session_open(struct fetch_sessions *s, struct fetch_user user, co
     return E_OK;
 }
 
-void fetch_session_close(struct fetch_sessions *s, struct fetch_session *session)
+struct fetch_session *fetch_session_for_request(struct fetch_sessions *s, const struct FetchRequest *in,
+                                                struct allowance *allowance)
 {
-    ASSERT(session->busy);
-    session->busy = false;
-    if (session->partitions.count == 0)
-        session_free(s, session);
+    struct fetch_session *session;
+    struct fetch_part *part;
+    size_t bytes = sizeof(*session);
+
+    for (int32_t i = 0; i < in->topics.n; i++)
+        bytes += (size_t)in->topics.v[i].partitions.n * sizeof(*part);
+    allowance_count(allowance, bytes);
+    session = heap_alloc(s->heap, bytes);
+    session->sessions = s;
+    fetch_set_init(&session->set, s->heap, false);
+    map_init(&session->partitions, s->heap, s->seed);
+    part = (struct fetch_part *)(session + 1);
+    for (int32_t i = 0; i < in->topics.n; i++) {
+        const struct FetchRequest_FetchTopic *t = &in->topics.v[i];
+
+        for (int32_t j = 0; j < t->partitions.n; j++, part++) {
+            fetch_part_init(part, t->topic, t->topic_id, t->partitions.v[j].partition);
+            fetch_part_ask(part, &t->partitions.v[j]);
+            fetch_set_activate(&session->set, part);
+        }
+    }
+    return session;
 }
 
-bool fetch_session_must_send(struct fetch_session *session, struct requested_partition *w, int16_t error,
-                             int64_t hw, int64_t log_start, bool has_records, bool diverging)
+void fetch_session_close(struct fetch_session *session)
 {
-    bool changed = !session || !w->reported || error != 0 || has_records || diverging || w->hw != hw ||
-                   w->log_start != log_start;
-
-    w->hw = hw;
-    w->log_start = log_start;
-    w->reported = error == 0; /* an error is repeated in the next response */
-    if (session && has_records) {
-        list_remove(&w->link);
-        list_add(&session->order, &w->link);
-    }
-    return changed;
+    session->busy = false;
+    if (session->partitions.count == 0)
+        session_free(session->sessions, session);
+    else
+        set_session_bytes(session, session_bytes(session)); /* it may have new shards */
 }

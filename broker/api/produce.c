@@ -7,7 +7,7 @@
  *           api/fetch.c responds to them. Each follower appends what it receives and fetches again (replica/fetcher.c).
  *  4. DISK  With log.durable or flush.messages, the shard waits for a flush, which it shares with other appends (storage/flush.h).
  *  5. DISK  With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
- *           is its acknowledgement: api/fetch_part.c calls partition_on_follower_fetch() in replica/isr.c, which may raise
+ *           is its acknowledgement: api/fetch_follower.c calls partition_on_follower_fetch() in replica/isr.c, which may raise
  *           the high watermark.
  *  6. NET   When all shards are back, respond_to_produce() sends the response.
  *

@@ -111,7 +111,7 @@ struct net_loop {
     struct pool_queue dialing;      /* for the connections that it opens (node/host_lookup.h) */
     struct list broker_connections; /* connections of brokers: controller/controller_tasks.c */
     struct fetch_sessions *sessions;
-    uint64_t topics_version;                       /* grows when topics or partitions of the image change */
+    uint64_t access_version;                       /* grows when topics, partitions or ACLs change */
     struct codec_cache *codecs;                    /* for batch_check() */
     struct topic_rules_cache *rules;               /* api/topic_rules.h */
     struct producer_ids *producer_ids;             /* api/init_producer_id.c: the rest of this loop's block */

@@ -10,13 +10,20 @@ struct slice partition_dir_name(struct slice topic, int32_t index, char buffer[P
 }
 
 /* Neighbouring partitions go to neighbouring loops. */
+struct serving_loop *partition_loop_from(const struct serving_loop *first, int32_t index)
+{
+    const struct serving_loops *all = first->node->serving;
+
+    return all->v[((uint32_t)first->index + (uint32_t)index) % (uint32_t)all->n];
+}
+
 struct serving_loop *partition_loop(const struct node *node, struct slice topic, int32_t index)
 {
     uint32_t hash = 2166136261u; /* FNV-1a */
 
     for (size_t i = 0; i < topic.len; i++)
         hash = (hash ^ topic.p[i]) * 16777619u;
-    return node->serving->v[((hash >> 8) + (uint32_t)index) % (uint32_t)node->serving->n];
+    return partition_loop_from(node->serving->v[(hash >> 8) % (uint32_t)node->serving->n], index);
 }
 
 enum err partition_check_leader(const struct image_partition *ip, int32_t node_id)

@@ -29,6 +29,8 @@ struct slice partition_dir_name(struct slice topic, int32_t index, char buffer[P
 /* The serving loop that owns the partition. Every loop computes the same one. It depends on the topic's name, not on its id: when a
  * topic is deleted and created again, one loop removes the old directory and then creates the new one. */
 struct serving_loop *partition_loop(const struct node *node, struct slice topic, int32_t index);
+/* The same without hashing the name again. `first` is the loop of the topic's partition 0. */
+struct serving_loop *partition_loop_from(const struct serving_loop *first, int32_t index);
 
 /* Returns E_OK if the image names this node as the partition's leader, else E_NOT_LEADER_OR_FOLLOWER. A leaderless partition with a
  * replica here also gets E_OK: its serving loop knows whether a failed directory is the reason. */

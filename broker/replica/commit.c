@@ -22,7 +22,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
         p->commit.received.bytes += a->bytes.len;
         p->commit.received.records += (uint64_t)(a->last_offset - a->base_offset + 1);
     }
-    watchers_appended(ps, p, a->duplicate ? 0 : (int64_t)a->bytes.len);
+    watchers_wake_followers(p);
     if (a->flush_due)
         partition_flush(ps, p, NULL);
     partition_advance_hw(ps, p);
@@ -71,7 +71,7 @@ void partition_advance_hw(struct partitions *ps, struct partition *p)
 
 void partition_hw_rose(struct partitions *ps, struct partition *p)
 {
-    watchers_hw_rose(ps, p);
+    watchers_wake_all(p);
     store_offsets_changed(ps->store);
     waits_hw_rose(p);
 }

@@ -64,13 +64,13 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         if (led && p->rep.role != ROLE_LEADER)
             waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
         verifications_end(p, E_NOT_LEADER_OR_FOLLOWER); /* another leader may have written the marker */
-        watchers_wake_all(ps, p);                       /* waiting fetches look at the new epoch */
+        watchers_wake_all(p);                           /* waiting fetches look at the new epoch */
         fetchers_update(ps->fetchers, p);
     }
     if (p->rep.hw != hw)
         partition_hw_rose(ps, p);
     if (p->rep.role == ROLE_LEADER && p->rep.n > 0) {
-        watchers_mark_news(ps, p); /* a follower that has left the ISR may join with its next fetch */
+        watchers_wake_followers(p); /* a follower that has left the ISR may join with its next fetch */
         isr_start_lag_timer(ps);
     }
 }

@@ -117,13 +117,6 @@ enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p,
     return E_OK;
 }
 
-bool partition_in_sync(const struct partition *p, int32_t replica)
-{
-    const struct replica *f = replication_follower(&p->rep, replica);
-
-    return f && f->in_isr;
-}
-
 int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
                                   int64_t offset)
 {

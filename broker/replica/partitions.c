@@ -31,7 +31,6 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     p->id = *id;
     p->open = o;
     p->log = open_log_current(p->open);
-    p->loaded_end = log_end(p->log);
     read_throttle_settings(ps, p, topic->name);
     replication_init(
         &p->rep, ps->owner->node->id, log_settings(p->log)->durable ? log_synced(p->log) : log_end(p->log),
@@ -50,9 +49,8 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
 void partition_unload(struct partitions *ps, struct partition *p, enum err err)
 {
     waits_end(p, err);
-    watchers_wake_all(ps, p);
+    watchers_wake_all(p);
     map_remove(&ps->loaded, partition_id_key(&p->id));
-    watchers_forget(p);
     fetchers_forget(p);
     replication_drop(&p->rep, ps->heap);
     heap_free(ps->heap, p);
@@ -234,11 +232,6 @@ int64_t partition_last_stable(const struct partition *p)
     return log_last_stable(p->log, p->rep.hw);
 }
 
-int64_t partition_loaded_end(const struct partition *p)
-{
-    return p->loaded_end;
-}
-
 bool partition_leader_throttled(const struct partition *p)
 {
     return p->throttled_leader;
@@ -279,7 +272,7 @@ static void on_log_replaced(struct partition *p)
 static void on_log_synced(struct serving_loop *owner, struct partition *p)
 {
     partition_advance_hw(owner->partitions, p);
-    watchers_wake_all(owner->partitions, p);
+    watchers_wake_all(p);
 }
 
 static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
@@ -288,7 +281,7 @@ static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
         if (log_directory(p->log) == dir) {
             waits_end(p, E_KAFKA_STORAGE_ERROR);
             fetchers_forget(p);
-            watchers_wake_all(owner->partitions, p);
+            watchers_wake_all(p);
         }
 }
 
@@ -314,7 +307,6 @@ struct partitions *partitions_new(struct serving_loop *owner)
     io_random(ps->io, &seed, sizeof(seed));
     map_init(&ps->loaded, ps->heap, seed);
     waits_init(ps);
-    watchers_init(ps);
     isr_init(ps);
     verifications_init(ps);
     ps->fetchers = fetchers_new(ps);
@@ -339,7 +331,6 @@ void partitions_close(struct partitions *ps, struct msg *call)
     ASSERT(ps->stopping);
     end_all_waits(ps);
     waits_stop(ps);
-    watchers_stop(ps);
     isr_stop(ps);
     store_close(ps->store, call);
 }

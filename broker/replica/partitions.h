@@ -5,7 +5,7 @@
  *         returns; a caller that waits keeps its id.
  * Order:  the loop writes all appends of one turn, the pool syncs those that must be on disk, then the loop responds. With acks=all, the
  *         high watermark rises before the response is sent. An append wakes the waiting followers. A rise of the high
- *         watermark wakes the waiting consumers at once, and reaches the followers a few milliseconds later.
+ *         watermark wakes the waiting consumers at once, and reaches the followers with their next response.
  * Always: 1. high watermark <= log end; on the leader also log start <= high watermark
  *         2. with log.durable, high watermark <= what is on disk; a leader on which it was just set needs one flush to get there
  *         3. the high watermark of a partition never moves back while this process leads it */
@@ -58,8 +58,6 @@ int64_t partition_hw(const struct partition *p);
 /* The last stable offset. Below it no transaction is open and all markers are replicated. Consumers with
  * isolation.level=read_committed read only up to there. */
 int64_t partition_last_stable(const struct partition *p);
-/* The log's end when it was loaded. Later records are probably in memory. */
-int64_t partition_loaded_end(const struct partition *p);
 bool partition_leader_throttled(const struct partition *p); /* by leader.replication.throttled.replicas */
 /* Compares the leader epoch that a client sent, or -1, with the partition's.
  * E_FENCED_LEADER_EPOCH: older than ours; E_UNKNOWN_LEADER_EPOCH: newer */
@@ -107,7 +105,6 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
  * E_NOT_LEADER_OR_FOLLOWER: it isn't a replica, or that process isn't the registered one any more */
 enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p, int32_t replica,
                                      int64_t broker_epoch, int64_t log_start, int64_t offset);
-bool partition_in_sync(const struct partition *p, int32_t replica);
 /* Returns the preferred read replica (KIP-392): a live in-sync replica in `rack` that has `offset`, or else this broker. */
 int32_t partition_nearest_replica(const struct partitions *ps, const struct partition *p, struct slice rack,
                                   int64_t offset);

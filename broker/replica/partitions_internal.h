@@ -7,6 +7,7 @@
 #include "broker/replica/fetcher.h"
 #include "broker/replica/follower.h"
 #include "broker/replica/partitions.h"
+#include "broker/replica/watchers.h"
 #include "broker/storage/store.h"
 
 struct partition_commit {
@@ -28,21 +29,7 @@ struct loop_waits {
 
 struct partition_watchers {
     /* ---- watchers.c's own ---- */
-    struct list watches;   /* of consumers: struct watch.of_partition */
-    struct list news;      /* link in loop_watchers.news */
-    uint64_t news_count;   /* the loop's news_count at this partition's last change */
-    struct list held_back; /* link in loop_watchers.held_back */
-    int64_t unseen_bytes;  /* appended since the high watermark rose last */
-    int64_t stable;        /* the last stable offset when the high watermark last rose */
-    bool stable_behind;    /* `stable` was below the high watermark then */
-};
-struct loop_watchers {
-    /* ---- watchers.c's own ---- */
-    struct list followers; /* struct watcher.link */
-    struct list news;      /* partitions with changes for followers, the latest last */
-    uint64_t news_count;
-    struct list held_back; /* partitions whose followers don't know the new high watermark yet */
-    struct timer held_back_timer;
+    struct list watches[WATCH_KINDS]; /* struct watch.of_partition: those that haven't seen a change yet */
 };
 
 struct partition_isr {
@@ -87,8 +74,7 @@ struct partition {
     /* Set by partitions.c. */
     struct partition_id id;
     struct open_log *open;
-    struct log *log; /* open_log_current() */
-    int64_t loaded_end;
+    struct log *log;         /* open_log_current() */
     int n_truncations;       /* that haven't ended; the partition keeps its role until then */
     bool throttled_leader;   /* leader.replication.throttled.replicas names it on this broker */
     bool throttled_follower; /* the same for follower.replication.throttled.replicas */
@@ -114,7 +100,6 @@ struct partitions {
 
     struct loop_follow_metadata follow_metadata;
     struct loop_waits waits;
-    struct loop_watchers watchers;
     struct loop_isr isr;
     struct loop_verification verification;
     struct loop_follower follower;
@@ -158,15 +143,9 @@ void waits_end(struct partition *p, enum err err); /* also ends waits for a veri
 void waits_stop(struct partitions *ps);
 
 /* watchers.c */
-void watchers_init(struct partitions *ps);
 void watchers_init_partition(struct partition *p);
-void watchers_forget(struct partition *p);
-void watchers_appended(struct partitions *ps, struct partition *p, int64_t bytes);
-void watchers_hw_rose(struct partitions *ps, struct partition *p);
-void watchers_mark_news(struct partitions *ps, struct partition *p); /* for the followers' next fetch */
-void watchers_wake_followers(struct partitions *ps, struct partition *p);
-void watchers_wake_all(struct partitions *ps, struct partition *p);
-void watchers_stop(struct partitions *ps);
+void watchers_wake_followers(struct partition *p);
+void watchers_wake_all(struct partition *p); /* must precede the partition's end */
 
 /* isr.c */
 void isr_init(struct partitions *ps);

@@ -259,8 +259,3 @@ void shard_release(struct shard *shard)
     if (--shard->holds == 0)
         shard_return(shard);
 }
-
-void shard_return_quietly(struct shard *shard)
-{
-    loop_return_quietly(&shard->call);
-}

@@ -71,9 +71,6 @@ struct shard *scatter_shard(struct scatter *s, struct serving_loop *owner); /* m
 void scatter_send(struct scatter *s);
 void scatter_send_to_all(struct scatter *s); /* to every loop, items or not */
 void shard_return(struct shard *shard);
-/* The same, but doesn't wake the request's loop (loop_return_quietly()). For a request that has one shard, and nothing to do before
- * another message comes. */
-void shard_return_quietly(struct shard *shard);
 /* For items that wait for an event. A shard begins with one hold, which pass() releases. The last release returns the shard. */
 void shard_hold(struct shard *shard);
 void shard_release(struct shard *shard);

@@ -71,7 +71,7 @@ void partition_wait_deleted(struct partitions *ps, struct partition *p, struct h
 {
     list_add(&p->waits.for_deletion, &w->link);
     timeout_start(ps, w);
-    watchers_wake_followers(ps, p); /* so that they get the new log start at once */
+    watchers_wake_all(p); /* so that the followers get the new log start at once */
 }
 
 void waits_follower_fetched(struct partition *p)

@@ -4,6 +4,7 @@
  * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port refuses
  * connections. */
 #include "base/pool.h"
+#include "broker/api/fetch_session.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"
 #include "broker/peer/client_security.h"
@@ -51,6 +52,11 @@ static void drain_connections(struct net_loop *l, struct msg *call)
     transaction_checks_stop(l->transaction_checks, call_group_add(g, NULL));
     net_stop(l->net, STOP_GRACE_NS, call_group_add(g, NULL));
     call_group_close(g);
+}
+
+static void end_fetch_sessions(struct net_loop *l, struct msg *call)
+{
+    fetch_sessions_stop(l->sessions, call);
 }
 
 /* Each closed connection has sent the acceptor a last message. This stage does nothing but queue behind those messages. */
@@ -140,6 +146,7 @@ const struct stage STOP_STAGES[] = {
      .each_serving = stop_coordinators_and_replication,
      .each_net = drain_connections},
     {.acceptor = await_closed_connections},
+    {.each_net = end_fetch_sessions},
     /* End the network. */
     {.control = disconnect_voters},
     {.control = end_net_loops},

@@ -42,7 +42,8 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
 
     n->image = now->image;
     n->config = now->config;
-    n->topics_version += !old || old->image->topics.root != now->image->topics.root;
+    n->access_version += !old || old->image->topics.root != now->image->topics.root ||
+                         old->image->acls.root != now->image->acls.root;
     net_on_new_image(n->net);
     topic_rules_on_new_image(n->rules, old, now);
     transaction_checks_on_new_image(n->transaction_checks, old);

@@ -1,4 +1,5 @@
 /* Tests incremental fetch sessions against the behaviour of KIP-227 and Kafka's FetchManager. */
+#include "base/call.h"
 #include "base/check.h"
 #include "broker/api/fetch_session.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -10,6 +11,7 @@ struct rig {
     struct fetch_user user; /* who sends the next request */
     struct heap *heap;
     struct fetch_sessions *sessions;
+    struct msg stop;
     struct FetchRequest request;
     struct FetchRequest_FetchTopic topic;
     struct FetchRequest_FetchPartition parts[MANY];
@@ -25,8 +27,24 @@ static void rig_init(struct rig *g, int slots)
     g->user.name = SLICE("alice");
 }
 
+static void on_stopped(struct msg *call)
+{
+}
+
+static void stop_sessions(struct loop *loop, void *arg)
+{
+    struct rig *g = arg;
+
+    fetch_sessions_stop(g->sessions, call_begin(loop, &g->stop, on_stopped));
+}
+
 static void rig_end(struct rig *g)
 {
+    struct sim *sim = sim_new(1);
+
+    CHECK(sim_call(sim, sim_node(sim, 1), LOOP_NET, stop_sessions, g));
+    sim_crash(sim, 1, SIM_PROCESS);
+    sim_drop(sim);
     fetch_sessions_drop(g->sessions);
     CHECK_EQ(heap_used(g->heap), 0);
     heap_drop(g->heap);
@@ -56,8 +74,14 @@ static struct fetch_session *create_session(struct rig *g, int32_t id, int n)
     CHECK_OK(fetch_session_open(g->sessions, g->user, make_request(g, 0, FETCH_SESSION_INITIAL, n, 5), 12, id,
                                 0, &s));
     CHECK(s && s->id == id);
-    fetch_session_close(g->sessions, s);
+    fetch_session_close(s);
     return s;
+}
+
+static struct fetch_part *first_active(struct fetch_session *s)
+{
+    fetch_session_sort(s);
+    return list_first(&s->set.active, struct fetch_part, active);
 }
 
 /* A session remembers the partitions of its first request, so an empty incremental request fetches the same ones. */
@@ -69,8 +93,8 @@ TEST(fetch_session, remembers_its_partitions)
     create_session(&g, 11, 3);
     CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 0, 0), 12, 99, 1, &s));
     CHECK_EQ(s->partitions.count, 3);
-    CHECK_EQ(container_of(s->order.next, struct requested_partition, link)->offset, 5);
-    fetch_session_close(g.sessions, s);
+    CHECK_EQ(first_active(s)->offset, 5);
+    fetch_session_close(s);
     rig_end(&g);
 }
 
@@ -88,7 +112,7 @@ TEST(fetch_session, refuses_wrong_epochs_and_unknown_ids)
     CHECK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 0, 0), 13, 99, 1, &s) ==
           E_FETCH_SESSION_TOPIC_ID_ERROR);
     CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 0, 0), 12, 99, 1, &s));
-    fetch_session_close(g.sessions, s);
+    fetch_session_close(s);
     rig_end(&g);
 }
 
@@ -103,8 +127,8 @@ TEST(fetch_session, incremental_requests_add_change_and_remove_partitions)
     in = make_request(&g, 11, 1, 3, 9);
     CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
     CHECK_EQ(s->partitions.count, 3);
-    CHECK_EQ(container_of(s->order.next, struct requested_partition, link)->offset, 9);
-    fetch_session_close(g.sessions, s);
+    CHECK_EQ(first_active(s)->offset, 9);
+    fetch_session_close(s);
     in = make_request(&g, 11, 2, 0, 0);
     g.forgotten.topic = SLICE("t");
     g.forgotten.partitions.v = g.forgotten_parts;
@@ -115,9 +139,20 @@ TEST(fetch_session, incremental_requests_add_change_and_remove_partitions)
     in->forgotten_topics_data.n = 1;
     CHECK_OK(fetch_session_open(g.sessions, g.user, in, 12, 99, 1, &s));
     CHECK_EQ(s->partitions.count, 0);
-    fetch_session_close(g.sessions, s);
+    fetch_session_close(s);
     CHECK_EQ(fetch_sessions_count(g.sessions), 0);
     rig_end(&g);
+}
+
+static bool must_send(struct fetch_session *s, enum err err, int64_t hw, int64_t log_start, bool has_records)
+{
+    struct fetch_part *part = first_active(s);
+
+    part->diverging.epoch = part->nearest = -1;
+    part->err = err;
+    part->hw = hw;
+    part->log_start = log_start;
+    return fetch_session_must_send(s, part, has_records);
 }
 
 /* An incremental response omits a partition unless its offsets have changed, it has records, or it has an error. */
@@ -125,44 +160,32 @@ TEST(fetch_session, sends_only_changed_partitions)
 {
     struct rig g;
     struct fetch_session *s;
-    struct requested_partition *w;
     rig_init(&g, 4);
     s = create_session(&g, 11, 2);
-    w = container_of(s->order.next, struct requested_partition, link);
-    CHECK(fetch_session_must_send(s, w, 0, 5, 0, false, false));
-    CHECK(!fetch_session_must_send(s, w, 0, 5, 0, false, false));
-    CHECK(fetch_session_must_send(s, w, 0, 6, 0, false, false));
-    CHECK(fetch_session_must_send(s, w, 0, 6, 1, false, false));
-    CHECK(fetch_session_must_send(s, w, 3, 6, 1, false, false));
-    CHECK(fetch_session_must_send(s, w, 0, 6, 1, false, false));
-    CHECK(fetch_session_must_send(s, w, 0, 6, 1, true, false));
-    CHECK(container_of(s->order.prev, struct requested_partition, link) == w);
+    CHECK(must_send(s, E_OK, 5, 0, false));
+    CHECK(!must_send(s, E_OK, 5, 0, false));
+    CHECK(must_send(s, E_OK, 6, 0, false));
+    CHECK(must_send(s, E_OK, 6, 1, false));
+    CHECK(must_send(s, E_UNKNOWN_TOPIC_OR_PARTITION, 6, 1, false));
+    CHECK(must_send(s, E_OK, 6, 1, false));
+    CHECK(must_send(s, E_OK, 6, 1, true));
+    CHECK_EQ(first_active(s)->id.index, 1);
     rig_end(&g);
 }
 
-/* A partition that is idle in a follower's fetch session isn't read again until the partition changes or a Fetch request names it. */
+/* A partition that is idle in a fetch session is left out until a Fetch request names it. It keeps its place in the order. */
 TEST(fetch_session, skips_idle_partitions)
 {
     struct rig g;
     struct fetch_session *s;
-    struct requested_partition *w;
-    struct uuid topic = {{7}};
     rig_init(&g, 4);
-    g.topic.topic_id = topic;
-    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 0, FETCH_SESSION_INITIAL, 2, 5), 13, 11,
-                                0, &s));
-    w = container_of(s->order.next, struct requested_partition, link);
-    CHECK(!fetch_session_wake(s, topic, w->partition));
-    fetch_session_set_idle(s, w);
-    CHECK(s->order.next != &w->link && s->order.next == s->order.prev);
-    CHECK(fetch_session_wake(s, topic, w->partition) == w);
-    CHECK(s->order.prev == &w->link);
-    fetch_session_set_idle(s, w);
-    fetch_session_close(g.sessions, s);
-    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 1, 6), 13, 99, 1, &s));
-    CHECK(s->order.prev == &w->link && w->offset == 6);
-    fetch_session_set_idle(s, w);
-    fetch_session_close(g.sessions, s);
+    s = create_session(&g, 11, 2);
+    first_active(s)->is_idle = true;
+    CHECK(must_send(s, E_OK, 5, 0, false));
+    CHECK(s->set.n_active == 1 && first_active(s)->id.index == 1);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 11, 1, 1, 6), 12, 99, 1, &s));
+    CHECK(s->set.n_active == 2 && first_active(s)->id.index == 0 && first_active(s)->offset == 6);
+    fetch_session_close(s);
     rig_end(&g);
 }
 
@@ -178,7 +201,7 @@ TEST(fetch_session, evicts_only_idle_sessions)
     CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
     CHECK(s && s->id == 12);
     CHECK_EQ(fetch_sessions_count(g.sessions), 1);
-    fetch_session_close(g.sessions, s);
+    fetch_session_close(s);
     rig_end(&g);
 }
 
@@ -202,7 +225,7 @@ TEST(fetch_session, belongs_to_its_user)
                                     12, 99, 1, &s));
     }
     CHECK_OK(fetch_session_open(g.sessions, owner, make_request(&g, 11, 1, 0, 0), 12, 99, 1, &s));
-    fetch_session_close(g.sessions, s);
+    fetch_session_close(s);
     rig_end(&g);
 }
 
@@ -217,7 +240,7 @@ static int fill_cache(struct rig *g, const char *user, int32_t first_id, int64_t
                                     now_ms, &s));
         if (!s)
             return n;
-        fetch_session_close(g->sessions, s);
+        fetch_session_close(s);
     }
 }
 
@@ -252,7 +275,7 @@ TEST(fetch_session, clients_never_evict_followers)
     g.user.follower = false;
     CHECK_EQ(fill_cache(&g, "eve", 2000, 5000), 2);
     CHECK_OK(fetch_session_open(g.sessions, follower, make_request(&g, 11, 1, 0, 0), 12, 99, 5000, &s));
-    fetch_session_close(g.sessions, s);
+    fetch_session_close(s);
     rig_end(&g);
 }
 

@@ -94,13 +94,15 @@ static int64_t followers_high_watermark(struct three_nodes *w, struct uuid topic
     return out->responses.v[0].partitions.v[0].high_watermark;
 }
 
-/* A follower learns of a new high watermark soon, even if no further records are produced. */
+/* If consumers read from followers, a follower learns of a new high watermark soon, even if no further records are produced. */
 TEST(replica_log, a_follower_learns_the_high_watermark_soon)
 {
+    static const char *const selector[] = {
+        "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"};
     struct uuid topic;
     struct three_nodes w;
 
-    three_nodes_init_with(&w, 2, sets, 1);
+    three_nodes_init_with(&w, 2, selector, 1);
     topic = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "3");
     three_nodes_produce(&w, 0, topic, 0, 1);
     three_nodes_run(&w, 2000); /* the followers have begun */

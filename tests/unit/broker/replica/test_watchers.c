@@ -7,16 +7,16 @@ TEST(watcher, a_repeated_partition_is_watched_once)
 {
     struct partition p = {0};
     struct watcher w;
-    struct watch watches[3];
+    struct watch watches[3] = {0};
 
     watchers_init_partition(&p);
-    watcher_init(&w, NULL, READS_REPLICATED, -1, NULL);
+    watcher_init(&w);
     for (int i = 0; i < 3; i++)
-        watcher_add(&w, &watches[i], &p);
-    CHECK(p.watchers.watches.next == &watches[0].of_partition &&
-          p.watchers.watches.prev == &watches[0].of_partition);
+        watcher_add(&w, &watches[i], &p, WATCH_CONSUMER);
+    CHECK(p.watchers.watches[WATCH_CONSUMER].next == &watches[0].of_partition &&
+          p.watchers.watches[WATCH_CONSUMER].prev == &watches[0].of_partition);
     watcher_clear(&w);
-    CHECK(list_empty(&p.watchers.watches));
+    CHECK(list_empty(&p.watchers.watches[WATCH_CONSUMER]));
 }
 
 /* Produce requests that wait for a partition's high watermark are queued in order of arrival, not by offset. Sorting would be slow if a

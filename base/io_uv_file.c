@@ -17,7 +17,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { WRITE_BACK_BYTES = 8 * 1024 * 1024 };
+enum { WRITE_BACK_BYTES = 8 * 1024 * 1024, SLOW_CLOSE_BYTES = 8 * 1024 * 1024 };
 enum { IOV_AT_ONCE = 64, WARM_STEP = 16 * 1024, PAGES_AT_ONCE = 1024, FTW_FDS = 16 };
 
 struct file {
@@ -96,6 +96,27 @@ struct file *file_ref(struct file *f)
     return f;
 }
 
+static void *close_descriptor(void *fd)
+{
+    close((int)(intptr_t)fd);
+    return NULL;
+}
+
+/* Closing the last descriptor of a deleted file frees all its blocks and pages. A serving loop has one if a slow consumer was still reading
+ * a segment. That is rare, so a thread is started for it. Returns false if the caller should close it. */
+static bool close_in_background(int fd)
+{
+    struct stat st;
+    pthread_t thread;
+
+    if (!loop_current() || loop_current()->kind == LOOP_DISK || fstat(fd, &st) != 0 || st.st_nlink > 0 ||
+        st.st_size < SLOW_CLOSE_BYTES ||
+        pthread_create(&thread, NULL, close_descriptor, (void *)(intptr_t)fd) != 0)
+        return false;
+    pthread_detach(thread);
+    return true;
+}
+
 void file_unref(struct file *f)
 {
     int before = atomic_fetch_sub_explicit(&f->refs, 1, memory_order_acq_rel);
@@ -103,7 +124,8 @@ void file_unref(struct file *f)
     ASSERT(before > 0);
     if (before > 1)
         return;
-    close(f->fd);
+    if (!close_in_background(f->fd))
+        close(f->fd);
     pthread_mutex_destroy(&f->sync_lock);
     heap_free(f->heap, f);
 }

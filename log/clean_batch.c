@@ -10,8 +10,6 @@ enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache
     *end = v->last_offset + 1;
     if (v->attributes & BATCH_CONTROL)
         return E_OK;
-    if (codec_spend(codecs, v->len))
-        return E_BUSY;
     record_iter_open(&it, h, codecs, v, record_max);
     while (!(err = record_next(&it, &r)))
         if (r.key.p && r.offset >= from && r.offset < *end && !clean_map_put(m, r.key, r.offset)) {
@@ -50,8 +48,6 @@ static enum err count_kept_records(const struct clean_rules *rules, const struct
     enum err err;
 
     *s = (struct survey){.stay = 0};
-    if (codec_spend(rules->codecs, v->len))
-        return E_BUSY;
     record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
     while (!(err = record_next(&it, &r)))
         if (record_is_kept(rules, v, &r)) {
@@ -99,9 +95,7 @@ static enum err write_kept_records(const struct clean_rules *rules, const struct
         if (record_is_kept(rules, v, &r))
             batch_builder_copy(&builder, &r);
     record_iter_close(&it);
-    if (err == E_EOF)
-        err = codec_spend_compressing(rules->codecs, spec.codec, spec.level, builder.plain.len);
-    if (err) {
+    if (err != E_EOF) {
         batch_builder_cancel(&builder);
         return err;
     }
@@ -109,7 +103,7 @@ static enum err write_kept_records(const struct clean_rules *rules, const struct
     return E_OK;
 }
 
-bool clean_must_keep_header(const struct clean_rules *rules, const struct batch_view *v)
+static bool must_keep_header(const struct clean_rules *rules, const struct batch_view *v)
 {
     if (v->last_offset + 1 >= rules->upto)
         return true;
@@ -118,14 +112,14 @@ bool clean_must_keep_header(const struct clean_rules *rules, const struct batch_
 }
 
 /* Compacts a transaction marker. If the producer state depends on the marker, its record is kept, so that its epochs stay known. */
-static enum err compact_marker(const struct clean_rules *rules, const struct batch_view *v,
-                               struct clean_facts facts, struct bytes *out, int32_t *records)
+static enum err compact_marker(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
+                               struct bytes *out, int32_t *records)
 {
     const struct survey horizon = {.stay = v->count, .tombstones = true};
     bool removed =
-        facts.obsolete && (v->count == 0 || has_delete_horizon_passed(rules, v)) && !facts.header_stays;
+        obsolete && (v->count == 0 || has_delete_horizon_passed(rules, v)) && !must_keep_header(rules, v);
 
-    if (facts.obsolete && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
+    if (obsolete && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
         return write_kept_records(rules, v, &horizon, out);
     if (removed)
         *records = 0;
@@ -134,7 +128,7 @@ static enum err compact_marker(const struct clean_rules *rules, const struct bat
     return E_OK;
 }
 
-enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, struct clean_facts facts,
+enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
                      struct bytes *out, int32_t *records)
 {
     struct survey s = {.stay = 0};
@@ -142,12 +136,12 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
 
     *records = v->count;
     if (v->attributes & BATCH_CONTROL)
-        return compact_marker(rules, v, facts, out, records);
-    if (!facts.obsolete && v->base_offset >= rules->map_end) {
+        return compact_marker(rules, v, obsolete, out, records);
+    if (!obsolete && v->base_offset >= rules->map_end) {
         bytes_add(out, v->p, v->len);
         return E_OK;
     }
-    if (!facts.obsolete)
+    if (!obsolete)
         err = count_kept_records(rules, v, &s);
     if (err)
         return err;
@@ -155,7 +149,7 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
     if (s.stay == 0) {
         struct batch_spec empty;
         copy_header_to_spec(v, &empty);
-        if (facts.header_stays)
+        if (must_keep_header(rules, v))
             batch_build(NULL, &empty, out);
         return E_OK;
     }

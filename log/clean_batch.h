@@ -32,19 +32,11 @@ struct clean_rules {
     size_t record_max; /* a record that is larger when uncompressed gives E_NOMEM */
 };
 
-/* Facts about a batch that depend on the log's producers and transactions. The log's loop finds them first, so that clean_batch() can run
- * on another thread. */
-struct clean_facts {
-    bool obsolete; /* from clean_txns_visit(): aborted data, or a marker that is no longer needed */
-    bool header_stays;
-};
-bool clean_must_keep_header(const struct clean_rules *rules, const struct batch_view *v);
-
-/* Appends the compacted batch to `out`, and sets *records to the number kept. E_BUSY: the batch exceeds the step's time limit (codec.h),
- * and nothing was added. */
-enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, struct clean_facts facts,
+/* Appends the compacted batch to `out`, and sets *records to the number kept. `obsolete` is from clean_txns_visit(): the batch is aborted
+ * data, or a marker that is no longer needed. */
+enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
                      struct bytes *out, int32_t *records);
 /* Adds the batch's keys from offset `from` on to the map. Sets *end to the offset after the batch, or to that of the first key that didn't
- * fit. After E_BUSY the call may be repeated. */
+ * fit. */
 enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
                          const struct batch_view *v, int64_t from, size_t record_max, int64_t *end);

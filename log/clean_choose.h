@@ -38,8 +38,8 @@ struct clean_range {
 
 struct clean_range clean_range_of(const struct clean_view *v, const struct log_config *c, int64_t now_ms);
 /* Returns how many segments from `first` on are merged into one. Together they must be within segment.bytes, segment.index.bytes and 2^31-1
- * offsets, and none may begin at `upto` or later. The result is at least 1, and at most CLEAN_GROUP_MAX because one step renames all their
- * files. */
+ * offsets, and none may begin at `upto` or later. The result is at least 1, and at most CLEAN_GROUP_MAX because a cancellation waits until all
+ * their files are renamed. */
 enum { CLEAN_GROUP_MAX = 64 };
 uint32_t clean_count_mergeable(const struct clean_view *v, const struct log_config *c, uint32_t first,
                                int64_t upto);

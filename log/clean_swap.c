@@ -35,33 +35,20 @@ enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh)
     return err;
 }
 
-enum err clean_swap_discard(struct segment *fresh)
+void clean_swap_discard(struct segment *fresh)
 {
+    struct log *log = fresh->log;
+    enum err err;
+
     segment_files_close(fresh);
-    enum err err = remove_temporary_files(fresh);
+    err = remove_temporary_files(fresh);
+    if (err && fresh->finished) /* the next startup would swap it in; it only deletes .cleaned files */
+        log_dir_fail(log->env, log->dir, err, "undoing a compaction");
     segment_free(fresh);
-    return err;
 }
 
-static enum err sync_files(struct segment *s)
-{
-    struct file *f;
-    enum err err = E_OK;
-
-    for (int kind = 0; kind < SEGMENT_FILES && !err; kind++) {
-        if (!(s->unsynced & 1 << kind))
-            continue;
-        err = segment_file(s, (enum segment_file)kind, &f);
-        if (!err)
-            err = file_sync(&f, 1);
-        if (!err)
-            s->unsynced &= (uint8_t) ~(1 << kind);
-    }
-    return err;
-}
-
-/* Steps 1 and 2. The .log file is created even if it is empty, because recovery looks for it. */
-static enum err sync_and_rename_to_swap(struct log *log, struct segment *fresh)
+/* The .log file is created even if it is empty, because recovery looks for it. */
+enum err clean_swap_seal(struct segment *fresh)
 {
     struct file *f;
     enum err err = segment_file(fresh, SEGMENT_LOG, &f);
@@ -69,26 +56,23 @@ static enum err sync_and_rename_to_swap(struct log *log, struct segment *fresh)
     if (!err)
         err = segment_finish(fresh);
     if (!err)
-        err = sync_files(fresh);
+        err = segment_sync(fresh);
     if (!err)
         err = segment_rename(fresh, ".swap");
-    if (!err)
-        err = log_names_sync(log);
-    return err;
+    return err ? err : log_names_sync(fresh->log);
 }
 
 /* Drops the old segments, and the producer snapshots that were taken at their bases. */
-static enum err drop_replaced_segments(struct log *log, struct segment **old, uint32_t n, int64_t base,
-                                       int64_t now_ms)
+static enum err drop_replaced_segments(struct log *log, struct segment *const *old, uint32_t n)
 {
     char *path = log_path(log);
     enum err err = E_OK;
 
     for (uint32_t i = 0; i < n; i++) {
-        if (!err && old[i]->base != base)
+        if (!err && i > 0)
             err = snapshot_remove(log->env->io, path, old[i]->base);
         if (!err)
-            err = log_segment_drop(log, old[i], now_ms);
+            err = log_segment_drop(log, old[i], log->env->now_ms);
         if (err) /* the next startup finishes the swap and deletes the remaining files */
             segment_free(old[i]);
     }
@@ -96,23 +80,13 @@ static enum err drop_replaced_segments(struct log *log, struct segment **old, ui
     return err;
 }
 
-enum err clean_swap(struct log *log, uint32_t first, uint32_t n, struct segment *fresh, int64_t now_ms)
+enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct segment *fresh)
 {
-    struct heap *h = log->env->heap;
-    enum err err = sync_and_rename_to_swap(log, fresh);
+    enum err err;
 
     ASSERT(n > 0 && first + n < log->segments_n && log->segments[first]->base == fresh->base);
-    if (err) {
-        enum err undo_err = clean_swap_discard(fresh);
-        if (undo_err) /* a .swap file may remain, and the next startup would swap it in */
-            log_dir_fail(log->env, log->dir, undo_err, "undoing a compaction");
-        return err;
-    }
-    struct segment **old = heap_alloc(h, n * sizeof(struct segment *));
-    memcpy(old, log->segments + first, n * sizeof(struct segment *));
+    err = drop_replaced_segments(log, log->segments + first, n);
     log_segments_splice(log, first, n, &fresh, 1);
-    err = drop_replaced_segments(log, old, n, fresh->base, now_ms);
-    heap_free(h, old);
     if (!err)
         err = log_names_sync(log);
     if (!err)

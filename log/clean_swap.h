@@ -10,17 +10,19 @@
  * between the base and the last batch of the .swap segment. Old segments that begin later stay, and are
  * compacted again.
  *
- * Loop: the DISK loop that owns the log. */
+ * The log switches to the new segment between steps 2 and 3. Until step 4 is done, its files have either name (segment_file()).
+ *
+ * Loop: any that may block. `log` is a task's view (task.h). */
 #pragma once
 #include "log/segment.h"
 
 /* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh);
-/* Steps 1 to 4: the fully written segment `fresh` replaces n segments from `first` on, and the log takes ownership of it. An error in steps
- * 1 and 2 leaves the log unchanged; `fresh` is freed and its files are removed. After a later error the next startup must finish the swap,
- * so the directory goes offline. */
-enum err clean_swap(struct log *log, uint32_t first, uint32_t n, struct segment *fresh, int64_t now_ms);
-/* Deletes the files of an unfinished segment and frees it. */
-enum err clean_swap_discard(struct segment *fresh);
+enum err clean_swap_seal(struct segment *fresh); /* steps 1 and 2, when it is fully written */
+/* Steps 3 and 4: `fresh` replaces n segments from `first` on, and the log takes ownership of it. After an error the next startup must
+ * finish the swap, so the directory goes offline. */
+enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct segment *fresh);
+/* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the directory goes offline. */
+void clean_swap_discard(struct segment *fresh);
 /* Call at startup, before listing the segments in `path`. Deletes .cleaned files and completes interrupted swaps. It is idempotent. */
 enum err clean_swap_recover(struct io *io, const char *path);

@@ -43,6 +43,20 @@ void damage_forget(struct segment *s)
     }
 }
 
+void damage_learn_from(struct segment *s, const struct segment *copy)
+{
+    for (const struct damage *known = copy->damage; known; known = known->next) {
+        struct damage *d;
+
+        if (damage_at_position(s, known->at))
+            continue;
+        d = heap_alloc(s->log->env->heap, sizeof *d);
+        *d = *known;
+        d->next = s->damage;
+        s->damage = d;
+    }
+}
+
 /* Reads in pieces, because a damaged length may be a gigabyte. */
 enum err segment_batch_check_crc(const struct segment_walk *w, int64_t at, const struct batch_view *v,
                                  bool *whole)

@@ -23,6 +23,7 @@ int64_t damage_next(const struct segment *s,
 /* Returns the damaged part at w->at. If it is new, finds its end, logs it and remembers it. */
 enum err damage_find(const struct segment_walk *w, const struct damage **out);
 void damage_forget(struct segment *s);
+void damage_learn_from(struct segment *s, const struct segment *copy); /* adds the parts that `s` lacks */
 /* Sets *whole if the batch at position `at` matches the CRC in its header `v`. */
 enum err segment_batch_check_crc(const struct segment_walk *w, int64_t at, const struct batch_view *v,
                                  bool *whole);

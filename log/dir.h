@@ -35,6 +35,7 @@ struct log_dir {
     int64_t full_retry_ms;    /* wall clock: no append is attempted before this time */
     int64_t budget;           /* bytes that may be appended without checking the free space again */
     int64_t budget_until_ms;  /* when that budget expires */
+    struct list removals;     /* files that wait to be deleted, by due time (removals.h) */
 };
 
 /* meta.properties. E_NOENT: the directory isn't formatted; E_MALFORMED: a line is missing or wrong. */

@@ -1,10 +1,8 @@
-/* What the logs of one DISK loop share: log directories, their errors, open files, and files to delete later. */
+/* What the logs of one DISK loop share: log directories, their errors, and open files. */
 #include "base/check.h"
 #include "log/log_internal.h"
-#include "log/whole_file.h"
 
 enum { FULL_RETRY_MS = 500 };
-enum { REMOVE_STEP = 64, LISTED_PER_REMOVAL = 32 /* listing so many files takes as long as deleting one */ };
 
 struct log_env *log_env_new(const struct log_env_config *config)
 {
@@ -18,27 +16,16 @@ struct log_env *log_env_new(const struct log_env_config *config)
     io_random(env->io, &env->seed, sizeof env->seed);
     list_init(&env->files);
     list_init(&env->pages);
-    list_init(&env->removals);
     list_init(&env->logs);
     return env;
-}
-
-static void removal_free(struct log_env *env, struct log_removal *r)
-{
-    list_remove(&r->link);
-    env->removals_n--;
-    heap_free(env->heap, r->path);
-    heap_free(env->heap, r);
 }
 
 void log_env_drop(struct log_env *env)
 {
     ASSERT(list_empty(&env->logs) && env->files_n == 0 && env->pages_n == 0);
     ASSERT(env->segments_n == 0 && env->transactions_n == 0);
-    /* Drop the pending removals. The next startup deletes those files when it opens the log or the directory. */
-    list_each_safe (it, &env->removals)
-        removal_free(env, container_of(it, struct log_removal, link));
     for (int i = 0; i < env->dirs.n; i++) {
+        log_removals_drop(env->heap, &env->dirs.v[i]->removals);
         heap_free(env->heap, env->dirs.v[i]->path);
         heap_free(env->heap, env->dirs.v[i]);
     }
@@ -55,6 +42,7 @@ struct log_dir *log_env_dir(struct log_env *env, const char *path)
             return env->dirs.v[i];
     dir = heap_alloc(env->heap, sizeof *dir);
     dir->path = heap_str(env->heap, SLICE(path));
+    list_init(&dir->removals);
     *vector_add(env->heap, &env->dirs) = dir;
     return dir;
 }
@@ -128,17 +116,6 @@ enum err log_check_space(struct log *log, size_t bytes, int64_t now_ms)
     return E_OK;
 }
 
-int64_t log_removal_ms(const struct log *log, int64_t now_ms)
-{
-    int64_t bytes_free, all;
-
-    if (log->dir->full || log->env->removals_n >= REMOVALS_MAX ||
-        (log->env->config.keep_free > 0 && !path_space(log->env->io, log->dir->path, &bytes_free, &all) &&
-         bytes_free < 2 * log->env->config.keep_free))
-        return now_ms;
-    return now_ms + log->config->file_delete_delay_ms;
-}
-
 const struct log_counters *log_env_counters(const struct log_env *env)
 {
     return &env->counters;
@@ -149,70 +126,24 @@ int log_env_files_open(const struct log_env *env)
     return env->files_n;
 }
 
-static void removal_add(struct log_env *env, struct list *before, struct log_removal what)
+int64_t log_env_close_idle(struct log_env *env, int64_t now_ms)
 {
-    struct log_removal *r = heap_alloc(env->heap, sizeof *r);
-
-    *r = what;
-    list_add(before, &r->link);
-    env->removals_n++;
-}
-
-void log_remove_later(struct log_env *env, char *path, bool is_dir, int64_t due_ms)
-{
-    struct list *at = &env->removals;
-
-    while (at->prev != &env->removals && container_of(at->prev, struct log_removal, link)->due_ms > due_ms)
-        at = at->prev;
-    removal_add(env, at, (struct log_removal){.due_ms = due_ms, .path = path, .has_files = is_dir});
-}
-
-struct emptying {
-    struct log_env *env;
-    struct log_removal *dir;
-};
-
-static void queue_file_removal(void *arg, const char *name, bool is_dir)
-{
-    const struct emptying *e = arg;
-    char *path = path_join(e->env->heap, e->dir->path, name);
-
-    removal_add(e->env, &e->dir->link, (struct log_removal){.due_ms = e->dir->due_ms, .path = path});
-}
-
-/* Deletes a file. For a directory, first queues its files ahead of it. The next startup retries any removal that fails. */
-static void remove_path_or_queue_files(struct log_env *env, struct log_removal *r)
-{
-    enum err err;
-
-    if (r->has_files) {
-        r->has_files = false;
-        (void)!dir_list(env->io, r->path, queue_file_removal, &(struct emptying){env, r});
-        return;
-    }
-    err = path_remove(env->io, r->path);
-    if (err && err != E_NOENT)
-        TRACE(env->io, log_dir_failed, r->path, err_text(err), "removing");
-    removal_free(env, r);
+    env->now_ms = now_ms;
+    files_close_idle(env);
+    return env->files_n > 0 ? now_ms + FILE_IDLE_MS : INT64_MAX;
 }
 
 int64_t log_env_run_due(struct log_env *env, int64_t now_ms)
 {
-    /* The step size grows with the backlog, so that deletion keeps up with any load. */
-    int64_t left = REMOVE_STEP + env->removals_n / REMOVALS_MAX * REMOVE_STEP, next;
-    struct log_removal *r;
+    int64_t next = log_env_close_idle(env, now_ms);
 
-    env->now_ms = now_ms;
-    while ((r = list_first(&env->removals, struct log_removal, link)) && r->due_ms <= now_ms &&
-           (left > 0 || !env->config.in_steps)) {
-        int64_t had = env->removals_n;
+    for (int i = 0; i < env->dirs.n; i++) {
+        struct list due;
+        int64_t later = log_removals_take_due(env, env->dirs.v[i], now_ms, &due);
 
-        remove_path_or_queue_files(env, r);
-        left -= 1 + (env->removals_n - had) / LISTED_PER_REMOVAL;
+        while (!list_empty(&due))
+            log_removals_step(env->io, &due);
+        next = later < next ? later : next;
     }
-    files_close_idle(env);
-    next = r ? r->due_ms : INT64_MAX;
-    if (env->files_n > 0 && now_ms + FILE_IDLE_MS < next)
-        next = now_ms + FILE_IDLE_MS;
     return next;
 }

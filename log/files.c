@@ -122,6 +122,11 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
                         s->rebuilding && (kind == SEGMENT_INDEX || kind == SEGMENT_TIME) ? REBUILD_SUFFIX
                                                                                          : s->suffix);
     err = file_open(env->io, path, FILE_WRITE, &file);
+    if (err == E_NOENT && strcmp(s->suffix, ".swap") == 0) { /* compaction has just given it its final name */
+        heap_free(env->heap, path);
+        path = segment_path(s, kind, "");
+        err = file_open(env->io, path, FILE_WRITE, &file);
+    }
     if (err == E_NOENT) {
         err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, &file);
         s->log->names_dirty = true;
@@ -194,6 +199,24 @@ enum err segment_indexes_install(struct segment *s)
     }
     s->rebuilding = false;
     s->log->names_dirty = true;
+    return err;
+}
+
+enum err segment_sync(struct segment *s)
+{
+    struct file *files[SEGMENT_FILES];
+    enum err err = E_OK;
+    int n = 0;
+
+    for (int kind = 0; kind < SEGMENT_FILES && !err; kind++)
+        if (s->unsynced & 1 << kind && !(err = segment_file(s, (enum segment_file)kind, &files[n])))
+            file_ref(files[n++]);
+    if (!err && n > 0)
+        err = file_sync(files, n);
+    if (!err)
+        s->unsynced = 0;
+    while (n > 0)
+        file_unref(files[--n]);
     return err;
 }
 

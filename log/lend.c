@@ -21,12 +21,10 @@ struct log_env *log_env_fork(struct log_env *home)
     config.failed = NULL;
     fork = log_env_new(&config);
     fork->home = home;
-    fork->removals_n = home->removals_n; /* they count for REMOVALS_MAX */
     return fork;
 }
 
-/* Returns the fork's copy of a directory. */
-static struct log_dir *copy_dir(struct log_env *fork, const struct log_dir *dir)
+struct log_dir *log_fork_dir(struct log_env *fork, const struct log_dir *dir)
 {
     int known = fork->dirs.n;
     struct log_dir *copy = log_env_dir(fork, dir->path);
@@ -35,6 +33,7 @@ static struct log_dir *copy_dir(struct log_env *fork, const struct log_dir *dir)
     if (fork->dirs.n > known) {
         *copy = *dir;
         copy->path = path;
+        list_init(&copy->removals);
     }
     return copy;
 }
@@ -94,7 +93,7 @@ struct log *log_lend(struct log *log, struct log_env *fork)
     ASSERT(fork->home == log->env && !log_is_lent(log));
     b->stand_in = log;
     b->config = *log->config;
-    b->log = (struct log){.env = fork, .dir = copy_dir(fork, log->dir), .config = &b->config};
+    b->log = (struct log){.env = fork, .dir = log_fork_dir(fork, log->dir), .config = &b->config};
     list_add(&fork->logs, &b->log.link);
     move_state(&b->log, log);
     make_stand_in(log, &b->log);
@@ -122,10 +121,12 @@ static void take_back(struct borrowed *b)
     heap_free(heap, b);
 }
 
-static void merge_dir(struct log_env *home, const struct log_dir *copy)
+static void merge_dir(struct log_env *fork, struct log_dir *copy)
 {
+    struct log_env *home = fork->home;
     struct log_dir *dir = log_env_dir(home, copy->path);
 
+    log_removals_pass_home(fork, copy);
     dir->deletions_unsynced |= copy->deletions_unsynced;
     if (copy->full && copy->full_retry_ms > dir->full_retry_ms) {
         dir->full = true;
@@ -154,15 +155,9 @@ void log_env_join(struct log_env *fork)
     list_each_safe (it, &fork->logs)
         take_back(container_of(it, struct borrowed, log.link));
     files_close_excess(home, NULL);
-    list_each (it, &fork->removals) {
-        struct log_removal *r = container_of(it, struct log_removal, link);
-
-        log_remove_later(home, r->path, r->has_files, r->due_ms);
-        r->path = NULL;
-    }
     add_counters(&home->counters, &fork->counters);
     for (int i = 0; i < fork->dirs.n; i++)
-        merge_dir(home, fork->dirs.v[i]);
+        merge_dir(fork, fork->dirs.v[i]);
     codec_cache_drop(fork->config.codecs);
     log_env_drop(fork);
 }

@@ -29,9 +29,8 @@ struct log_env_config {
     int64_t producers_bytes_max;
     /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
     int64_t segments_max;
-    bool in_steps;   /* log_apply_retention() and log_env_run_due() do only a short step's work in one call */
-    bool never_wait; /* log_append() waits for no sync; the owner syncs when log_sync_due() says so */
-    bool silent;     /* failed directories aren't logged here; the owner does it (log_dir.why) */
+    bool never_wait;   /* log_append() waits for no sync; the owner syncs when log_sync_due() says so */
+    bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
@@ -49,8 +48,9 @@ struct log_dir *log_env_dir(struct log_env *env,
  * has already logged it. */
 void log_dir_fail(struct log_env *env, struct log_dir *dir, enum err why, const char *what);
 const struct log_counters *log_env_counters(const struct log_env *env);
-/* Closes idle files and deletes the files whose delay has expired. Returns the wall time at which to call it again: now or earlier if work
- * is left, INT64_MAX if nothing is pending. */
+/* Closes idle files. Returns the wall time at which to call it again; INT64_MAX: no file is open. */
+int64_t log_env_close_idle(struct log_env *env, int64_t now_ms);
+/* The same, but also deletes the files whose delay has expired. A serving loop has the pool do that (removals.h). */
 int64_t log_env_run_due(struct log_env *env, int64_t now_ms);
 int log_env_files_open(const struct log_env *env);
 
@@ -134,8 +134,11 @@ enum err log_delete(struct log *log, int64_t now_ms);
  * An I/O error in it takes the directory offline. The log need not be loaded. E_MALFORMED: the directory is another topic's, and stays. */
 enum err log_delete_unsynced(struct log *log, int64_t now_ms);
 void log_deletions_sync(struct log_env *env);
-/* Gives the log's directory another name, durably. E_FULL: try again. E_EXISTS: there is another directory of that name. */
+/* Gives the log's directory another name, without a sync. E_FULL: try again. E_EXISTS: there is another directory of that name. */
 enum err log_rename(struct log *log, const char *name);
+enum err log_sync_name(struct log *log); /* syncs the log directory that the log is in */
+/* Frees a log that durably has a -delete name. Its files are deleted after file.delete.delay.ms. */
+void log_discard(struct log *log, int64_t now_ms);
 void log_configure(struct log *log, const struct log_config *config); /* switches to new settings */
 /* Closes files and frees buffers of a log that nobody uses. */
 enum err log_release_files(struct log *log);
@@ -308,9 +311,8 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms);
 /* DeleteRecords: hides everything before `offset`; log_apply_retention() later deletes whole segments. E_OFFSET_OUT_OF_RANGE: past up_to. An
  * offset before the log's start changes nothing. */
 enum err log_start_set(struct log *log, int64_t offset, int64_t up_to);
-/* Deletes segments by time, size and log start offset, but none that reaches past up_to. Sets *removed to their number. With `in_steps`,
- * one call deletes at most RETAIN_STEP; if it deleted that many, call it again. */
-enum { RETAIN_STEP = 16 };
+/* Deletes segments by time, size and log start offset, but none that reaches past up_to. Sets *removed to their number. A serving loop
+ * runs this as a task instead (retention.h). */
 enum err log_apply_retention(struct log *log, int64_t now_ms, int64_t up_to, int *removed);
 /* Forgets producers that expired (producer.id.expiration.ms). */
 void log_producers_expire(struct log *log, int64_t now_ms);

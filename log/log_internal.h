@@ -3,6 +3,7 @@
 #include "base/list.h"
 #include "base/trace.h"
 #include "log/recent.h"
+#include "log/removals.h"
 #include "log/segment.h"
 
 /* No leader may move a log beyond this offset, so that later appends can't overflow. */
@@ -28,14 +29,6 @@ struct index_page {
     uint8_t bytes[4096];
 };
 
-/* A file or directory that is deleted at due_ms. */
-struct log_removal {
-    struct list link;
-    int64_t due_ms;
-    char *path;
-    bool has_files; /* a directory, whose files are deleted first */
-};
-
 struct log_env {
     struct log_env_config config;
     struct io *io;
@@ -47,8 +40,7 @@ struct log_env {
     int64_t released_ms; /* when idle segments were last released */
     struct list pages;   /* cached index pages, least recently used first */
     int pages_n;
-    struct list removals; /* by due_ms */
-    int64_t removals_n;
+    int64_t removals_n; /* of all directories */
     struct list logs;
     int64_t segments_n;      /* of all logs */
     int64_t transactions_n;  /* open ones, of all logs */
@@ -80,15 +72,15 @@ struct log {
     int64_t end;
     int64_t synced;
     int64_t recovered;
-    int64_t synced_stable; /* the last stable offset when it was last synced */
-    int64_t checkpointed;  /* the recovery point that the checkpoint has, or may have */
-    int64_t limit;         /* offset in the name of the .recovery file; INT64_MAX: no such file */
-    int64_t unsynced_ms;   /* time of the oldest unsynced append */
-    int64_t active_ms;     /* when the active segment was created, or the log was opened */
+    int64_t checkpointed; /* the recovery point that the checkpoint has, or may have */
+    int64_t limit;        /* offset in the name of the .recovery file; INT64_MAX: no such file */
+    int64_t unsynced_ms;  /* time of the oldest unsynced append */
+    int64_t active_ms;    /* when the active segment was created, or the log was opened */
     int32_t jitter_ms;
     uint32_t truncations;      /* counts truncations and restarts; a change cancels a running compaction */
     struct log_start *opening; /* set only while the log is being opened */
     bool loaded;               /* log_load() has succeeded */
+    bool is_view;              /* a task's copy of another log (task.h); it repairs no files */
     bool dir_exists;           /* the partition directory exists */
     bool promised;             /* as in struct log_start */
     bool names_dirty;          /* the partition directory needs a sync */
@@ -142,11 +134,13 @@ enum err log_limit_recovery_point(struct log *log);
 char *log_limit_path(const struct log *log); /* of the .recovery file; the caller frees it */
 /* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
-void log_remove_later(struct log_env *env, char *path, bool is_dir, int64_t due_ms); /* takes the path */
-/* Returns when a file that is discarded now may be deleted: after file.delete.delay.ms, or at once if the disk is nearly full or
- * REMOVALS_MAX files are already waiting. */
+/* These schedule a removal for after file.delete.delay.ms, or for now if the disk is nearly full or REMOVALS_MAX files are already waiting.
+ * `s` is marked as deleted; it may be a copy in a view. log_remove_directory_later() takes the path. */
 enum { REMOVALS_MAX = 8192 };
-int64_t log_removal_ms(const struct log *log, int64_t now_ms);
+void log_remove_segment_later(struct log *log, const struct segment *s, int64_t now_ms);
+void log_remove_directory_later(struct log *log, char *path, int64_t now_ms);
+void log_removals_pass_home(struct log_env *fork, struct log_dir *dir);        /* `dir` is the fork's */
+struct log_dir *log_fork_dir(struct log_env *fork, const struct log_dir *dir); /* the fork's copy of it */
 /* Returns true if the directory was full a moment ago. Then no append is tried. */
 bool log_is_still_full(const struct log *log, int64_t now_ms);
 /* Returns E_FULL if appending `bytes` would leave less than keep_free on the disk. */

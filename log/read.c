@@ -49,7 +49,7 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
         enum err err =
             log->segments[i]->aborted_n ? aborted_find(log->segments[i], from, upto, out, &more) : E_OK;
 
-        if (err == E_MALFORMED && !rebuilt) {
+        if (err == E_MALFORMED && !rebuilt && !log->is_view) {
             out->n = n;
             rebuilt = true;
             TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)log->segments[i]->base);

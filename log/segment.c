@@ -29,6 +29,31 @@ struct segment_tail *segment_tail(struct segment *s)
     return s->tail;
 }
 
+struct segment *segment_copy(struct log *log, const struct segment *s)
+{
+    struct segment *copy = segment_new(log, s->base, s->suffix);
+
+    copy->size = s->size;
+    copy->last_end = s->last_end;
+    copy->max_timestamp = INT64_MIN;
+    segment_indexes_forget(copy);
+    copy->aborted_n = s->aborted_n;
+    copy->finished = s->finished;
+    segment_learn_from(copy, s);
+    return copy;
+}
+
+void segment_learn_from(struct segment *s, const struct segment *copy)
+{
+    if (s->max_timestamp == INT64_MIN) {
+        s->max_timestamp = copy->max_timestamp;
+        s->max_timestamp_offset = copy->max_timestamp_offset;
+    }
+    if (s->first_timestamp == INT64_MIN)
+        s->first_timestamp = copy->first_timestamp;
+    damage_learn_from(s, copy);
+}
+
 static void tail_drop(struct segment *s)
 {
     heap_free(s->log->env->heap, s->tail);

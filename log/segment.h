@@ -53,6 +53,9 @@ struct segment {
 };
 
 struct segment *segment_new(struct log *log, int64_t base, const char *suffix); /* no file yet */
+/* Makes a segment of `log` for the files of `s`, with what is known about them. */
+struct segment *segment_copy(struct log *log, const struct segment *s);
+void segment_learn_from(struct segment *s, const struct segment *copy); /* its timestamps and damage */
 void segment_free(struct segment *s); /* closes its files; unwritten index rows are lost */
 /* Returns the path dir/name/<base>.<kind><suffix>. The caller frees it. */
 char *segment_path(const struct segment *s, enum segment_file kind, const char *suffix);
@@ -90,6 +93,9 @@ void segment_indexes_close(struct segment *s);       /* the same, and closes the
 enum err segment_indexes_install(struct segment *s); /* syncs rebuilt indexes and renames them into place */
 enum err segment_rename(struct segment *s,
                         const char *suffix); /* renames all its files; skips missing ones */
+/* Renames its files to .deleted. If the disk is too full for that, it deletes them. */
+enum err segment_mark_deleted(struct segment *s);
+enum err segment_sync(struct segment *s); /* its unsynced files */
 
 /* Rebuilds both indexes: a row didn't match the batches, or an index was missing. */
 enum err segment_rebuild_indexes(struct segment *s);

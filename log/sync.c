@@ -27,7 +27,7 @@ struct sync_file {
 /* What a sync covers of one log. */
 struct sync_part {
     struct log *log; /* not for log_sync_run() */
-    int64_t end, stable;
+    int64_t end;
     uint32_t truncations;
     bool recovers;       /* it advances the recovery point */
     bool names_first;    /* it makes the name of the first segment durable */
@@ -166,7 +166,6 @@ void log_sync_add(struct log_sync *sync, struct log *log)
     struct sync_part *part = vector_add(sync->heap, &sync->parts);
     part->log = log;
     part->end = log->end;
-    part->stable = producers_last_stable_offset(&log->producers, log->producers.replicated);
     part->truncations = log->truncations;
     bytes_init(&part->epochs, sync->heap);
     log->syncs_n++;
@@ -306,7 +305,6 @@ static enum err end_part(const struct log_sync *sync, const struct sync_part *pa
         return err;
     if (part->end >= log->synced) {
         log->synced = part->end;
-        log->synced_stable = part->stable;
         log->unsynced_ms = sync->began_ms; /* what is unsynced now was appended since then */
     }
     if (part->names_first)

@@ -2,21 +2,36 @@
  * doesn't have the replica yet, it responds with REPLICA_NOT_AVAILABLE and will create the replica in that directory. */
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
-#include "broker/storage/directory_moves.h"
+#include "broker/storage/move_requests.h"
 #include "proto_gen.h"
 
 enum { NAME_MAX_BYTES = 255, SUFFIX_BYTES = 40, DIR_UNKNOWN = -1 };
 
 struct moved_part {
     struct scatter_item item;
-    int dir; /* index in log.dirs */
+    struct move_request move;
+    struct shard *shard;
+    struct msg call;
     struct AlterReplicaLogDirsResponse_AlterReplicaLogDirPartitionResult *out;
 };
 
+static void on_move_begun(struct msg *call)
+{
+    struct moved_part *part = container_of(call, struct moved_part, call);
+
+    part->item.err = part->move.err;
+    shard_release(part->shard);
+}
+
 static void request_replica_move(struct shard *shard, struct scatter_item *it)
 {
-    it->err =
-        directory_move_request(shard->owner->store, &it->id, container_of(it, struct moved_part, item)->dir);
+    struct moved_part *part = container_of(it, struct moved_part, item);
+
+    part->shard = shard;
+    part->move.id = it->id;
+    shard_hold(shard);
+    directory_move_request(shard->owner->store, &part->move,
+                           call_begin(shard->owner->loop, &part->call, on_move_begun));
 }
 
 static void respond_with_results(struct scatter *s)
@@ -46,7 +61,7 @@ static enum err part_check(const struct request *r, struct slice name, bool allo
         return E_CLUSTER_AUTHORIZATION_FAILED;
     if (name.len + SUFFIX_BYTES + 2 > NAME_MAX_BYTES)
         return E_INVALID_TOPIC_EXCEPTION;
-    if (part->dir == DIR_UNKNOWN)
+    if (part->move.dir == DIR_UNKNOWN)
         return E_LOG_DIR_NOT_FOUND;
     if (!topic || !image_partition(topic, part->item.id.index))
         return E_UNKNOWN_TOPIC_OR_PARTITION;
@@ -69,7 +84,7 @@ static void add_topic_partitions(struct scatter *s,
         struct moved_part *part = &parts[i];
         enum err err;
 
-        part->dir = dir;
+        part->move.dir = dir;
         part->out = &out->partitions.v[i];
         part->item.id.index = part->out->partition_index = in->partitions.v[i];
         err = part_check(r, in->name, allowed, part);
@@ -83,7 +98,7 @@ void alter_replica_log_dirs(struct request *r)
 {
     const struct AlterReplicaLogDirsRequest *in = r->in;
     struct AlterReplicaLogDirsResponse *out = r->out;
-    struct scatter *s = scatter_new(r, request_replica_move, shard_return, respond_with_results);
+    struct scatter *s = scatter_new(r, request_replica_move, shard_release, respond_with_results);
     bool allowed = authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
     int32_t n = 0, at = 0;
 

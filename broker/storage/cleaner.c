@@ -1,8 +1,19 @@
+/* One round of a loop's cleaner. It is always in exactly one of these steps:
+ *
+ *     back-off ──► load missing timestamps ──► is a log due? ──► wait for a turn ──► compact ──► return the turn
+ *        ▲                                       │ no    ▲                                            │
+ *        └───────────────────────────────────────┘       └────────────────────────────────────────────┘
+ *
+ * After a compaction that has failed or was canceled, it backs off instead. */
 #include "broker/storage/store_internal.h"
-#include "log/clean_task.h"
-#include <float.h>
+#include "broker/storage/throttle.h"
+#include "log/clean.h"
 
-enum { MAPS_SHARE = 8 }; /* the offset maps of all loops may take 1/8 of the node's memory */
+enum {
+    MAPS_SHARE = 8,            /* the offset maps of all compactions may take 1/8 of the node's memory */
+    MEMORY_PER_TURN = 1 << 30, /* a compaction may hold a very large batch uncompressed */
+    THROTTLE_WINDOWS = 3600    /* of a second: the longest pause */
+};
 
 /* The offset up to which a partition has been compacted. */
 struct cleaned {
@@ -11,20 +22,33 @@ struct cleaned {
     bool broken;    /* cleaning failed, which was logged: it isn't tried again before the next start */
 };
 
+/* A node's compactions take turns. Only the first serving loop uses this. */
+struct turns {
+    int taken;
+    struct list waiting; /* cleaner.waiting */
+};
+
 struct cleaner {
     struct store *store;
     struct map rows; /* name → struct cleaned: compacted partitions and those of the checkpoint */
     struct timer timer;
-    bool ticking;
-    bool stopping;
-    struct msg *stopped;
-    struct clean_task task;
-    struct open_log *busy; /* being cleaned */
-    bool ending;           /* the task was stopped, but on_task_done() hasn't run yet */
+    enum { IDLE, BACKING_OFF, WORKING } state;
+    struct msg *stopped; /* NULL: it isn't stopping */
+    uint32_t at;         /* of the search for missing timestamps */
+    struct store_task task;
+    struct open_log *busy; /* the task's log; NULL: there is none, or it was forgotten */
+    struct log_task timestamps;
+    struct clean *clean;
+    int64_t charged; /* bytes of `clean` that the throttle has counted */
+    bool advanced;   /* the last turn has compacted something */
+    /* The first serving loop uses these while it has `turn_call`. */
+    struct msg turn_call;
+    struct list waiting;
+    int turns_max; /* when the turn was granted */
+    struct turns turns;
 };
 
-static void clean_dirtiest_log(struct timer *t);
-static void on_task_done(struct clean_task *t, enum err err);
+static void on_backoff_ended(struct timer *t);
 
 struct cleaner *cleaner_new(struct store *st)
 {
@@ -35,11 +59,8 @@ struct cleaner *cleaner_new(struct store *st)
     c->store = st;
     map_init(&c->rows, st->heap, seed);
     list_init(&c->timer.link);
-    c->timer.fire = clean_dirtiest_log;
-    c->task.loop = st->owner->loop;
-    c->task.io = st->io;
-    c->task.unpacker = st->owner->node->unpacker;
-    c->task.done = on_task_done;
+    list_init(&c->turns.waiting);
+    c->timer.fire = on_backoff_ended;
     return c;
 }
 
@@ -61,10 +82,9 @@ static void schedule_cleaning(struct cleaner *c)
 {
     int64_t backoff = config_int(c->store->owner->config, C_log_cleaner_backoff_ms);
 
-    if (c->ticking || c->stopping || c->busy || c->ending ||
-        !config_bool(c->store->owner->config, C_log_cleaner_enable))
+    if (c->state != IDLE || c->stopped || !config_bool(c->store->owner->config, C_log_cleaner_enable))
         return;
-    c->ticking = true;
+    c->state = BACKING_OFF;
     backoff = backoff < 1 ? 1 : backoff < INT32_MAX ? backoff : INT32_MAX;
     timer_set(c->store->owner->loop, &c->timer, loop_now(c->store->owner->loop) + backoff * NS_PER_MS);
 }
@@ -92,16 +112,70 @@ void cleaner_track_log(struct cleaner *c, const struct open_log *o)
     schedule_cleaning(c);
 }
 
-static bool is_cleaning_due(struct cleaner *c, const struct open_log *o, struct clean_range *range)
+/* ---- turns, on the first serving loop ---- */
+
+static struct serving_loop *first_loop(const struct cleaner *c)
+{
+    return c->store->owner->node->serving->v[0];
+}
+
+/* log.cleaner.threads, as far as the node's loops and memory allow. */
+static int turns_max(const struct serving_loop *first)
+{
+    int64_t n = config_int(first->config, C_log_cleaner_threads);
+    int64_t affordable = io_memory_max(first->node->io) / MEMORY_PER_TURN;
+
+    n = n < affordable ? n : affordable;
+    n = n < first->node->serving->n ? n : first->node->serving->n;
+    return n > 1 ? (int)n : 1;
+}
+
+static void grant_turns(struct serving_loop *first)
+{
+    struct turns *turns = &first->store->cleaner->turns;
+    int max = turns_max(first);
+    struct cleaner *c;
+
+    while (turns->taken < max && (c = list_first(&turns->waiting, struct cleaner, waiting))) {
+        list_remove(&c->waiting);
+        turns->taken++;
+        c->turns_max = max;
+        loop_return(&c->turn_call);
+    }
+}
+
+static void await_turn(struct msg *call)
+{
+    struct cleaner *c = container_of(call, struct cleaner, turn_call);
+    struct serving_loop *first = first_loop(c);
+
+    list_add(&first->store->cleaner->turns.waiting, &c->waiting);
+    grant_turns(first);
+}
+
+static void take_turn_back(struct msg *call)
+{
+    struct serving_loop *first = first_loop(container_of(call, struct cleaner, turn_call));
+
+    first->store->cleaner->turns.taken--;
+    grant_turns(first);
+    loop_return(call);
+}
+
+/* ---- choosing a log ---- */
+
+/* E_COLD: as in clean_find_range(). */
+static enum err find_range(struct cleaner *c, const struct open_log *o, struct clean_range *range)
 {
     const struct cleaned *row =
         log_settings(o->log)->cleanup_compact ? find_or_add_row(c, o->stored->name) : NULL;
     int64_t stable;
 
-    if (!row || row->broken || log_directory(o->log)->offline)
-        return false;
+    range->due = false;
+    if (!row || row->broken || log_directory(o->log)->offline || !store_task_may_start(o))
+        return E_OK;
     stable = log_last_stable(o->log, c->store->ops->high_watermark(o->user));
-    return !clean_find_range(o->log, row->offset, stable, io_wall_ms(c->store->io), range) && range->due;
+    return clean_find_range(o->log, row->offset, stable, io_wall_ms(c->store->io), range);
 }
 
 /* Returns the dirtiest log that is due for compaction, or NULL. */
@@ -111,91 +185,175 @@ static struct open_log *choose_log_to_clean(struct cleaner *c, struct clean_rang
     struct clean_range candidate;
     uint32_t at = 0;
 
-    while ((o = store_next_open(c->store, &at)))
-        if (is_cleaning_due(c, o, &candidate) && (!best || candidate.ratio > range->ratio)) {
+    while (!c->stopped && (o = store_next_open(c->store, &at)))
+        if (!find_range(c, o, &candidate) && candidate.due && (!best || candidate.ratio > range->ratio)) {
             best = o;
             *range = candidate;
         }
     return best;
 }
 
-/* As in Kafka, each thread reads into half of its share of the buffer. CLEAN_STEP_BYTES is the limit, so that other work of
- * the loop doesn't wait long. */
-static int64_t step_bytes(const struct config *config)
+/* ---- limits of one compaction ---- */
+
+/* As in Kafka, each compaction reads into half of its share of the buffer. CLEAN_STEP_BYTES is the limit, so that a cancellation doesn't
+ * wait long. */
+static int64_t step_bytes(const struct cleaner *c)
 {
-    int64_t threads = config_int(config, C_log_cleaner_threads);
-    int64_t bytes = config_int(config, C_log_cleaner_io_buffer_size) / (threads > 0 ? threads : 1) / 2;
+    int64_t bytes = config_int(c->store->owner->config, C_log_cleaner_io_buffer_size) / c->turns_max / 2;
 
     return bytes < CLEAN_STEP_BYTES ? bytes : CLEAN_STEP_BYTES;
 }
 
-/* This loop's share of the buffer. As in Kafka, a map has at most 2 GB. A smaller one only needs more passes. */
-static uint64_t offset_map_bytes(const struct serving_loop *owner)
+/* As in Kafka, a map has at most 2 GB. A smaller one only needs more passes. */
+static uint64_t offset_map_bytes(const struct cleaner *c)
 {
-    int64_t all = config_int(owner->config, C_log_cleaner_dedupe_buffer_size);
-    int64_t most = io_memory_max(owner->node->io) / MAPS_SHARE;
-    int64_t bytes = (all < most ? all : most) / owner->node->serving->n;
+    int64_t all = config_int(c->store->owner->config, C_log_cleaner_dedupe_buffer_size);
+    int64_t most = io_memory_max(c->store->io) / MAPS_SHARE;
+    int64_t bytes = (all < most ? all : most) / c->turns_max;
 
     return bytes < 0 ? 0 : bytes < INT32_MAX ? (uint64_t)bytes : INT32_MAX;
 }
 
-static void clean_dirtiest_log(struct timer *t)
+/* All compactions of the node share log.cleaner.io.max.bytes.per.second. */
+static int64_t throttle_compaction(struct store_task *t)
 {
-    struct cleaner *c = container_of(t, struct cleaner, timer);
-    const struct config *config = c->store->owner->config;
-    double rate = config_double(config, C_log_cleaner_io_max_bytes_per_second);
-    struct clean_range range;
-    struct clean *cleaning;
-    struct open_log *o;
+    struct cleaner *c = container_of(t, struct cleaner, task);
+    const struct serving_loop *owner = c->store->owner;
+    const struct clean_progress *p = clean_progress(c->clean);
+    double limit = config_double(owner->config, C_log_cleaner_io_max_bytes_per_second);
+    struct throttle_rate rate = {.bytes = limit > 0 && limit < 1e18 ? (int64_t)limit : INT64_MAX,
+                                 .window_ns = NS_PER_S,
+                                 .windows = THROTTLE_WINDOWS};
+    struct throttle *throttle = &owner->node->throttles->cleaner;
 
-    c->ticking = false;
-    o = choose_log_to_clean(c, &range);
-    if (!o) {
-        schedule_cleaning(c);
-        return;
-    }
-    c->busy = o;
-    c->task.bytes_per_second = rate > 0 ? rate : DBL_MAX;
-    cleaning = clean_new(o->log, &range, offset_map_bytes(c->store->owner), io_wall_ms(c->store->io));
-    clean_set_limits(cleaning, config_double(config, C_log_cleaner_io_buffer_load_factor),
-                     step_bytes(config));
-    clean_task_start(&c->task, cleaning);
+    throttle_add(throttle, &rate, p->bytes_read + p->bytes_written - c->charged, loop_now(owner->loop));
+    c->charged = p->bytes_read + p->bytes_written;
+    return throttle_wait(throttle, &rate, loop_now(owner->loop));
 }
 
-static void on_task_done(struct clean_task *t, enum err err)
+/* ---- a round ---- */
+
+static void end_round(struct cleaner *c)
+{
+    c->state = IDLE;
+    if (c->stopped)
+        loop_return(c->stopped);
+    schedule_cleaning(c);
+}
+
+static void end_task(struct cleaner *c, enum err err)
+{
+    if (c->busy && err && err != E_CANCELED) {
+        find_or_add_row(c, c->busy->stored->name)->broken = err != E_FULL;
+        TRACE(c->store->io, log_not_cleaned, log_name(c->busy->log), err_text(err));
+    }
+    c->busy = NULL;
+}
+
+static void ask_for_turn(struct cleaner *c);
+
+static void on_turn_returned(struct msg *call)
+{
+    struct cleaner *c = container_of(call, struct cleaner, turn_call);
+
+    if (c->advanced)
+        ask_for_turn(c);
+    else
+        end_round(c);
+}
+
+static void return_turn(struct cleaner *c, bool advanced)
+{
+    c->advanced = advanced;
+    loop_call(c->store->owner->loop, first_loop(c)->loop, &c->turn_call, take_turn_back, on_turn_returned);
+}
+
+static void on_compacted(struct store_task *t, enum err err)
 {
     struct cleaner *c = container_of(t, struct cleaner, task);
 
-    c->ending = false;
-    if (c->busy) {
-        const char *name = log_name(c->busy->log);
-        struct cleaned *row = find_or_add_row(c, SLICE(name));
-        if (!err) {
-            row->offset = t->reached;
-            store_offsets_changed(c->store);
-        } else if (err != E_CANCELED) {
-            row->broken = err != E_FULL;
-            TRACE(c->store->io, log_not_cleaned, name, err_text(err));
-        }
+    if (c->busy && !err) {
+        find_or_add_row(c, c->busy->stored->name)->offset = clean_reached_offset(c->clean);
+        store_offsets_changed(c->store);
     }
-    c->busy = NULL;
-    if (c->stopped)
-        loop_return(c->stopped);
-    else
-        schedule_cleaning(c);
+    end_task(c, err);
+    clean_drop(c->clean);
+    return_turn(c, !err);
 }
 
-static void cancel_task(struct cleaner *c)
+static void compact_dirtiest_log(struct msg *call)
 {
-    c->busy = NULL;
-    c->ending = true;
-    clean_task_stop(&c->task);
+    struct cleaner *c = container_of(call, struct cleaner, turn_call);
+    double map_load = config_double(c->store->owner->config, C_log_cleaner_io_buffer_load_factor);
+    struct clean_range range;
+
+    c->busy = choose_log_to_clean(c, &range);
+    if (!c->busy) {
+        return_turn(c, false);
+        return;
+    }
+    c->clean = clean_new(c->busy->log, &range, offset_map_bytes(c), io_wall_ms(c->store->io));
+    clean_set_limits(c->clean, map_load, step_bytes(c));
+    c->charged = 0;
+    c->task = (struct store_task){
+        .task = clean_task(c->clean), .pause_ns = throttle_compaction, .done = on_compacted};
+    store_task_start(c->store, c->busy, &c->task);
 }
+
+static void ask_for_turn(struct cleaner *c)
+{
+    struct clean_range range;
+
+    if (choose_log_to_clean(c, &range))
+        loop_call(c->store->owner->loop, first_loop(c)->loop, &c->turn_call, await_turn,
+                  compact_dirtiest_log);
+    else
+        end_round(c);
+}
+
+static void load_missing_timestamps(struct cleaner *c);
+
+static void on_timestamps_loaded(struct store_task *t, enum err err)
+{
+    struct cleaner *c = container_of(t, struct cleaner, task);
+
+    end_task(c, err);
+    load_missing_timestamps(c);
+}
+
+static void load_missing_timestamps(struct cleaner *c)
+{
+    struct clean_range range;
+    struct open_log *o;
+
+    while (!c->stopped && (o = store_next_open(c->store, &c->at)))
+        if (find_range(c, o, &range) == E_COLD) {
+            c->busy = o;
+            clean_load_timestamps(&c->timestamps, o->log);
+            c->task = (struct store_task){.task = &c->timestamps, .done = on_timestamps_loaded};
+            store_task_start(c->store, o, &c->task);
+            return;
+        }
+    ask_for_turn(c);
+}
+
+static void on_backoff_ended(struct timer *t)
+{
+    struct cleaner *c = container_of(t, struct cleaner, timer);
+
+    c->state = WORKING;
+    c->at = 0;
+    load_missing_timestamps(c);
+}
+
+/* ---- for the store ---- */
 
 void cleaner_forget(struct cleaner *c, const struct stored_partition *s)
 {
-    if (c->busy && c->busy == s->open)
-        cancel_task(c);
+    if (c->busy && c->busy->stored == s) {
+        store_task_cancel(c->busy);
+        c->busy = NULL;
+    }
     heap_free(c->store->heap, map_remove(&c->rows, s->name));
 }
 
@@ -211,13 +369,11 @@ void cleaner_add_rows(const struct cleaner *c, int dir, struct checkpoint *clean
 
 void cleaner_stop(struct cleaner *c, struct msg *call)
 {
-    c->stopping = true;
+    c->stopped = call;
     timer_stop(&c->timer);
     if (c->busy)
-        cancel_task(c);
-    if (c->ending)
-        c->stopped = call;
-    else
+        store_task_cancel(c->busy);
+    if (c->state != WORKING)
         loop_return(call);
 }
 

@@ -1,7 +1,7 @@
-/* Compacts the logs of one serving loop, one at a time. Every log.cleaner.backoff.ms it looks for logs that are due, and cleans the
- * dirtiest.
+/* Compacts the logs of one serving loop, one at a time, in the pool. It cleans the dirtiest log that is due. If there is none, it looks
+ * again after log.cleaner.backoff.ms. The loops take turns, so a node runs at most log.cleaner.threads compactions at a time.
  * Loop:   the store's. No timer runs before the loop has a compacted partition.
- * Memory: the map of one cleaning: this loop's share of log.cleaner.dedupe.buffer.size. */
+ * Memory: during its turn, one map: log.cleaner.dedupe.buffer.size, divided by the number of turns. */
 #pragma once
 #include "broker/storage/store.h"
 #include "log/checkpoint.h"
@@ -14,7 +14,7 @@ void cleaner_set_cleaned(struct cleaner *c, struct slice name, int64_t offset); 
 void cleaner_start(struct cleaner *c);
 /* Checks whether the log needs compaction, after it was opened, reconfigured or truncated. */
 void cleaner_track_log(struct cleaner *c, const struct open_log *o);
-/* Aborts a running compaction of the partition, before its log is deleted. */
+/* Cancels a running compaction of the partition, before its log is deleted. */
 void cleaner_forget(struct cleaner *c, const struct stored_partition *s);
 /* Adds the rows for one directory's cleaner-offset-checkpoint. */
 void cleaner_add_rows(const struct cleaner *c, int dir, struct checkpoint *cleaned);

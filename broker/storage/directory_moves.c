@@ -1,3 +1,15 @@
+/* The phases of a move, and the job that ends each:
+ *
+ *     OPENING ─open_copy─► COPYING ─make_placeholder─► PREPARED ─► RESERVED ─rename_copy─► RENAMED ─switch_logs─► SWITCHED
+ *                                                          ▲           │                      │
+ *                                                          └───────────┴── the disk is full, or the copy doesn't catch up
+ *
+ * In each phase from COPYING to RENAMED the copy first catches up with the replica. In RESERVED and RENAMED the move has reserved the
+ * replica's log, which keeps syncs, truncation, retention and compaction away from it, but no append and no read.
+ *
+ * 1. A move does one thing at a time, and then calls end_step(). A cancellation and the stop take effect there.
+ * 2. A piece is read by a job of the old directory, and appended by a job of the new one, to which the copy is lent.
+ * 3. The replica's log is never lent. A piece is discarded if a truncation may have run while it was read. */
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
@@ -5,525 +17,714 @@
 
 enum {
     MOVE_BYTES = 1 << 20,
-    RETRY_MS = 1000, /* after an error, such as a full disk */
-    SYNC_BYTES = 16 << 20
+    SYNC_BYTES = 16 << 20,
+    RESERVED_PIECES_MAX = 256,
+    RETRY_NS =
+        NS_PER_S, /* on a full disk; also the longest pause, because the rate may be raised meanwhile */
+    LENT_NS = 10 * NS_PER_MS /* while another job has the replica's log */
 };
 
-/* The copy of a replica in its new directory. */
+enum phase { OPENING, COPYING, PREPARED, RESERVED, RENAMED, SWITCHED };
+
+struct directory_move;
+typedef enum err (*move_work_fn)(struct directory_move *m, struct log *lent);
+typedef void (*move_done_fn)(struct directory_move *m, enum err err);
+
 struct directory_move {
-    struct list link; /* of all moves of the loop */
-    struct open_log *source;
-    struct log *log;
+    struct list link; /* in its target */
+    struct target *target;
+    struct store *store;
+    struct open_log *source;   /* NULL: the partition is gone */
+    struct open_log *reserved; /* the same, from the request for `reservation` until its release */
+    struct log_reservation reservation;
+    struct list requests; /* that wait */
+    enum phase phase;
+    bool busy;
+    bool canceled;
+    bool caught_up;       /* in this phase, a piece has reached what was the replica's end */
+    int reserved_pieces;  /* copied under this reservation */
+    uint32_t truncations; /* log_truncations() of the replica when the copy last agreed with it */
+    struct log *log;      /* the copy; from SWITCHED on, the old log */
+    struct log_config config;
+    /* The rest is the pool's during a job. */
+    struct pool_job job;
+    move_work_fn work;
+    move_done_fn done;
+    struct log_env *fork;
+    struct log *lent;
+    enum err err;
+    char *name;        /* of the replica */
+    char *placeholder; /* its path; NULL: there is none yet */
+    int64_t offset;    /* to truncate at, or the replica's end when the piece was chosen */
+    struct log_range range;
+    struct bytes piece;
+    int64_t unsynced; /* bytes */
+};
+
+/* The moves into one log directory. */
+struct target {
+    struct directory_moves *all;
     int dir;
-    uint32_t truncations; /* log_truncations() of the replica when the copy was last compared with it */
-    int64_t unsynced;     /* bytes */
-    char *placeholder;    /* its path; NULL: there is none yet */
+    struct list moves;
+    struct directory_move *turn; /* the one that copies now; may be NULL */
+    struct timer timer;
+    bool pausing;
 };
 
 struct directory_moves {
     struct store *store;
-    struct list all; /* struct directory_move */
-    struct list found;
-    struct msg found_loaded;
-    struct msg step;
-    bool stepping; /* `step` is on its way */
-    struct timer timer;
-    bool stopping;
+    int n_moves;
     struct msg *stopped;
+    struct target targets[]; /* as log.dirs */
 };
 
-/* An unfinished copy that was there when the broker started. */
-struct found_copy {
-    struct list link;
-    int dir;
-    char name[];
-};
-
-static void advance_next_move(struct msg *msg);
+static void give_turn(struct target *t);
+static void end_step(struct directory_move *m, enum err err);
 
 static const char *dir_path(const struct store *st, int dir)
 {
     return st->dirs[dir].log_dir->path;
 }
 
-static void schedule_step(struct directory_moves *m)
+static void count_down(struct directory_moves *all)
 {
-    if (m->stepping || m->stopping || list_empty(&m->all))
+    if (--all->n_moves == 0 && all->stopped)
+        loop_return(all->stopped);
+}
+
+static void answer(struct move_request *r, enum err err)
+{
+    r->err = err;
+    loop_return(r->call);
+}
+
+/* ---- jobs that have m->log to themselves ---- */
+
+static void work_on_log(struct pool_job *job)
+{
+    struct directory_move *m = container_of(job, struct directory_move, job);
+
+    m->err = m->work(m, m->lent);
+}
+
+static void on_job_done(struct msg *call)
+{
+    struct directory_move *m = container_of(call, struct directory_move, job.call);
+
+    log_env_join(m->fork);
+    retention_files_renamed(m->store->retention);
+    m->done(m, m->err);
+}
+
+static void run_job(struct directory_move *m, move_work_fn work, move_done_fn done)
+{
+    struct store *st = m->store;
+    struct store_dir *dir = st->dirs;
+
+    while (dir->log_dir != log_directory(m->log))
+        dir++;
+    m->busy = true;
+    m->work = work;
+    m->done = done;
+    m->fork = log_env_fork(st->env);
+    m->lent = log_lend(m->log, m->fork);
+    pool_call(st->owner->loop, &dir->queues[m->phase == OPENING ? DIR_OPEN : DIR_BACKGROUND], &m->job,
+              work_on_log, on_job_done);
+}
+
+static enum err open_copy(struct directory_move *m, struct log *copy)
+{
+    struct log_start from = {.new_copy = true, .start = -1, .past = {.clean = true, .same_boot = true}};
+    enum err err = log_load(copy, &from);
+
+    if (!err)
+        err = log_skip_to(copy, log_end(copy), io_wall_ms(m->store->io)); /* creates its directory */
+    return err ? err : log_sync_name(copy);
+}
+
+static enum err truncate_copy(struct directory_move *m, struct log *copy)
+{
+    return log_truncate(copy, m->offset);
+}
+
+static enum err restart_copy(struct directory_move *m, struct log *copy)
+{
+    return log_restart_at(copy, m->offset, io_wall_ms(m->store->io));
+}
+
+/* An empty piece: the offsets up to the replica's end have no records any more. */
+static enum err append_piece(struct directory_move *m, struct log *copy)
+{
+    struct log_append a = {.bytes = batches_trim_partial(bytes_slice(&m->piece)),
+                           .origin = LOG_FROM_LEADER,
+                           .now_ms = io_wall_ms(m->store->io)};
+    enum err err;
+
+    if (m->piece.len == 0)
+        return log_skip_to(copy, m->offset, a.now_ms);
+    err = log_align_start_to_batch(copy, a.bytes, a.now_ms);
+    if (!err)
+        err = log_prepare_appends(copy);
+    if (!err)
+        err = log_append(copy, &a);
+    m->unsynced += (int64_t)a.bytes.len;
+    if (err || m->unsynced < SYNC_BYTES || m->phase == RENAMED)
+        return err;
+    m->unsynced = 0;
+    return log_sync(&copy, 1, LOG_SYNC_ALL);
+}
+
+static enum err make_placeholder(struct directory_move *m, struct log *copy)
+{
+    struct store *st = m->store;
+    enum err err = log_sync(&copy, 1, LOG_SYNC_ALL);
+
+    if (err)
+        return err;
+    if (!m->placeholder) {
+        char *name = log_dir_unique_name(st->io, m->name, "-future");
+
+        m->placeholder = path_join(st->heap, log_directory(copy)->path, name);
+        heap_free(st->heap, name);
+    }
+    err = dir_make(st->io, m->placeholder);
+    return err && err != E_EXISTS ? err : log_sync_name(copy);
+}
+
+static bool has_final_name(const struct directory_move *m, const struct log *copy)
+{
+    return strcmp(log_name(copy), m->name) == 0;
+}
+
+static enum err rename_copy(struct directory_move *m, struct log *copy)
+{
+    enum err err = log_prepare_appends(copy);
+
+    if (!err)
+        err = log_sync(&copy, 1, LOG_SYNC_ALL);
+    if (!err && !has_final_name(m, copy))
+        err = log_rename(copy, m->name);
+    return err ? err : log_sync_name(copy);
+}
+
+static enum err sync_old_name(struct directory_move *m, struct log *old)
+{
+    return log_sync_name(old);
+}
+
+/* If this fails, the next start finds the placeholder. */
+static void remove_placeholder(struct directory_move *m)
+{
+    struct store *st = m->store;
+
+    if (!m->placeholder || path_remove(st->io, m->placeholder) ||
+        dir_sync(st->io, dir_path(st, m->target->dir)))
         return;
-    timer_stop(&m->timer);
-    m->stepping = true;
-    loop_post(m->store->owner->loop, &m->step, advance_next_move);
+    heap_free(st->heap, m->placeholder);
+    m->placeholder = NULL;
 }
 
-static void schedule_step_after(struct directory_moves *m, int64_t ns)
+/* If this fails, the next start finds the copy. */
+static enum err delete_copy(struct directory_move *m, struct log *copy)
 {
-    timer_set(m->store->owner->loop, &m->timer, loop_now(m->store->owner->loop) + ns);
+    enum err err = log_delete(copy, io_wall_ms(m->store->io));
+
+    if (!err)
+        remove_placeholder(m);
+    return err;
 }
 
-static void on_timer(struct timer *t)
+static enum err close_copy(struct directory_move *m, struct log *copy)
 {
-    schedule_step(container_of(t, struct directory_moves, timer));
+    if (!has_final_name(m, copy))
+        remove_placeholder(m);
+    return log_close(copy);
 }
 
-/* Ends a move whose log was closed, deleted or abandoned. */
-static void move_free(struct store *st, struct directory_move *m)
+/* ---- the end of a move ---- */
+
+static void release_source(struct directory_move *m)
 {
-    m->source->move = NULL;
+    if (m->reserved)
+        store_release(m->reserved);
+    m->reserved = NULL;
+    if (m->phase == RESERVED || m->phase == RENAMED)
+        m->phase = PREPARED;
+}
+
+static void answer_requests(struct directory_move *m, enum err err)
+{
+    list_each_safe (it, &m->requests) {
+        struct move_request *r = container_of(it, struct move_request, link);
+
+        if (!r->after_end) {
+            list_remove(it);
+            answer(r, err);
+        }
+    }
+}
+
+/* m->log is closed, deleted or given up. */
+static void move_free(struct directory_move *m, enum err err)
+{
+    struct store *st = m->store;
+    struct target *t = m->target;
+
+    /* The next start sorts out what is left as it does after a crash. */
+    if (m->placeholder || (err && !m->canceled))
+        st->dirs[t->dir].close_failed = true;
+    release_source(m);
+    if (m->log)
+        log_abandon(m->log);
+    if (m->source)
+        m->source->move = NULL;
+    if (t->turn == m)
+        t->turn = NULL;
     list_remove(&m->link);
+    list_each_safe (it, &m->requests) {
+        list_remove(it);
+        directory_move_start(container_of(it, struct move_request, link), m->source);
+    }
+    heap_free(st->heap, m->name);
     heap_free(st->heap, m->placeholder);
     heap_free(st->heap, m);
+    give_turn(t);
+    count_down(t->all);
 }
 
-/* Makes the -future directories in log.dirs[dir] durable. */
-static enum err sync_future_dirs(struct store *st, int dir)
+static void remove_placeholder_at_last(struct pool_job *job)
 {
-    enum err err = dir_sync(st->io, dir_path(st, dir));
-
-    if (!err || err == E_FULL || err == E_FILES)
-        return err;
-    log_dir_fail(st->env, st->dirs[dir].log_dir, err, "moving a replica");
-    return E_KAFKA_STORAGE_ERROR;
+    remove_placeholder(container_of(job, struct directory_move, job));
 }
 
-static void placeholder_remove(struct store *st, const struct directory_move *m)
+static void on_placeholder_removed(struct msg *call)
 {
-    if (m->placeholder)
-        (void)path_remove(st->io, m->placeholder); /* if this fails, the next start finds it */
+    move_free(container_of(call, struct directory_move, job.call), E_OK);
+}
+
+/* If the old directory has failed, the old log may come back. Then the replica's syncs wait until the placeholder is gone, too. */
+static void on_old_name_synced(struct directory_move *m, enum err err)
+{
+    struct store *st = m->store;
+    struct open_log *o = m->source;
+
+    if (err == E_FULL && !m->target->all->stopped) {
+        end_step(m, err);
+        return;
+    }
+    if (err) {
+        TRACE(st->io, partition_not_deleted, (int)strlen(m->name), m->name, err_text(err));
+    } else {
+        log_discard(m->log, io_wall_ms(st->io));
+        m->log = NULL;
+        retention_files_renamed(st->retention);
+        release_source(m);
+    }
+    if (o)
+        report_directory_chosen(st->owner->node, (struct partition_id){o->topic_id, o->stored->index},
+                                store_dir_id(st, o));
+    pool_call(st->owner->loop, &st->dirs[m->target->dir].queues[DIR_BACKGROUND], &m->job,
+              remove_placeholder_at_last, on_placeholder_removed);
 }
 
 /* ---- one piece ---- */
 
-static enum err restart_copy(struct store *st, struct directory_move *m)
+static struct throttle_rate move_rate(const struct store *st)
 {
-    return log_restart_at(m->log, log_start(m->source->log), io_wall_ms(st->io));
+    return throttle_rate(st->owner->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
 }
 
-/* Truncates the copy to the part that the replica still has. Both logs are equal up
- * to the first offset at which the records of a common epoch end in one of them. */
-static enum err truncate_copy(struct store *st, struct directory_move *m)
-{
-    const struct log *log = m->source->log;
-
-    m->truncations = log_truncations(log);
-    while (log_end(m->log) > log_start(m->log)) {
-        int32_t epoch = epochs_latest(log_epochs(m->log));
-        struct epoch_end there = log_epoch_end(log, epoch), here = log_epoch_end(m->log, there.epoch);
-        int64_t to = here.end < there.end ? here.end : there.end;
-        enum err err;
-
-        if (there.epoch == epoch && there.end >= log_end(m->log))
-            return E_OK;
-        if (epoch < 0 || there.epoch < 0 || to <= log_start(m->log))
-            return restart_copy(st, m);
-        err = log_truncate(m->log, to);
-        if (err || there.epoch == epoch)
-            return err;
-    }
-    return E_OK;
-}
-
-/* Reads the replica's records from the copy's end on. Nothing is read if the offsets up to the log's end have no records any more. */
-static enum err read_next_piece(struct directory_move *m, int64_t max, struct bytes *bytes)
+/* Finds the replica's records from the copy's end on. */
+static enum err find_piece(struct directory_move *m, int64_t max_bytes)
 {
     struct log *log = m->source->log;
-    struct log_limits limits = {.up_to = log_end(log), .max_bytes = (size_t)max, .min_one = true};
-    struct log_range range;
-    size_t got = 0;
-    enum err err = log_read(log, log_end(m->log), &limits, &range);
+    struct log_limits limits = {.up_to = log_end(log), .max_bytes = (size_t)max_bytes, .min_one = true};
 
-    if (err || range.len == 0)
-        return err;
-    err = file_read(range.file, range.at, bytes_more(bytes, range.len), range.len, &got);
-    log_range_drop(&range);
-    return err;
+    m->offset = log_end(log);
+    return log_read(log, log_end(m->log), &limits, &m->range);
 }
 
-static enum err copy_next_piece(struct store *st, struct directory_move *m)
+static void end_piece(struct directory_move *m, enum err err)
 {
-    struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(st->io)};
-    struct throttle_rate rate =
-        throttle_rate(st->owner->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
-    struct bytes bytes;
-    enum err err;
+    struct throttle_rate rate = move_rate(m->store);
 
-    bytes_init(&bytes, st->heap);
+    throttle_add(&m->store->owner->node->throttles->directories, &rate, (int64_t)m->piece.len,
+                 loop_now(m->store->owner->loop));
+    bytes_drop(&m->piece);
+    bytes_init(&m->piece, m->store->heap);
+    m->caught_up = log_end(m->log) >= m->offset;
+    end_step(m, err);
+}
+
+/* m->err is the result of find_piece(). */
+static void read_piece(struct pool_job *job)
+{
+    struct directory_move *m = container_of(job, struct directory_move, job);
+    struct log_range *r = &m->range;
+    enum err err = E_OK;
+
+    if (m->err == E_COLD)
+        err = file_warm(r->file, r->at, r->len);
+    else if (r->len > 0)
+        err = file_read(r->file, r->at, bytes_more(&m->piece, r->len), r->len, &m->piece.len);
+    if (!err && !m->err && m->piece.len < r->len)
+        err = E_CORRUPT_MESSAGE;
+    m->err = err ? err : m->err;
+    log_range_drop(r);
+}
+
+static void on_piece_read(struct msg *call)
+{
+    struct directory_move *m = container_of(call, struct directory_move, job.call);
+    const struct log *log = m->source ? m->source->log : NULL;
+
+    if (!log || log_is_lent(log) || log_truncations(log) != m->truncations || m->err == E_COLD)
+        end_piece(m, E_OK);
+    else if (m->err)
+        end_piece(m, m->err);
+    else
+        run_job(m, append_piece, end_piece);
+}
+
+static void copy_next_piece(struct directory_move *m)
+{
+    struct store *st = m->store;
     /* A throttled move copies small pieces, so that the load on the disks is even. */
-    err = read_next_piece(m, rate.bytes / 4 < MOVE_BYTES ? rate.bytes / 4 : MOVE_BYTES, &bytes);
-    if (!err && bytes.len == 0)
-        return log_skip_to(m->log, log_end(m->source->log), a.now_ms);
-    if (!err) {
-        a.bytes = batches_trim_partial(bytes_slice(&bytes));
-        err = log_align_start_to_batch(m->log, a.bytes, a.now_ms);
-    }
-    if (!err) {
-        err = log_append(m->log, &a);
-        m->unsynced += (int64_t)a.bytes.len;
-        throttle_add(&st->owner->node->throttles->directories, &rate, (int64_t)a.bytes.len,
-                     loop_now(st->owner->loop));
-    }
-    bytes_drop(&bytes);
-    if (!err && m->unsynced >= SYNC_BYTES) {
-        m->unsynced = 0;
-        err = log_sync(&m->log, 1, LOG_SYNC_ALL);
-    }
-    return err;
+    int64_t bytes = m->reserved ? MOVE_BYTES : move_rate(st).bytes / 4;
+
+    m->reserved_pieces++;
+    m->err = find_piece(m, bytes < MOVE_BYTES ? bytes : MOVE_BYTES);
+    if (m->err && m->err != E_COLD)
+        end_step(m, m->err);
+    else
+        pool_call(st->owner->loop, store_queue(st, m->source, DIR_BACKGROUND), &m->job, read_piece,
+                  on_piece_read);
 }
 
-/* ---- the exchange ---- */
+/* ---- the switch, on the loop ---- */
 
-static enum err placeholder_make(struct store *st, struct directory_move *m)
+/* Copies what was appended since the last piece. E_COLD: that isn't one piece in the page cache, so the pool has to go on. */
+static enum err copy_rest(struct directory_move *m)
 {
+    struct log_append a = {.origin = LOG_FROM_LEADER, .now_ms = io_wall_ms(m->store->io)};
+    struct log_range *r = &m->range;
+    uint8_t *p = NULL;
+    size_t got = 0;
     enum err err;
 
-    if (!m->placeholder) {
-        char *name = log_dir_unique_name(st->io, log_name(m->source->log), "-future");
-
-        m->placeholder = path_join(st->heap, dir_path(st, m->dir), name);
-        heap_free(st->heap, name);
+    if (log_end(m->log) == log_end(m->source->log))
+        return E_OK;
+    err = find_piece(m, MOVE_BYTES);
+    if (!err && r->len > 0 && r->len < MOVE_BYTES && r->base_offset == log_end(m->log)) {
+        p = heap_resize(m->store->heap, NULL, r->len);
+        err = file_peek(r->file, r->at, p, r->len, &got);
     }
-    err = dir_make(st->io, m->placeholder);
-    return err && err != E_EXISTS ? err : sync_future_dirs(st, m->dir);
+    a.bytes = batches_trim_partial(slice_of(p, got));
+    if (!err && a.bytes.len > 0)
+        err = log_append(m->log, &a);
+    log_range_drop(r);
+    heap_free(m->store->heap, p);
+    return !err && log_end(m->log) < log_end(m->source->log) ? E_COLD : err;
 }
 
-/* The copy is complete and replaces the replica's log. */
-static enum err move_finish(struct store *st, struct directory_move *m)
+/* The old log is renamed before the copy takes its first append, so a killed process loses nothing. */
+static enum err switch_logs(struct directory_move *m)
 {
+    struct store *st = m->store;
     struct open_log *o = m->source;
     struct log *old = o->log;
-    const char *name = (const char *)o->stored->name.p;
-    enum err err = log_start_set(m->log, log_start(old), log_start(old));
+    char *name = log_dir_unique_name(st->io, m->name, "-delete");
+    enum err err = copy_rest(m);
 
     if (!err)
-        err = log_sync(&m->log, 1, LOG_SYNC_ALL);
+        err = log_start_set(m->log, log_start(old), log_start(old));
     if (!err)
-        err = placeholder_make(st, m);
-    if (!err)
-        err = log_rename(m->log, name);
+        err = log_rename(old, name);
+    heap_free(st->heap, name);
     if (err)
         return err;
-    store_replace_log(st, o, m->log, m->dir);
-    TRACE(st->io, replica_moved, name, dir_path(st, m->dir));
-    err = log_delete(old, io_wall_ms(st->io));
-    if (err)
-        TRACE(st->io, partition_not_deleted, (int)strlen(name), name, err_text(err));
-    placeholder_remove(st, m);
-    move_free(st, m);
-    report_directory_chosen(st->owner->node, (struct partition_id){o->topic_id, o->stored->index},
-                            store_dir_id(st, o));
-    maintenance_files_renamed(st->maintenance);
+    log_configure(m->log, log_settings(old));
+    log_configure(old, &m->config);
+    store_replace_log(st, o, m->log, m->target->dir);
+    m->log = old;
+    m->phase = SWITCHED;
+    TRACE(st->io, replica_moved, m->name, dir_path(st, m->target->dir));
     st->ops->log_synced(st->owner, o->user);
     return E_OK;
 }
 
 /* ---- steps ---- */
 
-/* If the disk is full, the move is tried again later. After any other error, the replica stays in its directory. */
-static void retry_or_cancel_move(struct directory_moves *all, struct directory_move *m, enum err err)
+static void enter_next_phase(struct directory_move *m, enum err err)
 {
-    struct store *st = all->store;
+    if (!err)
+        m->phase++;
+    m->caught_up = false;
+    end_step(m, err);
+}
 
-    if (err == E_FULL) {
-        schedule_step_after(all, RETRY_MS * NS_PER_MS);
-        return;
+static void on_source_reserved(struct msg *call)
+{
+    struct directory_move *m = container_of(call, struct directory_move, job.call);
+
+    m->reserved_pieces = 0;
+    enter_next_phase(m, E_OK);
+}
+
+/* Returns the offset at which the copy must be truncated, or its end if it needn't be. -1: it must start over. Both logs are equal up to
+ * the first offset at which the records of a common epoch end in one of them. */
+static int64_t find_divergence(const struct log *log, const struct log *copy)
+{
+    int32_t epoch = epochs_latest(log_epochs(copy));
+    struct epoch_end there = log_epoch_end(log, epoch), here = log_epoch_end(copy, there.epoch);
+    int64_t to = here.end < there.end ? here.end : there.end;
+
+    if (log_start(copy) == log_end(copy))
+        return log_end(copy) <= log_end(log) ? log_end(copy) : -1;
+    if (there.epoch == epoch && there.end >= log_end(copy))
+        return log_end(copy);
+    return epoch < 0 || there.epoch < 0 || to <= log_start(copy) ? -1 : to;
+}
+
+/* Starts a job if the copy has records that the replica lacks, or ends before the replica's start. */
+static bool start_realigning(struct directory_move *m)
+{
+    const struct log *log = m->source->log;
+    int64_t to = m->truncations == log_truncations(log) ? log_end(m->log) : find_divergence(log, m->log);
+
+    if (to == log_end(m->log) && to >= log_start(log)) {
+        m->truncations = log_truncations(log);
+        return false;
     }
-    TRACE(st->io, replica_not_moved, log_name(m->source->log), dir_path(st, m->dir), err_text(err));
-    directory_move_cancel(st->moves, m->source);
+    m->caught_up = false;
+    m->offset = to < log_start(log) ? log_start(log) : to;
+    run_job(m, to < log_start(log) ? restart_copy : truncate_copy, end_step);
+    return true;
 }
 
-static enum err advance_move(struct store *st, struct directory_move *m)
+/* The copy has caught up. */
+static void end_phase(struct directory_move *m)
 {
-    struct log *log = m->source->log;
-    enum err err = E_OK;
-
-    if (log_directory(log)->offline || log_directory(m->log)->offline)
-        return E_KAFKA_STORAGE_ERROR;
-    if (m->truncations != log_truncations(log))
-        err = truncate_copy(st, m);
-    if (!err && log_end(m->log) < log_start(log))
-        err = restart_copy(st, m);
-    if (!err && log_end(m->log) < log_end(log))
-        err = copy_next_piece(st, m);
-    if (!err && log_end(m->log) >= log_end(log))
-        err = move_finish(st, m);
-    return err;
-}
-
-static void advance_next_move(struct msg *msg)
-{
-    struct directory_moves *all = container_of(msg, struct directory_moves, step);
-    struct store *st = all->store;
-    struct throttle_rate rate =
-        throttle_rate(st->owner->config, C_replica_alter_log_dirs_io_max_bytes_per_second);
-    int64_t wait = throttle_wait(&st->owner->node->throttles->directories, &rate, loop_now(st->owner->loop));
-    struct directory_move *m = list_first(&all->all, struct directory_move, link);
     enum err err;
 
-    all->stepping = false;
-    if (all->stopped)
-        loop_return(all->stopped);
-    if (all->stopping || !m)
-        return;
-    if (wait > 0) { /* at most RETRY_MS, because the rate may be raised meanwhile */
-        schedule_step_after(all, wait < RETRY_MS * NS_PER_MS ? wait : RETRY_MS * NS_PER_MS);
+    switch (m->phase) {
+    case COPYING:
+        run_job(m, make_placeholder, enter_next_phase);
+        break;
+    case PREPARED:
+        m->reserved = m->source;
+        store_reserve(m->source, &m->reservation,
+                      call_begin(m->store->owner->loop, &m->job.call, on_source_reserved));
+        break;
+    case RESERVED:
+        run_job(m, rename_copy, enter_next_phase);
+        break;
+    default:
+        err = switch_logs(m);
+        m->caught_up = false;
+        end_step(m, err == E_COLD ? E_OK : err);
+    }
+}
+
+static void begin_step(struct directory_move *m)
+{
+    const struct log *log = m->source ? m->source->log : NULL;
+
+    m->busy = true;
+    if (m->phase == SWITCHED) {
+        run_job(m, sync_old_name, on_old_name_synced);
         return;
     }
-    list_remove(&m->link); /* moves take turns */
-    list_add(&all->all, &m->link);
-    err = advance_move(st, m);
-    if (err)
-        retry_or_cancel_move(all, m, err);
-    if (err != E_FULL)
-        schedule_step(all);
+    m->config = *log_settings(log);
+    if (log_directory(log)->offline || log_directory(m->log)->offline)
+        end_step(m, E_KAFKA_STORAGE_ERROR);
+    else if (log_is_lent(log))
+        end_step(m, E_BUSY);
+    else if (start_realigning(m))
+        return;
+    else if (m->caught_up || log_end(m->log) == log_end(log))
+        end_phase(m);
+    else
+        copy_next_piece(m);
+}
+
+static void pause_target(struct target *t, int64_t ns)
+{
+    struct loop *loop = t->all->store->owner->loop;
+
+    t->pausing = true;
+    timer_set(loop, &t->timer, loop_now(loop) + (ns < RETRY_NS ? ns : RETRY_NS));
+}
+
+/* A move that has reserved its replica keeps the turn, and isn't throttled. */
+static void give_turn(struct target *t)
+{
+    struct store *st = t->all->store;
+    struct throttle_rate rate = move_rate(st);
+    int64_t wait = throttle_wait(&st->owner->node->throttles->directories, &rate, loop_now(st->owner->loop));
+
+    if (t->pausing || (t->turn && t->turn->busy))
+        return;
+    list_each (it, &t->moves)
+        if (!t->turn && !container_of(it, struct directory_move, link)->busy) {
+            t->turn = container_of(it, struct directory_move, link);
+            break;
+        }
+    if (!t->turn)
+        return;
+    if (wait > 0 && !t->turn->reserved)
+        pause_target(t, wait);
+    else
+        begin_step(t->turn);
+}
+
+static void on_pause_ended(struct timer *timer)
+{
+    struct target *t = container_of(timer, struct target, timer);
+
+    t->pausing = false;
+    give_turn(t);
+}
+
+/* Deletes or closes the copy if the move is canceled or the broker stops. A move that has reserved its replica is nearly done, so the stop
+ * waits for it. */
+static void end_if_unwanted(struct directory_move *m)
+{
+    if (m->busy || m->phase == SWITCHED || !(m->canceled || (m->target->all->stopped && !m->reserved)))
+        return;
+    release_source(m);
+    if (m->target->turn == m)
+        m->target->turn = NULL;
+    run_job(m, m->canceled ? delete_copy : close_copy, move_free);
+}
+
+/* If the disk is full, the move is tried again later. After any other error, the replica stays in its directory. */
+static void end_step(struct directory_move *m, enum err err)
+{
+    struct target *t = m->target;
+    struct store *st = m->store;
+    bool retry = (err == E_FULL || err == E_BUSY) && m->phase != OPENING;
+
+    m->busy = false;
+    answer_requests(m, err);
+    if (err && !retry && !m->canceled) {
+        TRACE(st->io, replica_not_moved, m->name, dir_path(st, t->dir), err_text(err));
+        m->canceled = true;
+    }
+    if (m->phase != SWITCHED && (err || m->reserved_pieces > RESERVED_PIECES_MAX))
+        release_source(m);
+    if (t->turn == m && !m->reserved) {
+        t->turn = NULL;
+        list_remove(&m->link);
+        list_add(&t->moves, &m->link);
+    }
+    end_if_unwanted(m);
+    if (!t->turn || t->turn == m) /* by the timer, so that steps without a job don't nest */
+        pause_target(t, !retry ? 0 : err == E_FULL ? RETRY_NS : LENT_NS);
+}
+
+static void cancel_move(struct directory_move *m)
+{
+    m->canceled = true;
+    end_if_unwanted(m);
 }
 
 /* ---- a move begins ---- */
 
-static enum err move_open(struct store *st, struct open_log *o, int dir, const char *name)
+/* `name` is that of an intact copy, or NULL. */
+static void move_begin(struct store *st, struct open_log *o, int dir, const char *name)
 {
-    struct log_start from = {.new_copy = true, .start = -1, .past = {.clean = true, .same_boot = true}};
-    struct directory_move *m;
-    struct log *log;
-    enum err err =
-        log_open(st->env, st->dirs[dir].log_dir, name, &o->topic_id, log_settings(o->log), &from, &log);
+    struct directory_move *m = heap_alloc(st->heap, sizeof(*m));
+    char *fresh = name ? NULL : log_dir_unique_name(st->io, (const char *)o->stored->name.p, "-future");
 
-    if (err)
-        return err;
-    m = heap_alloc(st->heap, sizeof(*m));
-    *m = (struct directory_move){
-        .source = o, .log = log, .dir = dir, .truncations = log_truncations(o->log) - 1};
+    *m = (struct directory_move){.target = &st->moves->targets[dir],
+                                 .store = st,
+                                 .source = o,
+                                 .truncations = log_truncations(o->log) - 1,
+                                 .config = *log_settings(o->log),
+                                 .name = heap_str(st->heap, o->stored->name)};
+    m->log = log_new(st->env, st->dirs[dir].log_dir, name ? name : fresh, &o->topic_id, &m->config, true);
+    heap_free(st->heap, fresh);
+    bytes_init(&m->piece, st->heap);
+    list_init(&m->requests);
+    list_add(&m->target->moves, &m->link);
     o->move = m;
-    list_add(&st->moves->all, &m->link);
-    schedule_step(st->moves);
-    return E_OK;
+    st->moves->n_moves++;
+    run_job(m, open_copy, enter_next_phase);
 }
 
-static enum err move_begin(struct store *st, struct open_log *o, int dir)
+void directory_move_start(struct move_request *r, struct open_log *o)
 {
-    char *name;
-    enum err err;
+    struct store *st = r->store;
+    struct directory_move *m = o ? o->move : NULL;
 
-    if (store_dir_is_offline(st, dir))
-        return E_KAFKA_STORAGE_ERROR;
-    if (o->move && o->move->dir == dir)
-        return E_OK;
-    directory_move_cancel(st->moves, o);
-    if (o->stored->dir == dir)
-        return E_OK;
-    name = log_dir_unique_name(st->io, log_name(o->log), "-future");
-    err = move_open(st, o, dir, name);
-    heap_free(st->heap, name);
-    if (!err)
-        err = log_skip_to(o->move->log, log_end(o->move->log),
-                          io_wall_ms(st->io)); /* creates the copy's directory */
-    if (!err)
-        err = sync_future_dirs(st, dir);
-    if (err)
-        directory_move_cancel(st->moves, o);
-    return err;
-}
-
-enum err directory_move_request(struct store *st, const struct partition_id *id, int dir)
-{
-    const struct image_topic *topic = image_topic_by_id(st->owner->image, id->topic_id);
-    const struct image_partition *ip = topic ? image_partition(topic, id->index) : NULL;
-    const struct stored_partition *s;
-    struct open_log *o;
-    bool is_replica;
-
-    if (!ip)
-        return E_UNKNOWN_TOPIC_OR_PARTITION;
-    if (store_dir_is_offline(st, dir))
-        return E_KAFKA_STORAGE_ERROR;
-    is_replica = ids_has(partition_replicas(ip), st->owner->node->id);
-    s = is_replica ? store_place(st, topic, id->index) : NULL;
-    /* A move out of a cordoned directory can be cancelled: the replica stays there. */
-    if (config_is_cordoned(st->owner->config, dir) && !(s && s->dir == dir && s->open && s->open->move))
-        return E_INVALID_REPLICA_ASSIGNMENT;
-    if (!is_replica) {
-        store_place_in(st, topic, id->index, dir);
-        return E_REPLICA_NOT_AVAILABLE;
-    }
-    o = s && !store_dir_is_offline(st, s->dir) ? s->open : NULL;
-    return o ? move_begin(st, o, dir) : E_KAFKA_STORAGE_ERROR;
-}
-
-/* ---- copies that the last process left ---- */
-
-void directory_move_found(struct directory_moves *all, int dir, const char *name)
-{
-    struct found_copy *f = heap_alloc(all->store->heap, sizeof(*f) + strlen(name) + 1);
-
-    f->dir = dir;
-    memcpy(f->name, name, strlen(name) + 1);
-    list_add(&all->found, &f->link);
-}
-
-static struct slice replica_name_of_copy(const struct found_copy *f)
-{
-    return slice_of(f->name, (size_t)(strrchr(f->name, '.') - f->name));
-}
-
-/* Undoes an interrupted exchange: renames the copy back to its -future name. Returns true if it did. */
-bool directory_move_take_back(struct directory_moves *all, int dir, const char *name)
-{
-    struct store *st = all->store;
-
-    list_each (it, &all->found) {
-        const struct found_copy *f = container_of(it, struct found_copy, link);
-        char *from, *to;
-        enum err err;
-
-        if (f->dir != dir || !slice_eq(replica_name_of_copy(f), SLICE(name)))
-            continue;
-        from = path_join(st->heap, dir_path(st, dir), name);
-        to = path_join(st->heap, dir_path(st, dir), f->name);
-        err = path_move(st->io, from, to); /* replaces only an empty directory: the placeholder */
-        heap_free(st->heap, from);
-        heap_free(st->heap, to);
-        if (!err)
-            return true;
-    }
-    return false;
-}
-
-/* After a crash, a copy may be damaged. The move starts over with a new copy, and only then is the old one removed. */
-static void restart_found_move(struct store *st, const struct found_copy *f, struct open_log *o)
-{
-    const char *dir = dir_path(st, f->dir);
-    char *path = path_join(st->heap, dir, f->name);
-    enum err err = o && !o->move ? move_begin(st, o, f->dir) : E_OK;
-
-    if (err)
-        TRACE(st->io, replica_not_moved, log_name(o->log), dir, err_text(err));
-    err = path_remove(st->io, path);
-    if (err)
-        TRACE(st->io, leftover_not_removed, dir, f->name, err_text(err));
-    heap_free(st->heap, path);
-}
-
-/* Continues a move that the last process began. If the replica can't
- * be loaded, an intact copy stays: the replica's directory may come back. */
-static void resume_found_move(struct store *st, const struct found_copy *f)
-{
-    const struct stored_partition *s = map_get(&st->partitions, replica_name_of_copy(f));
-    struct open_log *o = s && s->dir != f->dir && !store_dir_is_offline(st, s->dir) ? s->open : NULL;
-    enum err err = E_KAFKA_STORAGE_ERROR;
-
-    if (!st->dirs[f->dir].past.clean) {
-        restart_found_move(st, f, o);
+    if (!o || st->moves->stopped || store_dir_is_offline(st, r->dir)) {
+        answer(r, E_KAFKA_STORAGE_ERROR);
         return;
     }
-    if (o && !o->move)
-        err = move_open(st, o, f->dir, f->name);
-    if (err)
-        TRACE(st->io, copy_not_resumed, dir_path(st, f->dir), f->name, err_text(err));
-}
-
-static void resume_found_moves(struct msg *call)
-{
-    struct directory_moves *m = container_of(call, struct directory_moves, found_loaded);
-
-    while (!list_empty(&m->found)) {
-        struct found_copy *f = list_first(&m->found, struct found_copy, link);
-
-        list_remove(&f->link);
-        if (!m->stopping)
-            resume_found_move(m->store, f);
-        heap_free(m->store->heap, f);
+    r->after_end = m && (m->target->dir != r->dir || m->canceled);
+    if (!r->after_end && (m ? m->phase != OPENING : o->stored->dir == r->dir)) {
+        answer(r, E_OK);
+        return;
     }
-}
-
-void directory_moves_resume(struct directory_moves *m)
-{
-    struct store *st = m->store;
-    struct call_group *loads = call_group_new(
-        st->heap, st->owner->loop, call_begin(st->owner->loop, &m->found_loaded, resume_found_moves));
-
-    list_each (it, &m->found) {
-        const struct stored_partition *s =
-            map_get(&st->partitions, replica_name_of_copy(container_of(it, struct found_copy, link)));
-        const struct image_topic *topic = s ? image_topic_by_name(st->owner->image, s->topic) : NULL;
-
-        if (topic && image_partition(topic, s->index))
-            store_prepare(st, topic, s->index, FOR_READING, call_group_add(loads, NULL));
-    }
-    call_group_close(loads);
+    if (!m)
+        move_begin(st, o, r->dir, r->copy_name);
+    else if (r->after_end && m->phase != SWITCHED)
+        cancel_move(m);
+    list_add(&o->move->requests, &r->link);
 }
 
 /* ---- for the store ---- */
 
-void directory_move_cancel(struct directory_moves *all, struct open_log *o)
+void directory_move_forget(struct open_log *o)
 {
-    struct store *st = all->store;
     struct directory_move *m = o->move;
 
     if (!m)
         return;
-    (void)log_delete(m->log, io_wall_ms(st->io)); /* if this fails, the next start finds the copy */
-    placeholder_remove(st, m);
-    move_free(st, m);
-    maintenance_files_renamed(st->maintenance);
-}
-
-void directory_move_configure(struct open_log *o, const struct log_config *config)
-{
-    if (o->move)
-        log_configure(o->move->log, config);
+    o->move = NULL;
+    m->source = NULL;
+    cancel_move(m);
 }
 
 void directory_move_describe(const struct open_log *o, struct replica_location *out)
 {
-    if (!o->move)
+    const struct directory_move *m = o->move;
+
+    if (!m || m->canceled || m->phase == SWITCHED)
         return;
-    out->future_dir = o->move->dir;
-    out->future_size = log_size(o->move->log);
-    out->future_lag = log_end(o->log) - log_end(o->move->log);
+    out->future_dir = m->target->dir;
+    out->future_size = log_size(m->log);
+    out->future_lag = log_end(o->log) - log_end(m->log);
 }
 
 struct directory_moves *directory_moves_new(struct store *st)
 {
-    struct directory_moves *m = heap_alloc(st->heap, sizeof(*m));
+    struct directory_moves *all =
+        heap_alloc(st->heap, sizeof(*all) + (size_t)st->n_dirs * sizeof(*all->targets));
 
-    m->store = st;
-    list_init(&m->all);
-    list_init(&m->found);
-    list_init(&m->timer.link);
-    m->timer.fire = on_timer;
-    return m;
-}
+    all->store = st;
+    for (int i = 0; i < st->n_dirs; i++) {
+        struct target *t = &all->targets[i];
 
-/* Returns the index of the copy's log directory if that can't be marked clean, else -1. */
-int directory_move_close(struct directory_moves *all, struct open_log *o)
-{
-    struct directory_move *m = o->move;
-    int unclean_dir;
-    enum err err;
-
-    if (!m)
-        return -1;
-    err = log_sync(&m->log, 1, LOG_SYNC_ALL);
-    if (err)
-        log_abandon(m->log);
-    else
-        err = log_close(m->log);
-    /* A placeholder is left if the disk was full. The next start sorts that out as it does after a crash. */
-    unclean_dir = err || m->placeholder ? m->dir : -1;
-    move_free(all->store, m);
-    return unclean_dir;
+        *t = (struct target){.all = all, .dir = i, .timer.fire = on_pause_ended};
+        list_init(&t->moves);
+        list_init(&t->timer.link);
+    }
+    return all;
 }
 
 void directory_moves_stop(struct directory_moves *all, struct msg *call)
 {
-    all->stopping = true;
-    timer_stop(&all->timer);
-    if (all->stepping)
-        all->stopped = call;
-    else
-        loop_return(call);
+    all->stopped = call;
+    all->n_moves++;
+    for (int i = 0; i < all->store->n_dirs; i++)
+        list_each (it, &all->targets[i].moves)
+            end_if_unwanted(container_of(it, struct directory_move, link));
+    count_down(all);
 }
 
-void directory_moves_drop(struct directory_moves *m)
+void directory_moves_drop(struct directory_moves *all)
 {
-    resume_found_moves(&m->found_loaded);
-    heap_free(m->store->heap, m);
+    heap_free(all->store->heap, all);
 }

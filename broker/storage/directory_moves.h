@@ -3,41 +3,44 @@
  *     <old>/t-0                    serves until the copy is complete
  *     <new>/t-0.<hex>-future  ───► <new>/t-0        then <old>/t-0 is deleted
  *
- * A move copies one piece of the log at a time, so that the loop can do other work between the pieces. In one last step
- * between two appends, it copies the rest and replaces the old log by the copy. If the broker crashes at any moment, one
- * of the two logs is complete and has its usual name. After a clean shutdown the copy continues where it was; after a
+ * The pool copies the log one piece at a time, while the replica takes appends and reads. In one last step between two appends, the
+ * partition's loop copies the rest and replaces the old log by the copy. After a clean shutdown the copy continues where it was; after a
  * crash it starts over.
  *
- * Loop:   the partition's serving loop.
- * Memory: MOVE_BYTES while a piece is copied, a small struct for each move.
- * Always: the copy holds what the replica holds, up to the copy's end. If the replica was truncated since the last
- *         piece, the copy is truncated first.
- *         From before the response until the old log is deleted, <new> durably has a -future directory of the replica. It is
- *         the only record of the move. While the copy takes its final name, an empty one stands in for it: the placeholder. */
+ * Loop:   the partition's serving loop. The moves into one directory take turns; those into other directories don't wait for them.
+ * Memory: MOVE_BYTES for each directory while a piece is copied, a small struct for each move.
+ * Always: 1. The copy holds what the replica holds, up to the copy's end. If the replica was truncated since the last
+ *            piece, the copy is truncated first.
+ *         2. From before the response until the old log is deleted, <new> durably has a -future directory of the replica. It is
+ *            the only record of the move. While the copy has its final name, an empty one stands in for it: the placeholder.
+ *         3. The rename of the old log ends the move. Until then a startup prefers the log that has no placeholder beside it.
+ *         4. Every record that counts as synced is on disk in both logs, until that rename is durable. So the replica's own syncs wait
+ *            while the move takes its last steps. */
 #pragma once
 #include "broker/storage/store.h"
 
-/* Begins to move a replica to log.dirs[dir], and cancels an earlier move of it. If the replica is already there, it only cancels.
- * E_REPLICA_NOT_AVAILABLE: this broker doesn't have the replica; if it gets it, it will create it in that directory.
- * E_INVALID_REPLICA_ASSIGNMENT (the directory is cordoned), E_UNKNOWN_TOPIC_OR_PARTITION, E_KAFKA_STORAGE_ERROR */
-enum err directory_move_request(struct store *st, const struct partition_id *id, int dir);
+struct move_request {
+    struct partition_id id;
+    int dir;      /* index in log.dirs */
+    enum err err; /* the result */
+    /* ---- storage's own ---- */
+    const char *copy_name; /* of an intact copy to continue; NULL: a new one */
+    struct store *store;
+    struct msg *call;
+    struct list link;
+    bool after_end; /* it waits for the end of an earlier move, and not for the start of its own */
+};
 
-/* ---- for storage/ ---- */
+/* Begins to move the replica `o` to r->dir, and cancels an earlier move of it. If the replica is already there, it only cancels. Returns
+ * r->call when that is durable. `o` is NULL if the partition couldn't be loaded. */
+void directory_move_start(struct move_request *r, struct open_log *o);
 
 struct directory_moves;
 struct directory_moves *directory_moves_new(struct store *st);
-/* Called at the start of the broker for each unfinished copy in a log directory. `name` is copied. */
-void directory_move_found(struct directory_moves *all, int dir, const char *name);
-/* Called at startup for a second log of a replica. If a crash interrupted it while it replaced the first log, turns it back into an
- * unfinished copy and returns true. */
-bool directory_move_take_back(struct directory_moves *all, int dir, const char *name);
-void directory_moves_resume(struct directory_moves *all); /* continues the moves that were found */
-void directory_moves_stop(struct directory_moves *all, struct msg *call);
+void directory_moves_stop(struct directory_moves *all,
+                          struct msg *call); /* closes the copies, and keeps them for the next start */
 void directory_moves_drop(struct directory_moves *all);
 
 /* These do nothing if the log isn't being moved. */
-void directory_move_configure(struct open_log *o, const struct log_config *config);
 void directory_move_describe(const struct open_log *o, struct replica_location *out);
-void directory_move_cancel(struct directory_moves *all, struct open_log *o); /* deletes the copy */
-/* Closes the copy and keeps it for the next start. Returns its directory if that isn't clean now, else -1. */
-int directory_move_close(struct directory_moves *all, struct open_log *o);
+void directory_move_forget(struct open_log *o); /* the partition goes away; its copy is deleted soon */

@@ -33,6 +33,7 @@ void store_reserve(struct open_log *o, struct log_reservation *r, struct msg *ca
 
     r->call = call;
     list_add(&o->reservations, &r->link);
+    store_task_cancel(o);
     if (first)
         grant_first_reservation(o);
 }
@@ -42,6 +43,7 @@ void store_release(struct open_log *o)
     ASSERT(o->n_jobs == 0 && !list_empty(&o->reservations));
     list_remove(o->reservations.next);
     flush_resume(o);
+    retention_resume(o);
     grant_first_reservation(o);
 }
 
@@ -71,7 +73,6 @@ static void on_work_done(struct msg *call)
     struct open_log *o = job->open;
 
     log_env_join(job->fork);
-    maintenance_files_renamed(st->maintenance);
     if (job->from.new_copy) { /* the checkpoint files may have the rows of the directory that was set aside */
         o->stored->recovery_point = log_is_loaded(o->log) ? INT64_MAX : 0;
         o->stored->start = -1;
@@ -79,6 +80,7 @@ static void on_work_done(struct msg *call)
     if (o->user)
         st->ops->log_synced(st->owner, o->user);
     end_job(job, job->err);
+    retention_files_renamed(st->retention);
 }
 
 static void on_log_reserved(struct msg *call)

@@ -39,10 +39,7 @@ void store_configure_defaults(struct store *st)
 
 void store_configure(struct store *st, struct open_log *o)
 {
-    const struct log_config *config = settings_read(st, o);
-
-    log_configure(o->log, config);
-    directory_move_configure(o, config);
+    log_configure(o->log, settings_read(st, o));
     flush_schedule(o);
     cleaner_track_log(st->cleaner, o);
 }
@@ -56,13 +53,13 @@ struct open_log *open_log_new(struct store *st, struct stored_partition *s, cons
     bool new_copy = s->fresh && st->dirs[s->dir].stale_rows != STALE_NONE && ip && ip->partition_epoch > 0;
     struct open_log *o = heap_alloc(st->heap, sizeof(*o));
 
-    *o = (struct open_log){.stored = s, .topic_id = topic->id};
+    *o = (struct open_log){.store = st, .stored = s, .topic_id = topic->id};
     o->log = log_new(st->env, st->dirs[s->dir].log_dir, stored_name(s), &topic->id, settings_read(st, o),
                      new_copy);
     if (new_copy)
         s->recovery_point = INT64_MAX;
     list_init(&o->reservations);
-    maintenance_init_log(o);
+    list_init(&o->to_retain);
     flush_init_log(st->flusher, o);
     store_follow_removal(st, o);
     s->opening = o;
@@ -79,7 +76,8 @@ static void hand_to_replica(struct store *st, struct open_log *o)
     st->dirty = true;
     cleaner_track_log(st->cleaner, o);
     st->ops->loaded(st->owner, o, &(struct partition_id){o->topic_id, s->index});
-    maintenance_loaded(st->maintenance, o);
+    if (s->retention_due)
+        retention_check(st->retention, o);
 }
 
 /* Returns false if the pool has to load the partition. */

@@ -170,6 +170,7 @@ struct misplaced {
     const struct image_topic *topic;
     int32_t index;
     int dir;
+    bool arriving; /* a move has a placeholder beside it, so any other log of the partition is preferred */
     int64_t rows[ROWS_KINDS];
 };
 
@@ -192,14 +193,15 @@ static struct store *store_for_partition(const struct search *s, struct slice to
     return partition_loop(s->node, topic, index)->store;
 }
 
-static void add_misplaced(struct search *s, const char *name, const struct image_topic *topic, int32_t index,
-                          const int64_t rows[ROWS_KINDS])
+static struct misplaced *add_misplaced(struct search *s, const char *name, const struct image_topic *topic,
+                                       int32_t index, const int64_t rows[ROWS_KINDS])
 {
     struct misplaced *e = vector_add(&s->arena, &s->misplaced);
 
     *e = (struct misplaced){
         .name = arena_str(&s->arena, SLICE(name)), .topic = topic, .index = index, .dir = s->dir};
     memcpy(e->rows, rows, sizeof(e->rows));
+    return e;
 }
 
 /* A partition that has just moved here may have no row in this directory's checkpoint yet. Then the row in another directory tells
@@ -219,6 +221,15 @@ static int64_t log_start_in_other_dirs(const struct search *s, struct slice topi
     return start;
 }
 
+static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                          int32_t index)
+{
+    const struct search *s = arg;
+
+    if (kind == LOG_DIR_FUTURE)
+        found_copies_add(store_for_partition(s, topic, index)->found_copies, s->dir, name);
+}
+
 static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                          int32_t index)
 {
@@ -227,11 +238,12 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     const struct image_partition *p;
     int64_t rows[ROWS_KINDS];
     struct store *st;
+    bool arriving;
 
     if (kind == LOG_DIR_DELETE)
         bytes_add(&s->deleted, name, strlen(name) + 1);
-    if (kind == LOG_DIR_FUTURE)
-        directory_move_found(store_for_partition(s, topic, index)->moves, s->dir, name);
+    if (s->log_dirs->n == 1)
+        on_copy_found(s, name, kind, topic, index);
     if (kind != LOG_DIR_LIVE || slice_eq(topic, SLICE(METADATA_TOPIC)))
         return;
     t = image_topic_by_name(s->image, topic);
@@ -251,8 +263,9 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
         rows[ROWS_START] = log_start_in_other_dirs(s, topic, index, checkpoint_topic(&t->id));
     s->n_found++;
     st = store_for_partition(s, topic, index);
-    if (store_dir_in_metadata(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
-        add_misplaced(s, name, t, index, rows);
+    arriving = found_copies_have(st->found_copies, s->dir, name);
+    if (arriving || store_dir_in_metadata(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
+        add_misplaced(s, name, t, index, rows)->arriving = arriving;
 }
 
 /* Handles a partition in another directory than the metadata says: an operator moved it, or the last process couldn't report it. Its
@@ -270,7 +283,7 @@ static void adopt_misplaced(const struct search *s, const struct misplaced *e)
     } else if (store_add_found(st, e->dir, e->name, e->rows)) {
         if (ids_has(partition_replicas(image_partition(e->topic, e->index)), s->node->id))
             report_directory_chosen(s->node, partition_id_of(e->topic, e->index), dir->meta.directory_id);
-    } else if (!directory_move_take_back(st->moves, e->dir, e->name)) {
+    } else if (!found_copies_take_back(st->found_copies, e->dir, e->name)) {
         enum err err = log_dir_mark_stray(st->io, dir->path, e->name);
 
         TRACE(st->io, partition_duplicate, dir->path, e->name, err_text(err));
@@ -333,7 +346,9 @@ static void find_partitions_in_dir(struct search *s)
 
     s->n_found = s->n_unknown = 0;
     bytes_init(&s->deleted, all->heap);
-    err = log_dir_list(all->io, path, on_dir_found, s);
+    err = all->n > 1 ? log_dir_list(all->io, path, on_copy_found, s) : E_OK; /* before the logs beside them */
+    if (!err)
+        err = log_dir_list(all->io, path, on_dir_found, s);
     if (err)
         mark_unreadable(s, err);
     remove_deleted_dirs(s);
@@ -417,8 +432,10 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
         all_read &= !all->dirs[s.dir].offline;
     }
     checkpoints_drop(&s);
-    for (int i = 0; i < s.misplaced.n; i++)
-        adopt_misplaced(&s, &s.misplaced.v[i]);
+    for (int arriving = 0; arriving < 2; arriving++)
+        for (int i = 0; i < s.misplaced.n; i++)
+            if (s.misplaced.v[i].arriving == arriving)
+                adopt_misplaced(&s, &s.misplaced.v[i]);
     if (all_read) /* else it may be the directory that can't be read, which was logged */
         log_missing_dirs(&s);
     arena_drop(&s.arena);

@@ -133,7 +133,7 @@ void log_storage_start_on_loop(struct serving_loop *owner)
 
     maintenance_start(st->maintenance);
     cleaner_start(st->cleaner);
-    directory_moves_resume(st->moves);
+    found_copies_resume(st->found_copies);
     if (log_dirs_must_recover(s->dirs))
         scan_partitions(st);
     else if (owner->index == 0)
@@ -153,6 +153,8 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
     flusher_stop(st->flusher, call_group_add(g, NULL));
     maintenance_stop(st->maintenance, call_group_add(g, NULL));
     cleaner_stop(st->cleaner, call_group_add(g, NULL));
+    retention_stop(st->retention, call_group_add(g, NULL));
+    found_copies_stop(st->found_copies, call_group_add(g, NULL));
     directory_moves_stop(st->moves, call_group_add(g, NULL));
     call_group_close(g);
 }

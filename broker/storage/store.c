@@ -250,7 +250,7 @@ struct uuid store_dir_id(const struct store *st, const struct open_log *o)
 void store_appended(struct store *st, struct open_log *o)
 {
     st->dirty = true;
-    maintenance_appended(st->maintenance, o);
+    o->appended = true;
     flush_schedule(o);
 }
 
@@ -272,7 +272,8 @@ enum err store_delete_records(struct store *st, struct open_log *o, int64_t offs
     if (err)
         return err;
     st->dirty = true;
-    return maintenance_apply_retention(st->maintenance, o);
+    retention_check(st->retention, o);
+    return E_OK;
 }
 
 void store_replace_log(struct store *st, struct open_log *o, struct log *copy, int dir)
@@ -280,6 +281,7 @@ void store_replace_log(struct store *st, struct open_log *o, struct log *copy, i
     struct stored_partition *s = o->stored;
 
     cleaner_forget(st->cleaner, s);
+    retention_forget(o);
     o->log = copy;
     st->dirs[s->dir].n_partitions--;
     st->dirs[dir].n_partitions++;
@@ -453,7 +455,6 @@ static struct log_env *env_new(struct store *st)
                                  .producer_expiration_ms = config_int(config, C_producer_id_expiration_ms),
                                  .producers_bytes_max = io_memory_max(st->io) / PRODUCERS_SHARE / loops,
                                  .segments_max = io_memory_max(st->io) / MEMORY_PER_SEGMENT / loops,
-                                 .in_steps = true,
                                  .never_wait = true,
                                  .keep_free = (int64_t)2 * LOG_RESERVE_BYTES,
                                  .failed = on_dir_failed,
@@ -476,8 +477,10 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
     st->env = env_new(st);
     st->maintenance = maintenance_new(st);
     st->cleaner = cleaner_new(st);
-    st->moves = directory_moves_new(st);
     st->n_dirs = dirs->n;
+    st->retention = retention_new(st);
+    st->moves = directory_moves_new(st);
+    st->found_copies = found_copies_new(st);
     st->flusher = flusher_new(st);
     st->dirs = heap_alloc(st->heap, (size_t)dirs->n * sizeof(*st->dirs));
     for (int i = 0; i < dirs->n; i++) {
@@ -516,7 +519,9 @@ void store_drop(struct store *st)
     flusher_drop(st->flusher);
     maintenance_drop(st->maintenance);
     cleaner_drop(st->cleaner);
+    retention_drop(st->retention);
     directory_moves_drop(st->moves);
+    found_copies_drop(st->found_copies);
     log_env_drop(st->env);
     codec_cache_drop(st->codecs);
     heap_free(st->heap, st->dirs);

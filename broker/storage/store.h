@@ -65,7 +65,7 @@ void store_flush(struct store *st, struct open_log *o, struct msg *call);
 void store_truncated(struct store *st, struct open_log *o);
 void store_offsets_changed(
     struct store *st); /* a high watermark has changed, so the next checkpoint must be written */
-/* Moves the log's start up to `offset`, and deletes the segments before it. */
+/* Moves the log's start up to `offset`, and has the segments before it deleted soon. */
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
 /* Syncs and closes all logs, and waits for the deletions. After log_storage_stop(). */
 void store_close(struct store *st, struct msg *call);
@@ -86,7 +86,8 @@ enum dir_work {
 struct pool_queue *store_queue(const struct store *st, const struct open_log *o, enum dir_work kind);
 
 /* Several jobs of the pool may use a log's files while its loop appends and reads. Work that would disturb them, such as deleting or
- * truncating the log, reserves it first. A reservation is granted when the jobs have ended and the earlier reservations are released. */
+ * truncating the log, reserves it first. A reservation is granted when the jobs have ended and the earlier reservations are released.
+ * It cancels retention and compaction of the log (tasks.h). */
 bool store_job_begin(struct open_log *o); /* false: the log is reserved, or is about to be */
 void store_job_end(struct open_log *o);
 struct log_reservation {

@@ -8,7 +8,10 @@
 #include "broker/storage/directory_moves.h"
 #include "broker/storage/flush.h"
 #include "broker/storage/maintenance.h"
+#include "broker/storage/move_requests.h"
+#include "broker/storage/retention.h"
 #include "broker/storage/store.h"
+#include "broker/storage/tasks.h"
 #include "log/checkpoint.h"
 
 /* One of log.dirs, as one loop sees it. */
@@ -56,17 +59,21 @@ static inline const char *stored_name(const struct stored_partition *s)
 }
 
 struct open_log {
+    struct store *store;
     struct stored_partition *stored;
     struct partition *user; /* NULL: it isn't loaded yet, or the partition is gone */
     struct uuid topic_id;
     struct log *log;
     struct log_config *own_config; /* NULL: the topic has no settings, store.defaults apply */
     bool load_failed;
-    int n_jobs;                         /* store_job_begin() */
-    struct list reservations;           /* the first one is granted if there are no jobs */
-    struct log_maintenance maintenance; /* maintenance.c changes it */
-    struct log_flush flush;             /* flush.c changes it */
-    struct directory_move *move;        /* directory_moves.c changes it; NULL: there is none */
+    bool retention_postponed;    /* by a reservation */
+    bool appended;               /* since the last check of maintenance.c */
+    int n_jobs;                  /* store_job_begin() */
+    struct list reservations;    /* the first one is granted if there are no jobs */
+    struct store_task *task;     /* tasks.c changes it; NULL: there is none */
+    struct list to_retain;       /* retention.c links it while the log waits there */
+    struct log_flush flush;      /* flush.c changes it */
+    struct directory_move *move; /* directory_moves.c changes it; NULL: there is none */
 };
 
 struct store {
@@ -94,7 +101,9 @@ struct store {
     struct flusher *flusher;
     struct maintenance *maintenance;
     struct cleaner *cleaner;
+    struct retention *retention;
     struct directory_moves *moves;
+    struct found_copies *found_copies;
 };
 
 struct store *store_new(struct log_storage *storage, struct serving_loop *owner, const struct log_dirs *dirs,

@@ -21,6 +21,7 @@ struct throttles {
     struct throttle leader;      /* for followers that copy from this broker */
     struct throttle follower;    /* for copying from leaders */
     struct throttle directories; /* for copying between log directories */
+    struct throttle cleaner;     /* for compaction */
     atomic_bool
         large_batch_taken; /* one fetch stream at a time may take memory for a very large batch: replica/fetcher.h */
 };

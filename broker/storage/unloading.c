@@ -164,7 +164,7 @@ static void end_unload(struct unload *u)
         record_closed(st, u);
     else
         record_removed(st, u);
-    maintenance_forget(o);
+    retention_forget(o);
     flush_forget(o);
     log_abandon(o->log);
     heap_free(st->heap, o->own_config);
@@ -222,7 +222,7 @@ static void on_job_done(struct msg *call)
     struct store *st = job->dir->store;
 
     log_env_join(job->fork);
-    maintenance_files_renamed(st->maintenance);
+    retention_files_renamed(st->retention);
     list_each_safe (it, &job->logs)
         end_unload(container_of(it, struct unload, link));
     job->dir->n_unload_jobs--;
@@ -235,10 +235,7 @@ static void take_for_closing(struct store *st, struct unload *u)
 {
     struct open_log *o = u->open;
     struct stored_partition *s = o->stored;
-    int unclean_dir = directory_move_close(st->moves, o);
 
-    if (unclean_dir >= 0)
-        st->dirs[unclean_dir].close_failed = true;
     u->was_open = s->open != NULL;
     if (u->was_open) {
         s->hw = st->ops->high_watermark(o->user);
@@ -296,8 +293,8 @@ static void remove_partition(struct store *st, const struct image_topic *topic, 
     if (!o)
         o = open_log_new(st, s, topic);
     cleaner_forget(st->cleaner, s);
-    directory_move_cancel(st->moves, o);
-    maintenance_forget(o);
+    directory_move_forget(o);
+    retention_forget(o);
     flush_forget(o);
     map_put(&st->removals, s->name, unload(st, o, ending));
     o->user = NULL;

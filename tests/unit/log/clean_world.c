@@ -141,17 +141,36 @@ enum err clean_world_fill(struct clean_world *w, int batches, int keys)
     return err;
 }
 
+enum err clean_world_find_range(struct clean_world *w, int64_t stable_end, struct clean_range *range)
+{
+    struct log_task timestamps;
+    enum err err = clean_find_range(w->log, w->checkpoint, stable_end, w->now_ms, range);
+
+    if (err != E_COLD)
+        return err;
+    clean_load_timestamps(&timestamps, w->log);
+    err = log_task_run(&timestamps, w->now_ms);
+    return err ? err : clean_find_range(w->log, w->checkpoint, stable_end, w->now_ms, range);
+}
+
+enum err clean_world_step(struct clean_world *w, struct clean *c)
+{
+    enum err err = log_task_advance(clean_task(c), w->now_ms);
+
+    if (err == E_BUSY)
+        log_task_work(clean_task(c));
+    return err;
+}
+
 enum err clean_world_clean(struct clean_world *w, uint64_t map_bytes)
 {
     struct clean_range range;
-    enum err err = clean_find_range(w->log, w->checkpoint, log_end(w->log), w->now_ms, &range);
+    enum err err = clean_world_find_range(w, log_end(w->log), &range);
 
     if (err || !range.due)
         return err;
     struct clean *c = clean_new(w->log, &range, map_bytes, w->now_ms);
-    do
-        err = clean_step(c, w->now_ms);
-    while (err == E_BUSY);
+    err = log_task_run(clean_task(c), w->now_ms);
     if (!err)
         w->checkpoint = clean_reached_offset(c);
     clean_drop(c);

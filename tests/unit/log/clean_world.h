@@ -41,6 +41,9 @@ void clean_world_maintenance(struct clean_world *w);
 void clean_world_abandon(struct clean_world *w); /* frees everything without any file I/O */
 enum err clean_world_append(struct clean_world *w, int n, int keys); /* one batch of random records */
 enum err clean_world_fill(struct clean_world *w, int batches, int keys);
+/* Like clean_find_range(), but loads missing timestamps first. */
+enum err clean_world_find_range(struct clean_world *w, int64_t stable_end, struct clean_range *range);
+enum err clean_world_step(struct clean_world *w, struct clean *c); /* advances it, and does its next work */
 enum err clean_world_clean(struct clean_world *w,
                            uint64_t map_bytes); /* runs one compaction; moves the checkpoint */
 /* Checks the log against the model: offsets increase, each record equals the one appended at its offset, and the last value of each key is

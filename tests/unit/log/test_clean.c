@@ -1,4 +1,3 @@
-#include "log/clean_task.h"
 #include "tests/unit/log/clean_world.h"
 #include <limits.h>
 
@@ -55,7 +54,7 @@ static void expire_tombstones(struct loop *loop, void *arg)
         CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
         struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
         enum err err;
-        while ((err = clean_step(c, w->now_ms)) == E_BUSY)
+        while ((err = clean_world_step(w, c)) == E_BUSY)
             ;
         CHECK_OK(err);
         p[i] = *clean_progress(c);
@@ -163,35 +162,79 @@ TEST(clean, reader_keeps_a_replaced_segment_file)
     in_sim(6, read_during_compaction, &w);
 }
 
-static void retention_during_compaction(struct loop *loop, void *arg)
+static struct clean *begin_compaction(struct clean_world *w)
+{
+    struct clean_range range;
+
+    CHECK_OK(clean_world_find_range(w, log_end(w->log), &range));
+    return clean_new(w->log, &range, MAP_BYTES, w->now_ms);
+}
+
+static void use_between_steps(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;
-    struct clean_range range;
-    int removed;
-
-    (void)loop;
-    CHECK_OK(clean_world_open(w, w->io));
-    CHECK_OK(clean_world_fill(w, 100, 2));
-    CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
-    struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
-    CHECK_EQ(clean_step(c, w->now_ms), E_BUSY);
-    CHECK_OK(log_start_set(w->log, w->n - 1, w->n));
-    CHECK_OK(log_apply_retention(w->log, w->now_ms, w->n, &removed));
-    CHECK(removed > 0);
+    struct clean *c;
     enum err err;
-    while ((err = clean_step(c, w->now_ms)) == E_BUSY)
-        ;
-    CHECK_EQ(err, E_CANCELED);
+
+    CHECK_OK(clean_world_open(w, w->io));
+    CHECK_OK(clean_world_fill(w, 60, CLEAN_WORLD_KEYS));
+    w->config.segment_bytes = 4000;
+    c = begin_compaction(w);
+    while ((err = log_task_advance(clean_task(c), w->now_ms)) == E_BUSY) {
+        clean_world_check(w, 0, w->n);
+        log_task_work(clean_task(c));
+        CHECK_OK(log_release_files(w->log)); /* so the check opens each file by its name */
+        clean_world_check(w, 0, w->n);
+        CHECK_OK(clean_world_fill(w, 1, CLEAN_WORLD_KEYS));
+    }
+    CHECK_OK(err);
+    CHECK(clean_progress(c)->segments_after > 1);
     clean_drop(c);
-    clean_world_check(w, 0, 0);
     CHECK_OK(clean_world_close(w));
 }
 
-/* If retention deletes segments during a compaction, the compaction is canceled and the log stays intact. */
-TEST(clean, retention_cancels_a_compaction)
+/* A log takes appends and gives readers the right records at every moment of a compaction, also while segment files are being renamed. */
+TEST(clean, log_is_usable_at_every_step)
 {
     struct clean_world w;
-    in_sim(7, retention_during_compaction, &w);
+    in_sim(7, use_between_steps, &w);
+}
+
+static void count_temporary_file(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    *(int *)arg += strstr(path, ".cleaned") || strstr(path, ".swap");
+}
+
+static void cancel_at_each_step(struct loop *loop, void *arg)
+{
+    struct clean_world *w = arg;
+    enum err err = E_CANCELED;
+
+    CHECK_OK(clean_world_open(w, w->io));
+    CHECK_OK(clean_world_fill(w, 60, CLEAN_WORLD_KEYS));
+    for (int steps = 0; err == E_CANCELED; steps++) {
+        struct clean *c = begin_compaction(w);
+        int after = 0, left = 0;
+
+        for (int i = 0; (err = clean_world_step(w, c)) == E_BUSY; i++) {
+            after += i > steps;
+            if (i == steps)
+                log_task_cancel(clean_task(c));
+        }
+        clean_drop(c);
+        sim_files(sim_of(w->io), 1, "d", count_temporary_file, &left);
+        CHECK(after <= 2 && left == 0);
+        clean_world_check(w, 0, w->n);
+    }
+    CHECK_OK(err);
+    CHECK_OK(clean_world_close(w));
+}
+
+/* A compaction that is canceled ends within two steps, leaves no temporary file, and the log stays intact. */
+TEST(clean, cancellation_is_prompt_at_every_step)
+{
+    struct clean_world w;
+    in_sim(12, cancel_at_each_step, &w);
 }
 
 static void reset_during_compaction(struct loop *loop, void *arg)
@@ -205,13 +248,13 @@ static void reset_during_compaction(struct loop *loop, void *arg)
     CHECK_OK(clean_world_fill(w, 100, 2));
     CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
     struct clean *c = clean_new(w->log, &range, MAP_BYTES, w->now_ms);
-    CHECK_EQ(clean_step(c, w->now_ms), E_BUSY);
+    CHECK_EQ(clean_world_step(w, c), E_BUSY);
     CHECK_OK(log_restart_at(w->log, 0, w->now_ms));
     w->n = 0;
     w->sequence = 0;
     test_random_init(&w->random, 8);
     CHECK_OK(clean_world_fill(w, 100, 2)); /* segments with the same bases again */
-    CHECK_EQ(clean_step(c, w->now_ms), E_CANCELED);
+    CHECK_EQ(clean_world_step(w, c), E_CANCELED);
     clean_drop(c);
     clean_world_check(w, 0, 0);
     CHECK_OK(clean_world_close(w));
@@ -252,45 +295,30 @@ TEST(clean, damaged_log_is_not_compacted)
     in_sim(9, damaged, &w);
 }
 
-static void large_segment(struct loop *loop, void *arg)
+static void choose_after_restart(struct loop *loop, void *arg)
 {
     struct clean_world *w = arg;
     struct clean_range range;
+    int64_t calls;
 
-    (void)loop;
-    w->config.segment_bytes = 9 << 20;
     CHECK_OK(clean_world_open(w, w->io));
-    for (int i = 0; i < 10; i++) {
-        struct batch_record r = {.timestamp = w->now_ms, .key = SLICE("key")};
-        struct log_append a = {.now_ms = w->now_ms};
-        struct batch_spec spec;
-        struct bytes out;
-
-        r.value = slice_of(heap_alloc(io_heap(w->io), 1 << 20), 1 << 20);
-        batch_spec_init(&spec);
-        spec.v = &r;
-        spec.n = 1;
-        bytes_init(&out, io_heap(w->io));
-        batch_build(w->codecs, &spec, &out);
-        a.bytes = bytes_slice(&out);
-        CHECK_OK(log_append(w->log, &a));
-        bytes_drop(&out);
-        heap_free(io_heap(w->io), r.value.p);
-    }
-    CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
-    CHECK(!range.due);
-    CHECK_OK(log_sync(&w->log, 1, LOG_SYNC_DATA));
-    CHECK_OK(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range));
-    CHECK(range.due && range.upto == 8);
+    CHECK_OK(clean_world_fill(w, 100, 2));
+    CHECK_OK(clean_world_close(w));
+    w->config.min_compaction_lag_ms = 500;
+    CHECK_OK(clean_world_open(w, w->io));
+    calls = sim_file_calls(sim_of(w->io), 1);
+    CHECK_EQ(clean_find_range(w->log, -1, log_end(w->log), w->now_ms, &range), E_COLD);
+    CHECK_EQ(sim_file_calls(sim_of(w->io), 1), calls);
+    CHECK_OK(clean_world_find_range(w, log_end(w->log), &range));
+    CHECK(range.due && w->records[range.upto - 1].timestamp <= w->now_ms - 500);
     CHECK_OK(clean_world_close(w));
 }
 
-/* A large segment that hasn't been fsynced isn't compacted until the log has been synced, because syncing it during compaction would be
- * slow. */
-TEST(clean, large_segments_are_compacted_only_after_a_sync)
+/* Choosing what to compact reads no file. After a restart, min.compaction.lag.ms holds once a task has loaded the timestamps. */
+TEST(clean, choosing_reads_no_file)
 {
     struct clean_world w;
-    in_sim(10, large_segment, &w);
+    in_sim(10, choose_after_restart, &w);
 }
 
 static void random_operations(struct loop *loop, void *arg)
@@ -328,132 +356,6 @@ TEST_EACH(clean, random_operations_match_the_model, seeds)
 {
     struct clean_world w;
     in_sim(*row, random_operations, &w);
-}
-
-/* ---- compaction as a task on the event loop ---- */
-
-struct task_run {
-    struct clean_task task;
-    struct msg other;
-    struct loop *loop;
-    struct clean_world w;
-    int others; /* how often another message ran during the compaction */
-    bool done;
-    enum err err;
-    int64_t began, ended;
-};
-
-static void other_turn(struct msg *msg)
-{
-    struct task_run *t = container_of(msg, struct task_run, other);
-
-    if (t->done)
-        return;
-    t->others++;
-    loop_post(t->loop, &t->other, other_turn);
-}
-
-static void task_done(struct clean_task *task, enum err err)
-{
-    struct task_run *t = container_of(task, struct task_run, task);
-
-    t->done = true;
-    t->err = err;
-    t->ended = loop_now(t->loop);
-}
-
-static void task_begin(struct loop *loop, void *arg)
-{
-    struct task_run *t = arg;
-    struct clean_range range;
-
-    t->loop = loop;
-    CHECK_OK(clean_world_open(&t->w, t->w.io));
-    CHECK_OK(clean_world_fill(&t->w, 300, 4));
-    CHECK_OK(clean_find_range(t->w.log, -1, log_end(t->w.log), t->w.now_ms, &range));
-    t->task.loop = loop;
-    t->task.io = t->w.io;
-    t->task.done = task_done;
-    t->began = loop_now(loop);
-    clean_task_start(&t->task, clean_new(t->w.log, &range, MAP_BYTES, t->w.now_ms));
-    loop_post(loop, &t->other, other_turn);
-}
-
-static void task_end(struct loop *loop, void *arg)
-{
-    struct task_run *t = arg;
-
-    (void)loop;
-    clean_world_check(&t->w, 0, t->task.reached);
-    CHECK_OK(clean_world_close(&t->w));
-}
-
-static bool is_done(void *arg)
-{
-    return ((struct task_run *)arg)->done;
-}
-
-/* A compaction works in small increments, so its event loop handles other messages while it is in progress. */
-TEST(clean_task, compaction_does_not_block_the_event_loop)
-{
-    struct sim *s = sim_new(21);
-    struct task_run t = {.task.bytes_per_second = 1e300};
-
-    clean_world_init(&t.w, model, 21);
-    t.w.io = sim_node(s, 1);
-    CHECK(sim_call(s, t.w.io, LOOP_DISK, task_begin, &t));
-    CHECK(!t.done);
-    CHECK(sim_run(s, is_done, &t, (int64_t)60e9));
-    CHECK_OK(t.err);
-    CHECK(t.others > 10 && t.task.progress.segments_after > 0);
-    CHECK(sim_call(s, t.w.io, LOOP_DISK, task_end, &t));
-    sim_drop(s);
-}
-
-/* A compaction reads and writes no faster than its bytes_per_second limit. */
-TEST(clean_task, io_is_throttled)
-{
-    struct sim *s = sim_new(22);
-    struct task_run t = {.task.bytes_per_second = 10000};
-
-    clean_world_init(&t.w, model, 22);
-    t.w.io = sim_node(s, 1);
-    CHECK(sim_call(s, t.w.io, LOOP_DISK, task_begin, &t));
-    CHECK(sim_run(s, is_done, &t, (int64_t)600e9));
-    int64_t bytes = t.task.progress.bytes_read + t.task.progress.bytes_written;
-    CHECK_OK(t.err);
-    CHECK(t.ended - t.began > (bytes - 4 * CLEAN_STEP_BYTES) * 100000 && t.ended - t.began > (int64_t)1e9);
-    CHECK(sim_call(s, t.w.io, LOOP_DISK, task_end, &t));
-    sim_drop(s);
-}
-
-static void task_stop(struct loop *loop, void *arg)
-{
-    struct task_run *t = arg;
-
-    (void)loop;
-    clean_task_stop(&t->task);
-    clean_task_stop(&t->task);
-    CHECK(!t->done);
-    clean_world_check(&t->w, 0, t->w.n);
-    CHECK_OK(clean_world_close(&t->w));
-}
-
-/* If a running compaction is stopped with clean_task_stop(), it releases the partition's log immediately. Its completion callback runs
- * later, with E_CANCELED. */
-TEST(clean_task, stop_releases_the_log_immediately)
-{
-    struct sim *s = sim_new(23);
-    struct task_run t = {.task.bytes_per_second = 10000};
-
-    clean_world_init(&t.w, model, 23);
-    t.w.io = sim_node(s, 1);
-    CHECK(sim_call(s, t.w.io, LOOP_DISK, task_begin, &t));
-    CHECK(sim_call(s, t.w.io, LOOP_DISK, task_stop, &t));
-    CHECK(sim_run(s, is_done, &t, (int64_t)600e9));
-    CHECK_EQ(t.err, E_CANCELED);
-    CHECK_EQ(sim_files_open(s, 1), 0);
-    sim_drop(s);
 }
 
 static void retention_after_cleaning(struct loop *loop, void *arg)

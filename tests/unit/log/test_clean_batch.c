@@ -90,12 +90,10 @@ static void map_put(struct fixture *b, const char *key, int64_t offset)
 /* Compacts `in` into `out`. Returns false if the whole batch was removed. */
 static bool compact_batch(struct fixture *b, const struct batch_view *in, struct batch_view *out)
 {
-    struct clean_facts facts = {.obsolete = b->obsolete,
-                                .header_stays = clean_must_keep_header(&b->rules, in)};
     int32_t kept;
 
     b->out.len = 0;
-    CHECK_OK(clean_batch(&b->rules, in, facts, &b->out, &kept));
+    CHECK_OK(clean_batch(&b->rules, in, b->obsolete, &b->out, &kept));
     if (b->out.len == 0)
         return false;
     CHECK_OK(batch_view(bytes_slice(&b->out), out));

@@ -134,8 +134,8 @@ TEST(clean_choose, merged_segments_stay_within_the_limits)
     CHECK_EQ(clean_count_mergeable(&v, &c, 0, 1LL << 40), 2);
 }
 
-/* Compaction merges at most CLEAN_GROUP_MAX segments into one, however small they are, because their files are replaced without yielding
- * the thread. */
+/* Compaction merges at most CLEAN_GROUP_MAX segments into one, however small they are, because a cancellation waits until their
+ * files are replaced. */
 TEST(clean_choose, number_of_merged_segments_is_limited)
 {
     struct clean_segment tiny[2 * CLEAN_GROUP_MAX] = {{0}};

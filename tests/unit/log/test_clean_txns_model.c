@@ -199,7 +199,7 @@ static void clean(struct history *h, uint64_t steps)
     c = clean_new(w->log, &range, test_random_below(&w->random, 2) ? SMALL_MAP : MAP_BYTES, w->now_ms);
     clean_set_limits(c, 0.9, 1);
     for (; steps > 0 && err == E_BUSY; steps--)
-        err = clean_step(c, w->now_ms);
+        err = clean_world_step(w, c);
     if (err)
         return;
     w->checkpoint = clean_reached_offset(c);

@@ -297,24 +297,25 @@ TEST(log_limits, pending_file_deletions_are_limited)
 static void delete_a_large_log(struct loop *loop, void *arg)
 {
     struct log_world *w = arg;
-    int steps = 1;
+    struct list due;
+    int steps = 0;
 
     w->config.segment_ms = 1;
     w->config.file_delete_delay_ms = 0;
     CHECK_OK(world_start(w, w->io));
-    w->env->config.in_steps = true;
     int others = files_in(w, WORLD_DIR);
     append_jumping(w->log, 200, (struct one){0});
     CHECK_OK(log_delete(w->log, 0));
     w->log = NULL;
-    while (log_env_run_due(w->env, 0) <= 0)
-        steps++;
-    CHECK(steps >= 10);
+    CHECK_EQ(log_removals_take_due(w->env, w->dir, 0, &due), INT64_MAX);
+    for (; !list_empty(&due); steps++)
+        log_removals_step(w->io, &due);
+    CHECK(steps >= 600);
     CHECK_EQ(files_in(w, WORLD_DIR), others);
     world_drop(w);
 }
 
-/* When a partition with many segments is deleted, its files are removed a few at a time instead of in one long call. */
+/* When a partition with many segments is deleted, its files are removed one at a time, so that a shutdown need not wait for all. */
 TEST(log_limits, large_partition_directory_is_removed_incrementally)
 {
     in_world(delete_a_large_log);

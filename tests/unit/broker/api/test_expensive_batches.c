@@ -185,22 +185,6 @@ TEST_EACH(long_batches, are_searched_by_time, codecs)
     node_world_drop(w);
 }
 
-/* A compacted topic whose first segment is one long batch. Compaction waits for the unpacker there. */
-static struct node_world *world_compacting(enum codec codec)
-{
-    struct node_world *w = world_with("cleanup.policy", "compact");
-
-    CHECK_EQ(produce(w, (struct zero_batch){.codec = codec, .len = MIB, .sequence = -1, .timestamp = 1})
-                 ->error_code,
-             0);
-    unpacker_block(w, true);
-    CHECK_EQ(produce(w, (struct zero_batch){.len = 1, .sequence = -1, .timestamp = io_wall_ms(w->client)})
-                 ->error_code,
-             0);
-    node_run(w, 1000);
-    return w;
-}
-
 static int32_t records_in_first_batch(struct node_world *w)
 {
     struct batch_view v;
@@ -210,27 +194,20 @@ static int32_t records_in_first_batch(struct node_world *w)
     return v.count;
 }
 
-/* Log compaction has a large compressed batch decompressed in the background, and compacts it when the result arrives. */
-TEST_EACH(long_batches, are_decompressed_in_the_background_for_compaction, codecs)
+/* Compaction decompresses a large batch itself, so it doesn't wait for the unpacker. */
+TEST_EACH(long_batches, are_compacted_without_the_unpacker, codecs)
 {
-    struct node_world *w = world_compacting(*row);
+    struct node_world *w = world_with("cleanup.policy", "compact");
+    struct zero_batch large = {.codec = *row, .len = MIB, .sequence = -1, .timestamp = 1};
+    struct zero_batch recent = {.len = 1, .sequence = -1, .timestamp = io_wall_ms(w->client)};
 
+    CHECK_EQ(produce(w, large)->error_code, 0);
+    node_run(w, 1000);
     CHECK_EQ(records_in_first_batch(w), 2);
-    unpacker_block(w, false);
+    unpacker_block(w, true);
+    CHECK_EQ(produce(w, recent)->error_code, 0);
     node_run(w, 1000);
     CHECK_EQ(records_in_first_batch(w), 1);
-    node_world_drop(w);
-}
-
-/* A node shuts down cleanly, without leaks, while compaction waits for a large batch to be decompressed. */
-TEST(long_batches, do_not_leak_if_compaction_is_stopped)
-{
-    struct node_world *w = world_compacting(CODEC_ZSTD);
-
-    weir_node_stop(w->whole);
-    node_run(w, 3000);
     unpacker_block(w, false);
-    CHECK(sim_run(w->sim, weir_node_over, w->whole, (int64_t)RESPONSE_MS * 1000000));
-    CHECK_OK(w->whole->why);
     node_world_drop(w);
 }

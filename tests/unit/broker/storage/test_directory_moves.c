@@ -291,6 +291,132 @@ TEST_EACH(directory_moves, an_accepted_move_completes_after_a_crash_during_the_r
     }
 }
 
+static bool has_arrived(struct node_world *w, int dir)
+{
+    return size_in(w, dir) > 0 && size_in(w, 1 - dir) == -1;
+}
+
+/* Makes syncs in the other directory take 2 s, and begins to move t-0 there. Returns that directory. */
+static int move_to_slow_directory(struct node_world *w)
+{
+    int to;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 3);
+    to = 1 - dir_in_metadata(w);
+    sim_disk_slow(w->sim, 1, other_dir(1 - to), 2 * NS_PER_S, SIM_FOREVER);
+    w->wires[0].timeout = 30 * NS_PER_S;
+    node_send(w, 0, -1, move_in(w, other_dir(1 - to), "t"));
+    (void)node_wait(w, 0, 30000);
+    return to;
+}
+
+/* A replica that moves to a directory whose syncs take 2 s answers each produce at once, and keeps all records. */
+TEST(directory_moves, a_slow_target_delays_no_produce)
+{
+    struct node_world *w = world(14, "log.durable=false");
+    int to = move_to_slow_directory(w), batches = 3;
+
+    for (; !has_arrived(w, to); batches++) {
+        int64_t began = sim_now(w->sim);
+
+        CHECK(batches < 300);
+        append(w, 1);
+        CHECK(sim_now(w->sim) - began < 50 * NS_PER_MS);
+        node_run(w, 300);
+    }
+    CHECK_EQ(node_offset(w, "t", 0, -1), batches * RECORDS);
+    sim_disk_slow(w->sim, 1, NULL, 0, 0);
+    node_world_drop(w);
+}
+
+struct interrupted_move {
+    struct io *io;
+    int to;
+};
+
+/* Makes t-0 the first third of a replica that is in the other directory, and gives it a placeholder. */
+static void fake_interrupted_move(struct loop *loop, void *arg)
+{
+    const struct interrupted_move *m = arg;
+    static uint8_t bytes[3 * RECORDS * (FILL + 100)];
+    struct sim *sim = sim_of(m->io);
+    char path[80];
+    size_t len;
+
+    snprintf(path, sizeof(path), "/data/%d/t-0/00000000000000000000.log", m->to);
+    CHECK_OK(sim_file_read(sim, 1, path, 0, bytes, sizeof(bytes), &len));
+    CHECK_OK(sim_file_put(sim, 1, path, bytes, len / 3));
+    snprintf(path, sizeof(path), "/data/%d/t-0/00000000000000000000.log", 1 - m->to);
+    CHECK_OK(sim_file_put(sim, 1, path, bytes, len));
+    snprintf(path, sizeof(path), "/data/%d/t-0.%032d-future", m->to, 1);
+    CHECK_OK(dir_make(m->io, path));
+}
+
+/* A copy has its final name before it has the last records. After a crash at that moment the replica is served, even if the metadata still
+ * names the copy's directory from an earlier move. */
+TEST(directory_moves, an_incomplete_copy_never_replaces_the_replica)
+{
+    struct node_world *w = world(15, "log.durable=false");
+    struct interrupted_move m;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 3);
+    m.to = dir_in_metadata(w);
+    node_world_crash(w, SIM_PROCESS);
+    m.io = sim_node(w->sim, 1);
+    CHECK(sim_call(w->sim, m.io, LOOP_DISK, fake_interrupted_move, &m));
+    sim_crash(w->sim, 1, SIM_PROCESS);
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
+    node_world_drop(w);
+}
+
+/* Sends produces until the node is down or t-0 has been in `dir` for some of them. Returns how many were acknowledged. */
+static int append_during_move(struct node_world *w, int dir)
+{
+    const struct node_batch b = {.producer_id = -1, .n = RECORDS};
+    const void *in;
+    int acknowledged = 0;
+
+    for (int after = 0; after < 5; after += has_arrived(w, dir), acknowledged++) {
+        node_produce_make(w, 1, "t", 0, -1, &b, &in);
+        node_send(w, 1, 9, in);
+        while (sim_up(w->sim, 1) && !node_has_response(w, 1))
+            node_run(w, 1);
+        if (!sim_up(w->sim, 1))
+            break;
+    }
+    return acknowledged;
+}
+
+/* A producer writes throughout a move, and the broker crashes at any disk operation. No acknowledged record is lost: after a killed process
+ * in any case, after a power cut with log.durable. */
+TEST_EACH(directory_moves, appends_during_a_move_survive_any_crash, CRASHES)
+{
+    bool crashed = true;
+
+    for (int nth = 1; crashed; nth += 3) {
+        struct node_world *w =
+            world((uint64_t)nth, *row == SIM_CRASH_POWER ? "log.durable=true" : "log.durable=false");
+        int to, batches;
+
+        CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+        append(w, 1);
+        to = 1 - dir_in_metadata(w);
+        sim_disk_slow(w->sim, 1, "/data", NS_PER_MS, SIM_FOREVER);
+        node_send(w, 0, -1, move_in(w, other_dir(1 - to), "t"));
+        sim_fail_at(w->sim, 1, nth, *row);
+        batches = 1 + append_during_move(w, to);
+        crashed = !sim_up(w->sim, 1);
+        sim_fail_at(w->sim, 1, 0, *row);
+        node_world_crash(w, *row == SIM_CRASH_POWER ? SIM_POWER : SIM_PROCESS);
+        node_world_start(w);
+        CHECK(node_offset(w, "t", 0, -1) >= batches * RECORDS);
+        node_world_drop(w);
+    }
+}
+
 /* If the disk fills up while a replica moves to another log directory, the move continues once there is free space, whichever of its writes
  * failed. */
 TEST(directory_moves, a_move_waits_for_free_space)

@@ -3,7 +3,7 @@
 #include "broker/replica/partitions_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 
-enum { SEGMENTS = 5 * RETAIN_STEP };
+enum { SEGMENTS = 80 };
 
 static struct node_world *begin(void)
 {
@@ -30,59 +30,69 @@ static uint64_t retired(struct node_world *w)
     return trace_count(io_trace(w->whole->io), TR_log_segment_retired);
 }
 
-/* A timer on the DISK loop. It records the largest number of segments deleted between two of its runs. */
-struct observer {
-    struct msg start;
-    struct timer timer;
-    struct node_world *w;
-    uint64_t seen, most;
-};
+static const struct node_setting TINY_SEGMENTS[] = {{"segment.index.bytes", "4"},
+                                                    {"file.delete.delay.ms", "0"}};
+static const struct node_batch ONE = {.producer_id = -1, .n = 1};
 
-static void observe(struct timer *timer)
+/* Fills a partition of t with SEGMENTS segments. */
+static void fill(struct node_world *w, int partition)
 {
-    struct observer *o = container_of(timer, struct observer, timer);
-    struct loop *loop = o->w->whole->node->serving->v[0]->loop;
-    uint64_t now = retired(o->w);
-
-    o->most = now - o->seen > o->most ? now - o->seen : o->most;
-    o->seen = now;
-    if (now < SEGMENTS - 1)
-        timer_set(loop, timer, loop_now(loop) + 10000);
+    for (int i = 0; i < SEGMENTS; i++)
+        CHECK_EQ(node_produce(w, "t", partition, &ONE)->error_code, 0);
 }
 
-static void observer_start(struct msg *msg)
+static void delete_all_records(struct node_world *w, int partition)
 {
-    observe(&container_of(msg, struct observer, start)->timer);
-}
-
-/* DeleteRecords advances the log start offset at once. The files of the many obsolete segments are then deleted a few at a time, without
- * waiting for the next retention check. */
-TEST(maintenance, many_segments_are_deleted_a_few_at_a_time)
-{
-    static const struct node_setting settings[] = {{"segment.index.bytes", "4"},
-                                                   {"file.delete.delay.ms", "0"}};
-    struct node_world *w = begin();
-    struct observer o = {.timer.fire = observe, .w = w};
+    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
     struct arena *a = &w->requests[0].arena;
 
-    CHECK_EQ(node_topic(w, "t", 1, settings, 2), 0);
-    for (int i = 0; i < SEGMENTS; i++)
-        CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 1})->error_code, 0);
-    CHECK(files(w) > 3 * SEGMENTS);
-    list_init(&o.timer.link);
-    loop_post(w->whole->node->serving->v[0]->loop, &o.start, observer_start);
-
-    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
     PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
     in->topics.v[0].name = SLICE("t");
+    in->topics.v[0].partitions.v[0].partition_index = partition;
     in->topics.v[0].partitions.v[0].offset = -1;
     const struct DeleteRecordsResponse *out = node_request(w, 0, -1, in);
     CHECK_EQ(out->topics.v[0].partitions.v[0].low_watermark, SEGMENTS);
-    node_run(w, 5000);
-    CHECK_EQ(o.seen, SEGMENTS - 1);
-    CHECK(o.most <= 2 * RETAIN_STEP);
-    CHECK(files(w) <= 6);
+}
+
+static bool are_files_deleted(void *arg)
+{
+    return files(arg) <= 6;
+}
+
+/* DeleteRecords advances the log start offset at once. The files of the many obsolete segments are then deleted without waiting for the
+ * next retention check. */
+TEST(retention, delete_records_frees_the_segments_soon)
+{
+    struct node_world *w = begin();
+
+    CHECK_EQ(node_topic(w, "t", 1, TINY_SEGMENTS, 2), 0);
+    fill(w, 0);
+    CHECK(files(w) > 3 * SEGMENTS);
+    delete_all_records(w, 0);
+    CHECK(sim_run(w->sim, are_files_deleted, w, 5 * NS_PER_S));
+    CHECK_EQ(retired(w), SEGMENTS - 1);
+    node_world_drop(w);
+}
+
+/* While segments are being deleted on a disk that hangs, their partition takes appends, and another directory gets its space back. */
+TEST(retention, a_hanging_directory_delays_nothing_else)
+{
+    static const char *const sets[] = {"num.serving.threads=1"};
+    struct node_world *w = node_world_new(1, 2, sets, 1);
+    int64_t until;
+
+    CHECK_EQ(node_topic(w, "t", 2, TINY_SEGMENTS, 2), 0);
+    fill(w, 0);
+    fill(w, 1);
+    CHECK(sim_file_size(w->sim, 1, "/data/1/t-1/00000000000000000000.log") > 0);
+    until = sim_now(w->sim) + 10 * NS_PER_S;
+    sim_disk_slow(w->sim, 1, "/data/1", SIM_FOREVER, until);
+    delete_all_records(w, 1);
+    delete_all_records(w, 0);
+    CHECK(sim_run(w->sim, are_files_deleted, w, 5 * NS_PER_S));
+    CHECK_EQ(node_produce(w, "t", 1, &ONE)->error_code, 0);
+    CHECK(sim_now(w->sim) < until);
     node_world_drop(w);
 }
 

@@ -1,0 +1,12 @@
+/* Deletes the files of dropped segments and the directories of deleted logs, after file.delete.delay.ms. They were renamed already, so
+ * the next startup deletes whatever is left. Each log directory has its own list, so a slow disk delays no other.
+ *
+ * Loop: log_removals_take_due() on the environment's loop. The list that it fills belongs to the caller, and may go to any thread. */
+#pragma once
+#include "log/log.h"
+
+/* Initializes `due`, and moves the removals that are due into it. Returns the wall time of the next one; INT64_MAX: there is none. */
+int64_t log_removals_take_due(struct log_env *env, struct log_dir *dir, int64_t now_ms, struct list *due);
+/* Deletes one file, or lists one directory. May block. `due` must not be empty. */
+void log_removals_step(struct io *io, struct list *due);
+void log_removals_drop(struct heap *heap, struct list *removals); /* deletes no file */

@@ -1,0 +1,161 @@
+/* Segments are deleted one at a time, oldest first. Steps in brackets are taken only if they are needed:
+ *
+ *     loop   choose_segment ─────────────────────► start offset moves ──────► take_out_segment ─────────► on_segment_renamed
+ *     work                  [load its timestamps]                    [sync the log]             rename it
+ *
+ * A power cut may undo any rename that isn't synced, and recovery drops everything after a gap. Therefore:
+ * 1. Each rename is synced before the next one. If that fails, the segment returns to the log, and the next task begins with it.
+ * 2. A segment is on disk before it leaves the log. Later syncs of the log skip it, and a power cut may still bring it back.
+ * 3. The next segment's name is on disk before that. It preserves the end offset, and recovery can't detect a missing first segment. */
+#include "log/retention.h"
+#include "log/log_internal.h"
+#include "log/snapshot_files.h"
+
+/* Returns the segment whose largest timestamp counts for the first one: itself, or a later one if it is completely unreadable. */
+static uint32_t find_dating_segment(const struct log *log)
+{
+    uint32_t i = 0;
+
+    while (log->segments[i]->max_timestamp == -1 && log->segments[i]->damage && i + 1 < log->segments_n)
+        i++;
+    return i;
+}
+
+/* Sets *why if the first segment should be deleted. E_COLD: that depends on timestamps that aren't loaded. */
+static enum err find_deletion_reason(const struct log *log, int64_t now_ms, int64_t up_to, const char **why)
+{
+    const struct log_config *c = log->config;
+    int64_t size, largest_ms;
+
+    *why = NULL;
+    if (log->segments_n == 0 || log_segment_end(log, 0) > up_to)
+        return E_OK;
+    size = log->segments[0]->size;
+    largest_ms = log->segments[find_dating_segment(log)]->max_timestamp;
+    if (log->segments_n > 1 && log->segments[1]->base <= log->start)
+        *why = "it lies before the log's start";
+    else if (!c->cleanup_delete)
+        return E_OK;
+    else if (size == 0)
+        *why = log->segments_n > 1 ? "it is empty" : NULL; /* compaction has removed its records */
+    else if (c->retention_ms >= 0 && largest_ms == INT64_MIN)
+        return E_COLD;
+    else if (c->retention_ms >= 0 && largest_ms >= 0 && now_ms - largest_ms > c->retention_ms)
+        *why = "retention.ms";
+    else if (c->retention_bytes >= 0 && log_size(log) - size >= c->retention_bytes)
+        *why = "retention.bytes";
+    return E_OK;
+}
+
+bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
+{
+    const char *why;
+
+    return !log->dir->offline && (find_deletion_reason(log, now_ms, up_to, &why) == E_COLD || why);
+}
+
+/* ---- work ---- */
+
+static enum err rename_segment(struct log_task *task)
+{
+    enum err err = segment_mark_deleted(task->view->segments[0]);
+
+    return err ? err : log_names_sync(task->view);
+}
+
+static enum err remove_old_snapshots(struct log_task *task)
+{
+    struct log *view = task->view;
+    char *path = log_path(view);
+    enum err err = snapshot_remove_before(view->env->io, path, view->segments[0]->base);
+
+    heap_free(view->env->heap, path);
+    return err;
+}
+
+/* ---- on the log's loop ---- */
+
+static enum err choose_segment(struct log_task *task, enum err err);
+
+static enum err on_snapshots_removed(struct log_task *task, enum err err)
+{
+    return err;
+}
+
+static enum err on_segment_renamed(struct log_task *task, enum err err)
+{
+    struct segment *s = task->view->segments[0];
+
+    if (err && !log_task_is_stale(task)) {
+        s = segment_copy(task->log, s);
+        log_segments_splice(task->log, 0, 0, &s, 1);
+    } else if (!err) {
+        log_remove_segment_later(task->log, s, task->log->env->now_ms);
+        container_of(task, struct log_retention, task)->removed++;
+    }
+    return choose_segment(task, err);
+}
+
+static enum err take_out_segment(struct log_task *task, enum err err)
+{
+    if (err || task->canceled)
+        return err ? err : E_CANCELED;
+    log_task_view(task, 0, 1);
+    segment_free(task->log->segments[0]);
+    log_segments_splice(task->log, 0, 1, NULL, 0);
+    return log_task_continue(task, rename_segment, on_segment_renamed);
+}
+
+static enum err delete_first_segment(struct log_task *task)
+{
+    struct log *log = task->log;
+    enum err err = log->segments_n == 1 ? log_roll(log, log->end, log->env->now_ms) : E_OK;
+
+    if (!err)
+        err = log_start_set(log, log->segments[1]->base, log->end);
+    if (err)
+        return err;
+    if (log->segments[1]->base >= log->recovered) /* writing the indexes may need space */
+        return log_task_sync(task, log->dir->full ? LOG_SYNC_DATA : LOG_SYNC_ALL, take_out_segment);
+    return take_out_segment(task, E_OK);
+}
+
+static enum err choose_segment(struct log_task *task, enum err err)
+{
+    struct log_retention *r = container_of(task, struct log_retention, task);
+    struct log *log = task->log;
+    const char *why;
+
+    if (err || task->canceled)
+        return err ? err : E_CANCELED;
+    log_task_drop_view(task);
+    if (find_deletion_reason(log, r->now_ms, r->up_to, &why) == E_COLD) {
+        log_task_view(task, find_dating_segment(log), 1);
+        return log_task_continue(task, log_task_load_timestamps, choose_segment);
+    }
+    if (why) {
+        TRACE(log->env->io, log_segment_retired, log->name, (long long)log->segments[0]->base, why);
+        return delete_first_segment(task);
+    }
+    if (r->removed == 0)
+        return E_OK;
+    log_task_view(task, 0, 1);
+    return log_task_continue(task, remove_old_snapshots, on_snapshots_removed);
+}
+
+void log_retention_init(struct log_retention *r, struct log *log, int64_t now_ms, int64_t up_to)
+{
+    *r = (struct log_retention){.now_ms = now_ms, .up_to = up_to};
+    log_task_init(&r->task, log, "retention", choose_segment);
+}
+
+enum err log_apply_retention(struct log *log, int64_t now_ms, int64_t up_to, int *removed)
+{
+    struct log_retention r;
+    enum err err;
+
+    log_retention_init(&r, log, now_ms, up_to);
+    err = log_task_run(&r.task, now_ms);
+    *removed = r.removed;
+    return err;
+}

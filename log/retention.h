@@ -1,0 +1,15 @@
+/* Deletes the oldest segments of a log: by retention.ms, by retention.bytes, or because they lie before the log start offset.
+ * It is a task (task.h). No segment that reaches past `up_to` is deleted. */
+#pragma once
+#include "log/task.h"
+
+struct log_retention {
+    struct log_task task;
+    int64_t now_ms;
+    int64_t up_to;
+    int removed; /* segments so far */
+};
+
+/* False if a task would have nothing to do. Reads no file. */
+bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to);
+void log_retention_init(struct log_retention *r, struct log *log, int64_t now_ms, int64_t up_to);

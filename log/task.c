@@ -1,0 +1,146 @@
+/* A view opens its segments' files by name, with descriptors of its own. It may read the active segment up to the size that it had when
+ * the view was made. It never repairs an index, because the log's loop may be using that file. */
+#include "log/task.h"
+#include "base/check.h"
+#include "log/damage.h"
+#include "log/log_internal.h"
+
+/* ---- the view ---- */
+
+bool log_task_is_stale(const struct log_task *task)
+{
+    return task->truncations != task->log->truncations;
+}
+
+void log_task_drop_view(struct log_task *task)
+{
+    struct log *view = task->view;
+    struct log_env *env;
+
+    if (!view)
+        return;
+    for (uint32_t i = 0; i < view->segments_n && !log_task_is_stale(task); i++) {
+        const struct segment *copy = view->segments[i];
+        struct segment *s = log_segment_at(task->log, copy->base);
+
+        if (s && s->base == copy->base && s->size == copy->size)
+            segment_learn_from(s, copy);
+    }
+    env = view->env;
+    log_abandon(view);
+    log_env_join(env);
+    task->view = NULL;
+}
+
+void log_task_view(struct log_task *task, uint32_t first, uint32_t n)
+{
+    struct log *log = task->log, *view;
+    struct log_env *fork;
+
+    log_task_drop_view(task);
+    fork = log_env_fork(log->env);
+    fork->config.files_max = 2 * SEGMENT_FILES;
+    task->config = *log->config;
+    task->view = view =
+        log_new(fork, log_fork_dir(fork, log->dir), log->name, &log->topic_id, &task->config, false);
+    view->is_view = true;
+    view->start = log->start;
+    view->end = log_segment_end(log, first + n - 1);
+    for (uint32_t i = first; i < first + n; i++)
+        log_segment_push(view, segment_copy(view, log->segments[i]));
+}
+
+/* ---- steps ---- */
+
+void log_task_init(struct log_task *task, struct log *log, const char *doing, log_advance_fn first)
+{
+    *task = (struct log_task){.log = log, .doing = doing, .truncations = log->truncations, .advance = first};
+}
+
+enum err log_task_continue(struct log_task *task, log_work_fn work, log_advance_fn then)
+{
+    task->work = work;
+    task->advance = then;
+    return E_BUSY;
+}
+
+void log_task_work(struct log_task *task)
+{
+    task->err = task->work(task);
+}
+
+enum err log_task_advance(struct log_task *task, int64_t now_ms)
+{
+    struct log *log = task->log;
+    enum err err;
+
+    log->env->now_ms = now_ms;
+    if (task->view)
+        task->view->env->now_ms = now_ms;
+    if (task->sync)
+        task->err = log_sync_end(task->sync);
+    task->sync = NULL;
+    if (log->dir->offline || (task->view && task->view->dir->offline))
+        task->err = E_KAFKA_STORAGE_ERROR;
+    task->canceled |= log_task_is_stale(task);
+    err = task->advance(task, task->err);
+    if (err == E_BUSY)
+        return err;
+    log_task_drop_view(task);
+    if (err && err != E_CANCELED && err != E_NOMEM)
+        err = log_handle_error(log, err, task->doing);
+    log_assert_valid(log);
+    return err;
+}
+
+void log_task_cancel(struct log_task *task)
+{
+    task->canceled = true;
+}
+
+enum err log_task_run(struct log_task *task, int64_t now_ms)
+{
+    enum err err;
+
+    while ((err = log_task_advance(task, now_ms)) == E_BUSY)
+        log_task_work(task);
+    return err;
+}
+
+/* ---- common work ---- */
+
+static enum err load_timestamps(struct segment *s)
+{
+    enum err err = s->max_timestamp == INT64_MIN ? segment_load_timestamps_below(s, s->size) : E_OK;
+
+    if (err == E_MALFORMED) { /* an index is wrong: read all batch headers instead */
+        s->index_n = s->time_n = 0;
+        err = segment_load_timestamps_below(s, s->size);
+    }
+    if (err)
+        s->max_timestamp = INT64_MIN;
+    return err ? err : segment_load_timestamps(s);
+}
+
+enum err log_task_load_timestamps(struct log_task *task)
+{
+    enum err err = E_OK;
+
+    for (uint32_t i = 0; i < task->view->segments_n && !err; i++)
+        err = load_timestamps(task->view->segments[i]);
+    return err;
+}
+
+static enum err run_sync(struct log_task *task)
+{
+    log_sync_write_back(task->sync);
+    log_sync_run(task->sync);
+    return E_OK;
+}
+
+enum err log_task_sync(struct log_task *task, enum log_sync_how how, log_advance_fn then)
+{
+    task->sync = log_sync_begin(task->log->env->io, how);
+    log_sync_add(task->sync, task->log);
+    return log_task_continue(task, run_sync, then);
+}

@@ -1,0 +1,154 @@
+/* Compaction on a whole node: it runs in the pool, within the node's limits, and gives way to other work. */
+#include "base/trace.h"
+#include "broker/node/node.h"
+#include "tests/unit/broker/support/node_world.h"
+
+enum { SEGMENTS = 10, FILL = 10000, BACKOFF_MS = 5000, PARTITIONS = 8 };
+
+static const struct node_batch BATCH = {.producer_id = -1, .n = 1, .fill = FILL, .key = "k"};
+static const char THROTTLED[] = "log.cleaner.io.max.bytes.per.second=10000";
+
+/* A compacted topic "t" with SEGMENTS segments in each partition. The cleaner hasn't looked at it yet. */
+static struct node_world *world(int partitions, const char *set)
+{
+    static const struct node_setting settings[] = {{"cleanup.policy", "compact,delete"},
+                                                   {"segment.index.bytes", "4"}};
+    const char *sets[] = {"log.cleaner.backoff.ms=5000", set};
+    struct node_world *w = node_world_new(1, 1, sets, set ? 2 : 1);
+
+    CHECK_EQ(node_topic(w, "t", partitions, settings, 2), 0);
+    for (int i = 0; i < SEGMENTS * partitions; i++)
+        CHECK_EQ(node_produce(w, "t", i % partitions, &BATCH)->error_code, 0);
+    return w;
+}
+
+static uint64_t count(struct node_world *w, enum trace_id id)
+{
+    return trace_count(io_trace(w->whole->io), id);
+}
+
+static bool has_compacted(void *arg)
+{
+    return count(arg, TR_log_compacted) > 0;
+}
+
+static void count_copy(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    *(int *)arg += strstr(path, ".log.cleaned") != NULL;
+}
+
+static int copies(struct node_world *w)
+{
+    int n = 0;
+
+    sim_files(w->sim, 1, "/data", count_copy, &n);
+    return n;
+}
+
+static bool is_copying(void *arg)
+{
+    return copies(arg) > 0;
+}
+
+/* On a disk whose syncs take 2 s, a partition answers produces and fetches at once throughout its compaction. */
+TEST(cleaner, slow_syncs_delay_no_request)
+{
+    struct node_world *w = world(1, NULL);
+
+    sim_disk_slow(w->sim, 1, "/data/0", 2 * NS_PER_S, SIM_FOREVER);
+    for (int i = 0; !has_compacted(w); i++) {
+        int64_t began = sim_now(w->sim);
+
+        CHECK(i < 500);
+        CHECK_EQ(node_produce(w, "t", 0, &BATCH)->error_code, 0);
+        CHECK(node_fetched(node_request(w, 0, 11, node_fetch_in(w, 0, "t", 0, 0, 0, 1)))->records.len > 0);
+        CHECK(sim_now(w->sim) - began < 50 * NS_PER_MS);
+        node_run(w, 1900);
+    }
+    sim_disk_slow(w->sim, 1, NULL, 0, 0);
+    node_world_drop(w);
+}
+
+/* Compaction reads and writes no faster than log.cleaner.io.max.bytes.per.second. */
+TEST(cleaner, io_is_throttled)
+{
+    struct node_world *w = world(1, THROTTLED);
+    int64_t began = sim_now(w->sim);
+
+    CHECK(sim_run(w->sim, has_compacted, w, 60 * NS_PER_S));
+    CHECK(sim_now(w->sim) - began > (BACKOFF_MS / 1000 + 2 * (SEGMENTS - 2)) * NS_PER_S); /* two passes */
+    node_world_drop(w);
+}
+
+static bool has_compacted_all(void *arg)
+{
+    CHECK(copies(arg) <= 1);
+    return count(arg, TR_log_compacted) == PARTITIONS;
+}
+
+/* With log.cleaner.threads=1 the serving loops compact one log at a time, and go on without a back-off while logs are due. */
+TEST(cleaner, loops_take_turns)
+{
+    struct node_world *w = world(PARTITIONS, NULL);
+
+    sim_disk_slow(w->sim, 1, "/data/0", NS_PER_MS, SIM_FOREVER);
+    CHECK(sim_run(w->sim, has_compacted_all, w, 2 * BACKOFF_MS * NS_PER_MS));
+    node_world_drop(w);
+}
+
+static bool is_deleted(void *arg)
+{
+    return count(arg, TR_partition_deleted) > 0;
+}
+
+/* Deleting a topic doesn't wait for its throttled compaction. */
+TEST(cleaner, deletion_cancels_a_compaction)
+{
+    struct node_world *w = world(1, THROTTLED);
+    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
+
+    CHECK(sim_run(w->sim, is_copying, w, 60 * NS_PER_S));
+    in->timeout_ms = 1000;
+    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    node_send(w, 0, -1, in);
+    CHECK(sim_run(w->sim, is_deleted, w, 200 * NS_PER_MS));
+    CHECK(!has_compacted(w));
+    node_world_drop(w);
+}
+
+static bool has_retired(void *arg)
+{
+    return count(arg, TR_log_segment_retired) > 0;
+}
+
+/* Segments that DeleteRecords has made obsolete are deleted without waiting for a throttled compaction. */
+TEST(cleaner, retention_cancels_a_compaction)
+{
+    struct node_world *w = world(1, THROTTLED);
+    struct DeleteRecordsRequest *in = node_in(w, 0, API_DeleteRecords);
+    struct arena *a = &w->requests[0].arena;
+
+    CHECK(sim_run(w->sim, is_copying, w, 60 * NS_PER_S));
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(a, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].name = SLICE("t");
+    in->topics.v[0].partitions.v[0].offset = 3;
+    node_send(w, 0, -1, in);
+    CHECK(sim_run(w->sim, has_retired, w, 200 * NS_PER_MS));
+    CHECK(!has_compacted(w) && copies(w) == 0);
+    node_world_drop(w);
+}
+
+/* A shutdown waits neither for a throttled compaction nor for the loops that wait for their turn, and leaves no unfinished copy. */
+TEST(cleaner, shutdown_cancels_a_compaction)
+{
+    struct node_world *w = world(PARTITIONS, THROTTLED);
+    int64_t began;
+
+    CHECK(sim_run(w->sim, is_copying, w, 60 * NS_PER_S));
+    began = sim_now(w->sim);
+    node_world_stop(w);
+    CHECK(sim_now(w->sim) - began < 3 * NS_PER_S && copies(w) == 0);
+    node_world_drop(w);
+}

@@ -1,5 +1,5 @@
-/* Checks the batches of a Produce request, and recompresses those whose topic has another codec. The NET loop does this if it is little
- * work (base/codec.h). Otherwise the unpacker does it. The connection isn't read meanwhile, so that its batches keep their order.
+/* Checks the batches of a Produce request, and recompresses those whose topic has another codec. The request's loop does this if it is
+ * little work (base/codec.h). Otherwise the unpacker does it. The connection isn't read meanwhile, so that its batches keep their order.
  *
  * On the unpacker, a request has limits on bytes, time and memory. Once it exceeds one, its remaining batches get REQUEST_TIMED_OUT,
  * and the producer sends them again. The first batch is always checked, so each request makes progress.

@@ -7,7 +7,7 @@
 enum state_kind { STATE_GROUPS, STATE_TRANSACTIONS, STATE_METADATA, STATE_KINDS };
 
 struct state_memory {
-    /* The coordinators of all DISK loops allocate their state from these; constant while there are DISK loops. */
+    /* The coordinators of all serving loops allocate their state from these; constant while there are such loops. */
     struct heap *groups;
     struct heap *transactions;
     _Atomic int64_t refused_at[STATE_KINDS]; /* loop_now() of the last refusal; 0: there was none */

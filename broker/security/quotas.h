@@ -4,7 +4,7 @@
  *   quota.window.size.seconds. It is opened when it is needed. It may be given to another client when its own client has
  *   used nothing for quota.window.num windows.
  *
- * Loop:   any; all NET loops share the accounts by atomics.
+ * Loop:   any; all loops share the accounts by atomics.
  * Memory: constant. If all ACCOUNTS are in use, further clients share one.
  * Always: a client may use up the quota of quota.window.num - 1 windows at once. After that, it gets its quota on average. */
 #pragma once

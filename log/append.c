@@ -192,13 +192,14 @@ static enum err roll_if_due(struct log *log, const struct batch_view *v, int64_t
     return E_OK;
 }
 
-/* True if another append of `len` bytes would need a roll that has to wait for a sync. */
-static bool is_next_roll_held_up(const struct log *log, size_t len)
+/* True if another append like this one, with the current time, would need a roll that has to wait for a sync. */
+static bool is_next_roll_held_up(const struct log *log, const struct log_append *a)
 {
     const struct segment *s = log_active(log);
 
     return roll_needs_sync(log) && log->env->config.never_wait &&
-           (s->size + (int64_t)len > log->config->segment_bytes || are_indexes_full(log, s));
+           (s->size + (int64_t)a->bytes.len > log->config->segment_bytes || are_indexes_full(log, s) ||
+            is_roll_due_by_time(log, s, a->now_ms, a->now_ms));
 }
 
 /* Creates an empty segment file, whose name preserves the end offset across a restart. A power cut may lose records of the old segment and
@@ -540,7 +541,7 @@ enum err log_append(struct log *log, struct log_append *a)
     if (err == E_EOF)
         err = a->base_offset < 0 ? E_CORRUPT_MESSAGE : E_OK;
     log->env->counters.appends++;
-    a->flush_due = log_flush_due(log) || is_next_roll_held_up(log, a->bytes.len);
+    a->flush_due = log_flush_due(log) || is_next_roll_held_up(log, a);
     log_assert_valid(log);
     return err;
 }

@@ -8,7 +8,7 @@
 #include <limits.h>
 #include <netdb.h>
 #include <netinet/in.h>
-#include <pthread.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -18,6 +18,7 @@
 #include <unistd.h>
 
 enum { WRITE_BACK_BYTES = 8 * 1024 * 1024, SLOW_CLOSE_BYTES = 8 * 1024 * 1024 };
+enum { SYNC_TOGETHER_FROM = 8 }; /* fewer files aren't worth what io_uv_sync.c costs */
 enum { IOV_AT_ONCE = 64, WARM_STEP = 16 * 1024, PAGES_AT_ONCE = 1024, FTW_FDS = 16 };
 
 struct file {
@@ -25,7 +26,7 @@ struct file {
     int fd;
     atomic_int refs;
     /* The kernel reports a failed write to only one caller. So threads take turns to wait for a file, and the first one leaves a note. */
-    pthread_mutex_t sync_lock;
+    sem_t sync_turn;
     bool sync_failed; /* permanent: the kernel may have discarded pages that it couldn't write */
 };
 
@@ -84,7 +85,7 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
     struct file *f = heap_alloc(io->heap, sizeof(*f));
     f->heap = io->heap;
     f->fd = fd;
-    pthread_mutex_init(&f->sync_lock, NULL);
+    sem_init(&f->sync_turn, 0, 1);
     atomic_init(&f->refs, 1);
     *out = f;
     return E_OK;
@@ -126,7 +127,7 @@ void file_unref(struct file *f)
         return;
     if (!close_in_background(f->fd))
         close(f->fd);
-    pthread_mutex_destroy(&f->sync_lock);
+    sem_destroy(&f->sync_turn);
     heap_free(f->heap, f);
 }
 
@@ -255,39 +256,65 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     return err;
 }
 
-enum { WHOLE_FILE = -1 };
-
-/* Syncs the WHOLE_FILE, or writes back the piece that begins at `at`. */
-static enum err wait_for_disk(struct file *f, int64_t at)
+static void begin_sync_turn(struct file *f)
 {
-    const unsigned write_and_wait =
-        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
-    enum err err = E_IO;
+    while (sem_wait(&f->sync_turn) != 0)
+        ASSERT(errno == EINTR);
+}
 
-    pthread_mutex_lock(&f->sync_lock);
-    if (!f->sync_failed)
-        err = err_of_syscall(at == WHOLE_FILE ? fdatasync(f->fd)
-                                              : sync_file_range(f->fd, at, WRITE_BACK_BYTES, write_and_wait));
+static enum err end_sync_turn(struct file *f, enum err err)
+{
+    err = f->sync_failed ? E_IO : err;
     f->sync_failed = err != E_OK;
-    pthread_mutex_unlock(&f->sync_lock);
+    sem_post(&f->sync_turn);
     return err;
 }
 
-/* Starts the writes of all files first, so that the disk gets them together, and one commit of the journal covers most files.
- * syncfs() would wait for the writes of all other programs, too. */
+static int compare_descriptors(const void *a, const void *b)
+{
+    struct file *const *x = a, *const *y = b;
+
+    return (*x)->fd - (*y)->fd;
+}
+
+/* All threads take their turns in the order of the descriptors, so they can't deadlock. */
+static enum err sync_together(struct file *const *v, int n)
+{
+    struct file *files[SYNCS_AT_ONCE];
+    int fds[SYNCS_AT_ONCE];
+    enum err errs[SYNCS_AT_ONCE], first = E_OK;
+
+    memcpy(files, v, (size_t)n * sizeof(*v));
+    qsort(files, (size_t)n, sizeof(*files), compare_descriptors);
+    for (int i = 0; i < n; i++) {
+        ASSERT(i == 0 || files[i] != files[i - 1]);
+        begin_sync_turn(files[i]);
+        fds[i] = files[i]->fd;
+    }
+    sync_descriptors(fds, n, errs);
+    for (int i = 0; i < n; i++) {
+        enum err err = end_sync_turn(files[i], errs[i]);
+
+        first = first ? first : err;
+    }
+    return first;
+}
+
+/* Starts the writes of all files first, so that one commit of the journal covers most of them. */
 enum err file_sync(struct file *const *v, int n)
 {
-    enum err err = E_OK;
+    const int step = n < SYNC_TOGETHER_FROM ? 1 : SYNCS_AT_ONCE;
+    enum err first = E_OK;
 
     assert_may_block();
     for (int i = 0; i < n && n > 1; i++)
-        (void)!sync_file_range(v[i]->fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* fdatasync() reports the errors */
-    for (int i = 0; i < n; i++) {
-        enum err one = wait_for_disk(v[i], WHOLE_FILE);
+        (void)!sync_file_range(v[i]->fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* the sync reports the errors */
+    for (int i = 0; i < n; i += step) {
+        enum err err = sync_together(v + i, n - i < step ? n - i : step);
 
-        err = err ? err : one;
+        first = first ? first : err;
     }
-    return err;
+    return first;
 }
 
 /* Appends to a file block while the kernel allocates disk blocks for it, for up to two seconds if a large file is written back at once.
@@ -298,8 +325,13 @@ enum err file_write_back(struct file *f)
     enum err err = file_size(f, &end);
 
     assert_may_block();
-    for (int64_t at = 0; at < end && !err; at += WRITE_BACK_BYTES)
-        err = wait_for_disk(f, at);
+    for (int64_t at = 0; at < end && !err; at += WRITE_BACK_BYTES) {
+        begin_sync_turn(f);
+        err = err_of_syscall(sync_file_range(f->fd, at, WRITE_BACK_BYTES,
+                                             SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
+                                                 SYNC_FILE_RANGE_WAIT_AFTER));
+        err = end_sync_turn(f, err);
+    }
     return err;
 }
 

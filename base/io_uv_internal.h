@@ -74,6 +74,9 @@ struct loop {
     _Atomic uint32_t woken; /* DISK loops sleep on it */
     int wake_fd;            /* other loops poll it */
 
+    unsigned long aio; /* io_uv_sync.c: its aio_context_t; 0: none */
+    struct timer aio_idle;
+
     struct msg stop;
     bool stopping;
     struct msg *stopped;
@@ -114,3 +117,7 @@ void log_writer_end(struct io *io);
 
 enum err err_of_errno(int error);
 int file_fd(const struct file *f);
+
+/* io_uv_sync.c: does fdatasync() for each descriptor, at the same time if the kernel can. */
+enum { SYNCS_AT_ONCE = 256 };
+void sync_descriptors(const int *fds, int n, enum err *errs);

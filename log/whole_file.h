@@ -1,5 +1,5 @@
 /* Small files that are read and written whole: checkpoints, snapshots.
- * Loop: DISK loops. Memory: a file's bytes, for as long as the caller holds them. */
+ * Loop: DISK loops; a serving loop may write without a sync. Memory: a file's bytes, for as long as the caller holds them. */
 #pragma once
 #include "base/io.h"
 

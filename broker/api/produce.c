@@ -1,15 +1,16 @@
 /* Produce. The sections of this file are the steps of a request, in their order:
  *
- *  1. NET   produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly checks run
- *           by the unpacker.
- *  2. NET   on_batches_checked() sends each serving loop its shard of the request (replica/scatter.h).
- *  3. DISK  part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
- *           api/fetch.c responds to them. Each follower appends what it receives and fetches again (replica/fetcher.c).
- *  4. DISK  With log.durable or flush.messages, the shard waits for a flush, which it shares with other appends (storage/flush.h).
- *  5. DISK  With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
- *           is its acknowledgement: api/fetch_follower.c calls partition_on_follower_fetch() in replica/isr.c, which may raise
- *           the high watermark.
- *  6. NET   When all shards are back, respond_to_produce() sends the response.
+ * On the request's loop:
+ *  1. produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly checks run in the pool.
+ *  2. on_batches_checked() sends each serving loop its shard of the request (replica/scatter.h).
+ * On the loops of its partitions:
+ *  3. part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
+ *     Each follower appends what it receives and fetches again (replica/fetcher.c).
+ *  4. With log.durable or flush.messages, the shard waits for a flush, which it shares with other appends (storage/flush.h).
+ *  5. With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
+ *     is its acknowledgement: partition_on_follower_fetch() in replica/isr.c may raise the high watermark.
+ * On the request's loop again:
+ *  6. When all shards are back, respond_to_produce() sends the response.
  *
  * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the
  * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
@@ -27,7 +28,7 @@
 #include "proto_gen.h"
 
 enum { ACKS_ALL = -1 };
-/* Frames below RELEASED_FRAME_MIN are kept until the response. Releasing one below RELEASED_AT_ONCE_MIN doesn't wake the NET loop. */
+/* Frames below RELEASED_FRAME_MIN are kept until the response. Releasing one below RELEASED_AT_ONCE_MIN doesn't wake the request's loop. */
 enum { RELEASED_FRAME_MIN = 4096, RELEASED_AT_ONCE_MIN = 256 << 10 };
 
 struct produce_part {
@@ -109,7 +110,7 @@ static void part_fail(struct produce *s, struct produce_part *p, enum err err)
     }
 }
 
-/* ---- 1. on the NET loop: find the partitions ---- */
+/* ---- 1. on the request's loop: find the partitions ---- */
 
 /* Checks that all transactional batches have the same producer, and that the client may use the transactional id. */
 static enum err transactions_check(const struct request *r, const struct ProduceRequest *in)
@@ -409,7 +410,7 @@ static void on_part_replicated(struct hw_wait *w, enum err err)
     shard_release(part->shard);
 }
 
-/* Each batch that waits holds the shard. The last release returns it to the NET loop. */
+/* Each batch that waits holds the shard. The last release returns it to the request's loop. */
 static void await_replicas(struct shard *shard)
 {
     struct partitions *ps = shard->owner->partitions;
@@ -433,7 +434,7 @@ static void await_replicas(struct shard *shard)
     shard_release(shard);
 }
 
-/* ---- 6. back on the NET loop: respond ---- */
+/* ---- 6. back on the request's loop: respond ---- */
 
 static void add_new_leaders(struct request *r, const struct produce *s)
 {
@@ -503,7 +504,7 @@ static void on_verification_returned(struct transaction_check *c)
     count_down_appends(container_of(c, struct shard_verification, check)->shard);
 }
 
-/* On the NET loop: allocates the coordinator's requests, one for each shard. */
+/* On the request's loop: allocates the coordinator's requests, one for each shard. */
 static void verifications_prepare(struct request *r, struct scatter *sc)
 {
     const struct ProduceRequest *in = r->in;

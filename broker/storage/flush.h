@@ -35,8 +35,7 @@ struct log_flush {
 };
 
 struct flusher *flusher_new(struct store *st);
-void flusher_stop(struct flusher *f,
-                  struct msg *call); /* returns `call` when the flushes that are due have ended */
+void flusher_stop(struct flusher *f, struct msg *call); /* waits for the flushes that are due */
 void flusher_drop(struct flusher *f);
 
 void flush_init_log(struct flusher *f, struct open_log *o);

@@ -331,6 +331,34 @@ TEST(file, is_hidden_from_other_users)
     io_uv_drop(io);
 }
 
+static struct loop *disk;
+
+static void sync_with_one_failure(void *arg)
+{
+    enum { FILES = 300, FAILING = 100 };
+    struct file *v[FILES];
+
+    for (int k = 0; k < FILES; k++) {
+        char name[16];
+
+        snprintf(name, sizeof(name), "%d", k);
+        v[k] = make(k == FAILING ? "/dev/null" : at(name), "text"); /* a device can't be synced */
+    }
+    CHECK_EQ(file_sync(v, FILES), E_IO);
+    CHECK_EQ(file_sync(&v[FAILING], 1), E_IO);
+    CHECK_OK(file_sync(v, FAILING));
+    CHECK_OK(file_sync(v + FAILING + 1, FILES - FAILING - 1));
+    for (int k = 0; k < FILES; k++)
+        file_unref(v[k]);
+    loop_stop(disk, NULL);
+}
+
+/* If one of many files that a loop syncs at the same time fails, the call fails, and the other files stay usable. */
+TEST(file, one_of_many_syncs_may_fail)
+{
+    world_run(LOOP_DISK, sync_with_one_failure, &io, &disk);
+}
+
 /* If the kernel can't report a file's size, the caller gets an error. */
 TEST(file, size_may_fail)
 {

@@ -49,12 +49,11 @@ void store_release(struct open_log *o)
 
 /* ---- a job that has a log to itself ---- */
 
+/* `done` may free the job, and its reservation with it. It still runs before the next reservation's holder, which gets a message. */
 static void end_job(struct log_job *job, enum err err)
 {
-    struct open_log *o = job->open;
-
+    store_release(job->open);
     job->done(job, err);
-    store_release(o);
 }
 
 static void work_on_lent_log(struct pool_job *pool)

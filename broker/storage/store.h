@@ -99,7 +99,7 @@ void store_reserve(struct open_log *o, struct log_reservation *r,
 void store_release(struct open_log *o);
 
 /* A job that has a log to itself, and may make any call of log.h except those that free it. store_run() reserves the log, lends it to the
- * pool (log.h, "lending"), takes it back, calls `done`, and releases it. Meanwhile the partition isn't ready, so its requests wait.
+ * pool (log.h, "lending"), takes it back, releases it, and calls `done`. Meanwhile the partition isn't ready, so its requests wait.
  * A log whose files haven't been read yet is loaded first. The job is skipped if the partition was deleted before its turn. */
 struct log_job {
     enum dir_work queue;

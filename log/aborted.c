@@ -91,7 +91,8 @@ static enum err rows_read(struct segment *s, uint32_t i, uint32_t n, struct rows
 
     n = n < s->aborted_n - i ? n : s->aborted_n - i;
     if (!err)
-        err = file_read(file, (int64_t)i * ABORTED_ROW, bytes, (size_t)n * ABORTED_ROW, &got);
+        err = cold_read(s, SEGMENT_ABORTED, file, (int64_t)i * ABORTED_ROW, bytes, (size_t)n * ABORTED_ROW,
+                        &got);
     if (!err && got < (size_t)n * ABORTED_ROW)
         err = E_MALFORMED;
     for (out->n = 0; !err && out->n < n; out->n++)

@@ -65,10 +65,11 @@ enum err segment_batch_check_crc(const struct segment_walk *w, int64_t at, const
     uint8_t *buf = heap_alloc(w->s->log->env->heap, READ_BYTES);
     uint32_t crc = 0;
     size_t got = 1;
-    enum err err = E_OK;
+    enum err err = cold_check_scan(w->s, (int64_t)v->len);
 
     for (at += BATCH_CRC_FROM; at < end && got > 0 && !err; at += (int64_t)got) {
-        err = file_read(w->file, at, buf, end - at < READ_BYTES ? (size_t)(end - at) : READ_BYTES, &got);
+        err = cold_read(w->s, SEGMENT_LOG, w->file, at, buf,
+                        end - at < READ_BYTES ? (size_t)(end - at) : READ_BYTES, &got);
         if (!err)
             crc = crc32c(crc, buf, got);
     }
@@ -95,7 +96,9 @@ static enum err find_valid_batch(const struct segment_walk *w, int64_t *at, stru
     *found = false;
     for (int64_t from = w->at + 1; !err && !*found && got == READ_BYTES;
          from += READ_BYTES - BATCH_HEAD + 1) {
-        err = file_read(w->file, from, buf, READ_BYTES, &got);
+        err = cold_check_scan(w->s, from - w->at);
+        if (!err)
+            err = cold_read(w->s, SEGMENT_LOG, w->file, from, buf, READ_BYTES, &got);
         for (size_t i = 0; !err && !*found && i + BATCH_HEAD <= got; i++) {
             *at = from + (int64_t)i;
             if (is_plausible_later_header(w, slice_of(buf + i, got - i), *at, v))

@@ -83,7 +83,7 @@ static enum err page_load(struct segment *s, enum segment_file kind, uint32_t nu
     page->segment = s;
     page->kind = kind;
     page->number = number;
-    err = file_read(file, (int64_t)number * rows_per_page(kind) * row_size(kind), page->bytes,
+    err = cold_read(s, kind, file, (int64_t)number * rows_per_page(kind) * row_size(kind), page->bytes,
                     (size_t)rows_per_page(kind) * row_size(kind), &got);
     if (err) {
         heap_free(env->heap, page);

@@ -303,7 +303,9 @@ static bool is_recovery_point_too_high(const struct log *log)
 
 bool log_is_prepared(const struct log *log)
 {
-    return log->segments_n > 0 && !is_recovery_point_too_high(log);
+    const struct segment *s = log_active(log);
+
+    return s && segment_is_loaded_for_appends(s) && !is_recovery_point_too_high(log);
 }
 
 enum err log_prepare_appends(struct log *log)
@@ -320,6 +322,8 @@ enum err log_prepare_appends(struct log *log)
         err = log_is_still_full(log, now_ms) ? E_FULL : log_check_space(log, CREATION_BYTES, now_ms);
         if (!err)
             err = log_roll(log, log->end, now_ms);
+    } else if ((err = segment_load_for_appends(log_active(log)))) {
+        return log_handle_error(log, err, "reading timestamps");
     }
     return err ? err : log_limit_recovery_point(log);
 }

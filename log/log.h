@@ -29,11 +29,14 @@ struct log_env_config {
     int64_t producers_bytes_max;
     /* Segment limit for all logs together. Beyond it, logs with many segments roll less often (append.c). 0: no limit. */
     int64_t segments_max;
-    bool never_wait;   /* log_append() waits for no sync; the owner syncs when log_sync_due() says so */
+    /* For a serving loop. log_append() waits for no sync: the owner syncs when log_sync_due() says so. Reads return E_COLD or E_BUSY. */
+    bool never_wait;
     bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
+    /* With `never_wait`: a read of this log returns E_BUSY until log_repair() has run. Returns false if it won't run. */
+    bool (*needs_repair)(void *arg, struct log *log);
     void *arg;
 };
 struct log_counters {
@@ -265,9 +268,12 @@ struct log_range {
  * E_OFFSET_OUT_OF_RANGE: outside start … end. At the end or past up_to: E_OK and an empty range.
  * E_CORRUPT_MESSAGE: that batch is damaged; the log line says where readers can continue. Only headers are checked here; checksums are
  * for the reader to check.
- * E_COLD: the search would wait for the disk. *out is the range that it needs: have the pool file_warm() it, drop it, and call again. */
+ * E_COLD: the search would wait for the disk. *out is the range that it needs: have the pool file_warm() it, drop it, and call again.
+ * E_BUSY: call again after log_repair(). Only an environment with `never_wait` has these two. */
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 void log_range_drop(struct log_range *r);
+/* Does the long work that reads have left to it (`needs_repair`), such as rebuilding a wrong index. It waits for the disk. */
+enum err log_repair(struct log *log);
 
 /* ---- search by timestamp ---- */
 struct log_at {
@@ -283,6 +289,7 @@ struct log_search {
     struct loop *short_on; /* each call has a time limit on this loop (codec.h); NULL: no limit */
     struct log_at found;
     struct log_range batch; /* a batch too slow to search within the limit; file is NULL: none */
+    struct log_range cold;  /* after E_COLD: as for log_read() */
 
     enum { SEARCH_NEW, SEARCH_LARGEST, SEARCH_RECORD } phase;
     int64_t start;        /* the log's start offset */
@@ -290,9 +297,9 @@ struct log_search {
     int64_t largest_from; /* the largest timestamp so far is at or after this offset */
     bool damaged;         /* a batch with a matching timestamp was damaged */
 };
-/* E_BUSY: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
+/* E_BUSY, E_COLD: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
 enum err log_search(struct log *log, struct log_search *s);
-/* Reads s->batch, searches it and drops it. On any DISK loop: it doesn't touch the log. */
+/* Reads s->batch, searches it and drops it. On any thread that may wait: it doesn't touch the log. */
 enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_cache *codecs);
 
 /* ---- truncation and retention ---- */

@@ -2,6 +2,7 @@
 #pragma once
 #include "base/list.h"
 #include "base/trace.h"
+#include "log/cold.h"
 #include "log/recent.h"
 #include "log/removals.h"
 #include "log/segment.h"
@@ -40,6 +41,7 @@ struct log_env {
     int64_t released_ms; /* when idle segments were last released */
     struct list pages;   /* cached index pages, least recently used first */
     int pages_n;
+    struct cold cold;
     int64_t removals_n; /* of all directories */
     struct list logs;
     int64_t segments_n;      /* of all logs */
@@ -162,6 +164,7 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
 /* Rebuilds the producer state from the newest snapshot and the batches after it. Rewrites the .txnindex rows of the markers from offset
  * `rewrite_from` on. */
 enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);
+enum err log_rebuild_aborted(struct segment *s); /* because a row of its .txnindex is invalid */
 /* Adds the aborted transactions that have records in [from, upto) to `out`. */
 enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out);
 /* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */

@@ -52,8 +52,7 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
         if (err == E_MALFORMED && !rebuilt && !log->is_view) {
             out->n = n;
             rebuilt = true;
-            TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)log->segments[i]->base);
-            err = log_producers_rebuild(log, log->segments[i]->base);
+            err = log_rebuild_aborted(log->segments[i]);
         } else {
             i++;
         }
@@ -116,6 +115,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out)
 {
     struct segment *s;
+    int aborted_n = limits->aborted ? limits->aborted->n : 0;
     enum err err = E_EOF;
 
     *out = (struct log_range){.base_offset = -1};
@@ -127,12 +127,16 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
         return E_OK;
     s = log_segment_at(log, offset);
     ASSERT(s);
+    cold_begin(log);
     for (uint32_t i = log_segment_number(log, s); err == E_EOF && i < log->segments_n; i++)
         /* E_EOF: compaction removed those offsets; read on in the next segment */
         err = read_from_segment(log, i, offset, limits, out);
+    err = cold_end(log, err, out);
+    if (err && limits->aborted)
+        limits->aborted->n = aborted_n;
     if (err == E_EOF)
         return E_OK;
-    return err ? log_handle_error(log, err, "reading") : E_OK;
+    return err && err != E_COLD && err != E_BUSY ? log_handle_error(log, err, "reading") : err;
 }
 
 /* ---- search by timestamp ---- */
@@ -305,11 +309,14 @@ enum err log_search(struct log *log, struct log_search *s)
 {
     enum err err;
 
-    ASSERT(!s->batch.file);
+    ASSERT(!s->batch.file && !s->cold.file);
+    if (log->dir->offline)
+        return E_KAFKA_STORAGE_ERROR;
     if (s->short_on)
         codec_short_begin(log->env->config.codecs, s->short_on, SEARCH_STEP_BYTES);
-    err = continue_search(log, s);
+    cold_begin(log);
+    err = cold_end(log, continue_search(log, s), &s->cold);
     if (s->short_on)
         codec_short_end(log->env->config.codecs);
-    return err && err != E_BUSY ? log_handle_error(log, err, "searching by timestamp") : err;
+    return err && err != E_BUSY && err != E_COLD ? log_handle_error(log, err, "searching by timestamp") : err;
 }

@@ -184,7 +184,7 @@ static enum err recover_segment(struct segment *s, int64_t from, int64_t *next, 
  * old segment. */
 static enum err rebuild_indexes(struct segment *s)
 {
-    uint8_t unsynced = s->unsynced & 1 << SEGMENT_LOG;
+    uint8_t unsynced = s->unsynced & (1 << SEGMENT_LOG | 1 << SEGMENT_ABORTED);
     int64_t next;
     bool whole;
     enum err err;
@@ -204,9 +204,13 @@ static enum err rebuild_indexes(struct segment *s)
 
 enum err segment_rebuild_indexes(struct segment *s)
 {
-    enum err err = rebuild_indexes(s);
+    enum err err;
 
-    if (err) { /* keep the old indexes; the next use retries the rebuild */
+    if (cold_is_active(s))
+        return s->rebuilt ? E_OK : cold_defer_repair(s, REPAIR_INDEXES);
+    s->rebuilt = true;
+    err = rebuild_indexes(s);
+    if (err) { /* keep the old indexes */
         segment_indexes_close(s);
         s->rebuilding = false;
         s->max_timestamp = INT64_MIN;
@@ -443,6 +447,21 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
     return err;
 }
 
+/* A rebuild that fails halfway has lost rows, and consumers would read aborted records. So any error fails the directory. */
+enum err log_rebuild_aborted(struct segment *s)
+{
+    struct log *log = s->log;
+    enum err err;
+
+    if (cold_is_active(s))
+        return cold_defer_repair(s, REPAIR_ABORTED);
+    TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)s->base);
+    err = log_producers_rebuild(log, s->base);
+    if (err)
+        log_dir_fail(log->env, log->dir, err, "rebuilding the index of aborted transactions");
+    return err;
+}
+
 static bool are_epochs_equal(const struct epochs *a, const struct epochs *b)
 {
     bool same = a->n == b->n;
@@ -513,6 +532,30 @@ static enum err trim_segment_ending_at(struct log *log, int64_t point)
     if (err)
         return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
     return truncate_torn_tail(s, w.at, point);
+}
+
+/* Rebuilds indexes that end long before their segments do, newest first. It stops at the first large segment with a sound index, so a healthy
+ * log pays for one at most. Reads find any others (segment_find()). */
+static enum err rebuild_sparse_indexes(struct log *log)
+{
+    for (uint32_t i = log->segments_n; i-- > 0;) {
+        struct segment *s = log->segments[i];
+        struct batch_view head;
+        int64_t at;
+        enum err err;
+
+        if (s->size <= segment_sparse_bytes(s))
+            continue;
+        err = index_load_last_rows(s);
+        if (!err && s->size - s->indexed_at > segment_sparse_bytes(s))
+            err = segment_find(s, log_segment_end(log, i) - 1, &at, &head);
+        if (err && err != E_EOF && !err_damaged(err))
+            return err;
+        if (!s->rebuilt)
+            break;
+        segment_release_files(s);
+    }
+    return E_OK;
 }
 
 static enum err segments_recover(struct log *log, const struct log_start *from)
@@ -674,6 +717,8 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
     err = state_recover(log, from, path, rewrite_from);
     if (!err)
         err = roll_if_damaged(log);
+    if (!err)
+        err = rebuild_sparse_indexes(log);
     if (!err)
         err = segment_load_for_appends(log_active(log));
 out:

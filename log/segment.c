@@ -106,6 +106,12 @@ enum err segment_load_for_appends(struct segment *s)
     return err ? err : index_load_last_rows(s);
 }
 
+bool segment_is_loaded_for_appends(const struct segment *s)
+{
+    return s->max_timestamp != INT64_MIN && (s->size == 0 || s->first_timestamp != INT64_MIN) &&
+           s->indexed_at >= 0;
+}
+
 static enum err preallocate(struct segment *s, struct file *file)
 {
     enum err err;

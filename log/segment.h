@@ -41,6 +41,8 @@ struct segment {
     uint32_t time_n;
     uint32_t aborted_n;    /* rows of .txnindex; INDEX_UNKNOWN: not loaded */
     uint8_t unsynced;      /* a bit per segment_file */
+    uint8_t repairs;       /* that log_repair() has to make: enum repair (cold.h) */
+    bool rebuilt;          /* this process has tried to rebuild the indexes */
     bool max_indexed;      /* the time index has max_timestamp; loaded with indexed_at */
     uint8_t syncing;       /* the same, for the files that a running sync includes (sync.c) */
     bool finished;         /* the indexes are complete and written to their files */
@@ -81,6 +83,7 @@ int32_t segment_index_interval(const struct segment *s);
 enum err segment_index_batch(struct segment *s, const struct segment_batch *b, int64_t at);
 /* Loads all that an append needs to know of the segment's files, so that appends never read. */
 enum err segment_load_for_appends(struct segment *s);
+bool segment_is_loaded_for_appends(const struct segment *s);
 enum err segment_tail_write(struct segment *s); /* writes the buffered index rows */
 enum err segment_finish(struct segment *s); /* on roll or close: completes the indexes, trims preallocation */
 /* Truncates the segment at the start of the batch that contains `offset`. Call segment_load_for_appends() after updating the log's end. */
@@ -97,11 +100,15 @@ enum err segment_rename(struct segment *s,
 enum err segment_mark_deleted(struct segment *s);
 enum err segment_sync(struct segment *s); /* its unsynced files */
 
-/* Rebuilds both indexes: a row didn't match the batches, or an index was missing. */
+/* Rebuilds both indexes, and finds all damage. If the call must not wait (cold.h), it leaves that to log_repair(), but only once: if that
+ * hasn't helped, it returns E_OK, and the caller has to do without the index. */
 enum err segment_rebuild_indexes(struct segment *s);
 
+/* A sound index has a row for a batch long before that batch is so far from the previous row. */
+int64_t segment_sparse_bytes(const struct segment *s);
 /* Finds the first batch whose last offset is >= `offset`. `head` receives only the header fields; its p is NULL. E_EOF: there is no such
- * batch. E_CORRUPT_MESSAGE: the offset is in a damaged part, which begins at *at and head->base_offset. */
+ * batch. E_CORRUPT_MESSAGE: the offset is in a damaged part, which begins at *at and head->base_offset. An index that turns out to be
+ * wrong or far too sparse is rebuilt. */
 enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct batch_view *head);
 
 /* Iterates over the batches of a segment, with read-ahead. It begins at the segment's start; set `at` and `next` to begin elsewhere. */

@@ -7,7 +7,7 @@
 #include "log/damage.h"
 #include "log/log_internal.h"
 
-enum { FIND_AHEAD = sizeof((struct segment_walk *)0)->near, LARGE_BATCH = 8 << 20 };
+enum { FIND_AHEAD = sizeof((struct segment_walk *)0)->near, LARGE_BATCH = 8 << 20, SPARSE_BYTES = 128 << 10 };
 
 enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahead)
 {
@@ -53,7 +53,7 @@ static enum err fill_walk_buffer(struct segment_walk *w, int64_t at, size_t len,
             w->ahead = len;
         }
         want = (int64_t)w->ahead < left ? w->ahead : (size_t)(left < 0 ? 0 : left);
-        err = file_read(w->file, at, w->buf, want, &w->buf_len);
+        err = cold_read(w->s, SEGMENT_LOG, w->file, at, w->buf, want, &w->buf_len);
         w->buf_at = at;
         if (err) {
             w->buf_len = 0;
@@ -200,6 +200,23 @@ enum err segment_walk_to(struct segment_walk *w, struct segment *s, int64_t offs
     return err == E_MALFORMED ? segment_walk_open(w, s, ahead) : err;
 }
 
+int64_t segment_sparse_bytes(const struct segment *s)
+{
+    return segment_index_interval(s) + SPARSE_BYTES;
+}
+
+/* Walks on to the first batch whose last offset is >= `offset`. E_BUSY: it has passed a batch that the index should have had a row for. */
+static enum err walk_to_offset(struct segment_walk *w, int64_t offset, struct batch_view *head)
+{
+    int64_t sparse_at = w->s->rebuilt ? INT64_MAX : w->at + segment_sparse_bytes(w->s);
+    enum err err;
+
+    while (!(err = segment_walk_head(w, head)) && head->last_offset < offset)
+        if (w->at - (int64_t)head->len > sparse_at)
+            return E_BUSY;
+    return err;
+}
+
 enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct batch_view *head)
 {
     struct segment_walk w;
@@ -208,8 +225,13 @@ enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct bat
 
     if (err)
         return err;
-    while (!(err = segment_walk_head(&w, head)) && head->last_offset < offset)
-        ;
+    err = walk_to_offset(&w, offset, head);
+    if (err == E_BUSY) {
+        segment_walk_close(&w);
+        err = segment_rebuild_indexes(s);
+        /* A sparse index is slow but right, so it will do if there is no space for a new one. */
+        return err && err != E_FULL && !err_damaged(err) ? err : segment_find(s, offset, at, head);
+    }
     *at = w.at - (err ? 0 : (int64_t)head->len);
     segment_walk_close(&w);
     d = damage_with_offset(s, offset);
@@ -244,11 +266,10 @@ enum err segment_walk_time(struct segment_walk *w, struct segment *s, int64_t ti
     /* A row with this exact timestamp may point past earlier batches that also have it, so start from an older row. */
     enum err err = time_row_find(s, timestamp - 1, &row);
 
-    if (err == E_MALFORMED) {
-        err = segment_rebuild_indexes(s);
-        if (!err)
-            err = time_floor(s, timestamp - 1, &row);
-    }
+    if (err == E_MALFORMED && !(err = segment_rebuild_indexes(s)))
+        err = time_row_find(s, timestamp - 1, &row);
+    if (err == E_MALFORMED)
+        return segment_walk_to(w, s, offset, ahead);
     return err ? err : segment_walk_to(w, s, row.offset > offset ? row.offset : offset, ahead);
 }
 
@@ -287,16 +308,20 @@ enum err segment_load_timestamps_below(struct segment *s, int64_t at)
     agrees = last.timestamp == -1;
     s->max_timestamp = -1;
     s->max_timestamp_offset = s->base;
-    while (!err && w.at < at && !(err = segment_walk_head(&w, &v))) {
+    for (int64_t began = w.at; !err && w.at < at && !(err = segment_walk_head(&w, &v));) {
         agrees |=
             v.max_timestamp == last.timestamp && v.base_offset <= last.offset && v.last_offset >= last.offset;
         if (v.max_timestamp > s->max_timestamp)
             err = update_max_timestamp(&w, &v, last.timestamp);
+        if (!err && cold_is_active(s) && w.at - began > COLD_SCAN_MAX)
+            err = cold_defer_repair(s, REPAIR_TIMESTAMPS);
     }
     segment_walk_close(&w);
-    if (err && err != E_EOF)
-        return err;
-    return agrees ? E_OK : E_MALFORMED;
+    if (!err || err == E_EOF)
+        err = agrees ? E_OK : E_MALFORMED;
+    if (err)
+        s->max_timestamp = INT64_MIN;
+    return err;
 }
 
 enum err segment_load_timestamps(struct segment *s)
@@ -307,8 +332,8 @@ enum err segment_load_timestamps(struct segment *s)
 
     if (s->max_timestamp == INT64_MIN)
         err = segment_load_timestamps_below(s, s->size);
-    if (err == E_MALFORMED)
-        err = segment_rebuild_indexes(s); /* also sets max_timestamp */
+    if (err == E_MALFORMED) /* the rebuild also sets max_timestamp */
+        err = cold_is_active(s) ? cold_defer_repair(s, REPAIR_TIMESTAMPS) : segment_rebuild_indexes(s);
     if (err || s->first_timestamp != INT64_MIN || s->size == 0)
         return err;
     err = segment_walk_open(&w, s, BATCH_HEAD);

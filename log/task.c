@@ -117,8 +117,6 @@ static enum err load_timestamps(struct segment *s)
         s->index_n = s->time_n = 0;
         err = segment_load_timestamps_below(s, s->size);
     }
-    if (err)
-        s->max_timestamp = INT64_MIN;
     return err ? err : segment_load_timestamps(s);
 }
 

@@ -63,11 +63,10 @@ enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, i
         return err;
     }
     part->records = heap_alloc(heap, sizeof(*part->records));
-    *part->records =
-        (struct fetch_records){.range = range,
-                               .queue = partition_read_queue(read->owner->partitions, read->partition),
-                               .aborted = aborted,
-                               .is_search = err == E_COLD};
+    *part->records = (struct fetch_records){.range = range,
+                                            .dir = partition_dir(read->owner->partitions, read->partition),
+                                            .aborted = aborted,
+                                            .is_search = err == E_COLD};
     part->is_idle = false;
     count_records(read->found, part->records, 1);
     return E_OK;
@@ -126,7 +125,7 @@ void fetch_part_read(const struct fetch_read *read, enum err err)
     part->diverging.epoch = part->nearest = -1;
     part->is_idle = true;
     part->err = err ? err : check_and_read(read);
-    if (part->err || part->diverging.epoch >= 0 || part->nearest >= 0) {
+    if ((part->err && part->err != E_BUSY) || part->diverging.epoch >= 0 || part->nearest >= 0) {
         part->is_idle = false;
         read->found->is_urgent = true;
     }

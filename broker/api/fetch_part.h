@@ -8,7 +8,7 @@
 /* The records that a read has found. */
 struct fetch_records {
     struct log_range range;
-    struct pool_queue *queue;    /* for reading the range from disk */
+    struct store_dir *dir;       /* for reading the range from disk */
     struct aborted_list aborted; /* for read_committed */
     bool is_search;    /* `range` isn't the records yet, but what the log needs in memory to find them */
     bool is_throttled; /* they count against leader.replication.throttled.rate */
@@ -93,7 +93,8 @@ bool fetch_selects_replicas(const struct serving_loop *owner);
 void fetch_part_init(struct fetch_part *part, struct slice topic, struct uuid topic_id, int32_t index);
 void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPartition *in);
 bool fetch_parts_share_topic(const struct fetch_part *a, const struct fetch_part *b);
-/* Sets everything that a read finds. `err` is the result of looking for read->partition. */
+/* Sets everything that a read finds. `err` is the result of looking for read->partition. If part->err is E_BUSY then, read
+ * again after partition_prepare(). */
 void fetch_part_read(const struct fetch_read *read, enum err err);
 /* For a kind's read(): finds the records from the part's offset up to `up_to`, but about `max_bytes` at most. */
 enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, int64_t max_bytes);

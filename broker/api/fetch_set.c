@@ -1,6 +1,7 @@
 #include "broker/api/fetch_set.h"
 #include "base/call.h"
 #include "base/check.h"
+#include "broker/storage/store.h"
 
 enum { STEP_PARTS = 500 }; /* a pass reads this many parts in one callback */
 
@@ -28,14 +29,12 @@ struct loading {
 };
 
 struct fetch_job {
-    struct pool_job job;
+    struct warm_job warm;
     struct list link; /* in fetch_set.finished_jobs */
     struct fetch_set *set;
     struct fetch_part *part; /* NULL: forgotten */
     int64_t offset;          /* the part's, when the job began */
-    struct log_range range;
     bool is_search;
-    enum err err;
 };
 
 void fetch_set_mark_unread(struct fetch_part *part)
@@ -85,6 +84,8 @@ static enum err find_partition(const struct fetch_part *part, struct partition *
                                                         : partition_find(ps, &part->id, out);
 }
 
+static void load_and_read(struct fetch_part *part);
+
 /* The read and the new watch are in one callback, so no change falls between them. */
 static void read_and_watch(struct fetch_part *part, struct partition *p, enum err err)
 {
@@ -97,6 +98,10 @@ static void read_and_watch(struct fetch_part *part, struct partition *p, enum er
                                     .is_first = shard->set->passes == 1};
 
     fetch_part_read(&read, err);
+    if (part->err == E_BUSY) { /* the pool repairs the log first */
+        load_and_read(part);
+        return;
+    }
     if (!part->err && needs_watches(shard))
         watcher_add(&shard->watcher, &part->watch, p, read.reader->kind->watches);
     list_add(&shard->read, &part->in_shard);
@@ -192,12 +197,12 @@ static void apply_job(struct fetch_job *job)
     struct fetch_part *part = job->part;
 
     part->job = NULL;
-    if (part->offset != job->offset || job->err == E_CANCELED)
+    if (part->offset != job->offset || job->warm.err == E_CANCELED)
         return;
-    if (!job->err && job->is_search) {
+    if (!job->warm.err && job->is_search) {
         fetch_set_mark_unread(part);
-    } else if (!job->err) {
-        part->warmed = (uint32_t)job->range.len;
+    } else if (!job->warm.err) {
+        part->warmed = (uint32_t)job->warm.range.len;
     } else if (part->records) {
         part->err = E_KAFKA_STORAGE_ERROR;
         part->shard->found.is_urgent = true;
@@ -401,19 +406,9 @@ bool fetch_set_has_unread(const struct fetch_set *set)
 
 /* ---- cold ranges ---- */
 
-static void warm_range(struct pool_job *pool_job)
-{
-    struct fetch_job *job = container_of(pool_job, struct fetch_job, job);
-
-    job->err = atomic_load(&job->set->is_abandoned)
-                   ? E_CANCELED
-                   : file_warm(job->range.file, job->range.at, job->range.len);
-    file_unref(job->range.file);
-}
-
 static void on_range_warmed(struct msg *call)
 {
-    struct fetch_job *job = container_of(call, struct fetch_job, job.call);
+    struct fetch_job *job = container_of(call, struct fetch_job, warm.pool.call);
 
     list_add(&job->set->finished_jobs, &job->link);
     report_event(job->set);
@@ -422,19 +417,19 @@ static void on_range_warmed(struct msg *call)
 void fetch_set_warm(struct fetch_set *set, struct fetch_part *part, size_t len)
 {
     const struct fetch_records *records = part->records;
+    const struct log_range range = {.file = records->range.file, .at = records->range.at, .len = len};
     struct fetch_job *job;
 
     if (part->job)
         return;
     job = part->job = heap_alloc(set->heap, sizeof(*job));
-    *job = (struct fetch_job){
-        .set = set,
-        .part = part,
-        .offset = part->offset,
-        .range = {.file = file_ref(records->range.file), .at = records->range.at, .len = len},
-        .is_search = records->is_search};
+    *job = (struct fetch_job){.set = set,
+                              .part = part,
+                              .offset = part->offset,
+                              .warm.canceled = &set->is_abandoned,
+                              .is_search = records->is_search};
     set->jobs++;
-    pool_call(set->home, records->queue, &job->job, warm_range, on_range_warmed);
+    store_warm(set->home, records->dir, &range, &job->warm, on_range_warmed);
 }
 
 void fetch_set_abandon_jobs(struct fetch_set *set)

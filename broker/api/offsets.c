@@ -1,9 +1,10 @@
-/* The handlers of ListOffsets, OffsetForLeaderEpoch and DeleteRecords. A request sends one message to each DISK
+/* The handlers of ListOffsets, OffsetForLeaderEpoch and DeleteRecords. A request sends one message to each serving
  * loop that owns some of its partitions. */
 #include "base/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/replica/partitions.h"
+#include "broker/storage/store.h"
 
 #include "proto_gen.h"
 
@@ -34,6 +35,7 @@ struct list_shard {
     struct scatter_item *next; /* the first unfinished item */
     struct log_search search;  /* for `next` */
     struct msg step;
+    struct warm_job warm;
     struct unpack_job job;
     atomic_bool gone; /* the connection has closed */
 };
@@ -60,7 +62,7 @@ static bool is_too_late(const struct list_shard *l, struct loop *loop)
            loop_now(loop) - l->shard->scatter->request->received_at > SEARCH_MS * NS_PER_MS;
 }
 
-static enum err search_timestamp(struct list_shard *l, struct log *log, int64_t timestamp, int64_t end,
+static enum err search_timestamp(struct list_shard *l, struct partition *p, int64_t timestamp, int64_t end,
                                  struct log_at *at)
 {
     struct loop *loop = l->shard->owner->loop;
@@ -68,12 +70,14 @@ static enum err search_timestamp(struct list_shard *l, struct log *log, int64_t 
 
     if (is_too_late(l, loop))
         return E_REQUEST_TIMED_OUT;
+    if (!partition_is_ready(l->shard->owner->partitions, partition_id(p), FOR_READING))
+        return E_BUSY;
     if (l->search.phase == SEARCH_NEW)
         l->search = (struct log_search){
             .timestamp = timestamp, .largest = timestamp == MAX_TIMESTAMP, .up_to = end, .short_on = loop};
-    err = log_search(log, &l->search);
+    err = log_search(partition_log(p), &l->search);
     *at = l->search.found;
-    return err;
+    return err == E_COLD ? E_BUSY : err;
 }
 
 /* E_BUSY: a search isn't done yet. */
@@ -104,10 +108,10 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
     case EARLIEST_PENDING_UPLOAD:
         break; /* there is no tiered storage */
     case MAX_TIMESTAMP:
-        err = not_known ? not_known : search_timestamp(l, partition_log(p), MAX_TIMESTAMP, end, &at);
+        err = not_known ? not_known : search_timestamp(l, p, MAX_TIMESTAMP, end, &at);
         break;
     default:
-        err = search_timestamp(l, partition_log(p), part->timestamp, end, &at);
+        err = search_timestamp(l, p, part->timestamp, end, &at);
         if (!err && at.offset < 0)
             err = not_known;
     }
@@ -139,6 +143,38 @@ static void on_batch_searched(struct msg *call)
     find_shard_offsets(&container_of(call, struct list_shard, job.pooled.call)->step);
 }
 
+static void on_range_warmed(struct msg *call)
+{
+    struct list_shard *l = container_of(call, struct list_shard, warm.pool.call);
+    const struct serving_loop *owner = l->shard->owner;
+
+    l->next->err = l->warm.err == E_CANCELED ? E_REQUEST_TIMED_OUT : l->warm.err;
+    if (l->next->err)
+        log_range_drop(&l->search.batch);
+    if (l->search.batch.file)
+        unpacker_call(owner->loop, owner->node->unpacker, &l->job, search_batch_on_unpacker,
+                      on_batch_searched);
+    else
+        find_shard_offsets(&l->step);
+}
+
+/* Gets what the search of `p` needs for its next step. A batch for the unpacker is warmed first, so that no disk holds up the unpacker. */
+static void resume_search_later(struct list_shard *l, const struct partition *p)
+{
+    const struct serving_loop *owner = l->shard->owner;
+    const struct log_range *range = l->search.cold.file ? &l->search.cold : &l->search.batch;
+
+    if (range->file) {
+        store_warm(owner->loop, partition_dir(owner->partitions, p), range, &l->warm, on_range_warmed);
+        log_range_drop(&l->search.cold);
+    } else if (!partition_is_ready(owner->partitions, partition_id(p), FOR_READING)) {
+        partition_prepare(owner->partitions, partition_id(p), FOR_READING,
+                          call_begin(owner->loop, &l->step, find_shard_offsets));
+    } else {
+        loop_post(owner->loop, &l->step, find_shard_offsets);
+    }
+}
+
 static void find_shard_offsets(struct msg *msg)
 {
     struct list_shard *l = container_of(msg, struct list_shard, step);
@@ -151,7 +187,7 @@ static void find_shard_offsets(struct msg *msg)
         struct scatter_item *it = l->next;
         struct list_part *part = container_of(it, struct list_part, item);
         struct partition *p;
-        enum err err = it->err; /* set if the unpacker's job has failed */
+        enum err err = it->err; /* set if a job for its search has failed */
 
         if (!err)
             err = partition_find(shard->owner->partitions, &it->id, &p);
@@ -159,17 +195,16 @@ static void find_shard_offsets(struct msg *msg)
             err = partition_epoch_check(p, part->current_leader_epoch);
         if (!err)
             err = find_partition_offset(l, p, part, r->version, in->isolation_level == 1);
-        if (err == E_BUSY)
-            break;
+        if (err == E_BUSY) {
+            resume_search_later(l, p);
+            return;
+        }
         it->err = err;
         l->next = it->next;
         l->search.phase = SEARCH_NEW;
     }
     if (!l->next)
         shard_return(shard);
-    else if (l->search.batch.file)
-        unpacker_call(shard->owner->loop, shard->owner->node->unpacker, &l->job, search_batch_on_unpacker,
-                      on_batch_searched);
     else
         loop_post(shard->owner->loop, &l->step, find_shard_offsets);
 }
@@ -270,6 +305,7 @@ void list_offsets(struct request *r)
 
         l->shard = shard;
         l->job.user = user;
+        l->warm.canceled = &l->gone;
     }
     scatter_send(s);
 }

@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "broker/coordinator/calls.h"
 #include "broker/step/java_hash.h"
+#include "broker/storage/store.h"
 
 enum {
     STEP_BYTES = 256 << 10, /* bytes of records that one step of loading replays */
@@ -28,10 +29,12 @@ struct coordinator_set {
     struct coordinator *loading; /* the one that is being loaded; NULL: none */
     struct msg load;
     struct timer retry; /* retries partitions that failed to load */
-    bool posted;
+    struct warm_job warm;
+    bool posted; /* `load` or `warm` is under way */
     bool stopped;
-    bool registered; /* the newest image has this process's registration */
-    uint8_t *buf;    /* what was read from the log of `loading` */
+    struct msg *stop_call; /* returned when that has ended */
+    bool registered;       /* the newest image has this process's registration */
+    uint8_t *buf;          /* what was read from the log of `loading` */
     size_t capacity;
     struct slice rest; /* the part of it that isn't replayed yet */
 };
@@ -478,7 +481,12 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
     return E_OK;
 }
 
-/* Reads the next part of the log into the buffer. The log's end may lie after the last batch, because
+static void on_chunk_warmed(struct msg *call)
+{
+    load_next_chunk(&container_of(call, struct coordinator_set, warm.pool.call)->load);
+}
+
+/* Reads the next part of the log into the buffer. E_COLD: the pool reads from the disk, and loading goes on after that. The log's end may lie after the last batch, because
  * compaction removes batches. */
 static enum err read_chunk(struct coordinator *c, struct partition *p)
 {
@@ -491,20 +499,24 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     size_t got;
     enum err err = log_read(partition_log(p), c->end, &limits, &range);
 
-    if (err)
-        return err;
-    if (range.len == 0) {
+    if (!err && range.len == 0) {
         c->end = log_end(partition_log(p));
         return E_OK;
     }
-    if (range.len > set->capacity) {
+    if (!err && range.len > set->capacity) {
         buffer_drop(set);
         set->buf = heap_alloc(set->owner->node->heap, range.len);
         set->capacity = range.len;
     }
-    err = file_read(range.file, range.at, set->buf, range.len, &got);
+    if (!err)
+        err = file_peek(range.file, range.at, set->buf, range.len, &got);
     if (!err)
         set->rest = slice_of(set->buf, got);
+    if (err == E_COLD) {
+        set->posted = true;
+        store_warm(set->owner->loop, partition_dir(set->owner->partitions, p), &range, &set->warm,
+                   on_chunk_warmed);
+    }
     log_range_drop(&range);
     return err;
 }
@@ -540,8 +552,10 @@ static void load_next_chunk(struct msg *msg)
     enum err err;
 
     set->posted = false;
-    if (set->stopped)
+    if (set->stopped) {
+        loop_return(set->stop_call);
         return;
+    }
     c = set->loading ? set->loading : next_to_load(set, &later);
     if (!c) {
         if (later != INT64_MAX)
@@ -556,7 +570,7 @@ static void load_next_chunk(struct msg *msg)
         err = read_chunk(c, p);
     if (!err)
         err = replay_chunk(c);
-    if (err || c->end == log_end(partition_log(p)))
+    if (err != E_COLD && (err || c->end == log_end(partition_log(p))))
         load_end(c, err);
     schedule_loading(set);
 }
@@ -684,6 +698,8 @@ void coordinators_stop(struct coordinators *all, struct msg *call)
         struct coordinator_set *set = &all->sets[i];
 
         set->stopped = true;
+        if (set->posted)
+            set->stop_call = call_group_add(stops, NULL);
         timer_stop(&set->retry);
         while (!list_empty(&set->list))
             coordinator_end(list_first(&set->list, struct coordinator, link));

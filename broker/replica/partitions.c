@@ -123,7 +123,8 @@ bool partition_is_ready(struct partitions *ps, const struct partition_id *id, en
     }
     if (!p || log_directory(p->log)->offline)
         return true;
-    return p->n_truncations == 0 && !log_is_lent(p->log) && (use == FOR_READING || log_is_prepared(p->log));
+    return p->n_truncations == 0 && !log_is_lent(p->log) &&
+           (use == FOR_READING ? !open_log_is_repairing(p->open) : log_is_prepared(p->log));
 }
 
 void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
@@ -217,9 +218,9 @@ const struct replication *partition_replication(const struct partition *p)
     return &p->rep;
 }
 
-struct pool_queue *partition_read_queue(const struct partitions *ps, const struct partition *p)
+struct store_dir *partition_dir(const struct partitions *ps, const struct partition *p)
 {
-    return store_queue(ps->store, p->open, DIR_READ);
+    return store_dir_of(ps->store, p->open);
 }
 
 int64_t partition_hw(const struct partition *p)

@@ -52,8 +52,8 @@ struct partition *partition_find_loaded(struct partitions *ps, const struct part
 const struct partition_id *partition_id(const struct partition *p);
 struct log *partition_log(const struct partition *p);                       /* to read it */
 const struct replication *partition_replication(const struct partition *p); /* role, epochs, ISR */
-struct pool_queue *partition_read_queue(const struct partitions *ps,
-                                        const struct partition *p); /* of its directory */
+struct store_dir *partition_dir(const struct partitions *ps,
+                                const struct partition *p); /* for store_warm() */
 int64_t partition_hw(const struct partition *p);
 /* The last stable offset. Below it no transaction is open and all markers are replicated. Consumers with
  * isolation.level=read_committed read only up to there. */

@@ -77,7 +77,7 @@ void store_close(struct store *st, struct msg *call);
 enum dir_work {
     DIR_SYNC,       /* syncs that a request waits for */
     DIR_READ,       /* reads that a request waits for */
-    DIR_OPEN,       /* loading a log for a request, and truncating one */
+    DIR_OPEN,       /* loading a log for a request, truncating one, and repairing one */
     DIR_CREATE,     /* creating the files of a new log, which takes no sync */
     DIR_BACKLOG,    /* loading the logs that no request waits for */
     DIR_BACKGROUND, /* checkpoints, deletions, compaction, moves */
@@ -117,6 +117,26 @@ struct log_job {
     enum err err;
 };
 void store_run(struct store *st, struct open_log *o, struct log_job *job);
+
+/* ---- reading (reading.c) ---- */
+
+struct store_dir; /* a log directory, as one store sees it; it lives as long as the store */
+struct store_dir *store_dir_of(const struct store *st, const struct open_log *o);
+
+struct warm_job {
+    struct pool_job pool;
+    const atomic_bool *canceled; /* if this is set before the job's turn, nothing is read. May be NULL */
+    enum err
+        err; /* the result: E_OK, E_CANCELED, or E_KAFKA_STORAGE_ERROR, which takes the directory offline */
+    struct log_range range;
+    struct store_dir *dir;
+};
+/* Has the pool load a range of a log into the page cache; then `done` gets job->pool.call. On any serving loop. The caller may drop its
+ * range at once. */
+void store_warm(struct loop *here, struct store_dir *dir, const struct log_range *range, struct warm_job *job,
+                msg_fn done);
+/* True from a read's E_BUSY until the pool has repaired the log. store_prepare() waits for that. */
+bool open_log_is_repairing(const struct open_log *o);
 
 /* ---- creating and deleting partitions ---- */
 

@@ -13,7 +13,8 @@ uint64_t rng_below(struct rng *c, uint64_t n);
 bool rng_chance(struct rng *c, uint32_t ppm);
 
 enum { DISK_PAGE = 4096, DISK_SECTOR = 512 };
-enum page_state { PAGE_COLD, PAGE_WRITTEN, PAGE_WARM };
+/* PAGE_EVICTED is cold only for file_peek(). A sender may rely on a page that was just written, and a real sendfile() would read it again. */
+enum page_state { PAGE_COLD, PAGE_WRITTEN, PAGE_EVICTED, PAGE_WARM };
 
 struct disk;
 struct inode;

@@ -360,10 +360,10 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
     for (int64_t i = at / DISK_PAGE * DISK_PAGE; i < at + (int64_t)len; i += DISK_PAGE) {
         enum page_state st = inode_page(f->ino, i);
         if (st == PAGE_WRITTEN)
-            st = sim_chance(s, s->opt.cold_ppm) ? PAGE_COLD : PAGE_WARM;
+            st = sim_chance(s, s->opt.cold_ppm) ? PAGE_EVICTED : PAGE_WARM;
         if (i < inode_size(f->ino))
             inode_page_set(f->ino, i, 1, st);
-        cold = cold || st == PAGE_COLD;
+        cold = cold || st != PAGE_WARM;
     }
     *got = 0;
     if (cold)

@@ -16,6 +16,29 @@ static void dir_failed(void *arg, struct log_dir *dir)
     ((struct log_world *)arg)->offline++;
 }
 
+static bool repair(void *arg, struct log *log)
+{
+    ((struct log_world *)arg)->repairs++;
+    CHECK_OK(log_repair(log));
+    return true;
+}
+
+static void warm(struct log_range *r)
+{
+    if (r->file)
+        CHECK_OK(file_warm(r->file, r->at, r->len));
+    log_range_drop(r);
+}
+
+enum err world_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out)
+{
+    enum err err;
+
+    while ((err = log_read(log, offset, limits, out)) == E_COLD || err == E_BUSY)
+        warm(out);
+    return err;
+}
+
 enum err world_start(struct log_world *w, struct io *io)
 {
     struct log_env_config config = {.io = io,
@@ -25,6 +48,7 @@ enum err world_start(struct log_world *w, struct io *io)
                                         w->transactions || w->idempotent ? INT64_MAX : 86400000,
                                     .never_wait = w->never_wait,
                                     .failed = dir_failed,
+                                    .needs_repair = repair,
                                     .arg = w};
     struct uuid id = {{1, 2, 3}};
     struct log_start from = {.start = -1, .hw = w->hw};
@@ -361,7 +385,7 @@ static void verify_aborted(struct log_world *w, int i)
     struct log_range r;
     int64_t len;
 
-    CHECK_OK(log_read(w->log, w->base[i], &limits, &r));
+    CHECK_OK(world_read(w->log, w->base[i], &limits, &r));
     for (len = (int64_t)r.len; len > 0; i++) {
         struct txn_step step = txn_step(i);
         struct bytes b;
@@ -438,10 +462,10 @@ void world_verify(struct log_world *w)
             if (o < log_start(w->log))
                 continue;
             if (w->damaged == i && i > 0) {
-                CHECK_EQ(log_read(w->log, o, &limits, &r), E_CORRUPT_MESSAGE);
+                CHECK_EQ(world_read(w->log, o, &limits, &r), E_CORRUPT_MESSAGE);
                 continue;
             }
-            CHECK_OK(log_read(w->log, o, &limits, &r));
+            CHECK_OK(world_read(w->log, o, &limits, &r));
             CHECK(r.len > 0);
             CHECK_EQ(r.base_offset, w->base[i]);
             verify_range(w, &r, i);
@@ -461,15 +485,18 @@ void world_verify(struct log_world *w)
     }
     struct log_limits limits = {.up_to = end, .max_bytes = 100, .min_one = true};
 
-    CHECK_OK(log_read(w->log, end, &limits, &r));
+    CHECK_OK(world_read(w->log, end, &limits, &r));
     CHECK_EQ(r.len, 0);
-    CHECK_EQ(log_read(w->log, end + 1, &limits, &r), E_OFFSET_OUT_OF_RANGE);
+    CHECK_EQ(world_read(w->log, end + 1, &limits, &r), E_OFFSET_OUT_OF_RANGE);
 }
 
 struct log_at world_search(struct log *log, int64_t timestamp, int64_t up_to)
 {
     struct log_search s = {.timestamp = timestamp, .largest = timestamp == WORLD_LARGEST, .up_to = up_to};
+    enum err err;
 
-    CHECK_OK(log_search(log, &s));
+    while ((err = log_search(log, &s)) == E_COLD || err == E_BUSY)
+        warm(&s.cold);
+    CHECK_OK(err);
     return s.found;
 }

@@ -18,6 +18,7 @@ struct log_world {
     struct log_config config;
     struct log *log;
     int offline; /* how often a directory failed */
+    int repairs; /* how often a read has asked for log_repair(), which then runs at once */
     /* The model, which survives crashes: */
     int n;
     int64_t base[WORLD_BATCHES_MAX + 1]; /* base[i + 1] is the end of batch i */
@@ -52,6 +53,8 @@ void world_replicated(struct log_world *w, int64_t hw);
 void world_verify_producers(struct log_world *w);
 /* Truncates the model to the log's end offset. */
 void world_adopt_end(struct log_world *w);
+/* Calls log_read() again after E_COLD and E_BUSY. */
+enum err world_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 /* Returns the first record at or after `timestamp`. With WORLD_LARGEST, returns the record with the largest timestamp. */
 enum { WORLD_LARGEST = -3 };
 struct log_at world_search(struct log *log, int64_t timestamp, int64_t up_to);

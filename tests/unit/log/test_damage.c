@@ -64,7 +64,7 @@ static void locate_batches(struct run *r, int from)
     for (int i = from; i < w->n; i++) {
         struct log_range range;
 
-        CHECK_OK(log_read(w->log, w->base[i], &limits, &range));
+        CHECK_OK(world_read(w->log, w->base[i], &limits, &range));
         if (range.at == 0)
             base = w->base[i];
         (void)snprintf(r->path[i], sizeof(r->path[i]), WORLD_DIR "/" WORLD_LOG "/%020" PRId64 ".log", base);
@@ -147,7 +147,7 @@ static void check_read(struct run *r, int i, int64_t offset)
 {
     const struct log_limits limits = {.up_to = log_end(r->w.log), .max_bytes = 400, .min_one = true};
     struct log_range range;
-    enum err err = log_read(r->w.log, offset, &limits, &range);
+    enum err err = world_read(r->w.log, offset, &limits, &range);
 
     if (!is_bad(r, i)) {
         CHECK_OK(err);
@@ -178,9 +178,13 @@ static void check_readable(struct run *r)
     CHECK(!w->dir->offline);
 }
 
+/* Reads as a serving loop does, from a cold disk. */
 static void start_and_read(struct run *r)
 {
+    r->w.never_wait = true;
     CHECK_OK(world_start(&r->w, r->io));
+    r->w.never_wait = false;
+    sim_cache_drop(r->sim, 1, "/" WORLD_DIR);
     check_readable(r);
     CHECK_OK(world_stop(&r->w));
 }
@@ -420,7 +424,7 @@ static void start_without(struct run *r)
     CHECK_OK(world_start(w, r->io));
     CHECK(!w->dir->offline);
     for (int i = 0; i < BATCHES; i++) {
-        enum err err = log_read(w->log, w->base[i], &limits, &range);
+        enum err err = world_read(w->log, w->base[i], &limits, &range);
 
         if (strcmp(r->path[i], r->path[r->bad]) != 0) {
             CHECK_OK(err);

@@ -1,6 +1,6 @@
 /* Tests of what reading a log costs: file calls, the density of its index, and waits for the disk. */
+#include "log/cold.h"
 #include "log/recent.h"
-#include "log/segment.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 
@@ -182,4 +182,214 @@ static void append_with_interruptions(struct run *r)
 TEST(read, index_rows_survive_interruptions)
 {
     on_disk_loop(append_with_interruptions);
+}
+
+/* ---- sparse indexes ---- */
+
+/* Fills a closed segment and the active one with indexes that have no rows, and stops. */
+static void fill_without_index_rows(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    w->config.index_interval_bytes = 1 << 20;
+    w->config.segment_bytes = 140 << 10;
+    CHECK_OK(world_start(w, r->io));
+    while (log_size(w->log) < 275 << 10)
+        append_n(w, 1);
+    CHECK_EQ(log_env_counters(w->env)->rolls, 2);
+    CHECK_OK(world_stop(w));
+    CHECK_EQ(sim_file_size(r->sim, 1, FIRST_SEGMENT ".index"), 0);
+    w->config.index_interval_bytes = 1000;
+}
+
+static void start_with_sparse_indexes(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    fill_without_index_rows(r);
+    CHECK_OK(world_start(w, r->io));
+    CHECK_EQ(log_env_counters(w->env)->recovered_bytes, log_size(w->log));
+    CHECK(sim_file_size(r->sim, 1, FIRST_SEGMENT ".index") > 100 * INDEX_ROW);
+    CHECK_OK(world_stop(w));
+    CHECK_OK(world_start(w, r->io));
+    CHECK_EQ(log_env_counters(w->env)->recovered_bytes, 0);
+    CHECK_OK(world_stop(w));
+}
+
+/* Opening a log rebuilds indexes that are far too sparse, also those of closed segments. The next start scans nothing. */
+TEST(read, sparse_indexes_are_rebuilt_at_the_start)
+{
+    on_disk_loop(start_with_sparse_indexes);
+}
+
+static void read_through_a_sparse_index(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    fill_without_index_rows(r);
+    w->config.index_interval_bytes = 1 << 20;
+    w->never_wait = true;
+    CHECK_OK(world_start(w, r->io));
+    w->config.index_interval_bytes = 1000;
+    for (int i = w->n - 1; i >= 0; i -= 10) {
+        struct log_range range;
+
+        CHECK_OK(world_read(w->log, w->base[i], &(struct log_limits){.up_to = INT64_MAX}, &range));
+        CHECK_EQ(range.base_offset, w->base[i]);
+    }
+    CHECK_EQ(w->repairs, 2);
+    CHECK(sim_file_size(r->sim, 1, FIRST_SEGMENT ".index") > 100 * INDEX_ROW);
+    CHECK_OK(world_stop(w));
+}
+
+/* A read that finds an index far too sparse has it rebuilt. */
+TEST(read, sparse_indexes_are_rebuilt_for_a_read)
+{
+    on_disk_loop(read_through_a_sparse_index);
+}
+
+/* ---- a cold disk ---- */
+
+static void restart_as_serving_loop(struct run *r)
+{
+    CHECK_OK(world_stop(&r->w));
+    r->w.never_wait = true;
+    CHECK_OK(world_start(&r->w, r->io));
+    CHECK_OK(log_release_files(r->w.log));
+    sim_cache_drop(r->sim, 1, "/" WORLD_DIR);
+}
+
+static void start_cold(struct run *r)
+{
+    r->w.transactions = true;
+    CHECK_OK(world_start(&r->w, r->io));
+    append_n(&r->w, 300);
+    restart_as_serving_loop(r);
+}
+
+static void read_from_a_slow_disk(struct run *r)
+{
+    struct aborted_list aborted = {.heap = io_heap(r->io)};
+    struct log_limits limits = {.max_bytes = 4000, .aborted = &aborted};
+    struct log_range range;
+    int64_t began;
+    int trips = 0;
+    enum err err;
+
+    start_cold(r);
+    sim_disk_slow(r->sim, 1, WORLD_DIR, NS_PER_S, SIM_FOREVER);
+    began = sim_now(r->sim);
+    limits.up_to = r->w.base[290];
+    for (; (err = log_read(r->w.log, r->w.base[100], &limits, &range)) == E_COLD; trips++) {
+        CHECK_EQ(aborted.n, 0);
+        CHECK_OK(file_warm(range.file, range.at, range.len));
+        log_range_drop(&range);
+    }
+    CHECK(err == E_OK && range.base_offset == r->w.base[100] && aborted.n > 0);
+    CHECK_EQ(trips, 3);
+    CHECK_EQ((sim_now(r->sim) - began) / NS_PER_S, trips);
+    log_range_drop(&range);
+    heap_free(aborted.heap, aborted.v);
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* A read from a cold disk waits for nothing itself. It asks once each for the index, the batches and the aborted transactions. */
+TEST(read, a_cold_read_asks_for_each_file_once)
+{
+    on_disk_loop(read_from_a_slow_disk);
+}
+
+static void verify_cold_segments(struct run *r)
+{
+    r->w.config.segment_bytes = 9000;
+    start_cold(r);
+    CHECK_EQ(world_search(r->w.log, world_time(150), INT64_MAX).offset, r->w.base[150]);
+    sim_cache_drop(r->sim, 1, "/" WORLD_DIR);
+    world_verify(&r->w);
+    CHECK(r->w.repairs == 0 && r->w.offline == 0);
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* Reads and searches by time that are interrupted by cold pages find the right batches, and take nothing for damage or for a failed disk. */
+TEST(read, cold_pages_change_no_result)
+{
+    on_disk_loop(verify_cold_segments);
+}
+
+static void verify_with_wrong_indexes(struct run *r)
+{
+    start_cold(r);
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".txnindex", 0, 1));
+    world_verify(&r->w);
+    CHECK_EQ(r->w.repairs, 1);
+    for (int repairs = 2; repairs <= 3; repairs++) {
+        CHECK_OK(log_release_files(r->w.log));
+        CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".index", 20 * INDEX_ROW - 1, 1));
+        world_verify(&r->w);
+        CHECK_EQ(r->w.repairs, 2);
+    }
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* A read that must not wait leaves a wrong index to log_repair(). If the offset index is wrong again, reads do without it. */
+TEST(read, wrong_indexes_are_left_to_the_repair)
+{
+    on_disk_loop(verify_with_wrong_indexes);
+}
+
+enum { LARGE_BATCHES = 100, LARGE_VALUE = COLD_SCAN_MAX / 64 };
+
+/* Starts with a closed segment of large batches that all have the same timestamp. */
+static void start_with_large_batches(struct run *r)
+{
+    static uint8_t value[LARGE_VALUE];
+    struct batch_record record = {.timestamp = WORLD_T0, .value = slice_of(value, sizeof value)};
+    struct batch_spec spec;
+    struct bytes batch;
+
+    batch_spec_init(&spec);
+    spec.v = &record;
+    spec.n = 1;
+    bytes_init(&batch, io_heap(r->io));
+    batch_build(NULL, &spec, &batch);
+    r->w.config.segment_bytes = (int32_t)batch.len * LARGE_BATCHES;
+    CHECK_OK(world_start(&r->w, r->io));
+    for (int i = 0; i <= LARGE_BATCHES; i++)
+        CHECK_OK(
+            log_append(r->w.log, &(struct log_append){.bytes = bytes_slice(&batch), .now_ms = WORLD_T0}));
+    bytes_drop(&batch);
+    restart_as_serving_loop(r);
+}
+
+static void search_equal_timestamps(struct run *r)
+{
+    start_with_large_batches(r);
+    CHECK_EQ(world_search(r->w.log, WORLD_LARGEST, INT64_MAX).offset, 0);
+    CHECK(r->w.repairs == 1 && log_env_counters(r->w.env)->recovered_bytes == 0);
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* If timestamps don't rise, finding a segment's largest one is a long walk. A search leaves that to log_repair(), which rebuilds nothing. */
+TEST(read, a_long_walk_for_timestamps_is_left_to_the_repair)
+{
+    on_disk_loop(search_equal_timestamps);
+}
+
+static void read_with_a_damaged_length(struct run *r)
+{
+    const struct log_limits limits = {.up_to = INT64_MAX};
+    struct log_range range;
+
+    start_with_large_batches(r);
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".log", 9, COLD_SCAN_MAX >> 16));
+    CHECK_EQ(world_read(r->w.log, 0, &limits, &range), E_CORRUPT_MESSAGE);
+    CHECK_EQ(r->w.repairs, 1);
+    CHECK_OK(world_read(r->w.log, 1, &limits, &range));
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* A read leaves a long scan for damage to log_repair(). Afterwards only the damaged batch is unreadable. */
+TEST(read, a_long_scan_for_damage_is_left_to_the_repair)
+{
+    on_disk_loop(read_with_a_damaged_length);
 }

@@ -1,0 +1,102 @@
+#include "log/cold.h"
+#include "base/check.h"
+#include "log/log_internal.h"
+
+enum { LOG_AHEAD = 256 << 10, INDEX_WINDOW = 4 << 20 };
+
+void cold_begin(struct log *log)
+{
+    log->env->cold = (struct cold){.active = log->env->config.never_wait};
+}
+
+enum err cold_end(struct log *log, enum err err, struct log_range *needed)
+{
+    struct log_env *env = log->env;
+
+    env->cold.active = false;
+    if (env->cold.needed.file) {
+        ASSERT(err == E_COLD);
+        *needed = env->cold.needed;
+    } else if (err == E_COLD) {
+        return env->config.needs_repair(env->config.arg, log) ? E_BUSY : E_KAFKA_STORAGE_ERROR;
+    }
+    return err;
+}
+
+bool cold_is_active(const struct segment *s)
+{
+    return s->log->env->cold.active;
+}
+
+/* Asks for more than is missing, so that the next try gets far. A search in an index jumps about, so it gets the whole neighbourhood, which
+ * is usually the whole file. A walk over batches begins anew at each try, so it gets at least as much again as it has read. */
+static enum err ask_for_range(struct cold *cold, enum segment_file kind, struct file *file, int64_t at,
+                              size_t len)
+{
+    int64_t from = kind == SEGMENT_LOG ? at : at - at % INDEX_WINDOW, size;
+    int64_t end = kind == SEGMENT_LOG ? at + LOG_AHEAD + (int64_t)cold->peeked : from + INDEX_WINDOW;
+    enum err err = file_size(file, &size);
+
+    if (err)
+        return err;
+    if (end > size)
+        end = size;
+    if (end < at + (int64_t)len)
+        end = at + (int64_t)len;
+    cold->needed = (struct log_range){.file = file_ref(file), .at = from, .len = (size_t)(end - from)};
+    return E_COLD;
+}
+
+enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
+                   size_t len, size_t *got)
+{
+    struct cold *cold = &s->log->env->cold;
+    enum err err;
+
+    if (!cold->active)
+        return file_read(file, at, to, len, got);
+    cold->peeked += len;
+    err = file_peek(file, at, to, len, got);
+    return err == E_COLD ? ask_for_range(cold, kind, file, at, len) : err;
+}
+
+enum err cold_defer_repair(struct segment *s, enum repair repair)
+{
+    ASSERT(cold_is_active(s));
+    s->repairs |= (uint8_t)repair;
+    return E_COLD;
+}
+
+enum err cold_check_scan(struct segment *s, int64_t bytes)
+{
+    return cold_is_active(s) && bytes > COLD_SCAN_MAX ? segment_rebuild_indexes(s) : E_OK;
+}
+
+static enum err repair_segment(struct segment *s)
+{
+    uint8_t repairs = s->repairs;
+    enum err err = E_OK;
+
+    s->repairs = 0;
+    if (repairs & REPAIR_INDEXES)
+        err = segment_rebuild_indexes(s);
+    if (!err && repairs & REPAIR_TIMESTAMPS)
+        err = segment_load_timestamps(s);
+    if (!err && repairs & REPAIR_ABORTED)
+        err = log_rebuild_aborted(s);
+    return err;
+}
+
+enum err log_repair(struct log *log)
+{
+    enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
+
+    for (uint32_t i = 0; i < log->segments_n && !err; i++)
+        err = repair_segment(log->segments[i]);
+    if (!err && log_active(log))
+        err = segment_load_for_appends(log_active(log));
+    if (err)
+        err = log_handle_error(log, err, "repairing indexes");
+    log_assert_valid(log);
+    return err;
+}

@@ -96,35 +96,6 @@ static void join_long_shards(struct shard *shard)
         list_add(&shard->owner->long_shards, &shard->link);
 }
 
-static void process_shard_items(struct msg *call)
-{
-    struct shard *shard = container_of(call, struct shard, call), *behind;
-    const struct scatter *s = shard->scatter;
-    int64_t until =
-        s->each && shard->current && shard->current->next ? loop_spent(shard->owner->loop) + STEP_NS : 0;
-    struct scatter_item *item;
-
-    while (s->each && (item = shard->current)) {
-        shard->current = item->next;
-        if (allowance_exceeded(shard->arena.allowance))
-            item->err = E_NOMEM;
-        else
-            s->each(shard, item);
-        if (shard->current && loop_spent(shard->owner->loop) > until) {
-            join_long_shards(shard);
-            loop_post(shard->owner->loop, call, process_shard_items);
-            return;
-        }
-    }
-    if (!list_empty(&shard->link)) {
-        list_remove(&shard->link);
-        behind = find_long_shard(shard->owner, s->sender);
-        if (behind && behind->n_waits == 0) /* else its last wait starts it */
-            loop_post(shard->owner->loop, &behind->call, process_shard_items);
-    }
-    s->pass(shard);
-}
-
 /* What a shard waits for before its items are processed: a partition, or its own next step. */
 struct shard_wait {
     struct msg call;
@@ -150,6 +121,50 @@ static struct msg *wait_new(struct shard *shard)
     w->shard = shard;
     shard->n_waits++;
     return call_begin(shard->owner->loop, &w->call, on_wait_ended);
+}
+
+/* While a shard was in long_shards, a partition may have been lent to the pool again. It is awaited once more. */
+static bool await_again(struct shard *shard, const struct scatter_item *item)
+{
+    const struct scatter *s = shard->scatter;
+    struct partitions *ps = shard->owner->partitions;
+
+    if (s->uses_no_logs || item == shard->awaited_again || partition_is_ready(ps, &item->id, s->use))
+        return false;
+    shard->awaited_again = item;
+    partition_prepare(ps, &item->id, s->use, wait_new(shard));
+    return true;
+}
+
+static void process_shard_items(struct msg *call)
+{
+    struct shard *shard = container_of(call, struct shard, call), *behind;
+    const struct scatter *s = shard->scatter;
+    int64_t until =
+        s->each && shard->current && shard->current->next ? loop_spent(shard->owner->loop) + STEP_NS : 0;
+    struct scatter_item *item;
+
+    while (s->each && (item = shard->current)) {
+        if (!list_empty(&shard->link) && await_again(shard, item))
+            return;
+        shard->current = item->next;
+        if (allowance_exceeded(shard->arena.allowance))
+            item->err = E_NOMEM;
+        else
+            s->each(shard, item);
+        if (shard->current && loop_spent(shard->owner->loop) > until) {
+            join_long_shards(shard);
+            loop_post(shard->owner->loop, call, process_shard_items);
+            return;
+        }
+    }
+    if (!list_empty(&shard->link)) {
+        list_remove(&shard->link);
+        behind = find_long_shard(shard->owner, s->sender);
+        if (behind && behind->n_waits == 0) /* else its last wait starts it */
+            loop_post(shard->owner->loop, &behind->call, process_shard_items);
+    }
+    s->pass(shard);
 }
 
 /* Runs even while the shard is queued behind another one, so that the pool works for both at once. */
@@ -182,6 +197,7 @@ static void on_shard_arrived(struct msg *call)
 
     shard->current = shard->first;
     shard->unprepared = shard->scatter->uses_no_logs ? NULL : shard->first;
+    shard->awaited_again = NULL;
     shard->holds = 1;
     prepare_shard_items(shard);
 }

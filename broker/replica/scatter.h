@@ -35,8 +35,9 @@ struct shard {
     int holds;                       /* shard_hold() */
     struct scatter_item *current;    /* the next one for each() */
     struct scatter_item *unprepared; /* the next one to prepare */
-    int n_waits;                     /* before each() may begin */
-    struct list link;                /* in serving_loop.long_shards */
+    const struct scatter_item *awaited_again;
+    int n_waits;      /* before each() may begin */
+    struct list link; /* in serving_loop.long_shards */
 };
 
 struct scatter {

@@ -49,7 +49,7 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
         enum err err =
             log->segments[i]->aborted_n ? aborted_find(log->segments[i], from, upto, out, &more) : E_OK;
 
-        if (err == E_MALFORMED && !rebuilt && !log->is_view) {
+        if (err == E_MALFORMED && !rebuilt) {
             out->n = n;
             rebuilt = true;
             err = log_rebuild_aborted(log->segments[i]);

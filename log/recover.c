@@ -455,6 +455,10 @@ enum err log_rebuild_aborted(struct segment *s)
 
     if (cold_is_active(s))
         return cold_defer_repair(s, REPAIR_ABORTED);
+    if (log->is_view) { /* the task ends, and has its log repaired */
+        s->repairs |= REPAIR_ABORTED;
+        return E_CANCELED;
+    }
     TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)s->base);
     err = log_producers_rebuild(log, s->base);
     if (err)

@@ -23,8 +23,12 @@ void log_task_drop_view(struct log_task *task)
         const struct segment *copy = view->segments[i];
         struct segment *s = log_segment_at(task->log, copy->base);
 
-        if (s && s->base == copy->base && s->size == copy->size)
+        if (!s || s->base != copy->base)
+            continue;
+        if (s->size == copy->size)
             segment_learn_from(s, copy);
+        s->repairs |= copy->repairs;
+        task->needs_repair |= copy->repairs != 0;
     }
     env = view->env;
     log_abandon(view);
@@ -87,6 +91,10 @@ enum err log_task_advance(struct log_task *task, int64_t now_ms)
     if (err == E_BUSY)
         return err;
     log_task_drop_view(task);
+    if (task->needs_repair && log->env->config.never_wait)
+        (void)log->env->config.needs_repair(log->env->config.arg, log);
+    else if (task->needs_repair)
+        (void)!log_repair(log);
     if (err && err != E_CANCELED && err != E_NOMEM)
         err = log_handle_error(log, err, task->doing);
     log_assert_valid(log);

@@ -191,3 +191,23 @@ TEST(clean_txns, markers_are_kept_for_delete_retention_ms)
 {
     in_sim(markers_stay);
 }
+
+static void damaged_txn_index(struct loop *loop, void *arg)
+{
+    struct txn_world *t = arg;
+
+    CHECK_OK(clean_world_open(&t->w, t->w.io));
+    for (int i = 0; i < 40; i++)
+        append_transaction(t, i % 2);
+    CHECK_OK(sim_file_flip(sim_of(t->w.io), 1, "d/t-0/00000000000000000000.txnindex", 0, 1));
+    CHECK_EQ(clean_world_clean(&t->w, MAP_BYTES), E_CANCELED);
+    clean_all(t);
+    CHECK(t->w.checkpoint > 0);
+    CHECK_OK(clean_world_close(&t->w));
+}
+
+/* A compaction that meets a damaged .txnindex gives up and has it rebuilt, so the next one succeeds. */
+TEST(clean_txns, damaged_txn_index_is_rebuilt)
+{
+    in_sim(damaged_txn_index);
+}

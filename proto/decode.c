@@ -58,7 +58,7 @@ static uint32_t take_varint(struct dec *d)
     return v;
 }
 
-static uint64_t take_number(struct dec *d, size_t len)
+static inline uint64_t take_number(struct dec *d, size_t len)
 {
     const uint8_t *p = take_bytes(d, len);
 
@@ -284,14 +284,20 @@ static void default_absent_field(struct dec *d, const struct proto_field *f, voi
 
 static void decode_struct(struct dec *d, const struct proto_type *t, void *msg)
 {
-    for (int i = 0; i < t->n_fields; i++) { /* t->fields is NULL if there are no fields */
-        const struct proto_field *f = &t->fields[i];
+    const int version = d->version;
+    const struct proto_field *f = t->fields; /* NULL if there are no fields */
+
+    for (int left = t->n_fields; left > 0; left--, f++) {
         void *at = (char *)msg + f->offset;
 
-        if (proto_in(f->versions, d->version) && !proto_in(f->tagged, d->version))
-            decode_field(d, f, at);
-        else
+        if (!proto_in(f->versions, version) || proto_in(f->tagged, version))
             default_absent_field(d, f, at);
+        else if (proto_is_single(f, PROTO_INT64))
+            *(uint64_t *)at = take_number(d, 8);
+        else if (proto_is_single(f, PROTO_INT32))
+            *(uint32_t *)at = (uint32_t)take_number(d, 4);
+        else
+            decode_field(d, f, at);
     }
     if (d->flexible)
         decode_tags(d, t, msg);

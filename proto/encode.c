@@ -27,14 +27,18 @@ static void fail_encoding(struct enc *e, enum err err)
         e->err = err;
 }
 
-/* Ensures that len bytes can be written at e->p. */
-static inline void reserve_output(struct enc *e, size_t len)
+static void grow_output(struct enc *e, size_t len)
 {
-    if ((size_t)(e->end - e->p) >= len)
-        return;
     e->out->len = (size_t)(e->p - e->out->p);
     e->p = bytes_more(e->out, len + GROW_BYTES);
     e->end = e->p + len + GROW_BYTES;
+}
+
+/* Ensures that len bytes can be written at e->p. */
+static inline void reserve_output(struct enc *e, size_t len)
+{
+    if ((size_t)(e->end - e->p) < len)
+        grow_output(e, len);
 }
 
 static inline void put_number(struct enc *e, size_t len, uint64_t v)
@@ -56,7 +60,7 @@ static inline void put_number(struct enc *e, size_t len, uint64_t v)
     e->p += len;
 }
 
-static void put_varint(struct enc *e, uint32_t v)
+static inline void put_varint(struct enc *e, uint32_t v)
 {
     reserve_output(e, VARINT32_MAX);
     e->p = varint_write(e->p, v);
@@ -252,14 +256,11 @@ static const struct proto_field *next_tagged_field(const struct enc *e, const st
     return next;
 }
 
-static void encode_tags(struct enc *e, const struct proto_type *t, const void *msg)
+static void encode_tags(struct enc *e, const struct proto_type *t, const void *msg, uint32_t n)
 {
     const struct proto_field *f;
-    uint32_t n = 0;
     int last = -1;
 
-    for (int i = 0; t->n_tags && i < t->n_fields; i++)
-        n += should_write_tag(e, &t->fields[i], msg);
     put_varint(e, n);
     for (; n > 0; n--) {
         f = next_tagged_field(e, t, msg, last);
@@ -270,19 +271,28 @@ static void encode_tags(struct enc *e, const struct proto_type *t, const void *m
 
 static void encode_struct(struct enc *e, const struct proto_type *t, const void *msg)
 {
-    for (int i = 0; i < t->n_fields; i++) { /* t->fields is NULL if there are no fields */
-        const struct proto_field *f = &t->fields[i];
+    const int version = e->version;
+    const struct proto_field *f = t->fields; /* NULL if there are no fields */
+    uint32_t n_tags = 0;
+
+    for (int left = t->n_fields; left > 0; left--, f++) {
         const void *at = (const char *)msg + f->offset;
 
-        if (!proto_in(f->versions, e->version)) {
+        if (!proto_in(f->versions, version)) {
             if (!(f->flags & PROTO_IGNORABLE) && !proto_field_is_default(f, at))
                 fail_encoding(e, E_UNSUPPORTED_VERSION);
-        } else if (!proto_in(f->tagged, e->version)) {
+        } else if (proto_in(f->tagged, version)) {
+            n_tags += !proto_field_is_default(f, at);
+        } else if (proto_is_single(f, PROTO_INT64)) {
+            put_number(e, 8, *(const uint64_t *)at);
+        } else if (proto_is_single(f, PROTO_INT32)) {
+            put_number(e, 4, *(const uint32_t *)at);
+        } else {
             encode_field(e, f, at);
         }
     }
     if (e->flexible)
-        encode_tags(e, t, msg);
+        encode_tags(e, t, msg, n_tags);
 }
 
 enum err proto_encode(const struct proto_type *t, int version, const void *msg, struct bytes *out,

@@ -39,6 +39,12 @@ static inline size_t proto_item_size(const struct proto_field *f)
     return f->kind == PROTO_STRUCT ? f->sub->size : proto_kind_size(f->kind);
 }
 
+/* Most fields are integers of 32 or 64 bits, and a Fetch has thousands. So the loops over a struct's fields handle those themselves. */
+static inline bool proto_is_single(const struct proto_field *f, enum proto_kind kind)
+{
+    return f->kind == kind && !(f->flags & PROTO_ARRAY);
+}
+
 void proto_field_default(const struct proto_field *f, void *at);
 bool proto_field_is_default(const struct proto_field *f, const void *at);
 

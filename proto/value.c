@@ -122,7 +122,12 @@ bool proto_equal(const struct proto_type *t, const void *a, const void *b)
 static bool are_all_fields_default(const struct proto_type *t, const void *msg)
 {
     for (int i = 0; i < t->n_fields; i++) {
-        if (!proto_field_is_default(&t->fields[i], (const char *)msg + t->fields[i].offset))
+        const struct proto_field *f = &t->fields[i];
+        const void *at = (const char *)msg + f->offset;
+
+        if (proto_is_single(f, PROTO_INT64)   ? *(const int64_t *)at != f->number
+            : proto_is_single(f, PROTO_INT32) ? *(const int32_t *)at != (int32_t)f->number
+                                              : !proto_field_is_default(f, at))
             return false;
     }
     return true;

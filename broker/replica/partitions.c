@@ -100,12 +100,9 @@ enum err partition_find(struct partitions *ps, const struct partition_id *id, st
 
 enum err partition_find_replica(struct partitions *ps, const struct partition_id *id, struct partition **out)
 {
-    struct partition *p = partition_find_loaded(ps, id);
+    enum err err = partition_find(ps, id, out);
 
-    if (!p || p->rep.role != ROLE_FOLLOWER || log_directory(p->log)->offline)
-        return partition_find(ps, id, out);
-    *out = p;
-    return E_OK;
+    return err == E_NOT_LEADER_OR_FOLLOWER && *out && (*out)->rep.role == ROLE_FOLLOWER ? E_OK : err;
 }
 
 /* ---- work in the pool ---- */

@@ -372,6 +372,13 @@ TEST(directory_moves, an_incomplete_copy_never_replaces_the_replica)
     node_world_drop(w);
 }
 
+static bool has_answered_or_crashed(void *arg)
+{
+    struct node_world *w = arg;
+
+    return node_has_response(w, 1) || !sim_up(w->sim, 1);
+}
+
 /* Sends produces until the node is down or t-0 has been in `dir` for some of them. Returns how many were acknowledged. */
 static int append_during_move(struct node_world *w, int dir)
 {
@@ -382,8 +389,7 @@ static int append_during_move(struct node_world *w, int dir)
     for (int after = 0; after < 5; after += has_arrived(w, dir), acknowledged++) {
         node_produce_make(w, 1, "t", 0, -1, &b, &in);
         node_send(w, 1, 9, in);
-        while (sim_up(w->sim, 1) && !node_has_response(w, 1))
-            node_run(w, 1);
+        CHECK(sim_run(w->sim, has_answered_or_crashed, w, NS_PER_S));
         if (!sim_up(w->sim, 1))
             break;
     }
@@ -404,7 +410,7 @@ TEST_EACH(directory_moves, appends_during_a_move_survive_any_crash, CRASHES)
         CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
         append(w, 1);
         to = 1 - dir_in_metadata(w);
-        sim_disk_slow(w->sim, 1, "/data", NS_PER_MS, SIM_FOREVER);
+        sim_disk_slow(w->sim, 1, "/data", NS_PER_MS / 10, SIM_FOREVER);
         node_send(w, 0, -1, move_in(w, other_dir(1 - to), "t"));
         sim_fail_at(w->sim, 1, nth, *row);
         batches = 1 + append_during_move(w, to);

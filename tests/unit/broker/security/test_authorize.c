@@ -481,6 +481,30 @@ static void reserve(struct node_world *w, enum acl_resource type, const char *na
 
 static const struct authorizer everyone = {.allow_everyone = true};
 
+/* A consumer that loses its permission is refused by its next Fetch, even for a partition that is idle in its session. */
+TEST(authorize, a_fetch_session_sees_a_new_acl)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    const struct FetchResponse *out;
+    struct FetchRequest *in;
+    int32_t session;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    w->whole->node->authorizer = &everyone;
+    in = node_fetch_in(w, 1, "t", 0, 0, 0, 1);
+    in->session_epoch = 0;
+    out = node_request(w, 1, 12, in);
+    CHECK_EQ(node_fetched(out)->error_code, 0);
+    session = out->session_id;
+    reserve(w, RES_TOPIC, "t");
+    in = node_in(w, 1, API_Fetch);
+    in->session_id = session;
+    in->session_epoch = 1;
+    CHECK_EQ(node_fetched(node_request(w, 1, 12, in))->error_code, err_wire(E_TOPIC_AUTHORIZATION_FAILED));
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
 /* A regular expression that exceeds the time limit on names that begin with "reserved", and is fast on all others. */
 #define SLOW_IF_RESERVED "reserved(?:|){25}\\b\\B"
 

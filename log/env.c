@@ -1,4 +1,4 @@
-/* What the logs of one DISK loop share: log directories, their errors, and open files. */
+/* What the logs of one loop share: log directories, their errors, and open files. */
 #include "base/check.h"
 #include "log/log_internal.h"
 

@@ -103,7 +103,7 @@ static struct outcome call_on(struct io *io, const char *path, const char *what,
 /* Begins a call that a serving loop must leave to the pool. */
 static struct outcome blocking_call_on(struct io *io, const char *path, const char *what, enum cost cost)
 {
-    loop_may_block(io);
+    ASSERT(disk_loop(io)->kind == LOOP_DISK); /* a serving loop leaves this call to the pool */
     return call_on(io, path, what, cost);
 }
 

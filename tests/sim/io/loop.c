@@ -204,15 +204,6 @@ void loop_wait(struct loop *l, int64_t until)
     fiber_leave(&s->fibers);
 }
 
-void loop_may_block(struct io *io)
-{
-    const struct loop *l = io->s->cur;
-
-    ASSERT(l && l->io == io && l->kind != LOOP_NET);
-    if (l->kind != LOOP_DISK)
-        blocking_report();
-}
-
 void loop_unwind(struct loop *l)
 {
     struct sim *s = l->io->s;

@@ -146,8 +146,6 @@ void loop_wait(struct loop *loop,
 void loop_kill(struct loop *loop);   /* stops all callbacks; not for the running loop */
 void loop_resume(struct loop *loop); /* call it when the node's pause ends */
 void loop_unwind(struct loop *loop); /* on the DISK loop itself: abandons the current callback */
-void loop_may_block(struct io *io);  /* checks the caller of a function that only DISK loops may call */
-void blocking_report(void);
 
 /* file.c, socket.c */
 void files_kill(struct io *io);

@@ -30,7 +30,8 @@ static void on_wake(uv_poll_t *poll, int status, int events)
 
 static void on_wait_timeout(uv_timer_t *timer)
 {
-    /* Only ends the wait. The loop runs its own timers afterwards. */
+    /* Only ends the wait; the loop runs its own timers afterwards. libuv may call this before the wait, which would then have no limit. */
+    uv_stop(timer->loop);
 }
 
 void net_start(struct loop *loop)

@@ -142,6 +142,27 @@ TEST_EACH(loop, timers_fire_in_order, kinds)
     CHECK_STR(fired, "ebacgd");
 }
 
+static void set_timer_for_now(struct timer *t)
+{
+    if (t == &timers[2]) {
+        loop_stop(loop, NULL);
+        return;
+    }
+    t[1].fire = set_timer_for_now;
+    timer_set(loop, &t[1], loop_now(loop));
+}
+
+static void begin_due_timers(void *arg)
+{
+    set_timer_for_now(&timers[0]);
+}
+
+/* A timer that is already due when its loop would go to sleep fires, although nothing else wakes the loop. */
+TEST_EACH(loop, a_due_timer_needs_no_other_event, kinds)
+{
+    world_run(*row, begin_due_timers, &io, &loop);
+}
+
 static int rounds;
 
 static void ping(void *arg);

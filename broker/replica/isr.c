@@ -109,6 +109,9 @@ enum err partition_on_follower_fetch(struct partitions *ps, struct partition *p,
 
     if (!f || broker_epoch < f->image_epoch)
         return E_NOT_LEADER_OR_FOLLOWER;
+    /* A later fetch on another connection may have overtaken this one. Its session must then report its offset again. */
+    if (offset < f->end)
+        watchers_wake_followers(p);
     if (replication_on_follower_fetch(&p->rep, f, broker_epoch, log_start, offset, partitions_now_ms(ps)))
         partition_hw_rose(ps, p);
     waits_follower_fetched(p);

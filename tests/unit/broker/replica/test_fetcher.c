@@ -185,6 +185,34 @@ TEST(fetcher, an_error_delays_no_other_partition)
     world_drop(&w);
 }
 
+/* A request of the fresh stream may arrive after later ones of the steady stream, because each has its own connection. The leader
+ * then learns the follower's real offset again from its session, although the partition gets no more records. */
+TEST(fetcher, a_late_request_does_not_leave_a_follower_behind)
+{
+    const struct serving_loop *leader;
+    const struct replica *follower;
+    struct FetchRequest *in;
+    struct world w;
+
+    world_init(&w, 1, "min.insync.replicas", "2");
+    leader = partition_loop(w.nodes.v[LEADER]->node, SLICE("t"), 0);
+    follower = replication_follower(
+        partition_replication(partition_find_loaded(leader->partitions, &(struct partition_id){w.topic, 0})),
+        FOLLOWER + 1);
+    in = wire_in(&w.nodes.requests[LEADER], API_Fetch);
+    in->replica_state.replica_id = follower->id;
+    in->replica_state.replica_epoch = follower->broker_epoch;
+    PROTO_ARRAY_NEW(&w.nodes.requests[LEADER].arena, FetchRequest_FetchTopic, in->topics, 1);
+    in->topics.v[0].topic_id = w.topic;
+    PROTO_ARRAY_NEW(&w.nodes.requests[LEADER].arena, FetchRequest_FetchPartition, in->topics.v[0].partitions,
+                    1);
+    (void)three_nodes_request(&w.nodes, LEADER, in);
+    CHECK_EQ(follower->end, 0);
+    three_nodes_run(&w.nodes, 1000);
+    CHECK_EQ(follower->end, 1);
+    world_drop(&w);
+}
+
 /* ---- the disk ---- */
 
 static int requests_for_ten_produces(const char *durable)

@@ -9,7 +9,8 @@
  *    loop, so that clients of the other listeners can't lock nodes out.
  * 4. The response to a failed login is delayed by connection.failed.authentication.delay.ms. Then the connection closes.
  * 5. TLS handshakes and the steps of slow SASL mechanisms run in the pool. Each loop has a queue for either, with one job at a time. So a
- *    flood of logins delays only other logins on the same loops, and a Kerberos step that hangs delays no TLS handshake. */
+ *    flood of logins delays only other logins on the same loops, and a Kerberos step that hangs delays no TLS handshake.
+ *    The inter-broker listener has queues of its own, so that brokers don't wait for the clients of other listeners. */
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
@@ -27,8 +28,10 @@ enum {
 void logins_init(struct net *net)
 {
     pending_conns_init(&net->unauthenticated, net->io, LOGIN_SLOTS, LOGIN_BYTES_MAX);
-    pool_queue_init(&net->handshakes, net->shared->node->pool, 1);
-    pool_queue_init(&net->logins, net->shared->node->pool, 1);
+    for (int i = 0; i < 2; i++) {
+        pool_queue_init(&net->handshakes[i], net->shared->node->pool, 1);
+        pool_queue_init(&net->logins[i], net->shared->node->pool, 1);
+    }
 }
 
 void logins_drop(struct net *net)
@@ -377,7 +380,8 @@ static void start_processing_token(struct request *r, struct slice token)
                              .exchange = lent,
                              .security = listener_security_ref(r->conn->security)};
     r->on_close = cancel_login_step;
-    pool_call(net->loop, &net->logins, &s->job, run_login_step, on_login_step_done);
+    pool_call(net->loop, &net->logins[r->conn->net_listener->between_brokers], &s->job, run_login_step,
+              on_login_step_done);
 }
 
 void sasl_authenticate(struct request *r)

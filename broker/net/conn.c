@@ -468,7 +468,7 @@ void conn_adopt(struct msg *msg)
     struct stream_tls tls = {.context = c->security ? c->security->tls : NULL,
                              .io = net->io,
                              .buffers = &net->tls_buffers,
-                             .handshakes = &net->handshakes,
+                             .handshakes = &net->handshakes[c->net_listener->between_brokers],
                              .file_reads = &net->tls_file_reads};
 
     list_init(&c->wait);

@@ -114,8 +114,9 @@ struct net {
     struct stream_buffers tls_buffers;
     struct pending_conns unauthenticated; /* connections that haven't logged in yet */
     struct pending_conns trials;          /* connections on trial: nodes.c */
-    struct pool_queue handshakes, logins; /* for TLS and for slow SASL mechanisms: authenticate.c */
-    size_t login_bytes;                   /* memory of the steps in `logins` */
+    /* For TLS and for slow SASL mechanisms (authenticate.c). 1: on the inter-broker listener. */
+    struct pool_queue handshakes[2], logins[2];
+    size_t login_bytes; /* memory of the steps in `logins` */
     struct pool_queue tls_file_reads;
     uint8_t scratch[SCRATCH_BYTES];
 };

@@ -184,11 +184,11 @@ TEST(tls, a_connection_is_closed_while_its_handshake_waits)
 
     net_world_start(s->w);
     net = s->w->loops[0].net;
-    pool_queue_pause(&net->handshakes);
+    pool_queue_pause(&net->handshakes[0]);
     client_begin(s);
     net_world_run(s->w, 21000); /* the timeouts of the login and of the call pass */
     CHECK(s->done == 1 && s->calls[0]->err && net->n_conns > 0);
-    pool_queue_resume(&net->handshakes);
+    pool_queue_resume(&net->handshakes[0]);
     net_world_run(s->w, 100);
     CHECK_EQ(net->n_conns, 0);
     secure_drop(s);
@@ -442,13 +442,29 @@ TEST(tls, a_connection_is_closed_while_its_login_waits)
 
     net_world_start(s->w);
     net = s->w->loops[0].net;
-    pool_queue_pause(&net->logins);
+    pool_queue_pause(&net->logins[0]);
     client_begin(s);
     net_world_run(s->w, 21000); /* the timeouts of the login and of the call pass */
     CHECK(s->done == 1 && s->calls[0]->err && net->n_conns == 0 && net->login_bytes > 0);
-    pool_queue_resume(&net->logins);
+    pool_queue_resume(&net->logins[0]);
     net_world_run(s->w, 100);
     CHECK_EQ(net->login_bytes, 0);
+    secure_drop(s);
+}
+
+/* On the inter-broker listener, handshakes and logins don't wait for those of other listeners. */
+TEST(tls, brokers_do_not_wait_for_the_logins_of_clients)
+{
+    struct secure *s = kerberos_new(12, "SASL_SSL", "kafka.keytab");
+
+    net_world_start(s->w);
+    s->w->shared->net_listeners[0].between_brokers = true;
+    pool_queue_pause(&s->w->loops[0].net->handshakes[0]);
+    pool_queue_pause(&s->w->loops[0].net->logins[0]);
+    client_begin(s);
+    net_world_run(s->w, 1000);
+    CHECK_EQ(s->done, 1);
+    CHECK_OK(s->calls[0]->err);
     secure_drop(s);
 }
 

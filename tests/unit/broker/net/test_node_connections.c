@@ -1,4 +1,5 @@
 /* Clients can't delay or lock out other nodes: the cluster's loop, and connections beyond the limits. */
+#include "base/call.h"
 #include "broker/security/authorize.h"
 #include "tests/unit/broker/support/net_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
@@ -83,6 +84,57 @@ TEST(nodes, a_thread_that_stops_takes_no_connection)
     w->loops[1].net->stopping = false;
     raw_free(r);
     net_world_drop(w);
+}
+
+struct early_stop {
+    struct net *net;
+    struct msg call;
+    bool during_move, returned;
+};
+
+static bool has_leaving_connection(void *net)
+{
+    return ((struct net *)net)->n_leaving > 0;
+}
+
+static void on_early_stop_returned(struct msg *call)
+{
+    struct early_stop *s = container_of(call, struct early_stop, call);
+
+    s->returned = true;
+    CHECK(s->net->n_leaving == 0 && s->net->n_conns == 0);
+}
+
+static void begin_early_stop(struct loop *loop, void *arg)
+{
+    struct early_stop *s = arg;
+
+    s->during_move = has_leaving_connection(s->net);
+    net_stop(s->net, NS_PER_S, call_begin(loop, &s->call, on_early_stop_returned));
+}
+
+/* A thread's stop waits for a connection that is on its way to another thread, because that thread may send it back. */
+TEST(nodes, a_stop_waits_for_a_connection_between_two_threads)
+{
+    int stops_during_move = 0;
+
+    for (uint64_t seed = 0; seed < 20; seed++) {
+        struct net_world *w = controller_listener(seed, NULL);
+        struct early_stop s = {.net = w->loops[0].net};
+        struct raw *r;
+
+        w->loops[1].net->stopping = true;
+        r = heartbeat_send(w, 2);
+        CHECK(sim_run(w->sim, has_leaving_connection, s.net, NS_PER_S));
+        CHECK(sim_call(w->sim, w->io, LOOP_NET, begin_early_stop, &s));
+        net_world_run(w, 50);
+        CHECK(s.returned && r->closed);
+        stops_during_move += s.during_move;
+        w->loops[0].net->stopping = w->loops[1].net->stopping = false;
+        raw_free(r);
+        net_world_drop(w);
+    }
+    CHECK(stops_during_move > 0);
 }
 
 /* If a client without the permission CLUSTER_ACTION sends a broker heartbeat, its connection doesn't move to the thread reserved for

@@ -1,13 +1,13 @@
 /* Calls between loops: run `work` there, then `done` here.
  *
- *     loop_call(net, disk, &job->call, job_read, job_done);          // on the NET loop
+ *     loop_call(here, owner, &job->call, job_find, job_done);        // on `here`
  *
- *     static void job_read(struct msg *call)                         // on the DISK loop
+ *     static void job_find(struct msg *call)                         // on `owner`
  *     {
  *         struct job *job = container_of(call, struct job, call);
  *
- *         job->err = file_read(…);
- *         loop_return(call);                                         // job_done() runs on the NET loop
+ *         job->err = partition_find(…);
+ *         loop_return(call);                                         // job_done() runs on `here`
  *     }
  *
  * Every call is returned exactly once, by `work` or by whatever it has started. Until then it may go on in further steps, on

@@ -112,7 +112,7 @@ struct live_response {
     struct http_request *request;
 };
 
-/* Serving loops aren't checked: a restart doesn't help against a slow disk. */
+/* Serving loops aren't checked: a slow disk can hold up their writes for seconds, and a restart doesn't help against that. */
 static void on_liveness_collected(struct collect_wait *w, struct collection *c)
 {
     struct live_response *a = container_of(w, struct live_response, wait);
@@ -532,7 +532,7 @@ static void on_new_image(struct image_slot *slot, const struct published *old, c
         timer_set(m->loop, &m->recount, loop_now(m->loop) + (int64_t)HEALTH_MS * NS_PER_MS);
 }
 
-/* The slot counts as that of a serving loop, so that responses to clients don't wait until the monitor has adopted an image. */
+/* Responses to clients don't wait until the monitor has adopted an image. */
 void monitor_subscribe_to_images(struct monitor *m)
 {
     control_add_image_slot(m->node->control, &m->slot, m->loop, false, on_new_image);

@@ -16,7 +16,7 @@ struct net;
 struct token_keys;
 struct key_fetch;
 
-/* On a DISK loop. Reads the listener's settings. As in Kafka, the listener's login module for OAUTHBEARER may have
+/* On the control loop or in the pool. Reads the listener's settings. As in Kafka, the listener's login module for OAUTHBEARER may have
  * ssl.truststore.location and similar options, to verify an https: server. Otherwise the authorities that the operating system
  * trusts are used. E_INVALID_CONFIG, or the error of a file. */
 enum err token_keys_new(struct io *io, const struct security_settings *settings, const char *url, char *why,

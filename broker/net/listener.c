@@ -4,7 +4,7 @@
  *     queue is full.
  *  2. It waits in the listener's queue while max.connections are in use or connections arrive faster than
  *     allowed.
- *  3. Then it goes to the NET loop with the fewest connections.
+ *  3. Then it goes to the serving loop with the fewest connections.
  *  4. When it has closed, that loop notifies the acceptor's loop, which accepts the next one.
  *
  * The controller listener has separate limits, so that clients can't use up what the quorum needs. Its connections don't count

@@ -1,6 +1,6 @@
 /* The security settings of a listener: its certificates, its SASL mechanisms, and its limits for clients that haven't
  * authenticated yet.
- * Loop:   created on a DISK loop, because it reads files. It never changes, so any loop may use it. When settings or
+ * Loop:   created on the control loop or in the pool, because it reads files. It never changes, so any loop may use it. When settings or
  *         certificates change, a new one is made for new connections; existing connections keep the old one.
  * Memory: counted references. */
 #pragma once
@@ -25,7 +25,7 @@ struct listener_security {
 /* From the listener's settings. *out is NULL for plain text without SASL. E_INVALID_CONFIG, or the error of a file. */
 enum err listener_security_new(struct io *io, const struct config *c, const struct config_listener *l,
                                char *why, size_t why_size, struct listener_security **out);
-/* Makes a digest of the listener's TLS settings and of the files that they name, to detect changes. On a DISK loop. more: one more
+/* Makes a digest of the listener's TLS settings and of the files that they name, to detect changes. In the pool. more: one more
  * setting that counts; NULL: none. */
 void listener_security_digest(struct io *io, const struct config *c, const char *listener, const char *more,
                               uint8_t to[DIGEST_MAX]);

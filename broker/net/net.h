@@ -6,7 +6,7 @@
  *      └────────────── closed ◄──────────┴──── one send ◄─ response, in order ◄───┘
  *
  * Loop:   the acceptor is a NET loop (node.h). It owns the listeners, counts connections, and serves the
- *         controller listener until a connection turns out to be a node's (nodes.c). Each NET loop has
+ *         controller listener until a connection turns out to be a node's (nodes.c). Each loop has
  *         its own `struct net`. The loops share the budgets by atomics and exchange everything else by
  *         message.
  * Memory: an idle connection is only its struct; all first reads of a loop use one scratch buffer. All memory of a
@@ -64,7 +64,7 @@ struct listener_open {
     int32_t receive_bytes;    /* socket.receive.buffer.bytes; -1 */
 };
 
-/* Reads the limits from a broker's settings. Call it on a DISK loop, because host names are resolved; unknown
+/* Reads the limits from a broker's settings. Call it on the control loop or in the pool, because host names are resolved; unknown
  * ones are logged and ignored.
  * Memory: free per_ip when net_limits_set() has replaced it, or after net_shared_drop(). */
 void net_limits_from_config(struct io *io, struct heap *h, const struct config *c, struct net_limits *out);

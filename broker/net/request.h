@@ -2,9 +2,9 @@
  *
  *   conn reads the frame ──► dispatch decodes it into `in`, prepares `out` ──► the handler of its API
  *        ▲                                                                       │ at once, or after
- *        └─────────── request_respond() ◄──── back on the NET loop ◄── messages ─┘ messages to other loops
+ *        └─────────── request_respond() ◄──── back on its own loop ◄── messages ─┘ messages to other loops
  *
- * Loop:   a request belongs to the NET loop of its connection. Its handler and all request_*() functions run
+ * Loop:   a request belongs to the loop of its connection. Its handler and all request_*() functions run
  *         there. A handler that needs another loop calls it (base/call.h), with a message from the request's arena. That
  *         loop may read the request and write what the handler lent it, until it returns the call.
  * Memory: `in` points into the frame. Both, and everything from `arena`, are valid until the request ends.

@@ -94,8 +94,8 @@ struct client_call {
     struct arena *arena;
     int64_t timeout_ns; /* 0: the client's */
     size_t response_more, records_max;
-    struct bytes
-        *buffer; /* NULL, or receives the frame from a connection in place of the arena; grows as needed */
+    /* Takes the response's frame instead of the arena, and grows as needed. May be NULL. A call to this node itself doesn't use it. */
+    struct bytes *buffer;
     void (*done)(struct client_call *call);
     void *arg;
     /* the response */

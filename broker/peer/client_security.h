@@ -1,5 +1,5 @@
 /* The security of a client's connections: its certificates, the authorities that it trusts, and its SASL login.
- * Loop:   created and renewed on a DISK loop or the main thread, because that reads files. Any loop may use it meanwhile.
+ * Loop:   created and renewed on a thread that may block, because that reads files. Any loop may use it meanwhile.
  * Memory: counted references. */
 #pragma once
 #include "broker/net/tls.h"

@@ -9,7 +9,7 @@ enum { DIAL_HOST_MAX = 255, DIAL_TEXT_MAX = DIAL_HOST_MAX + 16 };
 enum dial_to { DIAL_BROKERS, DIAL_CONTROLLERS };
 
 /* Reads this node's certificates and logins for connections to
- * other nodes. On a DISK loop, before the first connection. */
+ * other nodes. On the control loop, before the first connection. */
 enum err dial_load_credentials(struct node *node, char *why, size_t why_size);
 /* Returns the listener name and security settings for connections to other brokers or controllers. */
 const struct config_peers *dial_peer_settings(const struct node *node, enum dial_to to);

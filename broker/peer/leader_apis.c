@@ -16,7 +16,7 @@ struct leader_apis {
     int32_t leader;
     int n, oldest;
     struct entry known[LEADER_APIS_MAX];
-    struct api_ranges current; /* what the NET loops have been sent last */
+    struct api_ranges current; /* what the loops of node.net have been sent last */
     bool ended;
 };
 
@@ -40,7 +40,7 @@ bool leader_apis_intersect(const struct api_ranges *c, int16_t key, int16_t *min
     return *min <= *max;
 }
 
-/* ---- updates for the NET loops ---- */
+/* ---- updates for the loops of node.net ---- */
 
 struct update {
     struct msg msg;

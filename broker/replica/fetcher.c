@@ -42,8 +42,8 @@ struct fetch_stream {
     bool busy;           /* the request is on its way */
     bool too_large;      /* the last response was, so the next one may be larger */
     bool has_large_turn; /* it has set throttles.large_batch_taken */
-    struct backoff
-        backoff; /* after a request has failed; its timer also serves other waits before a request */
+    /* After a request has failed. Its timer also serves the other waits before a request. */
+    struct backoff backoff;
     struct arena arena;
     struct bytes buffer; /* the response's frame */
     int64_t buffer_needed_at;

@@ -40,8 +40,9 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
     bool led = p->rep.role == ROLE_LEADER;
     int64_t hw = p->rep.hw;
 
-    if (!ip ||
-        p->n_truncations > 0) /* it is about to be deleted; or the end of the truncation calls this again */
+    if (!ip) /* it is about to be deleted */
+        return;
+    if (p->n_truncations > 0) /* the end of the truncation calls this again */
         return;
     s = (struct replication_state){.leader = ip->leader,
                                    .leader_epoch = ip->leader_epoch,

@@ -13,14 +13,14 @@ struct partitions;
 struct follower_work {
     enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_TRUNCATE, WORK_RESTART } kind;
     int64_t offset; /* WORK_TRUNCATE, WORK_RESTART */
-    bool
-        precedes_append; /* the response's records aren't appended yet: apply it again afterwards, or fetch them again */
+    /* The response's records aren't appended yet. After the work, apply the response again or fetch them again. */
+    bool precedes_append;
 };
 
 void follower_begin_epoch(struct partition *p);
 int64_t follower_fetch_offset(const struct partition *p);
-bool follower_lags(
-    const struct partition *p); /* false: the last response showed that no committed records are missing */
+/* False: the last response showed that no committed records are missing. */
+bool follower_lags(const struct partition *p);
 
 /* Applies the response to a request with follower_fetch_offset(), as far as that needs no `work`. */
 enum err follower_apply(struct partitions *ps, struct partition *p,

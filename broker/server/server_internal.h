@@ -77,7 +77,7 @@ struct server {
     struct reloader *reloader; /* NULL: no image has been published yet */
     struct timer service_tick; /* service.c */
     struct addr monitor_at;    /* metrics.listener; port 0: there is none */
-    bool watchdog_waits;       /* for the NET loops */
+    bool watchdog_waits;       /* for the loops of node.net */
     struct msg watchdog, signal;
 };
 
@@ -95,7 +95,7 @@ void server_stop(struct server *s, const char *why);
 void server_fail(struct server *s, enum err err, const char *what, const char *advice);
 void server_free(struct server *s); /* after the last stage of the stop */
 /* start.c */
-/* Resolves the listener's host to its first address, and reads the listener's certificates. On a DISK loop. */
+/* Resolves the listener's host to its first address, and reads the listener's certificates. It may block. */
 enum err listener_prepare(struct io *io, const struct config *c, const struct config_listener *l, char *why,
                           size_t why_size, struct listener_open *out);
 /* service.c: notifications to the service manager */

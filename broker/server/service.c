@@ -50,7 +50,7 @@ static void status_report(struct server *s)
     (void)io_notify(s->node.io, text);
 }
 
-/* ---- The watchdog checks that each NET loop responds. DISK loops aren't checked: a restart wouldn't help a slow disk. ---- */
+/* ---- The watchdog checks that each loop with connections responds. The pool isn't checked: a restart wouldn't help a slow disk. ---- */
 
 static void on_net_loops_alive(struct msg *call)
 {

@@ -17,9 +17,8 @@ struct fetch_records {
 
 struct fetch_part {
     /* What the reader asks for. */
-    struct slice topic; /* empty from version 13 on */
-    struct partition_id
-        id; /* before version 13, the topic's id is the one that its name was last found to have */
+    struct slice topic;     /* empty from version 13 on */
+    struct partition_id id; /* before version 13, with the id that the topic had at the last lookup */
     int32_t leader_epoch, last_fetched_epoch, max_bytes;
     int64_t offset;
     int64_t own_start; /* where the follower's log starts */

@@ -3,7 +3,10 @@
 #include "base/check.h"
 #include "broker/storage/store.h"
 
-enum { STEP_PARTS = 500 }; /* a pass reads this many parts in one callback */
+enum {
+    STEP_PARTS = 500, /* a pass reads this many parts in one callback */
+    LOADS_MAX = 64    /* partitions that the pool prepares for one shard at a time */
+};
 
 struct fetch_shard {
     struct fetch_set *set;
@@ -19,7 +22,7 @@ struct fetch_shard {
     bool is_watching;
     /* Used by the owner. */
     struct watcher watcher;
-    int holds; /* the pass returns at 0 */
+    int holds; /* one for each struct loading, and one while read_next_parts() goes on */
 };
 
 /* A part whose partition isn't ready yet. */
@@ -64,10 +67,17 @@ static void free_forgotten_parts(struct fetch_shard *shard)
     }
 }
 
+static void read_next_parts(struct msg *call);
+
 static void release_pass(struct fetch_shard *shard)
 {
     if (--shard->holds > 0)
         return;
+    if (!list_empty(&shard->unread)) { /* it has stopped at LOADS_MAX */
+        shard->holds = 1;
+        read_next_parts(&shard->call);
+        return;
+    }
     shard->is_watching = needs_watches(shard);
     if (!shard->is_watching)
         watcher_clear(&shard->watcher);
@@ -159,9 +169,9 @@ static void read_next_parts(struct msg *call)
 {
     struct fetch_shard *shard = container_of(call, struct fetch_shard, call);
 
-    for (int i = 0; i < STEP_PARTS && !list_empty(&shard->unread); i++)
+    for (int i = 0; i < STEP_PARTS && shard->holds <= LOADS_MAX && !list_empty(&shard->unread); i++)
         read_part(list_first(&shard->unread, struct fetch_part, in_shard));
-    if (list_empty(&shard->unread))
+    if (list_empty(&shard->unread) || shard->holds > LOADS_MAX)
         release_pass(shard);
     else
         loop_post(shard->owner->loop, call, read_next_parts);

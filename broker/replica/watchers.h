@@ -18,8 +18,8 @@ struct watch {
     struct list of_partition, of_watcher;
 };
 
-/* Each kind sees a new high watermark, a new leader epoch, deleted records, a failed directory, and the partition's end. A follower's
- * watch also sees appends and changes of the ISR. */
+/* Each kind sees a new high watermark, a new leader epoch, a failed directory, and the unloading of the partition. A
+ * follower's watch also sees appends, changes of the ISR, and a DeleteRecords that waits for it. Neither sees what retention deletes. */
 enum watch_kind { WATCH_CONSUMER, WATCH_FOLLOWER, WATCH_KINDS };
 
 void watcher_init(struct watcher *w);

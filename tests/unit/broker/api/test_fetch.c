@@ -1,5 +1,6 @@
 /* Tests what a Fetch waits for, and what it leaves alone. */
 #include "broker/api/fetch_session.h"
+#include "broker/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
@@ -232,6 +233,25 @@ TEST(fetch, a_consumer_may_leave_during_a_cold_read)
     node_world_drop(w);
 }
 
+/* A fetch has the pool load only some of its partitions at a time. That limits its memory, and the wait of other requests' loads. */
+TEST(fetch, partitions_are_loaded_a_few_at_a_time)
+{
+    enum { PARTITIONS = 400 };
+    struct node_world *w = world_new(PARTITIONS);
+    const struct FetchResponse *out;
+
+    node_world_stop(w);
+    node_world_start(w);
+    sim_disk_slow(w->sim, 1, "/data/0/t-", SIM_FOREVER, sim_now(w->sim) + 500 * NS_PER_MS);
+    node_send(w, 0, VERSION, fetch_in(w, 0, PARTITIONS, 0, 0, 1));
+    node_run(w, 100);
+    CHECK_EQ(w->whole->node->serving->v[0]->store->n_loading, 64);
+    out = node_wait(w, 0, 30000);
+    for (int p = 0; p < PARTITIONS; p++)
+        CHECK(out->responses.v[0].partitions.v[p].records.len > 0);
+    node_world_drop(w);
+}
+
 /* ---- followers ---- */
 
 /* Broker 2's fetch from node 0, of t's first n partitions. */
@@ -280,7 +300,7 @@ TEST(fetch, a_cold_partition_does_not_hold_back_a_follower)
     three_nodes_drop(&w);
 }
 
-/* Without replica.selector.class, a follower's fetch doesn't end just to bring it the high watermark. */
+/* As a rule, a follower's fetch doesn't end just to bring it the high watermark. */
 TEST(fetch, the_high_watermark_waits_for_the_next_response)
 {
     struct three_nodes w;

@@ -1,7 +1,7 @@
 /* A follower's fetch. It reads up to the log's end, and its offset acknowledges all records before it.
  *
  * A follower gets a new high watermark with its next response: with the next records of any partition, or when max.wait is over. A response
- * for the high watermark alone would double the number of fetches. It is sent only if consumers read from followers and so wait for it. */
+ * for the high watermark alone would double the number of fetches. It is sent only if consumers may depend on it. */
 #include "broker/api/fetch_part.h"
 #include "broker/api/handlers.h"
 #include "broker/node/lost_brokers.h"
@@ -55,6 +55,15 @@ static bool is_throttle_exceeded(const struct serving_loop *owner)
     return throttle_exceeded(&owner->node->throttles->leader, &rate, loop_now(owner->loop));
 }
 
+/* Consumers see a follower's high watermark if they read from followers. They also do if it takes over from this broker with an ISR
+ * below min.insync.replicas: it can't raise the high watermark then, and would hide records that were acknowledged. */
+static bool consumers_may_need_follower_hw(const struct fetch_read *read)
+{
+    const struct replication *rep = partition_replication(read->partition);
+
+    return replication_isr_size(rep) <= rep->min_isr || fetch_selects_replicas(read->owner);
+}
+
 /* True if the follower has to learn the log's start or the high watermark now. */
 static bool has_urgent_offsets(const struct fetch_read *read)
 {
@@ -62,7 +71,7 @@ static bool has_urgent_offsets(const struct fetch_read *read)
     /* A follower's high watermark can't pass its own end: one that lags needs records first. */
     bool lacks_hw = part->hw > part->known_hw && part->offset > part->known_hw;
 
-    return part->log_start > part->own_start || (lacks_hw && fetch_selects_replicas(read->owner));
+    return part->log_start > part->own_start || (lacks_hw && consumers_may_need_follower_hw(read));
 }
 
 /* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost those records. */

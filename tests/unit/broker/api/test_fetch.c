@@ -323,3 +323,33 @@ TEST(fetch, the_high_watermark_waits_for_the_next_response)
     CHECK_EQ(out->responses.v[0].partitions.v[0].high_watermark, 1);
     three_nodes_drop(&w);
 }
+
+/* If a follower becomes leader of an ISR below min.insync.replicas, consumers can read the records that were acknowledged just before. */
+TEST(fetch, acknowledged_records_stay_readable_below_min_isr)
+{
+    struct three_nodes w;
+    struct uuid topic;
+    struct FetchRequest *in;
+    struct ProduceRequest *record;
+    const struct ProduceResponse *produced;
+    const struct FetchResponse *out;
+
+    three_nodes_init(&w, 1);
+    topic = three_nodes_topic(&w, 1, 2, "min.insync.replicas", "2");
+    three_nodes_run(&w, 1000);
+    record = three_nodes_produce_in(&w, 0, topic, 0, -1, 1);
+    record->timeout_ms = 1000;
+    produced = three_nodes_request(&w, 0, record);
+    CHECK_EQ(produced->responses.v[0].partition_responses.v[0].error_code, 0);
+    weir_node_stop(w.v[0]);
+    CHECK(sim_run(w.sim, weir_node_over, w.v[0], 30000 * NS_PER_MS));
+    in = wire_in(&w.requests[1], API_Fetch);
+    PROTO_ARRAY_NEW(&w.requests[1].arena, FetchRequest_FetchTopic, in->topics, 1);
+    in->topics.v[0].topic_id = topic;
+    name_partitions(in, &w.requests[1].arena, 1, 0);
+    out = three_nodes_request(&w, 1, in);
+    CHECK_EQ(served(out), 1);
+    weir_node_start(w.v[0]);
+    three_nodes_run(&w, 5000);
+    three_nodes_drop(&w);
+}

@@ -32,7 +32,7 @@ struct load {
     long transactions; /* of `records` records each */
     char *pool;
     size_t pool_at;
-    long acked, failed; /* updated only by the polling thread */
+    _Atomic long acked, failed, timed; /* timed: the entries of latency_ns */
     int64_t *latency_ns;
     _Atomic bool sent_all;
 };
@@ -67,8 +67,8 @@ static void acked(rd_kafka_t *rk, const rd_kafka_message_t *m, void *opaque)
         l->failed++;
         return;
     }
-    if (l->latency_ns)
-        l->latency_ns[l->acked] = now_ns() - (int64_t)(intptr_t)m->_private;
+    if (m->_private)
+        l->latency_ns[l->timed++] = now_ns() - (int64_t)(intptr_t)m->_private;
     l->acked++;
 }
 
@@ -264,18 +264,28 @@ static void follower_start(struct follower *f, struct load *l, long number)
         die("a consumer", "didn't start");
 }
 
-/* All producers report to l->rk, so that one thread takes their acknowledgements. */
+static void *poll_for_ever(void *rk)
+{
+    for (;;)
+        rd_kafka_poll(rk, 1000);
+    return NULL;
+}
+
 static rd_kafka_topic_t *producer_start(struct load *l)
 {
     rd_kafka_t *rk = client_new(RD_KAFKA_PRODUCER, rd_kafka_conf_dup(l->conf));
     rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, l->topic_name, NULL);
-    const struct rd_kafka_metadata *metadata;
+    pthread_t poller;
 
-    if (!topic || rd_kafka_metadata(rk, 0, topic, &metadata, 60000))
+    if (!topic || pthread_create(&poller, NULL, poll_for_ever, rk) != 0)
         die("a producer", "didn't start");
-    rd_kafka_metadata_destroy(metadata);
-    rd_kafka_queue_forward(rd_kafka_queue_get_main(rk), rd_kafka_queue_get_main(l->rk));
     return topic;
+}
+
+static void await_acks(const struct load *l, long n)
+{
+    while (l->acked + l->failed < n)
+        sleep_until(now_ns() + NS_PER_S / 100);
 }
 
 /* Each producer sends a record to each of the first partitions, and so has its id and a connection to every leader. */
@@ -287,8 +297,7 @@ static void connect_producers(struct load *l, rd_kafka_topic_t **producers)
         l->topic = producers[i / partitions];
         send_one(l, (int32_t)(i % partitions), 0);
     }
-    while (l->acked + l->failed < l->producers * partitions)
-        rd_kafka_poll(l->rk, 100);
+    await_acks(l, l->producers * partitions);
     l->acked = 0;
 }
 
@@ -296,7 +305,6 @@ static void traffic(struct load *l)
 {
     rd_kafka_topic_t **producers = calloc((size_t)l->producers, sizeof(*producers));
     struct follower *followers = calloc((size_t)l->groups, sizeof(*followers));
-    pthread_t poller;
 
     for (long i = 0; i < l->producers; i++)
         producers[i] = producer_start(l);
@@ -307,7 +315,7 @@ static void traffic(struct load *l)
         while (followers[i].at_end < l->partitions)
             sleep_until(now_ns() + NS_PER_S / 100);
     l->latency_ns = calloc((size_t)l->records, sizeof(int64_t));
-    if (!l->latency_ns || pthread_create(&poller, NULL, poll_acks, l) != 0)
+    if (!l->latency_ns)
         die("traffic", "no memory");
     if (puts("") == EOF || fflush(stdout) == EOF || getchar() == EOF)
         die("traffic", "nobody is listening");
@@ -321,8 +329,7 @@ static void traffic(struct load *l)
                              (void *)(intptr_t)due) != 0)
             die("produce", rd_kafka_err2str(rd_kafka_last_error()));
     }
-    l->sent_all = true;
-    pthread_join(poller, NULL);
+    await_acks(l, l->records);
     if (l->failed)
         die("traffic", "records were refused");
     for (long i = 0; i < l->groups; i++)

@@ -270,13 +270,9 @@ static void decode_tags(struct dec *d, const struct proto_type *t, void *msg)
     }
 }
 
-/* Sets a field that the input doesn't have to its default. If that is a nullable struct, but not null, it is
- * allocated here, which proto_defaults() can't do. */
-static void default_absent_field(struct dec *d, const struct proto_field *f, void *at)
+/* A nullable struct that the input doesn't have may be non-null by default. Then it is allocated here, which proto_defaults() can't do. */
+static void allocate_absent_struct(struct dec *d, const struct proto_field *f, void *at)
 {
-    proto_field_default(f, at);
-    if ((f->flags & (PROTO_POINTER | PROTO_NULL_DEFAULT)) != PROTO_POINTER)
-        return;
     *(proto_pointer *)at = proto_new(f->sub, d->arena, 1);
     if (!*(proto_pointer *)at)
         fail_decoding(d, E_NOMEM);
@@ -287,17 +283,20 @@ static void decode_struct(struct dec *d, const struct proto_type *t, void *msg)
     const int version = d->version;
     const struct proto_field *f = t->fields; /* NULL if there are no fields */
 
+    memcpy(msg, t->defaults, t->size);
     for (int left = t->n_fields; left > 0; left--, f++) {
         void *at = (char *)msg + f->offset;
 
-        if (!proto_in(f->versions, version) || proto_in(f->tagged, version))
-            default_absent_field(d, f, at);
-        else if (proto_is_single(f, PROTO_INT64))
+        if (!proto_in(f->versions, version) || proto_in(f->tagged, version)) {
+            if ((f->flags & (PROTO_POINTER | PROTO_NULL_DEFAULT)) == PROTO_POINTER)
+                allocate_absent_struct(d, f, at);
+        } else if (proto_is_single(f, PROTO_INT64)) {
             *(uint64_t *)at = take_number(d, 8);
-        else if (proto_is_single(f, PROTO_INT32))
+        } else if (proto_is_single(f, PROTO_INT32)) {
             *(uint32_t *)at = (uint32_t)take_number(d, 4);
-        else
+        } else {
             decode_field(d, f, at);
+        }
     }
     if (d->flexible)
         decode_tags(d, t, msg);
@@ -316,7 +315,6 @@ enum err proto_decode_limited(const struct proto_type *t, int version, struct sl
     if (!proto_in(t->versions, version))
         return E_UNSUPPORTED_VERSION;
     d.flexible = proto_in(t->flexible, version);
-    memset(msg, 0, t->size);
     decode_struct(&d, t, msg);
     if (d.err)
         return d.err;

@@ -269,6 +269,13 @@ static void encode_tags(struct enc *e, const struct proto_type *t, const void *m
     }
 }
 
+/* Most absent and tagged fields were never set, so their bytes are those of the defaults. A pointer's default isn't among those. */
+static inline bool is_default(const struct proto_type *t, const struct proto_field *f, const void *at)
+{
+    return (!(f->flags & PROTO_POINTER) && memcmp(at, (const char *)t->defaults + f->offset, f->size) == 0) ||
+           proto_field_is_default(f, at);
+}
+
 static void encode_struct(struct enc *e, const struct proto_type *t, const void *msg)
 {
     const int version = e->version;
@@ -279,10 +286,10 @@ static void encode_struct(struct enc *e, const struct proto_type *t, const void 
         const void *at = (const char *)msg + f->offset;
 
         if (!proto_in(f->versions, version)) {
-            if (!(f->flags & PROTO_IGNORABLE) && !proto_field_is_default(f, at))
+            if (!(f->flags & PROTO_IGNORABLE) && !is_default(t, f, at))
                 fail_encoding(e, E_UNSUPPORTED_VERSION);
         } else if (proto_in(f->tagged, version)) {
-            n_tags += !proto_field_is_default(f, at);
+            n_tags += !is_default(t, f, at);
         } else if (proto_is_single(f, PROTO_INT64)) {
             put_number(e, 8, *(const uint64_t *)at);
         } else if (proto_is_single(f, PROTO_INT32)) {

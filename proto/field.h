@@ -45,7 +45,6 @@ static inline bool proto_is_single(const struct proto_field *f, enum proto_kind 
     return f->kind == kind && !(f->flags & PROTO_ARRAY);
 }
 
-void proto_field_default(const struct proto_field *f, void *at);
 bool proto_field_is_default(const struct proto_field *f, const void *at);
 
 /* Finds a top-level field by its name in Kafka's JSON. Returns NULL if there is none. */

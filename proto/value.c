@@ -4,53 +4,9 @@
 #include "proto/field.h"
 #include <stdlib.h>
 
-/* Strings that are unset but not null point here. */
-static const uint8_t empty[1];
-
-void proto_field_default(const struct proto_field *f, void *at)
-{
-    bool null = f->flags & PROTO_NULL_DEFAULT;
-
-    if (f->flags & PROTO_ARRAY) {
-        *(struct proto_array *)at = (struct proto_array){.n = null ? -1 : 0};
-        return;
-    }
-    switch ((enum proto_kind)f->kind) {
-    case PROTO_STRING:
-    case PROTO_BYTES:
-    case PROTO_RECORDS:
-        *(struct slice *)at = null ? SLICE_NULL : slice_of(empty, 0);
-        break;
-    case PROTO_STRUCT:
-        if (f->flags & PROTO_POINTER)
-            *(proto_pointer *)at = NULL;
-        else
-            proto_defaults(f->sub, at);
-        break;
-    case PROTO_UUID:
-        *(struct uuid *)at = (struct uuid){{0}};
-        break;
-    default: /* little-endian: a number's low bytes come first */
-        memcpy(at, &f->number, proto_kind_size(f->kind));
-    }
-}
-
-static bool is_zero_by_default(const struct proto_field *f)
-{
-    if (f->flags & PROTO_ARRAY)
-        return !(f->flags & PROTO_NULL_DEFAULT);
-    return f->kind <= PROTO_UUID && f->number == 0; /* a number or an id */
-}
-
 void proto_defaults(const struct proto_type *t, void *msg)
 {
-    memset(msg, 0, t->size);
-    for (int i = 0; i < t->n_fields; i++) {
-        const struct proto_field *f = &t->fields[i];
-
-        if (!is_zero_by_default(f))
-            proto_field_default(f, (char *)msg + f->offset);
-    }
+    memcpy(msg, t->defaults, t->size);
 }
 
 void *proto_new(const struct proto_type *t, struct arena *a, int32_t n)
@@ -59,10 +15,8 @@ void *proto_new(const struct proto_type *t, struct arena *a, int32_t n)
 
     ASSERT(n >= 0);
     v = arena_alloc(a, (size_t)n * t->size);
-    if (v && n > 0)
-        proto_defaults(t, v);
-    for (int32_t i = 1; v && i < n; i++)
-        memcpy(v + (size_t)i * t->size, v, t->size);
+    for (int32_t i = 0; v && i < n; i++)
+        proto_defaults(t, v + (size_t)i * t->size);
     return v;
 }
 
@@ -123,11 +77,8 @@ static bool are_all_fields_default(const struct proto_type *t, const void *msg)
 {
     for (int i = 0; i < t->n_fields; i++) {
         const struct proto_field *f = &t->fields[i];
-        const void *at = (const char *)msg + f->offset;
 
-        if (proto_is_single(f, PROTO_INT64)   ? *(const int64_t *)at != f->number
-            : proto_is_single(f, PROTO_INT32) ? *(const int32_t *)at != (int32_t)f->number
-                                              : !proto_field_is_default(f, at))
+        if (!proto_field_is_default(f, (const char *)msg + f->offset))
             return false;
     }
     return true;

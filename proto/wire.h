@@ -52,9 +52,9 @@ struct proto_field {
     const char *name;             /* as in Kafka's JSON */
     const struct proto_type *sub; /* of a struct or an array of structs */
     int64_t number;               /* the default value of an integer or bool */
-    uint32_t offset;
-    uint8_t kind;  /* enum proto_kind; for an array, the element kind */
-    uint8_t flags; /* enum proto_flag */
+    uint16_t offset, size;        /* in the C struct */
+    uint8_t kind;                 /* enum proto_kind; for an array, the element kind */
+    uint8_t flags;                /* enum proto_flag */
     uint16_t tag;
     struct proto_range versions, nullable, tagged;
 };
@@ -63,7 +63,8 @@ struct proto_field {
 struct proto_type {
     const char *name;
     const struct proto_field *fields;
-    uint32_t size; /* of the C struct */
+    const void *defaults; /* a C struct whose fields have their defaults */
+    uint32_t size;        /* of the C struct */
     uint16_t n_fields;
     uint16_t wire_min; /* minimum encoded size over all versions */
     uint16_t n_tags;

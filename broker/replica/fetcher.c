@@ -528,7 +528,7 @@ static void send_request(struct fetch_stream *s)
                                  .in = in,
                                  .arena = &s->arena,
                                  .buffer = &s->buffer,
-                                 .response_more = (size_t)s->ps->loaded.count * PARTITION_BYTES,
+                                 .response_more = (size_t)s->ps->n_loaded * PARTITION_BYTES,
                                  .done = on_response};
     /* The leader sends its first batch whole, even if that is more than was asked for. */
     s->call.records_max = (size_t)in->max_bytes + (size_t)s->batch_max;
@@ -680,8 +680,11 @@ void fetchers_stop(struct fetchers *f, struct msg *call)
     struct call_group *g = call_group_new(f->ps->heap, f->ps->owner->loop, call);
 
     f->stopping = true;
-    map_each (struct partition, p, &f->ps->loaded)
+    list_each_safe (it, &f->ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
         fetchers_forget(p);
+    }
     for (int kind = 0; kind < STREAM_KINDS; kind++) {
         list_each (it, &f->leaders) {
             struct fetch_stream *s = &container_of(it, struct leader, link)->streams[kind];

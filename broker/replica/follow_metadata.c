@@ -139,9 +139,12 @@ static void on_broker_changed(void *arg, const struct image_broker *before, cons
     struct partitions *ps = arg;
     const int32_t id = (before ? before : after)->reg.id;
 
-    map_each (struct partition, p, &ps->loaded)
+    list_each_safe (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
         if (replication_follower(&p->rep, id))
             partition_apply_metadata(ps, p);
+    }
 }
 
 /* ---- settings ---- */
@@ -189,7 +192,9 @@ static void on_config_changed(void *arg, const struct image_config *before, cons
 static void apply_new_defaults(struct partitions *ps)
 {
     store_configure_defaults(ps->store);
-    map_each (struct partition, p, &ps->loaded) {
+    list_each_safe (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
         const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
         if (topic)
             partition_reconfigure(ps, p, topic->name);

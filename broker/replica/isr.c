@@ -65,7 +65,9 @@ static void check_lagging_followers(struct timer *t)
     struct partitions *ps = container_of(t, struct partitions, isr.timer);
     bool leads = false;
 
-    map_each (struct partition, p, &ps->loaded) {
+    list_each_safe (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
         if (p->rep.role != ROLE_LEADER || p->rep.n == 0)
             continue;
         leads = true;

@@ -2,6 +2,71 @@
 #include "broker/config/topic_config.h"
 #include "broker/replica/partitions_internal.h"
 
+/* ---- the table of loaded partitions ---- */
+
+/* A request may name thousands of partitions of one topic. So each topic has an array, and the last topic is remembered. */
+struct loaded_topic {
+    struct uuid id;
+    int n_loaded;
+    VECTOR(struct partition *) slots; /* NULL: that partition isn't loaded */
+};
+
+/* Of n neighbouring partitions, each of the n loops has one. */
+static uint32_t slot_of(const struct partitions *ps, int32_t index)
+{
+    return (uint32_t)index / (uint32_t)ps->owner->node->serving->n;
+}
+
+static struct loaded_topic *find_topic(struct partitions *ps, const struct uuid *id)
+{
+    if (!ps->last_topic || !uuid_eq(ps->last_topic->id, *id))
+        ps->last_topic = map_get(&ps->topics, slice_of(id, sizeof(*id)));
+    return ps->last_topic;
+}
+
+struct partition *partition_find_loaded(struct partitions *ps, const struct partition_id *id)
+{
+    const struct loaded_topic *t = find_topic(ps, &id->topic_id);
+    uint32_t slot = slot_of(ps, id->index);
+    struct partition *p = t && slot < (uint32_t)t->slots.n ? t->slots.v[slot] : NULL;
+
+    return p && p->id.index == id->index ? p : NULL;
+}
+
+static void table_add(struct partitions *ps, struct partition *p)
+{
+    struct loaded_topic *t = find_topic(ps, &p->id.topic_id);
+    uint32_t slot = slot_of(ps, p->id.index);
+
+    if (!t) {
+        t = heap_alloc(ps->heap, sizeof(*t));
+        t->id = p->id.topic_id;
+        map_put(&ps->topics, slice_of(&t->id, sizeof(t->id)), t);
+    }
+    while ((uint32_t)t->slots.n <= slot)
+        *vector_add(ps->heap, &t->slots) = NULL;
+    ASSERT(!t->slots.v[slot]);
+    t->slots.v[slot] = p;
+    t->n_loaded++;
+    list_add(&ps->loaded, &p->link);
+    ps->n_loaded++;
+}
+
+static void table_remove(struct partitions *ps, struct partition *p)
+{
+    struct loaded_topic *t = find_topic(ps, &p->id.topic_id);
+
+    list_remove(&p->link);
+    ps->n_loaded--;
+    t->slots.v[slot_of(ps, p->id.index)] = NULL;
+    if (--t->n_loaded > 0)
+        return;
+    map_remove(&ps->topics, slice_of(&t->id, sizeof(t->id)));
+    vector_drop(ps->heap, &t->slots);
+    heap_free(ps->heap, t);
+    ps->last_topic = NULL;
+}
+
 /* ---- loading ---- */
 
 static void read_throttle_settings(const struct partitions *ps, struct partition *p, struct slice topic)
@@ -41,7 +106,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     watchers_init_partition(p);
     verifications_init_partition(p);
     list_init(&p->following.link);
-    map_put(&ps->loaded, partition_id_key(&p->id), p);
+    table_add(ps, p);
     partition_apply_metadata(ps, p);
 }
 
@@ -50,18 +115,13 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
 {
     waits_end(p, err);
     watchers_wake_all(p);
-    map_remove(&ps->loaded, partition_id_key(&p->id));
+    table_remove(ps, p);
     fetchers_forget(p);
     replication_drop(&p->rep, ps->heap);
     heap_free(ps->heap, p);
 }
 
 /* ---- finding ---- */
-
-struct partition *partition_find_loaded(struct partitions *ps, const struct partition_id *id)
-{
-    return map_get(&ps->loaded, partition_id_key(id));
-}
 
 /* Returns the topic if the image has a replica of the partition on this broker. */
 static const struct image_topic *topic_of_replica(const struct partitions *ps, const struct partition_id *id)
@@ -275,12 +335,15 @@ static void on_log_synced(struct serving_loop *owner, struct partition *p)
 
 static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
 {
-    map_each (struct partition, p, &owner->partitions->loaded)
+    list_each_safe (it, &owner->partitions->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
         if (log_directory(p->log) == dir) {
             waits_end(p, E_KAFKA_STORAGE_ERROR);
             fetchers_forget(p);
             watchers_wake_all(p);
         }
+    }
 }
 
 static const struct store_ops STORE_OPS = {.loaded = on_loaded,
@@ -303,7 +366,8 @@ struct partitions *partitions_new(struct serving_loop *owner)
     ps->store = owner->store;
     store_set_ops(ps->store, &STORE_OPS);
     io_random(ps->io, &seed, sizeof(seed));
-    map_init(&ps->loaded, ps->heap, seed);
+    list_init(&ps->loaded);
+    map_init(&ps->topics, ps->heap, seed);
     waits_init(ps);
     isr_init(ps);
     verifications_init(ps);
@@ -313,8 +377,11 @@ struct partitions *partitions_new(struct serving_loop *owner)
 
 static void end_all_waits(struct partitions *ps)
 {
-    map_each (struct partition, p, &ps->loaded)
+    list_each_safe (it, &ps->loaded) {
+        struct partition *p = container_of(it, struct partition, link);
+
         waits_end(p, E_NOT_LEADER_OR_FOLLOWER);
+    }
 }
 
 void partitions_stop_replication(struct partitions *ps, struct msg *call)
@@ -335,8 +402,8 @@ void partitions_close(struct partitions *ps, struct msg *call)
 
 void partitions_drop(struct partitions *ps)
 {
-    ASSERT(ps->loaded.count == 0);
-    map_drop(&ps->loaded);
+    ASSERT(ps->n_loaded == 0);
+    map_drop(&ps->topics);
     fetchers_drop(ps->fetchers);
     heap_free(ps->heap, ps);
 }

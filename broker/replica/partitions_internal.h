@@ -73,6 +73,7 @@ struct loop_follow_metadata {
 struct partition {
     /* Set by partitions.c. */
     struct partition_id id;
+    struct list link; /* in partitions.loaded */
     struct open_log *open;
     struct log *log;         /* open_log_current() */
     int n_truncations;       /* that haven't ended; the partition keeps its role until then */
@@ -95,8 +96,11 @@ struct partitions {
     struct io *io;
     struct heap *heap;
     struct store *store;
-    struct map loaded; /* struct partition_id → struct partition */
-    bool stopping;     /* since partitions_stop_replication() */
+    struct list loaded;
+    int n_loaded;
+    struct map topics;               /* topic id → struct loaded_topic */
+    struct loaded_topic *last_topic; /* of the last lookup; may be NULL */
+    bool stopping;                   /* since partitions_stop_replication() */
 
     struct loop_follow_metadata follow_metadata;
     struct loop_waits waits;

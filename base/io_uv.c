@@ -17,9 +17,8 @@
 #include <unistd.h>
 
 enum {
-    ARENAS = 2,
     CPU_PERIOD_US = 100000, /* the kernel's default */
-    MMAP_FROM_BYTES = 256 * 1024,
+    MMAP_FROM_BYTES = 4 << 20,
     LOG_DROPPABLE_MAX = 64 * 1024,
     LOG_BEHIND_BYTES = 8 << 20,
     LOG_RETRY_MS = 100,
@@ -171,9 +170,9 @@ struct io *io_uv_new(void)
 {
     sigset_t stop = stop_signals();
 
-    /* Few arenas and a fixed threshold for mmap: freed memory goes back to the system, and idle threads hold none. */
-    mallopt(M_ARENA_MAX, ARENAS);
+    /* A busy thread keeps a few MiB of freed memory, so that a large request doesn't fault in new pages each time. */
     mallopt(M_MMAP_THRESHOLD, MMAP_FROM_BYTES);
+    mallopt(M_TRIM_THRESHOLD, 2 * MMAP_FROM_BYTES);
     ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR); /* sendfile() has no MSG_NOSIGNAL */
     ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
 

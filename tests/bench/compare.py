@@ -120,8 +120,9 @@ def real_traffic(node, row, topic):
     if row not in node.traffic_topics:
         node.traffic_topics.add(row)
         partitions = traffic.WORK[row]["partitions"]
-        node.create([row], partitions) if row == "wider" else where.create(row, partitions)
-    return traffic.run(where.bootstrap, node.meter if row == "wider" else where.meter, row, row, 4)
+        topics = traffic.topics_of(row)
+        node.create(topics, partitions) if row == "wider" else where.create(topics[0], partitions)
+    return traffic.run(where.bootstrap, node.meter if row == "wider" else where.meter, row, 4)
 
 
 def transaction(node, row, topic):

@@ -3,13 +3,13 @@
  *   load produce BROKERS TOPIC partitions=6 records=N size=1024 [librdkafka setting=value]…
  *   load consume BROKERS TOPIC partitions=6 records=N [setting=value]…
  *   load latency BROKERS TOPIC partitions=1 rate=1000 records=N size=1024 [setting=value]…
- *   load traffic BROKERS TOPIC partitions=12 rate=500 records=N size=200 producers=1 groups=1 [setting=value]…
+ *   load traffic BROKERS TOPIC partitions=12 rate=500 records=N size=200 producers=1 groups=1 topics=1 [setting=value]…
  *   load touch   BROKERS TOPIC partitions=N
  *   load transactions BROKERS TOPIC partitions=6 transactions=N records=10 size=1024 transactional.id=ID
  *
  * Prints one line of JSON. latency is an open loop: record i is due at i / rate, however slow the responses are, and its
  * latency counts from then until its acknowledgement. traffic is the same with random partitions, several producers, and a consumer in each
- * group. It prints an empty line when its clients are connected, and begins when it has read one. */
+ * group. Each producer writes to one of TOPIC-0, TOPIC-1 and so on. It prints an empty line when its clients are connected, and begins when it has read one. */
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -28,7 +28,7 @@ struct load {
     const char *topic_name;
     rd_kafka_conf_t *conf; /* of `rk`, for further clients */
     long partitions, records, size, rate;
-    long producers, groups;
+    long producers, groups, topics;
     long transactions; /* of `records` records each */
     char *pool;
     size_t pool_at;
@@ -246,6 +246,14 @@ static void set(rd_kafka_conf_t *conf, const char *name, const char *value)
         die(name, why);
 }
 
+static const char *numbered_topic(const struct load *l, long number)
+{
+    static char name[256];
+
+    snprintf(name, sizeof(name), "%s-%ld", l->topic_name, number % l->topics);
+    return name;
+}
+
 static void follower_start(struct follower *f, struct load *l, long number)
 {
     rd_kafka_topic_partition_list_t *topics = rd_kafka_topic_partition_list_new(1);
@@ -259,7 +267,8 @@ static void follower_start(struct follower *f, struct load *l, long number)
     *f = (struct follower){.load = l, .rk = client_new(RD_KAFKA_CONSUMER, conf)};
     f->delay_ns = calloc((size_t)l->records, sizeof(int64_t));
     rd_kafka_poll_set_consumer(f->rk);
-    rd_kafka_topic_partition_list_add(topics, l->topic_name, RD_KAFKA_PARTITION_UA);
+    for (long i = 0; i < l->topics; i++)
+        rd_kafka_topic_partition_list_add(topics, numbered_topic(l, i), RD_KAFKA_PARTITION_UA);
     if (!f->delay_ns || rd_kafka_subscribe(f->rk, topics) || pthread_create(&f->thread, NULL, follow, f) != 0)
         die("a consumer", "didn't start");
 }
@@ -271,10 +280,10 @@ static void *poll_for_ever(void *rk)
     return NULL;
 }
 
-static rd_kafka_topic_t *producer_start(struct load *l)
+static rd_kafka_topic_t *producer_start(struct load *l, long number)
 {
     rd_kafka_t *rk = client_new(RD_KAFKA_PRODUCER, rd_kafka_conf_dup(l->conf));
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, l->topic_name, NULL);
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(rk, numbered_topic(l, number), NULL);
     pthread_t poller;
 
     if (!topic || pthread_create(&poller, NULL, poll_for_ever, rk) != 0)
@@ -307,12 +316,12 @@ static void traffic(struct load *l)
     struct follower *followers = calloc((size_t)l->groups, sizeof(*followers));
 
     for (long i = 0; i < l->producers; i++)
-        producers[i] = producer_start(l);
+        producers[i] = producer_start(l, i);
     connect_producers(l, producers);
     for (long i = 0; i < l->groups; i++)
         follower_start(&followers[i], l, i);
     for (long i = 0; i < l->groups; i++)
-        while (followers[i].at_end < l->partitions)
+        while (followers[i].at_end < l->topics * l->partitions)
             sleep_until(now_ns() + NS_PER_S / 100);
     l->latency_ns = calloc((size_t)l->records, sizeof(int64_t));
     if (!l->latency_ns)
@@ -425,6 +434,7 @@ static void option(struct load *l, rd_kafka_conf_t *conf, char *arg)
                 {"rate", &l->rate},
                 {"producers", &l->producers},
                 {"groups", &l->groups},
+                {"topics", &l->topics},
                 {"transactions", &l->transactions}};
     char *value = strchr(arg, '=');
 
@@ -447,8 +457,13 @@ int main(int argc, char **argv)
         void (*run)(struct load *l);
     } modes[] = {{"produce", produce}, {"consume", consume}, {"latency", latency},
                  {"traffic", traffic}, {"touch", touch},     {"transactions", transactions}};
-    struct load l = {
-        .partitions = 1, .size = 1024, .rate = 1000, .producers = 1, .groups = 1, .pool = pool_new()};
+    struct load l = {.partitions = 1,
+                     .size = 1024,
+                     .rate = 1000,
+                     .producers = 1,
+                     .groups = 1,
+                     .topics = 1,
+                     .pool = pool_new()};
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
 
     if (argc < 4)
@@ -469,7 +484,8 @@ int main(int argc, char **argv)
         option(&l, conf, argv[i]);
     l.conf = rd_kafka_conf_dup(conf);
     l.rk = client_new(consumer ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER, conf);
-    if (!consumer && !(l.topic = rd_kafka_topic_new(l.rk, l.topic_name, NULL)))
+    if (!consumer && strcmp(argv[1], "traffic") != 0 &&
+        !(l.topic = rd_kafka_topic_new(l.rk, l.topic_name, NULL)))
         die("topic", rd_kafka_err2str(rd_kafka_last_error()));
     for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
         if (strcmp(argv[1], modes[i].name) == 0) {

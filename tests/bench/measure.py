@@ -145,6 +145,14 @@ class Reserve:
             for _ in range(int(size) >> 20):
                 f.write(block)
 
+    def release_evenly(self, seconds):
+        """For a row that writes at a fixed rate, and takes longer than free pages stay with the machine."""
+        size, steps = os.path.getsize(self.path), int(seconds * 4)
+        for left in reversed(range(steps)):
+            os.truncate(self.path, size * left // steps)
+            time.sleep(0.25)
+        self.release()
+
     def release(self):
         if os.path.exists(self.path):
             os.unlink(self.path)

@@ -123,9 +123,12 @@ TEST(checkpointer, syncs_all_logs)
     CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
     produce_to_all(w, PARTITIONS);
     node_run(w, 20000);
-    CHECK_EQ(ps->loaded.count, PARTITIONS);
-    map_each (struct partition, p, &ps->loaded)
+    CHECK_EQ(ps->n_loaded, PARTITIONS);
+    list_each (it, &ps->loaded) {
+        const struct partition *p = container_of(it, struct partition, link);
+
         CHECK_EQ(log_recovery_point(p->log), 1);
+    }
     node_world_drop(w);
 }
 
@@ -141,9 +144,12 @@ TEST(maintenance, flush_ms_syncs_many_partitions_together)
     sim_disk_speed(w->sim, 1, &(struct sim_range){10000000, 10000000});
     node_run(w, 5000 + 2 * PARTITIONS * 10 + 1000); /* each new log has two directories to sync */
     struct partitions *ps = w->whole->node->serving->v[0]->partitions;
-    CHECK_EQ(ps->loaded.count, PARTITIONS);
-    map_each (struct partition, p, &ps->loaded)
+    CHECK_EQ(ps->n_loaded, PARTITIONS);
+    list_each (it, &ps->loaded) {
+        const struct partition *p = container_of(it, struct partition, link);
+
         CHECK_EQ(log_synced(p->log), 1);
+    }
     sim_disk_speed(w->sim, 1, NULL);
     node_world_drop(w);
 }
@@ -181,7 +187,10 @@ TEST(maintenance, settings_of_a_topic_are_applied_together)
         ((struct IncrementalAlterConfigsResponse *)node_request(w, 0, -1, in))->responses.v[0].error_code, 0);
     node_run(w, 100);
     CHECK_EQ(log_env_counters(store_env(ps->store))->reconfigurations - before, 3);
-    map_each (struct partition, p, &ps->loaded)
+    list_each (it, &ps->loaded) {
+        const struct partition *p = container_of(it, struct partition, link);
+
         CHECK(p->throttled_leader == (p->id.index == 1) && p->throttled_follower);
+    }
     node_world_drop(w);
 }

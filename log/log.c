@@ -187,20 +187,24 @@ static bool is_damaged_topic_id(struct uuid a, struct uuid b)
 }
 
 /* Checks partition.metadata. E_MALFORMED: it names another topic. A damaged, incomplete or missing file is written
- * again, unless only that file can tell whose the records are. */
+ * again, unless only that file could tell whose the records are. */
 static enum err verify_partition_metadata(struct log *log)
 {
+    const struct log_start *from = log->opening;
     struct uuid found;
     char *path;
     enum err err = log_dir_topic_id(log->env->io, log->dir->path, log->name, &found);
 
-    if (!err && is_damaged_topic_id(found, log->topic_id))
-        err = E_NOENT;
-    if (!err)
-        return uuid_is_zero(log->topic_id) || uuid_eq(found, log->topic_id) ? E_OK : E_MALFORMED;
-    if ((err != E_NOENT && err != E_MALFORMED) || uuid_is_zero(log->topic_id))
-        return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
-    if (log->opening->needs_id && log_size(log) > 0)
+    if (err && err != E_NOENT && err != E_MALFORMED)
+        return err;
+    if (uuid_is_zero(log->topic_id))
+        return E_OK;
+    /* The last process may never have synced this partition. The metadata log doesn't depend on its id. */
+    if (!from->past.clean && from->recovery_point == 0 && !from->promised)
+        log->id_dirty = log->names_dirty = log->parent_dirty = true;
+    if (!err && !is_damaged_topic_id(found, log->topic_id))
+        return uuid_eq(found, log->topic_id) ? E_OK : E_MALFORMED;
+    if (err && from->needs_id && log_size(log) > 0)
         return E_MALFORMED;
     path = log_path(log);
     err = write_partition_metadata(log, path);

@@ -97,8 +97,8 @@ struct log_start {
      * must reach the offset `synced`. */
     bool promised;
     int64_t synced;
-    bool
-        needs_id; /* the directory may be a deleted topic's: records count only if partition.metadata names this topic */
+    /* The directory may be a deleted topic's, so its records count only if partition.metadata names this topic. */
+    bool needs_id;
     struct log_dir_last_run past;
 };
 /* Opens the log at dir->path/name. If it doesn't exist, it is empty, and its first append creates the directory.
@@ -108,7 +108,7 @@ struct log_start {
  * records go to a new segment. Missing or wrong indexes are rebuilt.
  * E_CORRUPT_MESSAGE      promised, and a batch is damaged: the log line says where; the directory stays online
  * E_OFFSET_OUT_OF_RANGE  promised, and the log ends before `synced`; nothing is truncated
- * E_MALFORMED            partition.metadata names another topic: *out stays NULL
+ * E_MALFORMED            partition.metadata names another topic, or none although `needs_id` is set
  * E_FULL                 no space for what recovery has to write
  * E_KAFKA_STORAGE_ERROR  the directory is offline now */
 enum err log_open(struct log_env *env, struct log_dir *dir, const char *name, const struct uuid *topic_id,

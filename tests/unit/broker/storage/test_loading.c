@@ -1,7 +1,10 @@
 /* Tests how the pool loads, creates and deletes partitions while disks are slow, on a whole node with one serving loop. */
 #include "base/trace.h"
 #include "broker/storage/store_internal.h"
+#include "log/reserve.h"
 #include "tests/unit/broker/support/node_world.h"
+
+#define ID_FILE "/data/0/t-0/partition.metadata"
 
 static const struct node_batch ONE = {.producer_id = -1, .n = 1};
 
@@ -244,6 +247,48 @@ TEST(loading, a_leftover_without_a_topic_id_is_set_aside)
     CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
     CHECK_EQ(node_offset(w, "t", 0, -1), 0);
     CHECK_EQ(trace_count(io_trace(w->whole->io), TR_partition_stray), 1);
+    node_world_drop(w);
+}
+
+/* With log.durable, a power cut loses no record, even if the partition's directory is from a killed process that never synced it. */
+TEST(loading, a_killed_process_leaves_no_topic_id_unsynced)
+{
+    static const char *const sets[] = {"num.serving.threads=1", "log.durable=true"};
+    static const struct node_batch too_large = {.producer_id = -1, .n = 1, .fill = 100000};
+
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct node_world *w = node_world_new(seed, 1, sets, 2);
+
+        CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+        sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1) + 2 * LOG_RESERVE_BYTES + 50000);
+        CHECK_EQ(node_produce(w, "t", 0, &too_large)->error_code, err_wire(E_KAFKA_STORAGE_ERROR));
+        CHECK(sim_file_size(w->sim, 1, ID_FILE) > 0);
+        node_world_crash(w, SIM_PROCESS);
+        sim_disk_limit(w->sim, 1, -1);
+        node_world_start(w);
+        CHECK_EQ(node_produce(w, "t", 0, &ONE)->error_code, 0);
+        node_world_crash(w, SIM_POWER);
+        node_world_start(w);
+        CHECK_EQ(node_offset(w, "t", 0, -1), 1);
+        node_world_drop(w);
+    }
+}
+
+/* A topic id with one wrong character still shows whose the records are. */
+TEST(loading, a_damaged_topic_id_sets_nothing_aside)
+{
+    static const char *const sets[] = {"num.serving.threads=1", "log.durable=true"};
+    struct node_world *w = node_world_new(1, 1, sets, 2);
+    char text[64];
+    size_t len;
+
+    fill_topic(w, 1);
+    node_world_crash(w, SIM_POWER);
+    CHECK_OK(sim_file_read(w->sim, 1, ID_FILE, 0, text, sizeof(text), &len));
+    text[len - 5] = text[len - 5] == 'a' ? 'b' : 'a';
+    CHECK_OK(sim_file_put(w->sim, 1, ID_FILE, text, len));
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "t", 0, -1), 1);
     node_world_drop(w);
 }
 

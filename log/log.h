@@ -171,7 +171,7 @@ uint32_t log_truncations(
     const struct log *log);              /* how often it was truncated or restarted at another offset */
 int64_t log_size(const struct log *log); /* bytes of its .log files */
 /* The last stable offset, for the high watermark `hw`: the first offset of the oldest transaction that is open, or whose marker isn't
- * replicated. `hw` if there is none. */
+ * replicated. `hw` if there is none. Call it whenever the high watermark rises: until then the log remembers each ended transaction. */
 int64_t log_last_stable(struct log *log, int64_t hw);
 const char *log_name(const struct log *log);
 /* The path of the active segment; NULL: there is none yet. The caller frees it. */

@@ -71,6 +71,7 @@ void partition_advance_hw(struct partitions *ps, struct partition *p)
 
 void partition_hw_rose(struct partitions *ps, struct partition *p)
 {
+    (void)partition_last_stable(p); /* makes the log forget the transactions whose markers are replicated */
     watchers_wake_all(p);
     store_offsets_changed(ps->store);
     waits_hw_rose(p);

@@ -1,4 +1,5 @@
 /* Tests which records a consumer with isolation.level=read_committed gets, and when. */
+#include "broker/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 
 struct fixture {
@@ -270,5 +271,22 @@ TEST(read_committed, many_aborted_transactions_end_a_fetch_early)
     in->isolation_level = 1;
     node_send(b.w, 0, 12, in);
     CHECK_EQ(node_fetched(node_wait(b.w, 0, 100))->aborted_transactions.n, 40);
+    node_world_drop(b.w);
+}
+
+/* A log forgets a transaction when its marker is replicated, even if nobody reads the partition, as on a follower. */
+TEST(read_committed, ended_transactions_take_no_memory)
+{
+    struct fixture b;
+    const struct store *st;
+
+    fixture_init(&b, 1);
+    for (int i = 0; i < 3; i++) {
+        produce_one(&b, true, i);
+        end_txn(&b, true);
+        node_run(b.w, 100);
+    }
+    st = b.w->whole->node->serving->v[0]->store;
+    CHECK_EQ(log_producers(store_find(st, SLICE("t"), 0)->open->log)->unstable_n, 0);
     node_world_drop(b.w);
 }

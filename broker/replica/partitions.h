@@ -34,13 +34,14 @@ void partitions_drop(struct partitions *ps);                    /* after its loo
 /* ---- finding a partition (partitions.c) ---- */
 
 /* Loading a partition reads its files, and its first append creates them. The pool does both. So ask partition_is_ready() first, and if
- * it isn't, call partition_prepare(). That returns `call` whether it has succeeded or not: partition_find() has the result.
- * A partition is also ready if there is nothing to wait for: it is offline, or this broker has no replica of it. */
+ * it isn't, call partition_prepare(). That returns `call` whether it has succeeded or not: partition_find() has the result,
+ * and the log isn't lent at that moment. A partition is also ready if there is nothing to wait for: it is offline, or this broker has no
+ * replica of it. */
 bool partition_is_ready(struct partitions *ps, const struct partition_id *id, enum partition_use use);
 void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,
                        struct msg *call);
 
-/* Finds a partition that this node leads. Never waits: one that isn't ready counts as not led.
+/* Finds a partition that this node leads. Never waits: one that isn't loaded counts as not led, and the log may be lent (log.h).
  * E_UNKNOWN_TOPIC_OR_PARTITION, E_NOT_LEADER_OR_FOLLOWER, E_KAFKA_STORAGE_ERROR */
 enum err partition_find(struct partitions *ps, const struct partition_id *id, struct partition **out);
 /* The same, but also finds a partition that this node follows. */

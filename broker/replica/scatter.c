@@ -123,7 +123,8 @@ static struct msg *wait_new(struct shard *shard)
     return call_begin(shard->owner->loop, &w->call, on_wait_ended);
 }
 
-/* While a shard was in long_shards, a partition may have been lent to the pool again. It is awaited once more. */
+/* While a shard was in long_shards, a partition may have been lent to the pool again. It is awaited only once more, because its
+ * preparation may fail each time. */
 static bool await_again(struct shard *shard, const struct scatter_item *item)
 {
     const struct scatter *s = shard->scatter;

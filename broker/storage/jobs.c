@@ -40,7 +40,7 @@ void store_reserve(struct open_log *o, struct log_reservation *r, struct msg *ca
 
 void store_release(struct open_log *o)
 {
-    ASSERT(o->n_jobs == 0 && !list_empty(&o->reservations));
+    ASSERT(!list_empty(&o->reservations));
     list_remove(o->reservations.next);
     flush_resume(o);
     retention_resume(o);
@@ -49,11 +49,16 @@ void store_release(struct open_log *o)
 
 /* ---- a job that has a log to itself ---- */
 
-/* `done` may free the job, and its reservation with it. It still runs before the next reservation's holder, which gets a message. */
+/* `done` may free the job, and its reservation with it. It counts as a job on the log, so the calls that it returns arrive before the next
+ * reservation is granted, and don't find the log lent again. */
 static void end_job(struct log_job *job, enum err err)
 {
-    store_release(job->open);
+    struct open_log *o = job->open;
+
+    o->n_jobs++;
+    store_release(o);
     job->done(job, err);
+    store_job_end(o);
 }
 
 static void work_on_lent_log(struct pool_job *pool)

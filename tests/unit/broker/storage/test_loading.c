@@ -292,6 +292,32 @@ TEST(loading, a_damaged_topic_id_sets_nothing_aside)
     node_world_drop(w);
 }
 
+/* On a full disk each produce lends the log to the pool, which fails to create its files. A request that has waited for one such job
+ * runs before the next one. */
+TEST(loading, a_request_gets_its_turn_between_jobs)
+{
+    enum { PARTS = 1000 };
+    static const int partitions[PARTS];
+    struct node_world *w = begin(1, 1);
+    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = -1};
+    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("t"),
+                                                            .partitions = {&partition, 1}};
+    struct DeleteRecordsRequest *in = node_in(w, 2, API_DeleteRecords);
+    const struct DeleteRecordsResponse *out;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1));
+    slow_down(w, "/data/0/t-0", 100);
+    node_send(w, 1, 9, make_produce(w, 1, partitions, PARTS));
+    node_run(w, 50);
+    in->topics.v = &topic;
+    in->topics.n = 1;
+    out = node_request(w, 2, -1, in);
+    CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
+    CHECK_EQ(await_produce(w, 1, 60000)->error_code, err_wire(E_KAFKA_STORAGE_ERROR));
+    node_world_drop(w);
+}
+
 /* A stop waits for the loads that have begun, and leaves the directory clean. */
 TEST(loading, a_stop_waits_for_loads)
 {

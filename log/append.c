@@ -209,7 +209,6 @@ static bool is_next_roll_held_up(const struct log *log, const struct log_append 
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
 {
     struct segment *old = log_active(log), *fresh;
-    struct file *file;
     enum err err = E_OK;
     char *path;
 
@@ -226,7 +225,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
     }
     fresh = segment_new(log, base, "");
     if (!err)
-        err = segment_file(fresh, SEGMENT_LOG, &file);
+        err = segment_create_log(fresh);
     if (err) {
         segment_free(fresh);
         return log_handle_error(log, err, "rolling a segment");
@@ -234,7 +233,6 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
     if (old)
         segment_files_close(old);
     log_segment_push(log, fresh);
-    log->names_dirty = true;
     log->first_name_unsynced |= !old;
     log->active_ms = now_ms;
     if (log->config->segment_jitter_ms > 0) {

@@ -4,7 +4,7 @@
 
 enum { FULL_RETRY_MS = 500 };
 
-struct log_env *log_env_new(const struct log_env_config *config)
+struct log_env *log_env_with_seed(const struct log_env_config *config, uint64_t seed)
 {
     struct heap *heap = io_heap(config->io);
     struct log_env *env = heap_alloc(heap, sizeof *env);
@@ -13,11 +13,19 @@ struct log_env *log_env_new(const struct log_env_config *config)
     *env =
         (struct log_env){.config = *config, .io = config->io, .heap = heap, .now_ms = io_wall_ms(config->io)};
     env->dir_of_lent.offline = true;
-    io_random(env->io, &env->seed, sizeof env->seed);
+    env->seed = seed;
     list_init(&env->files);
     list_init(&env->pages);
     list_init(&env->logs);
     return env;
+}
+
+struct log_env *log_env_new(const struct log_env_config *config)
+{
+    uint64_t seed;
+
+    io_random(config->io, &seed, sizeof seed);
+    return log_env_with_seed(config, seed);
 }
 
 void log_env_drop(struct log_env *env)

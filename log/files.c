@@ -105,7 +105,7 @@ void files_close_idle(struct log_env *env)
     release_idle_segments(env);
 }
 
-enum err segment_file(struct segment *s, enum segment_file kind, struct file **out)
+static enum err open_segment_file(struct segment *s, enum segment_file kind, int how, struct file **out)
 {
     struct log_env *env = s->log->env;
     struct log_file *f = s->files[kind];
@@ -121,7 +121,7 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
     path = segment_path(s, kind,
                         s->rebuilding && (kind == SEGMENT_INDEX || kind == SEGMENT_TIME) ? REBUILD_SUFFIX
                                                                                          : s->suffix);
-    err = file_open(env->io, path, FILE_WRITE, &file);
+    err = file_open(env->io, path, how, &file);
     if (err == E_NOENT && strcmp(s->suffix, ".swap") == 0) { /* compaction has just given it its final name */
         heap_free(env->heap, path);
         path = segment_path(s, kind, "");
@@ -149,6 +149,19 @@ enum err segment_file(struct segment *s, enum segment_file kind, struct file **o
     files_close_excess(env, s);
     *out = file;
     return E_OK;
+}
+
+enum err segment_file(struct segment *s, enum segment_file kind, struct file **out)
+{
+    return open_segment_file(s, kind, FILE_WRITE, out);
+}
+
+enum err segment_create_log(struct segment *s)
+{
+    struct file *file;
+
+    s->log->names_dirty = true;
+    return open_segment_file(s, SEGMENT_LOG, FILE_WRITE | FILE_CREATE, &file);
 }
 
 enum err segment_rename(struct segment *s, const char *suffix)

@@ -19,7 +19,7 @@ struct log_env *log_env_fork(struct log_env *home)
     config.never_wait = false;
     config.silent = true;
     config.failed = NULL;
-    fork = log_env_new(&config);
+    fork = log_env_with_seed(&config, home->seed);
     fork->home = home;
     return fork;
 }

@@ -149,7 +149,9 @@ static enum err write_partition_metadata(struct log *log, const char *path)
     bytes_init(&text, log->env->heap);
     uuid_text(log->topic_id, id);
     bytes_printf(&text, "version: 0\ntopic_id: %s", id);
-    err = whole_file_write(log->env->io, name, bytes_slice(&text), false);
+    err = whole_file_create(log->env->io, name, bytes_slice(&text));
+    if (err == E_EXISTS)
+        err = whole_file_write(log->env->io, name, bytes_slice(&text), false);
     log->id_dirty = true;
     bytes_drop(&text);
     heap_free(log->env->heap, name);

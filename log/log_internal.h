@@ -108,6 +108,7 @@ static inline bool log_unsynced(const struct log *log)
 {
     return log->synced < log->end;
 }
+struct log_env *log_env_with_seed(const struct log_env_config *config, uint64_t seed);
 char *log_path(const struct log *log);    /* dir/name; the caller frees it */
 enum err log_names_sync(struct log *log); /* syncs the partition directory */
 struct segment *log_segment_at(const struct log *log,

@@ -64,6 +64,7 @@ char *segment_path(const struct segment *s, enum segment_file kind, const char *
 /* Returns one of the segment's files, opening or creating it if needed. It stays valid until the next call that opens a file; use
  * file_ref() to keep it longer. */
 enum err segment_file(struct segment *s, enum segment_file kind, struct file **out);
+enum err segment_create_log(struct segment *s); /* the empty .log of a new segment */
 enum err segment_file_size(struct segment *s, enum segment_file kind, int64_t *size);
 void segment_files_close(struct segment *s);
 

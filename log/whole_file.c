@@ -38,7 +38,7 @@ static enum err write_with_flags(struct io *io, const char *path, int how, struc
     if (err)
         return err;
     err = file_write(f, 0, &what, 1);
-    if (!err)
+    if (!err && !(how & FILE_NEW))
         err = file_resize(f, (int64_t)what.len);
     if (!err && sync)
         err = file_sync(&f, 1);
@@ -49,6 +49,11 @@ static enum err write_with_flags(struct io *io, const char *path, int how, struc
 enum err whole_file_write(struct io *io, const char *path, struct slice what, bool sync)
 {
     return write_with_flags(io, path, 0, what, sync);
+}
+
+enum err whole_file_create(struct io *io, const char *path, struct slice what)
+{
+    return write_with_flags(io, path, FILE_NEW, what, false);
 }
 
 static enum err write_temporary_and_rename(struct io *io, const char *dir, const char *name, int how,

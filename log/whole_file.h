@@ -11,6 +11,7 @@ enum err whole_file_read(struct io *io, const char *path, size_t max, struct byt
 /* Overwrites a file in place, which works on a full disk if the file doesn't grow. A crash may leave any content in it, so use this only
  * for data with a checksum. */
 enum err whole_file_write(struct io *io, const char *path, struct slice what, bool sync);
+enum err whole_file_create(struct io *io, const char *path, struct slice what); /* no sync; E_EXISTS */
 /* Replaces dir/name, on disk when it returns. After an error or a crash it has its old bytes or the new ones.
  * dir/name.tmp may be left behind; the next call overwrites it. */
 enum err whole_file_replace(struct io *io, const char *dir, const char *name, struct slice what);

@@ -110,7 +110,7 @@ static void write_partition_marker(struct shard *shard, struct scatter_item *it)
         partition_wait_for_hw(ps, p, &part->replicated);
 }
 
-/* ---- on the NET loop ---- */
+/* ---- on the request's loop ---- */
 
 static void respond_with_results(struct scatter *s)
 {

@@ -1,6 +1,6 @@
 #include "broker/coordinator/calls.h"
 
-/* ---- on the serving loop ---- */
+/* ---- on the coordinator's loop ---- */
 
 void coordinator_call_decide(struct coordinator_call *call)
 {
@@ -46,7 +46,7 @@ static void on_all_calls_arrived(struct shard *shard)
     shard_release(shard);
 }
 
-/* ---- on the NET loop ---- */
+/* ---- on the request's loop ---- */
 
 static void on_all_calls_returned(struct scatter *s)
 {

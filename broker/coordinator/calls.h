@@ -1,10 +1,11 @@
 /* Takes a request to its coordinators and brings the responses back. A request becomes one call for each group or transactional id
  * that it names.
  *
- *     NET    coordinator_calls_new(), coordinator_calls_add() for each key, coordinator_calls_send()
- *     DISK   coordinator_call_decide(): the core decides; coordinator_finish_step(): append, apply, wait for the high watermark
- *     DISK   coordinator_call_return(), at once or minutes later
- *     NET    done(), when all calls have returned
+ *     request's loop       coordinator_calls_new(), coordinator_calls_add() for each key, coordinator_calls_send()
+ *     coordinator's loop   coordinator_call_decide(): the core decides
+ *                          coordinator_finish_step(): append, apply, wait for the high watermark
+ *                          coordinator_call_return(), at once or minutes later
+ *     request's loop       done(), when all calls have returned
  *
  * Memory: from the request's arena. `in` and `out` of a call are lent until done(); what the coordinator puts into `out` lasts as
  *         long as the request.
@@ -39,7 +40,7 @@ struct coordinator_call {
     struct coordinator_wait wait;
 };
 
-/* ---- On the request's NET loop ---- */
+/* ---- On the request's loop ---- */
 
 struct coordinator_calls *coordinator_calls_new(struct request *r, const struct coordinator_kind *kind,
                                                 void (*done)(struct request *r));
@@ -63,5 +64,5 @@ struct coordinator_call *coordinator_calls_next(const struct coordinator_calls *
 
 /* Passes the call to the partition's coordinator, which decides and returns it. */
 void coordinator_call_decide(struct coordinator_call *call);
-/* Returns the call to its NET loop, which may free it at once. An error replaces the response. */
+/* Returns the call to its request's loop, which may free it at once. An error replaces the response. */
 void coordinator_call_return(struct coordinator_call *call, enum err err);

@@ -486,8 +486,8 @@ static void on_chunk_warmed(struct msg *call)
     load_next_chunk(&container_of(call, struct coordinator_set, warm.pool.call)->load);
 }
 
-/* Reads the next part of the log into the buffer. E_COLD: the pool reads from the disk, and loading goes on after that. The log's end may lie after the last batch, because
- * compaction removes batches. */
+/* Reads the next part of the log into the buffer. E_COLD: the pool reads from the disk, and loading goes on after that. The log's end may
+ * lie after the last batch, because compaction removes batches. */
 static enum err read_chunk(struct coordinator *c, struct partition *p)
 {
     struct coordinator_set *set = c->set;

@@ -79,7 +79,7 @@ struct coordinators *coordinators_new(struct serving_loop *owner);
 /* Starts and stops coordinators for a new metadata image. Call it after partitions_on_new_image(). */
 void coordinators_on_new_image(struct coordinators *all, const struct published *old,
                                const struct published *now);
-/* Drops all state. Waiting requests, and all later ones, get NOT_COORDINATOR. The NET loops must run until the call returns. */
+/* Drops all state. Waiting requests, and all later ones, get NOT_COORDINATOR. The loops of those requests must run until the call returns. */
 void coordinators_stop(struct coordinators *all, struct msg *call);
 void coordinators_drop(struct coordinators *all); /* after its loop has stopped */
 

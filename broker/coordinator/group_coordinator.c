@@ -30,7 +30,7 @@ struct searching_call {
 
 /* ---- subscriptions by regular expression ---- */
 
-/* Checks the ACLs with the serving loop's image. authorize() can't be used here, because it reads the NET loop's image. */
+/* Checks the ACLs with this loop's image. authorize() can't be used here, because it reads the image of the request's loop. */
 static bool may_describe(const void *arg, struct slice topic)
 {
     const struct coordinator_call *call = arg;

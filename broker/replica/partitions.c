@@ -132,7 +132,7 @@ static const struct image_topic *topic_of_replica(const struct partitions *ps, c
     return ip && ids_has(partition_replicas(ip), ps->owner->node->id) ? topic : NULL;
 }
 
-/* Loads a partition that has no files. If *out stays NULL, returns why. */
+/* Loads a partition that this broker leads, if that takes no job. The result is the error for the case that *out stays NULL. */
 static enum err find_unloaded(struct partitions *ps, const struct partition_id *id, struct partition **out)
 {
     const struct image_topic *topic = image_topic_by_id(ps->owner->image, id->topic_id);

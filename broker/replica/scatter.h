@@ -5,9 +5,10 @@
  *   scatter_add() per partition → scatter_send() ─► owner: prepare, each(item) …, pass(shard) ─► shard_return() ─► done()
  *
  * Loop:   scatter_*() on the request's loop; each(), pass() and shard_return() on the shard's owner.
- * Steps:  a shard first waits until the pool has prepared all its partitions (partition_prepare()). One with many items takes several callbacks, so that its loop serves others in between.
- * Memory: all from the request's arena; on its owner, from the shard's. Only loops that take part have a shard. Items are embedded in the handler's own structs and
- *         lent until done().
+ * Steps:  a shard first waits until the pool has prepared all its partitions (partition_prepare()). One with many items takes several
+ *         callbacks, so that its loop serves others in between.
+ * Memory: all from the request's arena; on its owner, from the shard's. Only loops that take part have a shard. Items are embedded in the
+ *         handler's own structs and lent until done().
  * Limit:  once the request has exceeded its memory, the remaining items get E_NOMEM instead of each(), and the request fails
  *         without done(), unless must_finish is set.
  * Order:  two scatters of one connection reach a partition in the order of their scatter_send(). The items of a shard keep the order

@@ -117,12 +117,14 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     from.recovery_point = s->recovery_point;
     from.start = s->start;
     from.hw = s->hw;
-    /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata that was never synced. */
+    /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata that was never synced.
+     * A log's first sync includes that file, so this sets no synced records aside. */
     from.needs_id = !from.past.clean && !from.past.same_boot && s->recovery_point == 0;
     return from;
 }
 
-/* A directory of another topic with the same name is renamed and left to the operator. This partition begins empty. */
+/* A directory that is, or may be, that of another topic with the same name is renamed and left to the operator. This partition
+ * begins empty. */
 enum err store_read_files(struct io *io, struct log *log, struct log_start *from)
 {
     const char *dir = log_directory(log)->path;

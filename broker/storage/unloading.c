@@ -11,8 +11,8 @@
 enum {
     REMOVALS_PER_JOB = 1024,
     CLOSING_JOBS = 4, /* at a time, for each loop and directory */
-    FILES_PER_CLOSING =
-        16, /* a log needs fewer while it is synced; the rest is left to the other loops' open logs */
+    /* Descriptors for each log that is being closed. It needs fewer, which leaves some for the logs that are still open. */
+    FILES_PER_CLOSING = 16,
 };
 
 enum ending { DELETE, SET_ASIDE, CLOSE };
@@ -22,7 +22,7 @@ struct unload {
     struct store *store;
     struct open_log *open;
     enum ending ending;
-    bool was_open;              /* so it has no files, unless a job has loaded the log */
+    bool was_open;              /* a replica has used it; if the log isn't loaded, it has no files */
     struct open_log *successor; /* a new log of the same name, which waits; may be NULL */
     struct log_reservation reservation;
     struct msg reserved;
@@ -250,8 +250,8 @@ static void on_log_reserved(struct msg *call)
     struct unload *u = container_of(call, struct unload, reserved);
     struct store_dir *dir = &u->store->dirs[u->open->stored->dir];
 
-    if (u->open->reservations.prev !=
-        &u->reservation.link) { /* a job has reserved it since; this one must be the last */
+    /* This reservation must be the log's last one, so it goes behind any that were made since. */
+    if (u->open->reservations.prev != &u->reservation.link) {
         store_release(u->open);
         store_reserve(u->open, &u->reservation, call);
         return;

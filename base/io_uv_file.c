@@ -25,6 +25,7 @@ struct file {
     struct heap *heap;
     int fd;
     atomic_int refs;
+    atomic_bool peek_missed; /* since the last file_warm() */
     /* The kernel reports a failed write to only one caller. So threads take turns to wait for a file, and the first one leaves a note. */
     sem_t sync_turn;
     bool sync_failed; /* permanent: the kernel may have discarded pages that it couldn't write */
@@ -157,6 +158,13 @@ enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got
     return E_OK;
 }
 
+static enum err note_missed_peek(struct file *f)
+{
+    atomic_store(&f->peek_missed, true);
+    return E_COLD;
+}
+
+/* Some file systems lack RWF_NOWAIT. There it reads, and waits if they have a disk. E_COLD would be the answer for ever. */
 enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got)
 {
     struct iovec iov = {.iov_base = to, .iov_len = len};
@@ -166,16 +174,16 @@ enum err file_peek(struct file *f, int64_t at, void *to, size_t len, size_t *got
     *got = 0;
     do {
         n = preadv2(f->fd, &iov, 1, at, RWF_NOWAIT);
-        if (n < 0 && errno == EOPNOTSUPP) /* some in-memory file systems lack RWF_NOWAIT, but never block */
+        if (n < 0 && errno == EOPNOTSUPP)
             n = preadv2(f->fd, &iov, 1, at, 0);
     } while (n < 0 && errno == EINTR);
     if (n < 0)
-        return errno == EAGAIN ? E_COLD : err_of_errno(errno);
+        return errno == EAGAIN ? note_missed_peek(f) : err_of_errno(errno);
     *got = (size_t)n;
     if ((size_t)n == len)
         return E_OK;
     enum err err = file_size(f, &size);
-    return !err && at + n < size ? E_COLD : err;
+    return !err && at + n < size ? note_missed_peek(f) : err;
 }
 
 /* Fills iov with the next pieces of v, skipping the first `skip` bytes. Returns their number. */
@@ -240,7 +248,8 @@ static bool is_in_page_cache(struct file *f, int64_t at, size_t len)
     return warm;
 }
 
-/* readahead() doesn't wait for the pages, so they are read as well. */
+/* readahead() doesn't wait for the pages, so they are read as well. After a peek has missed, even cached pages are read: many kernels refuse
+ * RWF_NOWAIT for the page that would start their next read-ahead, until an ordinary read has passed it. */
 enum err file_warm(struct file *f, int64_t at, size_t len)
 {
     uint8_t scratch[WARM_STEP];
@@ -248,7 +257,7 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     enum err err = E_OK;
 
     assert_may_block();
-    if (is_in_page_cache(f, at, len))
+    if (!atomic_exchange(&f->peek_missed, false) && is_in_page_cache(f, at, len))
         return E_OK;
     (void)!readahead(f->fd, at, len); /* only a hint */
     for (size_t done = 0; done < len && got == sizeof(scratch) && !err; done += got)

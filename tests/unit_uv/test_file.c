@@ -128,6 +128,40 @@ TEST(file, peek_never_waits)
     io_uv_drop(io);
 }
 
+/* Returns the bytes that this process has read so far. */
+static int64_t bytes_read(void)
+{
+    char text[512] = {0};
+    int fd = open("/proc/self/io", O_RDONLY);
+
+    CHECK(fd >= 0 && read(fd, text, sizeof(text) - 1) > 0);
+    close(fd);
+    return strtoll(text + strlen("rchar:"), NULL, 10);
+}
+
+/* file_warm() reads no cached range, unless file_peek() has found the file cold. The kernel may refuse to peek at a cached page until
+ * somebody has read it. */
+TEST(file, warming_reads_what_a_peek_has_missed)
+{
+    static uint8_t big[1 << 20];
+    struct slice v = slice_of(big, sizeof(big));
+    int64_t before;
+    size_t got;
+
+    io = io_uv_new();
+    struct file *f = make(at("a"), "");
+    CHECK_OK(file_write(f, 0, &v, 1));
+    before = bytes_read();
+    CHECK_OK(file_warm(f, 0, sizeof(big)));
+    CHECK(bytes_read() - before < (int64_t)sizeof(big));
+    make_reads_cold();
+    CHECK_EQ(file_peek(f, 0, big, sizeof(big), &got), E_COLD);
+    CHECK_OK(file_warm(f, 0, sizeof(big)));
+    CHECK(bytes_read() - before >= (int64_t)sizeof(big));
+    file_unref(f);
+    io_uv_drop(io);
+}
+
 static void add_name(void *arg, const char *name, bool is_dir)
 {
     strcat(names, name);

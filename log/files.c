@@ -105,39 +105,46 @@ void files_close_idle(struct log_env *env)
     release_idle_segments(env);
 }
 
+/* Opens one of the segment's files, and creates it if it is missing. */
+static enum err open_or_create(struct segment *s, enum segment_file kind, int how, struct file **out)
+{
+    struct log_env *env = s->log->env;
+    bool temporary = s->rebuilding && (kind == SEGMENT_INDEX || kind == SEGMENT_TIME);
+    char *path = segment_path(s, kind, temporary ? REBUILD_SUFFIX : s->suffix);
+    enum err err = file_open(env->io, path, how, out);
+
+    if (err == E_NOENT && strcmp(s->suffix, ".swap") == 0) { /* compaction has just given it its final name */
+        heap_free(env->heap, path);
+        path = segment_path(s, kind, "");
+        err = file_open(env->io, path, FILE_WRITE, out);
+    }
+    if (err == E_NOENT) {
+        err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, out);
+        s->log->names_dirty = true;
+    }
+    heap_free(env->heap, path);
+    return err;
+}
+
 static enum err open_segment_file(struct segment *s, enum segment_file kind, int how, struct file **out)
 {
     struct log_env *env = s->log->env;
     struct log_file *f = s->files[kind];
     struct file *file;
     enum err err;
-    char *path;
 
     if (f) {
         mark_used(env, f);
         *out = f->file;
         return E_OK;
     }
-    path = segment_path(s, kind,
-                        s->rebuilding && (kind == SEGMENT_INDEX || kind == SEGMENT_TIME) ? REBUILD_SUFFIX
-                                                                                         : s->suffix);
-    err = file_open(env->io, path, how, &file);
-    if (err == E_NOENT && strcmp(s->suffix, ".swap") == 0) { /* compaction has just given it its final name */
-        heap_free(env->heap, path);
-        path = segment_path(s, kind, "");
-        err = file_open(env->io, path, FILE_WRITE, &file);
-    }
-    if (err == E_NOENT) {
-        err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, &file);
-        s->log->names_dirty = true;
-    }
+    err = open_or_create(s, kind, how, &file);
     /* The process has run out of descriptors: lower files_max and retry. */
     if (err == E_FILES && env->files_n > SEGMENT_FILES) {
         env->config.files_max = env->files_n / 2 > SEGMENT_FILES ? env->files_n / 2 : SEGMENT_FILES;
         files_close_excess(env, s);
-        err = file_open(env->io, path, FILE_WRITE | FILE_CREATE, &file);
+        err = open_or_create(s, kind, how, &file);
     }
-    heap_free(env->heap, path);
     if (err)
         return err;
     f = heap_alloc(env->heap, sizeof *f);

@@ -72,6 +72,14 @@ enum err cold_check_scan(struct segment *s, int64_t bytes)
     return cold_is_active(s) && bytes > COLD_SCAN_MAX ? segment_rebuild_indexes(s) : E_OK;
 }
 
+/* Without space for new indexes it reads all batches. Otherwise the search would ask for this repair again and again. */
+static enum err repair_timestamps(struct segment *s)
+{
+    enum err err = segment_load_timestamps(s);
+
+    return err == E_FULL ? segment_scan_timestamps(s) : err;
+}
+
 static enum err repair_segment(struct segment *s)
 {
     uint8_t repairs = s->repairs;
@@ -81,7 +89,7 @@ static enum err repair_segment(struct segment *s)
     if (repairs & REPAIR_INDEXES)
         err = segment_rebuild_indexes(s);
     if (!err && repairs & REPAIR_TIMESTAMPS)
-        err = segment_load_timestamps(s);
+        err = repair_timestamps(s);
     if (!err && repairs & REPAIR_ABORTED)
         err = log_rebuild_aborted(s);
     return err;

@@ -148,4 +148,5 @@ void segment_walk_close(struct segment_walk *w);
  * a crash may keep an index row and lose its time row. The walk is long only if timestamps don't rise. E_MALFORMED:
  * no batch matches that time row. */
 enum err segment_load_timestamps_below(struct segment *s, int64_t at);
+enum err segment_scan_timestamps(struct segment *s); /* sets max_timestamp without the indexes */
 enum err segment_load_timestamps(struct segment *s); /* fills max_timestamp, first_timestamp */

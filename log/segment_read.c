@@ -291,37 +291,51 @@ static enum err update_max_timestamp(struct segment_walk *w, struct batch_view *
     return err;
 }
 
+/* Sets max_timestamp from the batches of the walk that begin before `at`, and closes the walk. E_MALFORMED: none of them matches `last`. */
+static enum err walk_timestamps(struct segment_walk *w, struct time_row last, int64_t at)
+{
+    struct segment *s = w->s;
+    struct batch_view v;
+    bool agrees = last.timestamp == -1;
+    enum err err = E_OK;
+
+    s->max_timestamp = -1;
+    s->max_timestamp_offset = s->base;
+    for (int64_t began = w->at; !err && w->at < at && !(err = segment_walk_head(w, &v));) {
+        agrees |=
+            v.max_timestamp == last.timestamp && v.base_offset <= last.offset && v.last_offset >= last.offset;
+        if (v.max_timestamp > s->max_timestamp)
+            err = update_max_timestamp(w, &v, last.timestamp);
+        if (!err && cold_is_active(s) && w->at - began > COLD_SCAN_MAX)
+            err = cold_defer_repair(s, REPAIR_TIMESTAMPS);
+    }
+    segment_walk_close(w);
+    if (!err || err == E_EOF)
+        err = agrees ? E_OK : E_MALFORMED;
+    if (err)
+        s->max_timestamp = INT64_MIN;
+    return err;
+}
+
 enum err segment_load_timestamps_below(struct segment *s, int64_t at)
 {
     struct time_row last = {.timestamp = -1, .offset = s->base};
     struct segment_walk w;
-    struct batch_view v;
-    bool agrees;
     enum err err = index_load_row_counts(s);
 
     if (!err && s->time_n > 0)
         err = time_get(s, s->time_n - 1, &last);
     if (!err)
         err = segment_walk_row(&w, s, last.offset, FIND_AHEAD);
-    if (err)
-        return err;
-    agrees = last.timestamp == -1;
-    s->max_timestamp = -1;
-    s->max_timestamp_offset = s->base;
-    for (int64_t began = w.at; !err && w.at < at && !(err = segment_walk_head(&w, &v));) {
-        agrees |=
-            v.max_timestamp == last.timestamp && v.base_offset <= last.offset && v.last_offset >= last.offset;
-        if (v.max_timestamp > s->max_timestamp)
-            err = update_max_timestamp(&w, &v, last.timestamp);
-        if (!err && cold_is_active(s) && w.at - began > COLD_SCAN_MAX)
-            err = cold_defer_repair(s, REPAIR_TIMESTAMPS);
-    }
-    segment_walk_close(&w);
-    if (!err || err == E_EOF)
-        err = agrees ? E_OK : E_MALFORMED;
-    if (err)
-        s->max_timestamp = INT64_MIN;
-    return err;
+    return err ? err : walk_timestamps(&w, last, at);
+}
+
+enum err segment_scan_timestamps(struct segment *s)
+{
+    struct segment_walk w;
+    enum err err = segment_walk_open(&w, s, FIND_AHEAD);
+
+    return err ? err : walk_timestamps(&w, (struct time_row){.timestamp = -1}, s->size);
 }
 
 enum err segment_load_timestamps(struct segment *s)

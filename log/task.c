@@ -121,10 +121,8 @@ static enum err load_timestamps(struct segment *s)
 {
     enum err err = s->max_timestamp == INT64_MIN ? segment_load_timestamps_below(s, s->size) : E_OK;
 
-    if (err == E_MALFORMED) { /* an index is wrong: read all batch headers instead */
-        s->index_n = s->time_n = 0;
-        err = segment_load_timestamps_below(s, s->size);
-    }
+    if (err == E_MALFORMED) /* an index is wrong */
+        err = segment_scan_timestamps(s);
     return err ? err : segment_load_timestamps(s);
 }
 

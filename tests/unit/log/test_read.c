@@ -337,6 +337,27 @@ TEST(read, wrong_indexes_are_left_to_the_repair)
     on_disk_loop(verify_with_wrong_indexes);
 }
 
+static void search_on_a_full_disk(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    w->config.segment_bytes = 9000;
+    start_cold(r);
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".timeindex",
+                           sim_file_size(r->sim, 1, FIRST_SEGMENT ".timeindex") - TIME_ROW + 7, 1));
+    sim_disk_limit(r->sim, 1, sim_disk_used(r->sim, 1));
+    CHECK_EQ(world_search(w->log, world_time(150), INT64_MAX).offset, w->base[150]);
+    CHECK_EQ(w->repairs, 1);
+    sim_disk_limit(r->sim, 1, -1);
+    CHECK_OK(world_stop(w));
+}
+
+/* If the disk is too full to rebuild a wrong time index, a search does without it. It doesn't ask for the repair again and again. */
+TEST(read, a_full_disk_is_searched_without_its_wrong_time_index)
+{
+    on_disk_loop(search_on_a_full_disk);
+}
+
 enum { LARGE_BATCHES = 100, LARGE_VALUE = COLD_SCAN_MAX / 64 };
 
 /* Starts with a closed segment of large batches that all have the same timestamp. */

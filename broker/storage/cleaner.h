@@ -1,5 +1,6 @@
 /* Compacts the logs of one serving loop, one at a time, in the pool. It cleans the dirtiest log that is due. If there is none, it looks
  * again after log.cleaner.backoff.ms. The loops take turns, so a node runs at most log.cleaner.threads compactions at a time.
+ * As in Kafka, a compaction in a directory that hangs keeps its turn, so the other directories may have to wait.
  * Loop:   the store's. No timer runs before the loop has a compacted partition.
  * Memory: during its turn, one map: log.cleaner.dedupe.buffer.size, divided by the number of turns. */
 #pragma once

@@ -38,6 +38,7 @@ struct directory_move {
     struct open_log *reserved; /* the same, from the request for `reservation` until its release */
     struct log_reservation reservation;
     struct list requests; /* that wait */
+    struct msg *ended;    /* of directory_move_forget(); NULL: nobody waits */
     enum phase phase;
     bool busy;
     bool canceled;
@@ -278,6 +279,8 @@ static void move_free(struct directory_move *m, enum err err)
         log_abandon(m->log);
     if (m->source)
         m->source->move = NULL;
+    if (m->ended)
+        loop_return(m->ended);
     if (t->turn == m)
         t->turn = NULL;
     list_remove(&m->link);
@@ -676,10 +679,14 @@ void directory_move_start(struct move_request *r, struct open_log *o)
 
 /* ---- for the store ---- */
 
-void directory_move_forget(struct open_log *o)
+void directory_move_forget(struct open_log *o, struct msg *call)
 {
     struct directory_move *m = o->move;
 
+    if (m && (m->phase >= RESERVED || has_final_name(m, m->log)))
+        m->ended = call;
+    else
+        loop_return(call);
     if (!m)
         return;
     o->move = NULL;

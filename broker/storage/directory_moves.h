@@ -41,6 +41,8 @@ void directory_moves_stop(struct directory_moves *all,
                           struct msg *call); /* closes the copies, and keeps them for the next start */
 void directory_moves_drop(struct directory_moves *all);
 
-/* These do nothing if the log isn't being moved. */
+/* Does nothing if the log isn't being moved. */
 void directory_move_describe(const struct open_log *o, struct replica_location *out);
-void directory_move_forget(struct open_log *o); /* the partition goes away; its copy is deleted soon */
+/* The partition goes away, and its copy is deleted soon, if it has one. Returns `call` when no copy has the partition's name, because a new
+ * partition of that name may be placed in the copy's directory. */
+void directory_move_forget(struct open_log *o, struct msg *call);

@@ -269,10 +269,14 @@ static void on_log_reserved(struct msg *call)
 static struct unload *unload(struct store *st, struct open_log *o, enum ending ending)
 {
     struct unload *u = heap_alloc(st->heap, sizeof(*u));
+    struct call_group *g;
 
     *u = (struct unload){.store = st, .open = o, .ending = ending, .was_open = o->stored->open != NULL};
     st->n_unloading++;
-    store_reserve(o, &u->reservation, call_begin(st->owner->loop, &u->reserved, on_log_reserved));
+    g = call_group_new(st->heap, st->owner->loop, call_begin(st->owner->loop, &u->reserved, on_log_reserved));
+    directory_move_forget(o, call_group_add(g, NULL));
+    store_reserve(o, &u->reservation, call_group_add(g, NULL));
+    call_group_close(g);
     return u;
 }
 
@@ -293,7 +297,6 @@ static void remove_partition(struct store *st, const struct image_topic *topic, 
     if (!o)
         o = open_log_new(st, s, topic);
     cleaner_forget(st->cleaner, s);
-    directory_move_forget(o);
     retention_forget(o);
     flush_forget(o);
     map_put(&st->removals, s->name, unload(st, o, ending));

@@ -1,5 +1,6 @@
 /* Moves of replicas between the log directories of a broker, and directories that get no new replicas. */
 #include "broker/node/node.h"
+#include "broker/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 
@@ -632,6 +633,48 @@ TEST(directory_moves, a_move_out_of_a_cordoned_directory_can_be_cancelled)
     CHECK_EQ(count_future_replicas(w, &lag), 1);
     CHECK_EQ(move_to(w, other_dir(1 - from), "t"), 0);
     CHECK_EQ(count_future_replicas(w, &lag), 0);
+    node_world_drop(w);
+}
+
+static bool is_in_both_directories(void *arg)
+{
+    return size_in(arg, 0) > 0 && size_in(arg, 1) > 0;
+}
+
+static void delete_topic(struct node_world *w)
+{
+    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
+    struct slice name = SLICE("t");
+
+    in->topic_names.v = &name;
+    in->topic_names.n = 1;
+    in->timeout_ms = 1000;
+    CHECK_EQ(((struct DeleteTopicsResponse *)node_request(w, 0, 5, in))->responses.v[0].error_code, 0);
+}
+
+/* A topic is deleted while its copy has its final name, and is created again in the copy's directory. However late the copy is deleted, the
+ * new partition keeps its files. */
+TEST(directory_moves, deleting_the_copy_spares_a_new_partition_of_that_name)
+{
+    struct node_world *w = world(16, "log.durable=false");
+    const struct node_batch b = {.producer_id = -1, .n = RECORDS};
+    int to = move_to_slow_directory(w);
+    struct pool_queue *background = &w->whole->node->serving->v[0]->store->dirs[to].queues[DIR_BACKGROUND];
+    const void *in;
+
+    CHECK(sim_run(w->sim, is_in_both_directories, w, 60 * NS_PER_S));
+    sim_disk_slow(w->sim, 1, NULL, 0, 0);
+    pool_queue_pause(background);
+    delete_topic(w);
+    cordon(w, other_dir(to), 0);
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    node_produce_make(w, 0, "t", 0, 1, &b, &in);
+    node_send(w, 0, 9, in);
+    node_run(w, 4000);
+    pool_queue_resume(background);
+    (void)node_wait(w, 0, 1000);
+    node_run(w, 1000);
+    check_arrived(w, to, 1, 0);
     node_world_drop(w);
 }
 

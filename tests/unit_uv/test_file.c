@@ -162,6 +162,30 @@ TEST(file, warming_reads_what_a_peek_has_missed)
     io_uv_drop(io);
 }
 
+static struct loop *serving;
+
+static void close_large_deleted_file(void *arg)
+{
+    struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+    struct file *f;
+    int other;
+
+    CHECK_OK(path_lock(io, at("a"), &f));
+    CHECK_OK(file_resize(f, 64 << 20));
+    other = open(at("a"), O_RDWR);
+    CHECK(other >= 0 && unlink(at("a")) == 0);
+    file_unref(f);
+    CHECK(fcntl(other, F_OFD_SETLKW, &lock) == 0); /* waits until `f` is closed */
+    close(other);
+    loop_stop(serving, NULL);
+}
+
+/* A serving loop leaves the closing of a large deleted file to another thread. The descriptor doesn't leak. */
+TEST(file, a_large_deleted_file_is_closed)
+{
+    world_run(LOOP_SERVING, close_large_deleted_file, &io, &serving);
+}
+
 static void add_name(void *arg, const char *name, bool is_dir)
 {
     strcat(names, name);

@@ -230,7 +230,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         segment_free(fresh);
         return log_handle_error(log, err, "rolling a segment");
     }
-    if (old)
+    if (old && !log->config->durable) /* a new descriptor may not report a failed write */
         segment_files_close(old);
     log_segment_push(log, fresh);
     log->first_name_unsynced |= !old;

@@ -166,12 +166,12 @@ enum err log_create_dir(struct log *log)
     ASSERT(log->loaded);
     if (err == E_EXISTS)
         err = E_OK;
+    if (!err)
+        log->names_dirty = log->parent_dirty = true;
     if (!err && !uuid_is_zero(log->topic_id))
         err = write_partition_metadata(log, path);
     heap_free(log->env->heap, path);
     log->dir_exists = !err;
-    log->names_dirty = true;
-    log->parent_dirty = true;
     return err;
 }
 
@@ -474,6 +474,13 @@ void log_checkpointed(struct log *log, int64_t recovery_point)
 {
     ASSERT(recovery_point <= log->recovered);
     log->checkpointed = recovery_point;
+}
+
+void log_will_checkpoint(struct log *log, int64_t recovery_point)
+{
+    ASSERT(recovery_point <= log->recovered);
+    if (recovery_point > log->checkpointed)
+        log->checkpointed = recovery_point;
 }
 
 uint32_t log_truncations(const struct log *log)

@@ -165,7 +165,9 @@ int64_t log_end(const struct log *log);
 int64_t log_synced(const struct log *log); /* records before it are on disk */
 /* For the checkpoint: everything before it is on disk, also the indexes. */
 int64_t log_recovery_point(const struct log *log);
-/* Notifies the log that the checkpoint file has this recovery point or a smaller one, and gets no larger one before the next call. */
+/* The log has to know the highest recovery point that the checkpoint file may have. Call the first before a write that may raise it, and
+ * the second after a write has succeeded. */
+void log_will_checkpoint(struct log *log, int64_t recovery_point);
 void log_checkpointed(struct log *log, int64_t recovery_point);
 uint32_t log_truncations(
     const struct log *log);              /* how often it was truncated or restarted at another offset */

@@ -492,8 +492,9 @@ static enum err epochs_rebuild(struct log *log, const char *path)
         (void)epochs_truncate_end(&log->epochs, scanned.v[0].start + 1);
     for (int i = 0; i < scanned.n; i++)
         (void)epochs_assign(&log->epochs, scanned.v[i].epoch, scanned.v[i].start);
-    (void)epochs_truncate_end(&log->epochs, log->end);
+    /* In this order an empty log keeps no epoch. After a crash in log_restart_at(), the file has those of the old records. */
     (void)epochs_truncate_start(&log->epochs, log->start);
+    (void)epochs_truncate_end(&log->epochs, log->end);
     log->epochs_dirty = !are_epochs_equal(&log->epochs, &saved);
     epochs_drop(&scanned);
     epochs_drop(&saved);

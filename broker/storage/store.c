@@ -357,11 +357,12 @@ static void add_partition_rows(struct store *st, struct stored_partition *s, int
     if (s->dir != dir)
         return;
     recovery = o ? recovery_point_to_save(st, o) : s->recovery_point;
-    /* The log has to know the larger of two recovery points: s has the one in the file, and this one will be saved soon. */
-    if (o && s->recovery_point <= log_recovery_point(o->log))
-        log_checkpointed(o->log, recovery > s->recovery_point ? recovery : s->recovery_point);
+    if (o && saved && s->recovery_point <= log_recovery_point(o->log))
+        log_checkpointed(o->log, s->recovery_point);
+    if (o)
+        log_will_checkpoint(o->log, recovery);
     /* The next checkpoint tells the log that the file's recovery point has fallen, and syncs what this one has left out. */
-    if (o && (recovery < s->recovery_point || log_needs_sync(o->log, LOG_SYNC_ALL)))
+    if (o && (!saved || recovery < s->recovery_point || log_needs_sync(o->log, LOG_SYNC_ALL)))
         st->dirs[dir].changed = true;
     if (saved || recovery > s->recovery_point)
         s->recovery_point = recovery;

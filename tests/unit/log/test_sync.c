@@ -139,3 +139,93 @@ TEST(log_sync, failed_write_stays_undone_after_a_power_cut)
 {
     act_and_cut_power(roll_after_a_failed_write);
 }
+
+static void fail_to_make_the_directory(struct loop *loop, void *arg)
+{
+    struct run *r = arg;
+
+    CHECK_OK(world_start(&r->w, r->io));
+    sim_fail_at(r->sim, NODE, 1, SIM_FULL);
+    CHECK_EQ(log_prepare_appends(r->w.log), E_FULL);
+    CHECK_OK(log_sync(&r->w.log, 1, LOG_SYNC_ALL));
+    CHECK_EQ(r->w.offline, 0);
+    world_drop(&r->w);
+}
+
+static void run_init(struct run *r, uint64_t seed)
+{
+    *r = (struct run){.sim = sim_new(seed)};
+    world_config(&r->w);
+}
+
+/* If a full disk has no room for a partition's directory, the next sync doesn't take the missing directory for a disk failure. */
+TEST(log_sync, skips_a_directory_that_could_not_be_made)
+{
+    struct run r;
+
+    run_init(&r, 1);
+    r.io = sim_node(r.sim, NODE);
+    CHECK(sim_call(r.sim, r.io, LOOP_DISK, fail_to_make_the_directory, &r));
+    sim_drop(r.sim);
+}
+
+static void run_act(struct run *r, void (*act)(struct run *r))
+{
+    r->act = act;
+    r->io = sim_node(r->sim, NODE);
+    CHECK(sim_call(r->sim, r->io, LOOP_DISK, start_and_act, r));
+}
+
+static void restart_and_keep_old_epochs_file(struct run *r)
+{
+    const char *path = WORLD_DIR "/" WORLD_LOG "/" EPOCHS_FILE;
+    char text[64];
+    size_t got;
+
+    append(r, 3);
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
+    CHECK_OK(sim_file_read(r->sim, NODE, path, 0, text, sizeof(text), &got));
+    CHECK_OK(log_restart_at(r->w.log, 1000, WORLD_T0));
+    CHECK_OK(sim_file_put(r->sim, NODE, path, text, got));
+}
+
+static void check_empty_without_epochs(struct run *r)
+{
+    CHECK_EQ(log_end(r->w.log), 1000);
+    CHECK_EQ(epochs_latest(log_epochs(r->w.log)), -1);
+}
+
+/* A log that crashes before the sync of its restart has no old epoch. Its leader would ask it again and again to truncate that epoch. */
+TEST(log_sync, restarted_log_keeps_no_old_epoch)
+{
+    struct run r;
+
+    run_init(&r, 1);
+    run_act(&r, restart_and_keep_old_epochs_file);
+    sim_crash(r.sim, NODE, SIM_PROCESS);
+    run_act(&r, check_empty_without_epochs);
+    sim_drop(r.sim);
+}
+
+static void roll_with_unsynced_records(struct run *r)
+{
+    const struct log_counters *counters = log_env_counters(r->w.env);
+    uint64_t opened;
+    struct log_range range;
+
+    r->w.config.durable = true;
+    append(r, 1);
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_DATA));
+    while (counters->rolls < 2)
+        append(r, 1);
+    opened = counters->files_opened;
+    CHECK_OK(log_read(r->w.log, 0, &(struct log_limits){.up_to = INT64_MAX, .min_one = true}, &range));
+    log_range_drop(&range);
+    CHECK_EQ(counters->files_opened, opened);
+}
+
+/* With log.durable, a roll leaves the old segment open for its sync. A new descriptor misses a write error that another sync has seen. */
+TEST(log_sync, roll_keeps_the_descriptor_of_durable_records)
+{
+    act_and_cut_power(roll_with_unsynced_records);
+}

@@ -222,8 +222,8 @@ enum log_sync_how {
     LOG_SYNC_DATA, /* only the records */
     LOG_SYNC_ALL   /* also the indexes and the leader epochs; advances the recovery point to the log's end */
 };
-/* Syncs many logs together. If a sync fails, that log's directory goes offline, and the other logs are still synced. Returns the first
- * error. */
+/* Syncs many logs together. If a sync fails, its directory goes offline, and the logs in other directories are still synced. Returns the
+ * first error. E_FULL: there was no space or no descriptor; try again. */
 enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
 
 /* The same in steps, for a loop that must not wait. The sync covers what each log had when it was added. Until its end the logs may be
@@ -231,7 +231,7 @@ enum err log_sync(struct log *const *v, int n, enum log_sync_how how);
 struct log_sync;
 struct log_sync *log_sync_begin(struct io *io, enum log_sync_how how);
 void log_sync_add(struct log_sync *sync, struct log *log); /* all logs of a sync lie in one directory */
-/* These two wait for the disk, on any DISK loop; they touch no log. The first is optional: it writes large files a piece at a time, so that
+/* These two wait for the disk, on any thread that may block; they touch no log. The first is optional: it writes large files a piece at a time, so that
  * appends to them hardly wait during the second. */
 void log_sync_write_back(struct log_sync *sync);
 void log_sync_run(struct log_sync *sync);

@@ -176,7 +176,7 @@ void log_sync_add(struct log_sync *sync, struct log *log)
     add_names(sync, part);
 }
 
-/* ---- the wait for the disk, on any DISK loop ---- */
+/* ---- the wait for the disk, on any thread that may block ---- */
 
 static enum err write_epochs_file(const struct log_sync *sync, const struct sync_part *part)
 {
@@ -220,39 +220,39 @@ static enum err sync_next_files(const struct log_sync *sync, int *next)
     if (err == E_FILES && opened > 0) /* the next round has their descriptors */
         err = E_OK;
     if (!err && n > 0 && file_sync(files, n))
-        err =
-            E_IO; /* even on a full disk: the kernel may have dropped the data, so a retry must not succeed */
+        err = E_IO; /* never E_FULL: the kernel may have dropped the data, so nobody may retry */
     while (n > 0)
         file_unref(files[--n]);
     return err;
 }
 
-/* Each step is done for all logs before the next one begins, so that they share the commits of the file system's journal. */
+/* Each step is done for all logs before the next one begins, so that they share the commits of the file system's journal. If a full
+ * disk refuses an epochs file, the sync fails, but records and truncations still reach the disk. */
 void log_sync_run(struct log_sync *sync)
 {
     const struct sync_part *parts = sync->parts.v;
-    enum err err = E_OK;
+    enum err err = E_OK, epochs_err = E_OK;
 
-    for (int i = 0; i < sync->parts.n && !err; i++) {
+    for (int i = 0; i < sync->parts.n; i++) {
         if (parts[i].limit) /* if it stays, the next recovery only scans more */
             (void)!path_remove(sync->io, parts[i].limit);
-        if (parts[i].epochs.len > 0)
-            err = write_epochs_file(sync, &parts[i]);
+        if (parts[i].epochs.len > 0 && !epochs_err)
+            epochs_err = write_epochs_file(sync, &parts[i]);
     }
     for (int next = 0; next < sync->files.n && !err;)
         err = sync_next_files(sync, &next);
     for (int i = 0; i < sync->parts.n && !err; i++)
-        if (parts[i].epochs.len > 0)
-            err = rename_epochs_file(sync, &parts[i]);
+        if (parts[i].epochs.len > 0 && !epochs_err)
+            epochs_err = rename_epochs_file(sync, &parts[i]);
     for (int i = 0; i < sync->parts.n && !err; i++)
         if (parts[i].dir)
             err = dir_sync(sync->io, parts[i].dir);
     if (!err && sync->parent)
         err = dir_sync(sync->io, sync->parent);
-    sync->err = err;
+    sync->err = err ? err : epochs_err;
 }
 
-/* Nobody appends to a closed file. After an error, the sync of the file fails, too. */
+/* Closed files are skipped, because nobody appends to them. An error shows in the sync of the file. */
 void log_sync_write_back(struct log_sync *sync)
 {
     for (int i = 0; i < sync->files.n; i++) {

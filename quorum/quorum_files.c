@@ -542,7 +542,7 @@ void quorum_files_read(struct quorum_files *d, struct quorum_read *r)
     r->newest = d->newest;
     r->err = r->is_snapshot ? read_snapshot(d, r) : read_log(d->log, r);
     if (!r->err && r->range.len > 0)
-        r->err = file_warm(r->range.file, r->range.at, r->range.len); /* a NET loop sends it */
+        r->err = file_warm(r->range.file, r->range.at, r->range.len); /* the request's loop sends it */
     if (r->err)
         log_range_drop(&r->range);
     if (r->err == E_KAFKA_STORAGE_ERROR || r->err == E_CORRUPT_MESSAGE)

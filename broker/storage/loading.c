@@ -112,8 +112,10 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     const struct stored_partition *s = o->stored;
     struct log_start from = {.start = -1, .needs_id = true, .past = st->dirs[s->dir].past};
 
-    if (s->fresh || s->open)
+    if (s->fresh || s->open) {
+        from.past.clean = false; /* a removal that failed may have left a directory, which wasn't closed */
         return from;
+    }
     from.recovery_point = s->recovery_point;
     from.start = s->start;
     from.hw = s->hw;

@@ -229,3 +229,31 @@ TEST(log_sync, roll_keeps_the_descriptor_of_durable_records)
 {
     act_and_cut_power(roll_with_unsynced_records);
 }
+
+static void sync_on_a_full_disk(struct run *r)
+{
+    append(r, 1);
+    sim_disk_limit(r->sim, NODE, 0);
+    CHECK_EQ(log_sync(&r->w.log, 1, LOG_SYNC_ALL), E_FULL);
+    CHECK_EQ(log_recovery_point(r->w.log), 0);
+    sim_disk_limit(r->sim, NODE, -1);
+}
+
+static void check_nothing_is_lost(struct run *r)
+{
+    CHECK_EQ(log_end(r->w.log), r->w.written);
+}
+
+/* If a full disk has no room for the leader epochs, a checkpoint or a stop still syncs the records. */
+TEST(log_sync, covers_the_records_if_the_epochs_do_not_fit)
+{
+    for (uint64_t seed = 0; seed < SEEDS; seed++) {
+        struct run r;
+
+        run_init(&r, seed);
+        run_act(&r, sync_on_a_full_disk);
+        sim_crash(r.sim, NODE, SIM_POWER);
+        run_act(&r, check_nothing_is_lost);
+        sim_drop(r.sim);
+    }
+}

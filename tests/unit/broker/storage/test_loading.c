@@ -318,6 +318,32 @@ TEST(loading, a_request_gets_its_turn_between_jobs)
     node_world_drop(w);
 }
 
+static void copy_file(struct node_world *w, const char *from, const char *to)
+{
+    uint8_t bytes[256];
+    size_t len;
+
+    CHECK_OK(sim_file_read(w->sim, 1, from, 0, bytes, sizeof(bytes), &len));
+    CHECK_OK(sim_file_put(w->sim, 1, to, bytes, len));
+}
+
+/* A directory that a failed removal has left is scanned, even after a clean start. Its file of leader epochs may be out of date. */
+TEST(loading, a_leftover_of_a_failed_removal_is_scanned)
+{
+    struct node_world *w = begin(1, 1);
+
+    CHECK_EQ(node_topic(w, "t", 2, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "t", 0, &ONE)->error_code, 0);
+    restart(w);
+    copy_file(w, "/data/0/t-0/partition.metadata", "/data/0/t-1/partition.metadata");
+    copy_file(w, "/data/0/t-0/00000000000000000000.log", "/data/0/t-1/00000000000000000000.log");
+    CHECK_OK(sim_file_put(w->sim, 1, "/data/0/t-1/" EPOCHS_FILE, "0\n0\n", 4));
+    store_add_unclaimed(store_of(w), SLICE("t-1"));
+    CHECK_EQ(node_offset(w, "t", 1, -1), 1);
+    CHECK_EQ(epochs_latest(log_epochs(store_find(store_of(w), SLICE("t"), 1)->open->log)), 0);
+    node_world_drop(w);
+}
+
 /* A stop waits for the loads that have begun, and leaves the directory clean. */
 TEST(loading, a_stop_waits_for_loads)
 {

@@ -1,13 +1,14 @@
 """A node of weir, and weir's commands."""
 import json
 
-from harness import BIN
+from harness import BIN, VARIANT
 from harness.ports import free_port
 from harness.process import Process, run
 
 WEIR = BIN / "weir"
 CLUSTER_ID = "Pw4XbJ8wTcy4kGmlQq1E1w"
 BROKER, CONTROLLER, COMBINED = "broker", "controller", "broker,controller"
+SEVERAL_LOOPS = "num.serving.threads=2"  # a machine with two cores would have one, and no request would cross threads
 
 
 def weir(*words, **options):
@@ -42,8 +43,9 @@ class Node(Process, Brokers):
 
     def prepare(self):
         """Returns the command for the next start."""
+        settings = self.settings if VARIANT == "opt" else [SEVERAL_LOOPS, *self.settings]
         return [self.binary, "server", "--data", self.data, "--port", self.port, *self.flags,
-                *(w for s in self.settings for w in ("--set", s))]
+                *(w for s in settings for w in ("--set", s))]
 
     def start(self, wait=True):
         self.command = self.prepare()
@@ -103,7 +105,7 @@ class WeirProgram:
 
     name = "weir"
     stop_code = 0
-    settings = ["quorum.election.ms=1000"]  # longer than a busy machine stalls a process
+    settings = ["quorum.election.ms=1000", SEVERAL_LOOPS]  # the time is longer than a busy machine stalls a process
 
     def node(self, directory, settings=()):
         return Node(directory, settings)

@@ -4,7 +4,7 @@
  * The request waits until the controller has decided, so the limits for requests also limit the creations in
  * progress. Metadata then still returns UNKNOWN_TOPIC_OR_PARTITION, as in Kafka, which doesn't wait. The client
  * finds the topic when it retries.
- * Loop:   the request's NET loop. `done` runs there, at once if there is nothing to create.
+ * Loop:   the request's loop. `done` runs there, at once if there is nothing to create.
  * Memory: from the request's arena; names are lent.
  * Always: topics of coordinators get the partitions, replicas and settings that the broker's settings name. */
 #pragma once

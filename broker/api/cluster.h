@@ -1,5 +1,5 @@
 /* The cluster as seen through one listener: shared by Metadata, DescribeCluster and DescribeTopicPartitions.
- * Loop:   the NET loop of the request.
+ * Loop:   the request's loop.
  * Memory: a view comes from the request's arena and uses the loop's image. It is valid for one callback, or
  *         as long as a long response holds that image. */
 #pragma once

@@ -1,4 +1,4 @@
-/* Handles DescribeConfigs and ListConfigResources from the image and the NET loop's settings. Responses are encoded in steps, so that
+/* Handles DescribeConfigs and ListConfigResources from the image and the loop's settings. Responses are encoded in steps, so that
  * the loop can serve other requests in between (net/long_response.h). */
 #include "base/trace.h"
 #include "broker/api/handlers.h"

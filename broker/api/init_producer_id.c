@@ -5,7 +5,7 @@
 #include "broker/controller/control.h"
 #include "proto_gen.h"
 
-/* A NET loop's block of producer ids. Requests queue in `waiting` while the next block is allocated. The limits on requests bound the
+/* A loop's block of producer ids. Requests queue in `waiting` while the next block is allocated. The limits on requests bound the
  * queue's length. */
 struct producer_ids {
     struct net_loop *net;

@@ -1,4 +1,4 @@
-/* InitProducerId, and the producer ids that this broker assigns. Each NET loop has a block of 1,000 ids. When
+/* InitProducerId, and the producer ids that this broker assigns. Each serving loop has a block of 1,000 ids. When
  * the block is used up, the loop requests the next one from the controller. A request with a transactional id
  * is passed to the transaction coordinator. */
 #pragma once

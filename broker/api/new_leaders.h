@@ -1,5 +1,5 @@
 /* If this broker doesn't lead a requested partition, the response names the leader and its address (KIP-951). The client can then go
- * there without a Metadata request. Loop: the request's NET loop. Memory: from the request's arena and the loop's image, valid for one
+ * there without a Metadata request. Loop: the request's loop. Memory: from the request's arena and the loop's image, valid for one
  * callback. */
 #pragma once
 #include "broker/api/cluster.h"

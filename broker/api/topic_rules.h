@@ -1,5 +1,5 @@
 /* Caches topic settings for produce requests, so that they needn't be looked up in the image each time.
- * Loop:   the NET loop that owns it.
+ * Loop:   the loop that owns it.
  * Memory: one row for each topic that was produced to. All rows are dropped when any setting changes or a topic
  *         is deleted (topic_rules_on_new_image). */
 #pragma once

@@ -1,5 +1,5 @@
 /* The control loop: decides changes of the metadata and publishes images of the cluster.
- * Loop:     control_decide() and control_start_call() are called on a NET loop, and `done` runs there. Everything
+ * Loop:     control_decide() and control_start_call() are called on the request's loop, and `done` runs there. Everything
  *           else belongs to the control loop.
  * Forward:  if another node is the active controller, the request goes there (controller/forward.h). During an
  *           election the request waits, at most until its timeout. A request whose response was lost is sent and
@@ -13,8 +13,8 @@
  *           deletions of topics, changes of settings, registrations and heartbeats of brokers. The rest waits
  *           in order.
  * Order:    requests are decided in order of arrival, on the newest state, committed or not. A request is
- *           completed when all of the state that it was decided on has committed. An image reaches every DISK
- *           loop before any NET loop, so a client that sees a new topic can use it.
+ *           completed when all of the state that it was decided on has committed. The image is in every
+ *           loop's mailbox before the response is, so a client that has created a topic can use it.
  * Visible:  once this broker has acknowledged a change, the change is visible on all its connections
  *           (control_visible.c). */
 #pragma once
@@ -25,7 +25,7 @@
 #include "metadata/controller.h"
 #include "quorum/quorum.h"
 
-/* Lets the active controller run `decide` on the request, fills r->out and responds on the NET loop once the records have committed. If
+/* Lets the active controller run `decide` on the request, fills r->out and responds on the request's loop once the records have committed. If
  * no controller could decide it, `failed` fills r->out instead. */
 void control_decide(struct request *r, ctl_decide_fn decide, void (*failed)(struct request *r, enum err err));
 /* Like control_decide(), but `decide` gets `in`, which is allocated from r's arena. For decisions that need more than the request. */
@@ -105,7 +105,7 @@ struct control_ops {
 /* Called on the control loop; the callbacks run there. */
 struct control *control_start(struct node *node, const struct control_settings *settings,
                               const struct control_ops *ops);
-/* Registers a loop for images. DISK loops get each image before NET loops. A loop that registers late gets
+/* Registers a loop for images. A loop that registers late gets
  * the newest one at once. */
 void control_add_image_slot(struct control *c, struct image_slot *slot, struct loop *loop,
                             bool serves_requests,
@@ -141,7 +141,7 @@ struct loop *control_loop(const struct control *c);
 /* The broker in this process has registered with that epoch. */
 void control_set_broker_epoch(struct control *c, int64_t epoch);
 /* The stop has three steps. Each returns `call` when it has finished.
- * 1. Ends all requests that wait for disk space or for another node. Afterwards they need no NET loop any more. */
+ * 1. Ends all requests that wait for disk space or for another node. Afterwards they need no other loop any more. */
 void control_end_calls(struct control *c, struct msg *call);
 /* 2. Closes the connections to the other voters; nothing commits from then on. No request from a voter may be in progress, and net[0]
  * must still run. */

@@ -1,9 +1,9 @@
 /* Once this broker has acknowledged a change, the change is visible on all its connections. So the
- * response waits until all NET loops have adopted an image with the change. Nothing polls: each loop reports
+ * response waits until all loops that serve requests have adopted an image with the change. Nothing polls: each loop reports
  * what it has adopted.
  *
  *     decided here ─► committed ─► published ──────────────┐
- *     decided elsewhere ─► response, with the offset        ├─► adopted by all NET loops ─► respond
+ *     decided elsewhere ─► response, with the offset        ├─► adopted by all of them ─► respond
  *                          … this node follows up to it ───┘
  *
  * 1. A response waits at most VISIBLE_WAIT_MS, and never past its request's deadline. Then it is sent as it is:

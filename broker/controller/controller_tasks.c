@@ -246,7 +246,7 @@ void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, b
 _Static_assert((int)LIVENESS_RECONNECT_MS >= 2 * (int)LIVENESS_RECONNECT_DELAY_MS,
                "a live broker has reconnected by then");
 
-/* A message from the control loop to a NET loop: close this broker's liveness connections. */
+/* A message from the control loop to a loop with connections: close this broker's liveness connections. */
 struct close_connections {
     struct msg msg;
     struct net_loop *net;

@@ -5,7 +5,7 @@
  *   - it elects leaders outside the ISR where unclean.leader.election.enable allows it
  *   - shortly after it became active, it elects the leaders that the previous controller didn't get to elect
  *
- * Loop:   the control loop, but track_broker_connection() runs on a NET loop. `submit` may run inside the
+ * Loop:   the control loop, but track_broker_connection() runs on the connection's loop. `submit` may run inside the
  *         other functions.
  * Memory: the image is lent until the next one. */
 #pragma once
@@ -20,7 +20,7 @@ struct controller_tasks_ops {
 
 struct controller_tasks *controller_tasks_new(struct node *node, struct loop *control,
                                               const struct controller_tasks_ops *ops);
-/* Call it once the NET loop runs. Brokers' ports can be probed from then on. */
+/* Call it once the cluster's loop runs. Brokers' ports can be probed from then on. */
 void controller_tasks_open(struct controller_tasks *o, struct net_loop *net);
 void controller_tasks_set_image(struct controller_tasks *o, const struct image *image);
 void controller_tasks_set_active(struct controller_tasks *o, bool leads);
@@ -34,7 +34,7 @@ void controller_tasks_after_decision(struct controller_tasks *o, const struct co
 void controller_tasks_stop(struct controller_tasks *o, struct msg *ended);
 void controller_tasks_drop(struct controller_tasks *o);
 
-/* A heartbeat arrived on this connection, on its NET loop. The connection counts for that broker until it
+/* A heartbeat arrived on this connection, on its loop. The connection counts for that broker until it
  * closes. dedicated: it exists only for liveness, so the controller may close it to see whether the broker
  * reconnects. */
 void track_broker_connection(struct request *r, int32_t broker, int64_t epoch, bool dedicated);

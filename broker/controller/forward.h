@@ -7,7 +7,7 @@
 /* True if this call may go to another node. A call that arrived on the controller listener may not: that
  * client looks for the active controller itself. */
 bool forward_allowed(const struct control_call *call);
-/* True if the active controller supports this API in the call's version, as far as this NET loop knows. The
+/* True if the active controller supports this API in the call's version, as far as this loop knows. The
  * client may have asked for versions before the controller changed, or not at all. */
 bool forward_version_known(const struct control_call *call);
 /* Fills call->forwarded except for `done` and the timeout. The response goes to call->out. */

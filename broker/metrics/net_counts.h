@@ -1,5 +1,5 @@
-/* The request metrics of one NET loop: numbers of requests, latencies and errors.
- * Loop:   the NET loop's. The monitor reads by a message to it (monitor/collect.h), so these are plain numbers.
+/* The request metrics of one loop: numbers of requests, latencies and errors.
+ * Loop:   that loop. The monitor reads by a message to it (monitor/collect.h), so these are plain numbers.
  * Memory: one row for each API, error and topic that has occurred. Rows of deleted topics are removed as new
  *         ones are added. */
 #pragma once

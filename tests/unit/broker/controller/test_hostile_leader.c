@@ -205,7 +205,7 @@ TEST(hostile_leader, a_topic_that_shrinks_loses_its_replicas)
     i = forge_and_crash(&w, v, 3);
     three_nodes_create_begin(&w, i);
     three_nodes_wait_created(&w, i, 20000);
-    three_nodes_run(&w, 100); /* no response waits for the DISK loop to delete the replica */
+    three_nodes_run(&w, 100); /* no response waits for the pool to delete the replica */
     CHECK_EQ(three_nodes_replica_size(&w, i, 0), -1);
     three_nodes_crash_all(&w);
 }

@@ -84,7 +84,7 @@ TEST(verification, a_partition_is_added_for_clients_of_version_2)
     node_world_drop(w);
 }
 
-/* A transaction's first Produce request may write to partitions on several DISK loops. Each of them gets the coordinator's result. */
+/* A transaction's first Produce request may write to partitions on several serving loops. Each of them gets the coordinator's result. */
 TEST(verification, one_request_covers_partitions_on_several_loops)
 {
     enum { PARTITIONS = 8 };

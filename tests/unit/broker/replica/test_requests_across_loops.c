@@ -1,4 +1,4 @@
-/* Requests that go to the DISK loops (broker/replica/scatter.h), on whole nodes. */
+/* Requests that go to several serving loops (broker/replica/scatter.h), on whole nodes. */
 #include "broker/net/net.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 

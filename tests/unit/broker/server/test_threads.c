@@ -63,3 +63,36 @@ TEST(threads, partitions_survive_a_change_of_their_number)
         CHECK_EQ(node_offset(w, "t", p, -1), 3 * STARTS);
     node_world_drop(w);
 }
+
+/* The memory of a durable Produce and of a Fetch for one partition, while both wait. */
+static size_t bytes_of_waiting_requests(const char *setting)
+{
+    struct node_world *w = node_world_new(1, 1, &setting, 1);
+    struct node_batch b = {.producer_id = -1, .n = 1};
+    const void *produce;
+    size_t before, during;
+
+    CHECK_EQ(node_topic(w, "t", 1, &(struct node_setting){"log.durable", "true"}, 1), 0);
+    CHECK_EQ(node_produce(w, "t", 0, &b)->error_code, 0);
+    node_run(w, 100);
+    before = heap_used(w->whole->node->heap);
+    sim_disk_slow(w->sim, 1, "/data/0", NS_PER_S, INT64_MAX);
+    node_produce_make(w, 1, "t", 0, -1, &b, &produce);
+    node_send(w, 1, 9, produce);
+    node_send(w, 2, 11, node_fetch_in(w, 2, "t", 0, 1, 5000, 1));
+    node_run(w, 100);
+    CHECK(!node_has_response(w, 1) && !node_has_response(w, 2));
+    during = heap_used(w->whole->node->heap);
+    node_world_crash(w, SIM_PROCESS);
+    node_world_drop(w);
+    return during - before;
+}
+
+/* With 64 serving loops, requests for one partition take at most a tenth more memory than with 2. */
+TEST(threads, a_request_does_not_grow_with_their_number)
+{
+    size_t few = bytes_of_waiting_requests("num.serving.threads=2"),
+           many = bytes_of_waiting_requests("num.serving.threads=64");
+
+    CHECK(many <= few + few / 10);
+}

@@ -34,6 +34,7 @@ def wait_until_it_stores(node, topic):
 
 
 @pytest.mark.root
+@pytest.mark.tsan
 def test_full_log_directory(tmp_path):
     """On a full disk, the node rejects records with a retriable error, still serves consumers, and recovers when space is freed. A restart
     on a full disk loses nothing."""

@@ -12,6 +12,7 @@ PRODUCERS = {"none": True, "lz4": False, "zstd": True}  # codec -> is the produc
 
 
 @pytest.mark.parametrize("kills", [pytest.param(10, marks=pytest.mark.basic), pytest.param(30, marks=pytest.mark.soak)])
+@pytest.mark.tsan
 def test_a_killed_node_keeps_what_it_acknowledged(node, kills):
     """After each kill -9 and restart, a single node has every acknowledged record, and only once if its producer is idempotent. Records
     that a consumer has already read don't change."""

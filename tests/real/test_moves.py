@@ -145,6 +145,7 @@ def test_a_broker_is_drained_while_another_is_killed(cluster):
     cluster.check_and_stop()
 
 
+@pytest.mark.tsan
 def test_moves_between_directories_survive_a_kill(cluster):
     """Every replica moves to the other log directory of its broker, and one of the brokers is killed meanwhile."""
     for node in cluster.nodes:

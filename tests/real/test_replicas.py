@@ -38,6 +38,7 @@ def check_and_stop(cluster, *loads):
 
 
 @pytest.mark.basic
+@pytest.mark.tsan
 def test_a_killed_leader_is_replaced_without_a_timeout(tmp_path):
     """Producers continue while the leader is dead, also if it was the active controller."""
     cluster = start_cluster(tmp_path, NO_TIMEOUTS)
@@ -54,6 +55,7 @@ def test_a_killed_leader_is_replaced_without_a_timeout(tmp_path):
 
 
 @pytest.mark.basic
+@pytest.mark.tsan
 def test_clients_work_through_a_rolling_restart(tmp_path):
     """A node hands its partitions over before it stops, so the controller never finds it dead. Clients get no error."""
     cluster = start_cluster(tmp_path, NO_TIMEOUTS)

@@ -59,6 +59,7 @@ def newest_epoch_led(node):
 
 
 @pytest.mark.needs("openssl")
+@pytest.mark.tsan
 def test_a_cluster_with_tls_and_passwords_survives_its_active_controller(cluster, alice):
     """A client writes and reads a topic with three replicas while the active controller is killed. The killed node joins again."""
     admin = clients.admin(cluster, alice)

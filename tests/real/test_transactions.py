@@ -58,6 +58,7 @@ def read_past(consumer, value):
 
 
 @pytest.mark.basic
+@pytest.mark.tsan
 def test_transactions_survive_kills_of_their_coordinator(cluster):
     """The coordinator is killed again and again, in any phase of the transactions of four producers."""
     writers = [Transactions(cluster, TOPIC, f"writer{i}").start() for i in range(4)]

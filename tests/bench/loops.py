@@ -3,14 +3,14 @@
 
 A request costs more if another loop than its connection's owns the partition, so the two cases have rows of their own."""
 import re
-import socket
 import struct
 
 import systems
 import probe
+import voters
+from harness import wire
 from harness.node import Node
 from harness.process import run
-from three import create_at
 
 TOPIC, REQUESTS = "t", 2000
 
@@ -43,8 +43,7 @@ class CountedNode(Node):
         for _ in range(2):  # the first turn creates files and fills caches
             run("callgrind_control", "--zero", self.pid)
             for _ in range(REQUESTS):
-                connection.sendall(request)
-                connection.recv(1 << 16)
+                connection.exchange(request)
         run("callgrind_control", "--dump", self.pid)
         dump, = self.dir.glob("counts.*")
         count = int(re.search(r"^summary: (\d+)", dump.read_text(), re.M)[1])
@@ -56,8 +55,9 @@ def measure(loops):
     node = CountedNode(systems.new_directory("loops"), [f"num.serving.threads={loops}"])
     try:
         node.start()
-        create_at(node, TOPIC, 128, 1)
-        with socket.create_connection((node.host, node.port)) as connection:
+        with wire.Connection(node.bootstrap) as connection:
+            connection.send(voters.creation(TOPIC, 128, 1))
+            voters.check_created(connection, TOPIC)
             for where, partition in (("its own", first_loop_partition(loops)), ("another", first_loop_partition(loops) + 1)):
                 for request in (produce, fetch):
                     print(f"{loops} loops, {request.__name__}, partition on {where} loop:", node.instructions(connection, request(partition)))

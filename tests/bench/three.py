@@ -87,8 +87,7 @@ class Three:
 
     def stop(self):
         for node in self.nodes:
-            if node.alive():
-                node.stop()
+            node.kill()  # the last node of Kafka would wait for a quorum
             shutil.rmtree(node.dir, ignore_errors=True)
         self.meter.close()
 

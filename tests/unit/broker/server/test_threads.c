@@ -73,7 +73,8 @@ static size_t bytes_of_waiting_requests(const char *setting)
     size_t before, during;
 
     CHECK_EQ(node_topic(w, "t", 1, &(struct node_setting){"log.durable", "true"}, 1), 0);
-    node_produce_make(w, 1, "t", 0, -1, &b, &produce); /* a loop's first request allocates memory that it keeps */
+    node_produce_make(w, 1, "t", 0, -1, &b,
+                      &produce); /* a loop's first request allocates memory that it keeps */
     (void)node_request(w, 1, 9, produce);
     (void)node_request(w, 2, 11, node_fetch_in(w, 2, "t", 0, 0, 0, 1));
     node_run(w, 100);

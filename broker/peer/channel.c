@@ -43,7 +43,7 @@ static void client_open(struct channel *ch)
         .ended_arg = ch->o.ended_arg};
     enum err err;
 
-    if (ch->o.to == DIAL_BROKERS && node->serving) /* the monitor's loop runs no handlers */
+    if (ch->o.to == DIAL_BROKERS && (net->net || node->serving)) /* the monitor's loop runs no handlers */
         o.local = net->net ? net : node->serving->v[0]->net;
     err = client_new(&o, &ch->client);
     ASSERT(!err); /* only a bootstrap list can be invalid, and there is none */

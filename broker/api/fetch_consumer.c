@@ -88,6 +88,8 @@ static enum err consumer_read(const struct fetch_read *read)
     part->nearest = find_nearer_replica(read);
     if (part->nearest >= 0 || (in_log && part->offset == part->hw))
         return E_OK;
+    if (in_log && partition_awaits_first_flush(p))
+        return E_OK;
     if (read->found->ranges >= RANGES_MAX || read->found->aborted_rows >= ABORTED_MAX) {
         part->is_idle = false;
         return E_OK;

@@ -47,14 +47,19 @@ void partition_flush(struct partitions *ps, struct partition *p, struct msg *cal
 
 /* ---- the high watermark ---- */
 
+bool partition_awaits_first_flush(const struct partition *p)
+{
+    return log_settings(p->log)->durable && p->rep.hw > log_synced(p->log);
+}
+
 /* Checks invariants 1 and 2 of partitions.h. */
 static bool invariants_hold(const struct partition *p)
 {
     return p->rep.hw <= log_end(p->log) && (p->rep.role != ROLE_LEADER || log_start(p->log) <= p->rep.hw) &&
-           (!log_settings(p->log)->durable || p->rep.hw <= log_synced(p->log));
+           !partition_awaits_first_flush(p);
 }
 
-/* A leader holds back the records that wait for a flush. If a setting has just made older records wait too, clients can still read those. */
+/* A leader holds back the records that wait for a flush. If a setting has just made older records wait too, the high watermark stays. */
 void partition_advance_hw(struct partitions *ps, struct partition *p)
 {
     bool leads = p->rep.role == ROLE_LEADER;

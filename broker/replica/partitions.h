@@ -7,7 +7,7 @@
  *         high watermark rises before the response is sent. An append wakes the waiting followers. A rise of the high
  *         watermark wakes the waiting consumers at once, and reaches the followers with their next response.
  * Always: 1. high watermark <= log end; on the leader also log start <= high watermark
- *         2. with log.durable, high watermark <= what is on disk; a leader on which it was just set needs one flush to get there
+ *         2. with log.durable, high watermark <= what is on disk; if it was just set, consumers wait until that holds
  *         3. the high watermark of a partition never moves back while this process leads it */
 #pragma once
 #include "base/list.h"
@@ -75,6 +75,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
 /* Returns `call`, which may be NULL, when the records that the log has now are on disk, or the sync has failed, or the partition is gone.
  * log_synced() tells which. Also for followers. */
 void partition_flush(struct partitions *ps, struct partition *p, struct msg *call);
+/* True if log.durable was just set, and records below the high watermark aren't on disk yet. */
+bool partition_awaits_first_flush(const struct partition *p);
 /* Deletes the records before `offset`. E_OFFSET_OUT_OF_RANGE: it is above the high watermark. */
 enum err partition_delete_records(struct partitions *ps, struct partition *p, int64_t offset);
 

@@ -194,3 +194,28 @@ TEST(maintenance, settings_of_a_topic_are_applied_together)
     }
     node_world_drop(w);
 }
+
+/* Once log.durable is set, a consumer gets older records only when they are on disk, and then at once. */
+TEST(flush, consumers_wait_for_the_first_flush_after_log_durable_is_set)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+    struct IncrementalAlterConfigsRequest *in;
+    struct arena *a = &w->requests[0].arena;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 3})->error_code, 0);
+    sim_disk_slow(w->sim, 1, "/data/0/t-0", NS_PER_S, INT64_MAX);
+    in = node_in(w, 0, API_IncrementalAlterConfigs);
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = CONFIG_TOPIC;
+    in->resources.v[0].resource_name = SLICE("t");
+    PROTO_ARRAY_NEW(a, IncrementalAlterConfigsRequest_AlterableConfig, in->resources.v[0].configs, 1);
+    in->resources.v[0].configs.v[0].name = SLICE("log.durable");
+    in->resources.v[0].configs.v[0].value = SLICE("true");
+    (void)node_request(w, 0, 1, in);
+    node_send(w, 1, 11, node_fetch_in(w, 1, "t", 0, 0, 30000, 1));
+    node_run(w, 500);
+    CHECK(!node_has_response(w, 1));
+    CHECK_EQ(node_records(w, node_fetched(node_wait(w, 1, 5000)), 0, 0), 3);
+    node_world_drop(w);
+}

@@ -115,7 +115,7 @@ static void alter_something(struct admin *a)
     switch (sim_below(c->s, 4)) {
     case 0: /* the topic counts as durable only from the response that enables it to the request that disables it */
         a->turns_durable = !clients_history(c, "turns", 0)->durable;
-        clients_history(c, "turns", 0)->durable = false;
+        clients_history(c, "turns", 0)->durable = 0;
         alter(a, TOPIC, "turns", "log.durable", a->turns_durable ? "true" : "false");
         break;
     case 1:
@@ -359,7 +359,7 @@ static void altered(struct admin *a, const struct IncrementalAlterConfigsRespons
         return;
     c->tally.settings++;
     if (a->turns_durable)
-        clients_history(c, "turns", 0)->durable = true;
+        clients_history(c, "turns", 0)->durable = 1 + (int)c->tally.settings;
 }
 
 static void records_deleted(struct admin *a, const struct DeleteRecordsResponse *out)

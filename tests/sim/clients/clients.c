@@ -111,9 +111,10 @@ const struct clients_tally *clients_tally(const struct clients *c)
     return &c->tally;
 }
 
-enum promise promise_of(const struct history *b, bool durable_then)
+/* log.durable must have been set during the whole request: the broker may have served it at any moment in between. */
+enum promise promise_of(const struct history *b, int durable_then)
 {
-    return durable_then && b->durable ? PROMISED_DURABLE : PROMISED;
+    return durable_then && b->durable == durable_then ? PROMISED_DURABLE : PROMISED;
 }
 
 void clients_add_topic(struct clients *c, const char *topic, int partitions, const char *settings)

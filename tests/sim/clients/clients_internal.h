@@ -32,7 +32,7 @@ struct batch {
     int n;
     int32_t sequence;
     bool out;
-    bool durable; /* the topic was durable when the batch was sent */
+    int durable; /* history.durable when the batch was sent */
     int power_losses;
     int tries;
     int opens; /* which connection it was first sent on */
@@ -67,7 +67,7 @@ struct reader {
     bool needs_reset[PARTS_MAX];
     int32_t session, session_epoch;
     struct wire_request ask;
-    bool durable[PARTS_MAX];
+    int durable[PARTS_MAX];
     int power_losses[PARTS_MAX];
     int64_t promised[PARTS_MAX]; /* the history's promised_end when the request was sent */
     int64_t time[PARTS_MAX];     /* the timestamp in the ListOffsets request */
@@ -135,7 +135,7 @@ void link_dial(struct link *l);
 void link_tick(struct link *l, int64_t max_ns); /* schedules ticked() at a random time within max_ns */
 /* Connects to `leader`, which leads the partition now; -1: to any broker. */
 void link_move(struct link *l, int32_t leader);
-enum promise promise_of(const struct history *b, bool durable_then);
+enum promise promise_of(const struct history *b, int durable_then);
 void producer_start(struct producer *m);
 void reader_start(struct reader *r);
 void admin_start(struct admin *a);

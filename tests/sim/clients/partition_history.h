@@ -26,7 +26,8 @@ struct epoch_offsets {
 struct history {
     char topic[16];
     int partition;
-    bool durable;     /* records promised now survive a power failure */
+    /* Not 0: records promised now survive a power failure. It has another number each time that log.durable is set. */
+    int durable;
     bool trimmed;     /* records are deleted on purpose: the front may be missing */
     bool stamped;     /* records have the server's time: LogAppendTime */
     bool compacted;   /* only the newest record of each key has to stay */

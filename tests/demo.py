@@ -88,7 +88,8 @@ class Demo:
     def __init__(self, directory, seconds):
         self.cluster = Cluster(directory, settings=["min.insync.replicas=2"])
         for node in self.cluster.nodes:
-            node.prefix = ["setsid", "setpriv", "--pdeathsig", "KILL"]  # a node gets no Ctrl-C, and never outlives this script
+            # A node gets no Ctrl-C, and never outlives this script. `env` discards a Ctrl-C that came before `setsid` had run.
+            node.prefix = ["setsid", "env", "--ignore-signal=INT", "setpriv", "--pdeathsig", "KILL"]
         clients.create_topic(self.cluster.start(), TOPIC, replicas=3)
         self.writer, self.reader = Writer(self.cluster).start(), Reader(self.cluster).start()
         self.began, self.seconds = time.monotonic(), seconds

@@ -422,7 +422,7 @@ static void topics_merge(struct collection *c, int partitions)
     map_drop(&ids);
 }
 
-/* The threads of the pool count as one loop, which is late while a directory hangs. */
+/* The metrics show the pool as one loop. It is reported as late while a log directory doesn't respond. */
 static void merge_system_numbers(struct numbers *n, const struct system_numbers *s)
 {
     add_loop(n, "pool", s->slowest_ns);

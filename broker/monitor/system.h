@@ -16,7 +16,7 @@ struct system_numbers {
 
 struct system_reader;
 struct system_reader *system_reader_new(struct node *node, struct loop *loop);
-/* Starts the jobs. Returns `call` when those that it has started are done, or after SYSTEM_WAIT_MS. One call at a time. */
+/* Has the pool read the numbers. Returns `call` when the jobs of this call are done, or after SYSTEM_WAIT_MS. One call at a time. */
 void system_read(struct system_reader *r, struct msg *call);
 const struct system_numbers *system_numbers(const struct system_reader *r); /* the newest ones */
 void system_reader_stop(struct system_reader *r, struct msg *call);         /* waits for all jobs */

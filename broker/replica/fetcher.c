@@ -29,7 +29,7 @@ struct fetch_stream {
     struct partitions *ps;
     enum stream_kind kind;
     /* Its partitions, by following.link. */
-    struct list changed;   /* the next request names them */
+    struct list changed;   /* they go into the next request */
     struct list unchanged; /* the session has them as they are */
     struct list working;   /* the next request waits for their jobs */
     struct timer job_wait; /* ends that wait */

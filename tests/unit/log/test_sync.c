@@ -159,7 +159,7 @@ static void run_init(struct run *r, uint64_t seed)
 }
 
 /* If a full disk has no room for a partition's directory, the next sync doesn't take the missing directory for a disk failure. */
-TEST(log_sync, skips_a_directory_that_could_not_be_made)
+TEST(log_sync, a_directory_that_was_never_made_is_no_disk_failure)
 {
     struct run r;
 

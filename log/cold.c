@@ -18,7 +18,7 @@ enum err cold_end(struct log *log, enum err err, struct log_range *needed)
         ASSERT(err == E_COLD);
         *needed = env->cold.needed;
     } else if (err == E_COLD) {
-        return env->config.needs_repair(env->config.arg, log) ? E_BUSY : E_KAFKA_STORAGE_ERROR;
+        return env->config.needs_reindex(env->config.arg, log) ? E_BUSY : E_KAFKA_STORAGE_ERROR;
     }
     return err;
 }
@@ -60,10 +60,10 @@ enum err cold_read(struct segment *s, enum segment_file kind, struct file *file,
     return err == E_COLD ? ask_for_range(cold, kind, file, at, len) : err;
 }
 
-enum err cold_defer_repair(struct segment *s, enum repair repair)
+enum err cold_defer_reindex(struct segment *s, enum reindex what)
 {
     ASSERT(cold_is_active(s));
-    s->repairs |= (uint8_t)repair;
+    s->to_reindex |= (uint8_t)what;
     return E_COLD;
 }
 
@@ -72,39 +72,39 @@ enum err cold_check_scan(struct segment *s, int64_t bytes)
     return cold_is_active(s) && bytes > COLD_SCAN_MAX ? segment_rebuild_indexes(s) : E_OK;
 }
 
-/* Without space for new indexes it reads all batches. Otherwise the search would ask for this repair again and again. */
-static enum err repair_timestamps(struct segment *s)
+/* Without space for new indexes it reads all batches. Otherwise the search would ask for this again and again. */
+static enum err reindex_timestamps(struct segment *s)
 {
     enum err err = segment_load_timestamps(s);
 
     return err == E_FULL ? segment_scan_timestamps(s) : err;
 }
 
-static enum err repair_segment(struct segment *s)
+static enum err reindex_segment(struct segment *s)
 {
-    uint8_t repairs = s->repairs;
+    uint8_t what = s->to_reindex;
     enum err err = E_OK;
 
-    s->repairs = 0;
-    if (repairs & REPAIR_INDEXES)
+    s->to_reindex = 0;
+    if (what & REINDEX_INDEXES)
         err = segment_rebuild_indexes(s);
-    if (!err && repairs & REPAIR_TIMESTAMPS)
-        err = repair_timestamps(s);
-    if (!err && repairs & REPAIR_ABORTED)
+    if (!err && what & REINDEX_TIMESTAMPS)
+        err = reindex_timestamps(s);
+    if (!err && what & REINDEX_ABORTED)
         err = log_rebuild_aborted(s);
     return err;
 }
 
-enum err log_repair(struct log *log)
+enum err log_reindex(struct log *log)
 {
     enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
 
     for (uint32_t i = 0; i < log->segments_n && !err; i++)
-        err = repair_segment(log->segments[i]);
+        err = reindex_segment(log->segments[i]);
     if (!err && log_active(log))
         err = segment_load_for_appends(log_active(log));
     if (err)
-        err = log_handle_error(log, err, "repairing indexes");
+        err = log_handle_error(log, err, "rebuilding indexes");
     log_assert_valid(log);
     return err;
 }

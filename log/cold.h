@@ -2,19 +2,19 @@
  * two things end the call with E_COLD, which its functions pass up unchanged:
  *
  *     bytes that aren't in the page cache        the caller has the pool read them, and calls again
- *     work that scans a segment or writes files  the segment is marked for log_repair(), and the caller gets E_BUSY
+ *     work that scans a segment or writes files  the segment is marked for log_reindex(), and the caller gets E_BUSY
  *
- * Outside such a call, and in other environments, the same functions wait for the disk and repair at once. */
+ * Outside such a call, and in other environments, the same functions wait for the disk and rebuild at once. */
 #pragma once
 #include "log/segment.h"
 
-enum { COLD_SCAN_MAX = 4 << 20 }; /* a longer scan for damage or timestamps is left to log_repair() */
-enum repair { REPAIR_TIMESTAMPS = 1, REPAIR_INDEXES = 2, REPAIR_ABORTED = 4 };
+enum { COLD_SCAN_MAX = 4 << 20 }; /* a longer scan for damage or timestamps is left to log_reindex() */
+enum reindex { REINDEX_TIMESTAMPS = 1, REINDEX_INDEXES = 2, REINDEX_ABORTED = 4 };
 
 struct cold { /* one for each environment */
     bool active;
     size_t peeked;           /* bytes that this call has read */
-    struct log_range needed; /* after E_COLD; without a file, a repair is needed */
+    struct log_range needed; /* after E_COLD; without a file, log_reindex() is needed */
 };
 
 void cold_begin(struct log *log);
@@ -25,6 +25,6 @@ bool cold_is_active(const struct segment *s);
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
                    size_t len, size_t *got);
 /* Marks the segment, and returns E_COLD. */
-enum err cold_defer_repair(struct segment *s, enum repair repair);
-/* Call it before `bytes` of a segment are scanned for damage. E_COLD: they are too many, and log_repair() will find the damage. */
+enum err cold_defer_reindex(struct segment *s, enum reindex what);
+/* Call it before `bytes` of a segment are scanned for damage. E_COLD: they are too many, and log_reindex() will find the damage. */
 enum err cold_check_scan(struct segment *s, int64_t bytes);

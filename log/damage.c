@@ -147,5 +147,6 @@ enum err damage_find(const struct segment_walk *w, const struct damage **out)
     TRACE(s->log->env->io, log_damaged, s->log->name, path, (long long)d->at, (long long)d->end,
           (long long)d->first, (long long)d->last + 1);
     heap_free(s->log->env->heap, path);
+    log_note_damage(s->log, (struct offset_range){d->first, d->last + 1});
     return E_OK;
 }

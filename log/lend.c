@@ -19,6 +19,7 @@ struct log_env *log_env_fork(struct log_env *home)
     config.never_wait = false;
     config.silent = true;
     config.failed = NULL;
+    config.damaged = NULL;
     fork = log_env_with_seed(&config, home->seed);
     fork->home = home;
     return fork;
@@ -74,6 +75,8 @@ static void make_stand_in(struct log *log, const struct log *lent)
     epochs_init(&log->epochs, heap);
     for (int i = 0; i < lent->epochs.n; i++)
         *vector_add(heap, &log->epochs) = lent->epochs.v[i];
+    log->damage.ranges = (struct ranges){0};
+    ranges_add_all(&log->damage.ranges, heap, &lent->damage.ranges);
     producers_init(&log->producers, heap, log->env->seed);
     if (p->unstable_from < p->unstable_n) /* the last stable offset stays where it is */
         producers_unstable_put(&log->producers, p->unstable[p->unstable_from].first, -1);
@@ -115,6 +118,7 @@ static void take_back(struct borrowed *b)
     heap_free(heap, log->name);
     epochs_drop(&log->epochs);
     producers_drop(&log->producers);
+    log_damage_clear(log);
     log->dir = log->lent.dir;
     move_state(log, &b->log);
     list_remove(&b->log.link);

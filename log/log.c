@@ -224,6 +224,7 @@ static void log_clear(struct log *log)
     epochs_drop(&log->epochs);
     epochs_init(&log->epochs, log->env->heap);
     producers_clear(&log->producers, 0);
+    log_damage_clear(log);
     log->start = log->end = log->synced = log->recovered = 0;
     log->limit = INT64_MAX;
     log->dir_exists = log->names_dirty = log->parent_dirty = log->id_dirty = log->epochs_dirty = false;
@@ -257,6 +258,7 @@ struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, 
     epochs_init(&log->epochs, env->heap);
     producers_init(&log->producers, env->heap, env->seed);
     log->producers.open_sum = &env->transactions_n;
+    log_damage_clear(log);
     return log;
 }
 
@@ -342,6 +344,8 @@ static enum err write_final_state(struct log *log, struct file **snapshot)
     enum err err = !s || s->finished ? E_OK : segment_finish(s);
     char *path;
 
+    if (!err)
+        err = log_damage_save(log);
     if (!err && s && (p->n > 0 || p->snapshot > 0)) {
         path = log_path(log);
         err = snapshot_write(p, log->env->io, path);

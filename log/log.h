@@ -13,6 +13,7 @@
 #include "log/dir.h"
 #include "log/epochs.h"
 #include "log/producers.h"
+#include "log/ranges.h"
 #include "proto/batch.h"
 
 struct log;
@@ -35,8 +36,10 @@ struct log_env_config {
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
-    /* With `never_wait`: a read of this log returns E_BUSY until log_repair() has run. Returns false if it won't run. */
-    bool (*needs_repair)(void *arg, struct log *log);
+    /* With `never_wait`: a read of this log returns E_BUSY until log_reindex() has run. Returns false if it won't run. */
+    bool (*needs_reindex)(void *arg, struct log *log);
+    /* log_damage() of a loaded log has grown. May be NULL. It runs inside calls such as log_read(), and not while the log is lent. */
+    void (*damaged)(void *arg, struct log *log);
     void *arg;
 };
 struct log_counters {
@@ -184,6 +187,12 @@ const struct epochs *log_epochs(const struct log *log);
 const struct producers *log_producers(const struct log *log);
 struct epoch_end log_epoch_end(const struct log *log, int32_t epoch);
 
+/* ---- damage ---- */
+/* The offsets whose batches are known to be damaged or missing. Reading one returns E_CORRUPT_MESSAGE until repair.h has replaced it. */
+const struct ranges *log_damage(const struct log *log);
+/* Adds to them, as far as the log reaches. It is for whoever reads a batch and finds its CRC wrong. A lent log ignores it. */
+void log_note_damage(struct log *log, struct offset_range r);
+
 /* ---- append ---- */
 enum log_origin {
     LOG_FROM_CLIENT,      /* one batch, checked by batch_check(); offsets are assigned, sequences checked */
@@ -271,11 +280,11 @@ struct log_range {
  * E_CORRUPT_MESSAGE: that batch is damaged; the log line says where readers can continue. Only headers are checked here; checksums are
  * for the reader to check.
  * E_COLD: the search would wait for the disk. *out is the range that it needs: have the pool file_warm() it, drop it, and call again.
- * E_BUSY: call again after log_repair(). Only an environment with `never_wait` has these two. */
+ * E_BUSY: call again after log_reindex(). Only an environment with `never_wait` has these two. */
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out);
 void log_range_drop(struct log_range *r);
-/* Does the long work that reads have left to it (`needs_repair`), such as rebuilding a wrong index. It waits for the disk. */
-enum err log_repair(struct log *log);
+/* Does the long work that reads have left to it (`needs_reindex`), such as rebuilding a wrong index. It waits for the disk. */
+enum err log_reindex(struct log *log);
 
 /* ---- search by timestamp ---- */
 struct log_at {

@@ -61,6 +61,15 @@ struct log_lent {
     int64_t size;
 };
 
+/* What damage has left to do (damage_file.c). */
+struct log_damage {
+    struct ranges ranges; /* log_damage() */
+    /* A repair has put batches back from these offsets on; -1: it hasn't. */
+    int64_t reindex_from; /* producers, epochs and .txnindex don't have them yet */
+    int64_t compact_from; /* compaction hasn't seen them yet */
+    bool unsaved;
+};
+
 struct log {
     struct list link; /* env->logs */
     struct log_env *env;
@@ -82,7 +91,7 @@ struct log {
     uint32_t truncations;      /* counts truncations and restarts; a change cancels a running compaction */
     struct log_start *opening; /* set only while the log is being opened */
     bool loaded;               /* log_load() has succeeded */
-    bool is_view;              /* a task's copy of another log (task.h); it repairs no files */
+    bool is_view;              /* a task's copy of another log (task.h); it rebuilds no index */
     bool dir_exists;           /* the partition directory exists */
     bool promised;             /* as in struct log_start */
     bool names_dirty;          /* the partition directory needs a sync */
@@ -97,6 +106,7 @@ struct log {
     struct uuid topic_id;
     struct epochs epochs;
     struct producers producers;
+    struct log_damage damage;
     struct log_lent lent;
 };
 
@@ -170,6 +180,12 @@ enum err log_rebuild_aborted(struct segment *s); /* because a row of its .txnind
 enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out);
 /* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
 void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);
+
+/* ---- damage_file.c ---- */
+void log_damage_trim(struct log *log);  /* after the log's start has risen, or its end has fallen */
+void log_damage_clear(struct log *log); /* in memory */
+enum err log_damage_load(struct log *log, const char *dir);
+enum err log_damage_save(struct log *log); /* durably, if it has changed */
 
 /* ---- files.c ---- */
 void files_close(struct log_file *f);

@@ -112,11 +112,34 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     return err;
 }
 
+static enum err read_from_segments(struct log *log, int64_t offset, const struct log_limits *limits,
+                                   struct log_range *out)
+{
+    struct log_limits whole = *limits;
+    int64_t damaged = ranges_next(log_damage(log), offset).first;
+    enum err err = E_EOF;
+
+    if (damaged <= offset)
+        return E_CORRUPT_MESSAGE;
+    whole.up_to = damaged < limits->up_to ? damaged : limits->up_to;
+    /* E_EOF: compaction removed those offsets; read on in the next segment */
+    for (uint32_t i = log_segment_number(log, log_segment_at(log, offset));
+         err == E_EOF && i < log->segments_n; i++)
+        err = read_from_segment(log, i, offset, &whole, out);
+    if (err && err != E_EOF)
+        return err;
+    /* The read may have passed damage that wasn't known before. */
+    damaged = ranges_next(log_damage(log), offset).first;
+    if (damaged >= limits->up_to || (out->base_offset >= 0 && out->base_offset < damaged))
+        return E_OK;
+    log_range_drop(out);
+    return E_CORRUPT_MESSAGE;
+}
+
 enum err log_read(struct log *log, int64_t offset, const struct log_limits *limits, struct log_range *out)
 {
-    struct segment *s;
     int aborted_n = limits->aborted ? limits->aborted->n : 0;
-    enum err err = E_EOF;
+    enum err err;
 
     *out = (struct log_range){.base_offset = -1};
     if (log_directory(log)->offline || (log_is_lent(log) && offset != log->end))
@@ -125,17 +148,10 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
         return E_OFFSET_OUT_OF_RANGE;
     if (offset == log->end || offset >= limits->up_to)
         return E_OK;
-    s = log_segment_at(log, offset);
-    ASSERT(s);
     cold_begin(log);
-    for (uint32_t i = log_segment_number(log, s); err == E_EOF && i < log->segments_n; i++)
-        /* E_EOF: compaction removed those offsets; read on in the next segment */
-        err = read_from_segment(log, i, offset, limits, out);
-    err = cold_end(log, err, out);
+    err = cold_end(log, read_from_segments(log, offset, limits, out), out);
     if (err && limits->aborted)
         limits->aborted->n = aborted_n;
-    if (err == E_EOF)
-        return E_OK;
     return err && err != E_COLD && err != E_BUSY ? log_handle_error(log, err, "reading") : err;
 }
 

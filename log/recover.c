@@ -207,7 +207,7 @@ enum err segment_rebuild_indexes(struct segment *s)
     enum err err;
 
     if (cold_is_active(s))
-        return s->rebuilt ? E_OK : cold_defer_repair(s, REPAIR_INDEXES);
+        return s->rebuilt ? E_OK : cold_defer_reindex(s, REINDEX_INDEXES);
     s->rebuilt = true;
     err = rebuild_indexes(s);
     if (err) { /* keep the old indexes */
@@ -454,9 +454,9 @@ enum err log_rebuild_aborted(struct segment *s)
     enum err err;
 
     if (cold_is_active(s))
-        return cold_defer_repair(s, REPAIR_ABORTED);
-    if (log->is_view) { /* the task ends, and has its log repaired */
-        s->repairs |= REPAIR_ABORTED;
+        return cold_defer_reindex(s, REINDEX_ABORTED);
+    if (log->is_view) { /* the task ends, and leaves this to log_reindex() */
+        s->to_reindex |= REINDEX_ABORTED;
         return E_CANCELED;
     }
     TRACE(log->env->io, log_aborted_rebuilt, log->name, (long long)s->base);
@@ -599,6 +599,7 @@ static enum err segments_recover(struct log *log, const struct log_start *from)
 static void skip_lost_offsets(struct log *log, const struct log_start *from, bool missing)
 {
     const struct segment *s = log_active(log);
+    struct offset_range lost;
 
     if (log->promised)
         return;
@@ -608,7 +609,9 @@ static void skip_lost_offsets(struct log *log, const struct log_start *from, boo
         return;
     TRACE(log->env->io, log_end_missing, log->name, (long long)log->end, (long long)from->recovery_point - 1,
           (long long)from->recovery_point);
+    lost = (struct offset_range){log->end, from->recovery_point};
     log->end = from->recovery_point;
+    log_note_damage(log, lost);
 }
 
 /* Rolls a new segment if the active one is damaged or lacks its end, so that new records never follow damage in the same file. */
@@ -684,7 +687,10 @@ static enum err state_recover(struct log *log, const struct log_start *from, con
     log->start = from->start > first ? from->start : first;
     if (log->start > log->end)
         log->start = log->end;
-    err = epochs_rebuild(log, path);
+    log_damage_trim(log);
+    err = log_damage_save(log);
+    if (!err)
+        err = epochs_rebuild(log, path);
     if (!err)
         err = find_suspect_aborted(log, from, &rewrite_from);
     if (!err)
@@ -699,6 +705,8 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
     int64_t rewrite_from;
     enum err err = clean_swap_recover(log->env->io, path);
 
+    if (!err)
+        err = log_damage_load(log, path);
     if (!err)
         err = log_directory_load(log, path, &missing);
     log->dir_exists = err != E_NOENT;

@@ -41,7 +41,7 @@ struct segment {
     uint32_t time_n;
     uint32_t aborted_n;    /* rows of .txnindex; INDEX_UNKNOWN: not loaded */
     uint8_t unsynced;      /* a bit per segment_file */
-    uint8_t repairs;       /* that log_repair() has to make: enum repair (cold.h) */
+    uint8_t to_reindex;    /* what log_reindex() has to rebuild: enum reindex (cold.h) */
     bool rebuilt;          /* this process has tried to rebuild the indexes */
     bool max_indexed;      /* the time index has max_timestamp; loaded with indexed_at */
     uint8_t syncing;       /* the same, for the files that a running sync includes (sync.c) */
@@ -101,7 +101,7 @@ enum err segment_rename(struct segment *s,
 enum err segment_mark_deleted(struct segment *s);
 enum err segment_sync(struct segment *s); /* its unsynced files */
 
-/* Rebuilds both indexes, and finds all damage. If the call must not wait (cold.h), it leaves that to log_repair(), but only once: if that
+/* Rebuilds both indexes, and finds all damage. If the call must not wait (cold.h), it leaves that to log_reindex(), but only once: if that
  * hasn't helped, it returns E_OK, and the caller has to do without the index. */
 enum err segment_rebuild_indexes(struct segment *s);
 

@@ -307,7 +307,7 @@ static enum err walk_timestamps(struct segment_walk *w, struct time_row last, in
         if (v.max_timestamp > s->max_timestamp)
             err = update_max_timestamp(w, &v, last.timestamp);
         if (!err && cold_is_active(s) && w->at - began > COLD_SCAN_MAX)
-            err = cold_defer_repair(s, REPAIR_TIMESTAMPS);
+            err = cold_defer_reindex(s, REINDEX_TIMESTAMPS);
     }
     segment_walk_close(w);
     if (!err || err == E_EOF)
@@ -347,7 +347,7 @@ enum err segment_load_timestamps(struct segment *s)
     if (s->max_timestamp == INT64_MIN)
         err = segment_load_timestamps_below(s, s->size);
     if (err == E_MALFORMED) /* the rebuild also sets max_timestamp */
-        err = cold_is_active(s) ? cold_defer_repair(s, REPAIR_TIMESTAMPS) : segment_rebuild_indexes(s);
+        err = cold_is_active(s) ? cold_defer_reindex(s, REINDEX_TIMESTAMPS) : segment_rebuild_indexes(s);
     if (err || s->first_timestamp != INT64_MIN || s->size == 0)
         return err;
     err = segment_walk_open(&w, s, BATCH_HEAD);

@@ -1,5 +1,5 @@
 /* A view opens its segments' files by name, with descriptors of its own. It may read the active segment up to the size that it had when
- * the view was made. It never repairs an index, because the log's loop may be using that file. */
+ * the view was made. It never rebuilds an index, because the log's loop may be using that file. */
 #include "log/task.h"
 #include "base/check.h"
 #include "log/damage.h"
@@ -27,9 +27,11 @@ void log_task_drop_view(struct log_task *task)
             continue;
         if (s->size == copy->size)
             segment_learn_from(s, copy);
-        s->repairs |= copy->repairs;
-        task->needs_repair |= copy->repairs != 0;
+        s->to_reindex |= copy->to_reindex;
+        task->needs_reindex |= copy->to_reindex != 0;
     }
+    for (int i = 0; i < view->damage.ranges.n && !log_task_is_stale(task); i++)
+        log_note_damage(task->log, view->damage.ranges.v[i]);
     env = view->env;
     log_abandon(view);
     log_env_join(env);
@@ -91,10 +93,10 @@ enum err log_task_advance(struct log_task *task, int64_t now_ms)
     if (err == E_BUSY)
         return err;
     log_task_drop_view(task);
-    if (task->needs_repair && log->env->config.never_wait)
-        (void)log->env->config.needs_repair(log->env->config.arg, log);
-    else if (task->needs_repair)
-        (void)!log_repair(log);
+    if (task->needs_reindex && log->env->config.never_wait)
+        (void)log->env->config.needs_reindex(log->env->config.arg, log);
+    else if (task->needs_reindex)
+        (void)!log_reindex(log);
     if (err && err != E_CANCELED && err != E_NOMEM)
         err = log_handle_error(log, err, task->doing);
     log_assert_valid(log);

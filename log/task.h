@@ -20,7 +20,7 @@ struct log_task { /* only log/ uses the fields */
     struct log *log;
     const char *doing; /* for the log line if the directory fails */
     bool canceled;
-    bool needs_repair;    /* a view has found an index that only log_repair() can rebuild */
+    bool needs_reindex;   /* a view has found an index that only log_reindex() can rebuild */
     uint32_t truncations; /* of the log, when the task began */
     log_advance_fn advance;
     /* What log_task_work() may use. */

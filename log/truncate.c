@@ -58,6 +58,7 @@ static enum err adjust_state_to_new_end(struct log *log)
     log->synced = log->synced < log->end ? log->synced : log->end;
     log->recovered = log->recovered < log->end ? log->recovered : log->end;
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, log->end);
+    log_damage_trim(log);
     return log_producers_rebuild(log, log->end);
 }
 
@@ -68,7 +69,11 @@ static enum err truncation_sync(struct log *log)
 
     log->names_dirty = true;
     err = log_sync(&log, 1, LOG_SYNC_ALL);
-    return err ? err : log_limit_recovery_point(log);
+    if (!err)
+        err = log_limit_recovery_point(log);
+    if (!err && (err = log_damage_save(log)))
+        err = log_handle_error(log, err, "truncating");
+    return err;
 }
 
 enum err log_truncate(struct log *log, int64_t offset)
@@ -82,6 +87,8 @@ enum err log_truncate(struct log *log, int64_t offset)
     ASSERT(offset >= log->start);
     if (offset >= log->end)
         return E_OK;
+    if (ranges_contain(log_damage(log), offset))
+        offset = ranges_next(log_damage(log), offset).first;
     log->truncations++;
     s = log_segment_at(log, offset);
     keep = log_segment_number(log, s) + 1;
@@ -131,6 +138,7 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
         return log_handle_error(log, err, "resetting a log");
     log->start = log->end = log->synced = log->recovered = offset;
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, 0);
+    log_damage_trim(log);
     if (log->dir_exists)
         err = log_producers_rebuild(log, offset);
     producers_clear(&log->producers, offset);
@@ -189,6 +197,7 @@ enum err log_start_set(struct log *log, int64_t offset, int64_t up_to)
     if (offset <= log->start)
         return E_OK;
     log->start = offset;
+    log_damage_trim(log);
     log->epochs_dirty |= epochs_truncate_start(&log->epochs, offset);
     log_assert_valid(log);
     return E_OK;

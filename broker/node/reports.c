@@ -28,3 +28,7 @@ void report_directory_failed(struct node *node, struct uuid dir)
 {
     report_directory(node, (struct directory_report){.dir = dir, .failed = true});
 }
+
+void report_replica_damage(struct node *node, struct partition_id partition, enum replica_damage damage)
+{
+}

@@ -45,3 +45,14 @@ struct directory_report {
 
 void report_directory_chosen(struct node *node, struct partition_id partition, struct uuid dir);
 void report_directory_failed(struct node *node, struct uuid dir); /* may be repeated */
+
+/* ---- damaged replicas ---- */
+
+enum replica_damage {
+    REPLICA_WHOLE,   /* again; or this broker no longer has it */
+    REPLICA_DAMAGED, /* it takes appends, but can't serve some of its records */
+    /* A damaged leader, and a follower can't catch up because it needs those records. So they were never committed if that follower is in
+     * the ELR. */
+    REPLICA_BLOCKS_FOLLOWER
+};
+void report_replica_damage(struct node *node, struct partition_id partition, enum replica_damage damage);

@@ -181,7 +181,7 @@ bool partition_is_ready(struct partitions *ps, const struct partition_id *id, en
     if (!p || log_directory(p->log)->offline)
         return true;
     return p->n_truncations == 0 && !log_is_lent(p->log) &&
-           (use == FOR_READING ? !open_log_is_repairing(p->open) : log_is_prepared(p->log));
+           (use == FOR_READING ? !open_log_is_reindexing(p->open) : log_is_prepared(p->log));
 }
 
 void partition_prepare(struct partitions *ps, const struct partition_id *id, enum partition_use use,

@@ -1,4 +1,4 @@
-/* The pool's part of reading a log: it loads the ranges that aren't in the page cache, and repairs indexes (log/cold.h). */
+/* The pool's part of reading a log: it loads the ranges that aren't in the page cache, and rebuilds wrong indexes (log/cold.h). */
 #include "broker/storage/store_internal.h"
 
 /* ---- cold ranges ---- */
@@ -50,21 +50,21 @@ void store_warm(struct loop *here, struct store_dir *dir, const struct log_range
     pool_call(here, &dir->queues[DIR_READ], &job->pool, warm_range, done);
 }
 
-/* ---- repairs ---- */
+/* ---- wrong indexes ---- */
 
-static enum err repair_log(struct log_job *job, struct log *log)
+static enum err reindex_log(struct log_job *job, struct log *log)
 {
-    return log_repair(log);
+    return log_reindex(log);
 }
 
-/* The log has dealt with any error: its directory is offline, or readers do without the repair. */
-static void on_log_repaired(struct log_job *job, enum err err)
+/* The log has dealt with any error: its directory is offline, or readers do without the index. */
+static void on_log_reindexed(struct log_job *job, enum err err)
 {
-    job->open->repairing = false;
+    job->open->reindexing = false;
     heap_free(job->store->heap, job);
 }
 
-bool store_repair(void *store, struct log *log)
+bool store_reindex(void *store, struct log *log)
 {
     struct store *st = store;
     const struct stored_partition *s = map_get(&st->partitions, SLICE(log_name(log)));
@@ -72,16 +72,16 @@ bool store_repair(void *store, struct log *log)
 
     if (!s || !s->open || st->stopping)
         return false;
-    if (s->open->repairing)
+    if (s->open->reindexing)
         return true;
-    s->open->repairing = true;
+    s->open->reindexing = true;
     job = heap_alloc(st->heap, sizeof(*job));
-    *job = (struct log_job){.queue = DIR_OPEN, .work = repair_log, .done = on_log_repaired};
+    *job = (struct log_job){.queue = DIR_OPEN, .work = reindex_log, .done = on_log_reindexed};
     store_run(st, s->open, job);
     return true;
 }
 
-bool open_log_is_repairing(const struct open_log *o)
+bool open_log_is_reindexing(const struct open_log *o)
 {
-    return o->repairing;
+    return o->reindexing;
 }

@@ -459,7 +459,7 @@ static struct log_env *env_new(struct store *st)
                                  .never_wait = true,
                                  .keep_free = (int64_t)2 * LOG_RESERVE_BYTES,
                                  .failed = on_dir_failed,
-                                 .needs_repair = store_repair,
+                                 .needs_reindex = store_reindex,
                                  .arg = st});
 }
 

@@ -77,7 +77,7 @@ void store_close(struct store *st, struct msg *call);
 enum dir_work {
     DIR_SYNC,       /* syncs that a request waits for */
     DIR_READ,       /* reads that a request waits for */
-    DIR_OPEN,       /* loading a log for a request, truncating one, and repairing one */
+    DIR_OPEN,       /* loading a log for a request, truncating one, and rebuilding its indexes */
     DIR_CREATE,     /* creating the files of a new log, which takes no sync */
     DIR_BACKLOG,    /* loading the logs that no request waits for */
     DIR_BACKGROUND, /* checkpoints, deletions, compaction, moves */
@@ -135,8 +135,8 @@ struct warm_job {
  * range at once. */
 void store_warm(struct loop *here, struct store_dir *dir, const struct log_range *range, struct warm_job *job,
                 msg_fn done);
-/* True from a read's E_BUSY until the pool has repaired the log. store_prepare() waits for that. */
-bool open_log_is_repairing(const struct open_log *o);
+/* True from a read's E_BUSY until the pool has rebuilt the index. store_prepare() waits for that. */
+bool open_log_is_reindexing(const struct open_log *o);
 
 /* ---- creating and deleting partitions ---- */
 

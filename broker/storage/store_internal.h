@@ -66,7 +66,7 @@ struct open_log {
     struct log *log;
     struct log_config *own_config; /* NULL: the topic has no settings, store.defaults apply */
     bool load_failed;
-    bool repairing;              /* reading.c changes it */
+    bool reindexing;             /* reading.c changes it */
     bool retention_postponed;    /* by a reservation */
     bool appended;               /* since the last check of maintenance.c */
     int n_jobs;                  /* store_job_begin() */
@@ -155,7 +155,7 @@ bool store_may_have_directory(const struct store *st, struct slice name); /* for
 /* Keeps jobs off a new log until the removal of its predecessor with the same name has ended. */
 void store_follow_removal(struct store *st, struct open_log *o);
 
-bool store_repair(void *store, struct log *log); /* log_env_config.needs_repair */
+bool store_reindex(void *store, struct log *log); /* log_env_config.needs_reindex */
 
 /* ---- checkpoints ---- */
 

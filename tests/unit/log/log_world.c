@@ -16,10 +16,10 @@ static void dir_failed(void *arg, struct log_dir *dir)
     ((struct log_world *)arg)->offline++;
 }
 
-static bool repair(void *arg, struct log *log)
+static bool reindex(void *arg, struct log *log)
 {
-    ((struct log_world *)arg)->repairs++;
-    CHECK_OK(log_repair(log));
+    ((struct log_world *)arg)->reindexed++;
+    CHECK_OK(log_reindex(log));
     return true;
 }
 
@@ -48,7 +48,7 @@ enum err world_start(struct log_world *w, struct io *io)
                                         w->transactions || w->idempotent ? INT64_MAX : 86400000,
                                     .never_wait = w->never_wait,
                                     .failed = dir_failed,
-                                    .needs_repair = repair,
+                                    .needs_reindex = reindex,
                                     .arg = w};
     struct uuid id = {{1, 2, 3}};
     struct log_start from = {.start = -1, .hw = w->hw};

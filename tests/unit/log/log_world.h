@@ -17,8 +17,8 @@ struct log_world {
     struct log_dir *dir;
     struct log_config config;
     struct log *log;
-    int offline; /* how often a directory failed */
-    int repairs; /* how often a read has asked for log_repair(), which then runs at once */
+    int offline;   /* how often a directory failed */
+    int reindexed; /* how often a read has asked for log_reindex(), which then runs at once */
     /* The model, which survives crashes: */
     int n;
     int64_t base[WORLD_BATCHES_MAX + 1]; /* base[i + 1] is the end of batch i */

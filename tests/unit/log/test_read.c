@@ -237,7 +237,7 @@ static void read_through_a_sparse_index(struct run *r)
         CHECK_OK(world_read(w->log, w->base[i], &(struct log_limits){.up_to = INT64_MAX}, &range));
         CHECK_EQ(range.base_offset, w->base[i]);
     }
-    CHECK_EQ(w->repairs, 2);
+    CHECK_EQ(w->reindexed, 2);
     CHECK(sim_file_size(r->sim, 1, FIRST_SEGMENT ".index") > 100 * INDEX_ROW);
     CHECK_OK(world_stop(w));
 }
@@ -306,7 +306,7 @@ static void verify_cold_segments(struct run *r)
     CHECK_EQ(world_search(r->w.log, world_time(150), INT64_MAX).offset, r->w.base[150]);
     sim_cache_drop(r->sim, 1, "/" WORLD_DIR);
     world_verify(&r->w);
-    CHECK(r->w.repairs == 0 && r->w.offline == 0);
+    CHECK(r->w.reindexed == 0 && r->w.offline == 0);
     CHECK_OK(world_stop(&r->w));
 }
 
@@ -321,18 +321,18 @@ static void verify_with_wrong_indexes(struct run *r)
     start_cold(r);
     CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".txnindex", 0, 1));
     world_verify(&r->w);
-    CHECK_EQ(r->w.repairs, 1);
-    for (int repairs = 2; repairs <= 3; repairs++) {
+    CHECK_EQ(r->w.reindexed, 1);
+    for (int reindexed = 2; reindexed <= 3; reindexed++) {
         CHECK_OK(log_release_files(r->w.log));
         CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".index", 20 * INDEX_ROW - 1, 1));
         world_verify(&r->w);
-        CHECK_EQ(r->w.repairs, 2);
+        CHECK_EQ(r->w.reindexed, 2);
     }
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A read that must not wait leaves a wrong index to log_repair(). If the offset index is wrong again, reads do without it. */
-TEST(read, wrong_indexes_are_left_to_the_repair)
+/* A read that must not wait leaves a wrong index to log_reindex(). If the offset index is wrong again, reads do without it. */
+TEST(read, wrong_indexes_are_left_to_log_reindex)
 {
     on_disk_loop(verify_with_wrong_indexes);
 }
@@ -347,12 +347,12 @@ static void search_on_a_full_disk(struct run *r)
                            sim_file_size(r->sim, 1, FIRST_SEGMENT ".timeindex") - TIME_ROW + 7, 1));
     sim_disk_limit(r->sim, 1, sim_disk_used(r->sim, 1));
     CHECK_EQ(world_search(w->log, world_time(150), INT64_MAX).offset, w->base[150]);
-    CHECK_EQ(w->repairs, 1);
+    CHECK_EQ(w->reindexed, 1);
     sim_disk_limit(r->sim, 1, -1);
     CHECK_OK(world_stop(w));
 }
 
-/* If the disk is too full to rebuild a wrong time index, a search does without it. It doesn't ask for the repair again and again. */
+/* If the disk is too full to rebuild a wrong time index, a search does without it. It doesn't ask for the rebuild again and again. */
 TEST(read, a_full_disk_is_searched_without_its_wrong_time_index)
 {
     on_disk_loop(search_on_a_full_disk);
@@ -386,12 +386,12 @@ static void search_equal_timestamps(struct run *r)
 {
     start_with_large_batches(r);
     CHECK_EQ(world_search(r->w.log, WORLD_LARGEST, INT64_MAX).offset, 0);
-    CHECK(r->w.repairs == 1 && log_env_counters(r->w.env)->recovered_bytes == 0);
+    CHECK(r->w.reindexed == 1 && log_env_counters(r->w.env)->recovered_bytes == 0);
     CHECK_OK(world_stop(&r->w));
 }
 
-/* If timestamps don't rise, finding a segment's largest one is a long walk. A search leaves that to log_repair(), which rebuilds nothing. */
-TEST(read, a_long_walk_for_timestamps_is_left_to_the_repair)
+/* If timestamps don't rise, finding a segment's largest one is a long walk. A search leaves that to log_reindex(), which rebuilds nothing. */
+TEST(read, a_long_walk_for_timestamps_is_left_to_log_reindex)
 {
     on_disk_loop(search_equal_timestamps);
 }
@@ -404,13 +404,13 @@ static void read_with_a_damaged_length(struct run *r)
     start_with_large_batches(r);
     CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".log", 9, COLD_SCAN_MAX >> 16));
     CHECK_EQ(world_read(r->w.log, 0, &limits, &range), E_CORRUPT_MESSAGE);
-    CHECK_EQ(r->w.repairs, 1);
+    CHECK_EQ(r->w.reindexed, 1);
     CHECK_OK(world_read(r->w.log, 1, &limits, &range));
     CHECK_OK(world_stop(&r->w));
 }
 
-/* A read leaves a long scan for damage to log_repair(). Afterwards only the damaged batch is unreadable. */
-TEST(read, a_long_scan_for_damage_is_left_to_the_repair)
+/* A read leaves a long scan for damage to log_reindex(). Afterwards only the damaged batch is unreadable. */
+TEST(read, a_long_scan_for_damage_is_left_to_log_reindex)
 {
     on_disk_loop(read_with_a_damaged_length);
 }

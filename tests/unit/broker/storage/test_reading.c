@@ -70,7 +70,7 @@ TEST(reading, a_cold_search_delays_nobody_else)
 }
 
 /* A fetch that finds a wrong index row waits while the pool rebuilds the index, and gets its records. Other partitions don't wait. */
-TEST(reading, a_fetch_waits_for_the_repair_of_an_index)
+TEST(reading, a_fetch_waits_for_the_rebuild_of_an_index)
 {
     struct node_world *w = begin_cold(1);
     uint8_t good, now;

@@ -1,0 +1,129 @@
+/* The offsets that a log has lost, and the file `weir-damage` that keeps them across restarts. Kafka ignores that file. It exists only from
+ * the finding of damage until its repair is complete, and is replaced as a whole. It is text:
+ *
+ *     0                   version
+ *     -1 -1               reindex_from and compact_from of struct log_damage; -1: nothing to do
+ *     1470 1500           a line for each range: its first offset, and the offset after its last */
+#include "base/text.h"
+#include "log/log_internal.h"
+#include "log/whole_file.h"
+
+#define DAMAGE_FILE "weir-damage"
+enum { DAMAGE_FILE_MAX = 16 << 20 };
+
+const struct ranges *log_damage(const struct log *log)
+{
+    return &log->damage.ranges;
+}
+
+void log_note_damage(struct log *log, struct offset_range r)
+{
+    const struct log_env_config *config = &log->env->config;
+
+    r.first = r.first > log->start ? r.first : log->start;
+    r.end = r.end < log->end ? r.end : log->end;
+    if (log->promised || log_is_lent(log) || !ranges_add(&log->damage.ranges, log->env->heap, r))
+        return;
+    log->damage.unsaved = true;
+    if (config->damaged && log->loaded)
+        config->damaged(config->arg, log);
+}
+
+void log_damage_trim(struct log *log)
+{
+    struct log_damage *d = &log->damage;
+
+    d->unsaved |= ranges_remove(&d->ranges, log->env->heap, (struct offset_range){0, log->start});
+    d->unsaved |= ranges_remove(&d->ranges, log->env->heap, (struct offset_range){log->end, INT64_MAX});
+}
+
+void log_damage_clear(struct log *log)
+{
+    vector_drop(log->env->heap, &log->damage.ranges);
+    log->damage = (struct log_damage){.reindex_from = -1, .compact_from = -1};
+}
+
+/* ---- the file ---- */
+
+static bool take_pair(struct slice *text, int64_t *a, int64_t *b)
+{
+    struct slice line, first;
+
+    return slice_cut(text, '\n', &line) && slice_cut(&line, ' ', &first) &&
+           slice_int(first, -1, OFFSET_MAX, a) && slice_int(line, -1, OFFSET_MAX, b);
+}
+
+static bool parse_damage(struct log *log, struct slice text)
+{
+    struct log_damage *d = &log->damage;
+    struct slice version;
+    struct offset_range r;
+
+    if (!slice_cut(&text, '\n', &version) || !slice_eq(version, SLICE("0")) ||
+        !take_pair(&text, &d->reindex_from, &d->compact_from))
+        return false;
+    while (text.len > 0) {
+        if (!take_pair(&text, &r.first, &r.end) || r.first < 0)
+            return false;
+        (void)ranges_add(&d->ranges, log->env->heap, r);
+    }
+    return true;
+}
+
+enum err log_damage_load(struct log *log, const char *dir)
+{
+    char *path = path_join(log->env->heap, dir, DAMAGE_FILE);
+    struct bytes text;
+    enum err err;
+
+    bytes_init(&text, log->env->heap);
+    err = whole_file_read(log->env->io, path, DAMAGE_FILE_MAX, &text);
+    if (err == E_MALFORMED || (!err && !parse_damage(log, bytes_slice(&text)))) {
+        TRACE(log->env->io, log_damage_file_invalid, path);
+        log->damage.reindex_from = log->damage.compact_from = 0;
+        log->damage.unsaved = true;
+    }
+    bytes_drop(&text);
+    heap_free(log->env->heap, path);
+    return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
+}
+
+static enum err write_damage_file(struct log *log, const char *dir)
+{
+    const struct log_damage *d = &log->damage;
+    struct bytes text;
+    enum err err;
+
+    bytes_init(&text, log->env->heap);
+    bytes_printf(&text, "0\n%lld %lld\n", (long long)d->reindex_from, (long long)d->compact_from);
+    for (int i = 0; i < d->ranges.n; i++)
+        bytes_printf(&text, "%lld %lld\n", (long long)d->ranges.v[i].first, (long long)d->ranges.v[i].end);
+    err = whole_file_replace(log->env->io, dir, DAMAGE_FILE, bytes_slice(&text));
+    bytes_drop(&text);
+    return err;
+}
+
+static enum err remove_damage_file(struct log *log, const char *dir)
+{
+    char *path = path_join(log->env->heap, dir, DAMAGE_FILE);
+    enum err err = path_remove(log->env->io, path);
+
+    heap_free(log->env->heap, path);
+    return err == E_NOENT ? E_OK : err ? err : log_names_sync(log);
+}
+
+enum err log_damage_save(struct log *log)
+{
+    struct log_damage *d = &log->damage;
+    char *dir;
+    enum err err;
+
+    if (!d->unsaved || !log->dir_exists)
+        return E_OK;
+    dir = log_path(log);
+    err = d->ranges.n > 0 || d->reindex_from >= 0 || d->compact_from >= 0 ? write_damage_file(log, dir)
+                                                                          : remove_damage_file(log, dir);
+    heap_free(log->env->heap, dir);
+    d->unsaved = err != E_OK;
+    return err;
+}

@@ -1,0 +1,23 @@
+/* A set of offsets, as sorted ranges that neither overlap nor touch. Pure. A zeroed set is empty. */
+#pragma once
+#include "base/vector.h"
+
+struct offset_range {
+    int64_t first;
+    int64_t end; /* the offset after its last */
+};
+
+struct ranges {
+    VECTOR(struct offset_range);
+};
+
+/* These two return false if the set stays as it was. */
+bool ranges_add(struct ranges *set, struct heap *heap, struct offset_range r);
+bool ranges_remove(struct ranges *set, struct heap *heap, struct offset_range r);
+void ranges_add_all(struct ranges *set, struct heap *heap, const struct ranges *more);
+/* Returns the range that contains `offset`, or else the next one. If there is none, both its fields are INT64_MAX. */
+struct offset_range ranges_next(const struct ranges *set, int64_t offset);
+static inline bool ranges_contain(const struct ranges *set, int64_t offset)
+{
+    return ranges_next(set, offset).first <= offset;
+}

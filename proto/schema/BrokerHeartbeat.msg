@@ -8,6 +8,19 @@ request
     WantShutDown           bool     0+
     OfflineLogDirs         []uuid   1+  tag=0
     CordonedLogDirs        []uuid?  2+  tag=1 default=null
+    # The fields below are weir's own. Each heartbeat has the broker's whole present state, and the controller only keeps the latest.
+    # How often the broker sends heartbeats; 0: it doesn't say.
+    HeartbeatIntervalMs    int32    0+  tag=0x7000
+    # Log directories that have no room for appends, and those whose disk doesn't finish its operations.
+    FullLogDirs            []uuid   0+  tag=0x7001
+    HangingLogDirs         []uuid   0+  tag=0x7002
+    # At most DAMAGED_REPLICAS_MAX (metadata/ailments.h); the controller ignores further ones.
+    DamagedReplicas        []DamagedReplica  0+  tag=0x7003
+        TopicId            uuid     0+
+        PartitionIndex     int32    0+
+        BlocksFollower     bool     0+
+    # Brokers that lead partitions which this one follows, and that don't answer its fetches.
+    UnreachableLeaders     []int32  0+  tag=0x7004 entity=brokerId
 
 response
     ThrottleTimeMs  int32  0+

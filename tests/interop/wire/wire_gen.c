@@ -18,6 +18,12 @@ static void without_ours(const struct proto_type *t, void *msg)
         ((struct EnvelopeRequest *)msg)->time_left_ms = -1;
     if (t == &EnvelopeResponse_type)
         ((struct EnvelopeResponse *)msg)->visible_from = 0;
+    if (t == &BrokerHeartbeatRequest_type) {
+        struct BrokerHeartbeatRequest *r = msg;
+
+        r->heartbeat_interval_ms = 0;
+        r->full_log_dirs.n = r->hanging_log_dirs.n = r->damaged_replicas.n = r->unreachable_leaders.n = 0;
+    }
     if (t == &TransactionLogValue_type)
         ((struct TransactionLogValue *)msg)->last_producer_epoch = -1;
     if (t == &DescribeClusterResponse_type) {

@@ -1,61 +1,21 @@
-"""Reads record batches from a partition's segments. It follows Kafka's format and uses none of weir's code."""
-import glob
-import os
+"""Checks the headers of the batches that a client has written."""
 import struct
+from pathlib import Path
 
-HEADER = struct.Struct(">qiibIhiqqqhii")
-
-
-def _table():
-    out = []
-    for i in range(256):
-        for _ in range(8):
-            i = i >> 1 ^ (0x82F63B78 if i & 1 else 0)
-        out.append(i)
-    return out
-
-
-_CRC = _table()
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for b in data:
-        crc = crc >> 8 ^ _CRC[(crc ^ b) & 0xFF]
-    return crc ^ 0xFFFFFFFF
+from harness.replica_files import NotWhole, read_replica
 
 
 def batches(directory):
-    """Every batch of the partition's directory, in order, as a dict; raises ValueError on an invalid batch."""
-    expect = None
-    for path in sorted(glob.glob(os.path.join(glob.escape(directory), "*.log"))):
-        with open(path, "rb") as f:
-            data = f.read()
-        at = 0
-        while at < len(data):
-            if len(data) - at < HEADER.size:
-                raise ValueError(f"{path}: {len(data) - at} bytes after the last batch")
-            (base, length, epoch, magic, crc, attributes, last, first_time, max_time, producer, producer_epoch,
-             sequence, count) = HEADER.unpack_from(data, at)
-            end = at + 12 + length
-            if end > len(data) or length < HEADER.size - 12:
-                raise ValueError(f"{path}: the batch at {at} is {length} bytes long, of {len(data) - at}")
-            if magic != 2 or crc32c(memoryview(data)[at + 21:end]) != crc:
-                raise ValueError(f"{path}: the batch at {at}: magic {magic}, or its checksum is wrong")
-            if expect is not None and base < expect:
-                raise ValueError(f"{path}: offset {base} after {expect - 1}")
-            expect = base + last + 1
-            yield {"offset": base, "epoch": epoch, "codec": attributes & 7, "log_append_time": bool(attributes & 8),
-                   "last": base + last, "count": count, "first_time": first_time, "max_time": max_time,
-                   "producer": producer, "producer_epoch": producer_epoch, "sequence": sequence}
-            at = end
+    for batch in read_replica(Path(directory)):
+        attributes, producer, sequence, count = struct.unpack_from(">21xh20xq2xii", batch.data)
+        yield {"offset": batch.first, "codec": attributes & 7, "count": count, "producer": producer, "sequence": sequence}
 
 
 def problem(directory, codec, count, idempotent):
     """Why the partition doesn't hold `count` records, all in batches of this codec; None if it does."""
     try:
         got = list(batches(directory))
-    except (ValueError, OSError) as e:
+    except NotWhole as e:
         return str(e)
     if sum(b["count"] for b in got) != count:
         return f"{sum(b['count'] for b in got)} records, not {count}"

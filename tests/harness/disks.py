@@ -1,8 +1,10 @@
 """File systems of a fixed size. A test that makes one needs the marker `root`."""
+import contextlib
 import errno
 import fcntl
 import os
 import struct
+import subprocess
 from pathlib import Path
 
 from harness.process import run
@@ -33,7 +35,7 @@ class Tmpfs:
 
 
 class Image:
-    """`with Image(path, megabytes):` an ext4 file system in a file. It can be shut down, as when a disk dies."""
+    """`with Image(path, megabytes):` an ext4 file system in a file. It can be shut down, as when a disk dies, and frozen()."""
 
     def __init__(self, path, megabytes):
         self.path, self.file, self.megabytes = Path(path), Path(f"{path}.img"), megabytes
@@ -67,11 +69,30 @@ class Image:
         self.file.unlink()
 
 
+@contextlib.contextmanager
+def frozen(image):
+    """`with frozen(image):` each write to the file system waits, as on a disk that hangs. Not even kill -9 ends a process that waits there.
+    So a process of its own thaws the file system when its input ends, which also happens if the test is killed."""
+    script = 'trap "" PIPE; fsfreeze --freeze "$0" && { echo frozen; cat; fsfreeze --unfreeze "$0"; }'
+    with subprocess.Popen(["sh", "-c", script, image.path], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as keeper:
+        assert keeper.stdout.readline() == b"frozen\n"
+        yield
+
+
 def fill_disk(path):
-    """Writes a file that takes all the free space of its file system."""
+    """Makes a file that takes all the free space of its file system."""
     with open(path, "wb", buffering=0) as f:
-        try:
-            while True:
-                f.write(bytes(4096))
-        except OSError as e:
-            assert e.errno == errno.ENOSPC
+        for step in (1 << 20, 1024):
+            try:
+                while True:
+                    os.posix_fallocate(f.fileno(), f.seek(0, os.SEEK_END), step)
+            except OSError as e:
+                assert e.errno == errno.ENOSPC
+
+
+@contextlib.contextmanager
+def full(disk):
+    """`with full(disk):` another program's file takes all its free space."""
+    fill_disk(disk.path / "filler")
+    yield
+    (disk.path / "filler").unlink()

@@ -47,14 +47,18 @@ def key_of(value):
 
 
 class Load(Worker):
-    """A producer that continues through every fault. acked: number of the record -> (partition, offset)."""
+    """A producer that continues through every fault. acked: number of the record -> (partition, offset). pause: seconds between records."""
 
-    def __init__(self, brokers, topic, name="load", idempotent=True, settings=None):
+    def __init__(self, brokers, topic, name="load", idempotent=True, settings=None, pause=0.002):
         super().__init__(name)
-        self.topic, self.idempotent = topic, idempotent
+        self.topic, self.idempotent, self.pause = topic, idempotent, pause
         self.on_hold = False  # while it is true, no new records are sent
         self.acked, self.failed, self.sent, self._newest_acked = {}, [], 0, collections.Counter()
         self._producer = clients.producer(brokers, {**PRODUCER, "enable.idempotence": idempotent, **(settings or {})})
+
+    def record(self, number):
+        """The arguments of produce() for the record with this number."""
+        return {"value": value_of(self.name, number), "partition": number % PARTITIONS}
 
     def _delivered(self, number, error, message):
         if error:
@@ -67,10 +71,10 @@ class Load(Worker):
         while not self.ending.is_set():
             if not self.on_hold and self.sent - len(self.acked) - len(self.failed) < IN_FLIGHT:
                 number, self.sent = self.sent, self.sent + 1
-                self._producer.produce(self.topic, value_of(self.name, number), partition=number % PARTITIONS,
+                self._producer.produce(self.topic, **self.record(number),
                                        on_delivery=lambda error, message, number=number: self._delivered(number, error, message))
                 self._producer.poll(0)
-                time.sleep(0.002)
+                time.sleep(self.pause)
             else:
                 self._producer.poll(0.01)
 
@@ -163,27 +167,31 @@ def check_acked(load, acked, stored):
 
 
 def end_and_check(brokers, *loads):
-    """Ends the loads of one topic, and returns its records. Fails if one is lost or torn, or if an idempotent producer's records are
-    duplicated or out of order."""
+    """Ends the loads of one topic, and returns its records after check_stored()."""
     for load in loads:
         load.end()
     stored = read_all(brokers, loads[0].topic)
+    check_stored(loads, stored)
+    return stored
+
+
+def check_stored(loads, stored):
+    """Fails if a record is lost or torn, or if an idempotent producer's records are duplicated or out of order."""
     for load in loads:
         assert load.acked, f"{load.name} has written nothing"
         check_acked(load, load.acked, stored)
         for partition, records in enumerate(stored if load.idempotent else ()):
             numbers = [number for name, number in records if name == load.name]
             assert numbers == sorted(numbers), f"{load.name}: partition {partition} is out of order"
-    return stored
 
 
 class Transactions(Worker):
     """Writes one transaction after the other, each with a record for every partition, and aborts every fourth.
-    committed: for each transaction True, False, or None if the producer didn't learn the result."""
+    committed: for each transaction True, False, or None if the producer didn't learn the result. pause: seconds between them."""
 
-    def __init__(self, brokers, topic, name):
+    def __init__(self, brokers, topic, name, pause=0):
         super().__init__(name)
-        self.brokers, self.topic, self.committed, self.failed = brokers, topic, [], []
+        self.brokers, self.topic, self.pause, self.committed, self.failed = brokers, topic, pause, [], []
 
     def _new_producer(self):
         producer = clients.producer(self.brokers, {"transactional.id": self.name, "linger.ms": 0, "transaction.timeout.ms": 30000})
@@ -211,7 +219,7 @@ class Transactions(Worker):
 
     def run(self):
         producer = None
-        while not self.ending.is_set():
+        while not self.ending.wait(self.pause):
             self.committed.append(None)
             try:
                 producer = self._new_producer() if producer is None else producer
@@ -244,6 +252,11 @@ def end_and_check_transactions(brokers, *writers):
         return not missing and len(ends) == PARTITIONS
     until("every committed transaction is read", has_read_all, state=lambda: f"{len(missing)} are missing: {sorted(missing)[:5]}")
     consumer.close()
+    check_transactions(writers, seen)
+
+
+def check_transactions(writers, seen):
+    """seen: (partition, name of the writer, number of the transaction) -> how often a consumer with read_committed has read it."""
     for writer in writers:
         for number, committed in enumerate(writer.committed):
             counts = [seen[p, writer.name, number] for p in range(PARTITIONS)]

@@ -1,4 +1,5 @@
 """A private network for one test: namespaces joined by a bridge. It needs root."""
+import contextlib
 import ctypes
 import os
 
@@ -7,6 +8,7 @@ from harness.process import run
 
 SUBNET = "10.77.0"
 NOBODY = "02:00:00:00:00:ee"  # Ethernet frames to this address are dropped silently
+NOWHERE = 250  # the number of a router with that Ethernet address, and of the routing table that leads to it
 CLONE_FS = 0x200
 NAMESPACES = {"mnt": 0x20000, "uts": 0x4000000, "net": 0x40000000}
 
@@ -60,12 +62,14 @@ def add_host(number):
 
 class Network:
     """Moves each member of a cluster that hasn't started yet to a host of its own. Packets between two members can be dropped silently, in
-    either direction. The test itself runs on the bridge, and reaches every member at all times."""
+    either direction. The test itself runs on the bridge, and reaches every member that isn't unplugged."""
 
     def __init__(self, cluster):
         isolate()
         self._namespaces, self._dropped = {member: add_host(member.id) for member in cluster.nodes}, set()
         for member, namespace in self._namespaces.items():
+            ip(f"neigh add {address(NOWHERE)} lladdr {NOBODY} dev eth0 nud permanent",
+               f"route add default via {address(NOWHERE)} table {NOWHERE}", namespace=namespace)
             member.host, member.prefix = address(member.id), ["ip", "netns", "exec", namespace]
             if member.id in member.voters:
                 member.voters[member.id] = member.controller_address  # all members share this dictionary
@@ -89,3 +93,25 @@ class Network:
         while self._dropped:
             sender, receiver = self._dropped.pop()
             self._route(sender, receiver, mac(receiver.id))
+
+    @contextlib.contextmanager
+    def broker_port_blocked(self, senders, receivers):
+        """Drops what the senders send to the receivers' broker listeners. Raft and heartbeats still pass."""
+        def change_rules(verb):
+            for sender in senders:
+                ip(*(f"rule {verb} to {receiver.host} ipproto tcp dport {receiver.port} table {NOWHERE}" for receiver in receivers),
+                   namespace=self._namespaces[sender])
+        change_rules("add")
+        try:
+            yield
+        finally:
+            change_rules("del")
+
+    @contextlib.contextmanager
+    def unplugged(self, member):
+        """Drops all packets from and to the member, those of clients too."""
+        ip(f"link set port{member.id} nomaster")
+        try:
+            yield
+        finally:
+            ip(f"link set port{member.id} master br0")

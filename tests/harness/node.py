@@ -1,5 +1,6 @@
 """A node of weir, and weir's commands."""
 import json
+import shutil
 
 from harness import BIN, VARIANT
 from harness.ports import free_port
@@ -89,6 +90,12 @@ class Member(Node):
         self.write_config()
         self.program.format("-t", CLUSTER_ID, "-c", self.config, *self.format_flags)
         self.formatted = True
+
+    def replace_disk(self):
+        """Gives the stopped member an empty directory."""
+        shutil.rmtree(self.data)
+        self.data.mkdir()
+        self.format()
 
     def prepare(self):
         if not self.formatted:

@@ -1,5 +1,6 @@
 """As much of Kafka's protocol as an attacker needs: frames, a record batch, and a few requests that show that a node works."""
 import ctypes
+import functools
 import socket
 import struct
 import time
@@ -10,23 +11,15 @@ from harness.wait import LIMIT
 PRODUCE, FETCH, METADATA, API_VERSIONS, CREATE_TOPICS, DESCRIBE_QUORUM = 0, 1, 3, 18, 19, 55
 
 
-def crc32c_table():
-    table = []
-    for n in range(256):
-        for _ in range(8):
-            n = (n >> 1) ^ 0x82F63B78 if n & 1 else n >> 1
-        table.append(n)
-    return table
-
-
-TABLE = crc32c_table()
+@functools.cache
+def library(name, function, result=ctypes.c_size_t):
+    f = getattr(ctypes.CDLL(name), function)
+    f.restype = result
+    return f
 
 
 def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc = TABLE[(crc ^ byte) & 255] ^ (crc >> 8)
-    return crc ^ 0xFFFFFFFF
+    return library("libisal.so.2", "crc32_iscsi", ctypes.c_uint32)(bytes(data), len(data), -1) ^ 0xFFFFFFFF
 
 
 def varint(n):
@@ -132,12 +125,6 @@ def check_serves(node):
     with Connection(node.bootstrap) as c:
         assert c.exchange(request(API_VERSIONS, 0, b""))[4:6] == b"\0\0"
         c.exchange(request(METADATA, 1, struct.pack(">i", 0)))
-
-
-def library(name, function, result=ctypes.c_size_t):
-    f = getattr(ctypes.CDLL(name), function)
-    f.restype = result
-    return f
 
 
 def compress(codec, data):

@@ -1,16 +1,14 @@
 """Writes and reads single records of one partition. Nothing is retried, so the test sees each error code."""
-import functools
 import struct
 
 from confluent_kafka import KafkaError, TopicPartition
 
 from harness import clients, wire
-from harness.wait import until
+from harness.wait import LIMIT, until
 
 
-@functools.lru_cache
 def batch_of(value):
-    """A batch with one record. It is cached, because computing the CRC of a large value is slow in Python."""
+    """A batch with one record."""
     return wire.batch(wire.record(0, value))
 
 
@@ -19,9 +17,9 @@ def large_value(offset):
     return b"%d" % (offset % 7) * 60000
 
 
-def produce(node, topic, value, partition=0):
+def produce(node, topic, value, partition=0, timeout=LIMIT):
     """Returns the error code and the offset."""
-    with wire.Connection(node.bootstrap) as connection:
+    with wire.Connection(node.bootstrap, timeout) as connection:
         return wire.produce_error(connection.exchange(wire.produce(topic, batch_of(value), partition=partition)))
 
 

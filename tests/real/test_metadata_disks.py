@@ -12,12 +12,6 @@ from real.controllers import (TOPIC_ALREADY_EXISTS, all_output, create_topics, o
                               wait_for_voters, watch)
 
 
-def replace_disk(node):
-    shutil.rmtree(node.data)
-    node.data.mkdir()
-    node.format()
-
-
 @pytest.mark.tsan
 def test_voter_with_an_empty_disk_votes_again(cluster):
     """First a follower's disk is replaced, then the leader's. Each becomes a voter again by itself, and the leader logs each step. After
@@ -29,7 +23,7 @@ def test_voter_with_an_empty_disk_votes_again(cluster):
         victim = leader if role == "leader" else others(cluster.nodes, leader)[0]
         second, third = others(cluster.nodes, victim)
         victim.kill()
-        replace_disk(victim)
+        victim.replace_disk()
         create_topics(third, f"without-{role}")
         victim.start()
         wait_for_voters(cluster, cluster.nodes)
@@ -54,7 +48,7 @@ def test_two_empty_disks_elect_no_leader(cluster, tmp_path):
         victim.kill()
     old_disk = shutil.copytree(victims[0].data, tmp_path / "old disk", symlinks=True)
     for victim in victims:
-        replace_disk(victim)
+        victim.replace_disk()
         victim.start(wait=False)
     survivor.wait_for_output("2 of 3 voters have lost their directories")
 

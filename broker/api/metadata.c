@@ -225,6 +225,18 @@ static bool add_next_requested(struct long_response *to, struct request *r, void
 
 /* ---- the response ---- */
 
+/* A broker that has just been fenced stays listed for producers and consumers (node/fenced_brokers.h). A request without topics doesn't
+ * get it: that is how admin clients look for brokers to call, and some would wait for this one until their timeout. */
+static bool is_listed(const struct request *r, const struct node_view *n)
+{
+    const struct MetadataRequest *in = r->in;
+
+    if (node_alive(n))
+        return true;
+    return n->at && (in->topics.n > 0 || wants_all_topics(r)) &&
+           fenced_brokers_is_recent(&r->net->fenced, n->id, loop_now(r->net->loop));
+}
+
 static void add_brokers(struct request *r, const struct cluster_view *c)
 {
     struct MetadataResponse *out = r->out;
@@ -232,7 +244,7 @@ static void add_brokers(struct request *r, const struct cluster_view *c)
 
     PROTO_ARRAY_NEW(&r->arena, MetadataResponse_MetadataResponseBroker, out->brokers, c->n);
     for (int i = 0; i < c->n; i++)
-        if (node_alive(&c->v[i]))
+        if (is_listed(r, &c->v[i]))
             out->brokers.v[n++] =
                 (struct MetadataResponse_MetadataResponseBroker){.node_id = c->v[i].id,
                                                                  .host = c->v[i].at->host,

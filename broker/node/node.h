@@ -28,6 +28,7 @@
 #include "base/io.h"
 #include "base/map.h"
 #include "broker/config/config.h"
+#include "broker/node/fenced_brokers.h"
 #include "broker/node/host_lookup.h"
 #include "broker/node/state_memory.h"
 #include "metadata/image.h"
@@ -110,6 +111,7 @@ struct net_loop {
     struct net *net;                /* connections and their requests (net/net.h) */
     struct pool_queue dialing;      /* for the connections that it opens (node/host_lookup.h) */
     struct list broker_connections; /* connections of brokers: controller/controller_tasks.c */
+    struct fenced_brokers fenced;
     struct fetch_sessions *sessions;
     uint64_t access_version;                       /* grows when topics, partitions or ACLs change */
     struct codec_cache *codecs;                    /* for batch_check() */

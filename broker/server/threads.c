@@ -44,6 +44,8 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
     n->config = now->config;
     n->access_version += !old || old->image->topics.root != now->image->topics.root ||
                          old->image->acls.root != now->image->acls.root;
+    if (old)
+        fenced_brokers_update(&n->fenced, n->node->heap, old->image, now->image, loop_now(n->loop));
     net_on_new_image(n->net);
     topic_rules_on_new_image(n->rules, old, now);
     transaction_checks_on_new_image(n->transaction_checks, old);
@@ -108,6 +110,7 @@ void loops_free(struct server *s)
         struct net_loop *l = n->net[i];
         net_free(l->net);
         codec_cache_drop(l->codecs);
+        fenced_brokers_drop(&l->fenced, n->heap);
         fetch_sessions_drop(l->sessions);
         topic_rules_drop(l->rules);
         heap_free(n->heap, l->rules);

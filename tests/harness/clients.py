@@ -1,7 +1,10 @@
 """Debian's librdkafka as a client. `brokers` is a node, a cluster, or anything else that has `bootstrap`."""
+import struct
+
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
+from harness import wire
 from harness.wait import LIMIT, until
 
 # librdkafka waits up to 10 s before it connects again to a node that was down.
@@ -32,8 +35,16 @@ def topics(brokers):
 
 
 def broker_ids(brokers):
-    """The ids of the brokers that aren't fenced, from one of the brokers."""
-    return set(admin(brokers).list_topics(timeout=LIMIT).brokers)
+    """The ids of the brokers that aren't fenced, from one of the brokers. A client that asks for topics would get a few more."""
+    with wire.Connection(brokers.bootstrap.split(",")[0]) as connection:
+        response = connection.exchange(wire.request(wire.METADATA, 1, struct.pack(">i", 0)))
+    ids, at = set(), 8
+    for _ in range(struct.unpack_from(">i", response, 4)[0]):
+        broker_id, host_length = struct.unpack_from(">ih", response, at)
+        ids.add(broker_id)
+        at += 10 + host_length
+        at += 2 + max(struct.unpack_from(">h", response, at)[0], 0)  # the rack
+    return ids
 
 
 def partitions(brokers, topic):

@@ -9,7 +9,7 @@ from harness import clients
 from harness.cluster import Cluster
 from harness.load import PARTITIONS, Load, end_and_check
 from harness.node import BROKER, CONTROLLER
-from harness.wait import LIMIT, until
+from harness.wait import until
 from real.controllers import (FREQUENT_SNAPSHOTS, METADATA_LOG, create_topics, current_quorum, first_number, segments, snapshots,
                               topic_names, wait_for_equal_logs, wait_for_topics)
 
@@ -46,7 +46,7 @@ def test_killed_broker_starts_from_its_own_copy(tmp_path):
     clients.create_topic(survivor, "before", PARTITIONS)
     wait_for_equal_logs(cluster)
     victim.kill()
-    until("the killed broker is fenced", lambda: set(clients.admin(survivor).list_topics(timeout=LIMIT).brokers) == {survivor.id})
+    until("the killed broker is fenced", lambda: clients.broker_ids(survivor) == {survivor.id})
     clients.create_topic(survivor, "meanwhile", PARTITIONS)
     victim.start()
     assert int(re.search(r"loaded the log up to offset (\d+)", victim.output())[1]) > 10

@@ -45,12 +45,14 @@ typedef VECTOR(struct open_transaction) open_transactions;
 
 /* Sends ListTransactions to each broker, filtered by these producer ids (n = 0: no filter). Returns true if all calls in `out`
  * succeeded. */
-static bool transactions_list(struct tool *t, const struct MetadataResponse *m, int64_t *producer_ids, int n,
-                              calls *out)
+static bool transactions_list(struct tool *t, int64_t *producer_ids, int n, calls *out)
 {
+    const struct MetadataResponse *m = coordinator_list_brokers(t);
     struct ListTransactionsRequest *in = session_request(t, API_ListTransactions);
     const char *pattern = flag_text(&t->flags, "transactional-id-pattern");
 
+    if (!m)
+        return false;
     in->producer_id_filters.v = producer_ids;
     in->producer_id_filters.n = n;
     in->duration_filter = flag_number(&t->flags, "duration-filter");
@@ -77,11 +79,10 @@ static void print_transaction_list(struct tool *t)
                                             COLUMN("TransactionState", "{transactionState}"),
                                             {0}};
     static const struct layout layout = {.columns = columns, .padding = PAD_TABS};
-    const struct MetadataResponse *m = coordinator_list_brokers(t);
     calls lists = {0};
     struct rows *r = &t->rows;
 
-    if (!m || !transactions_list(t, m, NULL, 0, &lists))
+    if (!transactions_list(t, NULL, 0, &lists))
         return;
     rows_begin(r, NULL, &layout);
     for (int i = 0; i < lists.n; i++) {
@@ -420,15 +421,14 @@ static bool find_old_transactions(struct tool *t, const struct MetadataResponse 
 }
 
 /* Asks the coordinators to describe the transactions of these producers. true: all calls in `out` have a response. */
-static bool describe_old_transactions(struct tool *t, const struct MetadataResponse *m,
-                                      const open_transactions *suspects, calls *out)
+static bool describe_old_transactions(struct tool *t, const open_transactions *suspects, calls *out)
 {
     int64_t *ids = arena_alloc(session_arena(t), (size_t)suspects->n * sizeof(*ids));
     calls lists = {0};
 
     for (int i = 0; i < suspects->n; i++)
         ids[i] = suspects->v[i].producer->producer_id;
-    if (!transactions_list(t, m, ids, suspects->n, &lists))
+    if (!transactions_list(t, ids, suspects->n, &lists))
         return false;
     for (int i = 0; i < lists.n; i++) {
         const struct ListTransactionsResponse *listed = lists.v[i]->out;
@@ -481,7 +481,7 @@ static void find_hanging(struct tool *t)
     struct rows *r = &t->rows;
 
     if (!m || !find_old_transactions(t, m, &suspects) ||
-        (suspects.n && !describe_old_transactions(t, m, &suspects, &described)))
+        (suspects.n && !describe_old_transactions(t, &suspects, &described)))
         return;
     rows_begin(r, NULL, &layout);
     for (int i = 0; i < suspects.n; i++) {

@@ -68,5 +68,8 @@ void broker_heartbeat(struct request *r)
         return;
     track_broker_connection(r, in->request->broker_id, in->request->broker_epoch,
                             in->request->current_metadata_offset < 0);
-    control_decide_with_input(r, decide_broker_heartbeat, in, heartbeat_failed);
+    if (in->request->current_metadata_offset < 0 && in->request->heartbeat_interval_ms > 0)
+        handle_fast_heartbeat(r);
+    else
+        control_decide_with_input(r, decide_broker_heartbeat, in, heartbeat_failed);
 }

@@ -11,7 +11,10 @@ enum {
     ELECTIONS_MAX = 1000,
     /* A new controller waits this long before it looks for leaderless partitions. By then it has fenced the brokers that died with the
      * previous controller. */
-    LEADERLESS_CHECK_MS = 1000
+    LEADERLESS_CHECK_MS = 1000,
+    /* No session is shortened to less than this many election timeouts. A controller that is cut off from all other nodes gives up its
+     * leadership within two of them, and so before it would fence every broker. */
+    SESSION_MIN_ELECTIONS = 3
 };
 
 /* Elections that run periodically, one kind at a time. */
@@ -166,6 +169,36 @@ void controller_tasks_after_decision(struct controller_tasks *t, const struct co
 {
     if (call->handler->key == API_BrokerHeartbeat)
         broker_liveness_after_heartbeat(t->liveness, call->in, call->out, call->ctl.after);
+}
+
+/* ---- fast heartbeats ---- */
+
+struct fast_heartbeat {
+    struct msg call;
+    struct request *request;
+};
+
+static void note_fast_heartbeat(struct msg *call)
+{
+    const struct request *r = container_of(call, struct fast_heartbeat, call)->request;
+    struct controller_tasks *t = control_tasks(r->net->node->control);
+
+    broker_liveness_fast_heartbeat(t->liveness, r->in, now_ms(t));
+    loop_return(call);
+}
+
+static void on_fast_heartbeat_noted(struct msg *call)
+{
+    request_respond(container_of(call, struct fast_heartbeat, call)->request);
+}
+
+void handle_fast_heartbeat(struct request *r)
+{
+    struct fast_heartbeat *h = arena_alloc(&r->arena, sizeof(*h));
+
+    h->request = r;
+    loop_call(r->net->loop, control_loop(r->net->node->control), &h->call, note_fast_heartbeat,
+              on_fast_heartbeat_noted);
 }
 
 /* ---- connections of brokers ---- */
@@ -367,6 +400,19 @@ void controller_tasks_stop(struct controller_tasks *t, struct msg *ended)
     port_prober_stop(t->prober, ended);
 }
 
+/* If the operator has chosen a session timeout, it applies to all brokers. */
+static struct liveness_rules liveness_rules_of(const struct config *c)
+{
+    int64_t session_ms = config_int(c, C_broker_session_timeout_ms);
+    int64_t min_ms = SESSION_MIN_ELECTIONS * config_int(c, C_quorum_election_ms);
+
+    if (config_is_given(c, C_broker_session_timeout_ms) || min_ms > session_ms)
+        min_ms = session_ms;
+    return (struct liveness_rules){.grace_ms = config_int(c, C_broker_fence_grace_ms),
+                                   .session_ms = session_ms,
+                                   .session_min_ms = min_ms};
+}
+
 struct controller_tasks *controller_tasks_new(struct node *node, struct loop *control,
                                               const struct controller_tasks_ops *ops)
 {
@@ -376,8 +422,7 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
                                                  .fence = submit_fence_request,
                                                  .reconnect = force_broker_reconnect,
                                                  .arg = t};
-    const struct liveness_rules rules = {.grace_ms = config_int(c, C_broker_fence_grace_ms),
-                                         .session_ms = config_int(c, C_broker_session_timeout_ms)};
+    const struct liveness_rules rules = liveness_rules_of(c);
     int64_t every_ms = config_int(c, C_leader_imbalance_check_interval_seconds) * 1000;
 
     t->node = node;

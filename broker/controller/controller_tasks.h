@@ -5,7 +5,7 @@
  *   - it elects leaders outside the ISR where unclean.leader.election.enable allows it
  *   - shortly after it became active, it elects the leaders that the previous controller didn't get to elect
  *
- * Loop:   the control loop, but track_broker_connection() runs on the connection's loop. `submit` may run inside the
+ * Loop:   the control loop, but the last two functions run on the connection's loop. `submit` may run inside the
  *         other functions.
  * Memory: the image is lent until the next one. */
 #pragma once
@@ -34,6 +34,8 @@ void controller_tasks_after_decision(struct controller_tasks *o, const struct co
 void controller_tasks_stop(struct controller_tasks *o, struct msg *ended);
 void controller_tasks_drop(struct controller_tasks *o);
 
+/* Notes a fast heartbeat (liveness/liveness_client.h) and responds to it. Nothing is decided. Call it on the request's loop. */
+void handle_fast_heartbeat(struct request *r);
 /* A heartbeat arrived on this connection, on its loop. The connection counts for that broker until it
  * closes. dedicated: it exists only for liveness, so the controller may close it to see whether the broker
  * reconnects. */

@@ -3,6 +3,9 @@
 #include "base/vector.h"
 #include "proto_gen.h"
 
+enum { CHECKS_PER_SESSION = 6 };
+
+/* Its times are those of running_ms(). */
 struct known_broker {
     int32_t id;
     int64_t epoch;
@@ -37,7 +40,19 @@ struct broker_liveness {
     VECTOR(struct early_connections) early;
     bool leads;
     int64_t leads_ms;
+    int64_t due_ms;     /* of the next check, by the caller's clock; INT64_MAX: none */
+    int64_t stalled_ms; /* how long checks have been overdue, in all */
 };
+
+/* Converts the caller's time to a clock that stands still while a check is overdue (rule 6). */
+static int64_t running_ms(struct broker_liveness *w, int64_t now_ms)
+{
+    if (now_ms > w->due_ms) {
+        w->stalled_ms += now_ms - w->due_ms;
+        w->due_ms = now_ms;
+    }
+    return now_ms - w->stalled_ms;
+}
 
 /* The index of a broker, or where it would be inserted. */
 static int broker_index(const struct broker_liveness *w, int32_t id)
@@ -106,13 +121,14 @@ static void early_connections_adjust(struct broker_liveness *w, int32_t id, int6
 
 static void broker_reset(struct broker_liveness *w, struct known_broker *b, int32_t id, int64_t epoch)
 {
-    *b = (struct known_broker){.id = id,
-                               .epoch = epoch,
-                               .n_open = early_connections_take(w, id, epoch),
-                               .evidence = {.heard_ms = w->leads_ms, .closed_ms = -1, .refused_ms = -1},
-                               .probed_ms = -LIVENESS_PROBE_MS,
-                               .reconnect_asked_ms = -1,
-                               .offset = -1};
+    *b = (struct known_broker){
+        .id = id,
+        .epoch = epoch,
+        .n_open = early_connections_take(w, id, epoch),
+        .evidence = {.heard_ms = w->leads_ms, .full_ms = w->leads_ms, .closed_ms = -1, .refused_ms = -1},
+        .probed_ms = -LIVENESS_PROBE_MS,
+        .reconnect_asked_ms = -1,
+        .offset = -1};
 }
 
 static struct known_broker *broker_find_or_add(struct broker_liveness *w, int32_t id, int64_t epoch)
@@ -149,16 +165,28 @@ void broker_liveness_set_image(struct broker_liveness *w, const struct image *im
     w->brokers.n = n;
 }
 
+/* Rule 3. This controller may itself have been cut off until now, so even a silent broker gets some time. */
+static void restart_session(const struct broker_liveness *w, struct liveness_evidence *e, int64_t now_ms)
+{
+    int64_t earliest = e->interval_ms > 0 ? now_ms - liveness_session_ms(e, &w->rules) / 2 : now_ms;
+
+    if (e->heard_ms < earliest)
+        e->heard_ms = earliest;
+    e->full_ms = now_ms;
+    e->closed_ms = e->closed_ms < 0 ? -1 : now_ms;
+    e->refused_ms = -1;
+}
+
 void broker_liveness_set_active(struct broker_liveness *w, bool leads, int64_t now_ms)
 {
+    now_ms = running_ms(w, now_ms);
+    w->due_ms = INT64_MAX;
     w->leads = leads;
     w->leads_ms = now_ms;
     for (int i = 0; leads && i < w->brokers.n; i++) {
         struct known_broker *b = &w->brokers.v[i];
 
-        /* A broker that had a connection here and has none now is suspected at once. */
-        b->evidence = (struct liveness_evidence){
-            .heard_ms = now_ms, .closed_ms = b->evidence.closed_ms < 0 ? -1 : now_ms, .refused_ms = -1};
+        restart_session(w, &b->evidence, now_ms);
         b->offset = -1;
         b->leaving = b->probing = b->fencing = b->silent = false;
     }
@@ -188,7 +216,19 @@ void broker_liveness_disconnected(struct broker_liveness *w, int32_t id, int64_t
     if (!b)
         early_connections_adjust(w, id, epoch, -1);
     else if (b->n_open > 0 && --b->n_open == 0)
-        b->evidence.closed_ms = now_ms;
+        b->evidence.closed_ms = running_ms(w, now_ms);
+}
+
+void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct BrokerHeartbeatRequest *in,
+                                    int64_t now_ms)
+{
+    struct known_broker *b = broker_find_epoch(w, in->broker_id, in->broker_epoch);
+
+    if (!b)
+        return;
+    b->evidence.heard_ms = running_ms(w, now_ms);
+    b->evidence.interval_ms = in->heartbeat_interval_ms;
+    b->silent = false;
 }
 
 void broker_liveness_probed(struct broker_liveness *w, int32_t id, int64_t epoch, bool refused,
@@ -200,7 +240,7 @@ void broker_liveness_probed(struct broker_liveness *w, int32_t id, int64_t epoch
         return;
     b->probing = false;
     if (refused)
-        b->evidence.refused_ms = now_ms;
+        b->evidence.refused_ms = running_ms(w, now_ms);
 }
 
 void broker_liveness_fence_done(struct broker_liveness *w, int32_t id)
@@ -236,6 +276,7 @@ static int64_t check_broker(struct broker_liveness *w, struct known_broker *b, c
                             int64_t now_ms)
 {
     int64_t due = suspect_if_silent(w, b, now_ms);
+    int64_t regular = now_ms + w->rules.session_min_ms / CHECKS_PER_SESSION + 1;
     struct liveness_result j = liveness_evaluate(&b->evidence, &w->rules, now_ms);
 
     if (j.verdict == LIVENESS_DEAD) {
@@ -250,7 +291,8 @@ static int64_t check_broker(struct broker_liveness *w, struct known_broker *b, c
         b->probed_ms = now_ms;
         w->ops.probe(w->ops.arg, in);
     }
-    return due < j.check_at_ms ? due : j.check_at_ms;
+    due = due < j.check_at_ms ? due : j.check_at_ms;
+    return due < regular ? due : regular;
 }
 
 int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
@@ -259,6 +301,7 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
 
     if (!w->leads || !w->image)
         return next;
+    now_ms = running_ms(w, now_ms);
     for (int i = 0; i < w->brokers.n; i++) {
         const struct image_broker *in = image_broker(w->image, w->brokers.v[i].id);
         int64_t again;
@@ -269,7 +312,8 @@ int64_t broker_liveness_check(struct broker_liveness *w, int64_t now_ms)
         again = check_broker(w, &w->brokers.v[i], in, now_ms);
         next = again < next ? again : next;
     }
-    return next;
+    w->due_ms = next == INT64_MAX ? next : next + w->stalled_ms;
+    return w->due_ms;
 }
 
 /* ---- what the controller's decisions need to know ---- */
@@ -296,13 +340,14 @@ void broker_liveness_before_registration(struct broker_liveness *w, struct broke
 {
     struct known_broker *b = broker_find(w, r->request->broker_id);
     const struct image_broker *in = b ? image_broker(w->image, b->id) : NULL;
-    bool heard = b && now_ms - b->evidence.heard_ms < w->rules.session_ms;
+    int64_t running = running_ms(w, now_ms);
+    bool heard = b && running - b->evidence.heard_ms < w->rules.session_ms;
 
     r->connected = heard && b->n_open > 0;
     if (b && is_self(w, b))
         r->connected = true;
     else if (b && broker_is_restarted(in, r->request))
-        r->connected = blocks_registration(w, b, r->connected, now_ms);
+        r->connected = blocks_registration(w, b, r->connected, running);
     r->session = r->connected || (heard && !in->reg.fenced);
 }
 
@@ -331,7 +376,7 @@ void broker_liveness_before_heartbeat(struct broker_liveness *w, struct broker_h
     b->lowest_offset = INT64_MAX;
     if (!k) /* a stale or unknown epoch: the heartbeat will be refused */
         return;
-    k->evidence.heard_ms = now_ms;
+    k->evidence.heard_ms = k->evidence.full_ms = running_ms(w, now_ms);
     k->silent = false;
     if (b->request->current_metadata_offset > k->offset)
         k->offset = b->request->current_metadata_offset;
@@ -360,6 +405,7 @@ struct broker_liveness *broker_liveness_new(struct heap *h, int32_t self, const 
     w->heap = h;
     w->self = self;
     w->self_epoch = -1;
+    w->due_ms = INT64_MAX;
     w->rules = *rules;
     w->ops = *ops;
     return w;

@@ -9,11 +9,12 @@
  *
  * The port of a suspected broker is probed at once, then every 50 ms.
  *
- * 1. Only the active controller suspects, probes and fences, and only it notes heartbeats. Every controller
- *    counts connections.
+ * 1. Only the active controller suspects, probes and fences, and only it notes full heartbeats. Every controller
+ *    counts connections and notes fast heartbeats (liveness_client.h).
  * 2. What is known of a broker belongs to one broker epoch and is forgotten when the next one begins.
  *    Connections of an epoch that isn't in the image yet are counted until it is.
- * 3. A new active controller treats all brokers as if they had just sent a heartbeat. It suspects at once those
+ * 3. A new active controller treats brokers as if they had just sent a heartbeat. But if it has been getting a broker's
+ *    fast heartbeats, that broker's session goes on, with at least half of it left. It suspects at once the brokers
  *    whose last connection here has closed. After LIVENESS_PROBE_MS it suspects those that have neither
  *    connected nor sent a heartbeat.
  * 4. Each broker has at most one probe and one fencing in progress. The broker in this process is never
@@ -22,6 +23,8 @@
  *    the same log directories, the controller closes the old connections that exist only for liveness
  *    (liveness_client.h). A live broker reconnects. One that doesn't reconnect within LIVENESS_RECONNECT_MS
  *    doesn't block the registration. With other directories the new process waits for the session timeout.
+ * 6. Time doesn't count while a check is overdue: the controller is paused or busy then, and heartbeats may be waiting
+ *    for it. So that it notices this, checks are due several times in each session.
  * Loop:  the control loop. The callbacks in `ops` run only inside broker_liveness_check(); `reconnect` runs in
  *        broker_liveness_before_registration().
  * Times: milliseconds of one monotonic clock. */
@@ -37,7 +40,7 @@ struct broker_liveness_ops {
     /* Fences the broker. Report the result with broker_liveness_fence_done(). */
     void (*fence)(void *arg, int32_t id, int64_t epoch, const char *why);
     /* Closes the broker's liveness connections. broker_liveness_disconnected() follows and, if the broker is
-     * alive, _connected() and _before_heartbeat(). */
+     * alive, _connected() and a heartbeat. */
     void (*reconnect)(void *arg, int32_t id, int64_t epoch);
     void *arg;
 };
@@ -54,6 +57,8 @@ void broker_liveness_set_own_epoch(struct broker_liveness *w, int64_t epoch);
 /* A broker has sent its first heartbeat on a connection, or such a connection has closed. */
 void broker_liveness_connected(struct broker_liveness *w, int32_t id, int64_t epoch);
 void broker_liveness_disconnected(struct broker_liveness *w, int32_t id, int64_t epoch, int64_t now_ms);
+void broker_liveness_fast_heartbeat(struct broker_liveness *w, const struct BrokerHeartbeatRequest *in,
+                                    int64_t now_ms);
 void broker_liveness_probed(struct broker_liveness *w, int32_t id, int64_t epoch, bool refused,
                             int64_t now_ms);
 void broker_liveness_fence_done(struct broker_liveness *w, int32_t id);

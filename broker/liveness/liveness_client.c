@@ -19,7 +19,7 @@ struct voter_connection {
     struct BrokerHeartbeatRequest in;
     struct arena arena;
     struct backoff backoff;
-    int64_t sent_epoch; /* the broker epoch that was sent on this connection; -1: none */
+    int64_t sent_epoch; /* the broker epoch that was sent on this connection; -1: none, or it is due again */
     bool sending;
     bool wanted; /* it is a voter */
     bool dead;   /* reported dead */
@@ -29,6 +29,7 @@ struct liveness_client {
     struct node *node;
     struct loop *control;
     struct liveness_client_ops ops;
+    int32_t interval_ms; /* of fast heartbeats; 0: none are sent */
     /* ---- control loop ---- */
     struct net_loop *net; /* NULL: not open yet */
     int32_t voters[QUORUM_VOTERS_MAX];
@@ -41,8 +42,23 @@ struct liveness_client {
     struct voter_connection *connections[LIVENESS_VOTERS_MAX];
     int n;
     int64_t epoch_to_send; /* the broker epoch that all voters should get; -1: none yet */
+    struct timer repeat;
     bool ending;
 };
+
+int64_t full_heartbeat_interval_ms(const struct config *c)
+{
+    int64_t ms = config_int(c, C_broker_heartbeat_interval_ms);
+
+    return ms > FULL_HEARTBEAT_MS ? ms : FULL_HEARTBEAT_MS;
+}
+
+static int32_t fast_heartbeat_interval_ms(const struct config *c)
+{
+    int64_t ms = config_int(c, C_broker_heartbeat_interval_ms);
+
+    return ms >= FULL_HEARTBEAT_MS ? 0 : ms < 1 ? 1 : (int32_t)ms;
+}
 
 /* ---- reports to the control loop ---- */
 
@@ -92,6 +108,7 @@ static void send_heartbeat_if_needed(struct voter_connection *at)
     at->in.broker_id = p->node->id;
     at->in.broker_epoch = p->epoch_to_send;
     at->in.current_metadata_offset = -1;
+    at->in.heartbeat_interval_ms = p->interval_ms;
     at->call = (struct node_call){.to = to_node(at->node),
                                   .api_key = API_BrokerHeartbeat,
                                   .in = &at->in,
@@ -143,7 +160,7 @@ static struct voter_connection *find_or_add_connection(struct liveness_client *p
     at->node = node;
     at->sent_epoch = -1;
     backoff_init(&at->backoff, on_retry);
-    at->backoff.max_ms = BACKOFF_BACKGROUND_MAX_MS;
+    at->backoff.max_ms = p->interval_ms > 0 ? p->interval_ms : BACKOFF_BACKGROUND_MAX_MS;
     arena_init(&at->arena, p->node->heap, SIZE_MAX);
     p->connections[p->n++] = at;
     return at;
@@ -158,6 +175,22 @@ static void on_connection_ended(void *arg, int32_t node)
     if (!p->ending && !at->sending && !backoff_is_waiting(&at->backoff))
         timer_set(p->net->loop, &at->backoff.timer,
                   loop_now(p->net->loop) + LIVENESS_RECONNECT_DELAY_MS * NS_PER_MS);
+}
+
+/* Sends each voter a heartbeat, and repeats that if they are fast. A node that has no other voter to call sets no timer. */
+static void send_heartbeats(struct liveness_client *p)
+{
+    for (int i = 0; i < p->n; i++) {
+        p->connections[i]->sent_epoch = -1;
+        send_heartbeat_if_needed(p->connections[i]);
+    }
+    if (p->interval_ms > 0 && p->n > 0 && p->epoch_to_send >= 0)
+        timer_set(p->net->loop, &p->repeat, loop_now(p->net->loop) + p->interval_ms * NS_PER_MS);
+}
+
+static void on_repeat_timer(struct timer *timer)
+{
+    send_heartbeats(container_of(timer, struct liveness_client, repeat));
 }
 
 struct voter_update {
@@ -193,8 +226,8 @@ static void apply_voter_update(struct msg *msg)
             channel_cancel(p->channel, at->node);
             post_voter_status(at, false);
         }
-        send_heartbeat_if_needed(at);
     }
+    send_heartbeats(p);
     heap_free(p->node->heap, update);
 }
 
@@ -252,6 +285,8 @@ struct liveness_client *liveness_client_new(struct node *node, struct loop *cont
     p->node = node;
     p->control = control;
     p->ops = *ops;
+    p->interval_ms = fast_heartbeat_interval_ms(node->config);
+    p->repeat.fire = on_repeat_timer;
     p->epoch = p->epoch_to_send = -1;
     return p;
 }
@@ -261,6 +296,7 @@ static void stop_on_net_loop(struct msg *msg)
     struct liveness_client *p = container_of(msg, struct liveness_client, stop);
 
     p->ending = true;
+    timer_stop(&p->repeat);
     for (int i = 0; i < p->n; i++)
         backoff_reset(&p->connections[i]->backoff);
     channel_stop(p->channel, p->stopped);

@@ -1,17 +1,21 @@
-/* Lets every voter detect this broker's death. The broker keeps a connection to each of them and sends one
- * BrokerHeartbeat on it. When the process ends, the kernel closes the connection. So the next active
- * controller knows of a dead broker at once, even if the leader changes at the same time (broker_liveness.h).
+/* Lets every voter detect this broker's death. The broker keeps a connection to each of them and sends
+ * BrokerHeartbeat on it. When the process ends, the kernel closes the connection; when the machine vanishes, the heartbeats
+ * stop. So the next active controller knows of a dead broker, even if the leader changes at the same time (broker_liveness.h).
  *
  *     control loop                   net[0]
  *     liveness_client_set_voters ─┐
  *     liveness_client_set_epoch  ─┴─► each voter: connect, send BrokerHeartbeat ──► api/brokers.c counts it
  *                                        ▲
- *                                        └── again when the connection ended, or with a new epoch
+ *                                        └── again when the connection ended, with a new epoch, or by timer
  *
  * Voters:    those of the newest configuration, the active controller included.
  * Heartbeat: its CurrentMetadataOffset is -1, so it never unfences this broker, and the response isn't used.
  *            The active controller may close the connection to see whether the broker is alive; the broker
  *            reconnects after LIVENESS_RECONNECT_DELAY_MS.
+ * Fast:      if broker.heartbeat.interval.ms is below FULL_HEARTBEAT_MS, the heartbeat names that interval and is repeated.
+ *            Such a fast heartbeat only says that the process runs. It waits for neither this node's control loop
+ *            nor a commit of the controller. The full heartbeats, which carry the broker's state and which the active
+ *            controller decides, are those of registration/registration.h.
  * Reports:   ops.voter_dead() reports a voter as dead when the voter's port refuses connections, and as
  *            alive when it responds again or is no longer a voter.
  * Loop:      functions and callbacks run on the control loop. Connections live on net[0].
@@ -21,7 +25,7 @@
 #include "broker/node/node.h"
 #include "quorum/quorum.h"
 
-enum { LIVENESS_RECONNECT_DELAY_MS = 100, LIVENESS_VOTERS_MAX = 32 };
+enum { LIVENESS_RECONNECT_DELAY_MS = 100, LIVENESS_VOTERS_MAX = 32, FULL_HEARTBEAT_MS = 2000 };
 
 struct liveness_client;
 
@@ -29,6 +33,9 @@ struct liveness_client_ops {
     void (*voter_dead)(void *arg, int32_t node, bool dead);
     void *arg;
 };
+
+/* How often this broker sends full heartbeats. */
+int64_t full_heartbeat_interval_ms(const struct config *c);
 
 struct liveness_client *liveness_client_new(struct node *node, struct loop *control,
                                             const struct liveness_client_ops *ops);

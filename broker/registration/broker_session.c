@@ -114,6 +114,7 @@ static void on_image(struct broker_session *s, const struct broker_session_event
                      struct broker_session_effects *fx)
 {
     bool caught_up = s->offset < s->epoch && ev->offset >= s->epoch;
+    bool was_unfenced = s->unfenced;
 
     s->offset = ev->offset;
     if (s->epoch >= 0 && ev->unfenced && !s->ready) {
@@ -122,7 +123,8 @@ static void on_image(struct broker_session *s, const struct broker_session_event
     }
     s->other_leaving = ev->other_leaving;
     s->unfenced = ev->unfenced;
-    if ((s->state == SESSION_FENCED && caught_up) || (s->state == SESSION_ACTIVE && s->local && !s->unfenced))
+    if ((s->state == SESSION_FENCED && caught_up) ||
+        (s->state == SESSION_ACTIVE && (s->local || was_unfenced) && !s->unfenced))
         s->due_ms = ev->now_ms;
     else if (needs_frequent_heartbeats(s) && !s->in_flight &&
              s->due_ms > s->last_response_ms + SESSION_LEAVE_POLL_MS)

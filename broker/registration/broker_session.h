@@ -18,6 +18,7 @@
  * 5. `tick_ms` is when the caller must send SESSION_TICK. A session that has failed or left needs no tick.
  * 6. A broker leaves without waiting for the controller if it isn't registered, if no other broker can take
  *    over its partitions, or if too many voters are dead to elect a leader.
+ * 7. A broker that an image newly shows as fenced sends a heartbeat at once, so that it is unfenced again.
  * Times are milliseconds of one monotonic clock. */
 #pragma once
 #include "base/err.h"
@@ -48,7 +49,7 @@ enum broker_session_state {
 
 struct broker_session {
     enum broker_session_state state;
-    int64_t heartbeat_ms;    /* broker.heartbeat.interval.ms */
+    int64_t heartbeat_ms;    /* between two heartbeats */
     int64_t registration_ms; /* initial.broker.registration.timeout.ms */
     int64_t epoch;           /* -1: not registered yet */
     bool local;              /* this node is the active controller */

@@ -1,5 +1,6 @@
 #include "broker/registration/registration.h"
 #include "base/check.h"
+#include "broker/liveness/liveness_client.h"
 #include "broker/registration/broker_session.h"
 #include "proto_gen.h"
 
@@ -278,7 +279,7 @@ struct registration *registration_new(struct node *node, struct loop *control,
     r->controller_registration.retry.fire = on_retry;
     arena_init(&r->arena, node->heap, SIZE_MAX);
     arena_init(&r->controller_registration.arena, node->heap, SIZE_MAX);
-    broker_session_init(&r->session, config_int(node->config, C_broker_heartbeat_interval_ms),
+    broker_session_init(&r->session, full_heartbeat_interval_ms(node->config),
                         config_int(node->config, C_initial_broker_registration_timeout_ms));
     return r;
 }

@@ -1,5 +1,5 @@
 /* Registers this node with the active controller: as a broker, as a controller, or as both. For a broker it
- * also sends the heartbeats (broker_session.h).
+ * also sends the full heartbeats (broker_session.h); liveness/liveness_client.h sends the fast ones.
  * Loop:   the control loop, for all functions and callbacks. No callback runs inside a call of control.h.
  * Order:  new → start → ready → [leave → left] → stop → drop. */
 #pragma once

@@ -1,4 +1,5 @@
 #include "check_messages.h"
+#include "broker/liveness/liveness_verdict.h"
 #include "proto/bigend.h"
 #include "proto/wire.h"
 #include "proto_gen.h"
@@ -21,6 +22,7 @@ struct awaited { /* a heartbeat that awaits its response */
     int32_t correlation;
     int broker;
     int64_t epoch, sent;
+    bool fast;
 };
 
 struct conn_state {
@@ -33,14 +35,18 @@ struct conn_state {
 struct heard {
     int64_t epoch, sent; /* of the last heartbeat that got a response; 0: none */
     uint64_t run_number; /* the run of the controller that responded */
+    /* An earlier silence was long enough to fence the broker. The log says so only after the commit, and fast heartbeats get their
+     * responses meanwhile. */
+    bool timed_out;
 };
 
 struct host {
     uint64_t run_number;
     bool ending;
-    struct uuid incarnation; /* from its last registration */
-    uint64_t registered_in;  /* the run in which it registered */
-    struct heard heard[MODEL_NODES];
+    struct uuid incarnation;              /* from its last registration */
+    uint64_t registered_in;               /* the run in which it registered */
+    struct heard heard[MODEL_NODES];      /* heartbeats of either kind */
+    struct heard heard_full[MODEL_NODES]; /* full heartbeats */
 };
 
 struct traffic_check {
@@ -133,9 +139,30 @@ static void asked(struct traffic_check *w, struct conn_state *l, int from, struc
         w->hosts[from].registered_in = w->hosts[from].run_number;
     } else if (in.beat.broker_id == from) {
         SIM_CHECK(l->n < AWAITED_MAX, "node %d sends %d heartbeats at once", from, l->n);
-        l->v[l->n++] = (struct awaited){r.correlation_id, from, in.beat.broker_epoch, sim_now(w->sim)};
+        l->v[l->n++] = (struct awaited){r.correlation_id, from, in.beat.broker_epoch, sim_now(w->sim),
+                                        in.beat.heartbeat_interval_ms > 0};
     }
     arena_drop(&a);
+}
+
+/* True if the node may fence that broker for a silence of this length. */
+static bool was_silent(const struct traffic_check *w, int node, const struct heard *h, int64_t epoch,
+                       int64_t ms)
+{
+    return h->run_number != w->hosts[node].run_number || h->epoch != epoch || h->timed_out ||
+           (sim_now(w->sim) - h->sent) / NS_PER_MS + SLACK_MS >= ms;
+}
+
+static void acknowledged(struct traffic_check *w, int node, const struct awaited *beat)
+{
+    struct host *h = &w->hosts[node];
+    struct heard now = {beat->epoch, beat->sent, h->run_number, false};
+
+    if (!beat->fast)
+        h->heard_full[beat->broker] = now;
+    now.timed_out = beat->fast && was_silent(w, node, &h->heard[beat->broker], beat->epoch, w->session_ms);
+    h->heard[beat->broker] = now;
+    w->seen.heartbeats++;
 }
 
 static void answered(struct traffic_check *w, struct conn_state *l, int from, struct slice frame)
@@ -155,11 +182,8 @@ static void answered(struct traffic_check *w, struct conn_state *l, int from, st
     arena_init(&a, w->heap, SIZE_MAX);
     SIM_CHECK(proto_response_body(api, api->request->versions.last, frame, &a, &out) == E_OK,
               "node %d sends a heartbeat response that can't be decoded", from);
-    if (out.error_code == 0) {
-        w->hosts[from].heard[l->v[i].broker] =
-            (struct heard){l->v[i].epoch, l->v[i].sent, w->hosts[from].run_number};
-        w->seen.heartbeats++;
-    }
+    if (out.error_code == 0)
+        acknowledged(w, from, &l->v[i]);
     l->v[i] = l->v[--l->n];
     arena_drop(&a);
 }
@@ -244,19 +268,20 @@ void traffic_check_tap(void *wire, uint64_t conn, int from, int to, uint16_t por
 
 /* ---- fencing ---- */
 
-static void fenced(struct traffic_check *w, int by, int broker, int64_t epoch, bool session)
+static void fenced(struct traffic_check *w, int by, int broker, int64_t epoch, const char *line)
 {
-    const struct heard *heard = &w->hosts[by].heard[broker];
     const struct host *h = &w->hosts[broker];
-    int64_t silent_ms = (sim_now(w->sim) - heard->sent) / NS_PER_MS;
 
-    if (session) {
+    if (strstr(line, "its session has timed out")) {
         w->seen.fenced_by_session++;
-        SIM_CHECK(
-            heard->run_number != w->hosts[by].run_number || heard->epoch != epoch ||
-                silent_ms + SLACK_MS >= w->session_ms,
-            "node %d fences broker %d for a session timeout, but acknowledged its heartbeat %lld ms ago", by,
-            broker, (long long)silent_ms);
+        SIM_CHECK(was_silent(w, by, &w->hosts[by].heard[broker], epoch, w->session_ms),
+                  "node %d fences broker %d for a session timeout, but acknowledged its heartbeats", by,
+                  broker);
+        return;
+    }
+    if (strstr(line, "no longer reports its state")) {
+        SIM_CHECK(was_silent(w, by, &w->hosts[by].heard_full[broker], epoch, LIVENESS_FAST_ONLY_MS),
+                  "node %d fences broker %d as stuck, but acknowledged its full heartbeats", by, broker);
         return;
     }
     w->seen.fenced_by_evidence++;
@@ -282,5 +307,5 @@ void traffic_check_line(struct traffic_check *w, int node, struct slice line)
     if (strncmp(at + 2, "stopping: ", 10) == 0)
         traffic_check_node_stopping(w, node);
     if (sscanf(at + 2, "broker %d of epoch %lld is fenced", &broker, &epoch) == 2)
-        fenced(w, node, broker, epoch, strstr(at, "its session has timed out") != NULL);
+        fenced(w, node, broker, epoch, at);
 }

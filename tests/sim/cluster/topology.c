@@ -47,18 +47,23 @@ static enum weir_node_role role_of(const struct world *w, int i)
 static int settings(struct world *w, char text[SETS][WORDS])
 {
     struct sim *s = w->s;
+    int64_t election_ms = 200 + (int64_t)sim_below(s, 800);
     int n = 0;
 
-    w->session_ms = 3000 + (int64_t)sim_below(s, 6000);
     snprintf(text[n++], WORDS, "metadata.log.dir=/" QUORUM_DIR);
     snprintf(text[n], WORDS, "controller.quorum.voters=");
     for (int i = 1; i <= w->voters; i++)
         snprintf(text[n] + strlen(text[n]), WORDS - strlen(text[n]), "%s%d@10.0.0.%d:%d", i > 1 ? "," : "", i,
                  i, WEIR_NODE_CONTROL_PORT);
     n++;
-    snprintf(text[n++], WORDS, "quorum.election.ms=%lld", 200 + (long long)sim_below(s, 800));
-    snprintf(text[n++], WORDS, "broker.session.timeout.ms=%lld", (long long)w->session_ms);
-    snprintf(text[n++], WORDS, "broker.heartbeat.interval.ms=%lld", (long long)w->session_ms / 5);
+    snprintf(text[n++], WORDS, "quorum.election.ms=%lld", (long long)election_ms);
+    if (sim_below(s, 2)) { /* the default session */
+        w->session_ms = 3 * election_ms > 1000 ? 3 * election_ms : 1000;
+    } else { /* from 8 s on, without fast heartbeats */
+        w->session_ms = 3000 + (int64_t)sim_below(s, 7000);
+        snprintf(text[n++], WORDS, "broker.session.timeout.ms=%lld", (long long)w->session_ms);
+        snprintf(text[n++], WORDS, "broker.heartbeat.interval.ms=%lld", (long long)w->session_ms / 4);
+    }
     snprintf(text[n++], WORDS, "metadata.log.max.record.bytes.between.snapshots=%lld",
              1000 + (long long)sim_below(s, 40000));
     snprintf(text[n++], WORDS, "metadata.log.max.snapshot.interval.ms=%lld",

@@ -5,17 +5,20 @@ void three_init(struct three *t, struct sim *s, int clients, const char *const *
 {
     static const char *const common[] = {
         "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093",
-        "broker.session.timeout.ms=4000", "broker.heartbeat.interval.ms=500", "replica.lag.time.max.ms=3000"};
+        "replica.lag.time.max.ms=3000"};
     enum { COMMON = sizeof(common) / sizeof(common[0]), SETS_MAX = 32 };
     const char *all[SETS_MAX];
+    int n = 0;
 
     for (int i = 0; i < COMMON; i++)
-        all[i] = common[i];
+        all[n++] = common[i];
+    if (sim_below(s, 2))
+        all[n++] = "broker.session.timeout.ms=4000";
     for (int i = 0; i < n_sets; i++)
-        all[COMMON + i] = sets[i];
+        all[n++] = sets[i];
     *t = (struct three){.s = s, .clients = clients};
     for (int i = 1; i <= THREE; i++) {
-        t->nodes[i] = weir_node_new_as(s, i, WEIR_NODE_BOTH, 1, all, COMMON + n_sets);
+        t->nodes[i] = weir_node_new_as(s, i, WEIR_NODE_BOTH, 1, all, n);
         weir_node_start(t->nodes[i]);
     }
 }

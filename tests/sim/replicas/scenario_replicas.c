@@ -51,8 +51,8 @@ static void nodes_make(struct world *w)
 
     snprintf(text[n++], WORDS, "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093");
     snprintf(text[n++], WORDS, "quorum.election.ms=%d", 200 + (int)sim_below(w->s, 500));
-    snprintf(text[n++], WORDS, "broker.session.timeout.ms=%d", 3000 + (int)sim_below(w->s, 3000));
-    snprintf(text[n++], WORDS, "broker.heartbeat.interval.ms=500");
+    if (sim_below(w->s, 2))
+        snprintf(text[n++], WORDS, "broker.session.timeout.ms=%d", 3000 + (int)sim_below(w->s, 3000));
     snprintf(text[n++], WORDS, "replica.lag.time.max.ms=%d", 1000 + (int)sim_below(w->s, 5000));
     snprintf(text[n++], WORDS, "replica.fetch.max.bytes=%d", 1000 + (int)sim_below(w->s, 100000));
     snprintf(text[n++], WORDS, "replica.fetch.response.max.bytes=%d", 1000 + (int)sim_below(w->s, 200000));

@@ -3,7 +3,7 @@
 #include "proto_gen.h"
 #include "tests/check.h"
 
-enum { SELF = 1, THEM = 2, OTHER = 3, GRACE = 250, SESSION = 9000 };
+enum { SELF = 1, THEM = 2, OTHER = 3, GRACE = 250, SESSION = 9000, SHORT_SESSION = 1200 };
 
 struct fixture {
     struct heap *heap;
@@ -68,7 +68,8 @@ static void register_broker_in_image(struct fixture *p, int32_t id, int64_t epoc
 
 static void fixture_init(struct fixture *p)
 {
-    const struct liveness_rules rules = {.grace_ms = GRACE, .session_ms = SESSION};
+    const struct liveness_rules rules = {
+        .grace_ms = GRACE, .session_ms = SESSION, .session_min_ms = SHORT_SESSION};
     const struct broker_liveness_ops ops = {
         .probe = on_probe, .fence = on_fence, .reconnect = on_reconnect, .arg = p};
 
@@ -95,6 +96,33 @@ static int64_t check_liveness(struct fixture *p)
     return broker_liveness_check(p->w, p->now);
 }
 
+/* Lets time pass, and checks whenever a check is due. */
+static void run_for(struct fixture *p, int64_t ms)
+{
+    int64_t end = p->now + ms;
+
+    for (int64_t next; (next = check_liveness(p)) <= end;)
+        p->now = next;
+    p->now = end;
+}
+
+/* Checks that a broker is fenced after exactly that time. */
+static void check_fenced_after(struct fixture *p, int64_t ms)
+{
+    run_for(p, ms - 1);
+    CHECK_EQ(p->fences, 0);
+    run_for(p, 1);
+    CHECK_EQ(p->fences, 1);
+}
+
+static void fast_heartbeat(struct fixture *p)
+{
+    const struct BrokerHeartbeatRequest in = {
+        .broker_id = THEM, .broker_epoch = 20, .heartbeat_interval_ms = 200};
+
+    broker_liveness_fast_heartbeat(p->w, &in, p->now);
+}
+
 static struct broker_heartbeat heartbeat(struct fixture *p, int32_t id, int64_t epoch, int64_t offset)
 {
     struct BrokerHeartbeatRequest in;
@@ -116,7 +144,7 @@ static void init_connected(struct fixture *p)
     broker_liveness_set_active(p->w, true, p->now);
     broker_liveness_connected(p->w, THEM, 20);
     (void)heartbeat(p, THEM, 20, 5);
-    CHECK(check_liveness(p) == p->now + SESSION);
+    (void)check_liveness(p);
 }
 
 /* If a broker's connection closes and its port refuses a probe, the broker is fenced immediately, and only once. */
@@ -144,7 +172,7 @@ TEST(broker_liveness, an_accepting_port_is_probed_for_a_while)
     int64_t closed;
 
     init_connected(&p);
-    p.now += 1000;
+    run_for(&p, 1000);
     closed = p.now;
     broker_liveness_disconnected(p.w, THEM, 20, p.now);
     while (p.now < closed + 2 * GRACE) {
@@ -155,9 +183,7 @@ TEST(broker_liveness, an_accepting_port_is_probed_for_a_while)
         p.now = next;
     }
     CHECK_EQ(p.probes, GRACE / LIVENESS_PROBE_MS);
-    CHECK(p.fences == 0 && p.now == closed - 1000 + SESSION);
-    (void)check_liveness(&p);
-    CHECK(p.fences == 1);
+    check_fenced_after(&p, closed - 1000 + SESSION - p.now);
     fixture_drop(&p);
 }
 
@@ -183,11 +209,45 @@ TEST(broker_liveness, a_paused_broker_lives_until_its_session_ends)
     struct fixture p;
 
     init_connected(&p);
-    p.now += SESSION - 1;
-    CHECK(check_liveness(&p) == p.now + 1 && p.probes == 0 && p.fences == 0);
-    p.now++;
-    (void)check_liveness(&p);
-    CHECK(p.probes == 0 && p.fences == 1);
+    check_fenced_after(&p, SESSION);
+    CHECK_EQ(p.probes, 0);
+    fixture_drop(&p);
+}
+
+/* The time in which the controller itself is paused doesn't count against a broker's session, wherever in the session the pause begins. */
+TEST(broker_liveness, a_paused_controller_fences_nobody_for_that)
+{
+    for (int silent = 0; silent < SHORT_SESSION / 2; silent += 50) {
+        struct fixture p;
+
+        init_connected(&p);
+        fast_heartbeat(&p);
+        run_for(&p, silent);
+        p.now += silent ? SHORT_SESSION - silent : 10 * SESSION;
+        run_for(&p, SHORT_SESSION / 4);
+        CHECK_EQ(p.fences, 0);
+        run_for(&p, SHORT_SESSION);
+        CHECK_EQ(p.fences, 1);
+        fixture_drop(&p);
+    }
+}
+
+static const struct {
+    int silent_ms, left_ms;
+} takeovers[] = {{100, SHORT_SESSION - 100}, {800, SHORT_SESSION / 2}, {10 * SESSION, SHORT_SESSION / 2}};
+
+/* A new active controller knows from the time before which brokers send fast heartbeats. It continues their sessions, and leaves each at
+ * least half of it. */
+TEST_EACH(broker_liveness, a_new_controller_continues_short_sessions, takeovers)
+{
+    struct fixture p;
+
+    fixture_init(&p);
+    broker_liveness_connected(p.w, THEM, 20);
+    fast_heartbeat(&p);
+    run_for(&p, row->silent_ms);
+    broker_liveness_set_active(p.w, true, p.now);
+    check_fenced_after(&p, row->left_ms);
     fixture_drop(&p);
 }
 
@@ -208,7 +268,8 @@ TEST(broker_liveness, a_new_controller_probes_silent_brokers)
     broker_liveness_connected(p.w, THEM, 20);
     (void)heartbeat(&p, THEM, 20, 5);
     broker_liveness_probed(p.w, THEM, 20, false, p.now);
-    CHECK(check_liveness(&p) == p.now + SESSION && p.probes == 1);
+    check_fenced_after(&p, SESSION);
+    CHECK_EQ(p.probes, 1);
     fixture_drop(&p);
 }
 
@@ -224,7 +285,8 @@ TEST(broker_liveness, evidence_of_an_old_epoch_is_ignored)
     register_broker_in_image(&p, THEM, 30, false);
     (void)heartbeat(&p, THEM, 30, 5);
     broker_liveness_connected(p.w, THEM, 30);
-    CHECK(check_liveness(&p) == p.now + SESSION && p.probes == 0 && p.fences == 0);
+    check_fenced_after(&p, SESSION);
+    CHECK_EQ(p.probes, 0);
     fixture_drop(&p);
 }
 
@@ -241,12 +303,15 @@ TEST(broker_liveness, registration_sees_whether_the_previous_process_is_alive)
     in.broker_id = THEM;
     broker_liveness_before_registration(p.w, &r, p.now);
     CHECK(r.connected && r.session);
-    broker_liveness_before_registration(p.w, &r, p.now + SESSION);
+    run_for(&p, SESSION);
+    broker_liveness_before_registration(p.w, &r, p.now);
     CHECK(!r.connected && !r.session);
+    (void)heartbeat(&p, THEM, 20, 5);
     broker_liveness_disconnected(p.w, THEM, 20, p.now);
     broker_liveness_before_registration(p.w, &r, p.now);
     CHECK(!r.connected && r.session);
-    broker_liveness_before_registration(p.w, &r, p.now + SESSION);
+    run_for(&p, SESSION);
+    broker_liveness_before_registration(p.w, &r, p.now);
     CHECK(!r.connected && !r.session);
     in.broker_id = SELF;
     broker_liveness_before_registration(p.w, &r, p.now);
@@ -310,13 +375,13 @@ TEST_EACH(broker_liveness, duplicate_registration_checks_the_old_process, reconn
     } else {
         CHECK(register_duplicate(&p, true));
     }
-    p.now += LIVENESS_RECONNECT_MS - 101;
+    run_for(&p, LIVENESS_RECONNECT_MS - 101);
     CHECK(register_duplicate(&p, true));
     CHECK_EQ(p.reconnects, 1 + row->responds);
-    p.now++;
+    run_for(&p, 1);
     CHECK_EQ(register_duplicate(&p, true), row->still_connected);
     CHECK_EQ(p.reconnects, 1 + row->responds);
-    p.now += SESSION;
+    run_for(&p, SESSION);
     CHECK(!register_duplicate(&p, true));
     fixture_drop(&p);
 }
@@ -347,9 +412,9 @@ TEST(broker_liveness, registration_with_other_disks_waits_for_the_session)
 
     init_connected(&p);
     CHECK(register_duplicate(&p, false));
-    p.now += SESSION - 1;
+    run_for(&p, SESSION - 1);
     CHECK(register_duplicate(&p, false) && p.reconnects == 0);
-    p.now++;
+    run_for(&p, 1);
     CHECK(!register_duplicate(&p, false));
     fixture_drop(&p);
 }

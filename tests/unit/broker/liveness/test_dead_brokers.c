@@ -14,15 +14,23 @@ struct cluster {
     struct weir_node *v[NODES + 1]; /* indexed by node id; node 4 has only the broker role */
 };
 
-static void cluster_init(struct cluster *t, uint64_t seed)
+/* voters: one more setting for each voter, or NULL. broker: the same for node 4. */
+static void cluster_init_with(struct cluster *t, uint64_t seed, const char *voters, const char *broker)
 {
-    static const char *const sets[] = {VOTERS};
-
     *t = (struct cluster){.sim = sim_new(seed)};
-    for (int i = 1; i <= NODES; i++)
-        t->v[i] = weir_node_new_as(t->sim, i, i <= VOTING ? WEIR_NODE_BOTH : WEIR_NODE_BROKER, 1, sets, 1);
+    for (int i = 1; i <= NODES; i++) {
+        const char *sets[] = {VOTERS, i <= VOTING ? voters : broker};
+
+        t->v[i] = weir_node_new_as(t->sim, i, i <= VOTING ? WEIR_NODE_BOTH : WEIR_NODE_BROKER, 1, sets,
+                                   sets[1] ? 2 : 1);
+    }
     for (int i = 1; i <= NODES; i++)
         weir_node_start(t->v[i]);
+}
+
+static void cluster_init(struct cluster *t, uint64_t seed)
+{
+    cluster_init_with(t, seed, NULL, NULL);
 }
 
 static const struct control *control_of(const struct cluster *t, int i)
@@ -315,6 +323,126 @@ TEST(dead_brokers, the_next_leader_fences_dead_brokers)
         weir_node_crash(t.v[NODES], SIM_PROCESS);
         CHECK(sim_run(t.sim, has_leader, &t, 20 * NS_PER_MS));
         CHECK(sim_run(t.sim, dead_fenced, &t, 20 * NS_PER_MS));
+        cluster_drop(&t);
+    }
+}
+
+/* ---- machines that vanish, and nodes that are only slow ---- */
+
+/* True if every running node shows every crashed broker as fenced. */
+static bool dead_fenced_everywhere(void *arg)
+{
+    const struct cluster *t = arg;
+
+    for (int at = 1; at <= NODES; at++)
+        for (int i = 1; i <= NODES && t->v[at]->io; i++)
+            if (!t->v[i]->io && !image_broker(control_image(control_of(t, at)), i)->reg.fenced)
+                return false;
+    return true;
+}
+
+static const struct {
+    bool controller, broker;
+} vanishing[] = {{false, true}, {true, false}, {true, true}};
+
+/* With the defaults, all nodes know within 2 s that a machine has vanished: a broker's, the active controller's, or both at once. */
+TEST_EACH(dead_brokers, a_vanished_machine_is_fenced_within_two_seconds, vanishing)
+{
+    for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct cluster t;
+
+        cluster_init(&t, seed);
+        CHECK(wait_for_agreement(&t));
+        (void)sim_run(t.sim, NULL, NULL, (int64_t)sim_below(t.sim, 1000) * NS_PER_MS);
+        if (row->controller)
+            weir_node_crash(t.v[leader(&t)], SIM_POWER);
+        if (row->broker)
+            weir_node_crash(t.v[NODES], SIM_POWER);
+        CHECK(sim_run(t.sim, dead_fenced_everywhere, &t, 2000 * NS_PER_MS));
+        cluster_drop(&t);
+    }
+}
+
+static const struct {
+    const char *voters, *broker;
+    int64_t least_ms, most_ms;
+} long_sessions[] = {{NULL, "broker.heartbeat.interval.ms=2000", 7000, 9100},
+                     {"broker.session.timeout.ms=9000", NULL, 8700, 9100},
+                     {"broker.session.timeout.ms=500", NULL, 250, 600}};
+
+/* A broker with Kafka's heartbeat interval keeps Kafka's session. A session timeout that the operator has set applies as it is. */
+TEST_EACH(dead_brokers, settings_decide_the_session, long_sessions)
+{
+    struct cluster t;
+
+    cluster_init_with(&t, 1, row->voters, row->broker);
+    CHECK(wait_for_agreement(&t));
+    weir_node_crash(t.v[NODES], SIM_POWER);
+    CHECK(!sim_run(t.sim, dead_fenced, &t, row->least_ms * NS_PER_MS));
+    CHECK(sim_run(t.sim, dead_fenced, &t, (row->most_ms - row->least_ms) * NS_PER_MS));
+    cluster_drop(&t);
+}
+
+static int64_t fencings(const struct cluster *t)
+{
+    int64_t n = 0;
+
+    for (int i = 1; i <= VOTING; i++)
+        n += t->v[i]->io ? trace_count(io_trace(t->v[i]->io), TR_broker_fenced) : 0;
+    return n;
+}
+
+/* While no disk finishes a write, nothing commits and full heartbeats get no response. No running broker is fenced for that. */
+TEST(dead_brokers, slow_commits_fence_no_live_broker)
+{
+    struct cluster t;
+
+    cluster_init(&t, 1);
+    CHECK(wait_for_agreement(&t));
+    for (int i = 1; i <= VOTING; i++)
+        sim_disk_slow(t.sim, i, "/data", SIM_FOREVER, sim_now(t.sim) + 5000 * NS_PER_MS);
+    weir_node_crash(t.v[NODES], SIM_PROCESS); /* its fencing has to commit */
+    CHECK(!sim_run(t.sim, dead_fenced, &t, 4000 * NS_PER_MS));
+    (void)sim_run(t.sim, NULL, NULL, 10000 * NS_PER_MS);
+    CHECK(dead_fenced(&t));
+    CHECK(fencings(&t) <= 1);
+    cluster_drop(&t);
+}
+
+/* An idle cluster writes nothing to the metadata log, and no broker is fenced when all nodes are paused together. */
+TEST(dead_brokers, heartbeats_and_a_common_pause_write_nothing)
+{
+    struct cluster t;
+    int64_t offset;
+
+    cluster_init(&t, 1);
+    CHECK(wait_for_agreement(&t));
+    (void)sim_run(t.sim, NULL, NULL, 3000 * NS_PER_MS);
+    offset = control_image(control_of(&t, 1))->offset;
+    (void)sim_run(t.sim, NULL, NULL, 10000 * NS_PER_MS);
+    CHECK_EQ(control_image(control_of(&t, 1))->offset, offset);
+    for (int on = 1; on >= 0; on--) {
+        for (int i = 1; i <= NODES; i++)
+            sim_pause(t.sim, i, on);
+        (void)sim_run(t.sim, NULL, NULL, 20000 * NS_PER_MS);
+    }
+    CHECK_EQ(fencings(&t), 0);
+    cluster_drop(&t);
+}
+
+/* A broker that was fenced during a pause is unfenced as soon as it continues. */
+TEST(dead_brokers, a_paused_broker_returns_at_once)
+{
+    for (uint64_t seed = 1; seed <= 4; seed++) {
+        struct cluster t;
+
+        cluster_init(&t, seed);
+        CHECK(wait_for_agreement(&t));
+        sim_pause(t.sim, NODES, true);
+        (void)sim_run(t.sim, NULL, NULL, 1300 * NS_PER_MS);
+        CHECK_EQ(fencings(&t), 1);
+        sim_pause(t.sim, NODES, false);
+        CHECK(sim_run(t.sim, agreed, &t, 100 * NS_PER_MS));
         cluster_drop(&t);
     }
 }

@@ -192,7 +192,8 @@ TEST(broker_session, the_leader_learns_of_its_own_fencing)
 
     make_active(&d);
     image(&d, EPOCH + 2, false, false);
-    CHECK(!d.fx.send_heartbeat); /* it waits for its next regular heartbeat */
+    CHECK(d.fx.send_heartbeat);
+    heartbeat_response(&d, E_OK, false, false);
     leader(&d, true);
     CHECK(d.fx.send_heartbeat);
     heartbeat_response(&d, E_OK, false, false);

@@ -19,7 +19,7 @@
 
 enum { WRITE_BACK_BYTES = 8 * 1024 * 1024, SLOW_CLOSE_BYTES = 8 * 1024 * 1024 };
 enum { SYNC_TOGETHER_FROM = 8 }; /* fewer files aren't worth what io_uv_sync.c costs */
-enum { IOV_AT_ONCE = 64, WARM_STEP = 16 * 1024, PAGES_AT_ONCE = 1024, FTW_FDS = 16 };
+enum { IOV_AT_ONCE = 64, WARM_STEP = 16 * 1024, PAGES_AT_ONCE = 1024, INSPECT_PAGES = 80, FTW_FDS = 16 };
 
 struct file {
     struct heap *heap;
@@ -228,7 +228,17 @@ enum err file_resize(struct file *f, int64_t size)
     return err_of_syscall(ftruncate(f->fd, size));
 }
 
-/* Returns true if every page is in memory. mincore() reports that for many pages at once, but needs a mapping. */
+/* Sets the lowest bit of in[i] if page i of the range is in memory. `at` is the start of a page. mincore() needs a mapping for that. */
+static bool find_cached_pages(struct file *f, int64_t at, size_t len, uint8_t *in)
+{
+    void *p = mmap(NULL, len, PROT_READ, MAP_SHARED, f->fd, at);
+    bool known = p != MAP_FAILED && mincore(p, len, in) == 0;
+
+    if (p != MAP_FAILED)
+        (void)munmap(p, len);
+    return known;
+}
+
 static bool is_in_page_cache(struct file *f, int64_t at, size_t len)
 {
     const int64_t page = sysconf(_SC_PAGESIZE), end = at + (int64_t)len;
@@ -237,13 +247,10 @@ static bool is_in_page_cache(struct file *f, int64_t at, size_t len)
 
     for (int64_t from = at & ~(page - 1); warm && from < end; from += PAGES_AT_ONCE * page) {
         size_t bytes = (size_t)(end - from < PAGES_AT_ONCE * page ? end - from : PAGES_AT_ONCE * page);
-        void *p = mmap(NULL, bytes, PROT_READ, MAP_SHARED, f->fd, from);
-        if (p == MAP_FAILED)
-            return false;
-        warm = mincore(p, bytes, in) == 0;
+
+        warm = find_cached_pages(f, from, bytes, in);
         for (size_t i = 0; warm && i < (bytes + (size_t)page - 1) / (size_t)page; i++)
             warm = in[i] & 1;
-        (void)munmap(p, bytes);
     }
     return warm;
 }
@@ -262,6 +269,96 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     (void)!readahead(f->fd, at, len); /* only a hint */
     for (size_t done = 0; done < len && got == sizeof(scratch) && !err; done += got)
         err = file_read(f, at + (int64_t)done, scratch, sizeof(scratch), &got);
+    return err;
+}
+
+/* The pages that file_inspect() reads at once. `buf` is aligned to a page, as O_DIRECT requires. */
+struct pages {
+    int64_t at;
+    size_t page, n;
+    uint8_t *buf;
+    size_t got;
+    uint8_t cached[INSPECT_PAGES];
+};
+
+/* Returns false after any error. The file system may lack O_DIRECT; if the disk has failed, an ordinary read reports that. */
+static bool read_directly(struct file *f, struct pages *p)
+{
+    int flags = fcntl(f->fd, F_GETFL);
+    ssize_t n;
+
+    if (flags < 0 || fcntl(f->fd, F_SETFL, flags | O_DIRECT) != 0)
+        return false;
+    n = pread(f->fd, p->buf, p->n * p->page, p->at);
+    (void)fcntl(f->fd, F_SETFL, flags);
+    p->got = n < 0 ? 0 : (size_t)n;
+    return n >= 0;
+}
+
+/* A direct read first writes the dirty pages back, so only damage makes a page differ. The kernel ignores a range that covers just a part
+ * of a large folio, so the whole file is dropped. */
+static void drop_cache_if_different(struct file *f, const struct pages *p, uint8_t *scratch)
+{
+    for (size_t i = 0, done = 0; done < p->got; i++, done += p->page) {
+        size_t len = p->got - done < p->page ? p->got - done : p->page, got;
+
+        if (p->cached[i] & 1 && !file_read(f, p->at + (int64_t)done, scratch, len, &got) &&
+            memcmp(scratch, p->buf + done, got) != 0) {
+            (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
+            return;
+        }
+    }
+}
+
+static enum err read_and_drop_new_pages(struct file *f, struct pages *p)
+{
+    enum err err = file_read(f, p->at, p->buf, p->n * p->page, &p->got);
+
+    for (size_t first = 0, end; first < p->n; first = end + 1) {
+        for (end = first; end < p->n && !(p->cached[end] & 1);)
+            end++;
+        if (end > first)
+            (void)posix_fadvise(f->fd, p->at + (int64_t)(first * p->page), (int64_t)((end - first) * p->page),
+                                POSIX_FADV_DONTNEED);
+    }
+    return err;
+}
+
+static enum err inspect_pages(struct file *f, enum inspect how, struct pages *p)
+{
+    if (!find_cached_pages(f, p->at, p->n * p->page, p->cached))
+        memset(p->cached, 1, p->n);
+    if (how == INSPECT_AS_READ || !read_directly(f, p))
+        return read_and_drop_new_pages(f, p);
+    drop_cache_if_different(f, p, p->buf + p->n * p->page);
+    return E_OK;
+}
+
+enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, size_t len, size_t *got)
+{
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    const size_t most = len / page + 2 < INSPECT_PAGES ? len / page + 2 : INSPECT_PAGES;
+    uint8_t *memory =
+        heap_alloc(f->heap, (most + 2) * page); /* a page to align it, and one for comparisons */
+    struct pages p = {.page = page, .buf = memory + -(uintptr_t)memory % page};
+    enum err err = E_OK;
+
+    assert_may_block();
+    (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_RANDOM);  /* no read-ahead */
+    (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_NOREUSE); /* a cached page doesn't count as recently used */
+    for (*got = 0; *got < len && p.got == p.n * page && !err;) {
+        size_t skip = ((size_t)at + *got) % page, wanted = skip + len - *got, end;
+
+        p.at = at + (int64_t)*got - (int64_t)skip;
+        p.n = wanted < most * page ? (wanted + page - 1) / page : most;
+        err = inspect_pages(f, how, &p);
+        end = p.got < wanted ? p.got : wanted;
+        if (!err && end > skip) {
+            memcpy((uint8_t *)to + *got, p.buf + skip, end - skip);
+            *got += end - skip;
+        }
+    }
+    heap_free(f->heap, memory);
     return err;
 }
 

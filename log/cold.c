@@ -23,6 +23,12 @@ enum err cold_end(struct log *log, enum err err, struct log_range *needed)
     return err;
 }
 
+void cold_inspect(struct log *view, enum inspect how)
+{
+    ASSERT(view->is_view);
+    view->env->cold.inspect = how;
+}
+
 bool cold_is_active(const struct segment *s)
 {
     return s->log->env->cold.active;
@@ -53,9 +59,11 @@ enum err cold_read(struct segment *s, enum segment_file kind, struct file *file,
     struct cold *cold = &s->log->env->cold;
     enum err err;
 
+    cold->peeked += len;
+    if (cold->inspect)
+        return file_inspect(file, cold->inspect, at, to, len, got);
     if (!cold->active)
         return file_read(file, at, to, len, got);
-    cold->peeked += len;
     err = file_peek(file, at, to, len, got);
     return err == E_COLD ? ask_for_range(cold, kind, file, at, len) : err;
 }

@@ -13,6 +13,7 @@ enum reindex { REINDEX_TIMESTAMPS = 1, REINDEX_INDEXES = 2, REINDEX_ABORTED = 4 
 
 struct cold { /* one for each environment */
     bool active;
+    enum inspect inspect;    /* 0: ordinary reads */
     size_t peeked;           /* bytes that this call has read */
     struct log_range needed; /* after E_COLD; without a file, log_reindex() is needed */
 };
@@ -20,6 +21,8 @@ struct cold { /* one for each environment */
 void cold_begin(struct log *log);
 /* Takes the call's result, and returns the one for its caller. With E_COLD, *needed receives the range to read. */
 enum err cold_end(struct log *log, enum err err, struct log_range *needed);
+/* From now on a view reads its files with file_inspect(). `peeked` counts the bytes. */
+void cold_inspect(struct log *view, enum inspect how);
 bool cold_is_active(const struct segment *s);
 /* Like file_read(). `file` is the segment's file of that kind. */
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,

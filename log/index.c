@@ -258,6 +258,13 @@ static enum err count_rows_up_to(struct segment *s, enum column column, int64_t 
     return E_OK;
 }
 
+enum err index_count_rows_below(struct segment *s, int64_t offset, uint32_t *index_n, uint32_t *time_n)
+{
+    enum err err = count_rows_up_to(s, INDEX_OFFSET, offset - 1, index_n);
+
+    return err ? err : count_rows_up_to(s, TIME_OFFSET, offset - 1, time_n);
+}
+
 enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
 {
     uint32_t n;
@@ -389,8 +396,6 @@ enum err index_truncate(struct segment *s, int64_t offset)
     enum err err = segment_tail_write(s);
 
     if (!err)
-        err = count_rows_up_to(s, INDEX_OFFSET, offset - 1, &index_n);
-    if (!err)
-        err = count_rows_up_to(s, TIME_OFFSET, offset - 1, &time_n);
+        err = index_count_rows_below(s, offset, &index_n, &time_n);
     return err ? err : index_keep_rows(s, index_n, time_n);
 }

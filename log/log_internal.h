@@ -220,6 +220,7 @@ enum err index_row_add(struct segment *s, struct index_row row);
 enum err time_row_add(struct segment *s); /* does nothing unless max_timestamp has risen since the last row */
 /* Finds the last index row whose offset is <= `offset`. Returns {base, 0} if there is none. */
 enum err index_floor(struct segment *s, int64_t offset, struct index_row *out);
+enum err index_count_rows_below(struct segment *s, int64_t offset, uint32_t *index_n, uint32_t *time_n);
 enum err index_get(struct segment *s, uint32_t i, struct index_row *out);
 /* Sets *offset to an upper bound for the offsets of all batches that begin before position `at`. The bound comes from the index, so it may
  * be higher than necessary. INT64_MAX: no index row follows. */

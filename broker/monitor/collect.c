@@ -8,6 +8,7 @@
 #include "broker/monitor/system.h"
 #include "broker/net/net.h"
 #include "broker/replica/partitions.h"
+#include "broker/storage/scrubber.h"
 #include "broker/storage/store.h"
 #include <stdio.h>
 
@@ -50,6 +51,7 @@ struct share {
     struct follower_numbers followers[FOLLOWERS_MAX];
     int n_followers;
     uint64_t replicated_bytes;
+    struct scrub_numbers scrub;
     bool offline[DIRS_MAX];
 
     /* The lag of the consumer groups, collected from the serving loops and from other brokers. */
@@ -204,6 +206,7 @@ static void collect_on_serving_loop(struct share *s)
 
     s->at = 0;
     s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
+    s->scrub = store_scrub_numbers(s->owner->store);
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
         s->offline[i] = store_dir_is_offline(s->owner->store, i);
     loop_post(s->loop, &s->msg, collect_partitions);
@@ -473,6 +476,9 @@ static void merge_shares(struct collection *c)
         merge_request_counts(c, s);
         merge_followers(n, s);
         n->replicated_bytes += s->replicated_bytes;
+        n->scrubbed_bytes += s->scrub.bytes;
+        if (s->owner && (!owner || s->scrub.completed_ms < n->scrub_completed_ms))
+            n->scrub_completed_ms = s->scrub.completed_ms;
         owner = s->owner ? s : owner;
         if (s->n_nets)
             n->quorum = s->quorum;

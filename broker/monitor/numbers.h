@@ -126,6 +126,8 @@ struct numbers {
     struct follower_numbers followers[FOLLOWERS_MAX];
     int n_followers;
     uint64_t replicated_bytes; /* copied from leaders */
+    uint64_t scrubbed_bytes;
+    int64_t scrub_completed_ms; /* of the loop whose last pass is oldest; 0: one has completed none */
     int led, under_replicated, under_min_isr, at_min_isr;
 
     struct group_numbers *groups;

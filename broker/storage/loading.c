@@ -35,6 +35,7 @@ static const struct log_config *settings_read(struct store *st, struct open_log 
 void store_configure_defaults(struct store *st)
 {
     topic_log_config(st->owner->config, st->owner->image, SLICE(""), &st->defaults);
+    scrubber_configure(st->scrubber);
 }
 
 void store_configure(struct store *st, struct open_log *o)

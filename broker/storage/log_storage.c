@@ -60,6 +60,8 @@ void log_storage_find_partitions(struct log_storage *s, const struct image *imag
 {
     s->checkpointer = checkpointer_new(s->node, s->dirs);
     log_dirs_find_partitions(s->dirs, s->node, image);
+    for (int i = 0; i < s->node->serving->n; i++)
+        scrubber_load(s->node->serving->v[i]->store->scrubber);
 }
 
 int64_t log_storage_previous_epoch(const struct log_storage *s)
@@ -133,6 +135,7 @@ void log_storage_start_on_loop(struct serving_loop *owner)
 
     maintenance_start(st->maintenance);
     cleaner_start(st->cleaner);
+    scrubber_start(st->scrubber);
     found_copies_resume(st->found_copies);
     if (log_dirs_must_recover(s->dirs))
         scan_partitions(st);
@@ -154,6 +157,7 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
     maintenance_stop(st->maintenance, call_group_add(g, NULL));
     cleaner_stop(st->cleaner, call_group_add(g, NULL));
     retention_stop(st->retention, call_group_add(g, NULL));
+    scrubber_stop(st->scrubber, call_group_add(g, NULL));
     found_copies_stop(st->found_copies, call_group_add(g, NULL));
     directory_moves_stop(st->moves, call_group_add(g, NULL));
     call_group_close(g);

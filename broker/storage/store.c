@@ -113,6 +113,8 @@ static struct stored_partition *stored_add(struct store *st, int dir, struct sli
     s->dir = dir;
     s->start = -1;
     list_init(&s->backlog);
+    for (int i = 0; i < SCRUB_QUEUES; i++)
+        list_init(&s->to_scrub[i]);
     map_put(&st->partitions, s->name, s);
     st->dirs[dir].n_partitions++;
     return s;
@@ -133,6 +135,7 @@ void store_forget(struct store *st, struct stored_partition *s)
     if (!s->fresh)
         store_mark_rows_stale(st);
     store_leave_backlog(st, s);
+    scrubber_forget(st->scrubber, s);
     map_remove(&st->partitions, s->name);
     st->dirs[s->dir].n_partitions--;
     s->open = s->opening = NULL;
@@ -481,6 +484,7 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
     st->cleaner = cleaner_new(st);
     st->n_dirs = dirs->n;
     st->retention = retention_new(st);
+    st->scrubber = scrubber_new(st);
     st->moves = directory_moves_new(st);
     st->found_copies = found_copies_new(st);
     st->flusher = flusher_new(st);
@@ -522,6 +526,7 @@ void store_drop(struct store *st)
     maintenance_drop(st->maintenance);
     cleaner_drop(st->cleaner);
     retention_drop(st->retention);
+    scrubber_drop(st->scrubber);
     directory_moves_drop(st->moves);
     found_copies_drop(st->found_copies);
     log_env_drop(st->env);

@@ -10,6 +10,7 @@
 #include "broker/storage/maintenance.h"
 #include "broker/storage/move_requests.h"
 #include "broker/storage/retention.h"
+#include "broker/storage/scrubber.h"
 #include "broker/storage/store.h"
 #include "broker/storage/tasks.h"
 #include "log/checkpoint.h"
@@ -51,6 +52,7 @@ struct stored_partition {
     struct open_log *open;    /* NULL: not loaded, and the offsets above are current */
     struct open_log *opening; /* its load has begun, or has failed */
     struct list backlog;
+    struct list to_scrub[SCRUB_QUEUES]; /* scrubber.c links them */
 };
 
 static inline const char *stored_name(const struct stored_partition *s)
@@ -103,6 +105,7 @@ struct store {
     struct maintenance *maintenance;
     struct cleaner *cleaner;
     struct retention *retention;
+    struct scrubber *scrubber;
     struct directory_moves *moves;
     struct found_copies *found_copies;
 };

@@ -22,6 +22,7 @@ struct throttles {
     struct throttle follower;    /* for copying from leaders */
     struct throttle directories; /* for copying between log directories */
     struct throttle cleaner;     /* for compaction */
+    struct throttle scrubber;    /* for the search for damage */
     atomic_bool
         large_batch_taken; /* one fetch stream at a time may take memory for a very large batch: replica/fetcher.h */
 };

@@ -6,6 +6,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
 #include <sys/stat.h>
@@ -158,6 +159,62 @@ TEST(file, warming_reads_what_a_peek_has_missed)
     CHECK_EQ(file_peek(f, 0, big, sizeof(big), &got), E_COLD);
     CHECK_OK(file_warm(f, 0, sizeof(big)));
     CHECK(bytes_read() - before >= (int64_t)sizeof(big));
+    file_unref(f);
+    io_uv_drop(io);
+}
+
+static int cached_pages(const char *path, size_t len)
+{
+    const size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    int fd = open(path, O_RDONLY), n = 0;
+    void *p = mmap(NULL, len, PROT_READ, MAP_SHARED, fd, 0);
+    uint8_t in[1024];
+
+    CHECK(p != MAP_FAILED && len <= sizeof(in) * page && mincore(p, len, in) == 0);
+    for (size_t i = 0; i * page < len; i++)
+        n += in[i] & 1;
+    CHECK(munmap(p, len) == 0 && close(fd) == 0);
+    return n;
+}
+
+static void check_inspected(struct file *f, enum inspect how, struct slice content)
+{
+    static uint8_t back[1 << 20];
+    const size_t starts[] = {0, 1, 4096, 70001, content.len - 1, content.len};
+    size_t got;
+
+    for (size_t i = 0; i < sizeof(starts) / sizeof(*starts); i++) {
+        for (size_t len = 1; len <= sizeof(back); len *= 16) {
+            size_t left = content.len - starts[i];
+
+            CHECK_OK(file_inspect(f, how, (int64_t)starts[i], back, len, &got));
+            CHECK(got == (len < left ? len : left) && memcmp(back, content.p + starts[i], got) == 0);
+        }
+    }
+}
+
+/* file_inspect() reads any range, and leaves the page cache as it was, whether the file is in it or not. */
+TEST(file, inspecting_leaves_the_page_cache_alone)
+{
+    static uint8_t big[900001];
+    const struct slice v = slice_of(big, sizeof(big));
+    struct file *f;
+
+    io = io_uv_new();
+    for (size_t k = 0; k < sizeof(big); k++)
+        big[k] = (uint8_t)(k * 7 + k / 256);
+    CHECK_OK(file_open(io, at("a"), FILE_WRITE | FILE_NEW, &f));
+    CHECK_OK(file_write(f, 0, &v, 1));
+    for (int round = 0; round < 2; round++) {
+        int before = cached_pages(at("a"), v.len), fd;
+
+        check_inspected(f, INSPECT_AS_READ, v);
+        check_inspected(f, INSPECT_DISK, v);
+        CHECK_EQ(cached_pages(at("a"), v.len), before);
+        CHECK_OK(file_sync(&f, 1));
+        fd = open(at("a"), O_RDONLY);
+        CHECK(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED) == 0 && close(fd) == 0);
+    }
     file_unref(f);
     io_uv_drop(io);
 }

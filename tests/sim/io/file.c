@@ -242,6 +242,17 @@ enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got
     return call_end(f->io, outcome, outcome.err);
 }
 
+/* The page cache and the disk never differ here, except by writes that aren't synced yet. */
+enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, size_t len, size_t *got)
+{
+    ASSERT(f->refs > 0 && at >= 0);
+    struct outcome outcome = blocking_call_on(
+        f->io, f->path, "inspect", how == INSPECT_AS_READ && is_warm(f, at, len) ? COST_FILE : COST_DISK);
+
+    *got = outcome.err ? 0 : inode_read(f->ino, at, to, len);
+    return call_end(f->io, outcome, outcome.err);
+}
+
 static size_t total(const struct slice *v, int n)
 {
     size_t len = 0;

@@ -1,0 +1,29 @@
+/* Looks for damage in a log before a consumer finds it. One task (task.h) reads one stretch: some megabytes of one segment.
+ *
+ * It checks each batch, and the rows of .index, .timeindex and .txnindex against the batches. Damaged batches go to log_damage(), and wrong
+ * indexes to log_reindex(). A transaction that began before the stretch may lack its row in .txnindex without being noticed.
+ *
+ * It reads with file_inspect(), so it sees what the disk has and leaves the page cache as it is. Only a segment that is being appended to
+ * is checked as consumers would get it, because appends would have to wait for a read from the disk.
+ *
+ * Memory: a buffer and the stretch's transactions, while the pool works. */
+#pragma once
+#include "log/task.h"
+
+struct log_scrub {
+    struct log_task task;
+    /* The results, once the task has ended with E_OK. */
+    int64_t next;         /* where the next stretch begins; at least log_end() if there is none */
+    int64_t bytes;        /* of the batches that were checked */
+    int64_t bytes_read;   /* from all files, with the read-ahead */
+    struct ranges damage; /* that wasn't known before; the caller drops it, however the task has ended */
+    bool wrong_index;
+    /* ---- scrub.c's own ---- */
+    int64_t max_bytes;
+    bool active;       /* the segment may grow, and its last index rows may still be in memory */
+    bool check_aborts; /* false: the log is damaged, so .txnindex has to wait for the repair */
+};
+
+/* The stretch begins at `offset`. It ends with its segment, or with the batch that reaches `max_bytes`. */
+void log_scrub_init(struct log_scrub *s, struct log *log, int64_t offset, int64_t max_bytes);
+int64_t log_scrub_bytes_left(const struct log *log, int64_t offset); /* from `offset` on; an estimate */

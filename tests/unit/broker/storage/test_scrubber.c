@@ -1,0 +1,119 @@
+/* Tests of the regular search for damage, on a whole node with one serving loop. */
+#include "broker/storage/store_internal.h"
+#include "tests/unit/broker/support/node_world.h"
+
+enum { PARTITIONS = 4, BATCHES = 10, BATCH_BYTES = 50000 };
+enum { INTERVAL_MS = 40000 };
+
+/* Starts a node whose partitions have records, and aren't loaded. `set` is another setting. */
+static struct node_world *begin(const char *set)
+{
+    const char *const sets[] = {"num.serving.threads=1", "log.scrub.interval.ms=40000", set};
+    struct node_world *w = node_world_new(1, 1, sets, set ? 3 : 2);
+
+    CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
+    for (int i = 0; i < PARTITIONS * BATCHES; i++) {
+        struct node_batch b = {.producer_id = -1, .n = 1, .first = i / PARTITIONS, .fill = BATCH_BYTES};
+
+        CHECK_EQ(node_produce(w, "t", i % PARTITIONS, &b)->error_code, 0);
+    }
+    node_world_stop(w);
+    CHECK_EQ(sim_file_size(w->sim, 1, "/data/0/weir-scrub-checkpoint-0"), -1);
+    node_world_start(w);
+    return w;
+}
+
+static struct store *store_of(const struct node_world *w)
+{
+    return w->whole->node->serving->v[0]->store;
+}
+
+static struct scrub_numbers numbers(const struct node_world *w)
+{
+    return store_scrub_numbers(store_of(w));
+}
+
+static int partitions_scrubbed(const struct node_world *w)
+{
+    return (int)(numbers(w).bytes / (BATCHES * BATCH_BYTES));
+}
+
+/* Damage in a partition that nobody reads is found within the interval. */
+TEST(scrubber, finds_damage_that_nobody_reads)
+{
+    struct node_world *w = begin(NULL);
+
+    CHECK_OK(sim_file_flip(w->sim, 1, "/data/0/t-3/00000000000000000000.log", 3 * BATCH_BYTES / 2, 1));
+    node_run(w, INTERVAL_MS);
+    CHECK(ranges_contain(log_damage(store_find(store_of(w), SLICE("t"), 3)->open->log), 1));
+    node_world_drop(w);
+}
+
+/* A start sets off no burst: the logs are read once in each interval, evenly spread. */
+TEST(scrubber, spreads_each_pass_over_the_interval)
+{
+    struct node_world *w = begin(NULL);
+
+    CHECK_EQ(numbers(w).bytes, 0);
+    node_run(w, INTERVAL_MS + INTERVAL_MS / PARTITIONS / 2);
+    for (int i = 1; i <= PARTITIONS + 1; i++) {
+        CHECK_EQ(partitions_scrubbed(w), PARTITIONS + i);
+        node_run(w, INTERVAL_MS / PARTITIONS);
+    }
+    node_world_drop(w);
+}
+
+/* A node that is killed again and again still completes its pass, and then waits for the next one. */
+TEST(scrubber, continues_after_a_restart)
+{
+    struct node_world *w = begin(NULL);
+    int scrubbed = 0;
+
+    for (int i = 0; i < PARTITIONS + 1; i++) {
+        node_run(w, 2000);
+        scrubbed += partitions_scrubbed(w);
+        node_world_crash(w, SIM_PROCESS);
+        node_world_start(w);
+    }
+    CHECK(scrubbed == PARTITIONS && numbers(w).completed_ms > 0);
+    node_world_drop(w);
+}
+
+/* The limit on the rate wins over the interval. */
+TEST(scrubber, keeps_below_the_rate)
+{
+    struct node_world *w = begin("log.scrub.io.max.bytes.per.second=10000");
+
+    node_run(w, INTERVAL_MS);
+    CHECK(numbers(w).bytes > 0 && numbers(w).bytes <= 10000 * (INTERVAL_MS / 1000) + BATCH_BYTES);
+    node_world_drop(w);
+}
+
+/* A topic may be deleted in the middle of a pass, which then ends. */
+TEST(scrubber, forgets_deleted_partitions)
+{
+    struct node_world *w = begin("log.scrub.io.max.bytes.per.second=100000");
+    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
+    struct slice name = SLICE("t");
+
+    node_run(w, 3000);
+    CHECK(numbers(w).bytes > 0 && partitions_scrubbed(w) == 0);
+    in->topic_names.v = &name;
+    in->topic_names.n = 1;
+    in->timeout_ms = 5000;
+    (void)node_request(w, 0, 5, in);
+    node_run(w, INTERVAL_MS);
+    CHECK(numbers(w).completed_ms > 0 && partitions_scrubbed(w) == 0);
+    node_world_drop(w);
+}
+
+/* A pass in time keeps its even pace. A late one hurries, but never to more than twice that pace. */
+TEST(scrubber, a_late_pass_goes_at_most_twice_as_fast)
+{
+    struct scrub_pace pace = {
+        .interval_ms = 1000000, .time_left_ms = 500000, .bytes = 1000000, .bytes_left = 499000};
+
+    CHECK_EQ((scrub_pause_ns(&pace, 1000) + NS_PER_MS / 2) / NS_PER_MS, 1000);
+    pace.time_left_ms = 0;
+    CHECK_EQ((scrub_pause_ns(&pace, 1000) + NS_PER_MS / 2) / NS_PER_MS, 500);
+}

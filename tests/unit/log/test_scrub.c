@@ -1,0 +1,187 @@
+/* A scrub finds every damaged batch and every wrong index row, and nothing in a sound log. */
+#include "log/aborted.h"
+#include "log/scrub.h"
+#include "tests/unit/log/log_world.h"
+
+#define FIRST_SEGMENT WORLD_DIR "/" WORLD_LOG "/00000000000000000000"
+
+enum { BATCHES = 90, FILE_MAX = 16384 };
+
+struct run {
+    struct log_world w;
+    struct sim *sim;
+    void (*fn)(struct run *r);
+};
+
+struct found {
+    int64_t bytes;
+    struct offset_range damage; /* the last that was found */
+    int wrong_indexes;
+};
+
+static struct found scrub_log(struct run *r, int64_t stretch_bytes)
+{
+    struct found found = {0};
+    struct log_scrub s = {0};
+
+    while (s.next < log_end(r->w.log)) {
+        log_scrub_init(&s, r->w.log, s.next, stretch_bytes);
+        CHECK_OK(log_task_run(&s.task, WORLD_T0));
+        found.bytes += s.bytes;
+        found.wrong_indexes += s.wrong_index;
+        if (s.damage.n > 0)
+            found.damage = s.damage.v[s.damage.n - 1];
+        vector_drop(io_heap(r->w.io), &s.damage);
+    }
+    return found;
+}
+
+static void run_on_log(struct loop *loop, void *arg)
+{
+    struct run *r = arg;
+
+    CHECK_OK(world_start(&r->w, r->w.io));
+    for (int i = 0; i < BATCHES; i++)
+        CHECK_OK(world_append(&r->w));
+    r->fn(r);
+    world_drop(&r->w);
+}
+
+/* Runs `fn` on a log that has overlapping transactions, closed segments and an active one. */
+static void run(void (*fn)(struct run *r))
+{
+    static struct run r;
+
+    r = (struct run){.sim = sim_new(1), .w.transactions = true, .fn = fn};
+    world_config(&r.w);
+    r.w.config.segment_bytes = 6000;
+    r.w.io = sim_node(r.sim, 1);
+    CHECK(sim_call(r.sim, r.w.io, LOOP_DISK, run_on_log, &r));
+    sim_drop(r.sim);
+}
+
+static void scrub_sound_log(struct run *r)
+{
+    for (int64_t stretch = 1; stretch < 100000; stretch *= 7) {
+        struct found found = scrub_log(r, stretch);
+
+        CHECK(found.bytes == log_size(r->w.log) && found.wrong_indexes == 0 && log_damage(r->w.log)->n == 0);
+    }
+    CHECK_OK(log_start_set(r->w.log, r->w.base[11] + 1, INT64_MAX));
+    CHECK_EQ(scrub_log(r, INT32_MAX).wrong_indexes, 0);
+}
+
+/* In a sound log each byte is checked once and nothing is found, however long the stretches are. */
+TEST(scrub, finds_nothing_in_a_sound_log)
+{
+    run(scrub_sound_log);
+}
+
+static void flip_last_byte(struct run *r, const char *path)
+{
+    CHECK_OK(sim_file_flip(r->sim, 1, path, sim_file_size(r->sim, 1, path) - 1, 1));
+}
+
+static void scrub_flipped_bits(struct run *r)
+{
+    char *active = log_active_file(r->w.log);
+    struct found found;
+
+    CHECK_OK(sim_file_flip(r->sim, 1, FIRST_SEGMENT ".log", 70, 1));
+    flip_last_byte(r, active);
+    heap_free(io_heap(r->w.io), active);
+    found = scrub_log(r, 500);
+    CHECK(found.damage.first == r->w.base[BATCHES - 1] && found.damage.end == r->w.base[BATCHES]);
+    CHECK(log_damage(r->w.log)->n == 2 && log_damage(r->w.log)->v[0].end == r->w.base[1]);
+    CHECK_EQ(found.wrong_indexes, 0);
+}
+
+/* A flipped bit in the records is found, in a closed segment and in the active one. Only its batch counts as damaged. */
+TEST(scrub, finds_flipped_bits)
+{
+    run(scrub_flipped_bits);
+}
+
+/* Checks that a scrub has the file rebuilt as it was. */
+static void check_restored(struct run *r, const char *path, struct slice good)
+{
+    static uint8_t now[FILE_MAX];
+    size_t got;
+
+    CHECK_EQ(scrub_log(r, INT32_MAX).wrong_indexes, 1);
+    CHECK_OK(sim_file_read(r->sim, 1, path, 0, now, sizeof(now), &got));
+    CHECK(slice_eq(slice_of(now, got), good) && log_damage(r->w.log)->n == 0);
+}
+
+static struct slice read_file(struct run *r, const char *path)
+{
+    static uint8_t bytes[FILE_MAX];
+    size_t got;
+
+    CHECK_OK(sim_file_read(r->sim, 1, path, 0, bytes, sizeof(bytes), &got));
+    CHECK(got > 0);
+    return slice_of(bytes, got);
+}
+
+static void scrub_wrong_rows(struct run *r)
+{
+    static const char *const paths[] = {FIRST_SEGMENT ".index", FIRST_SEGMENT ".timeindex"};
+
+    for (int i = 0; i < 2; i++) {
+        struct slice good = read_file(r, paths[i]);
+
+        for (size_t at = 0; at < good.len; at++) {
+            CHECK_OK(sim_file_flip(r->sim, 1, paths[i], (int64_t)at, 0x08));
+            check_restored(r, paths[i], good);
+        }
+    }
+}
+
+/* A flipped bit in any byte of .index or .timeindex is found, and the index is rebuilt. */
+TEST(scrub, finds_wrong_index_rows)
+{
+    run(scrub_wrong_rows);
+}
+
+static void scrub_wrong_aborts(struct run *r)
+{
+    const char *path = FIRST_SEGMENT ".txnindex";
+    struct slice good = read_file(r, path);
+
+    for (size_t at = 0; at < good.len; at++) {
+        bool lowers_stable =
+            at % ABORTED_ROW >= 26 && good.p[at] & 0x01; /* that only makes searches longer */
+
+        if (lowers_stable)
+            continue;
+        CHECK_OK(sim_file_flip(r->sim, 1, path, (int64_t)at, 0x01));
+        check_restored(r, path, good);
+    }
+    CHECK_OK(sim_file_put(r->sim, 1, path, good.p, good.len - ABORTED_ROW));
+    check_restored(r, path, good);
+}
+
+/* A wrong or missing row of .txnindex is found and rebuilt, although it looks valid by itself. */
+TEST(scrub, finds_wrong_aborted_transactions)
+{
+    run(scrub_wrong_aborts);
+}
+
+static void scrub_cold_log(struct run *r)
+{
+    struct file *f;
+    uint8_t byte;
+    size_t got;
+
+    sim_cache_drop(r->sim, 1, WORLD_DIR);
+    (void)scrub_log(r, 500);
+    CHECK_OK(file_open(r->w.io, FIRST_SEGMENT ".log", 0, &f));
+    CHECK_EQ(file_peek(f, 0, &byte, 1, &got), E_COLD);
+    file_unref(f);
+}
+
+/* A scrub brings nothing into the page cache. */
+TEST(scrub, leaves_the_page_cache_alone)
+{
+    run(scrub_cold_log);
+}

@@ -247,6 +247,15 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
     return E_OK;
 }
 
+enum err log_roll_durably(struct log *log)
+{
+    enum err err = log_prepare_roll(log);
+
+    if (!err)
+        err = log_roll(log, log->end, io_wall_ms(log->env->io));
+    return err ? err : log_sync(&log, 1, LOG_SYNC_ALL);
+}
+
 /* ---- groups ---- */
 
 /* Takes the next batch from `rest`. A batch from the leader is validated; any other gets offsets from `next` on. */

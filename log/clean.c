@@ -20,7 +20,6 @@
 #include "log/log_internal.h"
 
 enum phase { MAP, COPY, SWAP, DONE };
-enum { RECORD_MAX = 256 << 20 }; /* one record, uncompressed */
 enum { STEP_BYTES_MIN = 4096 };
 enum { UNSYNCED_BYTES_MAX = 32 << 20 }; /* of the copy, so that a cancellation never waits for a long sync */
 
@@ -94,6 +93,13 @@ static bool find_undated_segment(const struct log *log, uint32_t *i)
     return false;
 }
 
+int64_t clean_known_offset(const struct log *log, int64_t checkpoint)
+{
+    int64_t repaired = log_damage_state(log)->compact_from;
+
+    return repaired < checkpoint ? repaired : checkpoint;
+}
+
 enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t stable_end, int64_t now_ms,
                           struct clean_range *out)
 {
@@ -102,13 +108,13 @@ enum err clean_find_range(const struct log *log, int64_t checkpoint, int64_t sta
     uint32_t undated;
 
     *out = (struct clean_range){.from = log->start, .upto = log->start};
-    if (log->segments_n < 2)
+    if (log->segments_n < 2 || log_damage(log)->n > 0)
         return E_OK;
     if ((c->min_compaction_lag_ms > 0 || c->max_compaction_lag_ms < now_ms) &&
         find_undated_segment(log, &undated))
         return E_COLD;
     summary = summarize_log(log);
-    summary.checkpoint = checkpoint;
+    summary.checkpoint = clean_known_offset(log, checkpoint);
     summary.stable_end = stable_end;
     *out = clean_range_of(&summary, c, now_ms);
     summary_drop(log, &summary);
@@ -219,7 +225,7 @@ static enum err map_batch(struct clean *c, const struct batch_view *v)
     if (v->last_offset < c->range.from)
         return E_OK;
     if (!clean_txns_is_aborted(&c->txns, v))
-        err = clean_batch_map(&c->map, c->heap, c->rules.codecs, v, c->range.from, RECORD_MAX, &end);
+        err = clean_batch_map(&c->map, c->heap, c->rules.codecs, v, c->range.from, CLEAN_RECORD_MAX, &end);
     if (err)
         return err;
     if (end > v->last_offset || c->map_end == c->range.from)
@@ -340,10 +346,13 @@ static enum err on_released(struct log_task *task, enum err err)
 {
     const struct clean *c = clean_of(task);
 
-    if (!c->result)
-        TRACE(task->log->env->io, log_compacted, task->log->name, (long long)c->map_end,
-              (long long)c->progress.records_kept, (long long)c->progress.records_read);
-    return c->result;
+    if (c->result)
+        return c->result;
+    TRACE(task->log->env->io, log_compacted, task->log->name, (long long)c->map_end,
+          (long long)c->progress.records_kept, (long long)c->progress.records_read);
+    if (log_damage_state(task->log)->compact_from < c->map_end)
+        log_damage_edit(task->log)->compact_from = c->map_end < c->range.upto ? c->map_end : INT64_MAX;
+    return E_OK;
 }
 
 static enum err on_group_installed(struct log_task *task, enum err err)
@@ -368,6 +377,7 @@ static enum err splice_group(struct log_task *task, enum err err)
         segment_free(log->segments[c->group_first + i]);
     fresh = segment_copy(log, c->fresh);
     log_segments_splice(log, c->group_first, c->group_n, &fresh, 1);
+    log->rewrites++;
     return log_task_continue(task, install_group, on_group_installed);
 }
 
@@ -375,6 +385,8 @@ static enum err choose_next_step(struct log_task *task, enum err err)
 {
     struct clean *c = clean_of(task);
 
+    if (!err && log_damage(task->log)->n > 0) /* a repair needs the records that are still there */
+        err = E_CORRUPT_MESSAGE;
     if (err || task->canceled || c->phase == DONE) {
         c->result = err || c->phase == DONE ? err : E_CANCELED;
         return log_task_continue(task, release, on_released);
@@ -427,7 +439,7 @@ struct clean *clean_new(struct log *log, const struct clean_range *range, uint64
                                     .map = &c->map,
                                     .now_ms = now_ms,
                                     .delete_retention_ms = log->config->delete_retention_ms,
-                                    .record_max = RECORD_MAX};
+                                    .record_max = CLEAN_RECORD_MAX};
     bytes_init(&c->out, heap);
     clean_txns_init(&c->txns, heap);
     log_task_init(&c->task, log, "compacting", sync_log);

@@ -26,6 +26,8 @@ struct clean_progress {
     uint32_t segments_after;
 };
 
+/* The offset below which the log is compacted: `checkpoint`, unless a repair has put batches back before it. */
+int64_t clean_known_offset(const struct log *log, int64_t checkpoint);
 /* Finds what a compaction of this log would do now. checkpoint: its row of cleaner-offset-checkpoint, -1 if there is
  * none. stable_end: the high watermark, or the first offset of an open transaction. Reads no file.
  * E_COLD: the topic has a compaction lag, and timestamps aren't loaded. Run a task of clean_load_timestamps(), and call it again. */
@@ -37,7 +39,7 @@ struct clean *clean_new(struct log *log, const struct clean_range *range, uint64
 /* Sets the maximum load factor of the offset map (capped at 0.9), and the bytes that one step reads instead of CLEAN_STEP_BYTES. */
 void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes);
 /* Segments that the task has replaced stay compacted, however it ends.
- * E_NOMEM (a record is too large) and E_CORRUPT_MESSAGE (a batch is damaged): this log can't be cleaned. */
+ * E_NOMEM: a record is too large. E_CORRUPT_MESSAGE: a batch is damaged or invalid. A log with log_damage() is never due. */
 struct log_task *clean_task(struct clean *c);
 /* The offset below which the log is compacted. Valid once the task has ended with E_OK. */
 int64_t clean_reached_offset(const struct clean *c);

@@ -159,3 +159,90 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
     }
     return write_kept_records(rules, v, &s, out);
 }
+
+/* ---- two copies of a batch ---- */
+
+struct cursor {
+    struct record_iter it;
+    struct record record; /* its offset is INT64_MAX after the last one */
+};
+
+static enum err cursor_advance(struct cursor *c)
+{
+    enum err err = record_next(&c->it, &c->record);
+
+    if (err)
+        c->record.offset = INT64_MAX;
+    return err == E_EOF ? E_OK : err;
+}
+
+/* Sets *differs unless the result has exactly the records of `a`. */
+static enum err merge_records(struct cursor *a, struct cursor *b, struct batch_builder *builder,
+                              bool *differs)
+{
+    enum err err = cursor_advance(a);
+
+    if (!err)
+        err = cursor_advance(b);
+    while (!err && (a->record.offset < INT64_MAX || b->record.offset < INT64_MAX)) {
+        bool in_a = a->record.offset <= b->record.offset, in_b = b->record.offset <= a->record.offset;
+        const struct record *r = in_a ? &a->record : &b->record;
+        bool stays = (in_a && in_b) || !r->value.p;
+
+        if (stays)
+            batch_builder_copy(builder, r);
+        *differs |= stays != in_a;
+        if (in_a)
+            err = cursor_advance(a);
+        if (in_b && !err)
+            err = cursor_advance(b);
+    }
+    return err;
+}
+
+static struct batch_view without_records(const struct batch_view *v)
+{
+    struct batch_view empty = *v;
+
+    empty.count = 0;
+    empty.len = BATCH_HEAD;
+    empty.attributes &= (uint16_t)~BATCH_CODEC;
+    return empty;
+}
+
+enum err clean_batch_merge(struct heap *h, struct codec_cache *codecs, const struct batch_view *own,
+                           const struct batch_view *other, struct bytes *out)
+{
+    const struct batch_view *fuller = !own || (other && other->count > own->count) ? other : own;
+    const struct batch_view none = without_records(fuller);
+    struct batch_spec spec;
+    struct batch_builder builder;
+    struct cursor a, b;
+    bool differs = false;
+    enum err err;
+
+    if (fuller->attributes & BATCH_CONTROL ||
+        (own && other && own->crc == other->crc && own->len == other->len)) {
+        bytes_add(out, fuller->p, fuller->len);
+        return E_OK;
+    }
+    copy_header_to_spec(fuller, &spec);
+    spec.codec = batch_codec(fuller);
+    batch_builder_open(&builder, &spec, out);
+    record_iter_open(&a.it, h, codecs, own ? own : &none, CLEAN_RECORD_MAX);
+    record_iter_open(&b.it, h, codecs, other ? other : &none, CLEAN_RECORD_MAX);
+    err = merge_records(&a, &b, &builder, &differs);
+    record_iter_close(&a.it);
+    record_iter_close(&b.it);
+    if (!err && differs && builder.count > 0) {
+        batch_builder_close(&builder, codecs);
+        return E_OK;
+    }
+    batch_builder_cancel(&builder);
+    spec.codec = CODEC_NONE;
+    if (!err && differs && other)
+        batch_build(NULL, &spec, out);
+    else if (!err && !differs && own)
+        bytes_add(out, own->p, own->len);
+    return err;
+}

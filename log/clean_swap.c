@@ -84,7 +84,7 @@ enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct 
 {
     enum err err;
 
-    ASSERT(n > 0 && first + n < log->segments_n && log->segments[first]->base == fresh->base);
+    ASSERT(first + n < log->segments_n && (n == 0 || log->segments[first]->base == fresh->base));
     err = drop_replaced_segments(log, log->segments + first, n);
     log_segments_splice(log, first, n, &fresh, 1);
     if (!err)

@@ -1,4 +1,4 @@
-/* Replaces several segments by the compacted one. A crash at any moment leaves all old segments or the new one,
+/* Replaces several segments by the compacted one, or a damaged segment by the repaired one. A crash at any moment leaves all old segments or the new one,
  * never a mixture. The steps and file names are Kafka's, so a Kafka broker can finish them too:
  *
  *     1  <base>.{log,index,timeindex}.cleaned   written and synced          after a crash: removed
@@ -19,7 +19,7 @@
 /* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh);
 enum err clean_swap_seal(struct segment *fresh); /* steps 1 and 2, when it is fully written */
-/* Steps 3 and 4: `fresh` replaces n segments from `first` on, and the log takes ownership of it. After an error the next startup must
+/* Steps 3 and 4: `fresh` replaces n segments from `first` on, or none, and the log takes ownership of it. After an error the next startup must
  * finish the swap, so the directory goes offline. */
 enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct segment *fresh);
 /* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the directory goes offline. */

@@ -2,7 +2,7 @@
  * the finding of damage until its repair is complete, and is replaced as a whole. It is text:
  *
  *     0                   version
- *     -1 -1               reindex_from and compact_from of struct log_damage; -1: nothing to do
+ *     1470 1470           reindex_from and compact_from of struct log_damage
  *     1470 1500           a line for each range: its first offset, and the offset after its last */
 #include "base/text.h"
 #include "log/log_internal.h"
@@ -11,36 +11,60 @@
 #define DAMAGE_FILE "weir-damage"
 enum { DAMAGE_FILE_MAX = 16 << 20 };
 
+static const struct log_damage NO_DAMAGE = {.reindex_from = INT64_MAX, .compact_from = INT64_MAX};
+
+const struct log_damage *log_damage_state(const struct log *log)
+{
+    return log->damage ? log->damage : &NO_DAMAGE;
+}
+
 const struct ranges *log_damage(const struct log *log)
 {
-    return &log->damage.ranges;
+    return &log_damage_state(log)->ranges;
+}
+
+struct log_damage *log_damage_edit(struct log *log)
+{
+    if (!log->damage) {
+        log->damage = heap_alloc(log->env->heap, sizeof(*log->damage));
+        *log->damage = NO_DAMAGE;
+    }
+    log->damage->unsaved = true;
+    return log->damage;
 }
 
 void log_note_damage(struct log *log, struct offset_range r)
 {
     const struct log_env_config *config = &log->env->config;
+    struct offset_range known;
 
     r.first = r.first > log->start ? r.first : log->start;
     r.end = r.end < log->end ? r.end : log->end;
-    if (log->promised || log_is_lent(log) || !ranges_add(&log->damage.ranges, log->env->heap, r))
+    known = ranges_next(log_damage(log), r.first);
+    if (log->promised || log_is_lent(log) || r.first >= r.end ||
+        (known.first <= r.first && r.end <= known.end))
         return;
-    log->damage.unsaved = true;
+    ranges_add(&log_damage_edit(log)->ranges, log->env->heap, r);
     if (config->damaged && log->loaded)
         config->damaged(config->arg, log);
 }
 
 void log_damage_trim(struct log *log)
 {
-    struct log_damage *d = &log->damage;
+    const struct ranges *set = log_damage(log);
 
-    d->unsaved |= ranges_remove(&d->ranges, log->env->heap, (struct offset_range){0, log->start});
-    d->unsaved |= ranges_remove(&d->ranges, log->env->heap, (struct offset_range){log->end, INT64_MAX});
+    if (set->n == 0 || (set->v[0].first >= log->start && set->v[set->n - 1].end <= log->end))
+        return;
+    ranges_remove(&log_damage_edit(log)->ranges, log->env->heap, (struct offset_range){0, log->start});
+    ranges_remove(&log->damage->ranges, log->env->heap, (struct offset_range){log->end, INT64_MAX});
 }
 
 void log_damage_clear(struct log *log)
 {
-    vector_drop(log->env->heap, &log->damage.ranges);
-    log->damage = (struct log_damage){.reindex_from = -1, .compact_from = -1};
+    if (log->damage)
+        vector_drop(log->env->heap, &log->damage->ranges);
+    heap_free(log->env->heap, log->damage);
+    log->damage = NULL;
 }
 
 /* ---- the file ---- */
@@ -50,12 +74,12 @@ static bool take_pair(struct slice *text, int64_t *a, int64_t *b)
     struct slice line, first;
 
     return slice_cut(text, '\n', &line) && slice_cut(&line, ' ', &first) &&
-           slice_int(first, -1, OFFSET_MAX, a) && slice_int(line, -1, OFFSET_MAX, b);
+           slice_int(first, 0, INT64_MAX, a) && slice_int(line, 0, INT64_MAX, b);
 }
 
 static bool parse_damage(struct log *log, struct slice text)
 {
-    struct log_damage *d = &log->damage;
+    struct log_damage *d = log_damage_edit(log);
     struct slice version;
     struct offset_range r;
 
@@ -63,10 +87,11 @@ static bool parse_damage(struct log *log, struct slice text)
         !take_pair(&text, &d->reindex_from, &d->compact_from))
         return false;
     while (text.len > 0) {
-        if (!take_pair(&text, &r.first, &r.end) || r.first < 0)
+        if (!take_pair(&text, &r.first, &r.end))
             return false;
-        (void)ranges_add(&d->ranges, log->env->heap, r);
+        ranges_add(&d->ranges, log->env->heap, r);
     }
+    d->unsaved = false;
     return true;
 }
 
@@ -80,8 +105,7 @@ enum err log_damage_load(struct log *log, const char *dir)
     err = whole_file_read(log->env->io, path, DAMAGE_FILE_MAX, &text);
     if (err == E_MALFORMED || (!err && !parse_damage(log, bytes_slice(&text)))) {
         TRACE(log->env->io, log_damage_file_invalid, path);
-        log->damage.reindex_from = log->damage.compact_from = 0;
-        log->damage.unsaved = true;
+        log_damage_edit(log)->reindex_from = 0;
     }
     bytes_drop(&text);
     heap_free(log->env->heap, path);
@@ -90,7 +114,7 @@ enum err log_damage_load(struct log *log, const char *dir)
 
 static enum err write_damage_file(struct log *log, const char *dir)
 {
-    const struct log_damage *d = &log->damage;
+    const struct log_damage *d = log->damage;
     struct bytes text;
     enum err err;
 
@@ -114,15 +138,16 @@ static enum err remove_damage_file(struct log *log, const char *dir)
 
 enum err log_damage_save(struct log *log)
 {
-    struct log_damage *d = &log->damage;
+    struct log_damage *d = log->damage;
     char *dir;
     enum err err;
 
-    if (!d->unsaved || !log->dir_exists)
+    if (!d || !d->unsaved || !log->dir_exists)
         return E_OK;
     dir = log_path(log);
-    err = d->ranges.n > 0 || d->reindex_from >= 0 || d->compact_from >= 0 ? write_damage_file(log, dir)
-                                                                          : remove_damage_file(log, dir);
+    err = d->ranges.n > 0 || d->reindex_from < INT64_MAX || d->compact_from < INT64_MAX
+              ? write_damage_file(log, dir)
+              : remove_damage_file(log, dir);
     heap_free(log->env->heap, dir);
     d->unsaved = err != E_OK;
     return err;

@@ -75,8 +75,9 @@ static void make_stand_in(struct log *log, const struct log *lent)
     epochs_init(&log->epochs, heap);
     for (int i = 0; i < lent->epochs.n; i++)
         *vector_add(heap, &log->epochs) = lent->epochs.v[i];
-    log->damage.ranges = (struct ranges){0};
-    ranges_add_all(&log->damage.ranges, heap, &lent->damage.ranges);
+    log->damage = NULL;
+    if (lent->damage)
+        ranges_add_all(&log_damage_edit(log)->ranges, heap, log_damage(lent));
     producers_init(&log->producers, heap, log->env->seed);
     if (p->unstable_from < p->unstable_n) /* the last stable offset stays where it is */
         producers_unstable_put(&log->producers, p->unstable[p->unstable_from].first, -1);

@@ -258,7 +258,6 @@ struct log *log_new(struct log_env *env, struct log_dir *dir, const char *name, 
     epochs_init(&log->epochs, env->heap);
     producers_init(&log->producers, env->heap, env->seed);
     log->producers.open_sum = &env->transactions_n;
-    log_damage_clear(log);
     return log;
 }
 
@@ -490,6 +489,11 @@ void log_will_checkpoint(struct log *log, int64_t recovery_point)
 uint32_t log_truncations(const struct log *log)
 {
     return log->truncations;
+}
+
+uint32_t log_rewrites(const struct log *log)
+{
+    return log->rewrites;
 }
 
 int64_t log_size(const struct log *log)

@@ -64,8 +64,8 @@ struct log_lent {
 /* What damage has left to do (damage_file.c). */
 struct log_damage {
     struct ranges ranges; /* log_damage() */
-    /* A repair has put batches back from these offsets on; -1: it hasn't. */
-    int64_t reindex_from; /* producers, epochs and .txnindex don't have them yet */
+    /* A repair has put batches back from these offsets on; INT64_MAX: it hasn't. */
+    int64_t reindex_from; /* producers and .txnindex don't have them yet */
     int64_t compact_from; /* compaction hasn't seen them yet */
     bool unsaved;
 };
@@ -89,6 +89,7 @@ struct log {
     int64_t active_ms;    /* when the active segment was created, or the log was opened */
     int32_t jitter_ms;
     uint32_t truncations;      /* counts truncations and restarts; a change cancels a running compaction */
+    uint32_t rewrites;         /* counts the segments that compaction or a repair has replaced */
     struct log_start *opening; /* set only while the log is being opened */
     bool loaded;               /* log_load() has succeeded */
     bool is_view;              /* a task's copy of another log (task.h); it rebuilds no index */
@@ -106,7 +107,7 @@ struct log {
     struct uuid topic_id;
     struct epochs epochs;
     struct producers producers;
-    struct log_damage damage;
+    struct log_damage *damage; /* NULL: there never was any */
     struct log_lent lent;
 };
 
@@ -138,6 +139,7 @@ enum {
     LOG_TRANSACTIONS_FEW = 4,
 };
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms);
+enum err log_roll_durably(struct log *log);   /* at its end, and syncs all; it waits for the disk */
 enum err log_prepare_roll(struct log *log);   /* syncs the first segment's name, if a roll needs that */
 bool log_roll_is_near(const struct log *log); /* the first segment may be full before the next checkpoint */
 /* After a truncation, or if the replica is a new copy, the checkpoint may have a recovery point after the log's end. Then a start would
@@ -175,6 +177,7 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
 /* Rebuilds the producer state from the newest snapshot and the batches after it. Rewrites the .txnindex rows of the markers from offset
  * `rewrite_from` on. */
 enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);
+enum err log_reindex_repaired(struct log *log);  /* from log_damage.reindex_from on, durably */
 enum err log_rebuild_aborted(struct segment *s); /* because a row of its .txnindex is invalid */
 /* Adds the aborted transactions that have records in [from, upto) to `out`. */
 enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out);
@@ -182,6 +185,8 @@ enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct
 void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);
 
 /* ---- damage_file.c ---- */
+const struct log_damage *log_damage_state(const struct log *log);
+struct log_damage *log_damage_edit(struct log *log); /* the next log_damage_save() writes the change */
 void log_damage_trim(struct log *log);  /* after the log's start has risen, or its end has fallen */
 void log_damage_clear(struct log *log); /* in memory */
 enum err log_damage_load(struct log *log, const char *dir);

@@ -23,28 +23,27 @@ struct offset_range ranges_next(const struct ranges *set, int64_t offset)
     return i < set->n ? set->v[i] : (struct offset_range){INT64_MAX, INT64_MAX};
 }
 
-bool ranges_add(struct ranges *set, struct heap *heap, struct offset_range r)
+void ranges_add(struct ranges *set, struct heap *heap, struct offset_range r)
 {
     int i = count_before(set, r.first - 1);
 
-    if (r.first >= r.end || (i < set->n && set->v[i].first <= r.first && r.end <= set->v[i].end))
-        return false;
+    if (r.first >= r.end)
+        return;
     while (i < set->n && set->v[i].first <= r.end) {
         r.first = set->v[i].first < r.first ? set->v[i].first : r.first;
         r.end = set->v[i].end > r.end ? set->v[i].end : r.end;
         vector_remove(set, i, 1);
     }
     *vector_insert(heap, set, i) = r;
-    return true;
 }
 
 void ranges_add_all(struct ranges *set, struct heap *heap, const struct ranges *more)
 {
     for (int i = 0; i < more->n; i++)
-        (void)ranges_add(set, heap, more->v[i]);
+        ranges_add(set, heap, more->v[i]);
 }
 
-bool ranges_remove(struct ranges *set, struct heap *heap, struct offset_range r)
+void ranges_remove(struct ranges *set, struct heap *heap, struct offset_range r)
 {
     int i = count_before(set, r.first), n = 0;
     struct offset_range before, after;
@@ -52,11 +51,10 @@ bool ranges_remove(struct ranges *set, struct heap *heap, struct offset_range r)
     while (r.first < r.end && i + n < set->n && set->v[i + n].first < r.end)
         n++;
     if (n == 0)
-        return false;
+        return;
     before = (struct offset_range){set->v[i].first, r.first};
     after = (struct offset_range){r.end, set->v[i + n - 1].end};
     vector_remove(set, i, n);
-    (void)ranges_add(set, heap, before);
-    (void)ranges_add(set, heap, after);
-    return true;
+    ranges_add(set, heap, before);
+    ranges_add(set, heap, after);
 }

@@ -618,14 +618,8 @@ static void skip_lost_offsets(struct log *log, const struct log_start *from, boo
 static enum err roll_if_damaged(struct log *log)
 {
     const struct segment *s = log_active(log);
-    enum err err;
 
-    if (s && !s->damage && s->last_end == log->end)
-        return E_OK;
-    err = log_prepare_roll(log);
-    if (!err)
-        err = log_roll(log, log->end, io_wall_ms(log->env->io));
-    return err ? err : log_sync(&log, 1, LOG_SYNC_ALL);
+    return s && !s->damage && s->last_end == log->end ? E_OK : log_roll_durably(log);
 }
 
 /* Returns the base offset of the first segment without indexes. After a crash the active one doesn't count: it may not have had any yet. */
@@ -674,6 +668,23 @@ static enum err sync_rewritten_txn_indexes(struct log *log)
         if (!err)
             err = log_names_sync(log);
     }
+    return err;
+}
+
+/* A rebuild that fails halfway has lost rows, so any error fails the directory. The next start repeats it. */
+enum err log_reindex_repaired(struct log *log)
+{
+    int64_t from = log_damage_state(log)->reindex_from;
+    enum err err = from < log->end ? log_producers_rebuild(log, from) : E_OK;
+
+    if (!err && from < log->end)
+        err = sync_rewritten_txn_indexes(log);
+    if (err)
+        log_dir_fail(log->env, log->dir, err, "rebuilding the index of aborted transactions");
+    if (!err)
+        err = log_sync(&log, 1, LOG_SYNC_ALL);
+    if (!err && from < INT64_MAX)
+        log_damage_edit(log)->reindex_from = INT64_MAX;
     return err;
 }
 
@@ -730,6 +741,8 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
     err = state_recover(log, from, path, rewrite_from);
     if (!err)
         err = roll_if_damaged(log);
+    if (!err && log_damage_state(log)->reindex_from < INT64_MAX)
+        err = log_reindex_repaired(log);
     if (!err)
         err = rebuild_sparse_indexes(log);
     if (!err)

@@ -30,8 +30,8 @@ void log_task_drop_view(struct log_task *task)
         s->to_reindex |= copy->to_reindex;
         task->needs_reindex |= copy->to_reindex != 0;
     }
-    for (int i = 0; i < view->damage.ranges.n && !log_task_is_stale(task); i++)
-        log_note_damage(task->log, view->damage.ranges.v[i]);
+    for (int i = 0; i < log_damage(view)->n && !log_task_is_stale(task); i++)
+        log_note_damage(task->log, log_damage(view)->v[i]);
     env = view->env;
     log_abandon(view);
     log_env_join(env);
@@ -106,6 +106,11 @@ enum err log_task_advance(struct log_task *task, int64_t now_ms)
 void log_task_cancel(struct log_task *task)
 {
     task->canceled = true;
+}
+
+bool log_task_is_canceled(const struct log_task *task)
+{
+    return task->canceled;
 }
 
 enum err log_task_run(struct log_task *task, int64_t now_ms)

@@ -37,6 +37,7 @@ enum err log_task_advance(struct log_task *task, int64_t now_ms);
 void log_task_work(struct log_task *task);
 /* On the log's loop. The task takes only the steps that leave the files in order, and ends. */
 void log_task_cancel(struct log_task *task);
+bool log_task_is_canceled(const struct log_task *task);
 enum err log_task_run(struct log_task *task, int64_t now_ms); /* all steps, for a loop that may block */
 
 /* ---- for the kinds of tasks in log/; on the log's loop ---- */

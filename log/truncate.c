@@ -80,6 +80,7 @@ enum err log_truncate(struct log *log, int64_t offset)
 {
     struct segment *s;
     uint32_t keep;
+    bool ends_in_damage;
     enum err err;
 
     if (log->dir->offline)
@@ -87,8 +88,7 @@ enum err log_truncate(struct log *log, int64_t offset)
     ASSERT(offset >= log->start);
     if (offset >= log->end)
         return E_OK;
-    if (ranges_contain(log_damage(log), offset))
-        offset = ranges_next(log_damage(log), offset).first;
+    ends_in_damage = ranges_contain(log_damage(log), offset - 1);
     log->truncations++;
     s = log_segment_at(log, offset);
     keep = log_segment_number(log, s) + 1;
@@ -99,7 +99,8 @@ enum err log_truncate(struct log *log, int64_t offset)
         return log_handle_error(log, err, "truncating");
     if (s->size == 0) /* also if a broken disk has shortened the file */
         s->last_end = s->base;
-    log->end = s->last_end >= log->start && s->last_end <= offset ? s->last_end : offset;
+    /* Damaged offsets may have been committed. A log that ended before them could become leader, and the others would truncate. */
+    log->end = s->last_end >= log->start && s->last_end <= offset && !ends_in_damage ? s->last_end : offset;
     err = segment_load_for_appends(s); /* may find a damaged part that extends to the log's end */
     if (!err)
         err = adjust_state_to_new_end(log);
@@ -109,6 +110,8 @@ enum err log_truncate(struct log *log, int64_t offset)
     log->env->counters.truncations++;
     TRACE(log->env->io, log_truncated, log->name, (long long)log->end);
     err = truncation_sync(log);
+    if (!err && ends_in_damage)
+        err = log_roll_durably(log);
     log_assert_valid(log);
     return err;
 }

@@ -1,5 +1,6 @@
 /* A consumer's fetch. It reads committed records of the topics that it may read, from the leader or a follower, within its quota. */
 #include "broker/api/fetch_part.h"
+#include "broker/replica/repair.h"
 #include "broker/security/quotas.h"
 
 enum { FOLLOWERS_FROM = 11 }; /* from this version of Fetch on, consumers may read from followers (KIP-392) */
@@ -80,6 +81,7 @@ static enum err consumer_read(const struct fetch_read *read)
     struct fetch_part *part = read->part;
     const struct partition *p = read->partition;
     bool in_log = part->offset >= part->log_start && part->offset <= log_end(partition_log(p));
+    enum err err;
 
     if (!in_log && partition_replication(p)->role == ROLE_FOLLOWER)
         return E_NOT_LEADER_OR_FOLLOWER; /* the leader may have it */
@@ -94,9 +96,11 @@ static enum err consumer_read(const struct fetch_read *read)
         part->is_idle = false;
         return E_OK;
     }
-    if (read->reader->reads_committed)
-        return find_committed_records(read);
-    return fetch_part_find_records(read, part->hw, part->max_bytes);
+    err = read->reader->reads_committed ? find_committed_records(read)
+                                        : fetch_part_find_records(read, part->hw, part->max_bytes);
+    /* Clients retry after this error, and find the next leader. CORRUPT_MESSAGE would reach the application. */
+    return err == E_CORRUPT_MESSAGE && partition_repair_state(p) != REPAIR_IMPOSSIBLE ? E_KAFKA_STORAGE_ERROR
+                                                                                      : err;
 }
 
 const struct fetch_kind fetch_by_consumer = {.watches = WATCH_CONSUMER,

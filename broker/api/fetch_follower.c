@@ -5,6 +5,7 @@
 #include "broker/api/fetch_part.h"
 #include "broker/api/handlers.h"
 #include "broker/node/lost_brokers.h"
+#include "broker/replica/repair.h"
 #include "broker/storage/throttle.h"
 
 /* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
@@ -102,6 +103,8 @@ static enum err follower_read(const struct fetch_read *read)
     if (part->offset == end || (is_throttled && is_throttle_exceeded(read->owner)))
         return E_OK;
     err = fetch_part_find_records(read, end, part->max_bytes);
+    if (err == E_CORRUPT_MESSAGE)
+        partition_blocks_follower(read->owner->partitions, p, part->offset);
     if (part->records)
         part->records->is_throttled = is_throttled;
     return err;

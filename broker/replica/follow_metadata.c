@@ -68,6 +68,7 @@ void partition_apply_metadata(struct partitions *ps, struct partition *p)
         watchers_wake_all(p);                           /* waiting fetches look at the new epoch */
         fetchers_update(ps->fetchers, p);
     }
+    repair_retry(ps, p);
     if (p->rep.hw != hw)
         partition_hw_rose(ps, p);
     if (p->rep.role == ROLE_LEADER && p->rep.n > 0) {

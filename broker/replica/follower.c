@@ -17,6 +17,11 @@ bool follower_lags(const struct partition *p)
     return p->follower.lags;
 }
 
+bool follower_agrees_with_leader(const struct partition *p)
+{
+    return p->follower.agrees;
+}
+
 /* ---- responses ---- */
 
 /* The log is truncated at the offset where it diverges from the leader's. */
@@ -51,12 +56,17 @@ static enum err plan_restart(struct partitions *ps, struct partition *p, int64_t
 static struct follower_work plan_work_before_append(struct partitions *ps, const struct partition *p,
                                                     struct slice records)
 {
+    struct batch_view first;
     int64_t base;
 
     if (!partition_is_ready(ps, &p->id, FOR_APPENDING))
         return (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
     if (log_starts_inside_batch(p->log, records, &base))
         return (struct follower_work){.kind = WORK_RESTART, .offset = base, .precedes_append = true};
+    /* The end of a damaged last batch was a guess. */
+    if (ranges_contain(log_damage(p->log), log_end(p->log) - 1) && !batch_head(records, &first) &&
+        first.base_offset < log_end(p->log))
+        return (struct follower_work){.kind = WORK_TRUNCATE, .offset = first.base_offset};
     return (struct follower_work){.kind = WORK_NONE};
 }
 
@@ -74,6 +84,8 @@ static enum err append_records(struct partitions *ps, struct partition *p, struc
         ps->follower.replicated_bytes += a.bytes.len;
         store_appended(ps->store, p->open);
     }
+    if (err == E_CORRUPT_MESSAGE)
+        repair_alert_leader(ps, p);
     if (!err && a.flush_due)
         work->kind = WORK_FLUSH;
     return err;
@@ -99,6 +111,10 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     enum err err = in->error_code ? err_of_wire(in->error_code) : E_OK;
 
     *work = (struct follower_work){.kind = WORK_NONE};
+    if (!p->follower.agrees && in->diverging_epoch.epoch < 0 && (!err || err == E_CORRUPT_MESSAGE)) {
+        p->follower.agrees = true; /* the leader looks for a divergence before it reads */
+        repair_retry(ps, p);
+    }
     if (err == E_OFFSET_OUT_OF_RANGE && in->log_start_offset >= 0)
         return plan_restart(ps, p, in->log_start_offset, work);
     if (err)

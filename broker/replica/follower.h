@@ -21,6 +21,7 @@ void follower_begin_epoch(struct partition *p);
 int64_t follower_fetch_offset(const struct partition *p);
 /* False: the last response showed that no committed records are missing. */
 bool follower_lags(const struct partition *p);
+bool follower_agrees_with_leader(const struct partition *p); /* as far as its log reaches */
 
 /* Applies the response to a request with follower_fetch_offset(), as far as that needs no `work`. */
 enum err follower_apply(struct partitions *ps, struct partition *p,

@@ -108,6 +108,7 @@ static void on_loaded(struct serving_loop *owner, struct open_log *o, const stru
     list_init(&p->following.link);
     table_add(ps, p);
     partition_apply_metadata(ps, p);
+    repair_check(ps, p, false);
 }
 
 /* The fetches that are woken don't find the partition any more. */
@@ -117,6 +118,7 @@ void partition_unload(struct partitions *ps, struct partition *p, enum err err)
     watchers_wake_all(p);
     table_remove(ps, p);
     fetchers_forget(p);
+    repair_forget(ps, p);
     replication_drop(&p->rep, ps->heap);
     heap_free(ps->heap, p);
 }
@@ -331,6 +333,12 @@ static void on_log_synced(struct serving_loop *owner, struct partition *p)
 {
     partition_advance_hw(owner->partitions, p);
     watchers_wake_all(p);
+    repair_check(owner->partitions, p, false);
+}
+
+static void on_log_damaged(struct serving_loop *owner, struct partition *p)
+{
+    repair_check(owner->partitions, p, true);
 }
 
 static void on_dir_failed(struct serving_loop *owner, const struct log_dir *dir)
@@ -351,6 +359,7 @@ static const struct store_ops STORE_OPS = {.loaded = on_loaded,
                                            .high_watermark = partition_hw,
                                            .log_replaced = on_log_replaced,
                                            .log_synced = on_log_synced,
+                                           .log_damaged = on_log_damaged,
                                            .dir_failed = on_dir_failed};
 
 /* ---- start and stop ---- */
@@ -372,6 +381,7 @@ struct partitions *partitions_new(struct serving_loop *owner)
     isr_init(ps);
     verifications_init(ps);
     ps->fetchers = fetchers_new(ps);
+    ps->repairer = repairer_new(ps);
     return ps;
 }
 
@@ -386,9 +396,13 @@ static void end_all_waits(struct partitions *ps)
 
 void partitions_stop_replication(struct partitions *ps, struct msg *call)
 {
+    struct call_group *g = call_group_new(ps->heap, ps->owner->loop, call);
+
     ps->stopping = true;
     end_all_waits(ps);
-    fetchers_stop(ps->fetchers, call);
+    fetchers_stop(ps->fetchers, call_group_add(g, NULL));
+    repairer_stop(ps->repairer, call_group_add(g, NULL));
+    call_group_close(g);
 }
 
 void partitions_close(struct partitions *ps, struct msg *call)
@@ -405,5 +419,6 @@ void partitions_drop(struct partitions *ps)
     ASSERT(ps->n_loaded == 0);
     map_drop(&ps->topics);
     fetchers_drop(ps->fetchers);
+    repairer_drop(ps->repairer);
     heap_free(ps->heap, ps);
 }

@@ -7,6 +7,7 @@
 #include "broker/replica/fetcher.h"
 #include "broker/replica/follower.h"
 #include "broker/replica/partitions.h"
+#include "broker/replica/repair.h"
 #include "broker/replica/watchers.h"
 #include "broker/storage/store.h"
 
@@ -58,6 +59,7 @@ struct partition_follower {
     /* ---- follower.c's own ---- */
     int64_t leader_hw, leader_start; /* from the last good response; -1: unknown */
     bool lags;
+    bool agrees; /* the leader has found no divergence in this epoch */
 };
 struct loop_follower {
     /* ---- follower.c's own ---- */
@@ -87,7 +89,8 @@ struct partition {
     struct partition_isr isr;
     struct partition_verification verification;
     struct partition_follower follower;
-    struct following following; /* fetcher.c */
+    struct following following;      /* fetcher.c */
+    struct damaged_replica *damaged; /* repair.c; NULL as a rule */
 };
 
 struct partitions {
@@ -108,6 +111,7 @@ struct partitions {
     struct loop_verification verification;
     struct loop_follower follower;
     struct fetchers *fetchers;
+    struct repairer *repairer;
 };
 
 static inline int64_t partitions_now_ms(const struct partitions *ps)

@@ -1,12 +1,574 @@
 #include "broker/replica/repair.h"
+#include "broker/node/reports.h"
+#include "broker/peer/backoff.h"
+#include "broker/peer/channel.h"
 #include "broker/replica/partitions_internal.h"
+#include "broker/storage/tasks.h"
+#include "log/clean.h"
+#include "log/repair.h"
+#include "proto_gen.h"
+
+enum {
+    RETRY_FIRST_MS = 50,
+    RETRY_MAX_MS = 30000,
+    TIMEOUT_MS = 10000,
+    PIECE_BYTES = 1 << 20,
+    LARGE_BATCH_SHARE = 4, /* a response may take 1/4 of the memory, because its first batch comes whole */
+    OPERATOR = -1          /* as a source */
+};
+
+/* A replica that is damaged, or whose leader is. */
+struct damaged_replica {
+    struct repairer *repairer;
+    struct partition *partition;
+    struct list due; /* in repairer.due, unless it waits for `backoff` */
+    struct backoff backoff;
+    enum repair_state state;
+    enum replica_damage reported;
+    enum repair_obstacle logged;
+    struct offset_range skip; /* the operator's; empty: none */
+    bool alerts_leader;
+};
+
+struct repairer {
+    struct partitions *ps;
+    struct channel *channel; /* NULL: nothing was sent yet */
+    struct list due;
+    struct msg step;
+    struct msg *stopped; /* NULL: it isn't stopping */
+
+    /* The round. Exactly one call, job or task is under way, but a task may wait for a call. */
+    bool is_busy;
+    struct damaged_replica *replica; /* NULL: its partition is gone */
+    int32_t leader_epoch;
+    int n_asked;    /* replicas */
+    int32_t source; /* a broker, or OPERATOR */
+    bool has_failed;
+    struct node_call call;
+    struct arena arena;
+    bool is_calling;
+    struct log_job job;
+
+    /* The pass. */
+    struct repair *pass;
+    struct store_task task;
+    bool is_task_running;
+    int64_t generation; /* of the source's log; -1: not known yet */
+};
+
+static void ask_next_source(struct repairer *rr);
+
+/* Returns NULL if the round has to end. */
+static struct partition *round_partition(const struct repairer *rr)
+{
+    struct partition *p = rr->replica && !rr->stopped ? rr->replica->partition : NULL;
+
+    return p && p->rep.leader_epoch == rr->leader_epoch && !log_directory(p->log)->offline ? p : NULL;
+}
+
+static bool is_damaged(const struct partition *p)
+{
+    return log_damage(p->log)->n > 0;
+}
+
+static bool has_skippable_damage(const struct partition *p, struct offset_range range)
+{
+    return range.first < range.end && ranges_next(log_damage(p->log), range.first).first < range.end;
+}
+
+/* ---- calls to a source ---- */
+
+static void read_from_source(struct repairer *rr, struct partition *p, int64_t offset,
+                             void (*done)(struct node_call *))
+{
+    const struct serving_loop *owner = rr->ps->owner;
+    struct ReadReplicaRequest *in;
+
+    if (!rr->channel) {
+        const struct channel_options o = {
+            .home = owner->loop, .net = owner->net, .to = DIAL_BROKERS, .timeout_ms = TIMEOUT_MS};
+
+        rr->channel = channel_new(&o, "broker-%d-repair-%d", owner->node->id, owner->index);
+    }
+    arena_reset(&rr->arena);
+    in = proto_new(&ReadReplicaRequest_type, &rr->arena, 1);
+    in->topic_id = p->id.topic_id;
+    in->partition = p->id.index;
+    in->leader_epoch = rr->leader_epoch;
+    in->high_watermark = partition_agrees_with_leader(p) ? p->rep.hw : -1;
+    in->offset = offset;
+    in->max_bytes = rr->pass ? PIECE_BYTES : 0;
+    in->hold_compaction = rr->pass != NULL;
+    rr->call = (struct node_call){.to = to_node(rr->source),
+                                  .api_key = API_ReadReplica,
+                                  .in = in,
+                                  .arena = &rr->arena,
+                                  .records_max = (size_t)io_memory_max(rr->ps->io) / LARGE_BATCH_SHARE,
+                                  .done = done};
+    rr->is_calling = true;
+    channel_send(rr->channel, &rr->call);
+}
+
+/* Returns NULL if the call has failed. */
+static const struct ReadReplicaResponse *take_response(struct repairer *rr)
+{
+    const struct ReadReplicaRequest *in = rr->call.in;
+    const struct ReadReplicaResponse *out = rr->call.err ? NULL : rr->call.out;
+
+    rr->is_calling = false;
+    if (out && !out->error_code && out->end_offset > in->offset)
+        return out;
+    rr->has_failed = true;
+    return NULL;
+}
+
+/* ---- a pass ---- */
+
+static enum err finish_log(struct log_job *job, struct log *log)
+{
+    return repair_finish(container_of(job, struct repairer, job)->pass, log);
+}
+
+static void end_pass(struct repairer *rr)
+{
+    repair_drop(rr->pass);
+    rr->pass = NULL;
+    ask_next_source(rr);
+}
+
+static void on_log_finished(struct log_job *job, enum err err)
+{
+    struct repairer *rr = container_of(job, struct repairer, job);
+    const struct ranges *result = repair_result(rr->pass);
+    long long first = result->v[0].first, last = result->v[result->n - 1].end - 1;
+
+    rr->has_failed |= err != E_OK;
+    if (!err && rr->replica && rr->source == OPERATOR)
+        TRACE(rr->ps->io, damage_skipped, log_name(rr->replica->partition->log), first, last);
+    else if (!err && rr->replica)
+        TRACE(rr->ps->io, damage_repaired, log_name(rr->replica->partition->log), first, last, rr->source);
+    end_pass(rr);
+}
+
+static void log_obstacle(struct repairer *rr, enum repair_obstacle obstacle)
+{
+    static const char *const why[] = {[OBSTACLE_NO_SPACE] = "the disk has no room for a copy of the segment",
+                                      [OBSTACLE_TOO_LARGE] = "that replica has to be compacted first",
+                                      [OBSTACLE_DELETED_KEY] =
+                                          "that replica is damaged too, and a deleted key could come back"};
+
+    if (obstacle && rr->replica && obstacle != rr->replica->logged) {
+        rr->replica->logged = obstacle;
+        TRACE(rr->ps->io, damage_not_repaired, log_name(rr->replica->partition->log), rr->source,
+              why[obstacle]);
+    }
+}
+
+/* What the pass has swapped in counts even if the leader has changed since. */
+static void finish_pass(struct repairer *rr)
+{
+    if (rr->is_task_running || rr->is_calling)
+        return;
+    if (!rr->replica || rr->stopped || repair_result(rr->pass)->n == 0) {
+        end_pass(rr);
+        return;
+    }
+    rr->job = (struct log_job){.queue = DIR_BACKGROUND, .work = finish_log, .done = on_log_finished};
+    store_run(rr->ps->store, rr->replica->partition->open, &rr->job);
+}
+
+static void on_task_done(struct store_task *t, enum err err)
+{
+    struct repairer *rr = container_of(t, struct repairer, task);
+
+    rr->is_task_running = false;
+    rr->has_failed |= err && repair_obstacle(rr->pass) != OBSTACLE_DELETED_KEY;
+    log_obstacle(rr, repair_obstacle(rr->pass));
+    finish_pass(rr);
+}
+
+/* If the source was compacted between two pieces, the first may have had a value, and the second no longer its tombstone. */
+static void on_piece(struct node_call *call)
+{
+    struct repairer *rr = container_of(call, struct repairer, call);
+    const struct ReadReplicaResponse *out = take_response(rr);
+    const struct partition *p = round_partition(rr);
+
+    if (!rr->is_task_running) {
+        finish_pass(rr);
+    } else if (!out || !p || store_task_is_canceled(&rr->task) ||
+               (log_settings(p->log)->cleanup_compact && rr->generation >= 0 &&
+                out->generation != rr->generation)) {
+        store_task_cancel(rr->job.open);
+    } else {
+        rr->generation = out->generation;
+        repair_supply(rr->pass,
+                      &(struct repair_piece){.kind = out->is_lacking ? PIECE_LACKING : PIECE_BATCHES,
+                                             .end = out->end_offset,
+                                             .batches = out->records,
+                                             .compacted_below = out->compacted_below});
+        store_task_resume(&rr->task);
+    }
+}
+
+static struct repair_piece operator_piece(struct offset_range skip, int64_t offset)
+{
+    bool is_inside = offset >= skip.first && offset < skip.end;
+
+    return (struct repair_piece){.kind = is_inside ? PIECE_GIVEN_UP : PIECE_LACKING,
+                                 .end = is_inside             ? skip.end
+                                        : offset < skip.first ? skip.first
+                                                              : INT64_MAX,
+                                 .compacted_below = INT64_MAX};
+}
+
+/* The task pauses until its piece has arrived. */
+static int64_t fetch_needed_piece(struct store_task *t)
+{
+    struct repairer *rr = container_of(t, struct repairer, task);
+    struct repair_piece piece;
+    int64_t offset;
+
+    if (!repair_needs(rr->pass, &offset))
+        return 0;
+    if (rr->source != OPERATOR) {
+        if (!rr->is_calling)
+            read_from_source(rr, rr->replica->partition, offset, on_piece);
+        return INT64_MAX;
+    }
+    piece = operator_piece(rr->replica->skip, offset);
+    repair_supply(rr->pass, &piece);
+    return 0;
+}
+
+static enum err prepare_log(struct log_job *job, struct log *log)
+{
+    return repair_prepare(log);
+}
+
+/* The job's reservation has ended any other task. If another has begun already, the next round tries again. */
+static void on_log_prepared(struct log_job *job, enum err err)
+{
+    struct repairer *rr = container_of(job, struct repairer, job);
+    struct partition *p = round_partition(rr);
+
+    if (err || !p || !store_task_may_start(p->open)) {
+        rr->has_failed = true;
+        ask_next_source(rr);
+        return;
+    }
+    rr->pass = repair_new(p->log, rr->leader_epoch, store_compacted_below(rr->ps->store, p->open));
+    rr->generation = -1;
+    rr->task = (struct store_task){
+        .task = repair_task(rr->pass), .pause_ns = fetch_needed_piece, .done = on_task_done};
+    rr->is_task_running = true;
+    store_task_start(rr->ps->store, p->open, &rr->task);
+}
+
+static void begin_pass(struct repairer *rr, struct partition *p)
+{
+    rr->job = (struct log_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_log_prepared};
+    store_run(rr->ps->store, p->open, &rr->job);
+}
+
+/* ---- a round ---- */
+
+static void on_probed(struct node_call *call);
+
+/* A pass copies whole segments. So it begins only when the source has shown that it has one of the offsets. */
+static void probe_source(struct repairer *rr, struct partition *p, int64_t from)
+{
+    int64_t first = ranges_next(log_damage(p->log), from).first;
+
+    if (first < INT64_MAX)
+        read_from_source(rr, p, first > from ? first : from, on_probed);
+    else
+        ask_next_source(rr);
+}
+
+static void on_probed(struct node_call *call)
+{
+    struct repairer *rr = container_of(call, struct repairer, call);
+    const struct ReadReplicaResponse *out = take_response(rr);
+    struct partition *p = round_partition(rr);
+
+    if (!out || !p)
+        ask_next_source(rr);
+    else if (out->is_lacking)
+        probe_source(rr, p, out->end_offset);
+    else
+        begin_pass(rr, p);
+}
+
+static void update_replica(struct damaged_replica *d);
+static void begin_round(struct msg *step);
+
+static void end_round(struct repairer *rr)
+{
+    struct damaged_replica *d = rr->replica;
+    enum repair_state state = rr->has_failed || !round_partition(rr) ? REPAIR_WAITING : REPAIR_IMPOSSIBLE;
+
+    rr->replica = NULL;
+    arena_drop(&rr->arena);
+    if (d && is_damaged(d->partition) && !rr->stopped) {
+        struct offset_range first = log_damage(d->partition->log)->v[0];
+
+        if (state == REPAIR_IMPOSSIBLE && d->state != state)
+            TRACE(rr->ps->io, damage_unrepairable, log_name(d->partition->log), (long long)first.first,
+                  (long long)first.end - 1);
+        if (list_empty(&d->due) || d->state != REPAIR_RUNNING)
+            d->state = state;
+        if (list_empty(&d->due))
+            backoff_wait(&d->backoff, rr->ps->owner->loop);
+    }
+    if (d)
+        update_replica(d);
+    loop_post(rr->ps->owner->loop, &rr->step, begin_round);
+}
+
+static void ask_next_source(struct repairer *rr)
+{
+    struct partition *p = round_partition(rr);
+
+    rr->has_failed |= p && !partition_agrees_with_leader(p);
+    if (!p || !is_damaged(p) || !partition_agrees_with_leader(p)) {
+        end_round(rr);
+        return;
+    }
+    while (rr->n_asked < p->rep.n) {
+        const struct replica *other = &p->rep.followers[rr->n_asked++];
+
+        rr->has_failed |= !other->active;
+        rr->source = other->id;
+        if (other->active) {
+            probe_source(rr, p, 0);
+            return;
+        }
+    }
+    if (rr->source != OPERATOR && p->rep.role == ROLE_LEADER && has_skippable_damage(p, rr->replica->skip)) {
+        rr->source = OPERATOR;
+        begin_pass(rr, p);
+    } else {
+        end_round(rr);
+    }
+}
+
+static void on_leader_alerted(struct node_call *call)
+{
+    struct repairer *rr = container_of(call, struct repairer, call);
+
+    rr->is_calling = false;
+    ask_next_source(rr);
+}
+
+/* Even if nothing can be repaired, a restart must not forget the damage. */
+static void on_damage_saved(struct log_job *job, enum err err)
+{
+    ask_next_source(container_of(job, struct repairer, job));
+}
+
+static void begin_round(struct msg *step)
+{
+    struct repairer *rr = container_of(step, struct repairer, step);
+    struct damaged_replica *d = list_first(&rr->due, struct damaged_replica, due);
+    struct partition *p = d ? d->partition : NULL;
+    bool alerts_leader = d && d->alerts_leader && p->rep.role == ROLE_FOLLOWER;
+
+    rr->is_busy = d && !rr->stopped;
+    if (rr->stopped)
+        loop_return(rr->stopped);
+    if (!rr->is_busy)
+        return;
+    list_remove(&d->due);
+    rr->replica = d;
+    rr->leader_epoch = p->rep.leader_epoch;
+    rr->n_asked = 0;
+    rr->source = alerts_leader ? p->rep.leader : p->rep.self;
+    rr->has_failed = false;
+    d->alerts_leader = false;
+    if (alerts_leader) {
+        read_from_source(rr, p, log_end(p->log), on_leader_alerted);
+    } else if (is_damaged(p) && !repair_is_prepared(p->log) && !log_directory(p->log)->full) {
+        rr->job = (struct log_job){.queue = DIR_OPEN, .work = prepare_log, .done = on_damage_saved};
+        store_run(rr->ps->store, p->open, &rr->job);
+    } else {
+        ask_next_source(rr);
+    }
+}
+
+/* ---- damaged replicas ---- */
+
+static void schedule_round(struct damaged_replica *d)
+{
+    struct repairer *rr = d->repairer;
+
+    timer_stop(&d->backoff.timer);
+    if (rr->stopped || !list_empty(&d->due))
+        return;
+    list_add(&rr->due, &d->due);
+    if (!rr->is_busy)
+        loop_post(rr->ps->owner->loop, &rr->step, begin_round);
+    rr->is_busy = true;
+}
+
+static void on_backoff_ended(struct timer *t)
+{
+    schedule_round(container_of(t, struct damaged_replica, backoff.timer));
+}
+
+static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (d)
+        return d;
+    d = p->damaged = heap_alloc(ps->heap, sizeof(*d));
+    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p};
+    list_init(&d->due);
+    backoff_init(&d->backoff, on_backoff_ended);
+    d->backoff.first_ms = RETRY_FIRST_MS;
+    d->backoff.max_ms = RETRY_MAX_MS;
+    return d;
+}
+
+static void report(struct damaged_replica *d, enum replica_damage damage)
+{
+    if (d->reported != damage && !d->repairer->stopped)
+        report_replica_damage(d->repairer->ps->owner->node, d->partition->id, damage);
+    d->reported = damage;
+}
+
+void repair_forget(struct partitions *ps, struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+    struct repairer *rr = ps->repairer;
+
+    if (!d)
+        return;
+    if (rr->replica == d && rr->is_task_running)
+        store_task_cancel(p->open);
+    if (rr->replica == d)
+        rr->replica = NULL;
+    report(d, REPLICA_WHOLE);
+    list_remove(&d->due);
+    backoff_reset(&d->backoff);
+    heap_free(ps->heap, d);
+    p->damaged = NULL;
+}
+
+/* Frees the struct if there is nothing left to do. */
+static void update_replica(struct damaged_replica *d)
+{
+    if (is_damaged(d->partition))
+        return;
+    report(d, REPLICA_WHOLE);
+    d->state = REPAIR_NONE;
+    d->skip = (struct offset_range){0};
+    if (d->repairer->replica != d && !d->alerts_leader)
+        repair_forget(d->repairer->ps, d->partition);
+}
+
+void repair_retry(struct partitions *ps, struct partition *p)
+{
+    struct damaged_replica *d = p->damaged;
+
+    if (!d)
+        return;
+    if (d->reported == REPLICA_BLOCKS_FOLLOWER && p->rep.role != ROLE_LEADER)
+        report(d, REPLICA_DAMAGED);
+    backoff_reset(&d->backoff);
+    schedule_round(d);
+}
+
+void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
+{
+    if (is_damaged(p) && (has_grown || !p->damaged || p->damaged->state == REPAIR_NONE)) {
+        struct damaged_replica *d = find_or_add_replica(ps, p);
+
+        d->state = REPAIR_RUNNING;
+        if (d->reported == REPLICA_WHOLE)
+            report(d, REPLICA_DAMAGED);
+        repair_retry(ps, p);
+    } else if (p->damaged) {
+        update_replica(p->damaged);
+    }
+}
+
+void repair_alert_leader(struct partitions *ps, struct partition *p)
+{
+    find_or_add_replica(ps, p)->alerts_leader = true;
+    schedule_round(p->damaged);
+}
+
+void partition_blocks_follower(struct partitions *ps, struct partition *p, int64_t offset)
+{
+    if (p->damaged && p->damaged->reported == REPLICA_DAMAGED && offset >= p->rep.hw)
+        report(p->damaged, REPLICA_BLOCKS_FOLLOWER);
+}
 
 enum repair_state partition_repair_state(const struct partition *p)
 {
-    return log_damage(p->log)->n > 0 ? REPAIR_WAITING : REPAIR_NONE;
+    if (!is_damaged(p))
+        return REPAIR_NONE;
+    if (p->rep.n == 0 && p->rep.role == ROLE_LEADER)
+        return REPAIR_IMPOSSIBLE;
+    return p->damaged && p->damaged->state != REPAIR_NONE ? p->damaged->state : REPAIR_RUNNING;
 }
 
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range)
 {
-    return E_BUSY;
+    if (!has_skippable_damage(p, range))
+        return E_INVALID_REQUEST;
+    if (partition_repair_state(p) == REPAIR_RUNNING)
+        return E_BUSY;
+    find_or_add_replica(ps, p)->skip = range;
+    repair_retry(ps, p);
+    return E_OK;
+}
+
+/* ---- a replica as the source ---- */
+
+bool partition_agrees_with_leader(const struct partition *p)
+{
+    return p->rep.role == ROLE_LEADER || (p->rep.role == ROLE_FOLLOWER && follower_agrees_with_leader(p));
+}
+
+int64_t partition_compacted_below(const struct partitions *ps, const struct partition *p)
+{
+    return clean_known_offset(p->log, store_compacted_below(ps->store, p->open));
+}
+
+void partition_hold_compaction(struct partitions *ps, struct partition *p)
+{
+    store_hold_compaction(ps->store, p->open, RETRY_MAX_MS + TIMEOUT_MS);
+}
+
+/* ---- start and stop ---- */
+
+struct repairer *repairer_new(struct partitions *ps)
+{
+    struct repairer *rr = heap_alloc(ps->heap, sizeof(*rr));
+
+    rr->ps = ps;
+    list_init(&rr->due);
+    arena_init(&rr->arena, ps->heap, SIZE_MAX);
+    return rr;
+}
+
+void repairer_stop(struct repairer *rr, struct msg *call)
+{
+    struct call_group *g = call_group_new(rr->ps->heap, rr->ps->owner->loop, call);
+
+    rr->stopped = call_group_add(g, NULL);
+    list_each (it, &rr->ps->loaded)
+        repair_forget(rr->ps, container_of(it, struct partition, link));
+    if (!rr->is_busy)
+        loop_return(rr->stopped);
+    channel_stop(rr->channel, call_group_add(g, NULL));
+    call_group_close(g);
+}
+
+void repairer_drop(struct repairer *rr)
+{
+    heap_free(rr->ps->heap, rr);
 }

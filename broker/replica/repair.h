@@ -1,15 +1,28 @@
-/* Repairs the damaged replicas of one serving loop from the other replicas (log/repair.h). */
+/* Repairs the damaged replicas of one serving loop from the other replicas, one at a time. log/repair.h does the work on the log, and
+ * api/read_replica.c is the other side. From the finding of damage until its end the controller knows of it, and lets others lead.
+ *
+ * A round asks each other replica in turn, and ends early when the log is whole:
+ *
+ *     next source ──► does it have any of the offsets? ──► prepare ──► pass ──► finish ──► next source … ──► back-off
+ *
+ * The operator's permission to skip offsets is the last source. A round that doesn't end the damage is repeated after a back-off, or at
+ * once when the partition's metadata changes or more damage is found.
+ *
+ * Loop:   the partitions'.
+ * Memory: a struct for each damaged replica, and one response.
+ * Always: batches are copied only between two logs that agree with the leader's in the same leader epoch. */
 #pragma once
-#include "base/err.h"
+#include "base/io.h"
 #include "log/ranges.h"
 
 struct partition;
 struct partitions;
+struct repairer;
 
 enum repair_state {
     REPAIR_NONE,       /* the replica isn't damaged */
     REPAIR_RUNNING,    /* or it waits for its turn */
-    REPAIR_WAITING,    /* the last attempt has failed, or couldn't ask every replica; it is repeated */
+    REPAIR_WAITING,    /* the last round has failed, or couldn't ask every replica; it is repeated */
     REPAIR_IMPOSSIBLE, /* every other replica has answered that it lacks these offsets too */
 };
 
@@ -20,3 +33,24 @@ enum repair_state partition_repair_state(const struct partition *p);
  * E_INVALID_REQUEST  none of these offsets is damaged
  * E_BUSY             the state is REPAIR_RUNNING */
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range);
+/* A follower's fetch has met damage at that offset. */
+void partition_blocks_follower(struct partitions *ps, struct partition *p, int64_t offset);
+
+/* ---- for a replica that is the source ---- */
+
+/* True for the leader, and for a follower whose log the leader has found to be a part of its own. */
+bool partition_agrees_with_leader(const struct partition *p);
+int64_t partition_compacted_below(const struct partitions *ps, const struct partition *p);
+void partition_hold_compaction(struct partitions *ps, struct partition *p); /* for longer than a back-off */
+
+/* ---- for the other files of replica/ ---- */
+
+struct repairer *repairer_new(struct partitions *ps);
+/* Call it when log_damage() has grown, or may have changed. */
+void repair_check(struct partitions *ps, struct partition *p, bool has_grown);
+void repair_retry(struct partitions *ps, struct partition *p); /* its metadata has changed */
+/* The leader has sent a batch with a wrong CRC. It checks the batch, and so finds its damage. */
+void repair_alert_leader(struct partitions *ps, struct partition *p);
+void repair_forget(struct partitions *ps, struct partition *p); /* before the partition is freed */
+void repairer_stop(struct repairer *rr, struct msg *call);
+void repairer_drop(struct repairer *rr);

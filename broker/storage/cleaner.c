@@ -18,8 +18,9 @@ enum {
 /* The offset up to which a partition has been compacted. */
 struct cleaned {
     struct slice name;
-    int64_t offset; /* -1: never */
-    bool broken;    /* cleaning failed, which was logged: it isn't tried again before the next start */
+    int64_t offset;     /* -1: never */
+    int64_t held_until; /* loop time: store_hold_compaction() */
+    bool broken;        /* cleaning failed, which was logged: it isn't tried again before the next start */
 };
 
 /* A node's compactions take turns. Only the first serving loop uses this. */
@@ -172,7 +173,8 @@ static enum err find_range(struct cleaner *c, const struct open_log *o, struct c
     int64_t stable;
 
     range->due = false;
-    if (!row || row->broken || log_directory(o->log)->offline || !store_task_may_start(o))
+    if (!row || row->broken || loop_now(c->store->owner->loop) < row->held_until ||
+        log_directory(o->log)->offline || !store_task_may_start(o))
         return E_OK;
     stable = log_last_stable(o->log, c->store->ops->high_watermark(o->user));
     return clean_find_range(o->log, row->offset, stable, io_wall_ms(c->store->io), range);
@@ -243,7 +245,7 @@ static void end_round(struct cleaner *c)
 
 static void end_task(struct cleaner *c, enum err err)
 {
-    if (c->busy && err && err != E_CANCELED) {
+    if (c->busy && err && err != E_CANCELED && log_damage(c->busy->log)->n == 0) {
         find_or_add_row(c, c->busy->stored->name)->broken = err != E_FULL;
         TRACE(c->store->io, log_not_cleaned, log_name(c->busy->log), err_text(err));
     }
@@ -347,6 +349,21 @@ static void on_backoff_ended(struct timer *t)
 }
 
 /* ---- for the store ---- */
+
+int64_t store_compacted_below(const struct store *st, const struct open_log *o)
+{
+    const struct cleaned *row = map_get(&st->cleaner->rows, o->stored->name);
+
+    return row ? row->offset : -1;
+}
+
+void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms)
+{
+    struct cleaned *row = map_get(&st->cleaner->rows, o->stored->name);
+
+    if (row)
+        row->held_until = loop_now(st->owner->loop) + ms * NS_PER_MS;
+}
 
 void cleaner_forget(struct cleaner *c, const struct stored_partition *s)
 {

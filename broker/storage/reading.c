@@ -29,9 +29,10 @@ static void warm_range(struct pool_job *pool)
     const struct store *st = job->dir->store;
     struct read_failure *f;
 
-    job->err = job->canceled && atomic_load(job->canceled)
-                   ? E_CANCELED
-                   : file_warm(job->range.file, job->range.at, job->range.len);
+    if (job->canceled && atomic_load(job->canceled))
+        job->err = E_CANCELED;
+    else
+        job->err = job->read ? job->read(job) : file_warm(job->range.file, job->range.at, job->range.len);
     file_unref(job->range.file);
     if (!job->err || job->err == E_CANCELED)
         return;

@@ -39,6 +39,15 @@ static void on_dir_failed(void *arg, struct log_dir *failed)
     st->ops->dir_failed(st->owner, failed);
 }
 
+static void on_log_damaged(void *store, struct log *log)
+{
+    struct store *st = store;
+    const struct stored_partition *s = map_get(&st->partitions, SLICE(log_name(log)));
+
+    if (s && s->open && s->open->log == log && s->open->user)
+        st->ops->log_damaged(st->owner, s->open->user);
+}
+
 void store_mark_dir_unlisted(struct store *st, int dir)
 {
     st->dirs[dir].log_dir->offline = true;
@@ -463,6 +472,7 @@ static struct log_env *env_new(struct store *st)
                                  .keep_free = (int64_t)2 * LOG_RESERVE_BYTES,
                                  .failed = on_dir_failed,
                                  .needs_reindex = store_reindex,
+                                 .damaged = on_log_damaged,
                                  .arg = st});
 }
 

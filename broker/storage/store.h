@@ -25,7 +25,8 @@ struct store_ops {
     void (*closing)(struct serving_loop *owner, struct partition *p); /* store_close() takes its log away */
     int64_t (*high_watermark)(const struct partition *p);
     void (*log_replaced)(struct partition *p); /* by its copy in another directory */
-    void (*log_synced)(struct serving_loop *owner, struct partition *p); /* or changed by store_run() */
+    void (*log_synced)(struct serving_loop *owner, struct partition *p);  /* or changed by store_run() */
+    void (*log_damaged)(struct serving_loop *owner, struct partition *p); /* as log_env_config.damaged */
     void (*dir_failed)(struct serving_loop *owner, const struct log_dir *dir);
 };
 void store_set_ops(struct store *st, const struct store_ops *ops);
@@ -67,6 +68,9 @@ void store_offsets_changed(
     struct store *st); /* a high watermark has changed, so the next checkpoint must be written */
 /* Moves the log's start up to `offset`, and has the segments before it deleted soon. */
 enum err store_delete_records(struct store *st, struct open_log *o, int64_t offset);
+int64_t store_compacted_below(const struct store *st,
+                              const struct open_log *o);                      /* -1: it never was compacted */
+void store_hold_compaction(struct store *st, struct open_log *o, int64_t ms); /* none begins for so long */
 /* Syncs and closes all logs, and waits for the deletions. After log_storage_stop(). */
 void store_close(struct store *st, struct msg *call);
 
@@ -128,6 +132,8 @@ struct warm_job {
     const atomic_bool *canceled; /* if this is set before the job's turn, nothing is read. May be NULL */
     enum err
         err; /* the result: E_OK, E_CANCELED, or E_KAFKA_STORAGE_ERROR, which takes the directory offline */
+    enum err (*read)(
+        struct warm_job *job); /* reads `range` in the pool, if the caller needs the bytes. May be NULL */
     struct log_range range;
     struct store_dir *dir;
 };

@@ -74,6 +74,16 @@ void store_task_cancel(struct open_log *o)
         return;
     log_task_cancel(t->task);
     t->pause_ns = NULL;
+    store_task_resume(t);
+}
+
+bool store_task_is_canceled(const struct store_task *t)
+{
+    return log_task_is_canceled(t->task);
+}
+
+void store_task_resume(struct store_task *t)
+{
     if (t->pausing) {
         timer_stop(&t->pause);
         start_work(&t->pause);

@@ -23,3 +23,5 @@ bool store_task_may_start(const struct open_log *o);
 void store_task_start(struct store *st, struct open_log *o,
                       struct store_task *t); /* set the first fields before */
 void store_task_cancel(struct open_log *o);  /* does nothing if the log has no task */
+bool store_task_is_canceled(const struct store_task *t);
+void store_task_resume(struct store_task *t); /* if it pauses, asks pause_ns() again now */

@@ -294,6 +294,7 @@ PLAIN(of_token, SaslAuthenticate)
 PLAIN(of_voter, AddRaftVoter)
 PLAIN(of_status, NodeStatus)
 PLAIN(of_log, NodeLog)
+PLAIN(of_replica, ReadReplica)
 PLAIN(of_no_voter, RemoveRaftVoter)
 PLAIN(of_join, JoinGroup)
 PLAIN(of_sync, SyncGroup)
@@ -384,6 +385,7 @@ static const struct refused REFUSED[] = {
     {API_AddRaftVoter, -1, of_voter, CLUSTER_REFUSED},
     {API_RemoveRaftVoter, -1, of_no_voter, CLUSTER_REFUSED},
     {API_NodeStatus, -1, of_status, CLUSTER_REFUSED},
+    {API_ReadReplica, -1, of_replica, CLUSTER_REFUSED},
     {API_NodeLog, -1, of_log, "\"errorCode\":31,\"lines\":\"\""},
 };
 enum { N_REFUSED = sizeof(REFUSED) / sizeof(REFUSED[0]) };

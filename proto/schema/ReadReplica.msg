@@ -1,0 +1,20 @@
+# A broker whose replica is damaged reads committed batches from another replica, leader or follower: see broker/replica/repair.h.
+# The response describes the offsets from Offset to EndOffset. broker/api/read_replica.c has the meaning of the fields.
+api ReadReplica key=28676 versions=0 flexible=0+ listeners=broker
+
+request
+    TopicId         uuid   0+
+    Partition       int32  0+
+    LeaderEpoch     int32  0+
+    HighWatermark   int64  0+
+    Offset          int64  0+
+    MaxBytes        int32  0+
+    HoldCompaction  bool   0+
+
+response
+    ErrorCode       int16  0+
+    EndOffset       int64  0+
+    IsLacking       bool   0+
+    CompactedBelow  int64  0+
+    Generation      int64  0+
+    Records         records  0+

@@ -1,4 +1,47 @@
-/* What brokers report in their heartbeats about their own health. */
+/* What brokers report in their heartbeats about their own health, as the active controller knows it. It lives in memory only: a new
+ * controller learns it from the next heartbeats. It is an input of decisions (ctl_rules.ailments); change.h says what follows from it.
+ *
+ * A cut is one broker's report that it can't fetch from another. It doesn't say which of the two is at fault. So the broker that takes part
+ * in more cuts is blamed, and on a tie the one that reports. A broker that is cut off from all others takes part in every cut, so its own
+ * reports never put the blame on another. Only cuts between active brokers count.
+ *
+ * 1. Each heartbeat replaces the broker's last report. A report ends with its broker epoch.
+ * 2. A replica's health doesn't depend on the partition's leader or ISR. So acting on it doesn't change it, and nothing swings back.
+ *
+ * Loop: the control loop. The queries accept NULL, which means that nothing ails. */
 #pragma once
+#include "metadata/image.h"
 
 enum { DAMAGED_REPLICAS_MAX = 1000 }; /* in one heartbeat */
+
+/* From best to worst. */
+enum replica_health {
+    HEALTH_GOOD,
+    HEALTH_DAMAGED,   /* it takes appends, but can't serve some of its records */
+    HEALTH_CUT_OFF,   /* its broker is blamed for a cut that another replica reports */
+    HEALTH_UNWRITABLE /* its log directory is full or hangs */
+};
+
+struct BrokerHeartbeatRequest;
+struct ailments;
+
+struct ailments *ailments_new(struct heap *h);
+void ailments_drop(struct ailments *a);
+void ailments_clear(struct ailments *a); /* forgets the brokers too, until the next image */
+
+enum ailments_news { NEWS_NONE, NEWS_OF_CUTS, NEWS_OF_REPLICAS };
+/* Takes the brokers from the newest committed image. Returns true if one has become active, or has ceased to be. */
+bool ailments_set_image(struct ailments *a, const struct image *image);
+/* Notes the report in a heartbeat, unless that image lacks its broker epoch. Returns the most urgent kind of change. */
+enum ailments_news ailments_note(struct ailments *a, const struct BrokerHeartbeatRequest *beat);
+
+/* ---- queries ---- */
+
+bool ailments_any(const struct ailments *a);
+/* The health of the replica that `broker` keeps in `dir`. Of `p` it reads topic, index and replicas. */
+enum replica_health ailments_health(const struct ailments *a, const struct record_partition *p,
+                                    int32_t broker, struct uuid dir);
+/* True if the replica is damaged, and a follower can't catch up because it needs the damaged records. */
+bool ailments_blocks_follower(const struct ailments *a, const struct record_partition *p, int32_t broker);
+bool ailments_has_cut(const struct ailments *a, int32_t follower, int32_t leader);
+int ailments_count_cuts(const struct ailments *a, int32_t broker); /* that it takes part in */

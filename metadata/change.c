@@ -292,9 +292,73 @@ static bool replica_available(const struct changer *c, const struct change *ch, 
     return true; /* a new replica: its broker hasn't reported the directory yet */
 }
 
-static bool may_lead(const struct changer *c, const struct change *ch, struct ids elr, int32_t id)
+static struct uuid replica_directory(const struct changer *c, const struct change *ch, int32_t id)
 {
-    return (ids_has(ch->isr, id) || (ch->isr.n == 0 && ids_has(elr, id))) && replica_available(c, ch, id);
+    if (id == ch->dir_broker)
+        return ch->dir;
+    for (int i = 0; i < ch->old.replicas.n; i++)
+        if (ch->old.replicas.v[i] == id)
+            return ch->old.dirs.v[i];
+    return directory_for_new_replica(c->tip, id);
+}
+
+enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
+                                   int32_t leader)
+{
+    const struct ailments *a = c->out->rules->ailments;
+    enum replica_health health;
+
+    if (!ailments_any(a))
+        return HEALTH_GOOD;
+    health = ailments_health(a, &ch->old, id, replica_directory(c, ch, id));
+    return health < HEALTH_CUT_OFF && ailments_has_cut(a, id, leader) ? HEALTH_CUT_OFF : health;
+}
+
+/* ---- the leader ---- */
+
+static bool is_healthier(const struct changer *c, const struct change *ch, int32_t id, int32_t than)
+{
+    return changer_health(c, ch, id, NOBODY) < changer_health(c, ch, than, NOBODY);
+}
+
+/* Of two replicas with the same health, the one with fewer cuts is more likely to be reached. */
+static bool is_better_leader(const struct changer *c, const struct change *ch, int32_t id, int32_t than)
+{
+    const struct ailments *a = c->out->rules->ailments;
+
+    return is_healthier(c, ch, id, than) ||
+           (!is_healthier(c, ch, than, id) && ailments_count_cuts(a, id) < ailments_count_cuts(a, than));
+}
+
+static bool is_candidate(const struct changer *c, const struct change *ch, struct ids among, int32_t id)
+{
+    return ids_has(among, id) && replica_available(c, ch, id);
+}
+
+/* Of equally good ones it returns the first in the order of the replicas. NOBODY: none is available. */
+static int32_t best_candidate(const struct changer *c, const struct change *ch, struct ids among)
+{
+    int32_t best = NOBODY;
+
+    for (int i = 0; i < ch->replicas.n; i++) {
+        int32_t id = ch->replicas.v[i];
+
+        if ((best == NOBODY || is_better_leader(c, ch, id, best)) && is_candidate(c, ch, among, id))
+            best = id;
+    }
+    return best;
+}
+
+/* Chooses among replicas that have all committed records. */
+static int32_t elect_clean_leader(const struct changer *c, const struct change *ch, struct ids among)
+{
+    int32_t best = best_candidate(c, ch, among);
+
+    if (best == NOBODY || (ch->election == ELECT_PREFERRED && best == ch->replicas.v[0]))
+        return best;
+    if (is_candidate(c, ch, among, ch->old.leader) && !is_healthier(c, ch, best, ch->old.leader))
+        return ch->old.leader;
+    return best;
 }
 
 /* Returns true if ISR and ELR are empty and the last known leader can take over. */
@@ -306,22 +370,71 @@ static bool last_leader_can_lead(const struct changer *c, const struct change *c
 
 static int32_t elect_leader(const struct changer *c, const struct change *ch, struct ids elr, bool *unclean)
 {
+    int32_t leader = elect_clean_leader(c, ch, ch->isr.n > 0 ? ch->isr : elr);
+
     *unclean = false;
-    if (ch->election == ELECT_PREFERRED && ch->replicas.n && may_lead(c, ch, elr, ch->replicas.v[0]))
-        return ch->replicas.v[0];
-    if (may_lead(c, ch, elr, ch->old.leader))
-        return ch->old.leader;
-    for (int i = 0; i < ch->replicas.n; i++)
-        if (may_lead(c, ch, elr, ch->replicas.v[i]))
-            return ch->replicas.v[i];
-    *unclean = true;
+    if (leader != NOBODY)
+        return leader;
     if (last_leader_can_lead(c, ch, elr))
-        return ch->old.last_elr.v[0];
-    for (int i = 0; ch->election == ELECT_UNCLEAN && i < ch->replicas.n; i++)
-        if (replica_available(c, ch, ch->replicas.v[i]))
-            return ch->replicas.v[i];
-    *unclean = false;
-    return NOBODY;
+        leader = ch->old.last_elr.v[0];
+    else if (ch->election == ELECT_UNCLEAN)
+        leader = best_candidate(c, ch, ch->replicas);
+    *unclean = leader != NOBODY;
+    return leader;
+}
+
+/* ---- ailing replicas ---- */
+
+/* Returns the follower that is to leave the ISR first, or NOBODY. A newcomer goes before a member of the same health, so that the two don't
+ * take turns. */
+static int32_t worst_follower(const struct changer *c, const struct change *ch, int32_t leader)
+{
+    enum replica_health worst_health = changer_health(c, ch, leader, NOBODY);
+    int32_t worst = NOBODY;
+
+    for (int i = 0; i < ch->isr.n; i++) {
+        int32_t id = ch->isr.v[i];
+        enum replica_health health = changer_health(c, ch, id, leader);
+
+        if (health > worst_health ||
+            (health == worst_health && worst != NOBODY && !ids_has(ch->old.isr, id))) {
+            worst = id;
+            worst_health = health;
+        }
+    }
+    return worst;
+}
+
+/* Rule 2. It never adds to the ELR, because the ISR doesn't fall below min.insync.replicas. */
+static void remove_ailing_followers(struct changer *c, struct change *ch)
+{
+    int32_t leader = ailments_any(c->out->rules->ailments) ? elect_clean_leader(c, ch, ch->isr) : NOBODY;
+    int32_t worst;
+
+    while (leader != NOBODY && ch->isr.n > c->min_isr && (worst = worst_follower(c, ch, leader)) != NOBODY)
+        ch->isr = ids_without(c->out, ch->isr, (struct ids){&worst, 1});
+}
+
+bool changer_filter_proposal(struct changer *c, struct change *ch)
+{
+    int proposed = ch->isr.n;
+
+    remove_ailing_followers(c, ch);
+    return ch->isr.n == proposed || ch->isr.n != ch->old.isr.n || !is_subset(ch->isr, ch->old.isr);
+}
+
+/* Rule 3. A member of the ELR has all committed records, and what it lacks was never acknowledged with acks=all. */
+static bool must_elect_from_elr(const struct changer *c, const struct change *ch)
+{
+    int32_t in_isr, in_elr;
+
+    if (!c->elr || ch->isr.n >= c->min_isr ||
+        !ailments_blocks_follower(c->out->rules->ailments, &ch->old, ch->old.leader))
+        return false;
+    in_isr = best_candidate(c, ch, ch->isr);
+    in_elr = best_candidate(c, ch, ch->old.elr);
+    return in_isr != NOBODY && changer_health(c, ch, in_isr, NOBODY) != HEALTH_GOOD && in_elr != NOBODY &&
+           in_elr != ch->emptied && changer_health(c, ch, in_elr, NOBODY) == HEALTH_GOOD;
 }
 
 /* ---- the record ---- */
@@ -371,16 +484,6 @@ static void put_isr_and_elr(struct changer *c, struct change *ch, struct record_
         r->last_elr = (struct ids){0};
 }
 
-static struct uuid replica_directory(const struct changer *c, const struct change *ch, int32_t id)
-{
-    if (id == ch->dir_broker)
-        return ch->dir;
-    for (int i = 0; i < ch->old.replicas.n; i++)
-        if (ch->old.replicas.v[i] == id)
-            return ch->old.dirs.v[i];
-    return directory_for_new_replica(c->tip, id);
-}
-
 static void put_replicas_and_dirs(struct changer *c, struct change *ch, struct record_partition_change *r)
 {
     struct uuid *dirs = arena_alloc(c->out->work, ((size_t)ch->replicas.n + 1) * sizeof(*dirs));
@@ -421,6 +524,9 @@ bool changer_emit_change(struct changer *c, struct change *ch)
     struct ids elr;
 
     complete_reassignment(c, ch);
+    remove_ailing_followers(c, ch);
+    if (must_elect_from_elr(c, ch))
+        ch->isr = (struct ids){0}; /* its members move to the ELR */
     elr = compute_elr(c, ch);
     put_leader(c, ch, &r, &elr);
     put_isr_and_elr(c, ch, &r, elr);

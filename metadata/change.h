@@ -8,6 +8,13 @@
  * A replica may lead if it is in the ISR (or in the ELR, if the ISR is empty), its broker is active and its
  * directory is online. A leader stays as long as it may lead, except in a preferred election.
  *
+ * Every change also acts on the health of the replicas (ailments.h):
+ *  1. Of the replicas that may lead, one with the best health does. So a leader hands over only to a healthier replica, and an ailing one
+ *     leads rather than none. A preferred election doesn't choose a worse replica.
+ *  2. A follower that is less healthy than its leader, or can't reach it, leaves the ISR, the worst first. But the ISR keeps
+ *     min.insync.replicas: below that the high watermark stands still, which is no better than waiting for an ailing follower.
+ *  3. If no replica in the ISR is healthy, and the leader's damage keeps a follower from catching up, a healthy member of the ELR leads.
+ *
  * An unclean election must be allowed by the request or by unclean.leader.election.enable. It takes any active
  * replica, makes it the whole ISR and marks the partition as recovering. With ELR, the last leader may lead again
  * without that permission if ISR and ELR are empty.
@@ -70,6 +77,11 @@ void changer_init(struct changer *c, const struct image *tip, struct ctl_out *o,
 void changer_end(struct changer *c);
 void changer_set_topic(struct changer *c, const struct image_topic *t);
 bool changer_begin_change(struct changer *c, int32_t index, struct change *ch); /* false: no such partition */
+/* Takes the followers of rule 2 out of ch->isr, which a leader has proposed. false: nothing is left of the proposal then. */
+bool changer_filter_proposal(struct changer *c, struct change *ch);
+/* A follower that reports a cut from `leader` counts as cut off. */
+enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
+                                   int32_t leader);
 /* Completes a reassignment if possible, elects a leader, and writes the record. false: nothing has changed. */
 bool changer_emit_change(struct changer *c, struct change *ch);
 

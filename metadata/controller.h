@@ -25,6 +25,7 @@
 #pragma once
 #include "base/list.h"
 #include "base/vector.h"
+#include "metadata/ailments.h"
 #include "metadata/features.h"
 #include "metadata/image.h"
 #include "metadata/quota.h"
@@ -54,6 +55,7 @@ struct ctl_rules {
     int kraft_version;        /* the current one of the quorum */
     int32_t mutation_burst_s; /* controller.quota.window.num times controller.quota.window.size.seconds */
     size_t memory_max;        /* for the metadata on one node: reserve_memory() in decide.h; 0: no limit */
+    const struct ailments *ailments; /* as of now; they may change between the steps of a decision */
     /* Checks that the resource type has this setting and that the value is valid (null: unset). After an error such as E_INVALID_CONFIG
      * or E_INVALID_REQUEST, `why` has Kafka's message. */
     enum err (*check)(const void *arg, enum config_resource type, struct slice resource, struct slice name,
@@ -255,6 +257,14 @@ void decide_unclean_leaders(const struct image *tip, const void *in, void *out, 
 /* Elects leaders of partitions that have none though a replica may lead. That happens if a controller fails in the middle of fencing or
  * unfencing a broker. in: unused; out: struct balance_done, zeroed. */
 void decide_stranded_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);
+
+/* Moves leaders off ailing replicas, and takes such replicas out of ISRs (change.h). in: unused; out: struct gave_way, zeroed. */
+struct gave_way {
+    int32_t leaders, isrs;      /* how many have changed */
+    int32_t broker;             /* of the first replica that gave way */
+    enum replica_health health; /* of that replica */
+};
+void decide_give_way(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 
 /* The SCRAM users of a new cluster: `weir format --add-scram`. */
 struct initial_users {

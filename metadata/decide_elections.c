@@ -1,7 +1,8 @@
 /* Decides ElectLeaders, and the elections that the controller starts itself:
  *  - of preferred leaders, when a broker leads too few of the partitions that prefer it;
  *  - unclean ones, for topics with unclean.leader.election.enable;
- *  - of partitions that have no leader because a controller failed while it fenced or unfenced a broker. */
+ *  - of partitions that have no leader because a controller failed while it fenced or unfenced a broker;
+ *  - of healthier replicas, when a leader ails. */
 #include "base/check.h"
 #include "metadata/change.h"
 #include "proto_gen.h"
@@ -23,7 +24,7 @@ static enum err elect_partition_leader(struct changer *c, int32_t index, int typ
     if (type == PREFERRED ? has_preferred_leader(&ch.old) : ch.old.leader != NOBODY)
         return E_ELECTION_NOT_NEEDED;
     ch.election = type == PREFERRED ? ELECT_PREFERRED : ELECT_UNCLEAN;
-    if (changer_emit_change(c, &ch))
+    if (changer_emit_change(c, &ch) && ch.now.leader != ch.old.leader)
         return E_OK;
     return type == PREFERRED ? E_PREFERRED_LEADER_NOT_AVAILABLE : E_ELIGIBLE_LEADERS_NOT_AVAILABLE;
 }
@@ -289,4 +290,57 @@ void decide_stranded_leaders(const struct image *tip, const void *in, void *out,
     (void)changer_walk(&c, walk_get_state(o), WALK_NO_LEADER); /* o->more says whether there is more to do */
     changer_end(&c);
     done->elected += o->records.n - before;
+}
+
+/* ---- ailing replicas give way ---- */
+
+/* A quick filter, which needs none of the topic's settings. */
+static bool has_ailing_member(const struct ailments *a, const struct image_topic *t,
+                              const struct image_partition *p)
+{
+    struct ids isr = partition_isr(p);
+    struct meta_record r;
+
+    partition_record(t, p, &r);
+    for (int i = 0; i < isr.n; i++)
+        if (ailments_has_cut(a, isr.v[i], p->leader) ||
+            ailments_health(a, &r.partition, isr.v[i], partition_dir_of(p, isr.v[i])) != HEALTH_GOOD)
+            return true;
+    return false;
+}
+
+static void give_way(struct changer *c, int32_t index, struct gave_way *done)
+{
+    struct change ch;
+    struct ids left;
+    bool moved;
+
+    c->out->cost++;
+    if (!changer_begin_change(c, index, &ch) || !changer_emit_change(c, &ch))
+        return;
+    left = ids_without(c->out, ch.old.isr, ch.now.isr);
+    moved = ch.now.leader != ch.old.leader;
+    if (done->leaders + done->isrs == 0 && (moved || left.n > 0)) {
+        done->broker = moved ? ch.old.leader : left.v[0];
+        done->health = changer_health(c, &ch, done->broker, ch.now.leader);
+    }
+    done->leaders += moved;
+    done->isrs += left.n > 0;
+}
+
+void decide_give_way(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    struct walk *w = walk_get_state(o);
+    const struct image_partition *p;
+    struct changer c;
+
+    changer_init(&c, tip, o, false);
+    walk_resume(w, tip, o);
+    while (ailments_any(o->rules->ailments) && (p = walk_next(w))) {
+        if (p->leader == NOBODY || p->n_replicas == 1 || !has_ailing_member(o->rules->ailments, w->topic, p))
+            continue;
+        changer_set_topic(&c, w->topic);
+        give_way(&c, partition_index(p), out);
+    }
+    changer_end(&c);
 }

@@ -76,8 +76,8 @@ static enum err check_isr_change(const struct image *tip, const struct record_pa
     return is_isr_eligible(tip, isr) ? E_OK : E_INELIGIBLE_REPLICA;
 }
 
-/* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, the change is made and the broker
- * gets NEW_LEADER_ELECTED. */
+/* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, or adds a healthier replica, the
+ * change is made and the broker gets NEW_LEADER_ELECTED. An ailing follower is left out without holding up the rest of the change. */
 static enum err alter_partition_isr(struct changer *c, int32_t broker, const alter *a, altered *out)
 {
     struct new_isr isr = requested_isr(a, c->out);
@@ -90,6 +90,8 @@ static enum err alter_partition_isr(struct changer *c, int32_t broker, const alt
     if (err)
         return err;
     ch.isr = isr.ids;
+    if (!changer_filter_proposal(c, &ch))
+        return E_INELIGIBLE_REPLICA;
     ch.recovering = a->leader_recovery_state == RECOVERING;
     if (changer_emit_change(c, &ch) && ch.now.leader != broker)
         return E_NEW_LEADER_ELECTED;

@@ -216,29 +216,41 @@ bool broker_is_active(const struct image *tip, int32_t id)
     return b && !b->reg.fenced && !b->reg.in_controlled_shutdown;
 }
 
+/* The healthiest replicas on active brokers. If min.insync.replicas needs others too, they join with their first fetch. */
+static struct ids initial_isr(const struct image *tip, struct ctl_out *o, const struct record_partition *p)
+{
+    int32_t *isr = arena_alloc(o->work, (size_t)p->replicas.n * sizeof(*isr));
+    enum replica_health best = HEALTH_UNWRITABLE;
+    int n = 0;
+
+    for (int i = 0; i < p->replicas.n; i++) {
+        enum replica_health health = ailments_health(o->rules->ailments, p, p->replicas.v[i], p->dirs.v[i]);
+
+        if (!broker_is_active(tip, p->replicas.v[i]) || health > best)
+            continue;
+        if (health < best)
+            n = 0;
+        best = health;
+        isr[n++] = p->replicas.v[i];
+    }
+    return (struct ids){isr, n};
+}
+
 /* Writes the record of a new partition. Returns false if none of its replicas is on an active broker. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
                     struct ids replicas, bool glued)
 {
-    int32_t *isr = arena_alloc(o->work, (size_t)replicas.n * sizeof(*isr));
     struct uuid *dirs = arena_alloc(o->work, (size_t)replicas.n * sizeof(*dirs));
-    struct meta_record *r;
-    int n = 0;
+    struct record_partition p = {
+        .topic = topic, .index = index, .replicas = replicas, .dirs = {dirs, replicas.n}};
 
-    for (int i = 0; i < replicas.n; i++) {
-        if (broker_is_active(tip, replicas.v[i]))
-            isr[n++] = replicas.v[i];
+    for (int i = 0; i < replicas.n; i++)
         dirs[i] = directory_for_new_replica(tip, replicas.v[i]);
-    }
-    if (n == 0)
+    p.isr = initial_isr(tip, o, &p);
+    if (p.isr.n == 0)
         return false;
-    r = ctl_emit(o, RECORD_PARTITION, glued);
-    r->partition = (struct record_partition){.topic = topic,
-                                             .index = index,
-                                             .leader = isr[0],
-                                             .replicas = replicas,
-                                             .isr = {isr, n},
-                                             .dirs = {dirs, replicas.n}};
+    p.leader = p.isr.v[0];
+    ctl_emit(o, RECORD_PARTITION, glued)->partition = p;
     return true;
 }
 

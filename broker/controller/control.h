@@ -10,8 +10,8 @@
  *           E_REQUEST_TIMED_OUT. When a broker stops, its clients get no response: the connection closes and
  *           they ask another broker.
  * DiskFull: while the metadata log uses its reserve (log/reserve.h), only these requests are decided:
- *           deletions of topics, changes of settings, registrations and heartbeats of brokers. The rest waits
- *           in order.
+ *           deletions of topics, changes of settings, registrations and heartbeats of brokers, changes of ISRs, and
+ *           the controller's own tasks. The rest waits in order.
  * Order:    requests are decided in order of arrival, on the newest state, committed or not. A request is
  *           completed when all of the state that it was decided on has committed. The image is in every
  *           loop's mailbox before the response is, so a client that has created a topic can use it.

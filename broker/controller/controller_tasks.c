@@ -1,6 +1,7 @@
 #include "broker/controller/controller_tasks.h"
 #include "base/check.h"
 #include "base/trace.h"
+#include "broker/controller/give_way.h"
 #include "broker/liveness/broker_liveness.h"
 #include "broker/liveness/liveness_client.h"
 #include "broker/peer/dial.h"
@@ -36,6 +37,7 @@ struct controller_tasks {
     struct loop *loop;
     struct controller_tasks_ops ops;
     struct broker_liveness *liveness;
+    struct give_way *give_way;
     struct port_prober *prober;
     struct timer check_brokers;
     struct periodic_election preferred, unclean, leaderless;
@@ -148,8 +150,14 @@ static void on_check_timer(struct timer *timer)
 void controller_tasks_set_image(struct controller_tasks *t, const struct image *image)
 {
     broker_liveness_set_image(t->liveness, image);
+    give_way_set_image(t->give_way, image);
     if (t->leads)
         check_broker_liveness(t);
+}
+
+const struct ailments *controller_tasks_ailments(const struct controller_tasks *t)
+{
+    return give_way_ailments(t->give_way);
 }
 
 void controller_tasks_set_own_epoch(struct controller_tasks *t, int64_t epoch)
@@ -159,16 +167,22 @@ void controller_tasks_set_own_epoch(struct controller_tasks *t, int64_t epoch)
 
 void controller_tasks_before_decision(struct controller_tasks *t, const struct control_call *call)
 {
-    if (call->handler->key == API_BrokerRegistration)
+    if (call->handler->key == API_BrokerRegistration) {
         broker_liveness_before_registration(t->liveness, (struct broker_registration *)call->in, now_ms(t));
-    else if (call->handler->key == API_BrokerHeartbeat)
-        broker_liveness_before_heartbeat(t->liveness, (struct broker_heartbeat *)call->in, now_ms(t));
+    } else if (call->handler->key == API_BrokerHeartbeat) {
+        struct broker_heartbeat *beat = (struct broker_heartbeat *)call->in;
+
+        broker_liveness_before_heartbeat(t->liveness, beat, now_ms(t));
+        give_way_on_heartbeat(t->give_way, beat->request);
+    }
 }
 
 void controller_tasks_after_decision(struct controller_tasks *t, const struct control_call *call)
 {
     if (call->handler->key == API_BrokerHeartbeat)
         broker_liveness_after_heartbeat(t->liveness, call->in, call->out, call->ctl.after);
+    else if (call->handler->key == API_AlterConfigs || call->handler->key == API_IncrementalAlterConfigs)
+        give_way_on_settings_changed(t->give_way);
 }
 
 /* ---- fast heartbeats ---- */
@@ -373,6 +387,7 @@ void controller_tasks_set_active(struct controller_tasks *t, bool leads)
 {
     t->leads = leads;
     broker_liveness_set_active(t->liveness, leads, now_ms(t));
+    give_way_set_active(t->give_way, leads && !t->ended);
     check_broker_liveness(t);
     timer_stop(&t->preferred.timer);
     timer_stop(&t->unclean.timer);
@@ -393,6 +408,7 @@ void controller_tasks_open(struct controller_tasks *t, struct net_loop *net)
 void controller_tasks_stop(struct controller_tasks *t, struct msg *ended)
 {
     t->ended = true;
+    give_way_set_active(t->give_way, false);
     timer_stop(&t->check_brokers);
     timer_stop(&t->preferred.timer);
     timer_stop(&t->unclean.timer);
@@ -430,6 +446,7 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
     t->ops = *ops;
     t->check_brokers.fire = on_check_timer;
     t->liveness = broker_liveness_new(node->heap, node->id, &rules, &liveness);
+    t->give_way = give_way_new(node, control, ops);
     t->prober = port_prober_new(node, control);
     election_init(t, &t->preferred, decide_balance_leaders, "preferred replicas",
                   config_bool(c, C_auto_leader_rebalance_enable) ? every_ms : 0);
@@ -444,6 +461,7 @@ void controller_tasks_drop(struct controller_tasks *t)
 {
     ASSERT(!t->preferred.in_flight && !t->unclean.in_flight && !t->leaderless.in_flight);
     broker_liveness_drop(t->liveness);
+    give_way_drop(t->give_way);
     port_prober_drop(t->prober);
     arena_drop(&t->preferred.arena);
     arena_drop(&t->unclean.arena);

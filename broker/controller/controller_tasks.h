@@ -1,6 +1,7 @@
 /* The background tasks of the active controller:
  *
  *   - it fences dead brokers (liveness/broker_liveness.h)
+ *   - it moves leaders off ailing replicas, and takes those out of ISRs (give_way.h)
  *   - it elects preferred leaders (auto.leader.rebalance.enable)
  *   - it elects leaders outside the ISR where unclean.leader.election.enable allows it
  *   - shortly after it became active, it elects the leaders that the previous controller didn't get to elect
@@ -24,11 +25,12 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
 void controller_tasks_open(struct controller_tasks *o, struct net_loop *net);
 void controller_tasks_set_image(struct controller_tasks *o, const struct image *image);
 void controller_tasks_set_active(struct controller_tasks *o, bool leads);
+const struct ailments *controller_tasks_ailments(const struct controller_tasks *o);
 /* The broker in this process has registered with that epoch. */
 void controller_tasks_set_own_epoch(struct controller_tasks *o, int64_t epoch);
 /* Call it before a decision: adds what is known about the broker to the decision's input. */
 void controller_tasks_before_decision(struct controller_tasks *o, const struct control_call *call);
-/* Call it after a decision: notes when a heartbeat has begun a controlled shutdown. */
+/* Call it after a decision: notes when a heartbeat has begun a controlled shutdown, and when settings have changed. */
 void controller_tasks_after_decision(struct controller_tasks *o, const struct control_call *call);
 /* Starts no new task. Posts `ended` once the tasks no longer use any other loop. */
 void controller_tasks_stop(struct controller_tasks *o, struct msg *ended);

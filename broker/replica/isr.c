@@ -3,10 +3,7 @@
 #include "broker/node/reports.h"
 #include "broker/replica/partitions_internal.h"
 
-enum {
-    REFUSED_BACKOFF_MS = 500,
-    LOGGED_MAX = 20 /* shrinks, and expansions, that a loop logs one by one between two ticks */
-};
+enum { LOGGED_MAX = 20 }; /* shrinks, and expansions, that a loop logs one by one between two ticks */
 
 /* ---- proposing ---- */
 
@@ -18,20 +15,19 @@ static void on_proposal_returned(struct msg *call)
 
     if (p && c->refused && p->rep.leader_epoch == c->leader_epoch &&
         p->rep.partition_epoch == c->partition_epoch) {
-        replication_on_proposal_refused(&p->rep);
-        p->isr.backoff_until = loop_now(ps->owner->loop) + REFUSED_BACKOFF_MS * NS_PER_MS;
+        replication_on_proposal_refused(&p->rep, partitions_now_ms(ps));
         partition_advance_hw(ps, p);
     }
     heap_free(ps->heap, c);
 }
 
-/* A broker that restarts joins the ISRs of thousands of partitions at once. */
+/* A broker that restarts joins the ISRs of thousands of partitions at once. One that ails is refused again and again. */
 static void log_proposal(struct partitions *ps, const struct partition *p, int size)
 {
     int old_size = replication_isr_size(&p->rep);
     int *count = size < old_size ? &ps->isr.shrinks : &ps->isr.expansions;
 
-    if (++*count <= LOGGED_MAX)
+    if (!replication_repeats_proposal(&p->rep) && ++*count <= LOGGED_MAX)
         TRACE(ps->io, isr_proposed, log_name(p->log), size, old_size);
     else
         TRACE(ps->io, isr_proposed_quietly, log_name(p->log), size, old_size);
@@ -41,8 +37,7 @@ static void propose_if_due(struct partitions *ps, struct partition *p)
 {
     struct isr_change *c;
 
-    if (ps->stopping || loop_now(ps->owner->loop) < p->isr.backoff_until ||
-        !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
+    if (ps->stopping || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
     c = heap_alloc(ps->heap, sizeof(*c) + (size_t)(p->rep.n + 1) * sizeof(c->isr[0]));
     c->sender = ps->owner;
@@ -71,6 +66,7 @@ static void check_lagging_followers(struct timer *t)
         if (p->rep.role != ROLE_LEADER || p->rep.n == 0)
             continue;
         leads = true;
+        partition_advance_hw(ps, p); /* a follower that was about to join may have stopped */
         propose_if_due(ps, p);
     }
     if (ps->isr.shrinks > LOGGED_MAX || ps->isr.expansions > LOGGED_MAX)

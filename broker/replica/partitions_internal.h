@@ -33,10 +33,6 @@ struct partition_watchers {
     struct list watches[WATCH_KINDS]; /* struct watch.of_partition: those that haven't seen a change yet */
 };
 
-struct partition_isr {
-    /* ---- isr.c's own ---- */
-    int64_t backoff_until; /* loop time until which no ISR is proposed, after a refusal */
-};
 struct loop_isr {
     /* ---- isr.c's own ---- */
     struct timer timer;
@@ -86,7 +82,6 @@ struct partition {
     struct partition_commit commit;
     struct partition_waits waits;
     struct partition_watchers watchers;
-    struct partition_isr isr;
     struct partition_verification verification;
     struct partition_follower follower;
     struct following following;      /* fetcher.c */

@@ -1,5 +1,8 @@
 #include "broker/replica/replication.h"
 #include "base/check.h"
+#include "broker/peer/backoff.h"
+
+enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000 };
 
 void replication_init(struct replication *r, int32_t self, int64_t end, int64_t hw, int32_t lag_max_ms)
 {
@@ -66,7 +69,9 @@ static bool is_caught_up(const struct replication *r, const struct replica *f, i
  * of it, and it could never join. */
 static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
-    return f->in_isr || f->proposed || (may_join_isr(f) && is_caught_up(r, f, now_ms));
+    bool doubted = f->doubted_ms > 0 && f->caught_up_ms < f->doubted_ms;
+
+    return f->in_isr || f->proposed || (may_join_isr(f) && !doubted && is_caught_up(r, f, now_ms));
 }
 
 bool replication_commits_alone(const struct replication *r, int64_t now_ms)
@@ -95,6 +100,32 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
 
 /* ---- events ---- */
 
+/* Rule 6. Its last fetch counts no longer, because it may be the last for a long time. */
+static void doubt_follower(const struct replication *r, struct replica *f, int64_t now_ms)
+{
+    f->doubted_ms = now_ms + r->lag_max_ms;
+    f->broker_epoch = -1;
+}
+
+/* Applies what the image says about a follower. */
+static void update_follower(const struct replication *r, struct replica *f, const struct replica *now,
+                            int64_t now_ms)
+{
+    bool removed_by_controller = f->in_isr && f->proposed && !now->in_isr;
+
+    if (f->in_isr != now->in_isr || f->active != now->active || f->image_epoch != now->image_epoch) {
+        f->doubted_ms = f->retry_ms = 0;
+        f->refusals = 0;
+    }
+    if (removed_by_controller && now->active)
+        doubt_follower(r, f, now_ms);
+    f->in_isr = now->in_isr;
+    f->active = now->active;
+    f->image_epoch = now->image_epoch;
+    if (!r->proposing)
+        f->proposed = now->in_isr;
+}
+
 /* Keeps the followers' state within a leader epoch. New followers that are in the ISR count as caught up, which gives them
  * replica.lag.time.max.ms to begin fetching. */
 static void update_followers(struct replication *r, struct heap *h, const struct replication_state *s,
@@ -113,11 +144,9 @@ static void update_followers(struct replication *r, struct heap *h, const struct
                                         .start = -1,
                                         .leader_end = INT64_MAX,
                                         .caught_up_ms = now->in_isr ? now_ms : INT64_MIN / 2};
-        v[i].in_isr = now->in_isr;
-        v[i].active = now->active;
-        v[i].image_epoch = now->image_epoch;
-        if (!r->proposing)
-            v[i].proposed = now->in_isr;
+        update_follower(r, &v[i], now, now_ms);
+        if (s->partition_epoch > r->partition_epoch) /* min.insync.replicas may need it now */
+            v[i].retry_ms = 0;
     }
     heap_free(h, r->followers);
     r->followers = v;
@@ -206,15 +235,31 @@ bool replication_propose_isr(struct replication *r, int64_t now_ms)
     for (int i = 0; i < r->n; i++) {
         struct replica *f = &r->followers[i];
 
-        f->proposed = belongs_in_isr(r, f, now_ms);
+        f->proposed = now_ms < f->retry_ms ? f->in_isr : belongs_in_isr(r, f, now_ms);
         r->proposing |= f->proposed != f->in_isr;
     }
     return r->proposing;
 }
 
-void replication_on_proposal_refused(struct replication *r)
+bool replication_repeats_proposal(const struct replication *r)
+{
+    for (int i = 0; i < r->n; i++)
+        if (r->followers[i].proposed != r->followers[i].in_isr && r->followers[i].refusals == 0)
+            return false;
+    return true;
+}
+
+void replication_on_proposal_refused(struct replication *r, int64_t now_ms)
 {
     r->proposing = false;
-    for (int i = 0; i < r->n; i++)
-        r->followers[i].proposed = r->followers[i].in_isr;
+    for (int i = 0; i < r->n; i++) {
+        struct replica *f = &r->followers[i];
+
+        if (f->proposed == f->in_isr)
+            continue;
+        f->proposed = f->in_isr;
+        f->retry_ms = now_ms + backoff_ms(f->refusals++, REFUSED_BACKOFF_MS, REFUSED_BACKOFF_MAX_MS);
+        if (!f->in_isr)
+            doubt_follower(r, f, now_ms);
+    }
 }

@@ -29,6 +29,7 @@ void cluster_start_at(struct cluster *c, int16_t metadata_version)
     memset(c, 0, sizeof(*c));
     c->dirs = 1;
     ctl_world_start_empty(&c->w);
+    c->w.rules.ailments = c->ailments = ailments_new(c->w.heap);
     c->follower = ctl_new(c->w.heap, &c->w.rules, &FOLLOWER_OPS, c);
     cluster_call(c, decide_bootstrap, &b, NULL, 0);
 }
@@ -37,6 +38,7 @@ void cluster_stop(struct cluster *c)
 {
     image_unref(c->before, ctl_free_list(c->w.c));
     ctl_drop(c->follower);
+    ailments_drop(c->ailments);
     ctl_world_stop(&c->w);
 }
 
@@ -62,6 +64,7 @@ static void commit_one(struct cluster *c)
     CHECK_OK(
         ctl_replay_batch(c->follower, bytes_slice(&c->w.proposed[0]->bytes), (char[REFUSAL_TEXT_MAX]){0}));
     ctl_world_commit(&c->w);
+    (void)ailments_set_image(c->ailments, ctl_image(c->w.c));
 }
 
 /* Runs and commits all pending decisions, and checks the image after each batch. call: the request in progress, or NULL. */
@@ -155,6 +158,7 @@ struct BrokerHeartbeatResponse cluster_beat(struct cluster *c, int32_t id,
     beat->broker_id = id;
     beat->broker_epoch = image_broker(ctl_image(c->w.c), id)->reg.epoch;
     beat->current_metadata_offset = ctl_image(c->w.c)->offset;
+    (void)ailments_note(c->ailments, beat);
     cluster_call(c, decide_broker_heartbeat, &in, &resp, 2);
     CHECK_EQ(resp.error_code, 0);
     return resp;
@@ -167,6 +171,14 @@ void cluster_join(struct cluster *c, int32_t id, const char *rack)
     CHECK_OK(cluster_register(c, id, rack, true));
     proto_defaults(&BrokerHeartbeatRequest_type, &beat);
     CHECK(!cluster_beat(c, id, &beat).is_fenced);
+}
+
+struct gave_way cluster_give_way(struct cluster *c)
+{
+    struct gave_way done = {0};
+
+    cluster_call(c, decide_give_way, NULL, &done, 0);
+    return done;
 }
 
 bool cluster_fence(struct cluster *c, int32_t id)

@@ -8,6 +8,7 @@
 struct cluster {
     struct ctl_world w;
     struct controller *follower;
+    struct ailments *ailments;
     struct image *before; /* the image before the last decision */
     uint8_t incarnations;
     int dirs;      /* log directories of each broker; 1 by default */
@@ -30,10 +31,12 @@ void cluster_settle(struct cluster *c);
 
 /* Registers a new incarnation of a broker. E_OK: its epoch is in the image. kept: the broker reports that it lost no records. */
 enum err cluster_register(struct cluster *c, int32_t id, const char *rack, bool kept);
-/* Sends `beat` as the heartbeat of a broker that has caught up. Fills in the broker's id, epoch and metadata offset. */
+/* Sends `beat` as the heartbeat of a broker that has caught up. Fills in the broker's id, epoch and metadata offset. The
+ * controller notes its ailments, but doesn't run decide_give_way() by itself. */
 struct BrokerHeartbeatResponse cluster_beat(struct cluster *c, int32_t id,
                                             struct BrokerHeartbeatRequest *beat);
 void cluster_join(struct cluster *c, int32_t id, const char *rack); /* registers, unfences */
+struct gave_way cluster_give_way(struct cluster *c);
 bool cluster_fence(struct cluster *c, int32_t id);
 int16_t cluster_create(struct cluster *c, const char *name, int partitions, int factor);
 /* Creates a topic with one partition on these brokers. */

@@ -63,6 +63,58 @@ static void do_beat(struct scenario *s)
     (void)cluster_beat(&s->c, id, &beat);
 }
 
+/* No replica in an ISR is healthier than its leader, and a less healthy one is there only for min.insync.replicas. */
+static void check_gave_way(struct scenario *s, const struct image_topic *t, int32_t index)
+{
+    const struct image *image = ctl_image(s->c.w.c);
+    struct ctl_out o = {.rules = &s->c.w.rules, .work = &s->c.w.arena};
+    struct changer c;
+    struct change ch;
+
+    changer_init(&c, image, &o, false);
+    changer_set_topic(&c, t);
+    CHECK(changer_begin_change(&c, index, &ch));
+    for (int i = 0; ch.old.leader != NOBODY && i < ch.isr.n; i++) {
+        enum replica_health leader = changer_health(&c, &ch, ch.old.leader, NOBODY);
+        const struct image_broker *b = image_broker(image, ch.isr.v[i]);
+
+        CHECK(changer_health(&c, &ch, ch.isr.v[i], NOBODY) >= leader ||
+              !directory_is_online(b, partition_dir_of(image_partition(t, index), ch.isr.v[i])));
+        CHECK(changer_health(&c, &ch, ch.isr.v[i], ch.old.leader) <= leader || ch.isr.n <= c.min_isr);
+    }
+    changer_end(&c);
+}
+
+/* A broker reports random ailments, and the controller acts on them. Doing that again changes nothing. */
+static void do_ail(struct scenario *s)
+{
+    const struct image_broker *b = image_broker(ctl_image(s->c.w.c), any_broker(s));
+    const struct image_topic *t = any_topic(s);
+    struct ids unreachable = any_replicas(s);
+    struct BrokerHeartbeatRequest beat;
+    int64_t offset;
+
+    if (!b || !t)
+        return;
+    proto_defaults(&BrokerHeartbeatRequest_type, &beat);
+    beat.full_log_dirs.v = (struct uuid *)b->reg.dirs.v;
+    beat.full_log_dirs.n = test_random_below(&s->r, 2) ? b->reg.dirs.n : 0;
+    beat.unreachable_leaders.v = (int32_t *)unreachable.v;
+    beat.unreachable_leaders.n = test_random_below(&s->r, 2) ? unreachable.n : 0;
+    PROTO_ARRAY_NEW(&s->c.w.arena, BrokerHeartbeatRequest_DamagedReplica, beat.damaged_replicas, 3);
+    for (int i = 0; i < 3; i++)
+        beat.damaged_replicas.v[i] = (struct BrokerHeartbeatRequest_DamagedReplica){
+            t->id, (int32_t)test_random_below(&s->r, 5), test_random_below(&s->r, 2)};
+    (void)cluster_beat(&s->c, b->reg.id, &beat);
+    (void)cluster_give_way(&s->c);
+    offset = ctl_image(s->c.w.c)->offset;
+    (void)cluster_give_way(&s->c);
+    CHECK_EQ(ctl_image(s->c.w.c)->offset, offset);
+    t = any_topic(s);
+    for (int32_t i = 0; t && i < (int32_t)t->partitions.count; i++)
+        check_gave_way(s, t, i);
+}
+
 static void do_fence(struct scenario *s)
 {
     (void)cluster_fence(&s->c, any_broker(s));
@@ -233,10 +285,11 @@ static void do_setting(struct scenario *s)
 }
 
 typedef void (*action)(struct scenario *);
-static const action ACTIONS[] = {do_register, do_beat,     do_beat,   do_beat,    do_beat,      do_fence,
-                                 do_fence,    do_create,   do_create, do_delete,  do_alter,     do_alter,
-                                 do_alter,    do_alter,    do_alter,  do_elect,   do_balance,   do_reassign,
-                                 do_reassign, do_reassign, do_assign, do_setting, do_unregister};
+static const action ACTIONS[] = {do_register, do_beat,     do_beat,   do_beat,    do_beat,       do_fence,
+                                 do_fence,    do_create,   do_create, do_delete,  do_alter,      do_alter,
+                                 do_alter,    do_alter,    do_alter,  do_elect,   do_balance,    do_reassign,
+                                 do_reassign, do_reassign, do_assign, do_setting, do_unregister, do_ail,
+                                 do_ail,      do_ail};
 
 static const int HISTORIES[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12};
 

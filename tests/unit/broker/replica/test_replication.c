@@ -151,9 +151,98 @@ TEST(replication, the_high_watermark_waits_for_a_proposed_isr_member)
     w.now_ms += 2 * LAG_MS;
     follower_fetch(&w, 2, 15);
     CHECK_EQ(w.r.hw, 10);
-    replication_on_proposal_refused(&w.r);
+    replication_on_proposal_refused(&w.r, w.now_ms);
     follower_fetch(&w, 2, 15);
     CHECK_EQ(w.r.hw, 15);
+    fixture_drop(&w);
+}
+
+/* Broker 3 was caught up, and the controller has removed it. */
+static void fixture_init_with_removed_follower(struct fixture *w)
+{
+    fixture_init(w);
+    follower_fetch(w, 2, 10);
+    follower_fetch(w, 3, 10);
+    w->replicas[1].in_isr = false;
+    apply_image(w);
+}
+
+/* One record is appended. Broker 2 fetches it, while broker 3 stays one fetch behind. */
+static void append_under_load(struct fixture *w)
+{
+    set_log_end(w, w->r.end + 1);
+    follower_fetch(w, 2, w->r.end);
+    follower_fetch(w, 3, w->r.end - 1);
+}
+
+/* A follower that the controller has removed doesn't hold back the high watermark, and isn't proposed before it has fetched again. */
+TEST(replication, a_removed_follower_does_not_hold_back_the_high_watermark)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init_with_removed_follower(&w);
+    CHECK_STR(proposal(&w, text), "");
+    for (int i = 0; i < 3; i++) {
+        append_under_load(&w);
+        CHECK_EQ(w.r.hw, w.r.end);
+    }
+    fixture_drop(&w);
+}
+
+/* After replica.lag.time.max.ms the high watermark waits for a removed follower that keeps up, so that it can join a busy leader. */
+TEST(replication, a_removed_follower_can_join_a_busy_leader_later)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init_with_removed_follower(&w);
+    w.now_ms += LAG_MS;
+    append_under_load(&w);
+    append_under_load(&w);
+    CHECK_STR(proposal(&w, text), "");
+    append_under_load(&w);
+    CHECK_STR(proposal(&w, text), "123");
+    fixture_drop(&w);
+}
+
+/* A refused follower is proposed less and less often, and holds back nothing in between. */
+TEST(replication, a_refused_follower_is_proposed_after_a_growing_back_off)
+{
+    struct fixture w;
+    char text[8];
+    int proposals = 0;
+
+    fixture_init_with_removed_follower(&w);
+    for (; w.now_ms < 2 * LAG_MS; w.now_ms += 100) {
+        follower_fetch(&w, 3, w.r.end);
+        if (*proposal(&w, text)) {
+            CHECK_EQ(replication_repeats_proposal(&w.r), proposals++ > 0);
+            replication_on_proposal_refused(&w.r, w.now_ms);
+        }
+        set_log_end(&w, w.r.end + 1);
+        follower_fetch(&w, 2, w.r.end);
+        CHECK_EQ(w.r.hw, w.r.end);
+    }
+    CHECK(proposals > 10 && proposals < 20);
+    fixture_drop(&w);
+}
+
+/* When the ISR changes, a refused follower is proposed again at once: min.insync.replicas may need it now. */
+TEST(replication, a_change_of_the_isr_ends_the_back_off)
+{
+    struct fixture w;
+    char text[8];
+
+    fixture_init_with_removed_follower(&w);
+    follower_fetch(&w, 3, 10);
+    CHECK_STR(proposal(&w, text), "123");
+    replication_on_proposal_refused(&w.r, w.now_ms);
+    follower_fetch(&w, 3, 10);
+    CHECK_STR(proposal(&w, text), "");
+    w.replicas[0].in_isr = false;
+    apply_image(&w);
+    CHECK_STR(proposal(&w, text), "13");
     fixture_drop(&w);
 }
 
@@ -263,6 +352,7 @@ TEST(replication, commits_alone_only_without_followers)
     apply_image(&w);
     CHECK(!replication_commits_alone(&w.r, w.now_ms));
     w.state.min_isr = 1;
+    w.state.leader_epoch++;
     apply_image(&w);
     CHECK(replication_commits_alone(&w.r, w.now_ms));
     follower_fetch(&w, 2, 10);

@@ -1,0 +1,313 @@
+#include "metadata/ailments.h"
+#include "metadata/decide.h"
+#include "proto_gen.h"
+#include <stdlib.h>
+
+enum { CUTS_MAX = 1000 }; /* in one heartbeat */
+
+/* A sorted array. Its elements have no padding, so their bytes can be compared. */
+struct set {
+    void *v;
+    int n;
+};
+
+struct damaged_replica {
+    struct uuid topic;
+    int32_t index;
+    int32_t blocks_follower;
+};
+
+struct broker_report {
+    int32_t id;
+    int64_t epoch;
+    bool active;
+    int n_dirs;             /* as registered */
+    int n_cuts;             /* that it takes part in, at either end */
+    struct set unwritable;  /* struct uuid */
+    struct set damaged;     /* struct damaged_replica */
+    struct set unreachable; /* int32_t */
+};
+
+struct ailments {
+    struct heap *heap;
+    VECTOR(struct broker_report) brokers; /* those of the image, by id */
+    bool any;
+};
+
+/* ---- sets ---- */
+
+struct set_kind {
+    size_t size;
+    int (*compare)(const void *a, const void *b);
+};
+
+/* Also for a struct that begins with the id. */
+static int compare_ids(const void *a, const void *b)
+{
+    int32_t x = *(const int32_t *)a, y = *(const int32_t *)b;
+
+    return (x > y) - (x < y);
+}
+
+static int compare_dirs(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct uuid));
+}
+
+static int compare_replicas(const void *a, const void *b)
+{
+    return memcmp(a, b, offsetof(struct damaged_replica, blocks_follower));
+}
+
+static const struct set_kind BROKERS = {sizeof(struct broker_report), compare_ids},
+                             IDS = {sizeof(int32_t), compare_ids}, DIRS = {sizeof(struct uuid), compare_dirs},
+                             REPLICAS = {sizeof(struct damaged_replica), compare_replicas};
+
+static void *set_find(struct set s, const struct set_kind *kind, const void *key)
+{
+    return s.n > 0 ? bsearch(key, s.v, (size_t)s.n, kind->size, kind->compare) : NULL;
+}
+
+/* Room for the first `max` of `n` elements. */
+static struct set set_new(struct heap *h, const struct set_kind *kind, int n, int max)
+{
+    n = n < max ? n : max;
+    return n > 0 ? (struct set){heap_alloc(h, (size_t)n * kind->size), n} : (struct set){0};
+}
+
+/* Sorts `by` and takes it over. Returns true if the set has changed. */
+static bool set_replace(struct heap *h, struct set *s, const struct set_kind *kind, struct set by)
+{
+    bool changed = s->n != by.n;
+
+    if (by.n > 0) {
+        qsort(by.v, (size_t)by.n, kind->size, kind->compare);
+        changed = changed || memcmp(s->v, by.v, (size_t)by.n * kind->size) != 0;
+    }
+    heap_free(h, s->v);
+    *s = by;
+    return changed;
+}
+
+/* ---- brokers ---- */
+
+static struct broker_report *find_broker(const struct ailments *a, int32_t id)
+{
+    return set_find((struct set){a->brokers.v, a->brokers.n}, &BROKERS, &id);
+}
+
+static void remove_broker(struct ailments *a, int at)
+{
+    heap_free(a->heap, a->brokers.v[at].unwritable.v);
+    heap_free(a->heap, a->brokers.v[at].damaged.v);
+    heap_free(a->heap, a->brokers.v[at].unreachable.v);
+    vector_remove(&a->brokers, at, 1);
+}
+
+static bool cut_counts(const struct broker_report *from, const struct broker_report *to)
+{
+    return from && to && from != to && from->active && to->active;
+}
+
+/* Computes `any`, and each broker's n_cuts. */
+static void sum_up(struct ailments *a)
+{
+    a->any = false;
+    for (int i = 0; i < a->brokers.n; i++)
+        a->brokers.v[i].n_cuts = 0;
+    for (int i = 0; i < a->brokers.n; i++) {
+        struct broker_report *from = &a->brokers.v[i];
+        const int32_t *leaders = from->unreachable.v;
+
+        for (int j = 0; j < from->unreachable.n; j++) {
+            struct broker_report *to = find_broker(a, leaders[j]);
+
+            if (cut_counts(from, to)) {
+                from->n_cuts++;
+                to->n_cuts++;
+            }
+        }
+        a->any |= from->unwritable.n > 0 || from->damaged.n > 0 || from->n_cuts > 0;
+    }
+}
+
+bool ailments_set_image(struct ailments *a, const struct image *image)
+{
+    struct image_brokers brokers = image_brokers_all(image);
+    const struct image_broker *in;
+    bool changed = false;
+
+    for (int i = a->brokers.n - 1; i >= 0; i--) {
+        in = image_broker(image, a->brokers.v[i].id);
+        if (!in || in->reg.epoch != a->brokers.v[i].epoch) {
+            remove_broker(a, i);
+            changed = true;
+        }
+    }
+    for (int i = 0; (in = image_brokers_next(&brokers)); i++) {
+        bool active = broker_is_active(image, in->reg.id);
+
+        if (i == a->brokers.n || a->brokers.v[i].id != in->reg.id)
+            *vector_insert(a->heap, &a->brokers, i) =
+                (struct broker_report){.id = in->reg.id, .epoch = in->reg.epoch};
+        changed |= a->brokers.v[i].active != active;
+        a->brokers.v[i].active = active;
+        a->brokers.v[i].n_dirs = in->reg.dirs.n;
+    }
+    if (changed)
+        sum_up(a);
+    return changed;
+}
+
+/* ---- reports ---- */
+
+static struct set unwritable_dirs(struct heap *h, const struct BrokerHeartbeatRequest *beat)
+{
+    struct set s = set_new(h, &DIRS, beat->full_log_dirs.n + beat->hanging_log_dirs.n, DIRS_MAX);
+    struct uuids full = {beat->full_log_dirs.v, beat->full_log_dirs.n};
+    struct uuid *v = s.v;
+    int n = 0;
+
+    for (int i = 0; i < s.n; i++) {
+        struct uuid dir = i < full.n ? full.v[i] : beat->hanging_log_dirs.v[i - full.n];
+
+        if (!uuids_have((struct uuids){v, n}, dir))
+            v[n++] = dir;
+    }
+    return (struct set){v, n};
+}
+
+static struct set damaged_replicas(struct heap *h, const struct BrokerHeartbeatRequest *beat)
+{
+    struct set s = set_new(h, &REPLICAS, beat->damaged_replicas.n, DAMAGED_REPLICAS_MAX);
+    struct damaged_replica *v = s.v;
+
+    for (int i = 0; i < s.n; i++) {
+        const struct BrokerHeartbeatRequest_DamagedReplica *r = &beat->damaged_replicas.v[i];
+
+        v[i] = (struct damaged_replica){r->topic_id, r->partition_index, r->blocks_follower};
+    }
+    return s;
+}
+
+static struct set unreachable_leaders(struct heap *h, const struct BrokerHeartbeatRequest *beat)
+{
+    struct set s = set_new(h, &IDS, beat->unreachable_leaders.n, CUTS_MAX);
+
+    if (s.n > 0)
+        memcpy(s.v, beat->unreachable_leaders.v, (size_t)s.n * IDS.size);
+    return s;
+}
+
+enum ailments_news ailments_note(struct ailments *a, const struct BrokerHeartbeatRequest *beat)
+{
+    struct broker_report *b = find_broker(a, beat->broker_id);
+    enum ailments_news news = NEWS_NONE;
+
+    /* A heartbeat without an offset only announces a connection, and has no report. */
+    if (!b || b->epoch != beat->broker_epoch || beat->current_metadata_offset < 0)
+        return NEWS_NONE;
+    if (set_replace(a->heap, &b->unreachable, &IDS, unreachable_leaders(a->heap, beat)))
+        news = NEWS_OF_CUTS;
+    if (set_replace(a->heap, &b->damaged, &REPLICAS, damaged_replicas(a->heap, beat)))
+        news = NEWS_OF_REPLICAS;
+    if (set_replace(a->heap, &b->unwritable, &DIRS, unwritable_dirs(a->heap, beat)))
+        news = NEWS_OF_REPLICAS;
+    if (news != NEWS_NONE)
+        sum_up(a);
+    return news;
+}
+
+/* ---- queries ---- */
+
+bool ailments_any(const struct ailments *a)
+{
+    return a && a->any;
+}
+
+static const struct broker_report *find_report(const struct ailments *a, int32_t id)
+{
+    return ailments_any(a) ? find_broker(a, id) : NULL;
+}
+
+bool ailments_has_cut(const struct ailments *a, int32_t follower, int32_t leader)
+{
+    const struct broker_report *from = find_report(a, follower);
+
+    return from && set_find(from->unreachable, &IDS, &leader) && cut_counts(from, find_broker(a, leader));
+}
+
+int ailments_count_cuts(const struct ailments *a, int32_t broker)
+{
+    const struct broker_report *b = find_report(a, broker);
+
+    return b ? b->n_cuts : 0;
+}
+
+static const struct damaged_replica *find_damage(const struct broker_report *b,
+                                                 const struct record_partition *p)
+{
+    return set_find(b->damaged, &REPLICAS, &(struct damaged_replica){.topic = p->topic, .index = p->index});
+}
+
+bool ailments_blocks_follower(const struct ailments *a, const struct record_partition *p, int32_t broker)
+{
+    const struct broker_report *b = find_report(a, broker);
+    const struct damaged_replica *damage = b ? find_damage(b, p) : NULL;
+
+    return damage && damage->blocks_follower;
+}
+
+/* A replica whose directory isn't known counts as unwritable if all directories of its broker are. */
+static bool is_unwritable(const struct broker_report *b, struct uuid dir)
+{
+    if (directory_is_reserved(&dir))
+        return b->unwritable.n > 0 && b->unwritable.n >= b->n_dirs;
+    return set_find(b->unwritable, &DIRS, &dir) != NULL;
+}
+
+static bool is_cut_off(const struct ailments *a, const struct broker_report *b, struct ids replicas)
+{
+    for (int i = 0; b->n_cuts > 0 && i < replicas.n; i++)
+        if (ailments_has_cut(a, replicas.v[i], b->id) && ailments_count_cuts(a, replicas.v[i]) < b->n_cuts)
+            return true;
+    return false;
+}
+
+enum replica_health ailments_health(const struct ailments *a, const struct record_partition *p,
+                                    int32_t broker, struct uuid dir)
+{
+    const struct broker_report *b = find_report(a, broker);
+
+    if (!b)
+        return HEALTH_GOOD;
+    if (is_unwritable(b, dir))
+        return HEALTH_UNWRITABLE;
+    if (is_cut_off(a, b, p->replicas))
+        return HEALTH_CUT_OFF;
+    return find_damage(b, p) ? HEALTH_DAMAGED : HEALTH_GOOD;
+}
+
+/* ---- start and end ---- */
+
+struct ailments *ailments_new(struct heap *h)
+{
+    struct ailments *a = heap_alloc(h, sizeof(*a));
+
+    a->heap = h;
+    return a;
+}
+
+void ailments_clear(struct ailments *a)
+{
+    while (a->brokers.n > 0)
+        remove_broker(a, a->brokers.n - 1);
+    a->any = false;
+}
+
+void ailments_drop(struct ailments *a)
+{
+    ailments_clear(a);
+    vector_drop(a->heap, &a->brokers);
+    heap_free(a->heap, a);
+}

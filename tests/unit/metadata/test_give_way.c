@@ -1,0 +1,295 @@
+/* What the controller does about the ailments that brokers report (metadata/ailments.h, metadata/change.h). */
+#include "tests/unit/metadata/cluster_world.h"
+
+static const int32_t ONE_TWO_THREE[] = {1, 2, 3};
+
+/* Brokers 1 to 4, and topic "t" on the first three of them. */
+static void start(struct cluster *c, const char *min_isr)
+{
+    cluster_start(c);
+    for (int i = 1; i <= 4; i++)
+        cluster_join(c, i, NULL);
+    cluster_place(c, "t", 3, ONE_TWO_THREE);
+    CHECK_EQ(cluster_feature(c, FEATURE_ELR, 1, 1), 0);
+    cluster_set(c, CONFIG_BROKER, "", SETTING_MIN_ISR, min_isr);
+}
+
+/* A heartbeat with a report of one letter for each ailment: Full, Hanging, Damaged (t-0), Blocks a follower (of t-0). A digit is an
+ * unreachable leader. */
+static void report(struct cluster *c, int32_t id, const char *what)
+{
+    struct uuid dir = image_broker(ctl_image(c->w.c), id)->reg.dirs.v[0];
+    struct BrokerHeartbeatRequest_DamagedReplica damaged = {.topic_id = cluster_part(c, "t", 0)->topic,
+                                                            .blocks_follower = strchr(what, 'B')};
+    struct BrokerHeartbeatRequest beat;
+    int32_t leaders[9];
+
+    proto_defaults(&BrokerHeartbeatRequest_type, &beat);
+    beat.full_log_dirs.v = beat.hanging_log_dirs.v = &dir;
+    beat.damaged_replicas.v = &damaged;
+    beat.unreachable_leaders.v = leaders;
+    for (; *what; what++) {
+        beat.full_log_dirs.n += *what == 'F';
+        beat.hanging_log_dirs.n += *what == 'H';
+        beat.damaged_replicas.n += *what == 'D' || *what == 'B';
+        if (*what >= '1' && *what <= '9')
+            leaders[beat.unreachable_leaders.n++] = *what - '0';
+    }
+    (void)cluster_beat(c, id, &beat);
+}
+
+/* Returns partition t-0 after the controller has acted. */
+static const char *give_way(struct cluster *c)
+{
+    (void)cluster_give_way(c);
+    return cluster_text(c, "t", 0);
+}
+
+/* The leader of t-0 proposes an ISR, given as digits. */
+static enum err propose(struct cluster *c, const char *isr)
+{
+    const struct record_partition *p = cluster_part(c, "t", 0);
+    int32_t ids[9];
+    struct AlterPartitionRequest_PartitionData partition = {
+        .leader_epoch = p->leader_epoch, .partition_epoch = p->partition_epoch, .new_isr.v = ids};
+    struct AlterPartitionRequest_TopicData topic = {.topic_id = p->topic, .partitions = {&partition, 1}};
+    struct AlterPartitionRequest req = {.broker_id = p->leader,
+                                        .broker_epoch = image_broker(ctl_image(c->w.c), p->leader)->reg.epoch,
+                                        .topics = {&topic, 1}};
+    struct AlterPartitionResponse resp = {0};
+
+    for (; *isr; isr++)
+        ids[partition.new_isr.n++] = *isr - '0';
+    cluster_call(c, decide_alter_partition, &req, &resp, 2);
+    return err_of_wire(resp.topics.v[0].partitions.v[0].error_code);
+}
+
+static int elect_preferred_leaders(struct cluster *c)
+{
+    struct balance_done done = {0};
+
+    cluster_call(c, decide_balance_leaders, &(struct balance){.max = 10}, &done, 0);
+    return done.elected;
+}
+
+static const struct {
+    const char *min_isr;
+    const char *reports[4]; /* of brokers 1 to 4 */
+    const char *want;
+} CASES[] = {
+    /* one ails */
+    {"2", {"F", "", "", ""}, "1 2 3/2 3 L2 E1"},
+    {"2", {"H", "", "", ""}, "1 2 3/2 3 L2 E1"},
+    {"2", {"D", "", "", ""}, "1 2 3/2 3 L2 E1"},
+    {"2", {"", "F", "", ""}, "1 2 3/1 3 L1 E0"},
+    {"2", {"", "", "D", ""}, "1 2 3/1 2 L1 E0"},
+    {"3", {"F", "", "", ""}, "1 2 3/1 2 3 L2 E1"},
+    /* two ail */
+    {"1", {"F", "H", "", ""}, "1 2 3/3 L3 E1"},
+    {"2", {"F", "H", "", ""}, "1 2 3/2 3 L3 E1"},
+    {"2", {"", "D", "F", ""}, "1 2 3/1 2 L1 E0"},
+    /* all ail */
+    {"1", {"F", "F", "F", ""}, "1 2 3/1 2 3 L1 E0"},
+    {"1", {"H", "F", "H", ""}, "1 2 3/1 2 3 L1 E0"},
+    {"1", {"D", "D", "D", ""}, "1 2 3/1 2 3 L1 E0"},
+    {"1", {"F", "D", "D", ""}, "1 2 3/2 3 L2 E1"},
+    /* the leader is cut off, one way or both ways */
+    {"2", {"", "1", "1", ""}, "1 2 3/2 3 L2 E1"},
+    {"2", {"23", "1", "1", ""}, "1 2 3/2 3 L2 E1"},
+    {"1", {"", "1", "F", "1"}, "1 2 3/2 L2 E1"},
+    /* a follower is cut off from all, or only from the leader */
+    {"2", {"2", "134", "2", ""}, "1 2 3/1 3 L1 E0"},
+    {"2", {"", "134", "", ""}, "1 2 3/1 3 L1 E0"},
+    {"2", {"", "1", "", ""}, "1 2 3/1 3 L1 E0"},
+    {"2", {"2", "1", "", ""}, "1 2 3/1 3 L1 E0"},
+    /* both followers are cut off from all */
+    {"1", {"", "134", "124", "23"}, "1 2 3/1 L1 E0"},
+    /* a cut that doesn't concern the partition */
+    {"2", {"4", "", "", "1"}, "1 2 3/1 2 3 L1 E0"},
+    /* a new leader is one that the others can reach */
+    {"1", {"F", "4", "", ""}, "1 2 3/2 3 L3 E1"},
+};
+
+/* The healthiest replica leads, and less healthy ones leave the ISR down to min.insync.replicas. After that nothing moves, not even in an
+ * election of preferred leaders. */
+TEST_EACH(give_way, the_healthiest_replicas_lead_and_stay, CASES)
+{
+    struct cluster c;
+
+    start(&c, row->min_isr);
+    for (int i = 0; i < 4; i++)
+        report(&c, i + 1, row->reports[i]);
+    CHECK_STR(give_way(&c), row->want);
+    CHECK_EQ(elect_preferred_leaders(&c), 0);
+    CHECK_STR(give_way(&c), row->want);
+    cluster_stop(&c);
+}
+
+/* An ailing follower can't join the ISR until it reports that it is well. Then it may lead again. */
+TEST(give_way, a_follower_is_refused_while_it_ails)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    report(&c, 1, "F");
+    CHECK_STR(give_way(&c), "1 2 3/2 3 L2 E1");
+    CHECK_EQ(propose(&c, "231"), E_INELIGIBLE_REPLICA);
+    report(&c, 1, "");
+    CHECK_OK(propose(&c, "231"));
+    CHECK_EQ(elect_preferred_leaders(&c), 1);
+    cluster_stop(&c);
+}
+
+/* An ailing follower in a proposal doesn't keep a healthy one out of the ISR. */
+TEST(give_way, the_rest_of_a_proposal_is_accepted)
+{
+    struct cluster c;
+
+    start(&c, "1");
+    CHECK_OK(propose(&c, "1"));
+    report(&c, 2, "H");
+    CHECK_OK(propose(&c, "123"));
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 3 L1 E0");
+    cluster_stop(&c);
+}
+
+/* A damaged follower is in the ISR just as long as min.insync.replicas needs it, and no other damaged one displaces it. */
+TEST(give_way, min_isr_may_need_a_damaged_follower)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK_OK(propose(&c, "1"));
+    report(&c, 2, "D");
+    report(&c, 3, "D");
+    CHECK_OK(propose(&c, "12"));
+    CHECK_EQ(propose(&c, "123"), E_INELIGIBLE_REPLICA);
+    report(&c, 3, "");
+    CHECK_OK(propose(&c, "123"));
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 3 L1 E0");
+    cluster_stop(&c);
+}
+
+/* An ailing leader stays while no other replica is in sync, and hands over with the change that adds one. */
+TEST(give_way, a_healthy_replica_leads_as_soon_as_it_joins)
+{
+    struct cluster c;
+
+    start(&c, "1");
+    CHECK_OK(propose(&c, "1"));
+    report(&c, 1, "D");
+    CHECK_STR(give_way(&c), "1 2 3/1 L1 E0");
+    CHECK_EQ(propose(&c, "13"), E_NEW_LEADER_ELECTED);
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E1");
+    cluster_stop(&c);
+}
+
+/* A failover passes over an ailing replica, but elects it rather than none. */
+TEST(give_way, a_failover_prefers_a_healthy_replica)
+{
+    struct cluster c;
+
+    start(&c, "3");
+    report(&c, 2, "F");
+    CHECK(cluster_fence(&c, 1));
+    CHECK_EQ(cluster_part(&c, "t", 0)->leader, 3);
+    CHECK(cluster_fence(&c, 3));
+    CHECK_EQ(cluster_part(&c, "t", 0)->leader, 2);
+    cluster_stop(&c);
+}
+
+/* A new partition begins without its ailing replicas, unless it has no others. */
+TEST(give_way, a_new_partition_begins_on_healthy_replicas)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    report(&c, 1, "F");
+    cluster_place(&c, "u", 3, ONE_TWO_THREE);
+    CHECK_STR(cluster_text(&c, "u", 0), "1 2 3/2 3 L2 E0");
+    cluster_place(&c, "v", 1, ONE_TWO_THREE);
+    CHECK_STR(cluster_text(&c, "v", 0), "1/1 L1 E0");
+    cluster_stop(&c);
+}
+
+/* A damaged leader hands over to a healthy member of the ELR only if its damage blocks a follower. It stays eligible itself. */
+TEST(give_way, a_leader_that_blocks_a_follower_hands_over_to_the_elr)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK_OK(propose(&c, "13"));
+    CHECK_OK(propose(&c, "1"));
+    report(&c, 1, "D");
+    CHECK_STR(give_way(&c), "1 2 3/1 L1 E0 elr 3");
+    report(&c, 1, "B");
+    report(&c, 3, "D");
+    CHECK_STR(give_way(&c), "1 2 3/1 L1 E0 elr 3");
+    report(&c, 3, "");
+    CHECK_STR(give_way(&c), "1 2 3/3 L3 E1 elr 1");
+    cluster_stop(&c);
+}
+
+/* A full directory concerns only the replicas in it. One whose directory isn't known yet may be in another. */
+TEST(give_way, other_directories_of_the_broker_are_not_affected)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    c.dirs = 2;
+    cluster_join(&c, 5, NULL);
+    cluster_place(&c, "u", 3, (const int32_t[]){5, 1, 2});
+    report(&c, 5, "FH");
+    CHECK_EQ(cluster_give_way(&c).leaders, 0);
+    cluster_stop(&c);
+}
+
+/* A report ends when its broker registers again. Cuts don't count while the broker at one end is fenced. */
+TEST(give_way, reports_end_with_their_brokers)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    report(&c, 1, "F");
+    CHECK(ailments_any(c.ailments));
+    CHECK_OK(cluster_register(&c, 1, NULL, true));
+    CHECK(!ailments_any(c.ailments));
+    report(&c, 4, "2");
+    CHECK(ailments_any(c.ailments));
+    CHECK(cluster_fence(&c, 4));
+    CHECK(!ailments_any(c.ailments));
+    cluster_stop(&c);
+}
+
+/* A heartbeat that repeats the last report, or has none, is no reason to look at the partitions. */
+TEST(give_way, only_a_changed_report_is_news)
+{
+    int32_t leaders[] = {2, 3, 2};
+    struct BrokerHeartbeatRequest beat = {.broker_id = 1, .unreachable_leaders = {leaders, 2}};
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK_EQ(ailments_note(c.ailments, &beat), NEWS_NONE); /* another epoch */
+    beat.broker_epoch = image_broker(ctl_image(c.w.c), 1)->reg.epoch;
+    CHECK_EQ(ailments_note(c.ailments, &beat), NEWS_OF_CUTS);
+    beat.unreachable_leaders.v++;
+    CHECK_EQ(ailments_note(c.ailments, &beat), NEWS_NONE);
+    beat.unreachable_leaders.n = 0;
+    beat.current_metadata_offset = -1;
+    CHECK_EQ(ailments_note(c.ailments, &beat), NEWS_NONE);
+    cluster_stop(&c);
+}
+
+/* The decision reaches all partitions, in several steps, and says what it has done and why. */
+TEST(give_way, thousands_of_partitions_give_way)
+{
+    struct gave_way done;
+    struct cluster c;
+
+    start(&c, "2");
+    CHECK_EQ(cluster_create(&c, "many", 2000, 4), 0);
+    report(&c, 4, "F");
+    done = cluster_give_way(&c);
+    CHECK(done.leaders == 500 && done.isrs == 2000 && done.broker == 4 && done.health == HEALTH_UNWRITABLE);
+    cluster_stop(&c);
+}

@@ -89,7 +89,6 @@ struct log {
     int64_t active_ms;    /* when the active segment was created, or the log was opened */
     int32_t jitter_ms;
     uint32_t truncations;      /* counts truncations and restarts; a change cancels a running compaction */
-    uint32_t rewrites;         /* counts the segments that compaction or a repair has replaced */
     struct log_start *opening; /* set only while the log is being opened */
     bool loaded;               /* log_load() has succeeded */
     bool is_view;              /* a task's copy of another log (task.h); it rebuilds no index */
@@ -104,6 +103,7 @@ struct log {
     bool saving_epochs;
     uint8_t syncing; /* which of the flags above they have taken over */
     uint8_t syncs_n;
+    uint16_t rewrites; /* counts the segments that compaction or a repair has replaced */
     struct uuid topic_id;
     struct epochs epochs;
     struct producers producers;

@@ -126,6 +126,12 @@ static bool fits_gap(const struct repair *r, const struct batch_view *v, int64_t
            v->leader_epoch <= (good < view->end ? epochs_at(&view->epochs, good) : r->leader_epoch);
 }
 
+/* A topic may have been compacted formerly. In any other, a gap is damage that the source doesn't know of. */
+static bool may_have_gap(const struct repair *r)
+{
+    return r->compacted || r->offset < r->compacted_below || r->offset < r->piece.compacted_below;
+}
+
 static bool is_same_batch(const struct batch_view *a, const struct batch_view *b)
 {
     return a->base_offset == b->base_offset && a->last_offset == b->last_offset &&
@@ -298,7 +304,8 @@ static enum err cross_gap(struct repair *r, int64_t gap_end)
     }
     if ((err = look_at_source(r, &part)))
         return err;
-    if (part.kind == SOURCE_BATCH && !fits_gap(r, &part.batch, gap_end))
+    if (part.kind == SOURCE_BATCH ? !fits_gap(r, &part.batch, gap_end)
+                                  : part.kind == SOURCE_GAP && !may_have_gap(r))
         part.kind = SOURCE_LACKING;
     if (gap_end == r->old_end && is_fresh_full(r, &part))
         return E_EOF;

@@ -1,0 +1,420 @@
+/* Tests the repair of one log from another. */
+#include "log/clean.h"
+#include "log/log_internal.h"
+#include "tests/unit/log/fault_sweep.h"
+#include "tests/unit/log/repair_world.h"
+
+static struct repair_world world;
+
+struct story {
+    void (*tell)(struct repair_world *w);
+};
+
+static void open_and_tell(struct loop *loop, void *arg)
+{
+    const struct story *story = arg;
+
+    CHECK_OK(repair_world_open(&world, world.io, false));
+    story->tell(&world);
+    repair_world_close(&world);
+}
+
+static void run(void (*tell)(struct repair_world *w), uint64_t seed, bool compacted)
+{
+    struct sim *s = sim_new(seed);
+
+    repair_world_init(&world, s, seed, compacted);
+    world.io = sim_node(s, 1);
+    CHECK(sim_call(s, world.io, LOOP_DISK, open_and_tell, &(struct story){tell}));
+    sim_drop(s);
+}
+
+static void restart(struct repair_world *w)
+{
+    repair_world_close(w);
+    CHECK_OK(repair_world_open(w, w->io, true));
+}
+
+static bool is_damaged_exactly(const struct log *log, struct offset_range r)
+{
+    return log_damage(log)->n == 1 && log_damage(log)->v[0].first == r.first &&
+           log_damage(log)->v[0].end == r.end;
+}
+
+static void repair_each_batch(struct repair_world *w)
+{
+    repair_world_fill(w, 40);
+    for (int b = 0; b < w->n; b++) {
+        (void)repair_world_damage(w, 0, w->base[b]);
+        CHECK_OK(repair_world_repair(w, 0));
+        repair_world_check_equal(w);
+    }
+    restart(w);
+    repair_world_check_equal(w);
+}
+
+/* Whichever batch is damaged, in a closed segment or in the active one, the log has the source's batches afterwards. */
+TEST(repair, restores_any_batch)
+{
+    run(repair_each_batch, 1, false);
+}
+
+static void forget_nothing(struct repair_world *w)
+{
+    struct offset_range damaged;
+
+    repair_world_fill(w, 40);
+    damaged = repair_world_damage(w, 0, w->base[3]);
+    restart(w);
+    CHECK(is_damaged_exactly(w->logs[0], damaged));
+    CHECK_OK(repair_world_repair(w, 0));
+    CHECK_EQ(sim_file_size(w->sim, 1, "data/events-0/weir-damage"), -1);
+}
+
+/* A restart doesn't forget damage, and the repair removes the file that has kept it. */
+TEST(repair, damage_is_known_after_a_restart)
+{
+    run(forget_nothing, 2, false);
+}
+
+static void load_golden_file(struct repair_world *w)
+{
+    static const char golden[] = "0\n9223372036854775807 7\n3 5\n9 10\n";
+    char text[sizeof(golden)] = "";
+    size_t got;
+
+    repair_world_fill(w, 20);
+    repair_world_close(w);
+    CHECK_OK(sim_file_put(w->sim, 1, "data/events-0/weir-damage", golden, sizeof(golden) - 1));
+    CHECK_OK(repair_world_open(w, w->io, true));
+    CHECK(log_damage(w->logs[0])->n == 2 && log_damage(w->logs[0])->v[1].first == 9);
+    CHECK_EQ(clean_known_offset(w->logs[0], 20), 7);
+    (void)log_damage_edit(w->logs[0]);
+    CHECK_OK(log_damage_save(w->logs[0]));
+    CHECK_OK(sim_file_read(w->sim, 1, "data/events-0/weir-damage", 0, text, sizeof(text), &got));
+    CHECK(strcmp(text, golden) == 0);
+}
+
+/* The file weir-damage is read and written as these golden bytes. */
+TEST(repair, damage_file_has_golden_bytes)
+{
+    run(load_golden_file, 3, false);
+}
+
+static void damage_both(struct repair_world *w)
+{
+    struct offset_range lost;
+
+    repair_world_fill(w, 40);
+    for (int b = 4; b < 7; b++) {
+        (void)repair_world_damage(w, 0, w->base[b]);
+        (void)repair_world_damage(w, 1, w->base[b + 2]);
+    }
+    lost = (struct offset_range){w->base[6], w->base[7]};
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(repair_world_repair(w, i));
+        restart(w);
+        CHECK(is_damaged_exactly(w->logs[i], lost));
+    }
+}
+
+/* Two replicas with damage that overlaps repair each other. Only the batch that neither has stays damaged. */
+TEST(repair, restores_what_the_source_has_and_no_more)
+{
+    run(damage_both, 4, false);
+}
+
+static void flip_a_record(struct repair_piece *piece)
+{
+    struct batch_view v;
+
+    CHECK_OK(batch_view(piece->batches, &v));
+    v.p[v.len - 1] ^= 1;
+}
+
+static void raise_the_epoch(struct repair_piece *piece)
+{
+    struct batch_view v;
+
+    CHECK_OK(batch_view(piece->batches, &v));
+    batch_leader_epoch_set(&v, v.leader_epoch + 1);
+}
+
+static void lower_the_offset(struct repair_piece *piece)
+{
+    struct batch_view v;
+
+    CHECK_OK(batch_view(piece->batches, &v));
+    batch_base_offset_set(&v, v.base_offset - 1);
+}
+
+static void raise_the_offset(struct repair_piece *piece)
+{
+    struct batch_view v;
+
+    CHECK_OK(batch_view(piece->batches, &v));
+    batch_base_offset_set(&v, v.base_offset + 1);
+}
+
+static void (*const tamperings[])(struct repair_piece *piece) = {flip_a_record, raise_the_epoch,
+                                                                 lower_the_offset, raise_the_offset};
+static void (*tampering)(struct repair_piece *piece);
+
+static void offer_a_wrong_batch(struct repair_world *w)
+{
+    struct offset_range damaged;
+
+    for (int b = 0; b < 5; b++)
+        repair_world_put(w, (int[]){1, 2, 3}, 3);
+    damaged = repair_world_damage(w, 0, w->base[2]);
+    w->tamper = tampering;
+    CHECK_OK(repair_world_repair(w, 0));
+    CHECK(is_damaged_exactly(w->logs[0], damaged));
+}
+
+/* A batch with a wrong CRC, leader epoch or offset isn't taken. */
+TEST_EACH(repair, refuses_a_batch_that_does_not_fit, tamperings)
+{
+    tampering = *row;
+    run(offer_a_wrong_batch, 5, false);
+}
+
+static void lose_the_end(struct repair_world *w)
+{
+    uint32_t segments_n;
+
+    repair_world_fill(w, 10);
+    repair_world_roll(w);
+    segments_n = w->logs[0]->segments_n;
+    repair_world_fill(w, 60);
+    CHECK_OK(log_truncate(w->logs[0], w->logs[0]->segments[segments_n - 1]->base));
+    repair_world_close(w);
+    w->recovery_point[0] = w->recovery_point[1];
+    CHECK_OK(repair_world_open(w, w->io, true));
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check_equal(w);
+    for (uint32_t i = 0; i < w->logs[0]->segments_n; i++)
+        CHECK(w->logs[0]->segments[i]->size <= w->config.segment_bytes);
+    restart(w);
+    repair_world_check_equal(w);
+}
+
+/* Missing segments come back within segment.bytes, with their leader epochs and aborted transactions. */
+TEST(repair, restores_several_missing_segments)
+{
+    run(lose_the_end, 6, false);
+}
+
+static void give_up_a_batch(struct repair_world *w)
+{
+    for (int key = 1; key <= 3; key++)
+        repair_world_put(w, (int[]){key, key}, 2);
+    for (int i = 0; i < 2; i++)
+        (void)repair_world_damage(w, i, w->base[1]);
+    CHECK_OK(repair_world_give_up(w, 0));
+    CHECK_OK(repair_world_repair(w, 1));
+    w->values[2] = -1;
+    repair_world_check_equal(w);
+}
+
+/* An empty batch takes the place of one that the operator gives up, and another replica copies it. */
+TEST(repair, an_empty_batch_replaces_what_is_given_up)
+{
+    run(give_up_a_batch, 7, false);
+}
+
+static void truncate_into_damage(struct repair_world *w)
+{
+    for (int b = 0; b < 6; b++)
+        repair_world_put(w, (int[]){1}, 1);
+    for (int b = 2; b < 5; b++)
+        (void)repair_world_damage(w, 0, w->base[b]);
+    for (int i = 0; i < 2; i++)
+        CHECK_OK(log_truncate(w->logs[i], 4));
+    CHECK_EQ(log_end(w->logs[0]), 4);
+    CHECK(is_damaged_exactly(w->logs[0], (struct offset_range){2, 4}));
+    w->n = 4;
+    repair_world_put(w, (int[]){1}, 1);
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check_equal(w);
+}
+
+/* A truncation within damage keeps the damaged offsets before it, because they may have been committed. */
+TEST(repair, a_truncation_keeps_the_damage_below_it)
+{
+    run(truncate_into_damage, 8, false);
+}
+
+/* ---- compacted logs ---- */
+
+/* Key 1 has a value at offset 0 and its tombstone at offset 2. */
+static void write_and_delete(struct repair_world *w)
+{
+    repair_world_put(w, (int[]){1, 2}, 2);
+    repair_world_roll(w);
+    repair_world_put(w, (int[]){-1, 3}, 2);
+    repair_world_roll(w);
+}
+
+static void remove_tombstones(struct repair_world *w, int i)
+{
+    w->config.segment_bytes = 100; /* the segments aren't merged */
+    for (int round = 0; round < 2; round++) {
+        repair_world_put(w, (int[]){4}, 1);
+        repair_world_roll(w);
+        repair_world_compact(w, i);
+    }
+}
+
+static void take_a_deleted_value(struct repair_world *w)
+{
+    write_and_delete(w);
+    remove_tombstones(w, 0);
+    (void)repair_world_damage(w, 0, 0);
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check(w, 0);
+    restart(w);
+    remove_tombstones(w, 0);
+    repair_world_check(w, 0);
+}
+
+/* The source still has a value whose tombstone this log has removed. The key stays deleted, also after further compactions. */
+TEST(repair, a_restored_value_brings_its_tombstone_along)
+{
+    run(take_a_deleted_value, 9, true);
+}
+
+static void lose_a_tombstone(struct repair_world *w)
+{
+    write_and_delete(w);
+    remove_tombstones(w, 1);
+    (void)repair_world_damage(w, 0, 2);
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check(w, 0);
+}
+
+/* The damaged batch had a tombstone that the source has removed. The key's value goes too. */
+TEST(repair, a_lost_tombstone_takes_its_value_along)
+{
+    run(lose_a_tombstone, 10, true);
+}
+
+static void lose_a_tombstone_twice(struct repair_world *w)
+{
+    write_and_delete(w);
+    remove_tombstones(w, 0);
+    (void)repair_world_damage(w, 0, 0);
+    (void)repair_world_damage(w, 1, 2);
+    for (int i = 0; i < 2; i++) {
+        CHECK(repair_world_repair(w, i) == E_CANCELED && w->obstacle == OBSTACLE_DELETED_KEY);
+        CHECK_EQ(log_damage(w->logs[i])->n, 1);
+    }
+}
+
+/* If one replica has removed a tombstone and the other has lost it, neither takes the other's batches. */
+TEST(repair, refuses_if_a_tombstone_may_be_lost_on_both)
+{
+    run(lose_a_tombstone_twice, 11, true);
+}
+
+static int n_mutual, n_refused;
+
+static struct offset_range damage_at_random(struct repair_world *w, int i, struct offset_range except)
+{
+    int64_t offset = w->base[test_random_below(&w->random, (uint64_t)w->n)];
+    struct log_range range;
+
+    CHECK_OK(log_read(w->logs[i], offset, &(struct log_limits){.up_to = INT64_MAX}, &range));
+    return range.base_offset == except.first ? (struct offset_range){0} : repair_world_damage(w, i, offset);
+}
+
+static void compact_and_damage_at_random(struct repair_world *w)
+{
+    for (int round = 0; round < 30; round++) {
+        int i = (int)test_random_below(&w->random, 2);
+        struct offset_range damaged;
+        bool is_mutual;
+
+        repair_world_fill(w, 1 + (int)test_random_below(&w->random, 12));
+        if (test_random_below(&w->random, 3)) {
+            repair_world_compact(w, i);
+            continue;
+        }
+        damaged = damage_at_random(w, i, (struct offset_range){-1, -1});
+        is_mutual = round > 10 && test_random_below(&w->random, 3) == 0 &&
+                    damage_at_random(w, 1 - i, damaged).end > 0;
+        n_mutual += is_mutual;
+        for (int pass = 0; pass < 3; pass++, i = 1 - i)
+            if (log_damage(w->logs[i])->n > 0 && repair_world_repair(w, i))
+                CHECK(is_mutual && w->obstacle == OBSTACLE_DELETED_KEY);
+        if (is_mutual && log_damage(w->logs[0])->n > 0) {
+            n_refused++;
+            return;
+        }
+        if (test_random_below(&w->random, 2))
+            restart(w);
+        for (i = 0; i < 2; i++)
+            repair_world_check(w, i);
+    }
+}
+
+/* However differently two replicas are compacted, a repair loses no live key and brings back no deleted or aborted one. If both are
+ * damaged it may refuse, but often it doesn't. */
+TEST(repair, compacted_replicas_keep_exactly_the_live_keys)
+{
+    for (uint64_t seed = 1; seed <= 150; seed++)
+        run(compact_and_damage_at_random, seed, true);
+    CHECK(n_refused < n_mutual * 3 / 4);
+}
+
+/* ---- faults ---- */
+
+static const struct {
+    enum sim_fault fault;
+    bool compacted;
+} faults[] = {{SIM_CRASH_PROCESS, false}, {SIM_CRASH_POWER, false}, {SIM_FULL, false},
+              {SIM_EIO, false},           {SIM_CRASH_POWER, true},  {SIM_FULL, true}};
+static bool sweeps_compacted;
+
+static void prepare_damage(struct sweep *s)
+{
+    struct repair_world *w = &world;
+
+    repair_world_init(w, s->sim, 12, sweeps_compacted);
+    CHECK_OK(repair_world_open(w, s->io, false));
+    for (int round = 0; round < 2; round++) {
+        repair_world_fill(w, 12);
+        if (sweeps_compacted)
+            repair_world_compact(w, 0);
+    }
+    (void)repair_world_damage(w, 0, 0);
+    (void)repair_world_damage(w, 0, w->base[w->n - 2]);
+    repair_world_close(w);
+}
+
+static void open_and_repair(struct sweep *s)
+{
+    s->err = repair_world_open(&world, s->io, true);
+    if (!s->err)
+        s->err = repair_world_repair(&world, 0);
+    repair_world_abandon(&world);
+}
+
+static void repair_again(struct sweep *s)
+{
+    CHECK_OK(repair_world_open(&world, s->io, false));
+    if (log_damage(world.logs[0])->n > 0)
+        CHECK_OK(repair_world_repair(&world, 0));
+    repair_world_check(&world, 0);
+    if (!sweeps_compacted)
+        repair_world_check_equal(&world);
+    repair_world_close(&world);
+}
+
+/* After a crash or an error at any file call of a repair, the log is whole, or knows its damage and is whole after the next pass. */
+TEST_EACH(repair, survives_a_fault_at_every_file_call, faults)
+{
+    sweeps_compacted = row->compacted;
+    CHECK(sweep_run(&(struct sweep_case){prepare_damage, open_and_repair, repair_again, NULL}, row->fault,
+                    1) > 50);
+}

@@ -235,7 +235,7 @@ static enum err begin_stretch(struct log_task *task, enum err err)
         return E_OK;
     }
     scrub->active = s == log_active(log);
-    scrub->check_aborts = log_damage(log)->n == 0 && log->damage.reindex_from < 0;
+    scrub->check_aborts = log_damage(log)->n == 0 && log_damage_state(log)->reindex_from == INT64_MAX;
     log_task_view(task, log_segment_number(log, s), 1);
     cold_inspect(task->view, scrub->active && s->tail ? INSPECT_AS_READ : INSPECT_DISK);
     return log_task_continue(task, scrub_stretch, end_stretch);

@@ -210,7 +210,7 @@ static struct batch_view without_records(const struct batch_view *v)
     return empty;
 }
 
-enum err clean_batch_merge(struct heap *h, struct codec_cache *codecs, const struct batch_view *own,
+enum err clean_batch_merge(struct heap *h, struct codec_cache *const codecs[2], const struct batch_view *own,
                            const struct batch_view *other, struct bytes *out)
 {
     const struct batch_view *fuller = !own || (other && other->count > own->count) ? other : own;
@@ -229,13 +229,13 @@ enum err clean_batch_merge(struct heap *h, struct codec_cache *codecs, const str
     copy_header_to_spec(fuller, &spec);
     spec.codec = batch_codec(fuller);
     batch_builder_open(&builder, &spec, out);
-    record_iter_open(&a.it, h, codecs, own ? own : &none, CLEAN_RECORD_MAX);
-    record_iter_open(&b.it, h, codecs, other ? other : &none, CLEAN_RECORD_MAX);
+    record_iter_open(&a.it, h, codecs[0], own ? own : &none, CLEAN_RECORD_MAX);
+    record_iter_open(&b.it, h, codecs[1], other ? other : &none, CLEAN_RECORD_MAX);
     err = merge_records(&a, &b, &builder, &differs);
     record_iter_close(&a.it);
     record_iter_close(&b.it);
     if (!err && differs && builder.count > 0) {
-        batch_builder_close(&builder, codecs);
+        batch_builder_close(&builder, codecs[0]);
         return E_OK;
     }
     batch_builder_cancel(&builder);

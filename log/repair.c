@@ -38,7 +38,8 @@ struct repair {
     struct segment *fresh;
     int64_t fresh_synced; /* bytes */
     bool fresh_differs;
-    struct bytes batch; /* one that is made here */
+    struct codec_cache *codecs[2]; /* for two batches that are merged */
+    struct bytes batch;            /* one that is made here */
 
     VECTOR(struct segment *) written; /* they wait to be swapped in */
     int64_t installing;               /* the base of the one that is being swapped in */
@@ -225,7 +226,7 @@ static enum err write_merged(struct repair *r, const struct batch_view *own, con
     enum err err;
 
     r->batch.len = 0;
-    err = clean_batch_merge(r->heap, r->task.view->env->config.codecs, own, other, &r->batch);
+    err = clean_batch_merge(r->heap, r->codecs, own, other, &r->batch);
     if (err || r->batch.len == 0)
         return err;
     r->fresh_differs |= !own || !slice_eq(bytes_slice(&r->batch), slice_of(own->p, own->len));
@@ -585,6 +586,8 @@ struct repair *repair_new(struct log *log, int32_t leader_epoch, int64_t compact
                          .compacted_below = compacted_below,
                          .source_sure_below = INT64_MAX,
                          .own_sure_below = INT64_MAX};
+    for (int i = 0; i < 2; i++)
+        r->codecs[i] = codec_cache_new(r->heap);
     bytes_init(&r->batch, r->heap);
     epochs_init(&r->epochs, r->heap);
     log_task_init(&r->task, log, "repairing", begin_pass);
@@ -622,6 +625,8 @@ const struct ranges *repair_result(const struct repair *r)
 void repair_drop(struct repair *r)
 {
     ASSERT(!r->task.view);
+    for (int i = 0; i < 2; i++)
+        codec_cache_drop(r->codecs[i]);
     bytes_drop(&r->batch);
     epochs_drop(&r->epochs);
     vector_drop(r->heap, &r->written);

@@ -26,6 +26,8 @@ enum err repair_world_open(struct repair_world *w, struct io *io, bool clean)
     const struct uuid id = {{1}};
     enum err err = log_dir_make(io, "data");
 
+    if (!err)
+        err = dir_sync(io, ".");
     w->io = io;
     w->codecs = codec_cache_new(io_heap(io));
     w->env = log_env_new(&(struct log_env_config){.io = io,

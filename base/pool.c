@@ -56,8 +56,10 @@ static void run_job(struct msg *msg)
     if (!atomic_load(&job->canceled))
         job->work(job);
     io_lock(t->pool->io);
-    for (struct pool_queue *q = job->queue; q; q = q->outer)
+    for (struct pool_queue *q = job->queue; q; q = q->outer) {
         q->free_turns++;
+        q->ended++;
+    }
     grant_turns(job->queue); /* makes one job ready at most */
     next = t->job = take_ready_job(t);
     io_unlock(t->pool->io);
@@ -144,10 +146,20 @@ void pool_queue_resume(struct pool_queue *q)
     start_jobs_and_unlock(q);
 }
 
+struct pool_progress pool_queue_progress(const struct pool_queue *q)
+{
+    struct pool_progress progress;
+
+    io_lock(q->pool->io);
+    progress = (struct pool_progress){.running = q->free_turns < q->turns, .ended = q->ended};
+    io_unlock(q->pool->io);
+    return progress;
+}
+
 void pool_queue_init(struct pool_queue *q, struct pool *p, int jobs_at_once)
 {
     ASSERT(jobs_at_once > 0);
-    *q = (struct pool_queue){.pool = p, .free_turns = jobs_at_once};
+    *q = (struct pool_queue){.pool = p, .turns = jobs_at_once, .free_turns = jobs_at_once};
     list_init(&q->waiting);
 }
 

@@ -18,7 +18,8 @@ struct pool;
 struct pool_queue { /* only pool.c uses the fields */
     struct pool *pool;
     struct pool_queue *outer; /* NULL: it isn't within another queue */
-    int free_turns;           /* how many more of its jobs may run now */
+    int turns, free_turns;    /* how many of its jobs may run at a time, and how many more now */
+    uint32_t ended;
     int pauses;
     struct list waiting;
 };
@@ -47,6 +48,12 @@ void pool_queue_init_within(struct pool_queue *q, struct pool_queue *outer, int 
 /* No job of `q` begins while there have been more pauses than resumes. Any loop. */
 void pool_queue_pause(struct pool_queue *q);
 void pool_queue_resume(struct pool_queue *q);
+
+struct pool_progress {
+    bool running;   /* a job has its turn */
+    uint32_t ended; /* jobs so far; it wraps around */
+};
+struct pool_progress pool_queue_progress(const struct pool_queue *q); /* any loop */
 
 void pool_call(struct loop *here, struct pool_queue *q, struct pool_job *job, pool_fn work, msg_fn done);
 /* If `work` hasn't begun, it is left out. `done` is still called, in the job's turn. Has no effect on a job that isn't in the pool. */

@@ -83,6 +83,8 @@ enum err log_handle_error(struct log *log, enum err err, const char *doing)
             TRACE(log->env->io, log_too_many_open_files, dir->path);
         dir->full = true;
         dir->full_retry_ms = log->env->now_ms + FULL_RETRY_MS;
+        if (err == E_FULL && log->env->config.no_space)
+            log->env->config.no_space(log->env->config.arg, dir->path);
         return E_FULL;
     }
     log_dir_fail(log->env, dir, err, doing);

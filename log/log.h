@@ -36,6 +36,8 @@ struct log_env_config {
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
     /* Called once for each directory that goes offline. May be NULL. */
     void (*failed)(void *arg, struct log_dir *dir);
+    /* A write to that log directory has found no space. May be NULL. For a log that is lent, it runs on the borrower's thread. */
+    void (*no_space)(void *arg, const char *dir);
     /* With `never_wait`: a read of this log returns E_BUSY until log_reindex() has run. Returns false if it won't run. */
     bool (*needs_reindex)(void *arg, struct log *log);
     /* log_damage() of a loaded log has grown. May be NULL. It runs inside calls such as log_read(), and not while the log is lent. */

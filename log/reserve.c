@@ -2,7 +2,7 @@
 #include "base/trace.h"
 #include "log/whole_file.h"
 
-enum { BLOCK = 1 << 16, BLOCKS = LOG_RESERVE_BYTES / BLOCK };
+enum { BLOCK = 1 << 16, BLOCKS = LOG_RESERVE_BYTES / BLOCK, SECTOR = 512 };
 
 /* Writes random bytes, which no file system can compress. */
 static enum err write_reserve(struct io *io, const char *dir, const char *path)
@@ -76,4 +76,24 @@ enum err log_reserve_update(struct io *io, const char *dir, bool *on_reserve)
     }
     heap_free(io_heap(io), path);
     return err;
+}
+
+void log_reserve_touch(struct io *io, const char *dir)
+{
+    char *path = path_join(io_heap(io), dir, LOG_RESERVE_FILE);
+    uint8_t bytes[SECTOR];
+    struct slice sector = slice_of(bytes, sizeof(bytes));
+    struct file *f;
+    enum err err = file_open(io, path, FILE_WRITE, &f);
+
+    if (!err) {
+        io_random(io, bytes, sizeof(bytes));
+        err = file_write(f, 0, &sector, 1);
+        if (!err)
+            err = file_sync(&f, 1);
+        file_unref(f);
+    }
+    if (err)
+        (void)!dir_sync(io, dir);
+    heap_free(io_heap(io), path);
 }

@@ -34,6 +34,7 @@
 #include "metadata/image.h"
 #include <stdatomic.h>
 
+struct ailment_reports;
 struct authorizer;
 struct client_security;
 struct control;
@@ -169,8 +170,10 @@ struct node {
     struct lost_brokers *lost_brokers;              /* node/lost_brokers.h */
     struct state_memory state_memory;               /* node/state_memory.h */
     struct report_inbox isr_inbox, directory_inbox; /* node/reports.h */
+    struct report_inbox ailment_inbox;              /* node/reports.h */
 
-    struct control *control;     /* the control plane: controller/control.h */
+    struct control *control;          /* the control plane: controller/control.h */
+    struct ailment_reports *ailments; /* what ails this broker: registration/ailment_reports.h */
     struct throttles *throttles; /* replication throttles, shared by the serving loops: storage/throttle.h */
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
 };

@@ -9,14 +9,18 @@ void report_isr_change(struct isr_change *change, msg_fn done)
     loop_call(change->sender->loop, inbox->loop, &change->report.call, inbox->receive, done);
 }
 
+static void post_report(const struct report_inbox *inbox, struct report *report)
+{
+    report->receiver = inbox->receiver;
+    loop_post(inbox->loop, &report->call, inbox->receive);
+}
+
 static void report_directory(struct node *node, struct directory_report content)
 {
-    const struct report_inbox *inbox = &node->directory_inbox;
     struct directory_report *r = heap_alloc(node->heap, sizeof(*r));
 
     *r = content;
-    r->report.receiver = inbox->receiver;
-    loop_post(inbox->loop, &r->report.call, inbox->receive);
+    post_report(&node->directory_inbox, &r->report);
 }
 
 void report_directory_chosen(struct node *node, struct partition_id partition, struct uuid dir)
@@ -29,6 +33,25 @@ void report_directory_failed(struct node *node, struct uuid dir)
     report_directory(node, (struct directory_report){.dir = dir, .failed = true});
 }
 
+static void report_ailment(struct node *node, struct ailment_report content)
+{
+    struct ailment_report *r = heap_alloc(node->heap, sizeof(*r));
+
+    *r = content;
+    post_report(&node->ailment_inbox, &r->report);
+}
+
+void report_directory_health(struct node *node, struct directory_health health)
+{
+    report_ailment(node, (struct ailment_report){.about = ABOUT_DIRECTORY, .directory = health});
+}
+
+void report_leader_health(struct node *node, struct leader_health health)
+{
+    report_ailment(node, (struct ailment_report){.about = ABOUT_LEADER, .leader = health});
+}
+
 void report_replica_damage(struct node *node, struct partition_id partition, enum replica_damage damage)
 {
+    report_ailment(node, (struct ailment_report){.about = ABOUT_REPLICA, .replica = {partition, damage}});
 }

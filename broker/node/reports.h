@@ -46,7 +46,20 @@ struct directory_report {
 void report_directory_chosen(struct node *node, struct partition_id partition, struct uuid dir);
 void report_directory_failed(struct node *node, struct uuid dir); /* may be repeated */
 
-/* ---- damaged replicas ---- */
+/* ---- ailments: each report says that one has begun, changed or ended ---- */
+
+struct directory_health {
+    struct uuid dir;
+    bool full, hanging;
+    bool blocked; /* a serving loop doesn't run, so this directory's partitions may stand still too */
+};
+void report_directory_health(struct node *node, struct directory_health health);
+
+struct leader_health {
+    int32_t id;
+    bool unreachable; /* for the sender's loop. Its reports about one leader alternate, beginning with true */
+};
+void report_leader_health(struct node *node, struct leader_health health);
 
 enum replica_damage {
     REPLICA_WHOLE,   /* again; or this broker no longer has it */
@@ -56,3 +69,19 @@ enum replica_damage {
     REPLICA_BLOCKS_FOLLOWER
 };
 void report_replica_damage(struct node *node, struct partition_id partition, enum replica_damage damage);
+
+struct damage_report {
+    struct partition_id partition;
+    enum replica_damage damage;
+};
+
+/* The message of these three functions. The receiver frees it. */
+struct ailment_report {
+    struct report report;
+    enum { ABOUT_DIRECTORY, ABOUT_LEADER, ABOUT_REPLICA } about;
+    union {
+        struct directory_health directory;
+        struct leader_health leader;
+        struct damage_report replica;
+    };
+};

@@ -198,6 +198,12 @@ void channel_cancel(struct channel *ch, int32_t node)
     loop_post(ch->o.net->loop, &c->msg, disconnect_node);
 }
 
+uint64_t channel_bytes_received(const struct channel *ch, int32_t node)
+{
+    ASSERT(is_home_net(ch));
+    return ch->client ? client_bytes_received(ch->client, node) : 0;
+}
+
 /* Runs after the last `done`, because the loop of the connections has returned all calls before this one. */
 static void channel_free(struct msg *call)
 {

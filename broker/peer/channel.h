@@ -89,6 +89,8 @@ struct channel *channel_new(const struct channel_options *options, const char *f
 void channel_send(struct channel *ch, struct node_call *call);
 /* Closes the connection to a node, and so ends the calls on it. */
 void channel_cancel(struct channel *ch, int32_t node);
+/* See client_bytes_received(). Only if `home` is the loop of `net`. */
+uint64_t channel_bytes_received(const struct channel *ch, int32_t node);
 /* Ends all calls and frees the channel, which must not be used from now on. Returns `call` after the last `done`; `net` must run
  * until then. `ch` may be NULL. */
 void channel_stop(struct channel *ch, struct msg *call);

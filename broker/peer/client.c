@@ -123,6 +123,13 @@ bool client_has_connection(struct client *c, int32_t node)
     return is_local(c, node) || (p && p->state != PEER_IDLE);
 }
 
+uint64_t client_bytes_received(struct client *c, int32_t node)
+{
+    const struct peer *p = find_peer_by_node(c, node);
+
+    return p ? p->received : 0;
+}
+
 static void peer_cancel(struct peer *p)
 {
     while (p->state == PEER_LOOKUP && !list_empty(&p->waiting)) /* a lookup in progress can't be cancelled */

@@ -143,6 +143,8 @@ void client_disconnect(struct client *c, int32_t node);
 void client_disconnect_all(struct client *c);
 /* True if a call to that node needs no address: a connection is open or being opened, or it is this node. */
 bool client_has_connection(struct client *c, int32_t node);
+/* The bytes of all responses from that node, without those of the connection setup. Shows whether a long response makes progress. */
+uint64_t client_bytes_received(struct client *c, int32_t node);
 /* Parses host:port or [v6]:port. `host` points into the text. */
 bool client_parse_address(struct slice text, struct slice *host, uint16_t *port);
 /* Returns the API versions that the node supports. Call it only in `done`, after a response on a connection; the result is lent for that

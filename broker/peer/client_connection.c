@@ -275,6 +275,8 @@ static void on_bytes_received(struct sock *s, size_t len)
     struct peer *p = container_of(s, struct peer, stream.sock);
     struct slice in = slice_of(get_receive_buffer(s).p, len);
 
+    if (p->state == PEER_READY)
+        p->received += len;
     while (in.len && peer_is_open(p)) {
         size_t n;
 

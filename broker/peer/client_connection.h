@@ -62,7 +62,8 @@ struct peer {
     uint8_t got;
     struct slice frame;
     size_t read;
-    size_t skip; /* the remaining bytes of a response that is being discarded */
+    size_t skip;       /* the remaining bytes of a response that is being discarded */
+    uint64_t received; /* client_bytes_received() */
 };
 
 struct client {

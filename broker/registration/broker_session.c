@@ -79,7 +79,8 @@ static int64_t next_heartbeat_ms(const struct broker_session *s, const struct br
         return ev->now_ms + retry_ms(s);
     if (s->state == SESSION_LEAVING || needs_frequent_heartbeats(s))
         return ev->now_ms + SESSION_LEAVE_POLL_MS;
-    return s->state == SESSION_ACTIVE && s->local ? SESSION_NEVER : ev->now_ms + s->heartbeat_ms;
+    return s->state == SESSION_ACTIVE && s->local && !s->ailing ? SESSION_NEVER
+                                                                : ev->now_ms + s->heartbeat_ms;
 }
 
 static void on_heartbeat_response(struct broker_session *s, const struct broker_session_event *ev,
@@ -135,7 +136,7 @@ static void on_image(struct broker_session *s, const struct broker_session_event
 static void on_leader(struct broker_session *s, const struct broker_session_event *ev)
 {
     s->local = ev->local;
-    if (s->state == SESSION_ACTIVE && s->local && s->unfenced)
+    if (s->state == SESSION_ACTIVE && s->local && s->unfenced && !s->ailing)
         s->due_ms = SESSION_NEVER;
     else if (s->state != SESSION_IDLE && s->state != SESSION_LEFT && s->state != SESSION_FAILED)
         s->due_ms = ev->now_ms;
@@ -154,6 +155,16 @@ static void on_leave(struct broker_session *s, const struct broker_session_event
     s->since_ms = s->due_ms = ev->now_ms;
 }
 
+/* After a failure, the retry has the change. */
+static void schedule_changed_ailments(struct broker_session *s)
+{
+    bool sends_heartbeats = s->state == SESSION_FENCED || s->state == SESSION_ACTIVE;
+
+    if (s->ailments_changed && sends_heartbeats && !s->in_flight && s->tries == 0 &&
+        s->due_ms > s->ailments_next_ms)
+        s->due_ms = s->ailments_next_ms;
+}
+
 /* Sends the next request if it is due, or right after the one in progress. */
 static void send_if_due(struct broker_session *s, int64_t now, struct broker_session_effects *fx)
 {
@@ -167,6 +178,10 @@ static void send_if_due(struct broker_session *s, int64_t now, struct broker_ses
     fx->send_registration = s->state == SESSION_REGISTERING;
     fx->send_heartbeat = !fx->send_registration;
     fx->want_shut_down = s->state == SESSION_LEAVING;
+    if (fx->send_heartbeat && s->ailments_changed) {
+        s->ailments_changed = false;
+        s->ailments_next_ms = now + SESSION_AILMENTS_MS;
+    }
     s->in_flight = true;
     s->again = false;
     s->due_ms = SESSION_NEVER;
@@ -233,11 +248,16 @@ void broker_session_handle_event(struct broker_session *s, const struct broker_s
     case SESSION_QUORUM_LOST:
         s->quorum_lost = ev->quorum_lost;
         break;
+    case SESSION_AILMENTS:
+        s->ailing = ev->ailing;
+        s->ailments_changed = true;
+        break;
     case SESSION_TICK:
         break;
     }
     if (s->state == SESSION_LEAVING && (s->quorum_lost || leave_timed_out(s, ev->now_ms)))
         leave_now(s, fx);
+    schedule_changed_ailments(s);
     send_if_due(s, ev->now_ms, fx);
     fx->tick_ms = s->due_ms;
     if (s->state == SESSION_LEAVING && s->due_ms == SESSION_NEVER)

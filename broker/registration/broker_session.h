@@ -19,6 +19,7 @@
  * 6. A broker leaves without waiting for the controller if it isn't registered, if no other broker can take
  *    over its partitions, or if too many voters are dead to elect a leader.
  * 7. A broker that an image newly shows as fenced sends a heartbeat at once, so that it is unfenced again.
+ * 8. A change of its ailments makes a heartbeat due, at most every SESSION_AILMENTS_MS. Rule 4 doesn't hold for an ailing broker.
  * Times are milliseconds of one monotonic clock. */
 #pragma once
 #include "base/err.h"
@@ -34,6 +35,7 @@ enum {
     /* a shutdown waits this long for a response: the whole cluster may be stopping */
     SESSION_LEAVE_SILENCE_MS = 3000,
     SESSION_LEAVE_MAX_MS = 60000,
+    SESSION_AILMENTS_MS = 50,
 };
 #define SESSION_NEVER INT64_MAX
 
@@ -64,6 +66,10 @@ struct broker_session {
     int64_t due_ms;          /* when the next request is due, or SESSION_NEVER */
     int64_t since_ms;        /* start of REGISTERING or LEAVING */
     int64_t last_response_ms; /* when the last response arrived */
+
+    bool ailing;              /* its heartbeats name an ailment */
+    bool ailments_changed;    /* since the last heartbeat was sent */
+    int64_t ailments_next_ms; /* the earliest time for a heartbeat that only such a change causes */
 };
 
 enum broker_session_event_type {
@@ -74,6 +80,7 @@ enum broker_session_event_type {
     SESSION_LEADER,             /* local: this node is the new leader */
     SESSION_LEAVE,              /* alone */
     SESSION_QUORUM_LOST,        /* quorum_lost */
+    SESSION_AILMENTS,           /* ailing */
     SESSION_TICK
 };
 
@@ -89,6 +96,7 @@ struct broker_session_event {
     bool other_leaving; /* another broker shuts down and waits for this one */
     bool local;
     bool quorum_lost;
+    bool ailing;
     bool alone; /* no other broker can take over partitions */
 };
 

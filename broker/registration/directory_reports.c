@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "broker/controller/control.h"
 #include "broker/node/reports.h"
+#include "broker/registration/ailment_reports.h"
 #include "proto_gen.h"
 
 struct directory_reports {
@@ -92,6 +93,19 @@ static void send_request(struct directory_reports *d, int16_t api_key, ctl_decid
     control_start_call(&d->call);
 }
 
+static void send_heartbeat(struct directory_reports *d, struct BrokerHeartbeatRequest *in)
+{
+    struct BrokerHeartbeatResponse *out = proto_new(&BrokerHeartbeatResponse_type, &d->arena, 1);
+
+    in->broker_id = d->node->id;
+    in->broker_epoch = d->broker_epoch;
+    in->current_metadata_offset = d->broker_epoch;
+    ailment_reports_fill(d->node->ailments, &d->arena, in);
+    d->heartbeat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
+    d->response_err = &out->error_code;
+    send_request(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->heartbeat, in, out);
+}
+
 static int list_length_up_to(const struct list *l, int max)
 {
     int n = 0;
@@ -105,12 +119,8 @@ static int list_length_up_to(const struct list *l, int max)
 static void send_failures(struct directory_reports *d)
 {
     struct BrokerHeartbeatRequest *in = proto_new(&BrokerHeartbeatRequest_type, &d->arena, 1);
-    struct BrokerHeartbeatResponse *out = proto_new(&BrokerHeartbeatResponse_type, &d->arena, 1);
     int n = list_length_up_to(&d->failures, DIRECTORY_REPORTS_MAX);
 
-    in->broker_id = d->node->id;
-    in->broker_epoch = d->broker_epoch;
-    in->current_metadata_offset = d->broker_epoch;
     in->offline_log_dirs.v = arena_alloc(&d->arena, (size_t)n * sizeof(struct uuid));
     list_each (it, &d->failures)
         if (in->offline_log_dirs.n < n)
@@ -118,9 +128,7 @@ static void send_failures(struct directory_reports *d)
                 container_of(it, struct directory_report, report.link)->dir;
     d->n_in_flight = n;
     d->sending_failures = true;
-    d->heartbeat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
-    d->response_err = &out->error_code;
-    send_request(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->heartbeat, in, out);
+    send_heartbeat(d, in);
 }
 
 /* Sends the directories chosen for replicas. Each choice gets its own directory, topic and partition entry, because their order matters. */
@@ -153,11 +161,7 @@ static void send_directory_choices(struct directory_reports *d)
 static void send_cordoned(struct directory_reports *d)
 {
     struct BrokerHeartbeatRequest *in = proto_new(&BrokerHeartbeatRequest_type, &d->arena, 1);
-    struct BrokerHeartbeatResponse *out = proto_new(&BrokerHeartbeatResponse_type, &d->arena, 1);
 
-    in->broker_id = d->node->id;
-    in->broker_epoch = d->broker_epoch;
-    in->current_metadata_offset = d->broker_epoch;
     in->cordoned_log_dirs.n = d->cordoned.n;
     in->cordoned_log_dirs.v = arena_alloc(&d->arena, (size_t)(d->cordoned.n + 1) * sizeof(struct uuid));
     if (d->cordoned.n > 0)
@@ -165,9 +169,7 @@ static void send_cordoned(struct directory_reports *d)
     d->cordoned.n = -1; /* after a lost request, server_report_cordoned() asks for another one */
     d->n_in_flight = 0;
     d->sending_cordoned = true;
-    d->heartbeat = (struct broker_heartbeat){.request = in, .lowest_offset = INT64_MAX};
-    d->response_err = &out->error_code;
-    send_request(d, API_BrokerHeartbeat, decide_broker_heartbeat, &d->heartbeat, in, out);
+    send_heartbeat(d, in);
 }
 
 static void send_next_report(struct directory_reports *d)

@@ -1,6 +1,7 @@
 #include "broker/registration/registration.h"
 #include "base/check.h"
 #include "broker/liveness/liveness_client.h"
+#include "broker/registration/ailment_reports.h"
 #include "broker/registration/broker_session.h"
 #include "proto_gen.h"
 
@@ -44,7 +45,6 @@ static void handle_session_event(struct registration *r, struct broker_session_e
 static void send_request(struct registration *r, int16_t api_key, ctl_decide_fn decide, const void *in,
                          const void *sent, void *out, int64_t wait_ms, void (*done)(struct control_call *c))
 {
-    arena_reset(&r->arena);
     r->call = (struct control_call){.node = r->node,
                                     .back = r->loop,
                                     .api_key = api_key,
@@ -82,6 +82,7 @@ static void register_broker(struct registration *r)
 {
     if (r->session.epoch >= 0)
         r->request.previous_broker_epoch = r->session.epoch;
+    arena_reset(&r->arena);
     proto_defaults(&BrokerRegistrationResponse_type, &r->registration_response);
     r->registration_in = (struct broker_registration){.request = &r->request};
     send_request(r, API_BrokerRegistration, decide_broker_registration, &r->registration_in, &r->request,
@@ -101,12 +102,14 @@ static void heartbeat_done(struct control_call *c)
 
 static void send_heartbeat(struct registration *r, bool want_shut_down)
 {
+    arena_reset(&r->arena);
     proto_defaults(&BrokerHeartbeatRequest_type, &r->heartbeat_send);
     proto_defaults(&BrokerHeartbeatResponse_type, &r->heartbeat_response);
     r->heartbeat_send.broker_id = r->node->id;
     r->heartbeat_send.broker_epoch = r->session.epoch;
     r->heartbeat_send.current_metadata_offset = r->session.offset;
     r->heartbeat_send.want_shut_down = want_shut_down;
+    ailment_reports_fill(r->node->ailments, &r->arena, &r->heartbeat_send);
     r->heartbeat_in = (struct broker_heartbeat){.request = &r->heartbeat_send, .lowest_offset = INT64_MAX};
     send_request(r, API_BrokerHeartbeat, decide_broker_heartbeat, &r->heartbeat_in, &r->heartbeat_send,
                  &r->heartbeat_response, config_int(r->node->config, C_broker_session_timeout_ms) / 2,
@@ -257,6 +260,12 @@ void registration_set_quorum_lost(struct registration *r, bool quorum_lost)
 {
     handle_session_event(
         r, (struct broker_session_event){.type = SESSION_QUORUM_LOST, .quorum_lost = quorum_lost});
+}
+
+void registration_send_ailments(struct registration *r)
+{
+    handle_session_event(r, (struct broker_session_event){.type = SESSION_AILMENTS,
+                                                          .ailing = ailment_reports_any(r->node->ailments)});
 }
 
 void registration_leave(struct registration *r)

@@ -3,6 +3,7 @@
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/backoff.h"
 #include "broker/peer/channel.h"
+#include "broker/replica/leader_watch.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/storage/throttle.h"
 #include "proto_gen.h"
@@ -48,18 +49,25 @@ struct fetch_stream {
     struct bytes buffer; /* the response's frame */
     int64_t buffer_needed_at;
     struct node_call call;
+    /* For the leader's watch. */
+    bool
+        failed; /* the last request ended without a response; a check that finds the next one waiting clears this */
+    uint64_t received; /* channel_bytes_received() at the last check */
 };
 
 struct leader {
     struct list link;
     int32_t id;
     struct fetch_stream streams[STREAM_KINDS];
+    struct leader_watch watch;
 };
 
 struct fetchers {
     struct partitions *ps;
     struct channel *channels[STREAM_KINDS]; /* NULL: no stream of that kind has sent a request yet */
+    struct channel *probes;                 /* of the leaders' watches */
     struct list leaders;
+    struct timer check; /* of the leaders; runs while anything is fetched or a watch is active */
     bool stopping;
 };
 
@@ -77,6 +85,7 @@ struct follower_job {
 
 static void stream_continue(struct fetch_stream *s);
 static void on_job_ended(struct msg *call);
+static void schedule_check(struct fetchers *f);
 
 /* ---- joining and leaving streams ---- */
 
@@ -391,6 +400,7 @@ static void on_response(struct node_call *call)
     track_leader_connection(s, call->err);
     if (s->ps->fetchers->stopping)
         return;
+    s->failed = !out && call->err != E_CANCELED && call->err != E_MESSAGE_TOO_LARGE;
     if (call->err == E_MESSAGE_TOO_LARGE && s->too_large)
         TRACE(s->ps->io, follower_response_too_large, s->leader->id, (long long)call->records_max);
     s->too_large = call->err == E_MESSAGE_TOO_LARGE && !s->too_large;
@@ -501,20 +511,24 @@ static struct FetchRequest *build_request(struct fetch_stream *s)
     return in;
 }
 
+static struct channel *open_channel(const struct serving_loop *owner, bool transient)
+{
+    const struct channel_options o = {.home = owner->loop,
+                                      .net = owner->net,
+                                      .to = DIAL_BROKERS,
+                                      .timeout_ms =
+                                          config_int(owner->node->config, C_replica_socket_timeout_ms),
+                                      .transient = transient};
+
+    return channel_new(&o, "broker-%d-fetcher-%d", owner->node->id, owner->index);
+}
+
 static struct channel *get_or_open_channel(const struct fetch_stream *s)
 {
     struct channel **channel = &s->ps->fetchers->channels[s->kind];
-    const struct serving_loop *owner = s->ps->owner;
 
-    if (!*channel) {
-        const struct channel_options o = {.home = owner->loop,
-                                          .net = owner->net,
-                                          .to = DIAL_BROKERS,
-                                          .timeout_ms =
-                                              config_int(owner->node->config, C_replica_socket_timeout_ms)};
-
-        *channel = channel_new(&o, "broker-%d-fetcher-%d", owner->node->id, owner->index);
-    }
+    if (!*channel)
+        *channel = open_channel(s->ps->owner, false);
     return *channel;
 }
 
@@ -536,6 +550,7 @@ static void send_request(struct fetch_stream *s)
         s->call.records_max += (size_t)io_memory_max(s->ps->io) / LARGE_BATCH_SHARE;
     s->busy = true;
     channel_send(get_or_open_channel(s), &s->call);
+    schedule_check(s->ps->fetchers);
 }
 
 /* Returns true if the rate is used up. A timer continues the stream then. */
@@ -603,6 +618,54 @@ static void on_wait_ended(struct timer *t)
     stream_continue(container_of(t, struct fetch_stream, backoff.timer));
 }
 
+/* ---- checking that the leaders answer ---- */
+
+static enum fetch_progress take_progress(struct fetch_stream *s)
+{
+    const struct channel *channel = s->ps->fetchers->channels[s->kind];
+    uint64_t before = s->received;
+    bool failed = s->failed && has_partitions(s);
+
+    s->received = channel ? channel_bytes_received(channel, s->leader->id) : 0;
+    s->failed = failed && !s->busy;
+    if (failed)
+        return FETCH_FAILING;
+    return s->received != before ? FETCH_ANSWERED : s->busy ? FETCH_WAITING : FETCH_IDLE;
+}
+
+/* Returns true if the leader needs further checks. */
+static bool check_leader(struct fetchers *f, struct leader *l)
+{
+    enum fetch_progress of_stream[STREAM_KINDS], progress = FETCH_IDLE;
+
+    for (int kind = 0; kind < STREAM_KINDS; kind++) {
+        of_stream[kind] = take_progress(&l->streams[kind]);
+        progress = of_stream[kind] > progress ? of_stream[kind] : progress;
+    }
+    if (leader_watch_check(&l->watch, progress, f->probes))
+        for (int kind = 0; kind < STREAM_KINDS; kind++)
+            if (of_stream[kind] == FETCH_WAITING)
+                channel_cancel(f->channels[kind], l->id);
+    return progress != FETCH_IDLE || leader_watch_is_active(&l->watch);
+}
+
+static void on_check_due(struct timer *t)
+{
+    struct fetchers *f = container_of(t, struct fetchers, check);
+
+    list_each (it, &f->leaders)
+        if (check_leader(f, container_of(it, struct leader, link)))
+            schedule_check(f);
+}
+
+static void schedule_check(struct fetchers *f)
+{
+    struct loop *loop = f->ps->owner->loop;
+
+    if (list_empty(&f->check.link))
+        timer_set(loop, &f->check, loop_now(loop) + LEADER_CHECK_MS * NS_PER_MS);
+}
+
 /* ---- the partitions to follow ---- */
 
 static struct leader *find_or_add_leader(struct fetchers *f, int32_t id)
@@ -616,6 +679,7 @@ static struct leader *find_or_add_leader(struct fetchers *f, int32_t id)
     }
     l = heap_alloc(f->ps->heap, sizeof(*l));
     l->id = id;
+    leader_watch_init(&l->watch, f->ps->owner, id);
     for (int kind = 0; kind < STREAM_KINDS; kind++) {
         struct fetch_stream *s = &l->streams[kind];
 
@@ -671,6 +735,9 @@ struct fetchers *fetchers_new(struct partitions *ps)
     struct fetchers *f = heap_alloc(ps->heap, sizeof(*f));
 
     f->ps = ps;
+    f->probes = open_channel(ps->owner, true);
+    f->check.fire = on_check_due;
+    list_init(&f->check.link);
     list_init(&f->leaders);
     return f;
 }
@@ -680,6 +747,8 @@ void fetchers_stop(struct fetchers *f, struct msg *call)
     struct call_group *g = call_group_new(f->ps->heap, f->ps->owner->loop, call);
 
     f->stopping = true;
+    timer_stop(&f->check);
+    channel_stop(f->probes, call_group_add(g, NULL));
     list_each_safe (it, &f->ps->loaded) {
         struct partition *p = container_of(it, struct partition, link);
 

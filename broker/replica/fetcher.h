@@ -1,4 +1,5 @@
-/* Copies records from the leaders to the follower replicas of one serving loop. follower.h applies them.
+/* Copies records from the leaders to the follower replicas of one serving loop. follower.h applies them, and leader_watch.h notices
+ * a leader that doesn't answer.
  *
  * For each leader there are three streams. Each has a connection of its own, because responses leave a connection in order:
  *   steady     waits at the leader until there are records (replica.fetch.wait.max.ms). It has a fetch session (KIP-227): a request

@@ -134,6 +134,11 @@ static void on_registration_failed(void *arg, enum err err, const char *what)
     server_fail(arg, err, what, NULL);
 }
 
+static void on_ailments_changed(void *arg)
+{
+    registration_send_ailments(((struct server *)arg)->registration);
+}
+
 void server_registration_new(struct server *s)
 {
     const struct registration_ops ops = {.joined = on_joined,
@@ -143,6 +148,8 @@ void server_registration_new(struct server *s)
                                          .arg = s};
 
     s->registration = registration_new(&s->node, s->control_loop, &ops);
+    s->node.ailments = ailment_reports_new(&s->node, s->control_loop, on_ailments_changed, s);
+    s->node.ailment_inbox = ailment_reports_inbox(s->node.ailments);
 }
 
 void server_register(struct server *s, struct msg *call)

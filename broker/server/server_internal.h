@@ -13,6 +13,7 @@
 #include "broker/net/net.h"
 #include "broker/peer/dial.h"
 #include "broker/peer/leader_apis.h"
+#include "broker/registration/ailment_reports.h"
 #include "broker/registration/directory_reports.h"
 #include "broker/registration/isr_changes.h"
 #include "broker/registration/registration.h"

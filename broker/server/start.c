@@ -166,7 +166,7 @@ static enum err listeners_resolve(struct server *s)
 static enum err partitions_start(struct server *s, const struct image *image)
 {
     struct node *n = &s->node;
-    enum err err = log_storage_new(n, &s->log_dirs, image, &s->storage);
+    enum err err = log_storage_new(n, s->control_loop, &s->log_dirs, image, &s->storage);
 
     if (err)
         return err;

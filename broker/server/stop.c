@@ -94,6 +94,14 @@ static void stop_reloader(struct server *s, struct msg *call)
         loop_return(call);
 }
 
+static void stop_watching_directories(struct server *s, struct msg *call)
+{
+    if (s->storage)
+        log_storage_stop_watching(s->storage, call);
+    else
+        loop_return(call);
+}
+
 static void close_partitions(struct serving_loop *d, struct msg *call)
 {
     partitions_close(d->partitions, call);
@@ -152,7 +160,7 @@ const struct stage STOP_STAGES[] = {
     {.control = end_net_loops},
     /* Close the logs. All serving loops keep running until every one has closed its logs, because a directory failure on one is reported to
      * all. */
-    {.each_serving = log_storage_stop},
+    {.control = stop_watching_directories, .each_serving = log_storage_stop},
     {.each_serving = close_partitions},
     {.control = end_serving_loops},
     {.control = stop_reloader},

@@ -140,5 +140,6 @@ void loops_free(struct server *s)
     isr_changes_drop(s->isr_changes);
     heap_free(n->heap, n->lost_brokers);
     directory_reports_drop(s->directory_reports);
+    ailment_reports_drop(n->ailments);
     leader_apis_drop(n->leader_apis);
 }

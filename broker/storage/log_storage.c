@@ -6,6 +6,7 @@ struct log_storage {
     struct log_dirs *dirs;
     struct pool_queue *queues; /* DIR_WORK_KINDS for each directory */
     struct checkpointer *checkpointer;
+    struct dir_watch *watch;
     int64_t previous_epoch;
     bool registered;
     /* Recovery after a power cut. */
@@ -30,8 +31,8 @@ static struct pool_queue *queues_new(const struct node *node, int n_dirs)
     return queues;
 }
 
-enum err log_storage_new(struct node *node, struct log_dirs *dirs, const struct image *image,
-                         struct log_storage **out)
+enum err log_storage_new(struct node *node, struct loop *control, struct log_dirs *dirs,
+                         const struct image *image, struct log_storage **out)
 {
     enum err err = log_dirs_match_metadata(dirs, image);
     struct log_storage *s;
@@ -44,6 +45,7 @@ enum err log_storage_new(struct node *node, struct log_dirs *dirs, const struct 
     s->node = node;
     s->dirs = dirs;
     s->queues = queues_new(node, dirs->n);
+    s->watch = dir_watch_new(node, control, dirs, s->queues);
     s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
     s->awaited = 1;
     *out = s;
@@ -53,6 +55,7 @@ enum err log_storage_new(struct node *node, struct log_dirs *dirs, const struct 
 void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner)
 {
     owner->store = store_new(s, owner, s->dirs, s->queues);
+    owner->store->watch = s->watch;
     s->awaited++;
 }
 
@@ -114,9 +117,11 @@ static void scan_partitions(struct store *st)
 
 void log_storage_registered(struct log_storage *s)
 {
-    if (!s->registered)
-        recovery_count_down(s);
+    if (s->registered)
+        return;
     s->registered = true;
+    recovery_count_down(s);
+    dir_watch_start(s->watch);
 }
 
 int log_storage_unscanned(const struct log_storage *s)
@@ -144,6 +149,11 @@ void log_storage_start_on_loop(struct serving_loop *owner)
 }
 
 /* ---- the stop ---- */
+
+void log_storage_stop_watching(struct log_storage *s, struct msg *call)
+{
+    dir_watch_stop(s->watch, call);
+}
 
 void log_storage_stop(struct serving_loop *owner, struct msg *call)
 {
@@ -194,6 +204,7 @@ void log_storage_drop(struct log_storage *s)
     for (int i = 0; i < s->node->serving->n; i++)
         store_drop(s->node->serving->v[i]->store);
     checkpointer_drop(s->checkpointer);
+    dir_watch_drop(s->watch);
     heap_free(s->node->heap, s->queues);
     heap_free(s->node->heap, s);
 }

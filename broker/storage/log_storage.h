@@ -4,7 +4,8 @@
  *     log_storage_add_loop()         control     for each serving loop: creates its store (store.h)
  *     log_storage_find_partitions()  control     lists the directories, and reads the checkpoints
  *     log_storage_start_on_loop()    each loop   begins maintenance; after a power cut, scans every partition
- *     log_storage_registered()       control
+ *     log_storage_registered()       control     begins to check whether directories are full or hang (dir_watch.h)
+ *     log_storage_stop_watching()    control
  *     log_storage_stop()             each loop   ends loads, maintenance and checkpoints; the replicas close their logs next
  *     log_storage_mark_clean()       control     after the serving loops have ended: last checkpoints, clean markers
  *     log_storage_drop()             control
@@ -20,12 +21,13 @@
 struct log_storage;
 
 /* `dirs` is borrowed until log_storage_drop(). After an error, dirs->why has the message. */
-enum err log_storage_new(struct node *node, struct log_dirs *dirs, const struct image *image,
-                         struct log_storage **out);
+enum err log_storage_new(struct node *node, struct loop *control, struct log_dirs *dirs,
+                         const struct image *image, struct log_storage **out);
 void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner);
 void log_storage_find_partitions(struct log_storage *s, const struct image *image);
 void log_storage_start_on_loop(struct serving_loop *owner); /* after the loop's first image */
 void log_storage_registered(struct log_storage *s);
+void log_storage_stop_watching(struct log_storage *s, struct msg *call);
 void log_storage_stop(struct serving_loop *owner, struct msg *call);
 void log_storage_mark_clean(struct log_storage *s, int64_t broker_epoch); /* 0 or less: it never registered */
 void log_storage_drop(struct log_storage *s);                             /* with the stores of all loops */

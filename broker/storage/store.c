@@ -48,6 +48,13 @@ static void on_log_damaged(void *store, struct log *log)
         st->ops->log_damaged(st->owner, s->open->user);
 }
 
+static void on_no_space(void *arg, const char *dir)
+{
+    const struct store *st = arg;
+
+    dir_watch_note_full(st->watch, dir);
+}
+
 void store_mark_dir_unlisted(struct store *st, int dir)
 {
     st->dirs[dir].log_dir->offline = true;
@@ -469,8 +476,9 @@ static struct log_env *env_new(struct store *st)
                                  .producers_bytes_max = io_memory_max(st->io) / PRODUCERS_SHARE / loops,
                                  .segments_max = io_memory_max(st->io) / MEMORY_PER_SEGMENT / loops,
                                  .never_wait = true,
-                                 .keep_free = (int64_t)2 * LOG_RESERVE_BYTES,
+                                 .keep_free = LOG_KEEP_FREE_BYTES,
                                  .failed = on_dir_failed,
+                                 .no_space = on_no_space,
                                  .needs_reindex = store_reindex,
                                  .damaged = on_log_damaged,
                                  .arg = st});

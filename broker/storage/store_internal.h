@@ -5,6 +5,7 @@
 #include "base/trace.h"
 #include "broker/storage/checkpointer.h"
 #include "broker/storage/cleaner.h"
+#include "broker/storage/dir_watch.h"
 #include "broker/storage/directory_moves.h"
 #include "broker/storage/flush.h"
 #include "broker/storage/maintenance.h"
@@ -81,6 +82,7 @@ struct open_log {
 
 struct store {
     struct log_storage *storage;
+    struct dir_watch *watch; /* of the node; log_storage.c sets it */
     struct serving_loop *owner;
     struct io *io;
     struct heap *heap;

@@ -1,0 +1,153 @@
+#include "broker/registration/ailment_reports.h"
+#include "base/trace.h"
+#include "metadata/ailments.h"
+#include "proto_gen.h"
+
+/* ---- receiving ---- */
+
+static void set_directory(struct ailment_reports *a, const struct directory_health *health)
+{
+    for (int i = 0; i < a->directories.n; i++)
+        if (uuid_eq(a->directories.v[i].dir, health->dir))
+            vector_remove(&a->directories, i, 1);
+    if (health->full || health->hanging || health->blocked)
+        *vector_add(a->heap, &a->directories) = *health;
+}
+
+static void set_leader(struct ailment_reports *a, const struct leader_health *health)
+{
+    int i = 0;
+
+    while (i < a->leaders.n && a->leaders.v[i].id != health->id)
+        i++;
+    if (i == a->leaders.n) {
+        vector_add(a->heap, &a->leaders)->id = health->id;
+        TRACE(a->io, leader_unreachable, health->id);
+    }
+    a->leaders.v[i].n_loops += health->unreachable ? 1 : -1;
+    if (a->leaders.v[i].n_loops == 0) {
+        vector_remove(&a->leaders, i, 1);
+        TRACE(a->io, leader_reachable, health->id);
+    }
+}
+
+static void set_replica(struct ailment_reports *a, const struct damage_report *now)
+{
+    struct damage_report *known = map_get(&a->damaged, partition_id_key(&now->partition));
+
+    if (now->damage == REPLICA_WHOLE) {
+        heap_free(a->heap, map_remove(&a->damaged, partition_id_key(&now->partition)));
+    } else if (known) {
+        known->damage = now->damage;
+    } else {
+        known = heap_alloc(a->heap, sizeof(*known));
+        *known = *now;
+        map_put(&a->damaged, partition_id_key(&known->partition), known);
+    }
+}
+
+static void report_receive(struct msg *msg)
+{
+    struct ailment_report *r = container_of(msg, struct ailment_report, report.call);
+    struct ailment_reports *a = r->report.receiver;
+
+    switch (r->about) {
+    case ABOUT_DIRECTORY:
+        set_directory(a, &r->directory);
+        break;
+    case ABOUT_LEADER:
+        set_leader(a, &r->leader);
+        break;
+    case ABOUT_REPLICA:
+        set_replica(a, &r->replica);
+        break;
+    }
+    heap_free(a->heap, r);
+    a->changed(a->arg);
+}
+
+/* ---- heartbeats ---- */
+
+bool ailment_reports_any(const struct ailment_reports *a)
+{
+    return a->directories.n > 0 || a->leaders.n > 0 || a->damaged.count > 0;
+}
+
+static void fill_directories(const struct ailment_reports *a, struct arena *arena,
+                             struct BrokerHeartbeatRequest *out)
+{
+    out->full_log_dirs.v = arena_alloc(arena, (size_t)a->directories.n * sizeof(struct uuid));
+    out->hanging_log_dirs.v = arena_alloc(arena, (size_t)a->directories.n * sizeof(struct uuid));
+    for (int i = 0; i < a->directories.n; i++) {
+        const struct directory_health *d = &a->directories.v[i];
+
+        if (d->full)
+            out->full_log_dirs.v[out->full_log_dirs.n++] = d->dir;
+        if (d->hanging || d->blocked)
+            out->hanging_log_dirs.v[out->hanging_log_dirs.n++] = d->dir;
+    }
+}
+
+static void fill_leaders(const struct ailment_reports *a, struct arena *arena,
+                         struct BrokerHeartbeatRequest *out)
+{
+    out->unreachable_leaders.v = arena_alloc(arena, (size_t)a->leaders.n * sizeof(int32_t));
+    for (int i = 0; i < a->leaders.n; i++)
+        out->unreachable_leaders.v[out->unreachable_leaders.n++] = a->leaders.v[i].id;
+}
+
+static void fill_replicas(const struct ailment_reports *a, struct arena *arena,
+                          struct BrokerHeartbeatRequest *out)
+{
+    int n = a->damaged.count < DAMAGED_REPLICAS_MAX ? (int)a->damaged.count : DAMAGED_REPLICAS_MAX;
+    uint32_t at = 0;
+
+    PROTO_ARRAY_NEW(arena, BrokerHeartbeatRequest_DamagedReplica, out->damaged_replicas, n);
+    for (int i = 0; i < n; i++) {
+        const struct damage_report *r = map_next(&a->damaged, &at);
+
+        out->damaged_replicas.v[i].topic_id = r->partition.topic_id;
+        out->damaged_replicas.v[i].partition_index = r->partition.index;
+        out->damaged_replicas.v[i].blocks_follower = r->damage == REPLICA_BLOCKS_FOLLOWER;
+    }
+}
+
+void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
+                          struct BrokerHeartbeatRequest *out)
+{
+    if (!ailment_reports_any(a))
+        return;
+    fill_directories(a, arena, out);
+    fill_leaders(a, arena, out);
+    fill_replicas(a, arena, out);
+}
+
+/* ---- beginning and end ---- */
+
+struct ailment_reports *ailment_reports_new(struct node *node, struct loop *control,
+                                            void (*changed)(void *arg), void *arg)
+{
+    struct ailment_reports *a = heap_alloc(node->heap, sizeof(*a));
+    uint64_t seed;
+
+    *a = (struct ailment_reports){
+        .io = node->io, .heap = node->heap, .loop = control, .changed = changed, .arg = arg};
+    io_random(node->io, &seed, sizeof(seed));
+    map_init(&a->damaged, a->heap, seed);
+    return a;
+}
+
+struct report_inbox ailment_reports_inbox(struct ailment_reports *a)
+{
+    return (struct report_inbox){.loop = a->loop, .receive = report_receive, .receiver = a};
+}
+
+void ailment_reports_drop(struct ailment_reports *a)
+{
+    map_each (struct damage_report, r, &a->damaged)
+        heap_free(a->heap, r);
+    map_drop(&a->damaged);
+    vector_drop(a->heap, &a->directories);
+    vector_drop(a->heap, &a->leaders);
+    heap_free(a->heap, a);
+}

@@ -1,0 +1,35 @@
+/* Keeps what ails this broker, for its heartbeats and for the monitor: directories that are full or hang, damaged replicas, and leaders that
+ * it can't fetch from.
+ * Loop:   the control loop. The changes arrive in node.ailment_inbox (node/reports.h).
+ * Memory: one entry for each ailment that is present. */
+#pragma once
+#include "base/vector.h"
+#include "broker/node/reports.h"
+
+struct BrokerHeartbeatRequest;
+
+struct unreachable_leader {
+    int32_t id;
+    int n_loops; /* that can't fetch from it */
+};
+
+struct ailment_reports { /* only ailment_reports.c changes the fields */
+    struct io *io;
+    struct heap *heap;
+    struct loop *loop;
+    VECTOR(struct directory_health) directories;
+    VECTOR(struct unreachable_leader) leaders;
+    struct map damaged; /* partition id → struct damage_report, oldest first */
+    void (*changed)(void *arg);
+    void *arg;
+};
+
+struct ailment_reports *ailment_reports_new(struct node *node, struct loop *control,
+                                            void (*changed)(void *arg), void *arg);
+struct report_inbox ailment_reports_inbox(struct ailment_reports *a); /* for node.ailment_inbox */
+bool ailment_reports_any(const struct ailment_reports *a);
+/* Every heartbeat needs this, because the controller forgets what the latest one doesn't name. Of more than DAMAGED_REPLICAS_MAX replicas,
+ * the later ones are named when earlier ones are repaired. */
+void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
+                          struct BrokerHeartbeatRequest *out);
+void ailment_reports_drop(struct ailment_reports *a);

@@ -5,6 +5,7 @@
 #include "broker/api/handlers.h"
 #include "broker/coordinator/calls.h"
 #include "broker/coordinator/transaction_check.h"
+#include "broker/net/client_log.h"
 #include "proto_gen.h"
 
 /* The partitions that are sent to the group's coordinator. errors[i] points to the i-th one's error code in the client's response. */
@@ -46,6 +47,7 @@ struct commit {
     struct OffsetCommitRequest known;     /* the topics and partitions that exist, for the coordinator */
     struct OffsetCommitResponse response; /* the coordinator's */
     struct accepted_partitions accepted;
+    const struct coordinator_call *call;
     void (*done)(struct request *r);
 };
 
@@ -53,6 +55,12 @@ static void on_commit_returned(struct request *r)
 {
     struct commit *c = r->state;
 
+    if (c->call->request.overtaken) {
+        TRACE_CLIENT(r->net->net, r->peer, commit_overtaken,
+                     client_name_text((char[CLIENT_NAME_MAX]){0}, c->known.group_id));
+        request_abort(r);
+        return;
+    }
     for (int32_t i = 0; i < c->response.topics.n; i++)
         for (int32_t j = 0; j < c->response.topics.v[i].partitions.n; j++)
             store_next_result(&c->accepted, c->response.topics.v[i].partitions.v[j].error_code);
@@ -133,7 +141,7 @@ static void commit_send(struct coordinator_calls *calls, const struct OffsetComm
         c->done(r);
         return;
     }
-    coordinator_calls_add(calls, in->group_id, &c->known, &c->response);
+    c->call = coordinator_calls_add(calls, in->group_id, &c->known, &c->response);
     coordinator_calls_send(calls);
 }
 

@@ -66,6 +66,7 @@ struct coordinator_calls *coordinator_calls_new(struct request *r, const struct 
                                           .version = r->version,
                                           .arena = &r->arena,
                                           .client_id = r->client_id,
+                                          .connected_ns = r->connected_at,
                                           .new_producer_id = -1};
     calls->run = coordinator_call_decide;
     calls->scatter = scatter_new(r, on_call_arrived, on_all_calls_arrived, on_all_calls_returned);

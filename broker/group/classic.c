@@ -729,8 +729,10 @@ void classic_tick(struct step *s, struct group *g)
 
 void classic_loaded(struct step *s, struct group *g)
 {
-    map_each (struct member, m, &g->classic.members)
+    map_each (struct member, m, &g->classic.members) {
+        m->connected_ns = s->now.ms * NS_PER_MS;
         classic_renew_session(s, g, m);
+    }
     if (g->classic.members.count > (uint32_t)s->gs->config.max_size)
         /* max_size is smaller now; members commit their offsets before they join again */
         prepare_rebalance(s, g);

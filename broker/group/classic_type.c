@@ -85,7 +85,7 @@ void classic_describe(struct step *s, struct step_request *r)
 /* ---- Offsets ---- */
 
 /* A commit without a generation is allowed while the group has no members. */
-static enum err check_commit(struct step *s, struct group *g, const struct step_request *r)
+static enum err check_commit(struct step *s, struct group *g, struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     int32_t generation = in->generation_id_or_member_epoch;
@@ -106,7 +106,7 @@ static enum err check_commit(struct step *s, struct group *g, const struct step_
     if (g->classic.state == GROUP_COMPLETING_REBALANCE)
         return E_REBALANCE_IN_PROGRESS;
     classic_renew_session(s, g, m);
-    return E_OK;
+    return offsets_check_order(g, r, &m->connected_ns);
 }
 
 static void read_subscription(const struct group *g, struct subscription *out)

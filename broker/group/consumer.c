@@ -588,8 +588,10 @@ void consumer_tick(struct step *s, struct group *g)
 
 void consumer_loaded(struct step *s, struct group *g)
 {
-    map_each (struct consumer, m, &g->consumer->members)
+    map_each (struct consumer, m, &g->consumer->members) {
+        m->connected_ns = s->now.ms * NS_PER_MS;
         consumer_renew_session(s, g, m);
+    }
 }
 
 /* ---- Description ---- */

@@ -17,11 +17,11 @@ static bool is_empty(const struct group *g)
 /* ---- Offsets ---- */
 
 /* A commit with an older member epoch is accepted if the member already owned the partitions in that epoch. */
-static enum err check_commit(struct step *s, struct group *g, const struct step_request *r)
+static enum err check_commit(struct step *s, struct group *g, struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     const struct consumer_group *cg = g->consumer;
-    const struct consumer *m = map_get(&cg->members, in->member_id);
+    struct consumer *m = map_get(&cg->members, in->member_id);
     enum err stale = r->producer || (m && m->classic) ? E_ILLEGAL_GENERATION : E_STALE_MEMBER_EPOCH;
 
     if (in->generation_id_or_member_epoch < 0 && cg->members.count == 0)
@@ -30,9 +30,9 @@ static enum err check_commit(struct step *s, struct group *g, const struct step_
         return E_UNKNOWN_MEMBER_ID;
     if (r->version < 9 && !m->classic && !r->producer)
         return E_UNSUPPORTED_VERSION;
-    if (in->generation_id_or_member_epoch >= m->epoch)
-        return in->generation_id_or_member_epoch == m->epoch ? E_OK : stale;
-    for (int32_t i = 0; i < in->topics.n; i++) {
+    if (in->generation_id_or_member_epoch > m->epoch)
+        return stale;
+    for (int32_t i = 0; in->generation_id_or_member_epoch < m->epoch && i < in->topics.n; i++) {
         const struct image_topic *t = group_topic_by_name(s->gs, in->topics.v[i].name);
         for (int32_t j = 0; t && j < in->topics.v[i].partitions.n; j++) {
             int32_t partition = in->topics.v[i].partitions.v[j].partition_index;
@@ -45,7 +45,7 @@ static enum err check_commit(struct step *s, struct group *g, const struct step_
         if (!t)
             return stale;
     }
-    return E_OK;
+    return offsets_check_order(g, r, &m->connected_ns);
 }
 
 /* If the OffsetFetch names a member, it must have that member's current epoch. */

@@ -2,6 +2,7 @@
 #pragma once
 #include "base/deadlines.h"
 #include "base/map.h"
+#include "base/time.h"
 #include "broker/group/assignor.h"
 #include "broker/group/group.h"
 #include "broker/group/group_type.h"
@@ -153,6 +154,7 @@ struct member {
     int32_t rebalance_timeout_ms;
     int32_t session_timeout_ms;
     int64_t deadline;          /* the member is removed then, unless it waits for a response */
+    int64_t connected_ns;      /* for offsets_check_order() */
     struct step_request *join; /* waits for the end of the rebalance */
     struct step_request *sync; /* waits for the leader's assignment */
     bool is_new;               /* never had a response to its JoinGroup, so it can't send heartbeats */
@@ -340,6 +342,7 @@ struct consumer {
     int64_t deadline; /* of its session */
     /* The member is removed if it hasn't revoked its partitions, joined or synced by then. NEVER: nothing is outstanding. */
     int64_t rebalance_due;
+    int64_t connected_ns; /* for offsets_check_order() */
 };
 
 enum {
@@ -463,6 +466,9 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r);
 
 /* ---- offsets.c ---- */
 
+/* The last check of a member's commit: refuses one that a later commit has overtaken. *connected_ns is the member's: when the newest
+ * connection on which it has committed arrived. A coordinator that loads the member doesn't know that, and sets it to the present. */
+enum err offsets_check_order(const struct group *g, struct step_request *r, int64_t *connected_ns);
 void offsets_commit(struct step *s, struct step_request *r);
 void offsets_fetch(struct step *s, struct step_request *r);
 void offsets_delete(struct step *s, struct step_request *r);

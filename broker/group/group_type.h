@@ -38,7 +38,7 @@ struct group_type {
     void (*leave)(struct step *s, struct group *g, struct step_request *r);
 
     /* Offsets: may this member commit or fetch them? check_fetch is optional. */
-    enum err (*check_commit)(struct step *s, struct group *g, const struct step_request *r);
+    enum err (*check_commit)(struct step *s, struct group *g, struct step_request *r);
     enum err (*check_fetch)(const struct group *g,
                             const struct OffsetFetchRequest_OffsetFetchRequestGroup *in);
     void (*read_subscription)(const struct group *g, struct subscription *out);

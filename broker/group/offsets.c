@@ -17,8 +17,37 @@ static void record_deletion(struct step *s, const struct group *g, struct slice 
 
 /* ---- OffsetCommit ---- */
 
+static bool lowers_an_offset(const struct group *g, const struct OffsetCommitRequest *in)
+{
+    for (int32_t i = 0; i < in->topics.n; i++) {
+        const struct OffsetCommitRequest_OffsetCommitRequestTopic *t = &in->topics.v[i];
+
+        for (int32_t j = 0; j < t->partitions.n; j++) {
+            const struct committed *c = committed_find(g, t->name, t->partitions.v[j].partition_index);
+
+            if (c && c->count > 0 && t->partitions.v[j].committed_offset < c->offset)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* A client gives up a silent connection and commits on a new one, but its kernel goes on sending what the old one had queued. Such a
+ * commit looks like that of a member that seeks backwards and uses several connections. Closing the connection tells them apart: only a
+ * client that still wants the commit sends it again, on a new connection. An error wouldn't do, as the retry might use the old one. */
+enum err offsets_check_order(const struct group *g, struct step_request *r, int64_t *connected_ns)
+{
+    if (r->producer) /* the connection isn't the member's */
+        return E_OK;
+    if (r->connected_ns >= *connected_ns)
+        *connected_ns = r->connected_ns;
+    else
+        r->overtaken = lowers_an_offset(g, r->in);
+    return r->overtaken ? E_NOT_COORDINATOR : E_OK;
+}
+
 /* A consumer that assigns partitions to itself commits without a generation. */
-static enum err check_commit(struct step *s, struct group *g, const struct step_request *r)
+static enum err check_commit(struct step *s, struct group *g, struct step_request *r)
 {
     const struct OffsetCommitRequest *in = r->in;
     int32_t generation = in->generation_id_or_member_epoch;

@@ -120,6 +120,7 @@ static void on_frame_complete(struct conn *c)
     list_remove(&q->turn);
     q->r.listener = c->net_listener->config;
     identity_copy(c, q);
+    q->r.connected_at = c->arrived_at;
     q->r.received_at = loop_now(c->net->loop);
     c->n_requests++;
     pending_conn_set_begun(&c->unauthenticated);

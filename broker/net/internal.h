@@ -170,7 +170,8 @@ struct conn {
     struct net *net;
     struct net_listener *net_listener;
     struct addr peer;
-    struct msg msg; /* from the acceptor to the connection's loop, and back when it has closed */
+    int64_t arrived_at; /* loop_now() on the acceptor's loop */
+    struct msg msg;     /* from the acceptor to the connection's loop, and back when it has closed */
     int ticket;
     bool beyond_limits; /* its listener was full, so it doesn't count there */
     bool on_trial;      /* it is beyond the limits, and not yet known to be a node's */

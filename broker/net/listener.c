@@ -251,6 +251,7 @@ static void on_connection_arrived(struct listener *l, int ticket, const struct a
 
     c->net_listener = d;
     c->peer = *peer;
+    c->arrived_at = loop_now(s->loop);
     c->ticket = ticket;
     list_init(&c->link);
     if (d->n_waiting >= s->limits.backlog) {

@@ -40,6 +40,7 @@ struct request {
     int32_t correlation;
     struct slice client_id; /* may be null */
     struct slice frame;     /* the whole frame, header included */
+    int64_t connected_at;   /* loop_now() when its connection arrived; 0: it has none */
     int64_t received_at;    /* loop_now() when the last byte arrived */
     struct arena arena;
     const void *in; /* the decoded request; NULL: ApiVersions in an unknown version */

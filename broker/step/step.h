@@ -43,12 +43,14 @@ struct step_request {
     /* Inputs that a pure core can't obtain itself. A handler sets the fields that its API needs. */
     struct slice client_id;               /* null is "" */
     struct slice client_host;             /* as Kafka writes it: "/127.0.0.1" */
+    int64_t connected_ns;                 /* when its connection arrived, on the clock of step_time.ms */
     struct uuid random;                   /* unique; used for a new member's id */
     const struct step_producer *producer; /* the request's transaction; NULL: none */
     int64_t new_producer_id;              /* an unused producer id; -1: none */
     bool wants_producer_id; /* set instead of a response: send the request again with new_producer_id */
-    bool matched_earlier;   /* its regular expression was matched with the topics of an older image */
-    bool commits_alone; /* when it was first decided, a record would have committed without any follower */
+    bool overtaken;       /* set with a refusal: the client may have given up its connection, so close that */
+    bool matched_earlier; /* its regular expression was matched with the topics of an older image */
+    bool commits_alone;   /* when it was first decided, a record would have committed without any follower */
 };
 
 /* The results of a step, which the caller carries out. */

@@ -7,14 +7,14 @@
 enum { GROUPS = 2, MEMBERS = 3, EPOCHS_MAX = 4096, ID_MAX = 96, SESSION_MS = 15000, REBALANCE_MS = 6000 };
 enum { CLASSIC, CONSUMER }; /* the groups, by their protocols */
 static const int64_t TICK_NS = 400000000, STALE_NS = 20000000000, QUIET_NS = 25000000000,
-                     JOIN_TIMEOUT_NS = 20000000000, SILENT_NS = 5000000000, NEVER_NS = INT64_MAX;
+                     JOIN_TIMEOUT_NS = 20000000000, SILENT_NS = 5000000000;
 static const char *const names[GROUPS] = {"classic", "consumer"};
 
-/* What is known about a partition's committed offset. A commit whose connection ended before the response may still take effect while
- * its member owns the partition, even after later commits. `in_doubt` is the smallest such offset. */
+/* What is known about a partition's committed offset. A commit whose connection ended before the response may still take effect, but it
+ * never undoes a later one. */
 struct committed {
     int32_t since; /* the generation or epoch in which the owner was assigned the partition */
-    int64_t confirmed, in_doubt, tried;
+    int64_t confirmed, tried;
 };
 
 struct member {
@@ -29,10 +29,10 @@ struct member {
     bool leaving;
     bool has[PARTS_MAX];
     int32_t since[PARTS_MAX];
-    int64_t at[PARTS_MAX]; /* the committed offset; -1: must be fetched */
-    int64_t in_doubt[PARTS_MAX];
+    int64_t at[PARTS_MAX];        /* the committed offset; -1: must be fetched */
     int64_t low_since[PARTS_MAX]; /* since when OffsetFetch has returned stale offsets, in ns; 0: it hasn't */
     int64_t floor[PARTS_MAX];     /* the lowest valid offset when OffsetFetch was sent */
+    bool wants_stable;            /* that OffsetFetch has require_stable */
     int64_t responded_at;         /* time of the last successful response, in ns */
     int64_t heartbeat_at;         /* time of the last heartbeat response, which can revoke partitions */
     int64_t settled;              /* time of the last heartbeat response that revoked nothing */
@@ -59,11 +59,6 @@ struct members {
 };
 
 #define IS(code, err) ((code) == err_wire(err))
-
-static int64_t min64(int64_t a, int64_t b)
-{
-    return a < b ? a : b;
-}
 
 static void id_copy(char to[ID_MAX], struct slice id)
 {
@@ -112,7 +107,6 @@ static void owns(struct member *m, int p, int32_t since)
     m->has[p] = true;
     m->since[p] = since;
     m->at[p] = -1;
-    m->in_doubt[p] = NEVER_NS;
     m->low_since[p] = 0;
     changed(m);
 }
@@ -135,11 +129,10 @@ static void confirmed(struct member *m, int p, int64_t offset)
         return;
     b->confirmed = m->since[p] > b->since || offset > b->confirmed ? offset : b->confirmed;
     b->since = m->since[p];
-    b->in_doubt = m->in_doubt[p];
 }
 
-/* A paused coordinator may return old offsets until it learns that it isn't the coordinator any more. If they stay
- * old, a commit was lost. */
+/* A paused coordinator may return old offsets until it learns that it isn't the coordinator any more, unless the member
+ * asks for stable ones. If they stay old, a commit was lost. */
 static void check_fetched_offset(struct member *m, int p, int64_t offset)
 {
     struct committed *b = &m->all->histories[m->group][p];
@@ -152,7 +145,7 @@ static void check_fetched_offset(struct member *m, int p, int64_t offset)
         sim_note(m->link.c->s, "group %s, partition %d: node %d tells member %d offset %lld, not %lld",
                  names[m->group], p, m->link.server, m->who, (long long)offset, (long long)m->floor[p]);
         m->low_since[p] = m->low_since[p] ? m->low_since[p] : now;
-        SIM_CHECK(now - m->low_since[p] < STALE_NS,
+        SIM_CHECK(!m->wants_stable && now - m->low_since[p] < STALE_NS,
                   "group %s, partition %d: %lld was committed, now it is %lld", names[m->group], p,
                   (long long)m->floor[p], (long long)offset);
         m->at[p] = -1;
@@ -342,10 +335,9 @@ static void send_fetch_request(struct member *m)
     PROTO_ARRAY_NEW(&m->ask.arena, OffsetFetchRequest_OffsetFetchRequestGroup, in->groups, 1);
     in->groups.v[0].group_id = SLICE(names[m->group]);
     in->groups.v[0].topics.n = -1; /* all topics */
-    for (int p = 0; p < m->all->partitions; p++) {
-        const struct committed *b = &m->all->histories[m->group][p];
-        m->floor[p] = min64(b->confirmed, b->in_doubt);
-    }
+    in->require_stable = m->wants_stable = sim_below(m->link.c->s, 2);
+    for (int p = 0; p < m->all->partitions; p++)
+        m->floor[p] = m->all->histories[m->group][p].confirmed;
     ask(m, 8, in);
 }
 
@@ -493,15 +485,8 @@ static void answered(struct wire_request *a)
 {
     struct member *m = a->arg;
 
-    if (a->err) {
-        for (int p = 0; p < PARTS_MAX && a->api->key == API_OffsetCommit; p++) {
-            struct committed *b = &m->all->histories[m->group][p];
-            m->in_doubt[p] = min64(m->in_doubt[p], m->at[p] + 1);
-            if (m->has[p] && m->since[p] == b->since)
-                b->in_doubt = m->in_doubt[p];
-        }
+    if (a->err)
         return;
-    }
     switch (a->api->key) {
     case API_FindCoordinator:
         found(m, a->out);
@@ -566,9 +551,6 @@ struct members *members_new(struct clients *c, const char *topic, int partitions
     ms->c = c;
     ms->topic = topic;
     ms->partitions = partitions;
-    for (int g = 0; g < GROUPS; g++)
-        for (int p = 0; p < PARTS_MAX; p++)
-            ms->histories[g][p].in_doubt = NEVER_NS;
     loop_post(c->loop, &ms->start, start);
     return ms;
 }

@@ -3,7 +3,7 @@
  *
  * Checks, based on the responses:
  *   - within a generation or epoch, a partition has one owner
- *   - a committed offset is never lost and never decreases
+ *   - a committed offset is never lost and never decreases, not even by a commit that arrives late
  *   - a stable group survives the death of its coordinator without a rebalance (members_check_generations())
  * Loop: the loop of the clients (clients/clients.h), which create the topic. */
 #pragma once

@@ -190,6 +190,7 @@ struct group_request *group_world_send(struct group_world *w, int16_t api, int16
                                  .client_id = SLICE("client"),
                                  .client_host = SLICE("/127.0.0.1"),
                                  .producer = w->producer,
+                                 .connected_ns = w->connected_ns,
                                  .in = in,
                                  .out = proto_new(proto_api(api)->response, &a->arena, 1),
                                  .arena = &a->arena};

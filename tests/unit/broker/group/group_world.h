@@ -33,6 +33,7 @@ struct group_world {
     struct group_log_entry *log;
     int log_n, log_capacity;
     const struct step_producer *producer; /* for the next OffsetCommits; NULL: no transaction */
+    int64_t connected_ns;                 /* of the connection of the next requests */
     enum err append;                      /* the result of the next appends */
     int appends;
     struct allowance *allowance; /* memory limit of the next requests; NULL: none */

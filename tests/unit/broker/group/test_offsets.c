@@ -1,4 +1,5 @@
-#include "group_world.h"
+#include "base/time.h"
+#include "group_client.h"
 
 static const int64_t A_DAY_MS = 86400000;
 
@@ -90,6 +91,110 @@ TEST_EACH(group, only_members_commit_in_a_live_group, committers)
                  .error_code,
              err_wire(row->err));
     CHECK_EQ(group_world_committed(&w, row->group, "t", 0), row->err ? -1 : 4);
+    group_world_drop(&w);
+}
+
+static const struct {
+    const char *what;
+    bool classic;
+} protocols[] = {{"classic", true}, {"consumer", false}};
+
+/* Creates the group g with one member, and returns a commit of that member. */
+static struct OffsetCommitRequest *member_commit(struct group_world *w, bool classic)
+{
+    struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &w->arena, 1);
+    struct group_client client = {.id = "one", .topics = 1};
+    struct group_request *joined;
+
+    group_world_topic(w, "a", 1);
+    if (classic)
+        group_world_stable(w, "g", &joined, 1);
+    else
+        group_clients_run(w, &client, 1, 1);
+    in->group_id = SLICE("g");
+    in->member_id = SLICE(classic ? joined_member_id(joined) : client.id);
+    in->generation_id_or_member_epoch = classic ? 1 : client.epoch;
+    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("a");
+    PROTO_ARRAY_NEW(&w->arena, OffsetCommitRequest_OffsetCommitRequestPartition, in->topics.v[0].partitions,
+                    1);
+    return in;
+}
+
+/* Lets some time pass, and returns when a connection that is opened now has arrived. */
+static int64_t new_connection(struct group_world *w)
+{
+    group_world_run(w, 10);
+    return w->now.ms * NS_PER_MS;
+}
+
+/* Returns false if the commit is refused, which must close its connection. */
+static bool commits_on(struct group_world *w, int64_t connection, struct OffsetCommitRequest *in,
+                       int64_t offset)
+{
+    const struct group_request *a;
+
+    w->connected_ns = connection;
+    in->topics.v[0].partitions.v[0].committed_offset = offset;
+    a = group_world_send(w, API_OffsetCommit, 9, in);
+    CHECK_EQ(GROUP_OUT(a, OffsetCommit)->topics.v[0].partitions.v[0].error_code != 0, a->r.overtaken);
+    return !a->r.overtaken;
+}
+
+/* Once a member has committed on a new connection, its old one can raise an offset, but not lower it. */
+TEST_EACH(group, old_connection_cannot_lower_an_offset, protocols)
+{
+    struct group_world w;
+    struct OffsetCommitRequest *in;
+    int64_t old, new;
+
+    group_world_init(&w);
+    in = member_commit(&w, row->classic);
+    old = new_connection(&w);
+    new = new_connection(&w);
+    CHECK(commits_on(&w, new, in, 622));
+    CHECK(commits_on(&w, old, in, 623));
+    CHECK(!commits_on(&w, old, in, 432));
+    CHECK_EQ(group_world_committed(&w, "g", "a", 0), 623);
+    CHECK(commits_on(&w, new, in, 100));
+    CHECK_EQ(group_world_committed(&w, "g", "a", 0), 100);
+    group_world_drop(&w);
+}
+
+/* A new coordinator doesn't know where a member has committed last, so only connections that are newer than it can lower an offset. */
+TEST_EACH(group, connection_older_than_the_coordinator_cannot_lower_an_offset, protocols)
+{
+    struct group_world w;
+    struct OffsetCommitRequest *in;
+    int64_t old;
+
+    group_world_init(&w);
+    in = member_commit(&w, row->classic);
+    old = new_connection(&w);
+    CHECK(commits_on(&w, new_connection(&w), in, 622));
+    group_world_failover(&w);
+    CHECK(!commits_on(&w, old, in, 432));
+    CHECK(commits_on(&w, new_connection(&w), in, 432));
+    group_world_drop(&w);
+}
+
+/* A transaction commits on its producer's connection, which may be older or newer than the member's. */
+TEST_EACH(group, connections_of_transactions_are_not_ordered, protocols)
+{
+    struct group_world w;
+    struct OffsetCommitRequest *in;
+    int64_t old, members;
+
+    group_world_init(&w);
+    in = member_commit(&w, row->classic);
+    old = new_connection(&w);
+    members = new_connection(&w);
+    CHECK(commits_on(&w, members, in, 622));
+    w.producer = &(struct step_producer){.id = 7};
+    CHECK(commits_on(&w, old, in, 432));
+    CHECK(commits_on(&w, new_connection(&w), in, 432));
+    w.producer = NULL;
+    CHECK(commits_on(&w, members, in, 100));
     group_world_drop(&w);
 }
 

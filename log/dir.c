@@ -274,16 +274,28 @@ char *log_dir_unique_name(struct io *io, const char *name, const char *ending)
     return (char *)to.p;
 }
 
-enum err log_dir_mark_stray_unsynced(struct io *io, const char *dir, const char *name)
+static enum err rename_with_ending(struct io *io, const char *dir, const char *name, const char *partition,
+                                   const char *ending)
 {
-    char *stray = log_dir_unique_name(io, name, "-stray");
-    char *from = path_join(io_heap(io), dir, name), *to = path_join(io_heap(io), dir, stray);
+    char *marked = log_dir_unique_name(io, partition, ending);
+    char *from = path_join(io_heap(io), dir, name), *to = path_join(io_heap(io), dir, marked);
     enum err err = path_move(io, from, to);
 
-    heap_free(io_heap(io), stray);
+    heap_free(io_heap(io), marked);
     heap_free(io_heap(io), from);
     heap_free(io_heap(io), to);
     return err;
+}
+
+enum err log_dir_mark_deleted_unsynced(struct io *io, const char *dir, const char *name,
+                                       const char *partition)
+{
+    return rename_with_ending(io, dir, name, partition, "-delete");
+}
+
+enum err log_dir_mark_stray_unsynced(struct io *io, const char *dir, const char *name)
+{
+    return rename_with_ending(io, dir, name, name, "-stray");
 }
 
 enum err log_dir_mark_stray(struct io *io, const char *dir, const char *name)

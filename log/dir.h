@@ -80,5 +80,8 @@ char *log_dir_unique_name(struct io *io, const char *name, const char *ending);
 enum err log_dir_mark_stray(struct io *io, const char *dir,
                             const char *name); /* renames to <name>.<uuid>-stray */
 enum err log_dir_mark_stray_unsynced(struct io *io, const char *dir, const char *name);
+/* Renames `name`, the directory of `partition` ("t-0") or its copy …-future, to <partition>.<uuid>-delete. */
+enum err log_dir_mark_deleted_unsynced(struct io *io, const char *dir, const char *name,
+                                       const char *partition);
 enum err log_dir_topic_id(struct io *io, const char *dir, const char *name,
                           struct uuid *out); /* reads partition.metadata */

@@ -71,6 +71,11 @@ void log_remove_directory_later(struct log *log, char *path, int64_t now_ms)
                      removal_new(log->env->heap, path, true, removal_time_ms(log, now_ms)));
 }
 
+void log_removals_add_found(struct log_env *env, struct log_dir *dir, const char *name)
+{
+    schedule_removal(env, dir, removal_new(env->heap, path_join(env->heap, dir->path, name), true, 0));
+}
+
 void log_removals_pass_home(struct log_env *fork, struct log_dir *dir)
 {
     struct log_dir *home_dir = log_env_dir(fork->home, dir->path);

@@ -5,6 +5,8 @@
 #pragma once
 #include "log/log.h"
 
+/* Adds a directory …-delete that the start has found. It is due at once. */
+void log_removals_add_found(struct log_env *env, struct log_dir *dir, const char *name);
 /* Initializes `due`, and moves the removals that are due into it. Returns the wall time of the next one; INT64_MAX: there is none. */
 int64_t log_removals_take_due(struct log_env *env, struct log_dir *dir, int64_t now_ms, struct list *due);
 /* Deletes one file, or lists one directory. May block. `due` must not be empty. */

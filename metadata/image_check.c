@@ -36,8 +36,9 @@ enum err image_replay_checked(struct image *draft, struct free_list *fl, const s
     return E_MALFORMED;
 }
 
-enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
-                            char why[REFUSAL_TEXT_MAX])
+enum err image_replay_batch_with(struct image *draft, struct free_list *fl, struct slice batch,
+                                 struct arena *a, image_topic_fn removing, void *arg,
+                                 char why[REFUSAL_TEXT_MAX])
 {
     struct batch_content c;
     size_t used;
@@ -53,12 +54,22 @@ enum err image_replay_batch(struct image *draft, struct free_list *fl, struct sl
     for (int i = 0; i < c.n && !c.is_control && !err; i++) {
         /* A batch may have more records than offsets. */
         int64_t offset = i < c.last_offset - c.base_offset ? c.base_offset + i : c.last_offset;
+        const struct image_topic *t;
 
+        if (removing && c.records[i].type == RECORD_REMOVE_TOPIC &&
+            (t = image_topic_by_id(draft, c.records[i].remove_topic.topic_id)))
+            removing(arg, t);
         err = image_replay_checked(draft, fl, &c.records[i], offset, a, why);
         draft->offset = offset;
     }
     draft->offset = c.last_offset;
     return err;
+}
+
+enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
+                            char why[REFUSAL_TEXT_MAX])
+{
+    return image_replay_batch_with(draft, fl, batch, a, NULL, NULL, why);
 }
 
 /* ---- epochs and levels that decrease ---- */

@@ -14,6 +14,11 @@ enum err image_replay_checked(struct image *draft, struct free_list *fl, const s
 /* Applies a batch of the log to the draft, which takes over its offset, epoch and time. After an error the draft is useless. */
 enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
                             char why[REFUSAL_TEXT_MAX]);
+/* The same, but calls `removing`, which may be NULL, with each topic just before a record removes it. */
+typedef void (*image_topic_fn)(void *arg, const struct image_topic *topic);
+enum err image_replay_batch_with(struct image *draft, struct free_list *fl, struct slice batch,
+                                 struct arena *a, image_topic_fn removing, void *arg,
+                                 char why[REFUSAL_TEXT_MAX]);
 
 /* Finds records that image_check_record() accepts but no controller writes: an epoch of a broker or partition goes
  * back, or a feature has a negative level. NULL: nothing is wrong. */

@@ -10,6 +10,8 @@ void delivery_init(struct delivery *d, const struct quorum_env *env)
 
 void delivery_drop(struct delivery *d)
 {
+    if (d->replaced)
+        image_unref(d->replaced, d->env->free_list);
     if (d->draft)
         image_unref(d->draft, d->env->free_list);
     d->draft = NULL;
@@ -62,6 +64,60 @@ void delivery_end_confirms(struct delivery *d, int64_t last_round, enum err err)
     }
 }
 
+/* ---- before the first image ---- */
+
+static enum err replay_into_draft(struct delivery *d, struct slice batch, image_topic_fn deleted,
+                                  char why[REFUSAL_TEXT_MAX])
+{
+    struct arena a;
+    enum err err;
+
+    arena_init(&a, d->env->heap, SIZE_MAX);
+    err = image_replay_batch_with(d->draft, d->env->free_list, batch, &a, deleted, d->env->ops.arg, why);
+    arena_drop(&a);
+    return err;
+}
+
+/* A voter hasn't delivered the entries after its own snapshot, because it doesn't know that they have committed. */
+void delivery_keep_replaced(struct delivery *d, const struct entries *log, int64_t snapshot_offset)
+{
+    char why[REFUSAL_TEXT_MAX];
+    const struct entry *e;
+    enum err err = E_OK;
+
+    if (!d->draft || d->replaced || snapshot_offset <= entries_end(log))
+        return;
+    for (uint64_t index = d->index + 1; !err && (e = entries_at(log, index)); index++)
+        err = replay_into_draft(d, e->batch, NULL, why);
+    if (err)
+        image_unref(d->draft, d->env->free_list);
+    else
+        d->replaced = d->draft;
+    d->draft = NULL;
+}
+
+static bool is_same_process(const struct image *before, const struct image *after, int32_t controller)
+{
+    const struct image_controller *a = image_controller(before, controller);
+    const struct image_controller *b = image_controller(after, controller);
+
+    return a && b && uuid_eq(a->reg.incarnation, b->reg.incarnation);
+}
+
+/* Rule 4. This node has restarted, but isn't registered again yet: if it leads, its registration proves nothing. */
+static void report_topics_deleted_in_snapshot(struct delivery *d, int32_t leader)
+{
+    struct image_topics walk = image_topics_from(d->replaced, SLICE_NULL);
+    const struct image_topic *t;
+
+    if (!d->env->ops.topic_deleted || leader == d->env->settings.node_id ||
+        !is_same_process(d->replaced, d->draft, leader))
+        return;
+    while ((t = image_topics_next(&walk)))
+        if (!image_topic_by_id(d->draft, t->id))
+            d->env->ops.topic_deleted(d->env->ops.arg, t);
+}
+
 /* ---- committed entries ---- */
 
 void delivery_resume(struct delivery *d, const struct entries *log, struct image *image, int32_t epoch)
@@ -79,20 +135,10 @@ void delivery_resume(struct delivery *d, const struct entries *log, struct image
         d->env->ops.installed(d->env->ops.arg, image);
         return;
     }
-    delivery_drop(d);
+    if (d->draft)
+        image_unref(d->draft, d->env->free_list);
     d->draft = image_draft(image, d->env->free_list);
     image_unref(image, d->env->free_list);
-}
-
-static enum err replay_into_draft(struct delivery *d, struct slice batch, char why[REFUSAL_TEXT_MAX])
-{
-    struct arena a;
-    enum err err;
-
-    arena_init(&a, d->env->heap, SIZE_MAX);
-    err = image_replay_batch(d->draft, d->env->free_list, batch, &a, why);
-    arena_drop(&a);
-    return err;
 }
 
 enum err delivery_deliver_entry(struct delivery *d, const struct entry *e, size_t *replayed,
@@ -109,14 +155,19 @@ enum err delivery_deliver_entry(struct delivery *d, const struct entry *e, size_
     }
     *replayed += e->batch.len;
     if (!d->loaded)
-        return replay_into_draft(d, e->batch, why);
+        return replay_into_draft(d, e->batch, d->env->ops.topic_deleted, why);
     return d->env->ops.committed(d->env->ops.arg, e->batch, why);
 }
 
-void delivery_caught_up(struct delivery *d)
+void delivery_caught_up(struct delivery *d, int32_t leader)
 {
     if (d->loaded)
         return;
+    if (d->replaced) {
+        report_topics_deleted_in_snapshot(d, leader);
+        image_unref(d->replaced, d->env->free_list);
+        d->replaced = NULL;
+    }
     image_seal(d->draft);
     d->loaded = true;
     d->env->ops.loaded(d->env->ops.arg, d->draft);

@@ -216,7 +216,7 @@ static void report_leader(struct quorum *q, int32_t leader, int32_t epoch, bool 
     q->view.leader = leader;
     q->view.epoch = epoch;
     if (caught_up)
-        delivery_caught_up(&q->delivery);
+        delivery_caught_up(&q->delivery, leader);
     delivery_report_leader(&q->delivery, leader, epoch, self ? entries_end(&q->core.log) : -1);
 }
 
@@ -667,6 +667,8 @@ static void on_storage_opened(struct storage *s)
     int64_t now = loop_now(q->env.control);
     bool observed = q->core.observes;
 
+    if (!q->stopped)
+        delivery_keep_replaced(&q->delivery, &q->core.log, o->disk.snapshot.id.offset);
     entries_drop(&q->core.log);
     if (q->stopped) {
         opened_drop(o, q->env.free_list);

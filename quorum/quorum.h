@@ -67,7 +67,10 @@ struct quorum_settings {
 };
 
 struct quorum_ops {
-    /* Called once, before any other callback, when this node first leads or has caught up with a leader. The caller gets the reference
+    /* Called before loaded(), for topics that the committed log has deleted: the first image can't tell them from topics that restored
+     * metadata has never known (delivery.h). A deletion in a transaction may still be aborted. May be NULL. */
+    void (*topic_deleted)(void *arg, const struct image_topic *topic);
+    /* Called once, before any callback below, when this node first leads or has caught up with a leader. The caller gets the reference
      * to the committed image. An older image is never reported, because partitions created since would look like stray directories. */
     void (*loaded)(void *arg, struct image *image);
     /* The leader has changed; -1: unknown. self: this node leads, its first entry has committed, and the next record gets next_offset.

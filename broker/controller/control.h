@@ -88,6 +88,7 @@ struct control_settings {
     const struct config *config; /* the settings at the start */
 };
 struct control_ops {
+    void (*topic_deleted)(void *arg, const struct image_topic *topic); /* see quorum_ops */
     /* The metadata has been loaded from the log. Nothing has been published yet. */
     void (*loaded)(void *arg, const struct image *image);
     void (*leader)(void *arg, bool self); /* the leader has changed; self: it is this node */

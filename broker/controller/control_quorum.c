@@ -50,6 +50,13 @@ static void on_snapshot_installed(void *arg, struct image *image)
     control_schedule_turn(c);
 }
 
+static void on_topic_deleted(void *arg, const struct image_topic *topic)
+{
+    const struct control *c = arg;
+
+    c->ops.topic_deleted(c->ops.arg, topic);
+}
+
 static void on_loaded(void *arg, struct image *image)
 {
     struct control *c = arg;
@@ -370,7 +377,8 @@ static void transport_start(struct control *c, const struct config_voter *voters
 void control_quorum_start(struct control *c)
 {
     const struct config *cfg = c->settings.config;
-    const struct quorum_ops ops = {.loaded = on_loaded,
+    const struct quorum_ops ops = {.topic_deleted = on_topic_deleted,
+                                   .loaded = on_loaded,
                                    .leader = on_leader,
                                    .skipped = on_control_batch_appended,
                                    .committed = on_committed,

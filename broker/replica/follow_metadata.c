@@ -94,7 +94,8 @@ static void apply_replica_change(struct partitions *ps, const struct image_topic
         store_load_later(ps->store, topic, index);
 }
 
-/* If the replica was moved to another broker while this one was down, its directory is left to the operator, as in Kafka. */
+/* If the replica was moved to another broker while this one was down, its directory is left to the operator, as in Kafka.
+ * Unlike a deletion, a move can be undone: metadata from a backup may not know that the replica has come back since. */
 static void remove_replica(struct partitions *ps, const struct image_topic *topic, int32_t index)
 {
     struct partition *p = find_loaded_partition(ps, topic, index);

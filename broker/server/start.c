@@ -177,6 +177,14 @@ static enum err partitions_start(struct server *s, const struct image *image)
 
 /* ---- events of the control loop ---- */
 
+static void on_topic_deleted(void *arg, const struct image_topic *topic)
+{
+    struct server *s = arg;
+
+    if (s->serves)
+        log_dirs_note_deleted(&s->log_dirs, topic);
+}
+
 static void on_loaded(void *arg, const struct image *image)
 {
     struct server *s = arg;
@@ -271,7 +279,8 @@ static void read_directories_and_certificates(struct server *s, struct msg *call
 
 static void start_quorum(struct server *s, struct msg *call)
 {
-    const struct control_ops ops = {.loaded = on_loaded,
+    const struct control_ops ops = {.topic_deleted = on_topic_deleted,
+                                    .loaded = on_loaded,
                                     .leader = on_leader,
                                     .quorum_lost = on_quorum_lost,
                                     .published = on_published,

@@ -2,6 +2,7 @@
 #include "base/vector.h"
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
+#include "log/removals.h"
 #include "log/reserve.h"
 #include "metadata/topic_name.h"
 #include <stdio.h>
@@ -162,6 +163,90 @@ enum err log_dirs_mark_recovered(const struct log_dirs *all, int dir)
     return d->offline || !had_power_cut(d) ? E_OK : log_dir_mark_running(all->io, d->path, &d->past);
 }
 
+/* ---- topics that were deleted while this node was down ---- */
+
+/* The ids decide. The names only save the start from reading the partition.metadata of every partition. */
+struct deleted_topics {
+    struct arena arena;
+    struct map ids, names;
+};
+
+static void set_add(struct deleted_topics *d, struct map *set, struct slice key)
+{
+    if (!map_get(set, key))
+        map_put(set, arena_copy(&d->arena, key), d);
+}
+
+void log_dirs_note_deleted(struct log_dirs *all, const struct image_topic *topic)
+{
+    struct deleted_topics *d = all->deleted;
+
+    if (!d) {
+        uint64_t seed;
+
+        d = all->deleted = heap_alloc(all->heap, sizeof(*d));
+        io_random(all->io, &seed, sizeof(seed));
+        arena_init(&d->arena, all->heap, SIZE_MAX);
+        map_init(&d->ids, all->heap, seed);
+        map_init(&d->names, all->heap, seed);
+    }
+    set_add(d, &d->ids, slice_of(&topic->id, sizeof(topic->id)));
+    set_add(d, &d->names, topic->name);
+}
+
+static void forget_deleted_topics(struct log_dirs *all)
+{
+    if (!all->deleted)
+        return;
+    map_drop(&all->deleted->ids);
+    map_drop(&all->deleted->names);
+    arena_drop(&all->deleted->arena);
+    heap_free(all->heap, all->deleted);
+    all->deleted = NULL;
+}
+
+struct deletion {
+    const struct log_dirs *all;
+    const struct image *image;
+    const char *path;
+    int n;
+    char first[PARTITION_NAME_SIZE];
+};
+
+/* A directory that was set aside stays, because the operator may have decided to keep it. */
+static void mark_if_deleted(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                            int32_t index)
+{
+    struct deletion *d = arg;
+    const struct deleted_topics *deleted = d->all->deleted;
+    char partition[PARTITION_NAME_SIZE];
+    struct uuid id;
+    enum err err;
+
+    if ((kind != LOG_DIR_LIVE && kind != LOG_DIR_FUTURE) || !map_get(&deleted->names, topic) ||
+        log_dir_topic_id(d->all->io, d->path, name, &id) ||
+        !map_get(&deleted->ids, slice_of(&id, sizeof(id))) || image_topic_by_id(d->image, id))
+        return;
+    partition_dir_name(topic, index, partition);
+    err = log_dir_mark_deleted_unsynced(d->all->io, d->path, name, partition);
+    if (err)
+        TRACE(d->all->io, leftover_not_removed, d->path, name, err_text(err));
+    else if (d->n++ == 0)
+        partition_dir_name(topic, index, d->first);
+}
+
+/* Renames their directories to -delete. That is durable before a new topic uses one of the names. */
+static enum err mark_deleted_topics(const struct log_dirs *all, const struct image *image, const char *path)
+{
+    struct deletion d = {.all = all, .image = image, .path = path};
+    enum err err = all->deleted ? log_dir_list(all->io, path, mark_if_deleted, &d) : E_OK;
+
+    if (err || d.n == 0)
+        return err;
+    TRACE(all->io, partitions_deleted_meanwhile, path, d.n, d.first);
+    return dir_sync(all->io, path);
+}
+
 /* ---- finding the partitions in the directories ---- */
 
 /* A partition that was found in another directory than the metadata says. */
@@ -183,7 +268,6 @@ struct search {
     struct checkpoint *rows; /* ROWS_KINDS of each directory */
     /* of one directory */
     int dir;
-    struct bytes deleted; /* names of the directories to remove, each with a NUL */
     int n_found, n_unknown;
     const char *unknown; /* the first */
 };
@@ -240,8 +324,9 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     struct store *st;
     bool arriving;
 
+    st = store_for_partition(s, topic, index);
     if (kind == LOG_DIR_DELETE)
-        bytes_add(&s->deleted, name, strlen(name) + 1);
+        log_removals_add_found(st->env, st->dirs[s->dir].log_dir, name);
     if (s->log_dirs->n == 1)
         on_copy_found(s, name, kind, topic, index);
     if (kind != LOG_DIR_LIVE || slice_eq(topic, SLICE(METADATA_TOPIC)))
@@ -249,7 +334,7 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     t = image_topic_by_name(s->image, topic);
     p = t ? image_partition(t, index) : NULL;
     if (!p) {
-        store_add_unclaimed(store_for_partition(s, topic, index), SLICE(name));
+        store_add_unclaimed(st, SLICE(name));
         if (s->n_unknown++ == 0)
             s->unknown = arena_str(&s->arena, SLICE(name));
         return;
@@ -262,7 +347,6 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
     if (rows[ROWS_START] < 0 && s->log_dirs->n > 1)
         rows[ROWS_START] = log_start_in_other_dirs(s, topic, index, checkpoint_topic(&t->id));
     s->n_found++;
-    st = store_for_partition(s, topic, index);
     arriving = found_copies_have(st->found_copies, s->dir, name);
     if (arriving || store_dir_in_metadata(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
         add_misplaced(s, name, t, index, rows)->arriving = arriving;
@@ -325,19 +409,6 @@ static void mark_unreadable(struct search *s, enum err err)
         store_mark_dir_unlisted(s->node->serving->v[i]->store, s->dir);
 }
 
-static void remove_deleted_dirs(struct search *s)
-{
-    const char *dir = s->log_dirs->dirs[s->dir].path;
-
-    for (size_t at = 0; at < s->deleted.len; at += strlen((char *)s->deleted.p + at) + 1) {
-        const char *name = (char *)s->deleted.p + at;
-        enum err err = path_remove(s->log_dirs->io, arena_printf(&s->arena, "%s/%s", dir, name));
-
-        if (err)
-            TRACE(s->log_dirs->io, leftover_not_removed, dir, name, err_text(err));
-    }
-}
-
 static void find_partitions_in_dir(struct search *s)
 {
     struct log_dirs *all = s->log_dirs;
@@ -345,14 +416,13 @@ static void find_partitions_in_dir(struct search *s)
     enum err err;
 
     s->n_found = s->n_unknown = 0;
-    bytes_init(&s->deleted, all->heap);
-    err = all->n > 1 ? log_dir_list(all->io, path, on_copy_found, s) : E_OK; /* before the logs beside them */
+    err = mark_deleted_topics(all, s->image, path);
+    if (!err && all->n > 1)
+        err = log_dir_list(all->io, path, on_copy_found, s); /* before the logs beside them */
     if (!err)
         err = log_dir_list(all->io, path, on_dir_found, s);
     if (err)
         mark_unreadable(s, err);
-    remove_deleted_dirs(s);
-    bytes_drop(&s->deleted);
     if (s->n_unknown > 0)
         TRACE(all->io, partitions_unknown, path, s->n_unknown, s->unknown);
     if (!err && had_power_cut(&all->dirs[s->dir])) {
@@ -432,6 +502,7 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
         all_read &= !all->dirs[s.dir].offline;
     }
     checkpoints_drop(&s);
+    forget_deleted_topics(all);
     for (int arriving = 0; arriving < 2; arriving++)
         for (int i = 0; i < s.misplaced.n; i++)
             if (s.misplaced.v[i].arriving == arriving)
@@ -473,6 +544,7 @@ enum err log_dirs_match_metadata(struct log_dirs *all, const struct image *image
 
 void log_dirs_drop(struct log_dirs *all)
 {
+    forget_deleted_topics(all);
     for (int i = 0; i < all->n; i++)
         if (all->dirs[i].lock)
             file_unref(all->dirs[i].lock);

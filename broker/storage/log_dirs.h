@@ -14,12 +14,15 @@ struct locked_dir {
     bool offline; /* it could not be read: the node goes on without it */
 };
 
+struct deleted_topics;
+
 struct log_dirs {
     struct io *io;
     struct heap *heap;
     struct locked_dir *dirs; /* in the order of log.dirs */
     int n;
     struct locked_dir metadata; /* the metadata log's directory; its lock is NULL if it is one of `dirs` */
+    struct deleted_topics *deleted; /* until log_dirs_find_partitions(); NULL: none */
     bool scanning; /* log_dirs_find_partitions() found partitions that have to be scanned after a power cut */
     char why[512]; /* why a function failed, as a message for the operator */
 };
@@ -30,6 +33,8 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
 /* Reserves space for metadata in each directory, or releases it if the disk is full (log/reserve.h). */
 void log_dirs_update_reserves(struct log_dirs *all);
 void log_dirs_update_reserve(const struct log_dirs *all, const char *path); /* each checkpoint, in the pool */
+/* Notes a topic that was certainly deleted, perhaps while this node was down. Before log_dirs_find_partitions(). */
+void log_dirs_note_deleted(struct log_dirs *all, const struct image_topic *topic);
 void log_dirs_drop(struct log_dirs *all);
 
 /* ---- for storage/ ---- */
@@ -47,6 +52,7 @@ enum err log_dirs_mark_recovered(const struct log_dirs *all, int dir);
 /* registered: this broker's newest registration, or NULL. Returns its epoch if no record can be missing since: the process that
  * registered closed each directory cleanly, or the machine hasn't restarted. Else -1. */
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered);
-/* Finds all partitions on disk, and adds each to the store of its loop. Partitions that the image doesn't have are left alone, because
- * the image may be incomplete. Logs each missing directory with its partitions. */
+/* Finds all partitions on disk, and adds each to the store of its loop. Deletes those whose partition.metadata has the id of a deleted
+ * topic. Others that the image doesn't have are left alone, because the image may be that of a backup. Logs each missing directory
+ * with its partitions. */
 void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const struct image *image);

@@ -141,6 +141,7 @@ void log_storage_start_on_loop(struct serving_loop *owner)
     maintenance_start(st->maintenance);
     cleaner_start(st->cleaner);
     scrubber_start(st->scrubber);
+    retention_files_renamed(st->retention);
     found_copies_resume(st->found_copies);
     if (log_dirs_must_recover(s->dirs))
         scan_partitions(st);

@@ -8,6 +8,7 @@ from harness import clients
 from harness.cluster import Cluster
 from harness.load import PARTITIONS, Load, Reader, end_and_check
 from harness.wait import until
+from real.single_records import produce
 
 TOPIC = "replicated"
 HOUR = 3600_000
@@ -108,3 +109,21 @@ def test_a_paused_leader_loses_nothing_when_it_continues(tmp_path):
         loads[-1].end()
         clients.wait_in_sync(cluster, TOPIC)
     check_and_stop(cluster, *loads)
+
+
+def test_topics_deleted_while_a_node_was_down_leave_its_disk(cluster):
+    """A node that starts again deletes their directories, also if there is a new topic with the same name. It keeps the others."""
+    for topic in ("gone", "again", "kept"):
+        clients.create_topic(cluster, topic, replicas=3)
+        assert produce(clients.leader_of(cluster, topic, 0), topic, b"old")[0] == 0
+    node = next(node for node in cluster.nodes if node is not cluster.active_controller())
+    node.kill()
+    cluster.weir("topics --delete --topic gone|again")
+    clients.create_topic(cluster, "again", replicas=2)
+
+    def with_old_records():
+        return [path.parent.name for path in node.data.glob("[!_]*/*.log") if b"old" in path.read_bytes()]
+
+    assert len(with_old_records()) == 3
+    node.start()
+    until("only the topic that exists is left", lambda: with_old_records() == ["kept-0"], ignore=OSError, state=with_old_records)

@@ -1,0 +1,202 @@
+/* Tests what a node does with the directories of topics that were deleted while it was down. */
+#include "tests/unit/broker/support/replicated_topic.h"
+#include <stdlib.h>
+
+enum {
+    DOWN = 2 /* the node that misses the deletion */,
+    TRAILING = 5000 /* entries that a leader keeps before its snapshot */
+};
+
+static const char *const sets[] = {"metadata.log.max.record.bytes.between.snapshots=4096"};
+
+static void start_node(struct three_nodes *w, int i)
+{
+    weir_node_start(w->v[i]);
+    CHECK(sim_run(w->sim, weir_node_ready, w->v[i], 30000 * NS_PER_MS));
+}
+
+/* Creates t with a record on all three nodes, and kills the node DOWN. The active controller is another one. */
+static void create_topic_and_kill(struct three_nodes *w)
+{
+    while (three_nodes_leader(w) == DOWN) {
+        weir_node_crash(w->v[DOWN], SIM_PROCESS);
+        three_nodes_run(w, 5000);
+        start_node(w, DOWN);
+        three_nodes_dial(w);
+    }
+    three_nodes_produce(w, 0, three_nodes_topic(w, 1, 3, "min.insync.replicas", "1"), 0, 1);
+    three_nodes_run(w, 2000);
+    CHECK(three_nodes_replica_size(w, DOWN, 0) > 0);
+    weir_node_crash(w->v[DOWN], SIM_PROCESS);
+    three_nodes_run(w, 2000);
+}
+
+static void delete_topic(struct three_nodes *w)
+{
+    struct DeleteTopicsRequest *in = wire_in(&w->requests[0], API_DeleteTopics);
+    const struct DeleteTopicsResponse *out;
+
+    in->timeout_ms = 30000;
+    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    out = three_nodes_request(w, 0, in);
+    CHECK_EQ(out->responses.v[0].error_code, 0);
+}
+
+static void count_segment(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    *(int *)arg += strstr(path, "/t-0") && strstr(path, ".log") && size > 0;
+}
+
+/* Starts the node DOWN, and returns how many segments of t with records it keeps, in directories of any kind. */
+static int segments_after_start(struct three_nodes *w)
+{
+    int n = 0;
+
+    start_node(w, DOWN);
+    three_nodes_run(w, 2000);
+    sim_files(w->sim, DOWN + 1, "/data/0", count_segment, &n);
+    return n;
+}
+
+static const struct {
+    const char *what;
+    bool moved, created_again;
+} histories[] = {
+    {"deleted", false, false}, {"moved away, then deleted", true, false}, {"created again", false, true}};
+
+/* A node deletes the directory of a topic that was deleted while it was down. */
+TEST_EACH(deleted_topics, directory_is_deleted_at_the_start, histories)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+    create_topic_and_kill(&w);
+    if (row->moved) {
+        CHECK_EQ(three_nodes_reassign(&w, 0, (struct ids){(const int32_t[]){1, 2}, 2}), 0);
+        three_nodes_wait_reassigned(&w, 0);
+    }
+    delete_topic(&w);
+    if (row->created_again)
+        three_nodes_topic(&w, 1, 3, "min.insync.replicas", "1");
+    CHECK_EQ(segments_after_start(&w), 0);
+    three_nodes_drop(&w);
+}
+
+/* The next start finds the deletion in the log again, and leaves the new topic with the same name alone. */
+TEST(deleted_topics, new_topic_with_the_same_name_is_kept)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 2);
+    three_nodes_topic(&w, 1, 3, "min.insync.replicas", "1");
+    delete_topic(&w);
+    create_topic_and_kill(&w);
+    CHECK_EQ(segments_after_start(&w), 1);
+    CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_partitions_deleted_meanwhile), 0);
+    three_nodes_drop(&w);
+}
+
+static const struct {
+    const char *what, *text;
+} damaged_ids[] = {{"empty", ""}, {"another id", "version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAZA\n"}};
+
+/* Only the id in partition.metadata shows that a directory is the deleted topic's. Its name doesn't. */
+TEST_EACH(deleted_topics, directory_with_a_damaged_id_is_kept, damaged_ids)
+{
+    struct three_nodes w;
+
+    three_nodes_init(&w, 3);
+    create_topic_and_kill(&w);
+    delete_topic(&w);
+    CHECK_OK(sim_file_put(w.sim, DOWN + 1, "/data/0/t-0/partition.metadata", row->text, strlen(row->text)));
+    CHECK_EQ(segments_after_start(&w), 1);
+    three_nodes_drop(&w);
+}
+
+/* The directory is also deleted if the leader has dropped that part of its log, and sends a snapshot. */
+TEST(deleted_topics, directory_is_deleted_after_a_snapshot)
+{
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 4, sets, 1);
+    create_topic_and_kill(&w);
+    delete_topic(&w);
+    three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
+    for (int i = 0; i < TRAILING + 200; i++)
+        three_nodes_set(&w, "retention.bytes", i % 2 ? "1000000" : "2000000");
+    CHECK_EQ(segments_after_start(&w), 0);
+    CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_quorum_installed), 1);
+    three_nodes_drop(&w);
+}
+
+/* ---- a restored backup ---- */
+
+struct disk_copy {
+    struct sim *sim;
+    int from, to;
+};
+
+static void copy_file(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    const struct disk_copy *c = arg;
+    void *bytes;
+    size_t got;
+
+    if (is_dir)
+        return;
+    bytes = malloc((size_t)size + 1);
+    CHECK_OK(sim_file_read(c->sim, c->from, path, 0, bytes, (size_t)size, &got));
+    CHECK_OK(sim_file_put(c->sim, c->to, path, bytes, got));
+    free(bytes);
+}
+
+static void copy_disk(struct sim *sim, int from, int to)
+{
+    struct disk_copy c = {sim, from, to};
+
+    sim_disk_new(sim, to);
+    sim_files(sim, from, "/meta", copy_file, &c);
+    sim_files(sim, from, "/data", copy_file, &c);
+}
+
+static void start_the_others(struct three_nodes *w)
+{
+    weir_node_start(w->v[1]);
+    start_node(w, 0);
+    three_nodes_run(w, 2000);
+    CHECK(sim_call(w->sim, w->client, LOOP_NET, three_nodes_client_dial, w));
+    three_nodes_run(w, 1000);
+}
+
+/* While a node is down, the controllers go back to a backup that is older than a topic. Their snapshot later passes the node's log, and
+ * lacks the topic as if it had been deleted. The node keeps what may be the last copy of its records. */
+TEST(deleted_topics, directory_is_kept_if_the_metadata_was_restored)
+{
+    enum { BACKUPS = 6 /* the first of two machines that only keep copies of disks */ };
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 4, sets, 1);
+    three_nodes_run(&w, 2000);
+    for (int i = 0; i < DOWN; i++) {
+        sim_node(w.sim, BACKUPS + i);
+        sim_crash(w.sim, BACKUPS + i, SIM_PROCESS);
+        copy_disk(w.sim, i + 1, BACKUPS + i);
+    }
+    create_topic_and_kill(&w);
+    for (int i = 0; i < DOWN; i++) {
+        weir_node_crash(w.v[i], SIM_PROCESS);
+        copy_disk(w.sim, BACKUPS + i, i + 1);
+    }
+    start_the_others(&w);
+    for (int i = 0; i < 60; i++) {
+        three_nodes_create_begin(&w, 0);
+        three_nodes_wait_created(&w, 0, 30000);
+    }
+    for (int i = 0; i < DOWN; i++) /* then they keep no entries before their snapshots */
+        weir_node_crash(w.v[i], SIM_PROCESS);
+    start_the_others(&w);
+    CHECK_EQ(segments_after_start(&w), 1);
+    CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_quorum_installed), 1);
+    three_nodes_drop(&w);
+}

@@ -249,6 +249,7 @@ class World:
                 "AssignReplicasToDirs": dict(Id=self.ghost["LogDirs"][0]),
                 "ListConfigResources": dict(ResourceTypes=TOPIC),
                 **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), voter),
+                "Scrub": dict(Action=1, FirstOffset=0),
                 "NodeStatus": dict(NodeId=self.node.id),
             }.get(api, {})}
 

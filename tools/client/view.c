@@ -394,11 +394,10 @@ static const char *voters_read(struct tool *t, struct client_route from, struct 
 
 /* ---- reading a view ---- */
 
-/* Returns false if it has reported an error. */
-static bool read_cluster_or_fail(struct tool *t, struct view *v)
+bool view_read_replicas(struct tool *t, struct view *v)
 {
+    *v = (struct view){.controller = -1};
     const struct client_call *failed = cluster_read(t, client_any(), v);
-
     return !failed || tool_response_or_fail(t, failed);
 }
 
@@ -407,7 +406,7 @@ bool view_read(struct tool *t, struct view *v)
     *v = (struct view){.controller = -1};
     if (session_is_controller(t))
         return read_view_from_controllers(t, v);
-    if (!read_cluster_or_fail(t, v))
+    if (!view_read_replicas(t, v))
         return false;
     const struct ListPartitionReassignmentsResponse *moves =
         tool_response_or_fail(t, list_reassignments(t, client_any()));
@@ -420,8 +419,7 @@ bool view_read(struct tool *t, struct view *v)
 
 bool view_read_all(struct tool *t, struct view *v)
 {
-    *v = (struct view){.controller = -1};
-    if (!read_cluster_or_fail(t, v))
+    if (!view_read_replicas(t, v))
         return false;
     const struct client_call *moves = list_reassignments(t, client_any());
     if (!moves->err)

@@ -65,15 +65,17 @@ struct view {
     int moving; /* partitions that are being reassigned */
 };
 
-/* Three ways to read a view. They differ in the parts that they require (x) and those that are optional (o):
+/* Four ways to read a view. They differ in the parts that they require (x) and those that are optional (o):
  *
  *                    brokers, partitions   moves   directories   voters   min_isr
+ *     view_read_replicas()    x                                                      to find the brokers of a partition
  *     view_read()             x              x          o                            to plan moves
  *     view_read_all()         x              o          o           o        o       to show the cluster
  *     view_poll()             x                                     x        x       while nodes restart
  *
  * A broker that doesn't report its directories is marked as silent. With --bootstrap-controller, view_read() gets only the
- * partitions that are being moved. The first two return false if they have reported an error. */
+ * partitions that are being moved. The first three return false if they have reported an error. */
+bool view_read_replicas(struct tool *t, struct view *out);
 bool view_read(struct tool *t, struct view *out);
 bool view_read_all(struct tool *t, struct view *out);
 /* Returns NULL, or the reason for the failure. Unlike the two above, it doesn't end the command. */

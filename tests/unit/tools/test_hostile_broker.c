@@ -165,6 +165,8 @@ static const struct {
     {"leader-election --election-type preferred --all-topic-partitions" BROKER},
     {"leader-election --election-type unclean --topic t --partition 0" BROKER},
     {"status" BROKER},
+    {"scrub" BROKER},
+    {"scrub --topic t --partition 0 --skip 0-5 --yes" BROKER},
     {"drain 1 --dry-run" BROKER},
     {"drain 1 --cancel --yes" BROKER},
     {"apply /topics --prune --yes" BROKER},
@@ -230,6 +232,25 @@ TEST(hostile_broker, endless_pagination_is_an_error)
 
     CHECK_EQ(run_command(&run, &broker, "topics --describe" BROKER), EXIT_FAILED);
     CHECK(broker.responses < 10);
+}
+
+static void without_scrub(int16_t key, void *response, struct arena *a)
+{
+    struct ApiVersionsResponse *out = response;
+
+    for (int i = 0; key == API_ApiVersions && i < out->api_keys.n; i++)
+        if (out->api_keys.v[i].api_key == API_Scrub)
+            out->api_keys.v[i] = out->api_keys.v[--out->api_keys.n];
+}
+
+/* Apache Kafka lacks the API Scrub, so `weir scrub` says that it needs weir. */
+TEST(hostile_broker, scrub_needs_weir)
+{
+    struct hostile_broker broker = {.edit = without_scrub};
+    struct run run = {0};
+
+    CHECK_EQ(run_command(&run, &broker, "scrub" BROKER), EXIT_FAILED);
+    CHECK(strstr(run.error, "needs weir") != NULL);
 }
 
 static void settings_twice(int16_t key, void *response, struct arena *a)

@@ -1,5 +1,6 @@
 /* Authorization, tested through the protocol: every API is sent to a node whose authorizer denies everything. */
 #include "broker/api/handlers.h"
+#include "broker/api/scrub.h"
 #include "broker/net/net.h"
 #include "broker/node/node.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -293,6 +294,7 @@ PLAIN(of_handshake, SaslHandshake) /* on a listener without SASL */
 PLAIN(of_token, SaslAuthenticate)
 PLAIN(of_voter, AddRaftVoter)
 PLAIN(of_status, NodeStatus)
+PLAIN(of_scrub, Scrub)
 PLAIN(of_log, NodeLog)
 PLAIN(of_replica, ReadReplica)
 PLAIN(of_no_voter, RemoveRaftVoter)
@@ -386,6 +388,7 @@ static const struct refused REFUSED[] = {
     {API_RemoveRaftVoter, -1, of_no_voter, CLUSTER_REFUSED},
     {API_NodeStatus, -1, of_status, CLUSTER_REFUSED},
     {API_ReadReplica, -1, of_replica, CLUSTER_REFUSED},
+    {API_Scrub, -1, of_scrub, CLUSTER_REFUSED},
     {API_NodeLog, -1, of_log, "\"errorCode\":31,\"lines\":\"\""},
 };
 enum { N_REFUSED = sizeof(REFUSED) / sizeof(REFUSED[0]) };
@@ -658,6 +661,41 @@ TEST(authorize, security_settings_need_alter_on_the_cluster)
     allow(w, "User:ANONYMOUS", OP_ALTER, RES_CLUSTER, "kafka-cluster");
     w->whole->node->authorizer = &refuses;
     CHECK_EQ(broker_settings_clear(w), 0);
+    w->whole->node->authorizer = NULL;
+    node_world_drop(w);
+}
+
+static enum err scrub_as(struct node_world *w, enum scrub_action action)
+{
+    REQUEST(Scrub);
+
+    *in = (struct ScrubRequest){.action = (int8_t)action, .topic = SLICE("t")};
+    w->whole->node->authorizer = &refuses;
+    return err_of_wire(((const struct ScrubResponse *)node_request(w, 0, -1, in))->error_code);
+}
+
+static void grant(struct node_world *w, enum acl_operation op, enum acl_resource type, const char *name)
+{
+    static const struct authorizer anonymous_is_super = {.super_users = "User:ANONYMOUS"};
+
+    w->whole->node->authorizer = &anonymous_is_super;
+    allow(w, "User:ANONYMOUS", op, type, name);
+}
+
+/* A scrub needs ALTER on the cluster. Giving up records also needs DELETE on their topic. */
+TEST(authorize, skipping_records_needs_delete_on_the_topic)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    grant(w, OP_DESCRIBE, RES_CLUSTER, "kafka-cluster");
+    CHECK_EQ(scrub_as(w, SCRUB_STATUS), E_OK);
+    CHECK_EQ(scrub_as(w, SCRUB_START), E_CLUSTER_AUTHORIZATION_FAILED);
+    grant(w, OP_ALTER, RES_CLUSTER, "kafka-cluster");
+    CHECK_EQ(scrub_as(w, SCRUB_START), E_OK);
+    CHECK_EQ(scrub_as(w, SCRUB_SKIP), E_TOPIC_AUTHORIZATION_FAILED);
+    grant(w, OP_DELETE, RES_TOPIC, "t");
+    CHECK_EQ(scrub_as(w, SCRUB_SKIP), E_INVALID_REQUEST); /* nothing is damaged */
     w->whole->node->authorizer = NULL;
     node_world_drop(w);
 }

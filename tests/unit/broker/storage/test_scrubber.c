@@ -1,4 +1,5 @@
-/* Tests of the regular search for damage, on a whole node with one serving loop. */
+/* Tests of the search for damage, on a whole node with one serving loop. */
+#include "broker/api/scrub.h"
 #include "broker/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 
@@ -104,6 +105,63 @@ TEST(scrubber, forgets_deleted_partitions)
     (void)node_request(w, 0, 5, in);
     node_run(w, INTERVAL_MS);
     CHECK(numbers(w).completed_ms > 0 && partitions_scrubbed(w) == 0);
+    node_world_drop(w);
+}
+
+static const struct ScrubResponse *send_scrub(struct node_world *w, enum scrub_action action)
+{
+    struct ScrubRequest *in = node_in(w, 0, API_Scrub);
+
+    in->action = (int8_t)action;
+    return node_request(w, 0, -1, in);
+}
+
+/* A request loads the partitions that it needs. Repeating it adds no work, and it works while the regular pass is turned off. */
+TEST(scrubber, repeated_requests_add_no_work)
+{
+    struct node_world *w = begin("log.scrub.interval.ms=0");
+    const struct ScrubResponse *out;
+
+    CHECK_OK(sim_file_flip(w->sim, 1, "/data/0/t-3/00000000000000000000.log", 3 * BATCH_BYTES / 2, 1));
+    sim_disk_slow(w->sim, 1, "/data/0/t-", 100 * NS_PER_MS, SIM_FOREVER);
+    for (int i = 0; i < 10; i++)
+        CHECK_EQ(send_scrub(w, SCRUB_START)->partitions_left, PARTITIONS);
+    node_run(w, 3 * INTERVAL_MS);
+    out = send_scrub(w, SCRUB_STATUS);
+    CHECK(out->partitions_left == 0 && partitions_scrubbed(w) == PARTITIONS && out->findings.n == 1);
+    CHECK(out->findings.v[0].partition == 3 && out->findings.v[0].outcome == SCRUB_LOST);
+    CHECK(out->findings.v[0].first_offset == 1 && out->findings.v[0].last_offset == 1);
+    node_world_drop(w);
+}
+
+/* A scrub that reads without a pause doesn't keep retention from deleting segments of the same log. */
+TEST(scrubber, gives_way_to_retention)
+{
+    static const struct node_setting small = {"internal.segment.bytes", "60000"};
+    struct node_world *w = begin("log.scrub.io.max.bytes.per.second=9223372036854775807");
+    struct DeleteRecordsRequest_DeleteRecordsPartition partition = {.offset = 1};
+    struct DeleteRecordsRequest_DeleteRecordsTopic topic = {.name = SLICE("u"),
+                                                            .partitions = {.v = &partition, .n = 1}};
+    struct DeleteRecordsRequest *in;
+    struct ScrubRequest *start;
+
+    CHECK_EQ(node_topic(w, "u", 1, &small, 1), 0);
+    for (int i = 0; i < 100; i++)
+        CHECK_EQ(node_produce(w, "u", 0, &(struct node_batch){.producer_id = -1, .n = 1, .fill = BATCH_BYTES})
+                     ->error_code,
+                 0);
+    sim_disk_slow(w->sim, 1, "/data/0/u-0", 100 * NS_PER_MS, SIM_FOREVER);
+    start = node_in(w, 0, API_Scrub);
+    start->action = SCRUB_START;
+    start->topic = topic.name;
+    (void)node_request(w, 0, -1, start);
+    in = node_in(w, 0, API_DeleteRecords);
+    in->topics.v = &topic;
+    in->topics.n = 1;
+    (void)node_request(w, 0, -1, in);
+    node_run(w, 3000);
+    CHECK_EQ(sim_file_size(w->sim, 1, "/data/0/u-0/00000000000000000000.log"), -1);
+    CHECK_EQ(send_scrub(w, SCRUB_STATUS)->partitions_left, 1);
     node_world_drop(w);
 }
 

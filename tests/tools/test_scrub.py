@@ -1,0 +1,133 @@
+"""`weir scrub`: it finds damage under running nodes, shows what becomes of it, and gives up records that no replica has."""
+import os
+
+import pytest
+from confluent_kafka import TopicPartition
+
+from harness import clients
+from harness.disks import Image
+from harness.node import Node
+from harness.replica_files import NotWhole, compare_replicas, flip_bit, read_replica
+from harness.wait import LIMIT, until
+from interop.command_lines import CLASSES
+from tools.support import on_terminal, write_json
+
+pytestmark = pytest.mark.asan
+
+RECORDS, DAMAGED = 24, 4  # the first segment has the first ten
+SKIP = f"scrub --topic t --partition 0 --skip {DAMAGED}-{DAMAGED}"
+
+
+def value(offset):
+    return f"record {offset:03} ".encode().ljust(100000, b".")
+
+
+def fill_topic(brokers, replicas):
+    """Makes the partition t-0, with three segments and a batch for each record."""
+    clients.create_topic(brokers, "t", assignment=[replicas], config={"segment.bytes": 1 << 20})
+    producer = clients.producer(brokers, {"acks": "all"})
+    for offset in range(RECORDS):
+        producer.produce("t", value(offset))
+        assert producer.flush(LIMIT) == 0
+
+
+def directory_of(node):
+    return next(node.data.glob("**/t-0"))
+
+
+def damage(node):
+    batch = read_replica(directory_of(node))[DAMAGED]
+    with batch.path.open("r+b") as segment:
+        flip_bit(segment, batch.at + 1000)
+
+
+def finding(broker, outcome):
+    return {"topic": "t", "partition": 0, "broker": broker, "firstOffset": DAMAGED, "lastOffset": DAMAGED, "outcome": outcome}
+
+
+def consume(brokers, n):
+    consumer = clients.consumer(brokers)
+    consumer.assign([TopicPartition("t", 0, 0)])
+    messages = consumer.consume(n, LIMIT)
+    consumer.close()
+    return [message.error() or message.value() for message in messages]
+
+
+def test_a_flipped_bit_is_found_and_repaired(cluster):
+    fill_topic(cluster, [1, 2, 3])
+    assert cluster.weir("scrub").stdout == "Scrubbed 3 replicas: no damage was found.\n"
+    damage(cluster.node(1))
+    assert cluster.json("scrub --broker 2") == {"findings": [], "incomplete": [], "replicas": 1}
+    assert cluster.json("scrub") == {"findings": [finding(1, "repaired")], "incomplete": [], "replicas": 3}
+    assert compare_replicas([directory_of(node) for node in cluster.nodes]) == RECORDS
+    shown = on_terminal(cluster, "scrub --topic t --partition 0")
+    assert "3 of 3 replicas" in shown and shown.endswith("no damage was found.\n")
+
+
+def test_a_broker_that_is_down_is_named_and_may_have_the_records(cluster):
+    fill_topic(cluster, [1, 2])
+    cluster.node(2).stop()
+    until("broker 2 is fenced", lambda: "broker 2 is incomplete: it is down" in cluster.weir("scrub", code=1).stdout)
+    damage(cluster.node(1))
+    assert "t-0 on broker 1, offsets 4-4: damaged" in cluster.weir("scrub --timeout 0", code=1).stdout
+    assert "broker 2 may still have these records" in on_terminal(cluster, SKIP, typed="n\n", code=1)
+    cluster.node(2).start()
+    until("broker 1 is repaired", lambda: read_replica(directory_of(cluster.node(1))), ignore=NotWhole)
+    assert consume(cluster, RECORDS) == [value(offset) for offset in range(RECORDS)]
+
+
+@pytest.mark.java
+def test_lost_records_are_reported_and_passed_over_after_skip(cluster, kafka_tools):
+    """The consumers of librdkafka and of Java get all other records, and so does a new replica."""
+    rest = [value(offset) for offset in range(RECORDS) if offset != DAMAGED]
+    fill_topic(cluster, [1])
+    assert "nothing was skipped" in cluster.weir(SKIP, code=1).stderr
+    damage(cluster.node(1))
+    assert cluster.json("scrub", code=1)["findings"] == [finding(1, "lost")]
+    assert "Nothing was changed" in cluster.weir(SKIP, "--dry-run").stdout
+    assert f"    weir {SKIP}\n" in cluster.weir("scrub --topic t", code=1).stdout
+
+    assert "now pass over the lost records at offsets 4-4 of t-0" in on_terminal(cluster, SKIP, typed="y\n")
+    assert consume(cluster, len(rest)) == rest
+    java = kafka_tools(CLASSES["console-consumer"], "--bootstrap-server", cluster.bootstrap, "--topic", "t", "--partition", "0",
+                       "--offset", "earliest", "--max-messages", str(len(rest)))
+    assert java.stdout.encode().splitlines() == rest
+    plan = write_json(cluster.dir / "plan.json", {"version": 1, "partitions": [{"topic": "t", "partition": 0, "replicas": [1, 2]}]})
+    cluster.weir("reassign-partitions --execute", "--reassignment-json-file", plan)
+    until("broker 2 is in sync", lambda: 2 in clients.partitions(cluster, "t")[0].isrs)
+    assert compare_replicas([directory_of(cluster.node(i)) for i in (1, 2)]) == RECORDS
+    cluster.weir("scrub")
+
+
+@pytest.mark.root
+def test_the_disk_counts_and_not_the_page_cache(tmp_path):
+    """A damaged page in the cache is dropped, because the disk has the right bytes. Damage below a sound page is found."""
+    def flip_on_disk():
+        with disk.file.open("r+b") as image:
+            flip_bit(image, position)
+
+    with Image(tmp_path / "disk", 64) as disk:
+        node = Node(tmp_path / "node")
+        node.data = disk.path / "data"
+        fill_topic(node.start(), [1])
+        with read_replica(directory_of(node))[DAMAGED].path.open("rb", 0) as segment:
+            os.fsync(segment.fileno())
+            position = disk.file.read_bytes().index(value(DAMAGED)[:10])
+            flip_on_disk()
+            os.posix_fadvise(segment.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            assert value(DAMAGED) not in segment.read()
+        flip_on_disk()
+        assert node.json("scrub")["findings"] == []
+        assert consume(node, RECORDS) == [value(offset) for offset in range(RECORDS)]
+
+        flip_on_disk()
+        assert node.json("scrub", code=1)["findings"] == [finding(1, "lost")]
+        node.stop()
+
+
+@pytest.mark.parametrize("flags, message, code", [("--skip 1-2", "needs --topic and --partition", 2),
+                                                  ("--topic t --partition 0 --skip 2-1", "the first and the last offset", 2),
+                                                  ("--topic none", "there is no topic none", 1),
+                                                  ("--broker 9", "there is no such broker", 1)])
+def test_wrong_arguments_are_explained(node, flags, message, code):
+    assert message in node.weir("scrub " + flags, code=code).stderr

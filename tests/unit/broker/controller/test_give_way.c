@@ -1,0 +1,187 @@
+/* Three whole nodes, of which one ails: clients are served again soon. tests/unit/metadata/test_give_way.c tests the rules. */
+#include "tests/unit/broker/support/replicated_topic.h"
+
+/* Until acks=all succeeds again. A hang is found after log.dir.hang.timeout.ms, and an active controller then needs 2 s to hand over. */
+enum { FULL_MS = 1000, HANGING_MS = 9000, CUT_MS = 6000 };
+
+struct world {
+    struct three_nodes nodes;
+    struct uuid topic;
+    int sick;    /* the index of the node that ails */
+    int witness; /* of another one, whose metadata the test reads */
+};
+
+static const struct image_partition *partition(const struct world *w)
+{
+    return image_partition(
+        image_topic_by_id(control_image(weir_node_control(w->nodes.v[w->witness])), w->topic), 0);
+}
+
+static bool is_sick_node_in_isr(void *arg)
+{
+    const struct world *w = arg;
+
+    return ids_has(partition_isr(partition(w)), w->sick + 1);
+}
+
+/* Sends one batch with acks=all to the leader. A client that hears nothing gives up when the metadata names another leader. */
+static bool produce(struct world *w)
+{
+    struct three_nodes *n = &w->nodes;
+    int i = partition(w)->leader - 1;
+    struct ProduceRequest *in = three_nodes_produce_in(n, i, w->topic, 0, -1, 40); /* more than a page */
+    const struct ProduceResponse *out;
+
+    in->timeout_ms = 30000;
+    three_nodes_send(n, i, in);
+    do
+        three_nodes_run(n, 20);
+    while (!n->responded[i] && partition(w)->leader == i + 1);
+    out = n->requests[i].out;
+    return n->responded[i] && out && out->responses.v[0].partition_responses.v[0].error_code == 0;
+}
+
+/* Produces for that long, and returns the longest time without an acknowledgement. */
+static int64_t longest_gap_ms(struct world *w, int64_t ms)
+{
+    struct sim *sim = w->nodes.sim;
+    int64_t last = sim_now(sim), end = last + ms * NS_PER_MS, longest = 0;
+
+    while (sim_now(sim) < end) {
+        bool acknowledged = produce(w);
+
+        if (sim_now(sim) - last > longest)
+            longest = sim_now(sim) - last;
+        if (acknowledged)
+            last = sim_now(sim);
+    }
+    return longest / NS_PER_MS;
+}
+
+struct roles {
+    bool leads;    /* the sick node leads the partition */
+    bool controls; /* it is the active controller */
+};
+static const struct roles ROLES[] = {{true, false}, {true, true}, {false, false}, {false, true}};
+
+/* Topic t has three replicas, needs two of them, and syncs each append. Node 0 leads it. */
+static void create_topic(struct world *w)
+{
+    w->witness = (w->sick + 1) % N;
+    w->topic = three_nodes_topic(&w->nodes, 1, N, SETTING_MIN_ISR, "2");
+    three_nodes_set(&w->nodes, "log.durable", "true");
+    three_nodes_run(&w->nodes, 100);
+}
+
+static void world_init(struct world *w, struct roles roles)
+{
+    w->sick = roles.leads ? 0 : 1;
+    for (uint64_t seed = 1;; seed++) {
+        three_nodes_init(&w->nodes, seed);
+        if ((three_nodes_leader(&w->nodes) == w->sick) == roles.controls)
+            break;
+        three_nodes_drop(&w->nodes);
+    }
+    create_topic(w);
+    CHECK(produce(w));
+}
+
+static void fill_disk(struct world *w, int i)
+{
+    sim_disk_limit(w->nodes.sim, i + 1, sim_disk_used(w->nodes.sim, i + 1));
+}
+
+static int64_t count_log_lines(const struct world *w, enum trace_id id)
+{
+    int64_t n = 0;
+
+    for (int i = 0; i < N; i++)
+        n += three_nodes_log_count(&w->nodes, i, id);
+    return n;
+}
+
+/* A node whose disk is full, metadata and all, gives way with one change and one log line. It returns when it has room again. */
+TEST_EACH(sick_node, a_full_disk_costs_clients_a_moment, ROLES)
+{
+    struct world w;
+    int32_t epoch;
+
+    world_init(&w, *row);
+    epoch = partition(&w)->partition_epoch;
+    fill_disk(&w, w.sick);
+    CHECK(longest_gap_ms(&w, 10000) < FULL_MS);
+    CHECK(!is_sick_node_in_isr(&w));
+    CHECK_EQ(partition(&w)->partition_epoch, epoch + 1);
+    CHECK_EQ(count_log_lines(&w, TR_replicas_gave_way), 1);
+    sim_disk_limit(w.nodes.sim, w.sick + 1, -1);
+    CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
+    three_nodes_drop(&w.nodes);
+}
+
+/* A node whose disk hangs, metadata and all, gives way. It returns when the disk works again. */
+TEST_EACH(sick_node, a_hanging_disk_costs_clients_a_few_seconds, ROLES)
+{
+    struct world w;
+
+    world_init(&w, *row);
+    sim_disk_slow(w.nodes.sim, w.sick + 1, "/", SIM_FOREVER, sim_now(w.nodes.sim) + 15 * NS_PER_S);
+    CHECK(longest_gap_ms(&w, 14000) < HANGING_MS);
+    CHECK(!is_sick_node_in_isr(&w));
+    CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
+    three_nodes_drop(&w.nodes);
+}
+
+/* A broker finds its disk full when a write fails. So if all disks are full, each replica leads at most once, and then nothing moves. */
+TEST(sick_node, the_partition_comes_to_rest_if_all_disks_are_full)
+{
+    struct world w;
+    int32_t epoch;
+
+    world_init(&w, ROLES[0]);
+    for (int i = 0; i < N; i++)
+        fill_disk(&w, i);
+    CHECK(longest_gap_ms(&w, 10000) >= 10000);
+    CHECK(partition(&w)->leader_epoch < N && partition(&w)->n_isr == N);
+    epoch = partition(&w)->partition_epoch;
+    CHECK(longest_gap_ms(&w, 30000) >= 30000);
+    CHECK_EQ(partition(&w)->partition_epoch, epoch);
+    for (int i = 0; i < N; i++)
+        sim_disk_limit(w.nodes.sim, i + 1, -1);
+    CHECK(longest_gap_ms(&w, 10000) < FULL_MS);
+    three_nodes_drop(&w.nodes);
+}
+
+/* The followers can't reach the leader's listener, while its connections to the controller work. It hands over, and isn't preferred again. */
+TEST(sick_node, an_unreachable_leader_hands_over_for_good)
+{
+    static const char *const own[N] = {"advertised.listeners=PLAINTEXT://10.0.0.1:9999",
+                                       "leader.imbalance.check.interval.seconds=5",
+                                       "leader.imbalance.check.interval.seconds=5"};
+    struct world w = {.sick = 0};
+
+    three_nodes_init_each(&w.nodes, 1, own);
+    create_topic(&w);
+    CHECK(longest_gap_ms(&w, 10000) < CUT_MS);
+    three_nodes_run(&w.nodes, 60000);
+    CHECK(!is_sick_node_in_isr(&w));
+    CHECK_EQ(partition(&w)->partition_epoch, 1);
+    CHECK(count_log_lines(&w, TR_isr_proposed) <= 1);
+    three_nodes_drop(&w.nodes);
+}
+
+/* If the network between the leader and one follower is cut, the follower leaves the ISR, and returns when the network does. */
+TEST(sick_node, a_follower_that_is_cut_off_does_not_unseat_the_leader)
+{
+    struct world w;
+
+    world_init(&w, ROLES[0]);
+    w.witness = three_nodes_leader(&w.nodes);
+    w.sick = N - w.witness;
+    sim_partition(w.nodes.sim, 1, w.sick + 1, true);
+    CHECK(longest_gap_ms(&w, 10000) < CUT_MS);
+    CHECK(!is_sick_node_in_isr(&w));
+    sim_heal(w.nodes.sim);
+    CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
+    CHECK_EQ(partition(&w)->leader_epoch, 0);
+    three_nodes_drop(&w.nodes);
+}

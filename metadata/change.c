@@ -356,7 +356,8 @@ static int32_t elect_clean_leader(const struct changer *c, const struct change *
 
     if (best == NOBODY || (ch->election == ELECT_PREFERRED && best == ch->replicas.v[0]))
         return best;
-    if (is_candidate(c, ch, among, ch->old.leader) && !is_healthier(c, ch, best, ch->old.leader))
+    if (is_candidate(c, ch, among, ch->old.leader) &&
+        (ch->keeps_leader || !is_healthier(c, ch, best, ch->old.leader)))
         return ch->old.leader;
     return best;
 }
@@ -428,7 +429,7 @@ static bool must_elect_from_elr(const struct changer *c, const struct change *ch
 {
     int32_t in_isr, in_elr;
 
-    if (!c->elr || ch->isr.n >= c->min_isr ||
+    if (!c->elr || ch->keeps_leader || ch->isr.n >= c->min_isr ||
         !ailments_blocks_follower(c->out->rules->ailments, &ch->old, ch->old.leader))
         return false;
     in_isr = best_candidate(c, ch, ch->isr);

@@ -65,6 +65,7 @@ struct change {
     struct ids removing;
     struct ids adding;
     bool recovering;
+    bool keeps_leader;  /* the leader doesn't hand over because of its health */
     int32_t dir_broker; /* the broker whose replica is in `dir` now, or NOBODY */
     struct uuid dir;
     int32_t

@@ -90,10 +90,15 @@ static enum err alter_partition_isr(struct changer *c, int32_t broker, const alt
     if (err)
         return err;
     ch.isr = isr.ids;
+    ch.keeps_leader = true;
     if (!changer_filter_proposal(c, &ch))
         return E_INELIGIBLE_REPLICA;
     ch.recovering = a->leader_recovery_state == RECOVERING;
-    if (changer_emit_change(c, &ch) && ch.now.leader != broker)
+    (void)changer_emit_change(c, &ch);
+    /* An ailing leader hands over in a second record, so that the log shows each new leader in the ISR before it is elected. */
+    if (ailments_any(c->out->rules->ailments) && changer_begin_change(c, a->partition_index, &ch))
+        (void)changer_emit_change(c, &ch);
+    if (ch.now.leader != broker)
         return E_NEW_LEADER_ELECTED;
     out->leader_id = ch.now.leader;
     out->leader_epoch = ch.now.leader_epoch;

@@ -170,7 +170,7 @@ TEST(give_way, min_isr_may_need_a_damaged_follower)
     cluster_stop(&c);
 }
 
-/* An ailing leader stays while no other replica is in sync, and hands over with the change that adds one. */
+/* An ailing leader stays while no other replica is in sync, and hands over right after the change that adds one. */
 TEST(give_way, a_healthy_replica_leads_as_soon_as_it_joins)
 {
     struct cluster c;
@@ -181,6 +181,7 @@ TEST(give_way, a_healthy_replica_leads_as_soon_as_it_joins)
     CHECK_STR(give_way(&c), "1 2 3/1 L1 E0");
     CHECK_EQ(propose(&c, "13"), E_NEW_LEADER_ELECTED);
     CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/3 L3 E1");
+    CHECK_EQ(cluster_part(&c, "t", 0)->partition_epoch, 3);
     cluster_stop(&c);
 }
 

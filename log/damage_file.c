@@ -38,6 +38,8 @@ void log_note_damage(struct log *log, struct offset_range r)
     const struct log_env_config *config = &log->env->config;
     struct offset_range known;
 
+    if (log->promised)
+        TRACE(log->env->io, metadata_log_damaged, (long long)r.first);
     r.first = r.first > log->start ? r.first : log->start;
     r.end = r.end < log->end ? r.end : log->end;
     known = ranges_next(log_damage(log), r.first);

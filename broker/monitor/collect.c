@@ -7,7 +7,9 @@
 #include "broker/monitor/group_lag.h"
 #include "broker/monitor/system.h"
 #include "broker/net/net.h"
+#include "broker/registration/ailment_reports.h"
 #include "broker/replica/partitions.h"
+#include "broker/replica/repair.h"
 #include "broker/storage/scrubber.h"
 #include "broker/storage/store.h"
 #include <stdio.h>
@@ -40,6 +42,7 @@ struct share {
     struct net_loop **nets;
     int n_nets;
     struct quorum_view quorum;
+    struct ailment_summary ailments;
 
     /* filled in by a loop with connections */
     struct net_counts counts; /* without the topics */
@@ -52,6 +55,7 @@ struct share {
     int n_followers;
     uint64_t replicated_bytes;
     struct scrub_numbers scrub;
+    struct damage_numbers damage;
     bool offline[DIRS_MAX];
 
     /* The lag of the consumer groups, collected from the serving loops and from other brokers. */
@@ -106,6 +110,7 @@ static void collect_on_control_loop(struct msg *msg)
     s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
     s->quorum = control_quorum_view(n->control);
+    s->ailments = ailment_reports_summary(n->ailments, &s->arena);
     loop_return(&s->msg);
 }
 
@@ -138,6 +143,7 @@ static void collect_loaded_partition(struct share *s, const struct partition *p,
 {
     const struct replication *r = partition_replication(p);
 
+    damage_numbers_add(&s->damage, out->topic, p);
     out->leads = r->role == ROLE_LEADER;
     out->start = log_start(partition_log(p));
     out->end = log_end(partition_log(p));
@@ -205,6 +211,7 @@ static void collect_on_serving_loop(struct share *s)
     int n_dirs = config_log_dirs(s->owner->node->config).n;
 
     s->at = 0;
+    s->damage.found = partitions_damage_found(s->owner->partitions);
     s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
     s->scrub = store_scrub_numbers(s->owner->store);
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
@@ -438,6 +445,17 @@ static void merge_system_numbers(struct numbers *n, const struct system_numbers 
     memcpy(n->dirs, s->dirs, (size_t)s->n_dirs * sizeof(*s->dirs));
 }
 
+static void merge_ailments(struct numbers *n, const struct ailment_summary *a)
+{
+    n->unreachable_leaders = a->unreachable_leaders;
+    for (struct dir_numbers *d = n->dirs; d < n->dirs + n->n_dirs; d++)
+        for (int i = 0; i < a->n_dirs; i++)
+            if (strcmp(a->dirs[i].path, d->path) == 0) {
+                d->full = a->dirs[i].full;
+                d->hanging = a->dirs[i].hanging;
+            }
+}
+
 static void events_read(struct node *node, struct numbers *n)
 {
     const struct trace *t = io_trace(node->io);
@@ -453,7 +471,7 @@ static void merge_shares(struct collection *c)
     struct numbers *n = &c->numbers;
     struct node *node = c->of->node;
     int apis = 1, errors = 1, partitions = 1;
-    const struct share *owner = NULL;
+    const struct share *owner = NULL, *control = NULL;
 
     list_each (it, &c->shares) {
         const struct share *s = container_of(it, struct share, link);
@@ -475,14 +493,16 @@ static void merge_shares(struct collection *c)
         }
         merge_request_counts(c, s);
         merge_followers(n, s);
+        damage_numbers_merge(&n->damage, &s->damage);
         n->replicated_bytes += s->replicated_bytes;
         n->scrubbed_bytes += s->scrub.bytes;
         if (s->owner && (!owner || s->scrub.completed_ms < n->scrub_completed_ms))
             n->scrub_completed_ms = s->scrub.completed_ms;
         owner = s->owner ? s : owner;
-        if (s->n_nets)
-            n->quorum = s->quorum;
+        control = s->n_nets ? s : control;
     }
+    if (control)
+        n->quorum = control->quorum;
     if (atomic_load(&c->of->quorum_lost))
         n->quorum.leader = -1;
     topics_merge(c, partitions);
@@ -490,6 +510,8 @@ static void merge_shares(struct collection *c)
         merge_system_numbers(n, system_numbers(c->of->system));
     for (int i = 0; owner && i < n->n_dirs; i++)
         n->dirs[i].offline = owner->offline[i];
+    if (control)
+        merge_ailments(n, &control->ailments);
     events_read(node, n);
     n->heap_bytes = heap_used(node->heap);
     n->request_bytes = (size_t)net_budget_used(node->net_shared);

@@ -5,7 +5,22 @@
 #include <inttypes.h>
 
 enum metric_type { COUNTER, GAUGE, HISTOGRAM };
-enum metric_scope { NODE, BUILD, API, ERROR, LOOP, DIR, EVENT, VOTER, FOLLOWER, TOPIC, GROUP, PARTITION };
+enum metric_scope {
+    NODE,
+    BUILD,
+    API,
+    ERROR,
+    LOOP,
+    DIR,
+    EVENT,
+    VOTER,
+    FOLLOWER,
+    LEADER,
+    LOST,
+    TOPIC,
+    GROUP,
+    PARTITION
+};
 
 enum metric_id {
 #define METRIC(name, ...) METRIC_##name,
@@ -38,6 +53,8 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [EVENT] = n->n_events,
                           [VOTER] = n->quorum.leader == n->node_id ? n->quorum.n_voters : 0,
                           [FOLLOWER] = n->n_followers,
+                          [LEADER] = n->unreachable_leaders.n,
+                          [LOST] = n->damage.n_lost,
                           [TOPIC] = n->n_topics,
                           [GROUP] = n->n_groups,
                           [PARTITION] = e->partitions ? n->n_partitions : 0};
@@ -57,6 +74,7 @@ static double series_value(const struct exposition *e, enum metric_id id, int i)
     const struct dir_numbers *d = scope == DIR ? &n->dirs[i] : NULL;
     const struct event_numbers *v = scope == EVENT ? &n->events[i] : NULL;
     const struct follower_numbers *f = scope == FOLLOWER ? &n->followers[i] : NULL;
+    const struct lost_range *r = scope == LOST ? &n->damage.lost[i] : NULL;
     const struct topic_numbers *t = scope == TOPIC ? &n->topics[i] : NULL;
     const struct group_numbers *g = scope == GROUP ? &n->groups[i] : NULL;
     const struct partition_numbers *p = scope == PARTITION ? &n->partitions[i] : NULL;
@@ -102,6 +120,13 @@ static void write_number_label(struct bytes *to, const char *name, int32_t value
     bytes_printf(to, "%s%s=\"%d\"", to->p[to->len - 1] == '{' ? "" : ",", name, value);
 }
 
+static void write_lost_labels(struct bytes *to, const struct lost_range *r)
+{
+    write_label(to, "topic", r->topic);
+    write_number_label(to, "partition", r->index);
+    bytes_printf(to, ",offsets=\"%" PRId64 "-%" PRId64 "\"", r->offsets.first, r->offsets.end - 1);
+}
+
 static struct slice api_name(int16_t key)
 {
     return SLICE(proto_api(key)->name);
@@ -138,6 +163,12 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
         break;
     case FOLLOWER:
         write_number_label(to, "broker", n->followers[i].broker);
+        break;
+    case LEADER:
+        write_number_label(to, "broker", n->unreachable_leaders.v[i]);
+        break;
+    case LOST:
+        write_lost_labels(to, &n->damage.lost[i]);
         break;
     case TOPIC:
         write_label(to, "topic", n->topics[i].name);

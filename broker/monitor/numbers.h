@@ -2,6 +2,7 @@
  * status.c into the status page. Memory: all of it, names included, belongs to the collection (collect.h). */
 #pragma once
 #include "broker/metrics/net_counts.h"
+#include "broker/monitor/damage.h"
 #include "metadata/image.h"
 #include "quorum/quorum.h"
 
@@ -50,7 +51,7 @@ struct follower_numbers {
 
 struct dir_numbers {
     const char *path;
-    bool offline;
+    bool offline, full, hanging;
     bool known; /* its space could be read */
     int64_t bytes;
     int64_t free;
@@ -129,6 +130,8 @@ struct numbers {
     uint64_t scrubbed_bytes;
     int64_t scrub_completed_ms; /* of the loop whose last pass is oldest; 0: one has completed none */
     int led, under_replicated, under_min_isr, at_min_isr;
+    struct damage_numbers damage;
+    struct ids unreachable_leaders;
 
     struct group_numbers *groups;
     int n_groups;

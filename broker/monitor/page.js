@@ -127,9 +127,19 @@ function problems(s) {
       const disk = `${d.path} of node ${n.id}`, full = diskFinding(s, d);
       if (d.offline)
         add('DISK_FAILED', disk, {names: disk});
+      else if (d.hanging || d.full)
+        add(d.hanging ? 'DIRECTORY_HANGS' : 'DIRECTORY_FULL', disk, {names: disk});
       else if (full)
         add(full, disk, {names: `${disk}, ${percentUsed(d)} %`});
     }
+    for (const {topic, partition, offsets} of n.lost ?? []) {
+      const range = `offsets ${offsets} of ${topic}-${partition}`;
+      add('RECORDS_LOST', range, {names: range, detail: `--topic ${topic} --partition ${partition} --skip ${offsets}`});
+    }
+    if (n.inRepair)
+      add('REPLICAS_IN_REPAIR', n.id, {n: n.inRepair, names: `on broker ${n.id}`});
+    if (n.unreachable?.length)
+      add('LEADER_UNREACHABLE', n.id, {names: `broker ${n.id} from ${list(n.unreachable.map(id => `broker ${id}`))}`});
     if (n.late?.length)
       add('THREAD_LATE', n.id, {names: n.id, detail: n.late.join(', ')});
   }
@@ -173,7 +183,7 @@ function drawTraffic(up) {
 
 function drawDisk(s, d) {
   return el('div', {className: 'disk'},
-    el('div', {}, el('span', {title: d.path}, d.path), el('span', {}, d.offline ? 'failed' : `${text(bytes(d.free))} free`)),
+    el('div', {}, el('span', {title: d.path}, d.path), el('span', {}, d.offline ? 'failed' : d.hanging ? 'hangs' : `${text(bytes(d.free))} free`)),
     el('progress', {className: diskFinding(s, d) ? 'warn' : '', max: 100, value: percentUsed(d)}));
 }
 

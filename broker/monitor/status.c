@@ -1,6 +1,7 @@
 #include "broker/monitor/status.h"
 #include "base/version.h"
 #include "broker/monitor/findings.h"
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- the cluster ---- */
@@ -167,8 +168,29 @@ static void dirs_write(struct json *j, const struct numbers *n)
         json_open(j, NULL, '{');
         json_str(j, "path", n->dirs[i].path);
         json_bool(j, "offline", n->dirs[i].offline);
+        json_bool(j, "full", n->dirs[i].full);
+        json_bool(j, "hanging", n->dirs[i].hanging);
         json_int(j, "size", n->dirs[i].bytes);
         json_int(j, "free", n->dirs[i].free);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+/* The offsets are a text, because JavaScript would round large numbers. */
+static void damage_write(struct json *j, const struct damage_numbers *d)
+{
+    json_int(j, "inRepair", d->replicas_in_repair);
+    json_open(j, "lost", '[');
+    for (const struct lost_range *r = d->lost; r < d->lost + d->n_lost; r++) {
+        char offsets[48];
+
+        snprintf(offsets, sizeof(offsets), "%lld-%lld", (long long)r->offsets.first,
+                 (long long)r->offsets.end - 1);
+        json_open(j, NULL, '{');
+        json_text(j, "topic", r->topic);
+        json_int(j, "partition", r->index);
+        json_str(j, "offsets", offsets);
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -264,6 +286,8 @@ void status_write_node(struct json *j, const struct numbers *n)
         if (n->loops[i].late)
             json_str(j, NULL, n->loops[i].name);
     json_close(j, ']');
+    ids_write(j, "unreachable", n->unreachable_leaders.v, n->unreachable_leaders.n);
+    damage_write(j, &n->damage);
     dirs_write(j, n);
     traffic_write(j, n);
     groups_write(j, n);

@@ -50,6 +50,7 @@ void report_directory_failed(struct node *node, struct uuid dir); /* may be repe
 
 struct directory_health {
     struct uuid dir;
+    const char *path; /* as in log.dirs; lives as long as the node */
     bool full, hanging;
     bool blocked; /* a serving loop doesn't run, so this directory's partitions may stand still too */
 };

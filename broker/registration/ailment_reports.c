@@ -1,7 +1,24 @@
 #include "broker/registration/ailment_reports.h"
 #include "base/trace.h"
+#include "base/vector.h"
 #include "metadata/ailments.h"
 #include "proto_gen.h"
+
+struct unreachable_leader {
+    int32_t id;
+    int n_loops; /* that can't fetch from it */
+};
+
+struct ailment_reports {
+    struct io *io;
+    struct heap *heap;
+    struct loop *loop;
+    VECTOR(struct directory_health) directories;
+    VECTOR(struct unreachable_leader) leaders;
+    struct map damaged; /* partition id → struct damage_report, oldest first */
+    void (*changed)(void *arg);
+    void *arg;
+};
 
 /* ---- receiving ---- */
 
@@ -66,7 +83,7 @@ static void report_receive(struct msg *msg)
     a->changed(a->arg);
 }
 
-/* ---- heartbeats ---- */
+/* ---- reading ---- */
 
 bool ailment_reports_any(const struct ailment_reports *a)
 {
@@ -88,12 +105,13 @@ static void fill_directories(const struct ailment_reports *a, struct arena *aren
     }
 }
 
-static void fill_leaders(const struct ailment_reports *a, struct arena *arena,
-                         struct BrokerHeartbeatRequest *out)
+static int32_t *copy_leader_ids(const struct ailment_reports *a, struct arena *arena)
 {
-    out->unreachable_leaders.v = arena_alloc(arena, (size_t)a->leaders.n * sizeof(int32_t));
+    int32_t *ids = arena_alloc(arena, (size_t)a->leaders.n * sizeof(*ids));
+
     for (int i = 0; i < a->leaders.n; i++)
-        out->unreachable_leaders.v[out->unreachable_leaders.n++] = a->leaders.v[i].id;
+        ids[i] = a->leaders.v[i].id;
+    return ids;
 }
 
 static void fill_replicas(const struct ailment_reports *a, struct arena *arena,
@@ -118,8 +136,20 @@ void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
     if (!ailment_reports_any(a))
         return;
     fill_directories(a, arena, out);
-    fill_leaders(a, arena, out);
     fill_replicas(a, arena, out);
+    out->unreachable_leaders.v = copy_leader_ids(a, arena);
+    out->unreachable_leaders.n = a->leaders.n;
+}
+
+struct ailment_summary ailment_reports_summary(const struct ailment_reports *a, struct arena *arena)
+{
+    struct directory_health *dirs = arena_alloc(arena, (size_t)a->directories.n * sizeof(*dirs));
+
+    for (int i = 0; i < a->directories.n; i++)
+        dirs[i] = a->directories.v[i];
+    return (struct ailment_summary){.dirs = dirs,
+                                    .n_dirs = a->directories.n,
+                                    .unreachable_leaders = {copy_leader_ids(a, arena), a->leaders.n}};
 }
 
 /* ---- beginning and end ---- */

@@ -3,26 +3,11 @@
  * Loop:   the control loop. The changes arrive in node.ailment_inbox (node/reports.h).
  * Memory: one entry for each ailment that is present. */
 #pragma once
-#include "base/vector.h"
 #include "broker/node/reports.h"
 
 struct BrokerHeartbeatRequest;
 
-struct unreachable_leader {
-    int32_t id;
-    int n_loops; /* that can't fetch from it */
-};
-
-struct ailment_reports { /* only ailment_reports.c changes the fields */
-    struct io *io;
-    struct heap *heap;
-    struct loop *loop;
-    VECTOR(struct directory_health) directories;
-    VECTOR(struct unreachable_leader) leaders;
-    struct map damaged; /* partition id → struct damage_report, oldest first */
-    void (*changed)(void *arg);
-    void *arg;
-};
+struct ailment_reports;
 
 struct ailment_reports *ailment_reports_new(struct node *node, struct loop *control,
                                             void (*changed)(void *arg), void *arg);
@@ -32,4 +17,12 @@ bool ailment_reports_any(const struct ailment_reports *a);
  * the later ones are named when earlier ones are repaired. */
 void ailment_reports_fill(const struct ailment_reports *a, struct arena *arena,
                           struct BrokerHeartbeatRequest *out);
+
+/* A copy for the operator's tools, which may go to another loop. */
+struct ailment_summary {
+    const struct directory_health *dirs;
+    int n_dirs;
+    struct ids unreachable_leaders;
+};
+struct ailment_summary ailment_reports_summary(const struct ailment_reports *a, struct arena *arena);
 void ailment_reports_drop(struct ailment_reports *a);

@@ -36,6 +36,7 @@ struct repairer {
     struct list due;
     struct msg step;
     struct msg *stopped; /* NULL: it isn't stopping */
+    uint64_t n_found;    /* partitions_damage_found() */
 
     /* The round. Exactly one call, job or task is under way, but a task may wait for a call. */
     bool is_busy;
@@ -486,6 +487,7 @@ void repair_check(struct partitions *ps, struct partition *p, bool has_grown)
         struct damaged_replica *d = find_or_add_replica(ps, p);
 
         d->state = REPAIR_RUNNING;
+        ps->repairer->n_found++;
         if (d->reported == REPLICA_WHOLE)
             report(d, REPLICA_DAMAGED);
         repair_retry(ps, p);
@@ -513,6 +515,11 @@ enum repair_state partition_repair_state(const struct partition *p)
     if (p->rep.n == 0 && p->rep.role == ROLE_LEADER)
         return REPAIR_IMPOSSIBLE;
     return p->damaged && p->damaged->state != REPAIR_NONE ? p->damaged->state : REPAIR_RUNNING;
+}
+
+uint64_t partitions_damage_found(const struct partitions *ps)
+{
+    return ps->repairer->n_found;
 }
 
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range)

@@ -28,6 +28,8 @@ enum repair_state {
 
 /* log_damage() has the offsets. */
 enum repair_state partition_repair_state(const struct partition *p);
+uint64_t partitions_damage_found(
+    const struct partitions *ps); /* how often a replica's damage has begun or grown */
 /* Gives up the damaged offsets within `range` on a leader. The repair asks the other replicas once more, and then puts empty batches in
  * their place. It has ended when log_damage() no longer has them.
  * E_INVALID_REQUEST  none of these offsets is damaged

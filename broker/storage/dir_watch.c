@@ -59,6 +59,7 @@ static bool observe(const struct dir_watch *w, struct ailment *a, bool symptom)
 static void report(const struct watched_dir *d)
 {
     report_directory_health(d->watch->node, (struct directory_health){.dir = d->dir->meta.directory_id,
+                                                                      .path = d->dir->path,
                                                                       .full = d->full.present,
                                                                       .hanging = d->hanging.present,
                                                                       .blocked = d->watch->blocked.present});

@@ -71,6 +71,30 @@ groups:
           summary: "1 disk is about to run out of space: {{ $labels.dir }} on {{ $labels.instance }}, {{ $value }} %"
           action: "Add space, delete topics, or lower retention.ms or retention.bytes of large topics now."
 
+      - alert: WeirDirectoryFull
+        expr: weir_log_dir_full == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "1 log directory is full: {{ $labels.dir }} on {{ $labels.instance }}"
+          action: "Add space, delete topics, or lower retention.ms or retention.bytes of large topics; until then, other replicas lead where they can."
+
+      - alert: WeirDirectoryHangs
+        expr: weir_log_dir_hanging == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "1 log directory hangs: {{ $labels.dir }} on {{ $labels.instance }}"
+          action: "Look at the kernel's log on that machine, and repair or replace the disk; until then, other replicas lead where they can."
+
+      - alert: WeirLeaderUnreachable
+        expr: weir_leader_unreachable == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A follower can't fetch records: {{ $labels.instance }} from broker {{ $labels.broker }}"
+          action: "Check the network, the firewalls and the listener between these brokers; until then, brokers that reach each other take over the partitions where they can."
+
       - alert: WeirThreadStuck
         expr: weir_loop_late == 1
         for: 2m
@@ -79,12 +103,35 @@ groups:
           summary: "The thread {{ $labels.loop }} of {{ $labels.instance }} doesn't respond"
           action: "If it is the pool or a serving thread, a disk hangs: look at the kernel's log; otherwise restart the node, and report the bug with the node's log."
 
-      - alert: WeirDataDamaged
-        expr: weir_events_total{event=~"log_damaged|log_batch_damaged|log_segment_missing|log_end_missing"} > 0
+      - alert: WeirRecordsLost
+        expr: weir_lost_offsets > 0
+        for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} found damaged or missing records since it was started"
-          action: "The node's log names the files; if the partition has other replicas in sync, stop the node, remove the partition's directory and start the node; otherwise restore the files."
+          summary: "No replica has the records at offsets {{ $labels.offsets }} of {{ $labels.topic }}-{{ $labels.partition }}: consumers and new replicas stop there"
+          action: "Unless you can restore the partition's files from a backup, `weir scrub --topic {{ $labels.topic }} --partition {{ $labels.partition }} --skip {{ $labels.offsets }}` gives these records up for good, so that readers pass over them."
+
+      - alert: WeirRepairWaits
+        expr: weir_replicas_in_repair > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} damaged replicas are being repaired or wait for another replica (on {{ $labels.instance }})"
+          action: "Wait: this ends by itself; if it lasts, start the brokers that have the other replicas, or look into the broker's log."
+
+      - alert: WeirDamageFound
+        expr: increase(weir_damage_found_total[1440m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} found damaged records within the last day"
+          action: "They are repaired from other replicas, but a disk may be failing: the node's log names the files, so check their disk."
+
+      - alert: WeirMetadataDamaged
+        expr: weir_events_total{event=~"metadata_log_damaged|log_batch_damaged"} > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} found damage in its metadata log"
+          action: "If the other controllers work, set metadata.log.dir to a new directory and restart the node: it copies the metadata from them; otherwise restore the metadata from a backup."
 
       - alert: WeirConsumersFallBehind
         expr: sum by (group) (weir_group_lag_records) > 10000 and sum by (group) (deriv(weir_group_lag_records[15m])) > 0

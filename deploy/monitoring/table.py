@@ -12,7 +12,8 @@ TABLE = os.path.join(HERE, "../../broker/monitor/metrics.def")
 FINDINGS = os.path.join(HERE, "../../broker/monitor/findings.def")
 STRINGS = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
 LABELS = {"NODE": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
-          "VOTER": "node", "FOLLOWER": "broker", "TOPIC": "topic", "GROUP": "group, topic", "PARTITION": "topic, partition"}
+          "VOTER": "node", "FOLLOWER": "broker", "LEADER": "broker", "LOST": "topic, partition, offsets", "TOPIC": "topic",
+          "GROUP": "group, topic", "PARTITION": "topic, partition"}
 HEAD = """# Metrics
 
 `http://HOST:9404/metrics` serves these metrics in Prometheus' text format; `metrics.listener` sets the address. `metrics.partitions=true`
@@ -36,6 +37,8 @@ NODE, VALUE = "{{ $labels.instance }}", "{{ $value }}"
 DISK = "{{ $labels.dir }} on " + NODE
 DISK_USED = "ceil(100 - 100 * weir_disk_free_bytes / weir_disk_size_bytes) >= LIMIT"
 PARTITIONS = {"n": VALUE, "names": "the status page has more"}
+LOST = {"names": "offsets {{ $labels.offsets }} of {{ $labels.topic }}-{{ $labels.partition }}",
+        "detail": "--topic {{ $labels.topic }} --partition {{ $labels.partition }} --skip {{ $labels.offsets }}"}
 # The alert, its finding, its expression, how long that must hold, and the values for the finding's templates.
 # LIMIT stands for the finding's limit.
 ALERTS = [
@@ -48,9 +51,16 @@ ALERTS = [
     ("WeirDiskFailed", "DISK_FAILED", "weir_log_dir_offline == 1", None, {"names": DISK}),
     ("WeirDiskAlmostFull", "DISK_ALMOST_FULL", DISK_USED, "5m", {"names": f"{DISK}, {VALUE} %"}),
     ("WeirDiskFull", "DISK_FULL", DISK_USED, "5m", {"names": f"{DISK}, {VALUE} %"}),
+    ("WeirDirectoryFull", "DIRECTORY_FULL", "weir_log_dir_full == 1", "1m", {"names": DISK}),
+    ("WeirDirectoryHangs", "DIRECTORY_HANGS", "weir_log_dir_hanging == 1", "1m", {"names": DISK}),
+    ("WeirLeaderUnreachable", "LEADER_UNREACHABLE", "weir_leader_unreachable == 1", "1m",
+     {"names": NODE + " from broker {{ $labels.broker }}"}),
     ("WeirThreadStuck", "THREAD_STUCK", "weir_loop_late == 1", "LIMITm", {"names": NODE, "detail": "{{ $labels.loop }}"}),
-    ("WeirDataDamaged", "DATA_DAMAGED",
-     'weir_events_total{event=~"log_damaged|log_batch_damaged|log_segment_missing|log_end_missing"} > 0', None, {"names": NODE}),
+    ("WeirRecordsLost", "RECORDS_LOST", "weir_lost_offsets > 0", "1m", LOST),
+    ("WeirRepairWaits", "REPLICAS_IN_REPAIR", "weir_replicas_in_repair > 0", "10m", {"n": VALUE, "names": f"on {NODE}"}),
+    ("WeirDamageFound", "DISK_DAMAGES_DATA", "increase(weir_damage_found_total[LIMITm]) > 0", None, {"names": NODE}),
+    ("WeirMetadataDamaged", "METADATA_DAMAGED", 'weir_events_total{event=~"metadata_log_damaged|log_batch_damaged"} > 0', None,
+     {"names": NODE}),
     ("WeirConsumersFallBehind", "CONSUMERS_BEHIND",
      "sum by (group) (weir_group_lag_records) > LIMIT and sum by (group) (deriv(weir_group_lag_records[15m])) > 0", "15m",
      {"names": "{{ $labels.group }}", "detail": VALUE}),

@@ -15,7 +15,7 @@ import pytest
 from confluent_kafka.admin import NewTopic
 
 from harness import ROOT, clients, wire
-from harness.disks import Image
+from harness.disks import Image, frozen, full
 from harness.load import Worker
 from harness.node import Node
 from harness.ports import free_port
@@ -161,7 +161,44 @@ def test_each_other_fault_fires_its_alert(tmp_path):
         cluster.traffic.write(60000)
         prometheus.wait_for_alerts("WeirUnderReplicated", "WeirConsumersFallBehind")
         third.start(wait=False)
-        prometheus.wait_for_alerts("WeirDataDamaged")
+        prometheus.wait_for_alerts("WeirDamageFound")
+
+
+@pytest.mark.soak
+@pytest.mark.root
+@pytest.mark.needs("prometheus")
+def test_ailments_are_shown_while_they_last(tmp_path):
+    """A directory that is full, and one that hangs, show in `weir status` and fire their alerts until they work again. Records that no
+    replica has fire an alert with the command that gives them up."""
+    def status():
+        return first.weir("status", code=None).stdout
+
+    def wait_until_over(alert):
+        until(f"{alert} has ended", lambda: not prometheus.query(f'ALERTS{{alertname="{alert}"}}') and "log directory" not in status())
+
+    with Image(f"{tmp_path}/disk", 64) as disk:
+        cluster = MonitoredCluster(tmp_path)
+        first, _, third = cluster.nodes
+        third.settings += [f"metadata.log.dir={third.data}", f"log.dirs={disk.path}/data", "num.serving.threads=2"]
+        prometheus = Prometheus(cluster.start_with_traffic(), minute=1)
+        with full(disk):
+            prometheus.wait_for_alerts("WeirDirectoryFull")
+            assert f"1 log directory is full: {disk.path}/data of broker 3" in status()
+        wait_until_over("WeirDirectoryFull")
+        with frozen(disk):
+            prometheus.wait_for_alerts("WeirDirectoryHangs")
+        wait_until_over("WeirDirectoryHangs")
+
+        clients.create_topic(cluster, "alone", assignment=[[1]])
+        first.weir("produce", "--topic", "alone", input="a record\n")
+        with next(first.data.glob(f"**/alone-0/{0:020}.log")).open("r+b") as segment:
+            segment.seek(65)  # within the record
+            segment.write(b"bad")
+        first.weir("scrub", "--topic", "alone", code=1)
+        prometheus.wait_for_alerts("WeirRecordsLost")
+        assert "weir scrub --topic alone --partition 0 --skip 0-0" in http_get(prometheus.port, "/api/v1/alerts")
+        cluster.traffic.end()
+        cluster.stop()
 
 
 @pytest.mark.soak

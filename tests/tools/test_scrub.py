@@ -70,6 +70,7 @@ def test_a_broker_that_is_down_is_named_and_may_have_the_records(cluster):
     until("broker 2 is fenced", lambda: "broker 2 is incomplete: it is down" in cluster.weir("scrub", code=1).stdout)
     damage(cluster.node(1))
     assert "t-0 on broker 1, offsets 4-4: damaged" in cluster.weir("scrub --timeout 0", code=1).stdout
+    assert "waits for another replica (t-0 on broker 1)" in cluster.weir("status", code=None).stdout
     assert "broker 2 may still have these records" in on_terminal(cluster, SKIP, typed="n\n", code=1)
     cluster.node(2).start()
     until("broker 1 is repaired", lambda: read_replica(directory_of(cluster.node(1))), ignore=NotWhole)
@@ -86,9 +87,11 @@ def test_lost_records_are_reported_and_passed_over_after_skip(cluster, kafka_too
     assert cluster.json("scrub", code=1)["findings"] == [finding(1, "lost")]
     assert "Nothing was changed" in cluster.weir(SKIP, "--dry-run").stdout
     assert f"    weir {SKIP}\n" in cluster.weir("scrub --topic t", code=1).stdout
+    assert f"`weir {SKIP}`" in cluster.weir("status", code=2).stdout
 
     assert "now pass over the lost records at offsets 4-4 of t-0" in on_terminal(cluster, SKIP, typed="y\n")
     assert consume(cluster, len(rest)) == rest
+    assert "no replica has" not in cluster.weir("status", code=None).stdout
     java = kafka_tools(CLASSES["console-consumer"], "--bootstrap-server", cluster.bootstrap, "--topic", "t", "--partition", "0",
                        "--offset", "earliest", "--max-messages", str(len(rest)))
     assert java.stdout.encode().splitlines() == rest

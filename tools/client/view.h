@@ -5,6 +5,8 @@
  * Memory: from the arena of the session, until session_reset_arena().
  * Always: brokers are sorted by id, partitions by topic and number. */
 #pragma once
+#include "base/vector.h"
+#include "metadata/record.h"
 #include "tools/client/session.h"
 
 struct view_dir {
@@ -12,6 +14,11 @@ struct view_dir {
     int16_t error;
     int64_t total, usable; /* bytes of the disk; -1: unknown */
     bool cordoned;
+};
+
+struct view_paths {
+    const struct slice *v;
+    int n;
 };
 
 struct view_broker {
@@ -24,7 +31,9 @@ struct view_broker {
     bool silent;       /* it didn't respond to the request for its log directories */
     /* The replication throttles set on this broker, as names for --delete-config. NULL: there are none, or they weren't read. */
     const char *throttles;
-    int32_t limits_reached; /* bits of enum node_limit; 0 also if not requested */
+    int32_t limits_reached;                    /* bits of enum node_limit; 0 also if not requested */
+    struct view_paths full_dirs, hanging_dirs; /* these three are empty if not requested */
+    struct ids unreachable_leaders;
     struct view_dir *dirs;
     int n_dirs;
 };
@@ -32,6 +41,7 @@ struct view_broker {
 struct view_replica {
     int32_t broker;
     bool in_sync, adding, removing;
+    bool in_repair;    /* it is damaged, and is being repaired or waits for another replica */
     int64_t size;      /* bytes on its disk; -1: unknown */
     struct slice dir;  /* null: unknown */
     struct slice next; /* the directory that it is moving to; null: none */
@@ -44,6 +54,12 @@ struct view_partition {
     struct view_replica *v;
     int n;
     int min_isr; /* min.insync.replicas; 0: not read */
+};
+
+/* Records that no replica has. */
+struct view_loss {
+    const struct view_partition *partition;
+    int64_t first, last;
 };
 
 struct view_voter {
@@ -62,7 +78,8 @@ struct view {
     int n_brokers;
     struct view_partition *partitions;
     int n_partitions;
-    int moving; /* partitions that are being reassigned */
+    int moving;                    /* partitions that are being reassigned */
+    VECTOR(struct view_loss) lost; /* empty if not requested */
 };
 
 /* Four ways to read a view. They differ in the parts that they require (x) and those that are optional (o):

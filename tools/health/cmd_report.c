@@ -7,6 +7,7 @@
 #include "tools/client/http_get.h"
 #include "tools/health/archive.h"
 #include "tools/health/diagnosis.h"
+#include "tools/health/survey.h"
 #include "tools/node/local_nodes.h"
 #include <errno.h>
 #include <stdio.h>
@@ -211,7 +212,7 @@ static void add_cluster_files(struct report *r)
     session_wait(t);
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
         response_add(r, calls[i], requests[i].name);
-    if (r->responses == 0 || !view_read_all(t, &v))
+    if (r->responses == 0 || !survey_cluster(t, &v))
         return;
     const struct DescribeQuorumResponse *q = view_describe_quorum(t, NULL);
     const struct diagnosis d = diagnose(session_arena(t), &v);

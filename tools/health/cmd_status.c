@@ -2,7 +2,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/health/diagnosis.h"
-#include "tools/reassign/moves.h"
+#include "tools/health/survey.h"
 
 /* clang-format off */
 const struct flag flags_status[] = {
@@ -12,69 +12,7 @@ const struct flag flags_status[] = {
 };
 /* clang-format on */
 
-enum { WATCH_MS = 2000, TIMEOUT_MS = 5000, OF_BROKER = 2 /* config_source: set for this broker alone */ };
-
-static const char *throttles_text(struct tool *t, const struct DescribeConfigsResponse *out)
-{
-    const char *text = NULL;
-
-    for (int i = 0; out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
-        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
-            &out->results.v[0].configs.v[i];
-
-        if (c->config_source == OF_BROKER)
-            text = arena_printf(session_arena(t), "%s%s%.*s", text ? text : "", text ? "," : "",
-                                (int)c->name.len, c->name.p);
-    }
-    return text;
-}
-
-/* Sets `throttles` of each broker that reports its settings. */
-static void throttles_read(struct tool *t, struct view *v)
-{
-    struct client_call **calls =
-        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
-    struct slice *keys = arena_alloc(session_arena(t), THROTTLE_RATES * sizeof(*keys));
-
-    for (int i = 0; i < THROTTLE_RATES; i++)
-        keys[i] = SLICE(throttle_rates[i]);
-    for (int i = 0; i < v->n_brokers; i++) {
-        struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
-
-        if (v->brokers[i].fenced || v->brokers[i].silent)
-            continue;
-        PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
-        in->resources.v[0].resource_type = SETTING_BROKER;
-        in->resources.v[0].resource_name = SLICE(arena_printf(session_arena(t), "%d", v->brokers[i].id));
-        in->resources.v[0].configuration_keys.v = keys;
-        in->resources.v[0].configuration_keys.n = THROTTLE_RATES;
-        calls[i] = session_queue_call(t, client_node(v->brokers[i].id), API_DescribeConfigs, in);
-    }
-    session_wait(t);
-    for (int i = 0; i < v->n_brokers; i++)
-        if (calls[i] && !calls[i]->err)
-            v->brokers[i].throttles = throttles_text(t, calls[i]->out);
-}
-
-/* Sets `limits_reached` of each broker that reports it. Kafka's brokers don't. */
-static void limits_read(struct tool *t, struct view *v)
-{
-    struct client_call **calls =
-        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
-
-    for (int i = 0; i < v->n_brokers; i++) {
-        struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
-
-        in->node_id = v->brokers[i].id;
-        in->limits_only = true;
-        if (!v->brokers[i].fenced && !v->brokers[i].silent)
-            calls[i] = session_queue_call(t, client_node(in->node_id), API_NodeStatus, in);
-    }
-    session_wait(t);
-    for (int i = 0; i < v->n_brokers; i++)
-        if (calls[i] && !calls[i]->err)
-            v->brokers[i].limits_reached = ((const struct NodeStatusResponse *)calls[i]->out)->limits_reached;
-}
+enum { WATCH_MS = 2000, TIMEOUT_MS = 5000 };
 
 static const char *cluster_summary_text(struct tool *t, const struct view *v)
 {
@@ -133,10 +71,8 @@ static void status_show(struct tool *t)
 {
     struct view v;
 
-    if (!view_read_all(t, &v))
+    if (!survey_cluster(t, &v))
         return;
-    throttles_read(t, &v);
-    limits_read(t, &v);
     struct diagnosis f = diagnose(session_arena(t), &v);
     if (flag_given(&t->flags, "watch"))
         screen_clear(t);

@@ -127,21 +127,78 @@ static void check_preferred_leaders(struct arena *a, const struct view *v, struc
     add_finding(a, f, FINDING_NOT_PREFERRED, &s);
 }
 
+static void damage_check(struct arena *a, const struct view *v, struct diagnosis *f)
+{
+    struct subjects in_repair = {0}, lost = {0};
+
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        for (int i = 0; i < p->n; i++)
+            if (p->v[i].in_repair)
+                subject_add(a, &in_repair,
+                            arena_printf(a, "%.*s-%d on broker %d", (int)p->topic.len, p->topic.p, p->id,
+                                         p->v[i].broker));
+    for (int i = 0; i < v->lost.n; i++) {
+        const struct view_partition *p = v->lost.v[i].partition;
+        const char *offsets =
+            arena_printf(a, "%lld-%lld", (long long)v->lost.v[i].first, (long long)v->lost.v[i].last);
+
+        if (i == 0)
+            lost.detail = arena_printf(a, "--topic %.*s --partition %d --skip %s", (int)p->topic.len,
+                                       p->topic.p, p->id, offsets);
+        subject_add(a, &lost,
+                    arena_printf(a, "offsets %s of %.*s-%d", offsets, (int)p->topic.len, p->topic.p, p->id));
+    }
+    add_finding(a, f, FINDING_RECORDS_LOST, &lost);
+    add_finding(a, f, FINDING_REPLICAS_IN_REPAIR, &in_repair);
+}
+
 /* ---- brokers and disks ---- */
 
 static void brokers_check(struct arena *a, const struct view *v, struct diagnosis *f)
 {
-    struct subjects down = {0}, silent = {0};
+    struct subjects down = {0}, silent = {0}, cuts = {0};
 
-    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
         if (b->fenced)
             add_node_subject(a, &down, b->id);
-        else if (b->silent)
+        else if (b->silent && b->hanging_dirs.n == 0)
             subject_add(a, &silent,
                         arena_printf(a, "%d at %.*s:%d", b->id, (int)b->host.len, b->host.p, b->port));
+        for (int i = 0; i < b->unreachable_leaders.n; i++)
+            subject_add(a, &cuts,
+                        arena_printf(a, "broker %d from broker %d", b->id, b->unreachable_leaders.v[i]));
+    }
+    add_finding(a, f, FINDING_LEADER_UNREACHABLE, &cuts);
     add_finding(a, f, FINDING_BROKER_DOWN, &down);
     /* Without an active controller, a broker that has stopped isn't fenced. */
     add_finding(a, f, v->controller >= 0 ? FINDING_BROKER_UNREACHABLE : FINDING_BROKER_SILENT, &silent);
+}
+
+static const char *dir_name(struct arena *a, const struct view_broker *b, struct slice path)
+{
+    return arena_printf(a, "%.*s of broker %d", (int)path.len, path.p, b->id);
+}
+
+static bool paths_have(struct view_paths paths, struct slice path)
+{
+    for (int i = 0; i < paths.n; i++)
+        if (slice_eq(paths.v[i], path))
+            return true;
+    return false;
+}
+
+static void ailing_dirs_check(struct arena *a, const struct view *v, struct diagnosis *f)
+{
+    struct subjects full = {0}, hanging = {0};
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
+        for (int i = 0; i < b->full_dirs.n; i++)
+            subject_add(a, &full, dir_name(a, b, b->full_dirs.v[i]));
+        for (int i = 0; i < b->hanging_dirs.n; i++)
+            subject_add(a, &hanging, dir_name(a, b, b->hanging_dirs.v[i]));
+    }
+    add_finding(a, f, FINDING_DIRECTORY_HANGS, &hanging);
+    add_finding(a, f, FINDING_DIRECTORY_FULL, &full);
 }
 
 static void disks_check(struct arena *a, const struct view *v, struct diagnosis *f)
@@ -152,11 +209,12 @@ static void disks_check(struct arena *a, const struct view *v, struct diagnosis 
         for (int i = 0; i < b->n_dirs; i++) {
             const struct view_dir *d = &b->dirs[i];
             int64_t percent = d->total > 0 ? 100 - d->usable * 100 / d->total : 0;
-            const char *name = arena_printf(a, "%.*s of broker %d", (int)d->path.len, d->path.p, b->id);
+            const char *name = dir_name(a, b, d->path);
 
             if (d->error)
                 subject_add(a, &failed, name);
-            else if (percent >= finding_kinds[FINDING_DISK_ALMOST_FULL].limit)
+            else if (percent >= finding_kinds[FINDING_DISK_ALMOST_FULL].limit &&
+                     !paths_have(b->full_dirs, d->path))
                 subject_add(a, percent >= finding_kinds[FINDING_DISK_FULL].limit ? &full : &almost_full,
                             arena_printf(a, "%s, %lld %%", name, (long long)percent));
         }
@@ -238,6 +296,8 @@ struct diagnosis diagnose(struct arena *a, const struct view *v)
     partitions_check(a, v, FINDING_PARTITIONS_OFFLINE, &f);
     partitions_check(a, v, FINDING_UNDER_MIN_ISR, &f);
     partitions_check(a, v, FINDING_UNDER_REPLICATED, &f);
+    damage_check(a, v, &f);
+    ailing_dirs_check(a, v, &f);
     disks_check(a, v, &f);
     brokers_check(a, v, &f);
     throttles_check(a, v, &f);

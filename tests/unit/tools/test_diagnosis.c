@@ -103,6 +103,28 @@ static void short_of_memory(struct world *w)
 {
     w->brokers[1].limits_reached = LIMIT_REQUEST_MEMORY;
 }
+static void directory_full(struct world *w)
+{
+    w->dirs[1].usable = 0;
+    w->brokers[1].full_dirs = (struct view_paths){&w->dirs[1].path, 1};
+}
+static void directory_hangs(struct world *w)
+{
+    w->brokers[1].silent = true;
+    w->brokers[1].hanging_dirs = (struct view_paths){&w->dirs[1].path, 1};
+}
+static void leader_unreachable(struct world *w)
+{
+    w->brokers[1].unreachable_leaders = (struct ids){&w->brokers[0].id, 1};
+}
+static void replica_in_repair(struct world *w)
+{
+    w->replicas[2].in_repair = true;
+}
+static void records_lost(struct world *w)
+{
+    *vector_add(&w->arena, &w->view.lost) = (struct view_loss){&w->partition, 1470, 1499};
+}
 
 static const struct {
     void (*what)(struct world *w);
@@ -126,6 +148,13 @@ static const struct {
      "--broker 2 --delete-config leader.replication.throttled.rate"},
     {throttled_move, VERDICT_OK, NULL, NULL},
     {short_of_memory, VERDICT_WARNING, "had to wait for memory on broker 2", "queued.max.request.bytes"},
+    {directory_full, VERDICT_CRITICAL, "1 log directory is full: /d of broker 2", "add space"},
+    {directory_hangs, VERDICT_CRITICAL, "1 log directory hangs: /d of broker 2", "kernel's log"},
+    {leader_unreachable, VERDICT_WARNING, "can't fetch records: broker 2 from broker 1", "network"},
+    {replica_in_repair, VERDICT_WARNING, "is being repaired or waits for another replica (t-0 on broker 3)",
+     "ends by itself"},
+    {records_lost, VERDICT_CRITICAL, "offsets 1470-1499 of t-0",
+     "`weir scrub --topic t --partition 0 --skip 1470-1499`"},
 };
 
 /* `weir status` reports each problem of a cluster with its severity, a description and advice for the operator. */

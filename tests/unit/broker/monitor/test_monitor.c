@@ -3,8 +3,10 @@
 #include "broker/monitor/exposition.h"
 #include "broker/monitor/http.h"
 #include "broker/monitor/system.h"
+#include "broker/node/ailment.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <proto_gen.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { PORT = 9404, WAIT_MS = 10000 };
@@ -149,6 +151,8 @@ TEST(monitor, metrics_count_what_clients_did)
 #define EVENT     0
 #define VOTER     0
 #define FOLLOWER  0
+#define LEADER    0
+#define LOST      0
 #define TOPIC     0
 #define GROUP     0
 #define PARTITION 0
@@ -158,6 +162,57 @@ TEST(monitor, metrics_count_what_clients_did)
 #include "broker/monitor/metrics.def"
 #undef METRIC
     get_end(g);
+    node_world_drop(w);
+}
+
+/* The metrics and the page's data name the records that no replica has. Their rows are limited, but all partitions are counted. */
+TEST(monitor, names_lost_records)
+{
+    enum { PARTITIONS = LOST_RANGES_MAX + 2 };
+    struct node_world *w = node_world_new(1, 1, sets, 3);
+    struct getter *g;
+    char path[64];
+    int rows = 0;
+
+    CHECK_EQ(node_topic(w, "a", PARTITIONS, NULL, 0), 0);
+    for (int i = 0; i < PARTITIONS; i++)
+        CHECK_EQ(node_produce(w, "a", i, &(struct node_batch){.producer_id = -1, .n = 7})->error_code, 0);
+    node_world_stop(w);
+    for (int i = 0; i < PARTITIONS; i++) {
+        snprintf(path, sizeof(path), "/data/0/a-%d/%020d.log", i, 0);
+        CHECK_OK(sim_file_put(w->sim, 1, path, "", 0));
+    }
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "a", 3, -1), 7);
+    check_response(w, GET("/metrics"), "HTTP/1.1 200 ",
+                   "\nweir_lost_offsets{topic=\"a\",partition=\"3\",offsets=\"0-6\"} 7\n");
+    check_response(w, GET("/status.json"), "HTTP/1.1 200 ",
+                   "{\"topic\":\"a\",\"partition\":3,\"offsets\":\"0-6\"}");
+    for (int i = 0; i < PARTITIONS; i++)
+        CHECK_EQ(node_offset(w, "a", i, -1), 7);
+    node_run(w, 1000);
+    g = get(w, GET("/metrics"));
+    for (const char *at = (const char *)g->got.p; (at = strstr(at, "\nweir_lost_offsets{")); at++)
+        rows++;
+    CHECK_EQ(rows, LOST_RANGES_MAX);
+    CHECK(strstr((const char *)g->got.p, "\nweir_partitions_with_lost_records 22\n"));
+    CHECK(strstr((const char *)g->got.p, "\nweir_damage_found_total 22\n"));
+    get_end(g);
+    node_world_drop(w);
+}
+
+/* The metrics show a full directory, until it has room again. */
+TEST(monitor, shows_a_full_directory)
+{
+    struct node_world *w = node_world_new(1, 1, sets, 3);
+
+    CHECK_EQ(node_topic(w, "a", 1, NULL, 0), 0);
+    sim_disk_limit(w->sim, 1, sim_disk_used(w->sim, 1) + (1 << 20));
+    CHECK(node_produce(w, "a", 0, &(struct node_batch){.producer_id = -1, .n = 1})->error_code != 0);
+    check_response(w, GET("/metrics"), "HTTP/1.1 200 ", "\nweir_log_dir_full{dir=\"/data/0\"} 1\n");
+    sim_disk_limit(w->sim, 1, -1);
+    node_run(w, 2 * AILMENT_HOLD_FIRST_MS);
+    check_response(w, GET("/metrics"), "HTTP/1.1 200 ", "\nweir_log_dir_full{dir=\"/data/0\"} 0\n");
     node_world_drop(w);
 }
 

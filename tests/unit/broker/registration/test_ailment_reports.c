@@ -1,4 +1,5 @@
 /* What a broker finds out about its own health, as its heartbeats say it. */
+#include "base/trace.h"
 #include "broker/node/ailment.h"
 #include "broker/registration/ailment_reports.h"
 #include "metadata/ailments.h"
@@ -148,7 +149,7 @@ TEST(ailment_reports, blocked_serving_loop_is_a_hang)
     sim_disk_stall(w->sim, 1, sim_now(w->sim) + 10 * NS_PER_S);
     begin_produce(w);
     CHECK(ails_within(w->sim, w->whole, HANG_FOUND_MS));
-    CHECK(w->whole->node->ailments->directories.v[0].blocked);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_serving_loop_blocked), 1);
     CHECK_EQ(named_by(w->whole).hanging, 1);
     CHECK(is_well_within(w->sim, w->whole, HANG_FOUND_MS + ENDS_MS));
     node_world_drop(w);
@@ -202,7 +203,7 @@ TEST(ailment_reports, damaged_replicas_take_turns_in_heartbeats)
 struct pair {
     struct three_nodes nodes;
     struct uuid topic;
-    int leader, follower; /* indexes; the third node is the active controller */
+    int leader, follower; /* indexes */
 };
 
 /* Begins to move the partition to the leader alone, or to both. */
@@ -213,13 +214,14 @@ static void pair_assign(struct pair *p, int replicas)
     CHECK_EQ(three_nodes_reassign(&p->nodes, 0, (struct ids){ids, replicas}), 0);
 }
 
-static void pair_init(struct pair *p)
+/* The leader is the node that comes `distance` after the active controller, and the follower is the next one. */
+static void pair_init_at(struct pair *p, int distance)
 {
     struct three_nodes *w = &p->nodes;
 
     three_nodes_init(w, 1);
     p->topic = three_nodes_topic(w, 1, 1, "min.insync.replicas", "1");
-    p->leader = (three_nodes_leader(w) + 1) % N;
+    p->leader = (three_nodes_leader(w) + distance) % N;
     p->follower = (p->leader + 1) % N;
     for (int replicas = 1; replicas <= 2; replicas++) {
         pair_assign(p, replicas);
@@ -239,7 +241,7 @@ TEST(ailment_reports, silent_leader_is_reported_until_it_answers)
     struct pair p;
     struct weir_node *follower;
 
-    pair_init(&p);
+    pair_init_at(&p, 1);
     follower = p.nodes.v[p.follower];
     pair_cut(&p, true);
     CHECK(ails_within(p.nodes.sim, follower, UNREACHABLE_FOUND_MS));
@@ -257,7 +259,7 @@ TEST(ailment_reports, leader_that_resets_connections_is_reported)
     struct pair p;
     struct sim_link link;
 
-    pair_init(&p);
+    pair_init_at(&p, 1);
     link = sim_link_plain(p.nodes.sim);
     link.reset_ppm = 1000000;
     sim_link(p.nodes.sim, p.follower + 1, p.leader + 1, &link);
@@ -273,7 +275,7 @@ TEST(ailment_reports, long_response_and_pause_are_no_silence)
     struct pair p;
     struct sim_link link;
 
-    pair_init(&p);
+    pair_init_at(&p, 1);
     link = sim_link_plain(p.nodes.sim);
     link.bytes_per_s = 50000;
     sim_link(p.nodes.sim, p.leader + 1, p.follower + 1, &link);
@@ -295,7 +297,7 @@ TEST(ailment_reports, leader_with_slow_reads_is_reachable)
     struct pair p;
     struct sim *sim;
 
-    pair_init(&p);
+    pair_init_at(&p, 1);
     sim = p.nodes.sim;
     pair_assign(&p, 1);
     three_nodes_wait_reassigned(&p.nodes, 0);
@@ -309,4 +311,27 @@ TEST(ailment_reports, leader_with_slow_reads_is_reachable)
     CHECK(is_well(p.nodes.v[p.leader])); /* one long job on a disk that works */
     sim_disk_slow(sim, p.leader + 1, NULL, 0, 0);
     three_nodes_drop(&p.nodes);
+}
+
+static bool is_led_by_follower(void *arg)
+{
+    const struct pair *p = arg;
+    const struct image *image = control_image(p->nodes.v[p->follower]->node->control);
+
+    return image_partition(image_topic_by_name(image, SLICE("t")), 0)->leader == p->follower + 1;
+}
+
+/* The report of a hang needs no disk. So a leader gives way even if its metadata log is on the disk that hangs. */
+TEST(ailment_reports, leader_whose_only_disk_hangs_gives_way)
+{
+    for (int is_controller = 0; is_controller < 2; is_controller++) {
+        struct pair p;
+
+        pair_init_at(&p, is_controller ? 0 : 1);
+        sim_disk_stall(p.nodes.sim, p.leader + 1, sim_now(p.nodes.sim) + 20 * NS_PER_S);
+        three_nodes_send(&p.nodes, p.leader, three_nodes_produce_in(&p.nodes, p.leader, p.topic, 0, 1, 1));
+        CHECK(sim_run(p.nodes.sim, is_led_by_follower, &p, (HANG_FOUND_MS + 5000) * NS_PER_MS));
+        three_nodes_run(&p.nodes, 20000);
+        three_nodes_drop(&p.nodes);
+    }
 }

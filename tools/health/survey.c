@@ -1,0 +1,121 @@
+#include "tools/health/survey.h"
+#include "broker/api/scrub.h"
+#include "tools/reassign/moves.h"
+
+enum {
+    OF_BROKER = 2,            /* config_source: set for this broker alone */
+    SILENT_TIMEOUT_MS = 1000, /* for a broker that has already let a request time out */
+};
+
+/* The requests to one broker. NULL: not sent. */
+struct broker_calls {
+    struct client_call *throttles, *status, *damage;
+};
+
+/* ---- requests ---- */
+
+static struct client_call *request_throttles(struct tool *t, int32_t broker)
+{
+    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+    struct slice *keys = arena_alloc(session_arena(t), THROTTLE_RATES * sizeof(*keys));
+
+    for (int i = 0; i < THROTTLE_RATES; i++)
+        keys[i] = SLICE(throttle_rates[i]);
+    PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = SETTING_BROKER;
+    in->resources.v[0].resource_name = SLICE(arena_printf(session_arena(t), "%d", broker));
+    in->resources.v[0].configuration_keys.v = keys;
+    in->resources.v[0].configuration_keys.n = THROTTLE_RATES;
+    return session_queue_call(t, client_node(broker), API_DescribeConfigs, in);
+}
+
+/* A silent broker is asked too: a hanging disk may be why it hasn't described its log directories. */
+static struct client_call *request_status(struct tool *t, const struct view_broker *b)
+{
+    struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
+    struct client_call *call;
+
+    in->node_id = b->id;
+    in->limits_only = true;
+    call = session_queue_call(t, client_node(b->id), API_NodeStatus, in);
+    if (b->silent)
+        call->timeout_ns = SILENT_TIMEOUT_MS * NS_PER_MS;
+    return call;
+}
+
+static struct client_call *request_damage(struct tool *t, int32_t broker)
+{
+    struct ScrubRequest *in = session_request(t, API_Scrub);
+
+    in->action = SCRUB_STATUS;
+    return session_queue_call(t, client_node(broker), API_Scrub, in);
+}
+
+/* ---- responses ---- */
+
+static const char *throttles_text(struct tool *t, const struct DescribeConfigsResponse *out)
+{
+    const char *text = NULL;
+
+    for (int i = 0; out->results.n == 1 && i < out->results.v[0].configs.n; i++) {
+        const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c =
+            &out->results.v[0].configs.v[i];
+
+        if (c->config_source == OF_BROKER)
+            text = arena_printf(session_arena(t), "%s%s%.*s", text ? text : "", text ? "," : "",
+                                (int)c->name.len, c->name.p);
+    }
+    return text;
+}
+
+static void status_fill(struct view_broker *b, const struct NodeStatusResponse *out)
+{
+    b->limits_reached = out->limits_reached;
+    b->full_dirs = (struct view_paths){out->full_log_dirs.v, out->full_log_dirs.n};
+    b->hanging_dirs = (struct view_paths){out->hanging_log_dirs.v, out->hanging_log_dirs.n};
+    b->unreachable_leaders = (struct ids){out->unreachable_leaders.v, out->unreachable_leaders.n};
+}
+
+static void damage_fill(struct tool *t, struct view *v, int32_t broker, const struct ScrubResponse *out)
+{
+    for (int i = 0; i < out->findings.n; i++) {
+        const struct ScrubResponse_Finding *f = &out->findings.v[i];
+        const struct view_partition *p = view_partition(v, f->topic, f->partition);
+        struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
+
+        if (r && f->outcome == SCRUB_LOST && p->leader == broker)
+            *vector_add(session_arena(t), &v->lost) = (struct view_loss){p, f->first_offset, f->last_offset};
+        else if (r && (f->outcome == SCRUB_LOST || f->outcome == SCRUB_REPAIRING ||
+                       f->outcome == SCRUB_REPAIR_WAITS))
+            r->in_repair = true;
+    }
+}
+
+bool survey_cluster(struct tool *t, struct view *v)
+{
+    struct broker_calls *calls;
+
+    if (!view_read_all(t, v))
+        return false;
+    calls = arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(*calls));
+    for (int i = 0; i < v->n_brokers; i++) {
+        const struct view_broker *b = &v->brokers[i];
+
+        if (!b->fenced)
+            calls[i].status = request_status(t, b);
+        if (!b->fenced && !b->silent) {
+            calls[i].throttles = request_throttles(t, b->id);
+            calls[i].damage = request_damage(t, b->id);
+        }
+    }
+    session_wait(t);
+    for (int i = 0; i < v->n_brokers; i++) {
+        if (calls[i].status && !calls[i].status->err)
+            status_fill(&v->brokers[i], calls[i].status->out);
+        if (calls[i].throttles && !calls[i].throttles->err)
+            v->brokers[i].throttles = throttles_text(t, calls[i].throttles->out);
+        if (calls[i].damage && !calls[i].damage->err)
+            damage_fill(t, v, v->brokers[i].id, calls[i].damage->out);
+    }
+    return true;
+}

@@ -17,6 +17,7 @@ from pathlib import Path
 
 RESULTS = Path("build/soak")
 NOT_REACHED = "not reached"
+RANDOM_FAULTS = "tests/real/test_random_faults.py"
 
 # weight: about the minutes that the whole part takes. build: targets of make. tests: arguments of pytest.
 Part = collections.namedtuple("Part", "weight variant build jobs tests")
@@ -29,8 +30,9 @@ PARTS = {
     "kafka": Part(15, "opt", ["integration-build"], 2, ["tests", "-m", "kafka"]),
     "applications": Part(5, "opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
     "deploy": Part(25, "opt", ["image"], 1, ["tests/deploy", "-m", "soak"]),
+    "faults": Part(30, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
     "long": Part(20, "opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka", "--ignore=tests/sim", "--ignore=tests/fuzz",
-                                                       "--ignore=tests/applications", "--ignore=tests/deploy"]),
+                                                       "--ignore=tests/applications", "--ignore=tests/deploy", f"--ignore={RANDOM_FAULTS}"]),
 }
 
 

@@ -14,6 +14,8 @@ IN_FLIGHT = 400  # the most unacknowledged records per producer
 # With two requests in flight, an idempotent librdkafka before 2.3 can end with a fatal error (its pull request 4438): a leader dies with a
 # batch, the next leader refuses the retry for now, and so it must reject the following batch with OUT_OF_ORDER_SEQUENCE_NUMBER.
 PRODUCER = {"acks": "all", "linger.ms": 2, "max.in.flight": 1 if libversion()[1] < 0x02030000 else 5}
+# That setting counts each connection by itself. If the old leader's connection stays open, only one record at a time avoids the bug.
+IN_FLIGHT_WITH_SILENT_LEADERS = 1 if PRODUCER["max.in.flight"] == 1 else IN_FLIGHT
 NOT_FAILURES = (KafkaError._PARTITION_EOF, KafkaError._TRANSPORT, KafkaError._ALL_BROKERS_DOWN)
 
 
@@ -49,9 +51,9 @@ def key_of(value):
 class Load(Worker):
     """A producer that continues through every fault. acked: number of the record -> (partition, offset). pause: seconds between records."""
 
-    def __init__(self, brokers, topic, name="load", idempotent=True, settings=None, pause=0.002):
+    def __init__(self, brokers, topic, name="load", idempotent=True, settings=None, pause=0.002, in_flight=IN_FLIGHT):
         super().__init__(name)
-        self.topic, self.idempotent, self.pause = topic, idempotent, pause
+        self.topic, self.idempotent, self.pause, self.in_flight = topic, idempotent, pause, in_flight
         self.on_hold = False  # while it is true, no new records are sent
         self.acked, self.failed, self.sent, self._newest_acked = {}, [], 0, collections.Counter()
         self._producer = clients.producer(brokers, {**PRODUCER, "enable.idempotence": idempotent, **(settings or {})})
@@ -69,7 +71,7 @@ class Load(Worker):
 
     def run(self):
         while not self.ending.is_set():
-            if not self.on_hold and self.sent - len(self.acked) - len(self.failed) < IN_FLIGHT:
+            if not self.on_hold and self.sent - len(self.acked) - len(self.failed) < self.in_flight:
                 number, self.sent = self.sent, self.sent + 1
                 self._producer.produce(self.topic, **self.record(number),
                                        on_delivery=lambda error, message, number=number: self._delivered(number, error, message))

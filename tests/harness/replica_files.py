@@ -6,7 +6,7 @@ from collections import namedtuple
 from harness import wire
 
 HEADER_BYTES, CONTROL = 61, 0x20
-DAMAGE_FILE = "weir-damage"
+DAMAGE_FILE = "weir-damage"  # log/damage_file.c
 
 # first, end: its first offset, and the offset after its last. at: its position in the file `path`.
 Batch = namedtuple("Batch", "first end path at data")
@@ -59,8 +59,8 @@ def read_replica(directory, start=0):
     """The batches from offset `start` on. Raises NotWhole if a file is damaged or missing, or if the node has noted damage."""
     try:
         names = set(os.listdir(directory))
-        if DAMAGE_FILE in names:
-            raise NotWhole(f"{directory} has noted damage: {(directory / DAMAGE_FILE).read_text()!r}")
+        if DAMAGE_FILE in names and (ranges := (directory / DAMAGE_FILE).read_text().splitlines()[2:]):
+            raise NotWhole(f"{directory} has noted damage at the offsets {ranges}")
         bases = sorted({name[:20] for name in names if name.endswith((".log", "index"))})
         for name in (base + suffix for base in bases[:-1] for suffix in (".index", ".timeindex")):
             if name not in names:

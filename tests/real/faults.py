@@ -1,0 +1,243 @@
+"""The faults of test_random_faults.py. Each is a context manager that takes the world, a node and random numbers, and yields a description.
+Leaving it undoes the fault, except for damage, which the cluster must repair."""
+import contextlib
+import os
+import shutil
+from collections import namedtuple
+
+from harness.disks import frozen, full
+from harness.replica_files import NotWhole, batches_in, flip_bit
+from real.controllers import others
+from real.workload import COMPACTED
+
+# ends_process: the node whose memory is measured is spared. damages: it needs whole replicas, so it comes first in its round.
+Fault = namedtuple("Fault", "name inject ends_process damages")
+FAULTS = {}
+
+
+def fault(ends_process=False, damages=False):
+    def register(function):
+        FAULTS[function.__name__] = Fault(function.__name__, contextlib.contextmanager(function), ends_process, damages)
+        return function
+    return register
+
+
+# ---- processes ----
+
+@fault(ends_process=True)
+def kill(world, node, rng):
+    node.kill()
+    yield ""
+    node.start(wait=False)
+
+
+@fault(ends_process=True)
+def restart(world, node, rng):
+    node.stop()
+    yield ""
+    node.start(wait=False)
+
+
+@fault()
+def pause(world, node, rng):
+    node.pause()
+    yield ""
+    node.resume()
+
+
+# ---- the network ----
+
+@fault(ends_process=True)
+def vanish(world, node, rng):
+    with world.network.unplugged(node):
+        node.kill()
+        yield ""
+    node.start(wait=False)
+
+
+@fault()
+def unplug(world, node, rng):
+    with world.network.unplugged(node):
+        yield ""
+
+
+@fault()
+def cut_from_nodes(world, node, rng):
+    """Clients still reach the node."""
+    rest = others(world.cluster.nodes, node)
+    directions = rng.choice([["from"], ["to"], ["from", "to"]])
+    for direction in directions:
+        world.network.drop(*(([node], rest) if direction == "from" else (rest, [node])))
+    yield f"packets {' and '.join(directions)} it"
+    world.network.heal()
+
+
+@fault()
+def cut_from_followers(world, node, rng):
+    """Clients and controllers still reach the node."""
+    with world.network.broker_port_blocked(others(world.cluster.nodes, node), [node]):
+        yield ""
+
+
+@fault()
+def cut_from_brokers(world, node, rng):
+    """The same, and the node doesn't reach its leaders either."""
+    rest = others(world.cluster.nodes, node)
+    with world.network.broker_port_blocked(rest, [node]), world.network.broker_port_blocked([node], rest):
+        yield ""
+
+
+# ---- disks ----
+
+@fault()
+def full_disk(world, node, rng):
+    with full(world.disks[node].top):
+        yield ""
+
+
+@fault()
+def hanging_disk(world, node, rng):
+    with frozen(world.disks[node].top):
+        yield ""
+
+
+@fault()
+def hanging_syncs(world, node, rng):
+    """Writes into the page cache mostly go on."""
+    with frozen(world.disks[node].below):
+        yield ""
+
+
+# ---- damage ----
+
+class Segment:
+    """A segment's open .log file. It stays the same file if the node compacts the log meanwhile."""
+
+    def __init__(self, path, whole):
+        self.path, self.file, self.all = path, path.open("r+b"), []
+        with contextlib.suppress(NotWhole):  # the node may be appending
+            self.all.extend(batches_in(path, self.file.read()))
+        self.batches = [batch for batch in self.all if batch.first in whole and batch.end - 1 in whole]
+
+    def __str__(self):
+        return f"{self.path.parent.name}/{self.path.name}"
+
+
+class Replica:
+    """The segments of one replica that have batches which may be damaged: all replicas have these, and the consumer group has read them."""
+
+    def __init__(self, world, node, partition):
+        self.directory, self.compacted, self.segments = world.directory(node, partition), partition.topic in COMPACTED, []
+        for path in sorted(self.directory.glob("*.log")):
+            with contextlib.suppress(FileNotFoundError):
+                self.segments.append(Segment(path, world.whole[partition]))
+        self.closed = [s for s in self.segments[:-1] if s.batches and s.batches[-1] == s.all[-1]]
+        self.active = [s for s in self.segments[-1:] if s.batches]
+
+    def close(self):
+        for segment in self.segments:
+            segment.file.close()
+
+
+def flip_in(segments, rng, spared):
+    """Flips a bit of a batch whose offset isn't in `spared`, and adds that. Every second flip hits a header."""
+    places = [(segment, batch) for segment in segments for batch in segment.batches if batch.first not in spared]
+    if not places:
+        return None
+    segment, batch = rng.choice(places)
+    byte, bit = rng.randrange(rng.choice([61, len(batch.data)])), rng.randrange(8)
+    flip_bit(segment.file, batch.at + byte, bit)
+    spared.add(batch.first)
+    return f"{segment}: bit {bit} of byte {byte} of the batch with offset {batch.first} at position {batch.at}"
+
+
+def flip_active(replica, rng):
+    return flip_in(replica.active, rng, set())
+
+
+def flip_closed(replica, rng):
+    return flip_in(replica.closed, rng, set())
+
+
+def cut_in(segments, compacted, rng):
+    """Compaction leaves gaps, too, so nobody could notice that a compacted segment is cut between two batches."""
+    if not segments:
+        return None
+    segment = rng.choice(segments)
+    batch = rng.choice(segment.batches)
+    size = batch.at + (rng.randrange(1, len(batch.data)) if compacted or rng.random() < 0.7 else 0)
+    os.ftruncate(segment.file.fileno(), size)
+    return f"{segment}: cut to {size} bytes, {size - batch.at} into the batch with offset {batch.first}"
+
+
+def cut_active(replica, rng):
+    return cut_in(replica.active, False, rng)
+
+
+def cut_closed(replica, rng):
+    return cut_in(replica.closed, replica.compacted, rng)
+
+
+def remove_files(segments, suffixes, rng):
+    if not segments:
+        return None
+    segment = rng.choice(segments)
+    for suffix in suffixes:
+        segment.path.with_suffix(suffix).unlink(missing_ok=True)
+    return f"{segment}: removed {' '.join(suffixes)}"
+
+
+def remove_segment(replica, rng):
+    """For the same reason, a compacted segment leaves its indexes behind."""
+    with_indexes = not replica.compacted and rng.random() < 0.5
+    suffixes = [".log", ".index", ".timeindex", ".txnindex"] if with_indexes else [".log"]
+    return remove_files(replica.closed + replica.active, suffixes, rng)
+
+
+def remove_index(replica, rng):
+    return remove_files(replica.closed + replica.active, rng.sample([".index", ".timeindex"], rng.randint(1, 2)), rng)
+
+
+def remove_directory(replica, rng):
+    shutil.rmtree(replica.directory)
+    return replica.directory.name
+
+
+def damage_some_replica(world, node, rng, damage):
+    """Tries the partitions in a random order, until one has what damage() needs."""
+    for partition in rng.sample(list(world.whole), len(world.whole)):
+        with contextlib.closing(Replica(world, node, partition)) as replica:
+            if description := damage(replica, rng):
+                return description
+    return "nothing to damage yet"
+
+
+def add_damage_fault(damage, running):
+    def while_running(world, node, rng):
+        yield damage_some_replica(world, node, rng, damage)
+
+    def while_stopped(world, node, rng):
+        end = rng.choice([node.kill, node.stop])
+        end()
+        yield f"after {end.__name__}, {damage_some_replica(world, node, rng, damage)}"
+        node.start(wait=False)
+
+    name = f"{damage.__name__}_{'running' if running else 'stopped'}"
+    FAULTS[name] = Fault(name, contextlib.contextmanager(while_running if running else while_stopped), not running, True)
+
+
+# The end of a running node's active segment may have the only copy of a batch.
+for each in (flip_active, flip_closed, cut_closed):
+    add_damage_fault(each, running=True)
+for each in (flip_active, flip_closed, cut_active, cut_closed, remove_segment, remove_index, remove_directory):
+    add_damage_fault(each, running=False)
+
+
+@fault(damages=True)
+def flip_in_several_replicas(world, node, rng):
+    """Two or all three replicas of a partition, in different batches."""
+    partition, spared, descriptions = rng.choice(list(world.whole)), set(), []
+    for victim in [node, *rng.sample(others(world.cluster.nodes, node), rng.randint(1, 2))]:
+        with contextlib.closing(Replica(world, victim, partition)) as replica:
+            descriptions.append(f"node {victim.id}, {flip_in(replica.segments, rng, spared)}")
+    yield "; ".join(descriptions)

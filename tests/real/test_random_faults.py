@@ -1,0 +1,223 @@
+"""Three nodes with the default timeouts get one round of faults after the other (faults.py), while clients work (workload.py).
+
+ 1. During a single fault, all partitions take records again soon.
+ 2. After each round the cluster heals by itself: `weir status` is content, and the files of all replicas are whole and equal.
+ 3. No acknowledged record is lost, duplicated or reordered, and no deleted key comes back.
+ 4. Memory is flat after the first five minutes. A restart would hide a leak, so one node gets only the faults that its process survives.
+
+SEED=n repeats the order of the faults, and FAULTS=name,... allows only these."""
+import collections
+import contextlib
+import http.client
+import os
+import random
+import re
+import shutil
+import statistics
+import time
+
+import pytest
+
+from harness.cluster import Cluster
+from harness.disks import Image
+from harness.load import PARTITIONS
+from harness.network import Network
+from harness.node import SEVERAL_LOOPS, weir, weir_program
+from harness.replica_files import NotWhole, compare_replicas
+from harness.wait import until
+from real.controllers import FREQUENT_SNAPSHOTS, others
+from real.faults import FAULTS
+from real.random_requests import seeded_random
+from real.workload import COMPACTED, KEYED, OFFSETS, PLAIN, TRANSACTION_STATE, TRANSACTIONAL, Workload
+
+pytestmark = [pytest.mark.root, pytest.mark.needs("ip", "fsfreeze"), pytest.mark.no_sanitizer]
+
+GIVE_WAY_SECONDS = 25  # less than replica.lag.time.max.ms, after which even a leader that is told nothing drops a follower
+AUDIT_SECONDS, FINAL_CHECK_SECONDS = 60, 45
+WARM_UP_MINUTES = 5
+GROWTH_MAX = {"heap": 128 << 10, "resident": 512 << 10, "files": 10}
+METRICS_PORT = 9404
+
+SETTINGS = [
+    *(setting.partition("=")[0] for setting in weir_program.settings), SEVERAL_LOOPS,  # without the other tests' longer timeouts
+    "min.insync.replicas=2", "group.initial.rebalance.delay.ms=0",
+    f"offsets.topic.num.partitions={PARTITIONS}", "transaction.state.log.num.partitions=1",
+    # What takes minutes or days by default happens within seconds.
+    "log.scrub.interval.ms=3000", "log.flush.offset.checkpoint.interval.ms=2000", "log.cleaner.backoff.ms=2000",
+    "log.retention.check.interval.ms=5000", "log.segment.delete.delay.ms=1000", "leader.imbalance.check.interval.seconds=3",
+    *FREQUENT_SNAPSHOTS,
+    # Longer than any round. A replica that is away for longer misses tombstones, as in Kafka.
+    "log.cleaner.delete.retention.ms=90000"]
+
+Partition = collections.namedtuple("Partition", "topic index")
+Disk = collections.namedtuple("Disk", "top below")  # the node's file system, and the one that holds its image
+WATCHED = [*(Partition(topic, p) for topic in (PLAIN, TRANSACTIONAL, KEYED, OFFSETS) for p in range(PARTITIONS)),
+           Partition(TRANSACTION_STATE, 0)]
+
+
+class World:
+    """The cluster, its machines and its clients. whole: partition -> the offsets that all replicas had when the cluster last healed."""
+
+    def __init__(self, directory, stack):
+        self.cluster = Cluster(directory, settings=SETTINGS)
+        self.network, self.disks, self.survivor = Network(self.cluster), {}, self.cluster.node(1)
+        for node in self.cluster.nodes:
+            below = stack.enter_context(Image(node.dir / "below", 160))
+            self.disks[node] = Disk(stack.enter_context(Image(below.path / "disk", 96)), below)
+            node.data = self.disks[node].top.path / "data"
+        self.cluster.node(2).settings.append(f"metadata.log.dir={self.cluster.node(2).dir}/metadata")  # the others have a single disk
+        self.survivor.settings.append(f"metrics.listener={self.survivor.host}:{METRICS_PORT}")
+        stack.push(self._keep_files_after_a_failure)
+        self.workload = Workload(self.cluster.start())
+        self.whole = dict.fromkeys(WATCHED, range(0))
+
+    def _keep_files_after_a_failure(self, failure, *details):
+        if failure:
+            self.cluster.kill()
+            for node in self.cluster.nodes:
+                shutil.copytree(node.data, node.dir / "data")
+
+    def directory(self, node, partition):
+        return node.data / f"{partition.topic}-{partition.index}"
+
+    def _compare_replicas(self, partition):
+        start, directories = self.workload.start_of(*partition), [self.directory(node, partition) for node in self.cluster.nodes]
+        return range(start, compare_replicas(directories, start, self.whole[partition].stop, partition.topic in COMPACTED))
+
+    def wait_healed(self):
+        """Returns the seconds that the cluster has needed. It also waits for the clients, which have timers of their own."""
+        began, found = time.monotonic(), {}
+
+        def has_healed():
+            for node in self.cluster.nodes:
+                assert node.alive(), f"node {node.id} has exited"
+            for partition in WATCHED:
+                if partition not in found:
+                    found[partition] = self._compare_replicas(partition)
+            for node in self.cluster.nodes:
+                if (status := node.weir("status", code=None)).returncode != 0:
+                    raise NotWhole(f"`weir status` at node {node.id}: {status.stdout}{status.stderr}")
+            return True
+
+        until("the cluster heals", has_healed, ignore=NotWhole, longest_pause=0.5)
+        seconds, self.whole = time.monotonic() - began, found
+        self.workload.wait_progress([found[Partition(PLAIN, p)].stop for p in range(PARTITIONS)])
+        return seconds
+
+    def measure_survivor(self):
+        with contextlib.closing(http.client.HTTPConnection(self.survivor.host, METRICS_PORT)) as connection:
+            connection.request("GET", "/metrics")
+            heap = re.search(r"^weir_heap_bytes (\S+)", connection.getresponse().read().decode(), re.M)[1]
+        return {"heap": float(heap), "resident": self.survivor.memory(), "files": self.survivor.open_files()}
+
+    def end_and_check(self):
+        """Returns the number of acknowledged records."""
+        acknowledged = self.workload.end_and_check()
+        self.cluster.stop()
+        for partition in WATCHED:
+            self._compare_replicas(partition)
+            indexes = "*.index" if partition.topic in COMPACTED else "*index"  # like Kafka's tool, it finds no time in an emptied batch
+            files = [path for node in self.cluster.nodes for path in self.directory(node, partition).glob(indexes)]
+            if files:
+                weir("dump", "--verify-index-only", "--files", ",".join(map(str, files)))
+        return acknowledged
+
+
+class Run:
+    """Runs rounds of faults, prints each, and keeps the figures for the summary."""
+
+    def __init__(self, world):
+        self.world, self.began, self.acknowledged = world, time.monotonic(), None
+        self.faults, self.outages, self.healings = collections.Counter(), collections.Counter(), collections.Counter()
+        self.memory = collections.defaultdict(list)  # minute -> the survivor's figures after each round
+        self._audited = self.began
+        world.workload.wait_progress([1] * PARTITIONS)
+        world.wait_healed()
+
+    def _say(self, text):
+        print(time.strftime("%H:%M:%S", time.gmtime()), text, flush=True)
+
+    def round(self, faults, rng):
+        """Injects the faults, each into another node, and undoes them."""
+        world, victims = self.world, []
+        with contextlib.ExitStack() as stack:
+            for fault in faults:
+                spared = [world.survivor] if fault.ends_process else []
+                victims.append(rng.choice(others(world.cluster.nodes, *victims, *spared)))
+                began = time.monotonic()
+                details = stack.enter_context(fault.inject(world, victims[-1], random.Random(rng.random())))
+                self._say(f"{fault.name}, node {victims[-1].id} {details}")
+                self.faults[fault.name] += 1
+            if len(faults) == 1:
+                world.workload.wait_writable(others(world.cluster.nodes, *victims) + victims, GIVE_WAY_SECONDS)
+                self.outages[fault.name] = max(self.outages[fault.name], time.monotonic() - began)
+            time.sleep(rng.choice([0, 0.5, 2, 6]))
+        seconds = world.wait_healed()
+        self._say(f"    healed in {seconds:.1f} s")
+        for fault in faults:
+            self.healings[fault.name] = max(self.healings[fault.name], seconds)
+        self.memory[int(time.monotonic() - self.began) // 60].append(world.measure_survivor())
+        if time.monotonic() - self._audited > AUDIT_SECONDS:
+            world.workload.audit()
+            world.wait_healed()
+            self._audited = time.monotonic()
+
+    def _median(self, figure, minutes):
+        return statistics.median(sample[figure] for minute in minutes for sample in self.memory[minute])
+
+    def growth(self):
+        """Figure -> its rise from the first third of the minutes after the warm-up to the last third. Empty if the run was too short."""
+        minutes = [minute for minute in self.memory if minute >= WARM_UP_MINUTES]
+        third = len(minutes) // 3
+        return {f: self._median(f, minutes[-third:]) - self._median(f, minutes[:third]) for f in GROWTH_MAX} if third >= 2 else {}
+
+    def summary(self):
+        yield f"{'fault':28}{'times':>6}{'longest outage':>16}{'longest healing':>17}"
+        for name, count in sorted(self.faults.items()):
+            outage = f"{self.outages[name]:.1f} s" if name in self.outages else "-"
+            yield f"{name:28}{count:6}{outage:>16}{self.healings[name]:15.1f} s"
+        yield f"{'minute':>6}{'heap':>12}{'resident':>13}{'files':>7}   of node {self.world.survivor.id}, which is never restarted"
+        for minute in self.memory:
+            heap, resident, files = (self._median(figure, [minute]) for figure in GROWTH_MAX)
+            yield f"{minute + 1:6}{heap / 1024:8.0f} KiB{resident / 1024:9.0f} KiB{files:7.0f}"
+        yield f"growth after minute {WARM_UP_MINUTES}: {self.growth() or 'the run was too short to tell'}"
+        yield (f"{sum(self.faults.values())} faults in {(time.monotonic() - self.began) / 60:.1f} minutes; the longest healing took "
+               f"{max(self.healings.values(), default=0):.1f} s")
+        if self.acknowledged:
+            yield f"{self.acknowledged} records were acknowledged, and all of them were read"
+
+
+def random_rounds(rng, faults):
+    """Each fault comes once before any comes again. Every fourth has a second one beside it."""
+    while True:
+        for fault in rng.sample(faults, len(faults)):
+            second = [f for f in faults if not f.damages and f is not fault]
+            yield [fault, rng.choice(second)] if second and rng.random() < 0.25 else [fault]
+
+
+def test_the_cluster_heals_after_two_fixed_faults(tmp_path):
+    """It keeps the long test working."""
+    rng = random.Random(1)
+    with contextlib.ExitStack() as stack:
+        run = Run(World(tmp_path, stack))
+        for name in ("vanish", "flip_in_several_replicas"):
+            run.round([FAULTS[name]], rng)
+        run.world.workload.audit()
+        run.world.end_and_check()
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(0)
+def test_the_cluster_heals_after_random_faults(tmp_path, request, capsys):
+    """It runs until the time that `make soak` gives it, or else for MINUTES."""
+    end = (request.config.option.until or time.time() + 60 * float(os.environ.get("MINUTES", 3))) - FINAL_CHECK_SECONDS
+    faults = [FAULTS[name] for name in os.environ.get("FAULTS", ",".join(FAULTS)).split(",")]
+    with capsys.disabled(), contextlib.ExitStack() as stack:
+        rng, run = seeded_random(), Run(World(tmp_path, stack))
+        stack.callback(lambda: print("", *run.summary(), sep="\n"))
+        for chosen in random_rounds(rng, faults):
+            run.round(chosen, rng)
+            if time.time() > end:
+                break
+        run.acknowledged = run.world.end_and_check()
+    assert not {figure: rise for figure, rise in run.growth().items() if rise > GROWTH_MAX[figure]}, "memory or open files grow"

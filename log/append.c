@@ -218,7 +218,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         err = log_create_dir(log);
     if (!err && old)
         err = segment_finish(old);
-    if (!err && old) {
+    if (!err && old && old->size > 0) { /* it also shows that records precede the new segment (missing.h) */
         path = log_path(log);
         err = snapshot_write(&log->producers, log->env->io, path);
         heap_free(log->env->heap, path);

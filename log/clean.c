@@ -262,7 +262,7 @@ static enum err begin_group(struct clean *c)
     c->group_first = c->segment;
     c->group_n = clean_count_mergeable(&summary, view->config, c->segment, c->map_end);
     summary_drop(view, &summary);
-    c->rules.upto = log_segment_end(view, c->group_first + c->group_n - 1);
+    c->rules.upto = log_batches_end(view, c->group_first + c->group_n - 1);
     c->progress.segments_before += c->group_n;
     c->progress.segments_after++;
     c->fresh_synced = 0;
@@ -334,7 +334,7 @@ static enum err install_group(struct log_task *task)
 
     c->fresh = NULL;
     c->segment = c->group_first + 1;
-    c->phase = c->rules.upto >= c->map_end ? DONE : COPY;
+    c->phase = log_segment_end(task->view, c->group_first + c->group_n - 1) >= c->map_end ? DONE : COPY;
     return clean_swap_install(task->view, c->group_first, c->group_n, fresh);
 }
 

@@ -111,12 +111,64 @@ static enum err find_valid_batch(const struct segment_walk *w, int64_t *at, stru
     return err;
 }
 
-/* Returns the end offset of a damaged part that extends to the end of the segment. */
-static int64_t damaged_tail_end_offset(const struct segment_walk *w)
+/* Counts the offsets of the damaged batches at the end of a log, as far as their headers can be believed: the count of records agrees with the
+ * last offset delta. A header follows if the length fits. */
+static enum err count_tail_offsets(const struct segment_walk *w, int64_t *n)
 {
-    int64_t end = w->next_base >= 0 ? w->next_base : w->s->log->opening->recovery_point;
+    enum { LENGTH_AT = 8, DELTA_AT = 23, COUNT_AT = 57 };
+    uint8_t head[BATCH_HEAD];
+    size_t got;
 
-    return end > w->next ? end : w->next;
+    *n = 0;
+    for (int64_t at = w->at; at + BATCH_HEAD <= w->s->size;
+         at += BATCH_PREFIX + (int64_t)get_be32(head + LENGTH_AT)) {
+        enum err err = file_read(w->file, at, head, sizeof(head), &got);
+        int64_t count = got == sizeof(head) ? get_be32(head + COUNT_AT) : 0;
+
+        if (err)
+            return err;
+        if (count == 0 || count != get_be32(head + DELTA_AT) + (int64_t)1 || w->next + *n + count > w->end) {
+            ++*n; /* this batch had at least one */
+            break;
+        }
+        *n += count;
+        if (get_be32(head + LENGTH_AT) + (int64_t)BATCH_PREFIX < BATCH_HEAD)
+            break;
+    }
+    return E_OK;
+}
+
+/* Finds the end offset of a damaged part that extends to the end of the segment. */
+static enum err find_tail_end(const struct segment_walk *w, int64_t *end)
+{
+    const struct log *log = w->s->log;
+    int64_t known = w->next_base >= 0 ? w->next_base : log->opening->recovery_point, n = 0;
+    enum err err = E_OK;
+
+    if (w->next_base < 0 && !log->promised) {
+        err = count_tail_offsets(w, &n);
+        n = n > 0 ? n : 1;
+    }
+    *end = known > w->next + n ? known : w->next + n;
+    return err;
+}
+
+static struct damage *add_part(const struct segment_walk *w, int64_t end, int64_t end_offset)
+{
+    struct damage *d = heap_alloc(w->s->log->env->heap, sizeof *d);
+
+    *d = (struct damage){
+        .next = w->s->damage, .at = w->at, .end = end, .first = w->next, .last = end_offset - 1};
+    w->s->damage = d;
+    return d;
+}
+
+void damage_add_missing_end(const struct segment_walk *w)
+{
+    if (damage_at_position(w->s, w->at))
+        return;
+    add_part(w, w->at, w->next_base);
+    log_note_missing(w->s->log, (struct offset_range){w->next, w->next_base});
 }
 
 enum err damage_find(const struct segment_walk *w, const struct damage **out)
@@ -133,19 +185,17 @@ enum err damage_find(const struct segment_walk *w, const struct damage **out)
     if (*out)
         return E_OK;
     err = find_valid_batch(w, &end, &v, &found);
+    if (!err && !found)
+        err = find_tail_end(w, &v.base_offset);
     if (err)
         return err;
-    d = heap_alloc(s->log->env->heap, sizeof *d);
-    *d = (struct damage){.next = s->damage,
-                         .at = w->at,
-                         .end = end,
-                         .first = w->next,
-                         .last = (found ? v.base_offset : damaged_tail_end_offset(w)) - 1};
-    s->damage = d;
-    *out = d;
+    *out = d = add_part(w, end, v.base_offset);
     path = segment_path(s, SEGMENT_LOG, s->suffix);
-    TRACE(s->log->env->io, log_damaged, s->log->name, path, (long long)d->at, (long long)d->end,
-          (long long)d->first, (long long)d->last + 1);
+    if (d->first <= d->last)
+        TRACE(s->log->env->io, log_damaged, s->log->name, path, (long long)d->at, (long long)d->end,
+              (long long)d->first, (long long)d->last);
+    else
+        TRACE(s->log->env->io, log_junk, s->log->name, path, (long long)d->at, (long long)d->end);
     heap_free(s->log->env->heap, path);
     log_note_damage(s->log, (struct offset_range){d->first, d->last + 1});
     return E_OK;

@@ -22,6 +22,7 @@ int64_t damage_next(const struct segment *s,
                     int64_t at); /* start of the next damaged part, or the segment's size */
 /* Returns the damaged part at w->at. If it is new, finds its end, logs it and remembers it. */
 enum err damage_find(const struct segment_walk *w, const struct damage **out);
+void damage_add_missing_end(const struct segment_walk *w); /* the file ends at w->at, before w->next_base */
 void damage_forget(struct segment *s);
 void damage_learn_from(struct segment *s, const struct segment *copy); /* adds the parts that `s` lacks */
 /* Sets *whole if the batch at position `at` matches the CRC in its header `v`. */

@@ -51,6 +51,17 @@ void log_note_damage(struct log *log, struct offset_range r)
         config->damaged(config->arg, log);
 }
 
+void log_note_missing(struct log *log, struct offset_range r)
+{
+    struct offset_range known;
+
+    r.first = r.first > log->start ? r.first : log->start;
+    known = ranges_next(log_damage(log), r.first);
+    if (r.first < r.end && (known.first > r.first || known.end < r.end))
+        TRACE(log->env->io, log_offsets_missing, log->name, (long long)r.first, (long long)r.end - 1);
+    log_note_damage(log, r);
+}
+
 void log_damage_trim(struct log *log)
 {
     const struct ranges *set = log_damage(log);
@@ -63,8 +74,10 @@ void log_damage_trim(struct log *log)
 
 void log_damage_clear(struct log *log)
 {
-    if (log->damage)
+    if (log->damage) {
         vector_drop(log->env->heap, &log->damage->ranges);
+        vector_drop(log->env->heap, &log->damage->gaps);
+    }
     heap_free(log->env->heap, log->damage);
     log->damage = NULL;
 }

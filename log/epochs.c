@@ -63,6 +63,21 @@ bool epochs_truncate_start(struct epochs *e, int64_t start)
     return true;
 }
 
+void epochs_merge(struct epochs *e, const struct epochs *more)
+{
+    struct epochs own = *e;
+
+    epochs_init(e, own.heap);
+    for (int i = 0, k = 0; i < own.n || k < more->n;) {
+        bool is_own = k == more->n || (i < own.n && own.v[i].start <= more->v[k].start);
+        struct epoch_row row = is_own ? own.v[i++] : more->v[k++];
+
+        if (row.epoch > epochs_latest(e))
+            (void)epochs_assign(e, row.epoch, row.start);
+    }
+    epochs_drop(&own);
+}
+
 int32_t epochs_latest(const struct epochs *e)
 {
     return e->n ? e->v[e->n - 1].epoch : -1;
@@ -100,6 +115,32 @@ struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t lo
     return (struct epoch_end){.epoch = n ? e->v[n - 1].epoch : epoch, .end = e->v[n].start};
 }
 
+/* No wrong digit in the file makes such a difference, and hardly ever do exactly so many elections lie between two batches. */
+static bool differs_in_one_high_bit(int32_t a, int32_t b)
+{
+    enum { HIGH_BIT_MIN = 65536 };
+    uint32_t bits = (uint32_t)(a ^ b);
+
+    return bits >= HIGH_BIT_MIN && (bits & (bits - 1)) == 0;
+}
+
+bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch_context *c)
+{
+    int32_t likely = c->expected >= 0 ? c->expected : c->before;
+    int n = count_up_to(e, epoch, true);
+
+    if (epoch == -1 || epoch == c->expected || epoch == c->before || epoch == c->after[0] ||
+        epoch == c->after[1])
+        return false;
+    if (epoch < c->before || (c->after[0] >= 0 && c->after[0] >= c->before && epoch > c->after[0]))
+        return true;
+    if (n > 0 && e->v[n - 1].epoch == epoch) /* the start offset in its row may be wrong */
+        return false;
+    if (likely >= 0 && differs_in_one_high_bit(epoch, likely))
+        return true;
+    return c->expected >= 0 && (c->is_checked || c->before == c->expected || c->after[0] == c->expected);
+}
+
 /* Reads a decimal number and the byte after it. */
 static bool take_number(struct slice *s, char after, int64_t max, int64_t *out)
 {
@@ -127,6 +168,8 @@ static bool parse_epochs_file(struct epochs *e, struct slice s)
         return false;
     for (int64_t i = 0; i < n; i++) {
         if (!take_number(&s, ' ', INT32_MAX, &epoch) || !take_number(&s, '\n', INT64_MAX, &start))
+            return false;
+        if (e->n > 0 && (epoch <= epochs_latest(e) || start < e->v[e->n - 1].start))
             return false;
         (void)epochs_assign(e, (int32_t)epoch, start);
     }

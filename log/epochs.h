@@ -12,7 +12,7 @@
  *
  * The sync that advances the recovery point replaces the file (sync.c). So after a crash the rows before that point
  * are right. Later ones may be missing or out of date, and opening the log finds them by its scan. If the file is
- * missing or damaged, opening the log rebuilds it: it calls epochs_assign() for each batch. */
+ * missing or wrong, opening the log rebuilds it (recover_epochs.c). */
 #pragma once
 #include "base/io.h"
 #include "base/vector.h"
@@ -44,12 +44,24 @@ bool epochs_assign(struct epochs *e, int32_t epoch, int64_t start);
 bool epochs_truncate_end(struct epochs *e, int64_t end);
 /* Removes the epochs that end at or before the new log start offset `start`. The first remaining epoch then begins there. */
 bool epochs_truncate_start(struct epochs *e, int64_t start);
+/* Adds the rows of `more`. Of two rows that conflict, the one that starts first stays. */
+void epochs_merge(struct epochs *e, const struct epochs *more);
 
 int32_t epochs_latest(const struct epochs *e);             /* -1: none */
 int32_t epochs_at(const struct epochs *e, int64_t offset); /* of the batch at that offset; -1: before all */
 /* The result of OffsetForLeaderEpoch: the largest known epoch <= `epoch`, and its end offset. The latest epoch ends at `log_end`. An epoch
  * older than all known ones is returned as it is, with the start of the first known one. A newer epoch is unknown. */
 struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t log_end);
+
+/* The leader epochs around a batch; -1: not known. */
+struct epoch_context {
+    int32_t before;
+    int32_t after[2];
+    int32_t expected; /* by the rows */
+    bool is_checked;  /* the rows have been compared with the batches */
+};
+/* True if a batch's leader epoch, which no CRC covers, must be damaged: nothing around it agrees with it, and it can't be a new epoch. */
+bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch_context *c);
 
 /* Loads the file. Returns E_NOENT if it is missing and E_MALFORMED if it can't be parsed. `e` is empty after any error. */
 enum err epochs_load(struct epochs *e, struct io *io, const char *dir);

@@ -240,7 +240,9 @@ static enum err count_rows_up_to(struct segment *s, enum column column, int64_t 
     if (err)
         return err;
     high = column < TIME_TIMESTAMP ? s->index_n : s->time_n;
-    if (column == INDEX_OFFSET)
+    if (max == INT64_MAX)
+        low = high;
+    else if (column == INDEX_OFFSET)
         narrow_search_range(s, max, &low, &high);
     while (low < high) {
         uint32_t mid = low + (high - low) / 2;

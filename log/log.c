@@ -163,7 +163,7 @@ enum err log_create_dir(struct log *log)
     char *path = log_path(log);
     enum err err = dir_make(log->env->io, path);
 
-    ASSERT(log->loaded);
+    ASSERT(log->loaded || log->opening);
     if (err == E_EXISTS)
         err = E_OK;
     if (!err)
@@ -328,6 +328,8 @@ enum err log_prepare_appends(struct log *log)
     if (log->segments_n == 0) {
         err = log_is_still_full(log, now_ms) ? E_FULL : log_check_space(log, CREATION_BYTES, now_ms);
         if (!err)
+            err = log_limit_recovery_point(log);
+        if (!err)
             err = log_roll(log, log->end, now_ms);
     } else if ((err = segment_load_for_appends(log_active(log)))) {
         return log_handle_error(log, err, "reading timestamps");
@@ -433,44 +435,40 @@ char *log_limit_path(const struct log *log)
     return path;
 }
 
-static enum err remove_recovery_file(struct log *log)
+/* The old file goes only when the new one is on disk. If it stays, the next start removes it. */
+static enum err write_recovery_file(struct log *log, int64_t offset)
 {
-    char *path = log->limit < INT64_MAX ? log_limit_path(log) : NULL;
-    enum err err = path ? path_remove(log->env->io, path) : E_OK;
-
-    heap_free(log->env->heap, path);
-    log->limit = INT64_MAX;
-    return err == E_NOENT ? E_OK : err;
-}
-
-static enum err write_recovery_file(struct log *log)
-{
+    int64_t old = log->limit;
+    char *old_path = log_limit_path(log), *path;
     struct file *file;
-    char *path;
     enum err err = log->dir_exists ? E_OK : log_create_dir(log);
 
-    if (!err)
-        err = remove_recovery_file(log);
-    if (err)
-        return err;
-    log->limit = log->end;
+    log->limit = offset;
     path = log_limit_path(log);
-    err = file_open(log->env->io, path, FILE_WRITE | FILE_CREATE, &file);
-    heap_free(log->env->heap, path);
-    if (!err) {
+    if (!err && !(err = file_open(log->env->io, path, FILE_WRITE | FILE_CREATE, &file))) {
         file_unref(file);
         err = log_names_sync(log);
     }
     if (err)
-        log->limit = INT64_MAX;
-    return err;
+        log->limit = old;
+    else if (old < INT64_MAX && (err = path_remove(log->env->io, old_path)) == E_NOENT)
+        err = E_OK;
+    heap_free(log->env->heap, path);
+    heap_free(log->env->heap, old_path);
+    return err ? log_handle_error(log, err, "limiting the recovery point") : E_OK;
 }
 
 enum err log_limit_recovery_point(struct log *log)
 {
-    enum err err = is_recovery_point_too_high(log) ? write_recovery_file(log) : E_OK;
+    return is_recovery_point_too_high(log) ? write_recovery_file(log, log->end) : E_OK;
+}
 
-    return err ? log_handle_error(log, err, "limiting the recovery point") : E_OK;
+/* A full disk must not prevent the removal. */
+enum err log_limit_before_removal(struct log *log, int64_t offset)
+{
+    enum err err = log->limit > offset && !log->promised ? write_recovery_file(log, offset) : E_OK;
+
+    return err == E_FULL ? E_OK : err;
 }
 
 void log_checkpointed(struct log *log, int64_t recovery_point)

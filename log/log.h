@@ -104,13 +104,14 @@ struct log_start {
     int64_t synced;
     /* The directory may be a deleted topic's, so its records count only if partition.metadata names this topic. */
     bool needs_id;
+    bool foreign; /* Kafka may have written the files last, so gaps between segments prove no loss */
     struct log_dir_last_run past;
 };
-/* Opens the log at dir->path/name. If it doesn't exist, it is empty, and its first append creates the directory.
+/* Opens the log at dir->path/name. If it has never existed, it is empty, and its first append creates the directory.
  * After a clean shutdown nothing is scanned. After a process crash the scan starts at the last index row or the recovery point,
  * whichever is earlier. After a reboot it starts at the recovery point.
- * Only an incomplete last append is truncated. Damaged batches are logged and stay where they are, and new
- * records go to a new segment. Missing or wrong indexes are rebuilt.
+ * Only an incomplete last append is truncated. Damaged batches stay where they are, and new records go to a new segment. Their offsets
+ * are in log_damage(), and so are those that the files have lost (missing.h). Missing or wrong indexes are rebuilt.
  * E_CORRUPT_MESSAGE      promised, and a batch is damaged: the log line says where; the directory stays online
  * E_OFFSET_OUT_OF_RANGE  promised, and the log ends before `synced`; nothing is truncated
  * E_MALFORMED            partition.metadata names another topic, or none although `needs_id` is set
@@ -266,6 +267,7 @@ struct log_limits {
     int64_t up_to;    /* only batches that end before this offset: the high watermark or last stable offset */
     size_t max_bytes; /* may end the range inside a batch */
     bool min_one;     /* return the whole first batch even if it exceeds max_bytes */
+    bool checks_header; /* of the first batch, even if its place is known from a recent append (suspect.h) */
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
      * frees aborted->v. */
     struct aborted_list *aborted;
@@ -275,6 +277,7 @@ struct log_range {
     int64_t at;
     size_t len;
     int64_t base_offset; /* of the first batch */
+    int64_t first_end;   /* the offset after that batch */
     size_t first_len;    /* full size of the first batch, which may exceed `len` */
     bool warm;           /* it was appended a moment ago, so it is in the page cache */
 };
@@ -310,6 +313,7 @@ struct log_search {
     int64_t from;         /* the batches below this offset have been searched */
     int64_t largest_from; /* the largest timestamp so far is at or after this offset */
     bool damaged;         /* a batch with a matching timestamp was damaged */
+    bool batch_failed;    /* log_search_batch() found that out; the next step notes it */
 };
 /* E_BUSY, E_COLD: call it again; the log may change in between. If there is a `batch`, call log_search_batch() first, or drop that range. */
 enum err log_search(struct log *log, struct log_search *s);

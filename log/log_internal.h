@@ -68,6 +68,7 @@ struct log_damage {
     int64_t reindex_from; /* producers and .txnindex don't have them yet */
     int64_t compact_from; /* compaction hasn't seen them yet */
     bool unsaved;
+    struct ranges gaps; /* between segments, where nothing was lost. They have files of their own (gaps.c) */
 };
 
 struct log {
@@ -146,6 +147,8 @@ bool log_roll_is_near(const struct log *log); /* the first segment may be full b
  * assume that new records before that point had been synced. The .recovery file prevents that. log_prepare_appends() and truncations
  * write it. E_FULL: try again. */
 enum err log_limit_recovery_point(struct log *log);
+/* Call it before records from `offset` on are removed. Otherwise a crash in between would make them count as lost. */
+enum err log_limit_before_removal(struct log *log, int64_t offset);
 char *log_limit_path(const struct log *log); /* of the .recovery file; the caller frees it */
 /* Renames the segment's files to .deleted, schedules their removal after file.delete.delay.ms, and frees the segment. */
 enum err log_segment_drop(struct log *log, struct segment *s, int64_t now_ms);
@@ -169,11 +172,15 @@ enum { BASE_DIGITS = 20 };                    /* of the offset in a file's name 
 #define LIMIT_SUFFIX  ".recovery"
 void log_segment_push(struct log *log, struct segment *s);
 enum err log_create_dir(struct log *log); /* creates the partition directory for the first append */
-/* listing.c: finds the segments and their sizes, and removes leftovers of a crash. Sets *missing if a segment's .log is missing. */
-enum err log_directory_load(struct log *log, const char *path, bool *missing);
 /* recover.c: recovers the log from its files. If the directory exists, `verify` is called after leftovers of a crash are removed and before
  * segments are read. */
 enum err log_recover(struct log *log, const struct log_start *from, enum err (*verify)(struct log *log));
+/* Calls `each` for the batches from offset `from` on. Only headers are checked, so a batch with damaged records counts. */
+typedef enum err (*log_batch_fn)(struct log *log, const struct batch_view *v, void *arg);
+enum err log_visit_headers(struct log *log, int64_t from, log_batch_fn each, void *arg);
+/* recover_epochs.c: the scan calls the first for each batch. The second adds the epochs of the file. */
+enum err log_record_epoch(struct log *log, const struct batch_view *v, void *unused);
+enum err log_recover_epochs(struct log *log, const char *path);
 /* Rebuilds the producer state from the newest snapshot and the batches after it. Rewrites the .txnindex rows of the markers from offset
  * `rewrite_from` on. */
 enum err log_producers_rebuild(struct log *log, int64_t rewrite_from);
@@ -191,6 +198,16 @@ void log_damage_trim(struct log *log);  /* after the log's start has risen, or i
 void log_damage_clear(struct log *log); /* in memory */
 enum err log_damage_load(struct log *log, const char *dir);
 enum err log_damage_save(struct log *log); /* durably, if it has changed */
+void log_note_missing(struct log *log,
+                      struct offset_range r); /* log_note_damage(), and logs it if it is new */
+
+/* ---- gaps.c ---- */
+/* Where the batches of segment i should end: at log_segment_end(), unless a known gap ends there. */
+int64_t log_batches_end(const struct log *log, uint32_t i);
+void log_add_gap(struct log *log, struct offset_range gap); /* in memory */
+void log_forget_gaps_from(struct log *log, int64_t offset);
+enum err log_write_gap_file(struct log *log, struct offset_range gap); /* without a sync */
+bool log_parse_gap_file(const char *name, struct offset_range *gap);
 
 /* ---- files.c ---- */
 void files_close(struct log_file *f);

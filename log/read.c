@@ -4,6 +4,7 @@
 #include "log/aborted.h"
 #include "log/damage.h"
 #include "log/log_internal.h"
+#include "log/suspect.h"
 
 enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20 };
 
@@ -85,7 +86,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     struct file *file;
     int64_t at, end = 0;
     size_t max_len;
-    enum err err = find_batch(s, offset, &at, &head);
+    enum err err = (limits->checks_header ? segment_find : find_batch)(s, offset, &at, &head);
 
     if (err)
         return err;
@@ -100,6 +101,7 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     out->len = end - at < (int64_t)max_len ? (size_t)(end - at) : max_len;
     out->at = at;
     out->base_offset = head.base_offset;
+    out->first_end = head.last_offset + 1;
     out->first_len = head.len;
     if (out->len == 0)
         return E_OK;
@@ -183,8 +185,9 @@ enum err log_search_batch(struct log_search *s, struct heap *heap, struct codec_
     size_t got;
     enum err err = file_read(s->batch.file, s->batch.at, p, s->batch.len, &got);
 
-    if (!err && !batch_view(slice_of(p, got), &v) && v.base_offset == s->batch.base_offset &&
-        batch_crc_ok(&v))
+    s->batch_failed = !err && (batch_view(slice_of(p, got), &v) || v.base_offset != s->batch.base_offset ||
+                               !batch_crc_ok(&v));
+    if (!err && !s->batch_failed)
         err = search_records(s, heap, codecs, &v);
     heap_free(heap, p);
     log_range_drop(&s->batch);
@@ -201,7 +204,10 @@ static enum err charge_search_budget(struct log *log, const struct log_search *s
 static enum err search_batch(struct log *log, struct log_search *s, struct segment_walk *w,
                              struct batch_view *v)
 {
-    struct log_range range = {.at = w->at - (int64_t)v->len, .len = v->len, .base_offset = v->base_offset};
+    struct log_range range = {.at = w->at - (int64_t)v->len,
+                              .len = v->len,
+                              .base_offset = v->base_offset,
+                              .first_end = v->last_offset + 1};
     enum err err = charge_search_budget(log, s, v->len);
 
     if (!err) {
@@ -328,6 +334,9 @@ enum err log_search(struct log *log, struct log_search *s)
     ASSERT(!s->batch.file && !s->cold.file);
     if (log->dir->offline)
         return E_KAFKA_STORAGE_ERROR;
+    if (s->batch_failed)
+        log_note_bad_batch(log, &s->batch);
+    s->batch_failed = false;
     if (s->short_on)
         codec_short_begin(log->env->config.codecs, s->short_on, SEARCH_STEP_BYTES);
     cold_begin(log);

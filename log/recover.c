@@ -9,16 +9,17 @@
  * Scanning checks that each batch is complete, that its CRC is right, and that offsets rise. A batch that a crash
  * left incomplete ends the log (torn.h). Nothing after it, even in later segments, was reported as synced. Any other
  * invalid batch was damaged on the disk. It stays as it is and is skipped (damage.h), and new records go into a
- * new segment.
+ * new segment. missing.h finds what the files have lost.
  *
  * Index rows from the beginning of the scan on are dropped first, and the scan makes them again. Producers come
- * from the newest snapshot and the headers of the batches after it. Epochs come from their file and the scan.
+ * from the newest snapshot and the headers of the batches after it. Epochs come from their file and the scan (recover_epochs.c).
  * Recovery may be repeated, so a crash during recovery does no harm. */
 #include "base/check.h"
 #include "log/aborted.h"
 #include "log/clean_swap.h"
 #include "log/damage.h"
 #include "log/log_internal.h"
+#include "log/missing.h"
 #include "log/snapshot_files.h"
 #include "log/torn.h"
 
@@ -77,30 +78,47 @@ static enum err begin_segment_scan(struct segment *s, int64_t from, struct segme
 
 /* ---- the scan ---- */
 
-/* Records a batch's leader epoch. It may be negative: the CRC doesn't cover the field, and very old batches have no epoch. */
-static void record_epoch(struct log *log, const struct batch_view *v)
-{
-    if (v->leader_epoch >= 0)
-        (void)epochs_assign(&log->epochs, v->leader_epoch, v->base_offset);
-}
-
 /* The offset that the log must reach because other nodes rely on it; 0: no such requirement. */
 static int64_t min_end_offset(const struct log *log)
 {
     return log->opening && log->opening->promised ? log->opening->synced : 0;
 }
 
-/* Handles an invalid batch. If a crash left it incomplete, the log ends there; that can't happen to a batch that was
- * synced. A damaged batch is skipped, or the log isn't opened if other nodes rely on it. */
+/* False if a crash can't have left the batch at w->at incomplete: it was synced, or is known to be damaged, or a killed process had gone on to
+ * the next segment. */
+static bool may_be_torn(const struct segment_walk *w)
+{
+    const struct log *log = w->s->log;
+    const struct log_start *from = log->opening;
+
+    if (!from || from->past.clean || w->s->rebuilding)
+        return false;
+    return log->promised || (w->next >= from->recovery_point && !ranges_contain(log_damage(log), w->next) &&
+                             (!from->past.same_boot || w->s == log_active(log)));
+}
+
+static enum err check_torn(const struct segment_walk *w, bool *torn)
+{
+    const struct log *log = w->s->log;
+    const struct tail tail = {.file = w->file,
+                              .at = w->at,
+                              .size = w->s->size,
+                              .next = w->next,
+                              .may_have_holes =
+                                  !log->opening->past.same_boot || log->config->preallocate || log->promised};
+
+    return tail_check_torn(log->env->heap, &tail, torn);
+}
+
+/* Handles an invalid batch. If a crash left it incomplete, the log ends there. A damaged batch is skipped, or the log isn't opened if other
+ * nodes rely on it. */
 static enum err handle_invalid_batch(struct segment_walk *w, bool *torn)
 {
     struct segment *s = w->s;
     const struct log *log = s->log;
     const struct log_start *from = log->opening;
-    bool on_disk =
-        !from || from->past.clean || s->rebuilding || (w->next < from->recovery_point && !log->promised);
     char *path;
-    enum err err = on_disk ? E_OK : tail_check_torn(log->env->heap, w->file, w->at, s->size, w->next, torn);
+    enum err err = may_be_torn(w) ? check_torn(w, torn) : E_OK;
 
     if (!err && *torn && w->next < min_end_offset(log))
         return E_OFFSET_OUT_OF_RANGE;
@@ -131,8 +149,8 @@ static enum err validate_and_index_batches(struct segment_walk *w, int64_t *good
             struct segment_batch note = {v.base_offset, v.last_offset, v.max_timestamp, v.len};
 
             err = segment_index_batch(s, &note, w->at - (int64_t)v.len);
-            if (!s->rebuilding)
-                record_epoch(s->log, &v);
+            if (!err && !s->rebuilding)
+                err = log_record_epoch(s->log, &v, NULL);
         }
     }
     *good = w->at;
@@ -246,20 +264,27 @@ static enum err delete_segments_from(struct log *log, uint32_t i)
     return err ? err : log_names_sync(log);
 }
 
+/* True if the power cut has lost the records from `next` on, and has kept segment i after them. Any other gap is damage, or no loss. */
+static bool follows_unsynced_gap(const struct log *log, uint32_t i, int64_t next)
+{
+    const struct log_start *from = log->opening;
+
+    return !from->past.same_boot && next < log_batches_end(log, i - 1) &&
+           (next >= from->recovery_point || log->promised) && !ranges_contain(log_damage(log), next);
+}
+
 static enum err recover_segments_from(struct log *log, int64_t from)
 {
     struct segment *first = log_segment_at(log, from);
-    uint32_t i = first ? log_segment_number(log, first) : 0;
-    int64_t next = log->segments[i]->base;
+    uint32_t i = log_segment_number(log, first);
+    int64_t next = first->base;
     enum err err = E_OK;
 
     for (; i < log->segments_n && !err; i++) {
         struct segment *s = log->segments[i];
         bool whole = true;
 
-        /* A gap: the power cut lost the files in between. Compaction leaves gaps only within a segment. */
-        if (s->base < next ||
-            (s->base > next && s != first && s->base > from && !log->opening->past.same_boot))
+        if (s != first && (s->base < next || follows_unsynced_gap(log, i, next)))
             break;
         next = s->base;
         err = recover_segment(s, from, &next, &whole);
@@ -288,32 +313,9 @@ static int64_t last_indexed_offset(struct segment *s)
     return row.offset;
 }
 
-/* ---- a clean stop ---- */
+/* ---- producers ---- */
 
-static enum err find_segment_end_offset(struct segment *s)
-{
-    struct segment_walk w;
-    struct batch_view v;
-    enum err err = segment_walk_row(&w, s, INT64_MAX, HEADS_AHEAD);
-
-    if (err == E_MALFORMED)
-        return rebuild_indexes(s);
-    if (err)
-        return err;
-    while (!(err = segment_walk_head(&w, &v)))
-        ;
-    s->last_end = w.next;
-    segment_walk_close(&w);
-    return err == E_EOF ? E_OK : err;
-}
-
-/* ---- producers and epochs ---- */
-
-/* Calls `each` for the batches from offset `from` on. Only headers are checked, so a batch with damaged records
- * counts. */
-static enum err visit_batch_headers(struct log *log, int64_t from,
-                                    enum err (*each)(struct log *log, const struct batch_view *v, void *arg),
-                                    void *arg)
+enum err log_visit_headers(struct log *log, int64_t from, log_batch_fn each, void *arg)
 {
     struct segment *s = log_segment_at(log, from);
     enum err err = E_OK;
@@ -343,12 +345,6 @@ static enum err visit_batch_headers(struct log *log, int64_t from,
         err = err == E_EOF ? E_OK : err;
     }
     return err;
-}
-
-static enum err record_epoch_cb(struct log *log, const struct batch_view *v, void *arg)
-{
-    record_epoch(log, v);
-    return E_OK;
 }
 
 /* Applies a batch to the producer state. Rewrites the .txnindex row of an abort marker at or after the offset *arg. */
@@ -391,7 +387,7 @@ static enum err find_unreplicated_markers(struct log *log, int64_t hw)
         markers = p->rows[i].coordinator_epoch >= 0;
     if (!markers || p->snapshot <= hw)
         return E_OK;
-    err = visit_batch_headers(log, hw > log->start ? hw : log->start, record_last_marker, &last);
+    err = log_visit_headers(log, hw > log->start ? hw : log->start, record_last_marker, &last);
     if (last >= 0)
         producers_unstable_put(&log->producers, log->start, last);
     return err;
@@ -437,7 +433,7 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
         p->snapshot_dirty = false;
     no_producers = from && from->past.clean && p->snapshot == 0 && rewrite_from >= log->end;
     if (!err && p->end < log->end && !no_producers)
-        err = visit_batch_headers(log, p->end, replay_producer_batch, &rewrite_from);
+        err = log_visit_headers(log, p->end, replay_producer_batch, &rewrite_from);
     if (!err && from)
         err = find_unreplicated_markers(log, from->hw);
     restore_unreplicated_markers(log, (const void *)kept.p, (uint32_t)(kept.len / sizeof(struct unstable)));
@@ -463,41 +459,6 @@ enum err log_rebuild_aborted(struct segment *s)
     err = log_producers_rebuild(log, s->base);
     if (err)
         log_dir_fail(log->env, log->dir, err, "rebuilding the index of aborted transactions");
-    return err;
-}
-
-static bool are_epochs_equal(const struct epochs *a, const struct epochs *b)
-{
-    bool same = a->n == b->n;
-
-    for (int i = 0; i < a->n && same; i++)
-        same = a->v[i].epoch == b->v[i].epoch && a->v[i].start == b->v[i].start;
-    return same;
-}
-
-/* Merges the saved leader epochs from before the scanned range with those that the scan found. The next checkpoint saves them. */
-static enum err epochs_rebuild(struct log *log, const char *path)
-{
-    struct epochs scanned = log->epochs, saved;
-    enum err err;
-
-    epochs_init(&log->epochs, log->env->heap);
-    epochs_init(&saved, log->env->heap);
-    err = epochs_load(&saved, log->env->io, path);
-    if (err == E_NOENT || err == E_MALFORMED)
-        err = visit_batch_headers(log, 0, record_epoch_cb, NULL);
-    for (int i = 0; i < saved.n; i++)
-        (void)epochs_assign(&log->epochs, saved.v[i].epoch, saved.v[i].start);
-    if (scanned.n > 0)
-        (void)epochs_truncate_end(&log->epochs, scanned.v[0].start + 1);
-    for (int i = 0; i < scanned.n; i++)
-        (void)epochs_assign(&log->epochs, scanned.v[i].epoch, scanned.v[i].start);
-    /* In this order an empty log keeps no epoch. After a crash in log_restart_at(), the file has those of the old records. */
-    (void)epochs_truncate_start(&log->epochs, log->start);
-    (void)epochs_truncate_end(&log->epochs, log->end);
-    log->epochs_dirty = !are_epochs_equal(&log->epochs, &saved);
-    epochs_drop(&scanned);
-    epochs_drop(&saved);
     return err;
 }
 
@@ -539,30 +500,6 @@ static enum err trim_segment_ending_at(struct log *log, int64_t point)
     return truncate_torn_tail(s, w.at, point);
 }
 
-/* Rebuilds indexes that end long before their segments do, newest first. It stops at the first large segment with a sound index, so a healthy
- * log pays for one at most. Reads find any others (segment_find()). */
-static enum err rebuild_sparse_indexes(struct log *log)
-{
-    for (uint32_t i = log->segments_n; i-- > 0;) {
-        struct segment *s = log->segments[i];
-        struct batch_view head;
-        int64_t at;
-        enum err err;
-
-        if (s->size <= segment_sparse_bytes(s))
-            continue;
-        err = index_load_last_rows(s);
-        if (!err && s->size - s->indexed_at > segment_sparse_bytes(s))
-            err = segment_find(s, log_segment_end(log, i) - 1, &at, &head);
-        if (err && err != E_EOF && !err_damaged(err))
-            return err;
-        if (!s->rebuilt)
-            break;
-        segment_release_files(s);
-    }
-    return E_OK;
-}
-
 static enum err segments_recover(struct log *log, const struct log_start *from)
 {
     struct segment *active = log_active(log);
@@ -572,7 +509,7 @@ static enum err segments_recover(struct log *log, const struct log_start *from)
     if (from->past.clean) {
         err = rebuild_missing_indexes(log, log->segments_n);
         if (!err)
-            err = find_segment_end_offset(active);
+            err = segment_find_end(active, &active->last_end);
         log->end = log->synced = log->recovered = active->last_end;
         active->finished = true;
         return err;
@@ -592,26 +529,6 @@ static enum err segments_recover(struct log *log, const struct log_start *from)
     log->synced = log->recovered;
     log->first_name_unsynced = log->segments_n == 1 && log->recovered <= log->segments[0]->base;
     return err;
-}
-
-/* If synced records at the log's end are missing, skips their offsets so that they aren't reused. If the old end is unknown and the last
- * segment is unreadable, skips one offset, because the next segment needs a higher base offset. */
-static void skip_lost_offsets(struct log *log, const struct log_start *from, bool missing)
-{
-    const struct segment *s = log_active(log);
-    struct offset_range lost;
-
-    if (log->promised)
-        return;
-    if (s && s->size > 0 && log->end == s->base)
-        log->end++;
-    if (!(from->past.clean || missing) || from->recovery_point <= log->end)
-        return;
-    TRACE(log->env->io, log_end_missing, log->name, (long long)log->end, (long long)from->recovery_point - 1,
-          (long long)from->recovery_point);
-    lost = (struct offset_range){log->end, from->recovery_point};
-    log->end = from->recovery_point;
-    log_note_damage(log, lost);
 }
 
 /* Rolls a new segment if the active one is damaged or lacks its end, so that new records never follow damage in the same file. */
@@ -688,20 +605,35 @@ enum err log_reindex_repaired(struct log *log)
     return err;
 }
 
-/* Recovers the start offset, the leader epochs and the producer state. `rewrite_from` is the first offset whose indexes were missing. */
-static enum err state_recover(struct log *log, const struct log_start *from, const char *path,
-                              int64_t rewrite_from)
+/* Sets the log's start and end. Offsets that are lost at the end aren't used again. */
+static void offsets_recover(struct log *log, int64_t known_end)
 {
-    int64_t first = log->segments_n > 0 ? log->segments[0]->base : log->end;
-    enum err err;
+    int64_t first;
 
-    log->start = from->start > first ? from->start : first;
+    log->end = log->end > known_end ? log->end : known_end;
+    first = log->segments_n > 0 ? log->segments[0]->base : log->end;
+    log->start = log->start > first ? log->start : first;
     if (log->start > log->end)
         log->start = log->end;
     log_damage_trim(log);
-    err = log_damage_save(log);
+}
+
+/* A full disk doesn't prevent the load. The signs of a loss stay then. */
+static enum err save_damage(struct log *log, const char *path, const struct log_listing *listing)
+{
+    enum err err = log_damage_save(log);
+
     if (!err)
-        err = epochs_rebuild(log, path);
+        err = log_remove_lost_indexes(log, path, listing);
+    return err == E_FULL ? E_OK : err;
+}
+
+/* Recovers the leader epochs and the producer state. `rewrite_from` is the first offset whose indexes were missing. */
+static enum err state_recover(struct log *log, const struct log_start *from, const char *path,
+                              int64_t rewrite_from)
+{
+    enum err err = log_recover_epochs(log, path);
+
     if (!err)
         err = find_suspect_aborted(log, from, &rewrite_from);
     if (!err)
@@ -709,45 +641,53 @@ static enum err state_recover(struct log *log, const struct log_start *from, con
     return err ? err : sync_rewritten_txn_indexes(log);
 }
 
+static enum err recover_listed_files(struct log *log, const char *path, const struct log_listing *listing)
+{
+    const struct log_start *from = log->opening;
+    int64_t known_end, rewrite_from = first_unindexed_offset(log, from);
+    enum err err;
+
+    log->start = from->start > 0 ? from->start : 0;
+    err = log_find_missing_files(log, listing, &known_end);
+    if (log->segments_n == 0)
+        log->end = 0;
+    else if (!err)
+        err = segments_recover(log, from);
+    if (!err && log->dir_exists && log->end < min_end_offset(log))
+        err = E_OFFSET_OUT_OF_RANGE;
+    if (err)
+        return err;
+    offsets_recover(log, known_end);
+    if (log->segments_n == 0 && log->end == 0)
+        return E_OK;
+    err = log->dir_exists ? log_check_segment_ends(log, listing) : log_create_dir(log);
+    if (!err)
+        err = state_recover(log, from, path, rewrite_from);
+    if (!err)
+        err = save_damage(log, path, listing);
+    if (!err)
+        err = roll_if_damaged(log);
+    if (!err && log_damage_state(log)->reindex_from < INT64_MAX)
+        err = log_reindex_repaired(log);
+    return err ? err : segment_load_for_appends(log_active(log));
+}
+
 enum err log_recover(struct log *log, const struct log_start *from, enum err (*verify)(struct log *log))
 {
     char *path = log_path(log);
-    bool missing = false;
-    int64_t rewrite_from;
+    struct log_listing listing = {0};
     enum err err = clean_swap_recover(log->env->io, path);
 
     if (!err)
         err = log_damage_load(log, path);
     if (!err)
-        err = log_directory_load(log, path, &missing);
+        err = log_directory_load(log, path, &listing);
     log->dir_exists = err != E_NOENT;
-    rewrite_from = first_unindexed_offset(log, from);
-    if (log->segments_n == 0)
-        log->end = 0;
-    if (err == E_NOENT) {
-        err = E_OK;
-        goto out;
-    }
     if (!err)
         err = verify(log);
-    if (!err && log->segments_n > 0)
-        err = segments_recover(log, from);
-    if (!err && log->end < min_end_offset(log))
-        err = E_OFFSET_OUT_OF_RANGE;
-    if (!err)
-        skip_lost_offsets(log, from, missing);
-    if (err || (log->segments_n == 0 && log->end == 0))
-        goto out;
-    err = state_recover(log, from, path, rewrite_from);
-    if (!err)
-        err = roll_if_damaged(log);
-    if (!err && log_damage_state(log)->reindex_from < INT64_MAX)
-        err = log_reindex_repaired(log);
-    if (!err)
-        err = rebuild_sparse_indexes(log);
-    if (!err)
-        err = segment_load_for_appends(log_active(log));
-out:
+    if (!err || !log->dir_exists)
+        err = recover_listed_files(log, path, &listing);
+    log_listing_drop(log, &listing);
     heap_free(log->env->heap, path);
     return err;
 }

@@ -569,8 +569,6 @@ static enum err begin_pass(struct log_task *task, enum err err)
         return err ? err : E_CANCELED;
     log_task_view(task, 0, log->segments_n);
     ranges_add_all(&log_damage_edit(task->view)->ranges, r->heap, log_damage(log));
-    for (int i = 0; i < log->epochs.n; i++)
-        *vector_add(r->heap, &task->view->epochs) = log->epochs.v[i];
     r->compacted = log->config->cleanup_compact;
     r->offset = r->old_end = log->segments[0]->base;
     r->end = log_active(log)->base;
@@ -669,19 +667,10 @@ enum err repair_prepare(struct log *log)
 
 static void add_epochs(struct log *log, const struct epochs *restored)
 {
-    struct epochs own = log->epochs;
-
-    epochs_init(&log->epochs, own.heap);
-    for (int i = 0, j = 0; i < own.n || j < restored->n;) {
-        bool is_own = j == restored->n || (i < own.n && own.v[i].start <= restored->v[j].start);
-        struct epoch_row row = is_own ? own.v[i++] : restored->v[j++];
-
-        if (row.epoch > epochs_latest(&log->epochs) && row.start < log->end)
-            (void)epochs_assign(&log->epochs, row.epoch, row.start);
-    }
+    epochs_merge(&log->epochs, restored);
+    (void)epochs_truncate_end(&log->epochs, log->end);
     (void)epochs_truncate_start(&log->epochs, log->start);
     log->epochs_dirty = true;
-    epochs_drop(&own);
 }
 
 enum err repair_finish(const struct repair *r, struct log *log)

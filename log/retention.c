@@ -6,17 +6,23 @@
  * A power cut may undo any rename that isn't synced, and recovery drops everything after a gap. Therefore:
  * 1. Each rename is synced before the next one. If that fails, the segment returns to the log, and the next task begins with it.
  * 2. A segment is on disk before it leaves the log. Later syncs of the log skip it, and a power cut may still bring it back.
- * 3. The next segment's name is on disk before that. It preserves the end offset, and recovery can't detect a missing first segment. */
+ * 3. The next segment's name is on disk before that. It preserves the end offset.
+ * 4. The snapshot at the next segment's base is gone before the rename. Otherwise recovery would take the segment for lost (missing.h). */
 #include "log/retention.h"
 #include "log/log_internal.h"
 #include "log/snapshot_files.h"
 
-/* Returns the segment whose largest timestamp counts for the first one: itself, or a later one if it is completely unreadable. */
+static bool has_damaged_end(const struct log *log, uint32_t i)
+{
+    return ranges_contain(log_damage(log), log_segment_end(log, i) - 1);
+}
+
+/* Returns the segment whose largest timestamp counts for the first one: itself, or a later one if its newest records are unreadable. */
 static uint32_t find_dating_segment(const struct log *log)
 {
     uint32_t i = 0;
 
-    while (log->segments[i]->max_timestamp == -1 && log->segments[i]->damage && i + 1 < log->segments_n)
+    while (has_damaged_end(log, i) && i + 1 < log->segments_n)
         i++;
     return i;
 }
@@ -36,7 +42,7 @@ static enum err find_deletion_reason(const struct log *log, int64_t now_ms, int6
         *why = "it lies before the log's start";
     else if (!c->cleanup_delete)
         return E_OK;
-    else if (size == 0)
+    else if (size == 0 && !has_damaged_end(log, 0))
         *why = log->segments_n > 1 ? "it is empty" : NULL; /* compaction has removed its records */
     else if (c->retention_ms >= 0 && largest_ms == INT64_MIN)
         return E_COLD;
@@ -58,9 +64,16 @@ bool log_retention_is_due(const struct log *log, int64_t now_ms, int64_t up_to)
 
 static enum err rename_segment(struct log_task *task)
 {
-    enum err err = segment_mark_deleted(task->view->segments[0]);
+    struct log *view = task->view;
+    char *path = log_path(view);
+    enum err err = snapshot_remove(view->env->io, path, view->end);
 
-    return err ? err : log_names_sync(task->view);
+    heap_free(view->env->heap, path);
+    if (!err)
+        err = log_names_sync(view);
+    if (!err)
+        err = segment_mark_deleted(view->segments[0]);
+    return err ? err : log_names_sync(view);
 }
 
 static enum err remove_old_snapshots(struct log_task *task)
@@ -101,6 +114,8 @@ static enum err take_out_segment(struct log_task *task, enum err err)
     if (err || task->canceled)
         return err ? err : E_CANCELED;
     log_task_view(task, 0, 1);
+    if (task->log->producers.snapshot == task->view->end)
+        task->log->producers.snapshot_dirty = false;
     segment_free(task->log->segments[0]);
     log_segments_splice(task->log, 0, 1, NULL, 0);
     return log_task_continue(task, rename_segment, on_segment_renamed);

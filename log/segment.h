@@ -5,6 +5,7 @@
  *     <base>.timeindex  12 bytes a row: the largest timestamp so far, last offset of its batch - base
  *     <base>.txnindex   aborted transactions whose markers are in .log (aborted.h); none where nothing was aborted
  *     <offset>.snapshot producers at that offset (snapshot_files.h)
+ *     <a>-<b>.gap       empty: the offsets from a on, up to the segment at b, have no batches, and none was lost (gaps.c)
  *     <offset>.recovery empty: recovery scans from this offset on, overriding the checkpoint (log_limit_recovery_point())
  *
  * The indexes get a row for the first batch after each index.interval.bytes. Rows wait in memory (the tail) until
@@ -112,14 +113,20 @@ int64_t segment_sparse_bytes(const struct segment *s);
  * wrong or far too sparse is rebuilt. */
 enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct batch_view *head);
 
+/* Sets *end to the offset after the segment's last batch or damaged part, without asking whether offsets are missing after it. */
+enum err segment_find_end(struct segment *s, int64_t *end);
+
 /* Iterates over the batches of a segment, with read-ahead. It begins at the segment's start; set `at` and `next` to begin elsewhere. */
 struct segment_walk {
     struct segment *s;
     struct file *file;
-    int64_t at;        /* file position of the next batch */
-    int64_t next;      /* the offset after the last batch */
-    int64_t end;       /* all offsets are below it */
-    int64_t next_base; /* offset at which the next segment begins; -1: not known yet */
+    int64_t at;   /* file position of the next batch */
+    int64_t next; /* the offset after the last batch */
+    int64_t end;  /* all offsets are below it */
+    int64_t
+        next_base; /* offset at which its batches should end; -1: not known, because the log is being opened */
+    int64_t epochs_end; /* the log's leader epochs are complete below this offset */
+    int32_t epoch;      /* of the last batch; -1: none */
     int64_t buf_at;
     size_t buf_len;
     size_t ahead; /* how much is read at once */
@@ -135,7 +142,7 @@ enum err segment_walk_row(
 /* Opens a walk at `offset`, or later if all batches in between are older than `timestamp`. */
 enum err segment_walk_time(struct segment_walk *w, struct segment *s, int64_t timestamp, int64_t offset,
                            size_t ahead);
-/* Reads the next batch header, skipping damaged parts. v->p is NULL. Returns E_EOF at the end. */
+/* Reads the next batch header, skipping damaged parts. Offsets that are missing at the segment's end are one, without bytes. v->p is NULL. Returns E_EOF at the end. */
 enum err segment_walk_head(struct segment_walk *w, struct batch_view *v);
 /* Reads and validates the next batch, which stays in memory until the next call. E_CORRUPT_MESSAGE: it is damaged, and the walk doesn't
  * advance. */

@@ -2,7 +2,7 @@
  *
  * A batch's offset and length aren't covered by its checksum. So a header is trusted if it fits between the
  * batch before it and the batch after it. If it doesn't fit, the checksum decides whether this batch or the
- * next one is damaged. */
+ * next one is damaged. Its leader epoch isn't covered either, and is compared with its neighbours and the log's epochs. */
 #include "base/check.h"
 #include "log/damage.h"
 #include "log/log_internal.h"
@@ -12,20 +12,21 @@ enum { FIND_AHEAD = sizeof((struct segment_walk *)0)->near, LARGE_BATCH = 8 << 2
 enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahead)
 {
     const struct log *log = s->log;
-    int64_t end = log_segment_end(log, log_segment_number(log, s)), max_end = s->base + INT32_MAX + 1;
-    struct file *file;
-    enum err err = segment_file(s, SEGMENT_LOG, &file);
+    uint32_t i = log_segment_number(log, s);
+    int64_t end = log_segment_end(log, i), max_end = s->base + INT32_MAX + 1;
+    struct file *file = NULL;
+    enum err err = s->size > 0 ? segment_file(s, SEGMENT_LOG, &file) : E_OK;
 
     if (err)
         return err;
     memset(w, 0, offsetof(struct segment_walk, near));
     w->s = s;
-    w->file = file_ref(file);
+    w->file = file ? file_ref(file) : NULL;
     w->next = s->base;
     w->end = end < max_end ? end : max_end;
-    w->next_base = end;
-    if (end == INT64_MAX) /* the last segment of a log that is being opened */
-        w->next_base = log->opening->past.clean ? log->opening->recovery_point : -1;
+    w->next_base = end < INT64_MAX ? log_batches_end(log, i) : -1;
+    w->epochs_end = log->opening ? 0 : INT64_MAX;
+    w->epoch = -1;
     w->ahead = ahead > FIND_AHEAD ? ahead : FIND_AHEAD;
     w->buf = ahead > FIND_AHEAD ? heap_alloc(log->env->heap, ahead) : w->near;
     return E_OK;
@@ -33,7 +34,8 @@ enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahe
 
 void segment_walk_close(struct segment_walk *w)
 {
-    file_unref(w->file);
+    if (w->file)
+        file_unref(w->file);
     if (w->buf != w->near)
         heap_free(w->s->log->env->heap, w->buf);
 }
@@ -78,29 +80,86 @@ static enum err read_header_at(struct segment_walk *w, int64_t at, struct batch_
     return err_damaged(err) ? E_CORRUPT_MESSAGE : err;
 }
 
+/* E_CORRUPT_MESSAGE: the leader epoch of the batch at w->at is damaged. The log may lack the epochs that began within damage. */
+static enum err check_leader_epoch(struct segment_walk *w, const struct batch_view *v)
+{
+    const struct log *log = w->s->log;
+    struct epoch_context c = {
+        .before = w->epoch, .after = {-1, -1}, .expected = -1, .is_checked = !log->opening};
+    struct batch_view after = *v;
+    int64_t at = w->at;
+    enum err err = E_OK;
+
+    if (v->leader_epoch == w->epoch || log->promised)
+        return E_OK;
+    if (v->last_offset >= w->epochs_end && c.before < 0)
+        c.before = epochs_at(&log->epochs, v->base_offset - 1);
+    if (v->last_offset < w->epochs_end && !ranges_contain(log_damage(log), v->last_offset))
+        c.expected = epochs_at(&log->epochs, v->last_offset);
+    for (int i = 0; i < 2 && v->leader_epoch != c.expected && !err; i++) {
+        at += (int64_t)after.len;
+        if (!(err = read_header_at(w, at, &after)))
+            c.after[i] = after.leader_epoch;
+    }
+    if (err && err != E_EOF && err != E_CORRUPT_MESSAGE)
+        return err;
+    return epochs_is_outlier(&log->epochs, v->leader_epoch, &c) ? E_CORRUPT_MESSAGE : E_OK;
+}
+
+/* Reads the header at w->at. E_CORRUPT_MESSAGE also if the file ends here, and the segment's offsets don't. */
+static enum err read_next_header(struct segment_walk *w, struct batch_view *v)
+{
+    const struct log *log = w->s->log;
+    enum err err;
+
+    if (w->at >= w->s->size)
+        return w->next < w->next_base && log->start < w->next_base && !log->promised ? E_CORRUPT_MESSAGE
+                                                                                     : E_EOF;
+    err = damage_at_position(w->s, w->at) ? E_CORRUPT_MESSAGE : read_header_at(w, w->at, v);
+    return err ? err : check_leader_epoch(w, v);
+}
+
+/* True if the last batch of a log that is being opened leaves a gap only because its base offset is damaged. Either the recovery point shows
+ * where it ends, or the log isn't compacted and a single bit makes the gap. */
+static bool has_last_batch_moved(const struct segment_walk *w, const struct batch_view *v)
+{
+    const struct log *log = w->s->log;
+    int64_t point = log->opening->recovery_point;
+
+    if (v->base_offset == w->next || v->last_offset + 1 == point)
+        return false;
+    return w->next + v->last_offset_delta + 1 == point ||
+           (!log->config->cleanup_compact && __builtin_popcountll((uint64_t)(v->base_offset ^ w->next)) == 1);
+}
+
 /* Reads the header at w->at, and compares it with the next one. */
 static enum err read_and_verify_header(struct segment_walk *w, struct batch_view *v)
 {
+    const struct log *log = w->s->log;
     struct batch_view after;
     int64_t end;
     bool whole;
-    enum err err = damage_at_position(w->s, w->at) ? E_CORRUPT_MESSAGE : read_header_at(w, w->at, v);
+    enum err err = read_next_header(w, v);
 
     if (err)
         return err;
     end = w->at + (int64_t)v->len;
     err = read_header_at(w, end, &after);
+    if (err == E_EOF && w->next_base < 0 && has_last_batch_moved(w, v))
+        return E_CORRUPT_MESSAGE;
     if (err == E_EOF) {
-        after.base_offset = w->next_base;
+        after.base_offset =
+            w->next_base < 0 && log->opening->past.clean ? log->opening->recovery_point : w->next_base;
         err = E_OK;
     }
     if (err && err != E_CORRUPT_MESSAGE)
         return err;
-    if (damage_at_position(w->s, end) || (!err && after.base_offset == v->last_offset + 1))
+    if ((end < w->s->size && damage_at_position(w->s, end)) ||
+        (!err && after.base_offset == v->last_offset + 1))
         return E_OK;
-    if (!err && after.base_offset > v->last_offset && w->s->log->config->cleanup_compact)
+    if (!err && end < w->s->size && after.base_offset > v->last_offset && log->config->cleanup_compact)
         return E_OK; /* compaction leaves gaps */
-    if (!err && after.base_offset >= w->next && after.base_offset <= v->last_offset &&
+    if (!err && end < w->s->size && after.base_offset > w->next && after.base_offset <= v->last_offset &&
         v->base_offset > w->next)
         return E_CORRUPT_MESSAGE; /* its offset is wrong, which no checksum covers */
     err = segment_batch_check_crc(w, w->at, v, &whole);
@@ -111,6 +170,7 @@ static void walk_advance(struct segment_walk *w, const struct batch_view *v)
 {
     w->at += (int64_t)v->len;
     w->next = v->last_offset + 1;
+    w->epoch = v->leader_epoch;
 }
 
 enum err segment_walk_head(struct segment_walk *w, struct batch_view *v)
@@ -130,9 +190,14 @@ enum err segment_walk_head(struct segment_walk *w, struct batch_view *v)
 enum err segment_walk_skip_damage(struct segment_walk *w)
 {
     const struct damage *d;
-    enum err err = damage_find(w, &d);
+    enum err err;
 
-    if (err)
+    if (w->at >= w->s->size) {
+        damage_add_missing_end(w);
+        w->next = w->next_base;
+        return E_OK;
+    }
+    if ((err = damage_find(w, &d)))
         return err;
     w->at = d->end;
     w->next = d->last + 1 > w->next ? d->last + 1 : w->next;
@@ -150,7 +215,7 @@ enum err segment_walk_batch(struct segment_walk *w, struct batch_view *v)
 {
     struct slice in;
     bool whole = true;
-    enum err err = damage_at_position(w->s, w->at) ? E_CORRUPT_MESSAGE : read_header_at(w, w->at, v);
+    enum err err = read_next_header(w, v);
 
     if (!err && v->base_offset != w->next)
         err = read_and_verify_header(w, v);
@@ -197,7 +262,7 @@ enum err segment_walk_to(struct segment_walk *w, struct segment *s, int64_t offs
     err = segment_rebuild_indexes(s);
     if (!err)
         err = segment_walk_row(w, s, offset, ahead);
-    return err == E_MALFORMED ? segment_walk_open(w, s, ahead) : err;
+    return err == E_MALFORMED || err == E_FULL ? segment_walk_open(w, s, ahead) : err;
 }
 
 int64_t segment_sparse_bytes(const struct segment *s)
@@ -240,6 +305,22 @@ enum err segment_find(struct segment *s, int64_t offset, int64_t *at, struct bat
     *at = d->at;
     head->base_offset = d->first;
     return E_CORRUPT_MESSAGE;
+}
+
+enum err segment_find_end(struct segment *s, int64_t *end)
+{
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err = segment_walk_to(&w, s, INT64_MAX, FIND_AHEAD);
+
+    *end = s->base;
+    if (err)
+        return err;
+    while (!err && w.at < s->size)
+        err = segment_walk_head(&w, &v);
+    *end = w.next;
+    segment_walk_close(&w);
+    return err == E_EOF ? E_OK : err;
 }
 
 /* ---- timestamps ---- */

@@ -52,6 +52,9 @@ void log_task_view(struct log_task *task, uint32_t first, uint32_t n)
     view->is_view = true;
     view->start = log->start;
     view->end = log_segment_end(log, first + n - 1);
+    for (int i = 0; i < log_damage_state(log)->gaps.n; i++)
+        log_add_gap(view, log_damage_state(log)->gaps.v[i]);
+    epochs_merge(&view->epochs, &log->epochs);
     for (uint32_t i = first; i < first + n; i++)
         log_segment_push(view, segment_copy(view, log->segments[i]));
 }

@@ -50,37 +50,46 @@ static bool valid_batch_follows(struct slice bytes, int64_t next)
     return false;
 }
 
-static bool looks_partly_written(struct slice rest, int64_t at, int64_t next)
+/* True if the batch is complete, and only its length says otherwise. */
+static bool has_wrong_length(struct slice rest, const struct batch_view *v)
+{
+    return crc32c(0, rest.p + BATCH_CRC_FROM, rest.len - BATCH_CRC_FROM) == v->crc;
+}
+
+static bool looks_partly_written(struct slice rest, const struct tail *t)
 {
     struct batch_view v;
     enum err err = batch_head(rest, &v);
 
     if (rest.len < BATCH_HEAD)
         return true;
+    if (!t->may_have_holes && valid_batch_follows(rest, t->next))
+        return false;
     if (err)
-        return has_zeroed_sector(slice_of(rest.p, BATCH_HEAD), at);
+        return has_zeroed_sector(slice_of(rest.p, BATCH_HEAD), t->at);
     if (v.len <= rest.len)
-        return batch_has_zeroed_sector(slice_of(rest.p, v.len), at);
-    return batch_has_zeroed_sector(rest, at) || !valid_batch_follows(rest, next);
+        return (t->may_have_holes || v.len < rest.len) &&
+               batch_has_zeroed_sector(slice_of(rest.p, v.len), t->at);
+    return !has_wrong_length(rest, &v) &&
+           (batch_has_zeroed_sector(rest, t->at) || !valid_batch_follows(rest, t->next));
 }
 
-/* Reads the header, and more only if that is valid: a preallocated file has only zeros here. */
-enum err tail_check_torn(struct heap *h, struct file *file, int64_t at, int64_t size, int64_t next,
-                         bool *torn)
+/* Reads the header, and more only if that is needed: a preallocated file has only zeros here. */
+enum err tail_check_torn(struct heap *h, const struct tail *t, bool *torn)
 {
-    size_t len = size - at < TORN_READ_BYTES ? (size_t)(size - at) : TORN_READ_BYTES, got;
+    size_t len = t->size - t->at < TORN_READ_BYTES ? (size_t)(t->size - t->at) : TORN_READ_BYTES, got;
     uint8_t *buf = heap_alloc(h, BATCH_HEAD);
     struct batch_view v;
     enum err err;
 
-    ASSERT(size > at);
-    err = file_read(file, at, buf, len < BATCH_HEAD ? len : BATCH_HEAD, &got);
-    if (!err && !batch_head(slice_of(buf, got), &v)) {
+    ASSERT(t->size > t->at);
+    err = file_read(t->file, t->at, buf, len < BATCH_HEAD ? len : BATCH_HEAD, &got);
+    if (!err && (!t->may_have_holes || !batch_head(slice_of(buf, got), &v))) {
         buf = heap_resize(h, buf, len);
-        err = file_read(file, at, buf, len, &got);
+        err = file_read(t->file, t->at, buf, len, &got);
     }
     if (!err)
-        *torn = looks_partly_written(slice_of(buf, got), at, next);
+        *torn = looks_partly_written(slice_of(buf, got), t);
     heap_free(h, buf);
     return err;
 }

@@ -4,7 +4,8 @@
  *  2. A power cut loses whole sectors that weren't synced. They read as zeros, because the file only grows.
  *
  * So a batch is incomplete if one of its sectors is all zeros. It is also incomplete if it reaches past the
- * file's end, unless another batch follows it: then its length is damaged.
+ * file's end, unless another batch follows it or its CRC is right: then its length is damaged. Without a power cut,
+ * zeros can only be at the file's end.
  *
  * One case is misclassified: if the last bytes of a complete batch are zeros and alone in their sector, the
  * batch is taken for incomplete.
@@ -15,6 +16,12 @@
 
 enum { TORN_READ_BYTES = 8 << 20 };
 
-/* Sets *torn if the invalid batch at position `at` of a file of `size` bytes is a torn write. `next` is its expected base offset. */
-enum err tail_check_torn(struct heap *h, struct file *file, int64_t at, int64_t size, int64_t next,
-                         bool *torn);
+/* The rest of a file, from an invalid batch on. */
+struct tail {
+    struct file *file;
+    int64_t at, size;
+    int64_t next;        /* the batch's expected base offset */
+    bool may_have_holes; /* after a power cut, or if the file is preallocated */
+};
+
+enum err tail_check_torn(struct heap *h, const struct tail *t, bool *torn);

@@ -58,6 +58,7 @@ static enum err adjust_state_to_new_end(struct log *log)
     log->synced = log->synced < log->end ? log->synced : log->end;
     log->recovered = log->recovered < log->end ? log->recovered : log->end;
     log->epochs_dirty |= epochs_truncate_end(&log->epochs, log->end);
+    log_forget_gaps_from(log, log->end);
     log_damage_trim(log);
     return log_producers_rebuild(log, log->end);
 }
@@ -76,10 +77,28 @@ static enum err truncation_sync(struct log *log)
     return err;
 }
 
+/* Removes the batches from `offset` on, and sets the log's end to that of the last batch that stays. It may lie before a gap. */
+static enum err cut_segments(struct log *log, struct segment *s, int64_t offset)
+{
+    uint32_t i = log_segment_number(log, s);
+    int64_t end = log_batches_end(log, i);
+    enum err err = segments_drop(log, i + 1, log->env->now_ms);
+
+    if (!err && offset < end)
+        err = segment_truncate(s, offset);
+    if (err)
+        return err;
+    end = offset < end ? offset : end;
+    log->end = s->last_end >= s->base && s->last_end < end ? s->last_end : end;
+    err = segment_find_end(s, &end);
+    s->last_end = s->size > 0 ? end : s->base;
+    log->end = s->last_end > log->start ? s->last_end : log->start;
+    return err;
+}
+
 enum err log_truncate(struct log *log, int64_t offset)
 {
     struct segment *s;
-    uint32_t keep;
     bool ends_in_damage;
     enum err err;
 
@@ -88,19 +107,17 @@ enum err log_truncate(struct log *log, int64_t offset)
     ASSERT(offset >= log->start);
     if (offset >= log->end)
         return E_OK;
+    if (offset < log->checkpointed && (err = log_limit_before_removal(log, offset)))
+        return err;
     ends_in_damage = ranges_contain(log_damage(log), offset - 1);
     log->truncations++;
     s = log_segment_at(log, offset);
-    keep = log_segment_number(log, s) + 1;
-    err = segments_drop(log, keep, log->env->now_ms);
-    if (!err)
-        err = segment_truncate(s, offset);
+    err = cut_segments(log, s, offset);
     if (err)
         return log_handle_error(log, err, "truncating");
-    if (s->size == 0) /* also if a broken disk has shortened the file */
-        s->last_end = s->base;
     /* Damaged offsets may have been committed. A log that ended before them could become leader, and the others would truncate. */
-    log->end = s->last_end >= log->start && s->last_end <= offset && !ends_in_damage ? s->last_end : offset;
+    if (ends_in_damage)
+        log->end = offset;
     err = segment_load_for_appends(s); /* may find a damaged part that extends to the log's end */
     if (!err)
         err = adjust_state_to_new_end(log);
@@ -135,7 +152,10 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     if (offset > OFFSET_MAX)
         return E_OFFSET_OUT_OF_RANGE;
     log->env->now_ms = now_ms;
+    if ((log->segments_n > 0 || log->checkpointed > 0) && (err = log_limit_before_removal(log, 0)))
+        return err;
     log->truncations++;
+    log_forget_gaps_from(log, 0);
     err = segments_drop(log, 0, now_ms);
     if (err)
         return log_handle_error(log, err, "resetting a log");
@@ -147,6 +167,8 @@ enum err log_restart_at(struct log *log, int64_t offset, int64_t now_ms)
     producers_clear(&log->producers, offset);
     if (!err)
         err = log_roll(log, offset, now_ms);
+    if (!err && log->limit < INT64_MAX) /* the next sync removes the .recovery file */
+        err = log_names_sync(log);
     if (err)
         return log_handle_error(log, err, "resetting a log");
     err = truncation_sync(log);
@@ -174,6 +196,7 @@ enum err log_align_start_to_batch(struct log *log, struct slice batches, int64_t
 
 enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
 {
+    const struct offset_range gap = {log->segments_n > 0 ? log->end : offset, offset};
     enum err err;
 
     if (log->dir->offline)
@@ -181,10 +204,13 @@ enum err log_skip_to(struct log *log, int64_t offset, int64_t now_ms)
     ASSERT(offset >= log->end);
     log->env->now_ms = now_ms;
     err = log_prepare_roll(log);
+    if (!err && gap.first < gap.end && (err = log_write_gap_file(log, gap)))
+        return log_handle_error(log, err, "rolling a segment");
     if (!err)
         err = log_roll(log, offset, now_ms);
     if (err)
         return err;
+    log_add_gap(log, gap);
     log->end = offset;
     producers_advance(&log->producers, offset);
     log_assert_valid(log);

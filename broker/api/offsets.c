@@ -62,6 +62,13 @@ static bool is_too_late(const struct list_shard *l, struct loop *loop)
            loop_now(loop) - l->shard->scatter->request->received_at > SEARCH_MS * NS_PER_MS;
 }
 
+/* True if the record that was looked for may be among the damaged ones: they come just before the one that was found, or end the range. */
+static bool may_have_missed(const struct log *log, const struct log_search *s)
+{
+    return ranges_contain(log_damage(log),
+                          (s->found.offset < 0 || s->largest ? s->up_to : s->found.offset) - 1);
+}
+
 static enum err search_timestamp(struct list_shard *l, struct partition *p, int64_t timestamp, int64_t end,
                                  struct log_at *at)
 {
@@ -77,6 +84,8 @@ static enum err search_timestamp(struct list_shard *l, struct partition *p, int6
             .timestamp = timestamp, .largest = timestamp == MAX_TIMESTAMP, .up_to = end, .short_on = loop};
     err = log_search(partition_log(p), &l->search);
     *at = l->search.found;
+    if (!err && may_have_missed(partition_log(p), &l->search))
+        return E_KAFKA_STORAGE_ERROR;
     return err == E_COLD ? E_BUSY : err;
 }
 

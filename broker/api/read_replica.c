@@ -12,6 +12,7 @@
 #include "broker/replica/repair.h"
 #include "broker/replica/scatter.h"
 #include "broker/storage/store.h"
+#include "log/suspect.h"
 #include "proto_gen.h"
 
 enum { READ_BYTES_MAX = 4 << 20 };
@@ -25,8 +26,7 @@ struct replica_read {
     struct warm_job job;
     struct log_range range;
     bool has_prepared, is_committed;
-    struct offset_range
-        checked; /* the offsets of the range's good batches; if there is none, those of the bad one */
+    int64_t end; /* of the range's good batches; if there is none, of the bad one */
 };
 
 static void read_next_step(struct msg *step);
@@ -41,25 +41,20 @@ static void end_read(struct replica_read *read, enum err err)
 
 /* ---- in the pool ---- */
 
-/* Shortens the range to its first batches that are certainly good. No CRC covers a batch's offset. The log has checked that of the first
- * batch; after a gap, only the next batch confirms it. */
+/* Shortens the range to its first batches that are certainly good. */
 static enum err check_batches(struct warm_job *job)
 {
     struct replica_read *read = container_of(job, struct replica_read, job);
     struct heap *heap = read->shard->owner->node->heap;
     struct slice all = slice_of(heap_resize(heap, NULL, job->range.len), 0), rest;
     struct batch_view v;
-    int64_t next = job->range.base_offset;
     enum err err = file_read(job->range.file, job->range.at, all.p, job->range.len, &all.len);
 
     read->range.len = 0;
-    read->checked = (struct offset_range){next, !err && !batch_head(all, &v) ? v.last_offset + 1 : next + 1};
-    for (rest = all; !err && !batch_next(&rest, &v) && v.base_offset >= next && batch_crc_ok(&v);
-         next = v.last_offset + 1) {
-        bool continues = v.base_offset == next;
-
-        read->range.len = (size_t)(v.p - all.p) + (continues ? v.len : 0);
-        read->checked.end = continues ? v.last_offset + 1 : next;
+    read->end = job->range.first_end;
+    for (rest = batches_trim_suspect(all); !err && !batch_next(&rest, &v) && batch_crc_ok(&v);) {
+        read->range.len += v.len;
+        read->end = v.last_offset + 1;
     }
     heap_free(heap, all.p);
     return err;
@@ -75,11 +70,11 @@ static void on_batches_checked(struct msg *call)
 
     if (!err && read->range.len == 0) {
         if (p)
-            log_note_damage(partition_log(p), read->checked);
+            log_note_bad_batch(partition_log(p), &read->range);
         log_range_drop(&read->range);
         read->out->is_lacking = true;
     }
-    read->out->end_offset = read->checked.end;
+    read->out->end_offset = read->end;
     end_read(read, err || read->is_committed ? err : E_OFFSET_NOT_AVAILABLE);
 }
 
@@ -113,7 +108,8 @@ static enum err find_batches(struct replica_read *read, struct partition *p)
     int64_t committed = in->high_watermark > partition_hw(p) ? in->high_watermark : partition_hw(p);
     struct log_limits limits = {.max_bytes =
                                     (size_t)(in->max_bytes < READ_BYTES_MAX ? in->max_bytes : READ_BYTES_MAX),
-                                .min_one = true};
+                                .min_one = true,
+                                .checks_header = true};
     int64_t damaged;
     enum err err;
 

@@ -6,6 +6,7 @@
 #include "broker/coordinator/calls.h"
 #include "broker/step/java_hash.h"
 #include "broker/storage/store.h"
+#include "log/suspect.h"
 
 enum {
     STEP_BYTES = 256 << 10, /* bytes of records that one step of loading replays */
@@ -355,6 +356,15 @@ static void close_core(struct coordinator *c)
     step_effects_reset(c->fx);
 }
 
+static void open_core(struct coordinator *c)
+{
+    uint64_t seed;
+
+    io_random(c->owner->node->io, &seed, sizeof(seed));
+    c->core = c->kind->open(c, seed);
+    c->end = c->skipped = 0;
+}
+
 /* ---- loading ---- */
 
 static void load_next_chunk(struct msg *msg);
@@ -425,6 +435,23 @@ static void buffer_drop(struct coordinator_set *set)
     set->rest = SLICE_NULL;
 }
 
+/* Loading begins anew when the log is whole, because the repair of a compacted log may also change what lies before the damage. */
+static void wait_for_repair(struct coordinator *c)
+{
+    struct coordinator_set *set = c->set;
+
+    if (!c->awaits_repair)
+        TRACE(set->owner->node->io, coordinator_awaits_repair, set->kind->topic, c->partition);
+    c->awaits_repair = true;
+    buffer_drop(set);
+    set->loading = NULL;
+    c->not_before_ns = loop_now(set->owner->loop) + LOAD_RETRY_MS * NS_PER_MS;
+    if (c->end > 0) {
+        close_core(c);
+        open_core(c);
+    }
+}
+
 static void load_end(struct coordinator *c, enum err err)
 {
     struct coordinator_set *set = c->set;
@@ -463,8 +490,6 @@ static enum err batch_replay(struct coordinator *c, const struct batch_view *v)
     struct marker m;
     enum err err;
 
-    if (!batch_crc_ok(v))
-        return E_CORRUPT_MESSAGE;
     if (v->attributes & BATCH_CONTROL) {
         if (pending && marker_read(v, &m))
             set->kind->transaction_ended(c->core, m.producer_id, m.commit);
@@ -494,8 +519,10 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     struct log_limits limits = {.up_to = log_end(partition_log(p)),
                                 .max_bytes =
                                     (size_t)config_int(set->owner->config, set->kind->load_buffer_size),
-                                .min_one = true};
+                                .min_one = true,
+                                .checks_header = true};
     struct log_range range;
+    struct batch_view first;
     size_t got;
     enum err err = log_read(partition_log(p), c->end, &limits, &range);
 
@@ -511,7 +538,11 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     if (!err)
         err = file_peek(range.file, range.at, set->buf, range.len, &got);
     if (!err)
-        set->rest = slice_of(set->buf, got);
+        set->rest = batches_trim_suspect(slice_of(set->buf, got));
+    if (!err && (batch_view(set->rest, &first) || !batch_crc_ok(&first))) {
+        log_note_bad_batch(partition_log(p), &range);
+        err = E_CORRUPT_MESSAGE;
+    }
     if (err == E_COLD) {
         set->posted = true;
         store_warm(set->owner->loop, partition_dir(set->owner->partitions, p), &range, &set->warm,
@@ -521,7 +552,7 @@ static enum err read_chunk(struct coordinator *c, struct partition *p)
     return err;
 }
 
-/* Replays up to STEP_BYTES of batches from the buffer. If the last batch is incomplete, it is read again with the next chunk. */
+/* Replays up to STEP_BYTES of batches from the buffer. One with a wrong CRC is read again, as the first of the next chunk. */
 static enum err replay_chunk(struct coordinator *c)
 {
     struct coordinator_set *set = c->set;
@@ -532,15 +563,27 @@ static enum err replay_chunk(struct coordinator *c)
 
     while (!err && set->rest.len > 0 && set->rest.p - from < STEP_BYTES &&
            codec_spent(set->codecs) < unpacked_max) {
-        err = batch_next(&set->rest, &v);
-        if (err == E_TRUNCATED && set->rest.p != set->buf) {
+        if (batch_next(&set->rest, &v) || !batch_crc_ok(&v)) {
             set->rest.len = 0;
             return E_OK;
         }
-        if (!err)
-            err = batch_replay(c, &v);
+        err = batch_replay(c, &v);
     }
     return err;
+}
+
+static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
+{
+    const struct log *log = partition_log(p);
+    enum err err = E_OK;
+
+    if (log_damage(log)->n > 0)
+        return E_CORRUPT_MESSAGE;
+    if (c->end < log_start(log))
+        c->end = log_start(log);
+    if (c->set->rest.len == 0 && c->end < log_end(log))
+        err = read_chunk(c, p);
+    return err ? err : replay_chunk(c);
 }
 
 static void load_next_chunk(struct msg *msg)
@@ -564,13 +607,11 @@ static void load_next_chunk(struct msg *msg)
     }
     set->loading = c;
     err = partition_find(set->owner->partitions, &(struct partition_id){c->topic_id, c->partition}, &p);
-    if (!err && c->end < log_start(partition_log(p)))
-        c->end = log_start(partition_log(p));
-    if (!err && set->rest.len == 0 && c->end < log_end(partition_log(p)))
-        err = read_chunk(c, p);
     if (!err)
-        err = replay_chunk(c);
-    if (err != E_COLD && (err || c->end == log_end(partition_log(p))))
+        err = replay_next_chunk(c, p);
+    if (err && err != E_COLD && p && log_damage(partition_log(p))->n > 0)
+        wait_for_repair(c);
+    else if (err != E_COLD && (err || c->end == log_end(partition_log(p))))
         load_end(c, err);
     schedule_loading(set);
 }
@@ -581,7 +622,6 @@ static void coordinator_begin(struct coordinator_set *set, const struct image_to
                               const struct image_partition *ip)
 {
     struct coordinator *c = heap_alloc(set->owner->node->heap, sizeof(*c));
-    uint64_t seed;
 
     c->kind = set->kind;
     c->owner = set->owner;
@@ -594,8 +634,7 @@ static void coordinator_begin(struct coordinator_set *set, const struct image_to
     c->began_ns = loop_now(set->owner->loop);
     c->timer.fire = on_core_timer;
     list_init(&c->timer.link);
-    io_random(set->owner->node->io, &seed, sizeof(seed));
-    c->core = c->kind->open(c, seed);
+    open_core(c);
     list_add(&set->list, &c->link);
     prepare_log(c);
 }

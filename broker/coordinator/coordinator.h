@@ -106,6 +106,7 @@ struct coordinator {
     int64_t began_ns;
     int64_t not_before_ns; /* after an error, loading waits until then */
     bool preparing;        /* the pool loads its log */
+    bool awaits_repair;    /* its load has met damage, and has logged that */
 };
 
 /* Finds the active coordinator of a partition.

@@ -1,4 +1,5 @@
 #include "broker/replica/partitions_internal.h"
+#include "log/suspect.h"
 #include "proto_gen.h"
 
 void follower_begin_epoch(struct partition *p)
@@ -39,6 +40,18 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
     return (struct follower_work){.kind = WORK_TRUNCATE, .offset = to};
 }
 
+/* Only a damaged leader epoch can be above the current one. The leader refuses a fetch that names it, so its batches are fetched again. */
+static bool plan_truncation_of_future_epoch(struct partitions *ps, struct partition *p,
+                                            struct follower_work *work)
+{
+    const struct epochs *epochs = log_epochs(p->log);
+
+    if (epochs_latest(epochs) <= p->rep.leader_epoch)
+        return false;
+    *work = plan_truncation(ps, p, p->rep.leader_epoch, log_end(p->log));
+    return true;
+}
+
 /* The log is emptied and restarts at the leader's start offset. That is needed if the leader's log starts after our end. It is also
  * needed if our log was restarted and has no epochs yet, and the leader's log ends before ours after an unclean election. */
 static enum err plan_restart(struct partitions *ps, struct partition *p, int64_t start,
@@ -73,7 +86,12 @@ static struct follower_work plan_work_before_append(struct partitions *ps, const
 static enum err append_records(struct partitions *ps, struct partition *p, struct slice records,
                                struct follower_work *work)
 {
-    struct log_append a = {.bytes = batches_trim_partial(records),
+    const struct follower_position at = {
+        .end = follower_fetch_offset(p),
+        .last_epoch = epochs_latest(log_epochs(p->log)),
+        .leader_epoch = p->rep.leader_epoch,
+        .gaps_below = log_settings(p->log)->cleanup_compact ? INT64_MAX : p->follower.leader_hw};
+    struct log_append a = {.bytes = batches_from_leader(records, &at),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(ps->io),
                            .base_offset = -1};
@@ -115,6 +133,8 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
         p->follower.agrees = true; /* the leader looks for a divergence before it reads */
         repair_retry(ps, p);
     }
+    if (err == E_OFFSET_OUT_OF_RANGE && plan_truncation_of_future_epoch(ps, p, work))
+        return E_OK;
     if (err == E_OFFSET_OUT_OF_RANGE && in->log_start_offset >= 0)
         return plan_restart(ps, p, in->log_start_offset, work);
     if (err)

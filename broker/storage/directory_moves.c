@@ -9,10 +9,12 @@
  *
  * 1. A move does one thing at a time, and then calls end_step(). A cancellation and the stop take effect there.
  * 2. A piece is read by a job of the old directory, and appended by a job of the new one, to which the copy is lent.
- * 3. The replica's log is never lent. A piece is discarded if a truncation may have run while it was read. */
+ * 3. The replica's log is never lent. A piece is discarded if a truncation may have run while it was read.
+ * 4. A move waits while its replica is damaged. Then it starts over, because the repair may also change what was copied. */
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
+#include "log/suspect.h"
 #include "log/whole_file.h"
 
 enum {
@@ -42,6 +44,7 @@ struct directory_move {
     enum phase phase;
     bool busy;
     bool canceled;
+    bool starts_over;     /* the replica or the copy was found damaged */
     bool caught_up;       /* in this phase, a piece has reached what was the replica's end */
     int reserved_pieces;  /* copied under this reservation */
     uint32_t truncations; /* log_truncations() of the replica when the copy last agreed with it */
@@ -138,6 +141,7 @@ static enum err open_copy(struct directory_move *m, struct log *copy)
     struct log_start from = {.new_copy = true, .start = -1, .past = {.clean = true, .same_boot = true}};
     enum err err = log_load(copy, &from);
 
+    m->starts_over = log_damage(copy)->n > 0;
     if (!err)
         err = log_skip_to(copy, log_end(copy), io_wall_ms(m->store->io)); /* creates its directory */
     return err ? err : log_sync_name(copy);
@@ -150,13 +154,16 @@ static enum err truncate_copy(struct directory_move *m, struct log *copy)
 
 static enum err restart_copy(struct directory_move *m, struct log *copy)
 {
-    return log_restart_at(copy, m->offset, io_wall_ms(m->store->io));
+    enum err err = log_restart_at(copy, m->offset, io_wall_ms(m->store->io));
+
+    m->starts_over &= err != E_OK;
+    return err;
 }
 
 /* An empty piece: the offsets up to the replica's end have no records any more. */
 static enum err append_piece(struct directory_move *m, struct log *copy)
 {
-    struct log_append a = {.bytes = batches_trim_partial(bytes_slice(&m->piece)),
+    struct log_append a = {.bytes = batches_trim_suspect(bytes_slice(&m->piece)),
                            .origin = LOG_FROM_LEADER,
                            .now_ms = io_wall_ms(m->store->io)};
     enum err err;
@@ -341,10 +348,16 @@ static struct throttle_rate move_rate(const struct store *st)
 static enum err find_piece(struct directory_move *m, int64_t max_bytes)
 {
     struct log *log = m->source->log;
-    struct log_limits limits = {.up_to = log_end(log), .max_bytes = (size_t)max_bytes, .min_one = true};
+    struct log_limits limits = {
+        .up_to = log_end(log), .max_bytes = (size_t)max_bytes, .min_one = true, .checks_header = true};
 
     m->offset = log_end(log);
     return log_read(log, log_end(m->log), &limits, &m->range);
+}
+
+static bool is_source_unchanged(const struct directory_move *m)
+{
+    return m->source && !log_is_lent(m->source->log) && log_truncations(m->source->log) == m->truncations;
 }
 
 static void end_piece(struct directory_move *m, enum err err)
@@ -356,6 +369,8 @@ static void end_piece(struct directory_move *m, enum err err)
     bytes_drop(&m->piece);
     bytes_init(&m->piece, m->store->heap);
     m->caught_up = log_end(m->log) >= m->offset;
+    if (err == E_CORRUPT_MESSAGE && is_source_unchanged(m) && log_end(m->log) < m->range.first_end)
+        log_note_bad_batch(m->source->log, &m->range); /* a later one is the first of the next piece */
     end_step(m, err);
 }
 
@@ -370,7 +385,7 @@ static void read_piece(struct pool_job *job)
         err = file_warm(r->file, r->at, r->len);
     else if (r->len > 0)
         err = file_read(r->file, r->at, bytes_more(&m->piece, r->len), r->len, &m->piece.len);
-    if (!err && !m->err && m->piece.len < r->len)
+    if (!err && !m->err && m->piece.len < r->first_len && r->len > 0)
         err = E_CORRUPT_MESSAGE;
     m->err = err ? err : m->err;
     log_range_drop(r);
@@ -379,9 +394,8 @@ static void read_piece(struct pool_job *job)
 static void on_piece_read(struct msg *call)
 {
     struct directory_move *m = container_of(call, struct directory_move, job.call);
-    const struct log *log = m->source ? m->source->log : NULL;
 
-    if (!log || log_is_lent(log) || log_truncations(log) != m->truncations || m->err == E_COLD)
+    if (!is_source_unchanged(m) || m->err == E_COLD)
         end_piece(m, E_OK);
     else if (m->err)
         end_piece(m, m->err);
@@ -422,12 +436,12 @@ static enum err copy_rest(struct directory_move *m)
         p = heap_resize(m->store->heap, NULL, r->len);
         err = file_peek(r->file, r->at, p, r->len, &got);
     }
-    a.bytes = batches_trim_partial(slice_of(p, got));
+    a.bytes = batches_trim_suspect(slice_of(p, got));
     if (!err && a.bytes.len > 0)
         err = log_append(m->log, &a);
     log_range_drop(r);
     heap_free(m->store->heap, p);
-    return !err && log_end(m->log) < log_end(m->source->log) ? E_COLD : err;
+    return err == E_CORRUPT_MESSAGE || (!err && log_end(m->log) < log_end(m->source->log)) ? E_COLD : err;
 }
 
 /* The old log is renamed before the copy takes its first append, so a killed process loses nothing. */
@@ -495,6 +509,8 @@ static bool start_realigning(struct directory_move *m)
     const struct log *log = m->source->log;
     int64_t to = m->truncations == log_truncations(log) ? log_end(m->log) : find_divergence(log, m->log);
 
+    if (m->starts_over)
+        to = -1;
     if (to == log_end(m->log) && to >= log_start(log)) {
         m->truncations = log_truncations(log);
         return false;
@@ -529,6 +545,16 @@ static void end_phase(struct directory_move *m)
     }
 }
 
+static bool awaits_repair(struct directory_move *m)
+{
+    bool is_damaged = m->phase != SWITCHED && m->source && log_damage(m->source->log)->n > 0;
+
+    if (is_damaged && !m->starts_over)
+        TRACE(m->store->io, replica_move_waits, m->name, dir_path(m->store, m->target->dir));
+    m->starts_over |= is_damaged;
+    return is_damaged;
+}
+
 static void begin_step(struct directory_move *m)
 {
     const struct log *log = m->source ? m->source->log : NULL;
@@ -541,7 +567,7 @@ static void begin_step(struct directory_move *m)
     m->config = *log_settings(log);
     if (log_directory(log)->offline || log_directory(m->log)->offline)
         end_step(m, E_KAFKA_STORAGE_ERROR);
-    else if (log_is_lent(log))
+    else if (log_is_lent(log) || awaits_repair(m))
         end_step(m, E_BUSY);
     else if (start_realigning(m))
         return;
@@ -565,14 +591,22 @@ static void give_turn(struct target *t)
     struct store *st = t->all->store;
     struct throttle_rate rate = move_rate(st);
     int64_t wait = throttle_wait(&st->owner->node->throttles->directories, &rate, loop_now(st->owner->loop));
+    bool any_waits = false;
 
     if (t->pausing || (t->turn && t->turn->busy))
         return;
-    list_each (it, &t->moves)
-        if (!t->turn && !container_of(it, struct directory_move, link)->busy) {
-            t->turn = container_of(it, struct directory_move, link);
+    list_each (it, &t->moves) {
+        struct directory_move *m = container_of(it, struct directory_move, link);
+
+        if (t->turn)
             break;
-        }
+        if (!m->busy && awaits_repair(m))
+            any_waits = true;
+        else if (!m->busy)
+            t->turn = m;
+    }
+    if (!t->turn && any_waits)
+        pause_target(t, RETRY_NS);
     if (!t->turn)
         return;
     if (wait > 0 && !t->turn->reserved)
@@ -601,12 +635,12 @@ static void end_if_unwanted(struct directory_move *m)
     run_job(m, m->canceled ? delete_copy : close_copy, move_free);
 }
 
-/* If the disk is full, the move is tried again later. After any other error, the replica stays in its directory. */
+/* If the disk is full or a batch is damaged, the move is tried again later. After any other error, the replica stays in its directory. */
 static void end_step(struct directory_move *m, enum err err)
 {
     struct target *t = m->target;
     struct store *st = m->store;
-    bool retry = (err == E_FULL || err == E_BUSY) && m->phase != OPENING;
+    bool retry = (err == E_FULL || err == E_BUSY || err == E_CORRUPT_MESSAGE) && m->phase != OPENING;
 
     m->busy = false;
     answer_requests(m, err);

@@ -73,7 +73,7 @@ static void hand_to_replica(struct store *st, struct open_log *o)
 
     s->open = o;
     s->opening = NULL;
-    s->fresh = false;
+    s->fresh = s->foreign = false;
     st->dirty = true;
     cleaner_track_log(st->cleaner, o);
     st->ops->loaded(st->owner, o, &(struct partition_id){o->topic_id, s->index});
@@ -120,6 +120,7 @@ struct log_start store_log_start(const struct store *st, const struct open_log *
     from.recovery_point = s->recovery_point;
     from.start = s->start;
     from.hw = s->hw;
+    from.foreign = s->foreign;
     /* A power cut may undo the rename that has deleted a topic of this name, and lose a partition.metadata that was never synced.
      * A log's first sync includes that file, so this sets no synced records aside. */
     from.needs_id = !from.past.clean && !from.past.same_boot && s->recovery_point == 0;

@@ -305,6 +305,23 @@ static int64_t log_start_in_other_dirs(const struct search *s, struct slice topi
     return start;
 }
 
+/* Gets a partition's rows in the checkpoint files of a directory; -1: none. */
+static void get_rows(const struct search *s, int dir, const struct image_topic *t, int32_t index,
+                     int64_t rows[ROWS_KINDS])
+{
+    const struct log_dir_last_run *past = &s->log_dirs->dirs[dir].past;
+
+    for (int i = 0; i < ROWS_KINDS; i++)
+        rows[i] = checkpoint_get(&s->rows[dir * ROWS_KINDS + i], t->name, index);
+    if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id))
+        rows[ROWS_RECOVERY] = rows[ROWS_START] = rows[ROWS_HW] = rows[ROWS_CLEANED] =
+            -1; /* the rows belong to a deleted topic */
+    if (rows[ROWS_START] < 0 && s->log_dirs->n > 1)
+        rows[ROWS_START] = log_start_in_other_dirs(s, t->name, index, checkpoint_topic(&t->id));
+    if (past->clean && uuid_is_zero(past->incarnation))
+        rows[ROWS_TOPICS] = -1; /* Kafka has stopped last, and doesn't write that file */
+}
+
 static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
                           int32_t index)
 {
@@ -339,13 +356,7 @@ static void on_dir_found(void *arg, const char *name, enum log_dir_kind kind, st
             s->unknown = arena_str(&s->arena, SLICE(name));
         return;
     }
-    for (int i = 0; i < ROWS_KINDS; i++)
-        rows[i] = checkpoint_get(&s->rows[s->dir * ROWS_KINDS + i], topic, index);
-    if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id))
-        rows[ROWS_RECOVERY] = rows[ROWS_START] = rows[ROWS_HW] = rows[ROWS_CLEANED] =
-            -1; /* the rows belong to a deleted topic */
-    if (rows[ROWS_START] < 0 && s->log_dirs->n > 1)
-        rows[ROWS_START] = log_start_in_other_dirs(s, topic, index, checkpoint_topic(&t->id));
+    get_rows(s, s->dir, t, index, rows);
     s->n_found++;
     arriving = found_copies_have(st->found_copies, s->dir, name);
     if (arriving || store_dir_in_metadata(st, p) != s->dir || !store_add_found(st, s->dir, name, rows))
@@ -466,7 +477,30 @@ static void count_missing_partition(struct missing_dir v[MISSING_MAX], int *n, s
     v[i].n++;
 }
 
-static void log_missing_dirs(struct search *s)
+/* Adds a replica that has a recovery point in a checkpoint, and no directory anywhere. Its load takes the records for lost. After a crash the
+ * row may be that of a deleted replica, which has been assigned to this broker again. That one isn't in sync yet. */
+static void add_if_lost(const struct search *s, const struct image_topic *t, const struct image_partition *p)
+{
+    const int32_t self = s->node->id, index = partition_index(p);
+    struct store *st = store_for_partition(s, t->name, index);
+    bool may_lead = p->leader < 0 || ids_has(partition_isr(p), self) || ids_has(partition_elr(p), self);
+    char name[PARTITION_NAME_SIZE];
+    int64_t rows[ROWS_KINDS];
+
+    if (!ids_has(partition_replicas(p), self) || store_find(st, t->name, index))
+        return;
+    partition_dir_name(t->name, index, name);
+    for (int dir = 0, named = store_dir_in_metadata(st, p); dir < s->log_dirs->n; dir++) {
+        if ((named != dir && named != DIR_NOT_NAMED) || !(may_lead || s->log_dirs->dirs[dir].past.clean))
+            continue;
+        get_rows(s, dir, t, index, rows);
+        if (rows[ROWS_RECOVERY] > 0 && rows[ROWS_TOPICS] >= 0 && store_add_found(st, dir, name, rows))
+            return;
+    }
+}
+
+/* Finds the partitions whose own directory is gone, and logs the log directories that are. */
+static void find_missing_dirs(struct search *s)
 {
     struct image_topics topics = image_topics_from(s->image, SLICE_NULL);
     struct missing_dir missing[MISSING_MAX];
@@ -478,10 +512,12 @@ static void log_missing_dirs(struct search *s)
         struct image_partitions w = image_partitions_from(t, 0);
         const struct image_partition *p;
 
-        while ((p = image_partitions_next(&w)))
+        while ((p = image_partitions_next(&w))) {
+            add_if_lost(s, t, p);
             if (is_missing(s, t, p))
                 count_missing_partition(missing, &n, partition_dir_of(p, s->node->id), t->name,
                                         partition_index(p));
+        }
     }
     for (int i = 0; i < n; i++) {
         uuid_text(missing[i].id, id);
@@ -501,14 +537,14 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
             find_partitions_in_dir(&s);
         all_read &= !all->dirs[s.dir].offline;
     }
-    checkpoints_drop(&s);
     forget_deleted_topics(all);
     for (int arriving = 0; arriving < 2; arriving++)
         for (int i = 0; i < s.misplaced.n; i++)
             if (s.misplaced.v[i].arriving == arriving)
                 adopt_misplaced(&s, &s.misplaced.v[i]);
     if (all_read) /* else it may be the directory that can't be read, which was logged */
-        log_missing_dirs(&s);
+        find_missing_dirs(&s);
+    checkpoints_drop(&s);
     arena_drop(&s.arena);
 }
 

@@ -53,6 +53,6 @@ enum err log_dirs_mark_recovered(const struct log_dirs *all, int dir);
  * registered closed each directory cleanly, or the machine hasn't restarted. Else -1. */
 int64_t log_dirs_kept_epoch(const struct log_dirs *all, const struct image_broker *registered);
 /* Finds all partitions on disk, and adds each to the store of its loop. Deletes those whose partition.metadata has the id of a deleted
- * topic. Others that the image doesn't have are left alone, because the image may be that of a backup. Logs each missing directory
- * with its partitions. */
+ * topic. Others that the image doesn't have are left alone, because the image may be that of a backup. Also adds those that
+ * only the checkpoints still have. Logs each missing log directory with its partitions. */
 void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const struct image *image);

@@ -169,6 +169,7 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
         return false;
     s = stored_add(st, dir, SLICE(name), topic.len, index);
     s->recovery_point = rows[ROWS_RECOVERY] < 0 ? 0 : rows[ROWS_RECOVERY];
+    s->foreign = rows[ROWS_TOPICS] < 0 && (st->dirs[dir].past.clean || rows[ROWS_RECOVERY] >= 0);
     s->start = rows[ROWS_START];
     s->hw = rows[ROWS_HW] < 0 ? 0 : rows[ROWS_HW];
     if (rows[ROWS_CLEANED] >= 0)
@@ -351,12 +352,12 @@ bool store_begin_checkpoint(struct store *st, int dir, bool saved)
     return changed;
 }
 
-/* If the partition isn't open, the image has its topic's id. */
+/* If the partition isn't open, the image has its topic's id. Without a row, the next start knows that it is still foreign. */
 static void topic_row_add(const struct store *st, const struct stored_partition *s, struct checkpoint *topics)
 {
     const struct image_topic *t = s->open ? NULL : image_topic_by_name(st->owner->image, s->topic);
 
-    if (s->open || t)
+    if (s->open || (t && !s->foreign))
         checkpoint_set(topics, s->topic, s->index, checkpoint_topic(s->open ? &s->open->topic_id : &t->id));
 }
 

@@ -45,6 +45,7 @@ struct stored_partition {
     int32_t index;
     int dir;                /* index in log.dirs */
     bool fresh;             /* placed since this start and never loaded */
+    bool foreign;           /* Kafka may have written its files, and they weren't loaded since */
     bool closed;            /* by store_close() */
     bool retention_due;     /* maintenance.c waits for its load */
     int64_t recovery_point; /* while it is open: as the checkpoint file has it */

@@ -208,10 +208,10 @@ static const struct place places[] = {{0, "the first"},
                                       {BATCHES - 3, "in the last segment"},
                                       {BATCHES - 1, "the last"}};
 
-/* True if header byte `at` belongs to the base offset, length, magic or last offset delta, which readers need to find batches. */
+/* True if header byte `at` belongs to the last offset delta, or to a field before the CRC. A reader's CRC check doesn't find these. */
 static bool is_framing_byte(int at)
 {
-    return at < 12 || at == BATCH_MAGIC_AT || (at >= 23 && at < 27);
+    return at <= BATCH_MAGIC_AT || (at >= 23 && at < 27);
 }
 
 /* A flipped bit anywhere in a batch header affects only that batch. The other batches stay readable, and after a clean shutdown the log
@@ -223,7 +223,7 @@ TEST_EACH(damage, flipped_header_bit_affects_only_its_batch, places)
             struct run *r = run_new(fill_and_stop);
 
             r->bad = row->batch;
-            r->bad_n = at < 12 || at >= 16; /* a wrong leader epoch doesn't harm the records */
+            r->bad_n = 1;
             r->must_detect = is_framing_byte(at);
             flip(r, row->batch, at, (uint8_t)(1 << bit));
             run_step(r, start_and_read);
@@ -238,8 +238,7 @@ static void read_again(struct run *r)
     check_readable(r);
 }
 
-/* A corrupt batch in a segment is logged once, with the partition, the file, the position, and the offset at which consumers can
- * continue. */
+/* A corrupt batch in a segment is logged once, with the partition, the file, the position, and the offsets. */
 TEST(damage, is_logged_once_with_its_location)
 {
     struct run *r = run_new(fill);
@@ -253,8 +252,8 @@ TEST(damage, is_logged_once_with_its_location)
     (void)snprintf(line, sizeof line, "%s: %s is damaged from position %d to %d", WORLD_LOG, r->path[5],
                    (int)r->at[5], (int)r->end[5]);
     CHECK_EQ(count_lines(r, line), 1);
-    (void)snprintf(line, sizeof line, "at offset %d and can continue at %d", (int)r->w.base[5],
-                   (int)r->w.base[6]);
+    (void)snprintf(line, sizeof line, "offsets %d to %d can't be read", (int)r->w.base[5],
+                   (int)r->w.base[6] - 1);
     CHECK_EQ(count_lines(r, line), 1);
     CHECK_EQ(count_lines(r, "damaged"), 1);
     run_step(r, drop);
@@ -346,11 +345,9 @@ static void restart_without_checkpoint(struct run *r)
 
     CHECK_OK(path_remove(r->io, WORLD_DIR "/" CHECKPOINT_RECOVERY));
     CHECK_OK(world_start(w, r->io));
-    CHECK_EQ(log_end(w->log), w->base[r->bad] + 1);
-    w->n = r->bad;
-    w->base[w->n] = log_end(w->log);
+    CHECK_EQ(log_end(w->log), w->base[BATCHES]);
     CHECK_OK(world_append(w));
-    locate_batches(r, r->bad);
+    locate_batches(r, BATCHES);
     CHECK_OK(world_stop(w));
 }
 

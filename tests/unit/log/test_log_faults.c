@@ -149,7 +149,8 @@ static void check_after_restart(struct sweep *s, struct fault_run *r)
         CHECK_EQ(log_start(w->log), r->restart_offset);
         return;
     }
-    if (r->deleted && log_end(w->log) == 0)
+    if (r->deleted &&
+        log_size(w->log) == 0) /* the checkpoint still has its row, so its offsets count as lost */
         return;
     if (r->restart_offset < 0 && !r->deleted) {
         bool process = r->fault == SIM_CRASH_PROCESS || s->acted;

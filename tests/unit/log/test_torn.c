@@ -13,6 +13,7 @@ struct torn_world {
     struct bytes log;
     size_t at[BATCHES + 1]; /* file position of each batch */
     size_t from;            /* index of the batch to examine */
+    bool killed;            /* false: a power cut */
     bool torn;
 };
 
@@ -24,7 +25,8 @@ static void run_tail_torn(struct loop *loop, void *arg)
     CHECK_OK(file_open(w->io, "log", 0, &f));
     int64_t size;
     CHECK_OK(file_size(f, &size));
-    CHECK_OK(tail_check_torn(io_heap(w->io), f, (int64_t)w->at[w->from], size, (int64_t)w->from, &w->torn));
+    struct tail t = {f, (int64_t)w->at[w->from], size, (int64_t)w->from, .may_have_holes = !w->killed};
+    CHECK_OK(tail_check_torn(io_heap(w->io), &t, &w->torn));
     file_unref(f);
 }
 
@@ -75,7 +77,7 @@ TEST(torn, truncated_batch_is_torn)
     world_drop(&w);
 }
 
-/* A batch with a zeroed sector counts as a torn write, even if valid batches follow it. */
+/* After a power cut, a batch with a zeroed sector counts as a torn write, even if valid batches follow it. After kill -9 it is damaged. */
 TEST(torn, batch_with_a_zeroed_sector_is_torn)
 {
     struct torn_world w;
@@ -89,7 +91,10 @@ TEST(torn, batch_with_a_zeroed_sector_is_torn)
 
         memcpy(p, w.log.p, w.log.len);
         memset(p + begin, 0, end - begin);
-        CHECK(torn(&w, p, w.log.len));
+        for (int killed = 0; killed < 2; killed++) {
+            w.killed = killed;
+            CHECK_EQ(torn(&w, p, w.log.len), !killed);
+        }
         free(p);
         lost++;
     }
@@ -112,14 +117,14 @@ TEST(torn, flipped_bit_is_not_torn)
     world_drop(&w);
 }
 
-/* A flipped bit in the last batch counts as corruption, not as a torn write, if the length field is intact. */
+/* A flipped bit in the last batch counts as corruption, not as a torn write, even in the length field. */
 TEST(torn, flipped_bit_in_the_last_batch_is_not_torn)
 {
     struct torn_world w;
 
     world_init(&w);
     w.from = BATCHES - 1;
-    for (size_t i = w.at[w.from] + 12; i < w.log.len; i++) {
+    for (size_t i = w.at[w.from] + 8; i < w.log.len; i++) {
         w.log.p[i] ^= 2;
         CHECK(!torn(&w, w.log.p, w.log.len));
         w.log.p[i] ^= 2;

@@ -1,0 +1,385 @@
+/* What a log's files have lost is in log_damage() once the log is opened, and a healthy log has nothing there. */
+#include "log/log_internal.h"
+#include "log/suspect.h"
+#include "tests/unit/log/log_world.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define DIR WORLD_DIR "/" WORLD_LOG
+enum { BATCHES = 34, EPOCH_BATCHES = 8, FILE_MAX = 4096, LAST_EPOCH_BYTE = 15 };
+enum ending { STOP, KILL, POWER_CUT, ENDINGS };
+
+struct run {
+    struct log_world w;
+    struct sim *sim;
+    struct io *io;
+    void (*fn)(struct run *r);
+    enum ending ending;
+    bool skips_checkpoint;
+    int64_t segment[BATCHES]; /* the base offset of each batch's segment */
+    int64_t at[BATCHES];      /* and its position there */
+    struct offset_range lost; /* what log_damage() must have */
+    char path[96];
+};
+
+static void run_on_loop(struct loop *loop, void *arg)
+{
+    ((struct run *)arg)->fn(arg);
+}
+
+static void step(struct run *r, void (*fn)(struct run *r))
+{
+    r->fn = fn;
+    CHECK(sim_call(r->sim, r->io, LOOP_DISK, run_on_loop, r));
+}
+
+static const char *path_of(struct run *r, int batch, const char *suffix)
+{
+    (void)snprintf(r->path, sizeof(r->path), DIR "/%020" PRId64 "%s", r->segment[batch], suffix);
+    return r->path;
+}
+
+static void end_process(struct run *r)
+{
+    if (r->ending == STOP) {
+        CHECK_OK(world_stop(&r->w));
+        return;
+    }
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
+    if (!r->skips_checkpoint)
+        CHECK_OK(world_checkpoint(&r->w));
+    world_drop(&r->w);
+}
+
+static void reboot(struct run *r)
+{
+    if (r->ending == STOP)
+        return;
+    sim_crash(r->sim, 1, r->ending == KILL ? SIM_PROCESS : SIM_POWER);
+    r->io = sim_node(r->sim, 1);
+}
+
+static void fill(struct run *r)
+{
+    CHECK_OK(world_start(&r->w, r->io));
+    for (int i = 0; i < BATCHES; i++) {
+        r->w.terms = i / EPOCH_BATCHES;
+        CHECK_OK(world_append(&r->w));
+        r->segment[i] = log_active(r->w.log)->base;
+        r->at[i] = r->segment[i] == r->w.base[i] ? 0 : r->at[i];
+        if (i + 1 < BATCHES)
+            r->at[i + 1] = log_active(r->w.log)->size;
+    }
+}
+
+static struct run *run_new(enum ending ending)
+{
+    struct run *r = calloc(1, sizeof(*r));
+
+    r->sim = sim_new(1);
+    r->io = sim_node(r->sim, 1);
+    r->ending = ending;
+    world_config(&r->w);
+    return r;
+}
+
+static struct run *run_filled(enum ending ending, bool skips_checkpoint)
+{
+    struct run *r = run_new(ending);
+
+    r->skips_checkpoint = skips_checkpoint;
+    step(r, fill);
+    step(r, end_process);
+    reboot(r);
+    return r;
+}
+
+static void open_and_check(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    CHECK_OK(world_start(w, r->io));
+    CHECK_EQ(log_damage(w->log)->n, r->lost.first < r->lost.end);
+    CHECK(r->lost.first == r->lost.end || memcmp(log_damage(w->log)->v, &r->lost, sizeof(r->lost)) == 0);
+    CHECK_EQ(log_end(w->log), w->base[w->n]);
+    for (int i = 0; i < w->n; i++) {
+        struct log_range range;
+        enum err err =
+            world_read(w->log, w->base[i], &(struct log_limits){INT64_MAX, .min_one = true}, &range);
+
+        CHECK_EQ(err, ranges_contain(log_damage(w->log), w->base[i]) ? E_CORRUPT_MESSAGE : E_OK);
+        CHECK(err || range.base_offset == w->base[i]);
+        CHECK((err && r->skips_checkpoint) || epochs_at(log_epochs(w->log), w->base[i]) == w->epoch[i]);
+        log_range_drop(&range);
+    }
+    end_process(r);
+}
+
+/* The second start shows that the damage is still known when its signs are gone. */
+static void check_and_end(struct run *r)
+{
+    for (int i = 0; i < 2; i++) {
+        step(r, open_and_check);
+        reboot(r);
+    }
+    sim_drop(r->sim);
+    free(r);
+}
+
+/* ---- lost files ---- */
+
+static void remove_path(struct run *r)
+{
+    CHECK_OK(path_remove(r->io, r->path));
+    CHECK_OK(dir_sync(r->io, DIR));
+}
+
+static void cut_file(struct run *r, int64_t len)
+{
+    uint8_t bytes[FILE_MAX];
+    size_t got;
+
+    CHECK_OK(sim_file_read(r->sim, 1, r->path, 0, bytes, sizeof(bytes), &got));
+    CHECK_OK(sim_file_put(r->sim, 1, r->path, bytes, (size_t)len));
+}
+
+enum loss { LOG_FILE, ALL_FILES, ALL_BYTES, LAST_BATCH, LAST_BYTES, LOSSES };
+
+static void lose(struct run *r, int batch, enum loss loss)
+{
+    static const char *const suffixes[] = {".log", ".index", ".timeindex", ".snapshot"};
+    int last = batch;
+
+    while (last + 1 < BATCHES && r->segment[last + 1] == r->segment[batch])
+        last++;
+    r->lost =
+        (struct offset_range){loss < LAST_BATCH ? r->segment[batch] : r->w.base[last], r->w.base[last + 1]};
+    for (int i = 0; i < (loss == ALL_FILES ? 4 : 1); i++) {
+        if (sim_file_size(r->sim, 1, path_of(r, batch, suffixes[i])) < 0)
+            continue;
+        if (loss <= ALL_FILES)
+            step(r, remove_path);
+        else
+            cut_file(r, loss == ALL_BYTES ? 0 : r->at[last] + (loss == LAST_BYTES ? BATCH_HEAD + 1 : 0));
+    }
+}
+
+static const int batches[] = {0, BATCHES / 2, BATCHES - 1};
+
+/* Whichever segment is missing or cut short, and however the process has ended, exactly its lost offsets are damaged. The log keeps its
+ * start, its end and its leader epochs. */
+TEST_EACH(missing, lost_offsets_are_damage, batches)
+{
+    for (int i = 0; i < ENDINGS * LOSSES; i++) {
+        struct run *r = run_filled(i % ENDINGS, false);
+
+        lose(r, *row, i / ENDINGS);
+        check_and_end(r);
+    }
+}
+
+/* After kill -9 the index shows what an active segment has lost, even without a checkpoint. */
+TEST(missing, index_shows_the_end_of_a_cut_segment)
+{
+    struct run *r = run_new(KILL);
+
+    r->skips_checkpoint = true;
+    r->w.config.index_interval_bytes = 1;
+    step(r, fill);
+    step(r, end_process);
+    reboot(r);
+    lose(r, BATCHES - 1, LAST_BATCH);
+    r->lost.first = r->w.base[BATCHES - 1];
+    check_and_end(r);
+}
+
+/* After kill -9 a damaged last batch keeps its offsets, whichever field of its header has the wrong bit. */
+TEST(missing, damaged_last_batch_keeps_its_offsets)
+{
+    static const int bytes[] = {0, 7, 9, 11, 12, BATCH_MAGIC_AT, BATCH_CRC_FROM - 1, BATCH_HEAD + 1};
+
+    for (size_t i = 0; i < sizeof(bytes) / sizeof(*bytes); i++) {
+        struct run *r = run_filled(KILL, true);
+
+        CHECK_OK(
+            sim_file_flip(r->sim, 1, path_of(r, BATCHES - 1, ".log"), r->at[BATCHES - 1] + bytes[i], 0x10));
+        r->lost = (struct offset_range){r->w.base[BATCHES - 1], r->w.base[BATCHES]};
+        check_and_end(r);
+    }
+}
+
+static void open_and_retain(struct run *r)
+{
+    int removed;
+
+    CHECK_OK(world_start(&r->w, r->io));
+    CHECK_OK(log_apply_retention(r->w.log, world_time(BATCHES), log_end(r->w.log), &removed));
+    CHECK_EQ(removed, 0);
+    end_process(r);
+}
+
+/* Retention doesn't delete the empty segment that stands for a lost first one. */
+TEST(missing, retention_keeps_a_lost_first_segment)
+{
+    struct run *r = run_filled(STOP, false);
+
+    lose(r, 0, ALL_FILES);
+    step(r, open_and_retain);
+    check_and_end(r);
+}
+
+/* ---- leader epochs ---- */
+
+/* A wrong digit in leader-epoch-checkpoint damages no batch, and the log gets its epochs back. */
+TEST(missing, wrong_epochs_file_is_rebuilt)
+{
+    struct run *r = run_filled(STOP, false);
+    uint8_t text[FILE_MAX];
+    size_t len;
+
+    CHECK_OK(sim_file_read(r->sim, 1, DIR "/" EPOCHS_FILE, 0, text, sizeof(text), &len));
+    for (size_t i = 0; i < 4 * len; i++) {
+        if (i / 4 == strlen("0\n5\n0 ")) /* a later start of the first epoch is that of DeleteRecords */
+            continue;
+        text[i / 4] ^= (uint8_t)(1 << i % 4);
+        CHECK_OK(sim_file_put(r->sim, 1, DIR "/" EPOCHS_FILE, text, len));
+        text[i / 4] ^= (uint8_t)(1 << i % 4);
+        step(r, open_and_check);
+    }
+    check_and_end(r);
+}
+
+/* The scan after a crash takes a batch whose leader epoch is out of order for damaged, and not for the beginning of an epoch. */
+TEST(missing, scan_finds_a_wrong_leader_epoch)
+{
+    for (int i = 1; i < BATCHES - 1; i++) {
+        struct run *r = run_filled(KILL, true);
+
+        if (r->segment[i + 1] == r->segment[i] && (i + 1) % EPOCH_BATCHES != 0) {
+            CHECK_OK(sim_file_flip(r->sim, 1, path_of(r, i, ".log"), r->at[i] + LAST_EPOCH_BYTE, 4));
+            r->lost = (struct offset_range){r->w.base[i], r->w.base[i + 1]};
+        }
+        check_and_end(r);
+    }
+}
+
+/* ---- gaps that are no loss ---- */
+
+static void append_after_gap(struct run *r, int64_t base)
+{
+    struct log_append a = {.origin = LOG_FROM_LEADER};
+    struct bytes b;
+
+    world_batch(io_heap(r->io), 0, base, &b);
+    a.bytes = bytes_slice(&b);
+    CHECK_OK(log_append(r->w.log, &a));
+    bytes_drop(&b);
+    r->w.base[r->w.n++] = base;
+    r->w.base[r->w.n] = base + 1;
+}
+
+static void skip_twice(struct run *r)
+{
+    CHECK_OK(world_start(&r->w, r->io));
+    append_after_gap(r, 1LL << 32);
+    append_after_gap(r, 1LL << 34);
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_DATA));
+    world_drop(&r->w);
+}
+
+/* Synced records after a gap that no segment can span survive a power cut before the next checkpoint. */
+TEST(missing, skipped_offsets_are_not_lost_files)
+{
+    struct run *r = run_new(POWER_CUT);
+
+    step(r, skip_twice);
+    reboot(r);
+    check_and_end(r);
+}
+
+static void truncate_in_gap(struct run *r)
+{
+    r->w.config.cleanup_compact = true;
+    CHECK_OK(world_start(&r->w, r->io));
+    append_after_gap(r, 0);
+    append_after_gap(r, 100);
+    CHECK_OK(log_truncate(r->w.log, 50));
+    r->w.base[--r->w.n] = 1;
+    end_process(r);
+}
+
+/* A compacted log that is truncated within a gap ends with its last batch, so the next start misses nothing. */
+TEST(missing, truncation_leaves_no_gap_at_the_end)
+{
+    struct run *r = run_new(STOP);
+
+    step(r, truncate_in_gap);
+    check_and_end(r);
+}
+
+static void open_as_foreign_and_as_own(struct run *r)
+{
+    struct log_world *w = &r->w;
+    struct log_start from = {.recovery_point = w->base[BATCHES], .start = -1, .past.clean = true};
+    struct log_env *env =
+        log_env_new(&(struct log_env_config){.io = r->io, .files_max = 6, .index_pages_max = 4});
+
+    for (int i = 0; i < 2; i++) {
+        from.foreign = i == 0;
+        CHECK_OK(log_open(env, log_env_dir(env, WORLD_DIR), WORLD_LOG, &(struct uuid){{1, 2, 3}}, &w->config,
+                          &from, &w->log));
+        CHECK_EQ(log_damage(w->log)->n, 0);
+        CHECK_OK(log_close(w->log));
+    }
+    log_env_drop(env);
+}
+
+/* Kafka leaves gaps between segments. They are no damage, at the first start on its files or later. */
+TEST(missing, gaps_of_kafka_are_not_damage)
+{
+    struct run *r = run_filled(STOP, false);
+
+    lose(r, BATCHES / 2, ALL_FILES);
+    step(r, open_as_foreign_and_as_own);
+    sim_drop(r->sim);
+    free(r);
+}
+
+/* ---- what readers take ---- */
+
+struct response {
+    int64_t base[4]; /* of batches with one record */
+    int32_t epoch[4];
+    int n_taken;
+};
+
+/* The follower's log ends at offset 10 with epoch 2, the leader has epoch 5, and it has compacted below offset 100. */
+static const struct response responses[] = {
+    {{10, 11, 12, 13}, {2, 2, 2, 2}, 4},    {{20, 30, 40, 41}, {2, 3, 3, 3}, 4},
+    {{10, 11, 12, 77}, {2, 2, 2, 2}, 3},    {{10, 75, 12, 13}, {2, 2, 2, 2}, 1},
+    {{10, 11, 4, 13}, {2, 2, 2, 2}, 2},     {{74, 11, 12, 13}, {2, 2, 2, 2}, 0},
+    {{10, 11, 12, 13}, {2, 3, 2, 2}, 1},    {{10, 11, 12, 13}, {2, 2, 2, 3}, 3},
+    {{10, 11, 12, 13}, {0, 2, 2, 2}, 0},    {{10, 11, 12, 13}, {2, 6, 6, 6}, 1},
+    {{138, 139, 140, 141}, {2, 2, 2, 2}, 0}};
+
+/* A follower stops before a batch whose offset or leader epoch neither continues the batch before it nor is confirmed by the next. */
+TEST_EACH(missing, follower_stops_before_a_suspect_batch, responses)
+{
+    const struct follower_position at = {.end = 10, .last_epoch = 2, .leader_epoch = 5, .gaps_below = 100};
+    struct run *r = run_new(STOP);
+    struct bytes all, b;
+    struct batch_view v;
+
+    bytes_init(&all, io_heap(r->io));
+    for (int i = 0; i < 4; i++) {
+        world_batch(io_heap(r->io), 0, row->base[i], &b);
+        CHECK_OK(batch_view(bytes_slice(&b), &v));
+        batch_leader_epoch_set(&v, row->epoch[i]);
+        bytes_add(&all, b.p, b.len);
+        bytes_drop(&b);
+    }
+    CHECK_EQ(batches_from_leader(bytes_slice(&all), &at).len, row->n_taken * v.len);
+    bytes_drop(&all);
+    sim_drop(r->sim);
+    free(r);
+}

@@ -291,8 +291,8 @@ TEST(ailment_reports, long_response_and_pause_are_no_silence)
     three_nodes_drop(&p.nodes);
 }
 
-/* A leader whose disk takes long to read still answers probes, so it is not unreachable. */
-TEST(ailment_reports, leader_with_slow_reads_is_reachable)
+/* A leader that takes long to load a log answers no fetch for it meanwhile. But it answers probes, so it is not unreachable. */
+TEST(ailment_reports, leader_with_a_slow_load_is_reachable)
 {
     struct pair p;
     struct sim *sim;
@@ -302,8 +302,11 @@ TEST(ailment_reports, leader_with_slow_reads_is_reachable)
     pair_assign(&p, 1);
     three_nodes_wait_reassigned(&p.nodes, 0);
     three_nodes_produce(&p.nodes, p.leader, p.topic, 0, 100);
-    three_nodes_run(&p.nodes, 40000); /* the records are no longer recent */
-    sim_cache_drop(sim, p.leader + 1, "/data/0");
+    weir_node_stop(p.nodes.v[p.leader]);
+    CHECK(sim_run(sim, weir_node_over, p.nodes.v[p.leader], 10 * NS_PER_S));
+    weir_node_start(p.nodes.v[p.leader]);
+    CHECK(sim_run(sim, weir_node_up, p.nodes.v[p.leader], 10 * NS_PER_S));
+    three_nodes_dial(&p.nodes);
     sim_disk_slow(sim, p.leader + 1, "/data/0/t-0", 10 * NS_PER_S, SIM_FOREVER);
     pair_assign(&p, 2);
     CHECK(!ails_within(sim, p.nodes.v[p.follower], 8000));

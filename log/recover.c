@@ -364,6 +364,32 @@ static enum err replay_producer_batch(struct log *log, const struct batch_view *
     return err;
 }
 
+struct replay {
+    int64_t rewrite_from;
+    int64_t snapshot; /* the newest one that there is */
+};
+
+/* Writes the snapshots at the segments' bases again, as the rolls did. Without them a lost first segment would look like the work of
+ * retention (missing.h). `producers.snapshot` goes on to name the one that was loaded. */
+static enum err replay_and_snapshot(struct log *log, const struct batch_view *v, void *arg)
+{
+    struct replay *r = arg;
+    int64_t base = log_segment_at(log, v->last_offset)->base;
+    enum err err = E_OK;
+
+    if (base > r->snapshot) {
+        char *path = log_path(log);
+        struct producers at_base;
+
+        producers_advance(&log->producers, base);
+        at_base = log->producers;
+        err = snapshot_write(&at_base, log->env->io, path);
+        heap_free(log->env->heap, path);
+        r->snapshot = base;
+    }
+    return err && err != E_FULL ? err : replay_producer_batch(log, v, &r->rewrite_from);
+}
+
 /* Finds the last marker before the snapshot's offset, and stores it in *arg. */
 static enum err record_last_marker(struct log *log, const struct batch_view *v, void *arg)
 {
@@ -433,7 +459,7 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
         p->snapshot_dirty = false;
     no_producers = from && from->past.clean && p->snapshot == 0 && rewrite_from >= log->end;
     if (!err && p->end < log->end && !no_producers)
-        err = log_visit_headers(log, p->end, replay_producer_batch, &rewrite_from);
+        err = log_visit_headers(log, p->end, replay_and_snapshot, &(struct replay){rewrite_from, p->end});
     if (!err && from)
         err = find_unreplicated_markers(log, from->hw);
     restore_unreplicated_markers(log, (const void *)kept.p, (uint32_t)(kept.len / sizeof(struct unstable)));

@@ -178,6 +178,25 @@ TEST_EACH(missing, lost_offsets_are_damage, batches)
     }
 }
 
+static void open_and_end(struct run *r)
+{
+    CHECK_OK(world_start(&r->w, r->io));
+    end_process(r);
+}
+
+/* Rebuilding the producers, after a lost index or a repair, removes their snapshots. A first segment that is lost later is still noticed. */
+TEST(missing, first_segment_is_missed_after_producers_were_rebuilt)
+{
+    struct run *r = run_filled(KILL, false);
+
+    (void)path_of(r, 0, ".index");
+    step(r, remove_path);
+    step(r, open_and_end);
+    reboot(r);
+    lose(r, 0, ALL_FILES);
+    check_and_end(r);
+}
+
 /* After kill -9 the index shows what an active segment has lost, even without a checkpoint. */
 TEST(missing, index_shows_the_end_of_a_cut_segment)
 {

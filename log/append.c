@@ -203,7 +203,7 @@ static bool is_next_roll_held_up(const struct log *log, const struct log_append 
 }
 
 /* Creates an empty segment file, whose name preserves the end offset across a restart. A power cut may lose records of the old segment and
- * keep the new one. Recovery detects that gap and drops what follows it. It can't detect a missing first segment, so that one's name has
+ * keep the new one. Recovery detects that gap and drops what follows it. A missing first segment would count as damage, so its name has
  * to be on disk before records go into a second one. A loop that may wait calls log_prepare_roll(). On other loops the first segment grows
  * until a sync has ended. That is rare, because log_sync_due() asks for the sync early, and is_next_roll_held_up() makes producers wait. */
 enum err log_roll(struct log *log, int64_t base, int64_t now_ms)

@@ -92,7 +92,7 @@ enum err coordinator_find(struct serving_loop *owner, const struct coordinator_k
                           struct coordinator **out)
 {
     *out = find_in_set(set_for_kind(owner, kind), partition);
-    if (!*out || (*out)->phase == COORDINATOR_FAILED)
+    if (!*out || !(*out)->core)
         return E_NOT_COORDINATOR;
     return (*out)->phase == COORDINATOR_LOADING ? E_COORDINATOR_LOAD_IN_PROGRESS : E_OK;
 }
@@ -362,6 +362,7 @@ static void open_core(struct coordinator *c)
 
     io_random(c->owner->node->io, &seed, sizeof(seed));
     c->core = c->kind->open(c, seed);
+    c->phase = COORDINATOR_LOADING;
     c->end = c->skipped = 0;
 }
 
@@ -376,7 +377,7 @@ static struct coordinator *next_to_load(struct coordinator_set *set, int64_t *la
     list_each (it, &set->list) {
         struct coordinator *c = container_of(it, struct coordinator, link);
 
-        if (c->phase != COORDINATOR_LOADING || c->preparing)
+        if (c->phase == COORDINATOR_ACTIVE || c->phase == COORDINATOR_FAILED || c->preparing)
             continue;
         if (c->not_before_ns <= loop_now(set->owner->loop))
             return c;
@@ -440,16 +441,14 @@ static void wait_for_repair(struct coordinator *c)
 {
     struct coordinator_set *set = c->set;
 
-    if (!c->awaits_repair)
-        TRACE(set->owner->node->io, coordinator_awaits_repair, set->kind->topic, c->partition);
-    c->awaits_repair = true;
     buffer_drop(set);
     set->loading = NULL;
     c->not_before_ns = loop_now(set->owner->loop) + LOAD_RETRY_MS * NS_PER_MS;
-    if (c->end > 0) {
-        close_core(c);
-        open_core(c);
-    }
+    if (c->phase == COORDINATOR_DAMAGED)
+        return;
+    TRACE(set->owner->node->io, coordinator_awaits_repair, set->kind->topic, c->partition);
+    c->phase = COORDINATOR_DAMAGED;
+    close_core(c);
 }
 
 static void load_end(struct coordinator *c, enum err err)
@@ -579,6 +578,8 @@ static enum err replay_next_chunk(struct coordinator *c, struct partition *p)
 
     if (log_damage(log)->n > 0)
         return E_CORRUPT_MESSAGE;
+    if (c->phase == COORDINATOR_DAMAGED)
+        open_core(c);
     if (c->end < log_start(log))
         c->end = log_start(log);
     if (c->set->rest.len == 0 && c->end < log_end(log))

@@ -85,13 +85,13 @@ void coordinators_drop(struct coordinators *all); /* after its loop has stopped 
 
 /* ---- The coordinator of one partition ---- */
 
-enum coordinator_phase { COORDINATOR_LOADING, COORDINATOR_ACTIVE, COORDINATOR_FAILED };
+enum coordinator_phase { COORDINATOR_LOADING, COORDINATOR_ACTIVE, COORDINATOR_DAMAGED, COORDINATOR_FAILED };
 
 struct coordinator {
     const struct coordinator_kind *kind;
     struct serving_loop *owner;
     void *shared;            /* from kind->shared_new() */
-    void *core;              /* from kind->open(); NULL if FAILED */
+    void *core;              /* from kind->open(); NULL if DAMAGED or FAILED */
     struct step_effects *fx; /* empty between steps */
     struct uuid topic_id;
     int32_t partition;
@@ -106,7 +106,6 @@ struct coordinator {
     int64_t began_ns;
     int64_t not_before_ns; /* after an error, loading waits until then */
     bool preparing;        /* the pool loads its log */
-    bool awaits_repair;    /* its load has met damage, and has logged that */
 };
 
 /* Finds the active coordinator of a partition.

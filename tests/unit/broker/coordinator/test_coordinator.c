@@ -267,6 +267,28 @@ TEST(coordinator, loading_is_reported)
     node_world_drop(w);
 }
 
+/* A coordinator serves nothing of a damaged partition, and loads it when it is whole again. */
+TEST(coordinator, damaged_partition_is_loaded_after_its_repair)
+{
+    static const char segment[] = "/data/0/__consumer_offsets-0/00000000000000000000.log";
+    struct sim_options o = sim_plain(4);
+    struct node_world *w = single_node(&o, NULL, NULL);
+    int16_t err;
+
+    for (int i = 1; i <= 3; i++)
+        CHECK_EQ(commit_error(node_request(w, 0, COMMIT, commit_of(&w->requests[0], i))), 0);
+    node_world_stop(w);
+    CHECK_OK(sim_file_flip(w->sim, 1, segment, sim_file_size(w->sim, 1, segment) / 3 * 2 - 2, 1));
+    node_world_start(w);
+    node_run(w, 3000);
+    (void)fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err);
+    CHECK_EQ(err, err_wire(E_NOT_COORDINATOR));
+    node_skip_damage(w, "__consumer_offsets");
+    node_run(w, 3000);
+    CHECK_EQ(fetched_offset(node_request(w, 0, FETCH, fetch_of(&w->requests[0])), &err), 3);
+    node_world_drop(w);
+}
+
 /* A waiting JoinGroup doesn't delay the broker's shutdown. */
 TEST(coordinator, waiting_join_does_not_delay_shutdown)
 {

@@ -532,8 +532,7 @@ TEST(directory_moves, deleted_records_stay_deleted_if_a_crash_interrupts_the_che
     node_world_drop(w);
 }
 
-/* A replica whose last records were removed by compaction, or lost by the disk, can move to another log directory and keeps its end
- * offset. */
+/* The move of a replica that has lost its last records waits until the log is whole. The replica keeps its end offset. */
 TEST(directory_moves, a_log_without_its_last_records_moves)
 {
     struct node_world *w = world(11, "log.durable=true");
@@ -554,10 +553,36 @@ TEST(directory_moves, a_log_without_its_last_records_moves)
     node_world_start(w);
     CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
     CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
-    node_run(w, 1000);
+    node_run(w, 3000);
+    CHECK_EQ(dir_in_metadata(w), from);
+    node_skip_damage(w, "t");
+    node_run(w, 3000);
     CHECK_EQ(dir_in_metadata(w), 1 - from);
     CHECK_EQ(node_offset(w, "t", 0, -1), 3 * RECORDS);
     append(w, 1);
+    node_world_drop(w);
+}
+
+/* A move that meets a wrong CRC notes exactly that batch as damaged, and goes on after the repair. */
+TEST(directory_moves, a_move_notes_a_damaged_batch)
+{
+    struct node_world *w = world(12, "num.serving.threads=1");
+    const struct ranges *damage;
+    char path[64];
+    int from;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 3);
+    from = dir_in_metadata(w);
+    snprintf(path, sizeof(path), "/data/%d/t-0/00000000000000000000.log", from);
+    CHECK_OK(sim_file_flip(w->sim, 1, path, size_in(w, from) / 2, 1));
+    CHECK_EQ(move_to(w, other_dir(from), "t"), 0);
+    node_run(w, 3000);
+    damage = log_damage(store_find(w->whole->node->serving->v[0]->store, SLICE("t"), 0)->open->log);
+    CHECK(damage->n == 1 && damage->v[0].first == RECORDS && damage->v[0].end == 2 * RECORDS);
+    node_skip_damage(w, "t");
+    node_run(w, 3000);
+    CHECK_EQ(dir_in_metadata(w), 1 - from);
     node_world_drop(w);
 }
 

@@ -141,6 +141,7 @@ TEST(checkpointer, full_disk_keeps_the_limit_of_a_recovery_point)
     node_run(w, CHECKPOINTS_MS);
     node_world_crash(w, SIM_PROCESS);
     CHECK_OK(sim_file_put(w->sim, 1, "/data/0/" CHECKPOINT_RECOVERY, too_high, strlen(too_high)));
+    CHECK_OK(sim_file_put(w->sim, 1, limit, "", 0)); /* as a truncation leaves it */
     node_world_start(w);
     CHECK_EQ(node_produce(w, "t", 0, &RECORD)->error_code, 0);
     sim_disk_limit(w->sim, 1, 0);

@@ -358,3 +358,29 @@ TEST(loading, a_stop_waits_for_loads)
     CHECK(sim_file_size(w->sim, 1, "/data/0/.kafka_cleanshutdown") > 0);
     node_world_drop(w);
 }
+
+static void remove_partition_dir(struct loop *loop, void *arg)
+{
+    CHECK_OK(path_remove(arg, "/data/0/t-0"));
+}
+
+/* A partition whose directory is gone after a stop doesn't start empty: its offsets count as damaged, and aren't used again. */
+TEST(loading, missing_partition_directory_is_damage)
+{
+    struct node_world *w = begin(31, 1);
+    const struct ranges *damage;
+    struct io *io;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    for (int i = 0; i < 3; i++)
+        CHECK_EQ(node_produce(w, "t", 0, &ONE)->error_code, 0);
+    node_world_stop(w);
+    io = sim_node(w->sim, 1);
+    CHECK(sim_call(w->sim, io, LOOP_DISK, remove_partition_dir, io));
+    sim_crash(w->sim, 1, SIM_PROCESS);
+    node_world_start(w);
+    CHECK_EQ(node_produce(w, "t", 0, &ONE)->base_offset, 3);
+    damage = log_damage(store_find(store_of(w), SLICE("t"), 0)->open->log);
+    CHECK(damage->n == 1 && damage->v[0].first == 0 && damage->v[0].end == 3);
+    node_world_drop(w);
+}

@@ -1,4 +1,5 @@
 #include "node_world.h"
+#include "broker/api/scrub.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -343,4 +344,15 @@ int64_t node_offset(struct node_world *w, const char *topic, int partition, int6
     CHECK_EQ(out->topics.n, 1);
     CHECK_EQ(out->topics.v[0].partitions.v[0].error_code, 0);
     return out->topics.v[0].partitions.v[0].offset;
+}
+
+void node_skip_damage(struct node_world *w, const char *topic)
+{
+    struct ScrubRequest *in = node_in(w, 0, API_Scrub);
+
+    in->action = SCRUB_SKIP;
+    in->topic = SLICE(topic);
+    in->partition = 0;
+    in->last_offset = INT32_MAX;
+    CHECK_EQ(((const struct ScrubResponse *)node_request(w, 0, -1, in))->error_code, 0);
 }

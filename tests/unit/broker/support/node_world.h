@@ -65,5 +65,7 @@ struct FetchResponse_PartitionData *node_fetched(const void *fetch_response);
 /* Counts the records in a Fetch response, and checks that from `offset` on their values are v<first>, v<first + 1> and so on. */
 int node_records(struct node_world *w, const struct FetchResponse_PartitionData *p, int64_t offset,
                  int first);
+/* Gives up the damaged offsets of a topic's partition 0, as `weir scrub --skip` does. */
+void node_skip_damage(struct node_world *w, const char *topic);
 int64_t node_offset(struct node_world *w, const char *topic, int partition,
                     int64_t timestamp); /* -1: LATEST */

@@ -19,6 +19,7 @@ enum {
     CONN_UNSENT_MAX = 64 * 1024, /* bytes of encoded responses after which a connection isn't read any more */
     SCRATCH_BYTES = 16 * 1024,   /* a first read; the rest of a larger body is read into its frame */
     POOL_MAX = 256,              /* requests that a loop keeps for reuse */
+    POOL_UNUSED_MS = 10000,      /* one that isn't needed for this long is freed */
     POOL_BYTES_MAX = 4096,       /* the largest frame and response buffers that they keep */
     KEPT_MAX = 32,               /* larger frame buffers that a loop keeps while it has connections */
     KEPT_BYTES_MAX = 12 << 20,   /* the total size of those buffers */
@@ -103,7 +104,7 @@ struct net {
     struct timer slow; /* runs while there are transfers */
     struct client_log log;
     struct response_queue response_queue;
-    struct list pool;
+    struct list pool; /* requests for reuse, the last one freed first */
     int n_pool;
     struct bytes kept[KEPT_MAX];
     int n_kept;
@@ -155,6 +156,7 @@ struct net_request {
     char *who;                   /* "User:ann from 192.0.2.8" for the audit log; NULL until its first line */
     bool details_logged;         /* the audit log has the request's fields */
     uint64_t last_logged;        /* a hash of the last change that was written to the audit log */
+    int64_t pooled_at;           /* while it is in net.pool */
 };
 
 enum conn_state { CONN_OPEN, CONN_DRAINING, CONN_CLOSING };

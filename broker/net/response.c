@@ -130,6 +130,24 @@ void request_drop(struct net_request *q)
     heap_free(q->net->heap, q);
 }
 
+/* Requests pile up during a stall. If the pool kept them all, memory would rise with each longer stall, and never fall. */
+static void keep_request_for_reuse(struct net_request *q)
+{
+    struct net *net = q->net;
+
+    request_clear(q);
+    q->pooled_at = loop_now(net->loop);
+    list_add_first(&net->pool, &q->r.link);
+    for (net->n_pool++;; net->n_pool--) {
+        struct net_request *oldest = container_of(net->pool.prev, struct net_request, r.link);
+
+        if (net->n_pool <= POOL_MAX && q->pooled_at - oldest->pooled_at < POOL_UNUSED_MS * (int64_t)NS_PER_MS)
+            return;
+        list_remove(&oldest->r.link);
+        request_drop(oldest);
+    }
+}
+
 void request_free(struct net_request *q)
 {
     struct net *net = q->net;
@@ -148,13 +166,7 @@ void request_free(struct net_request *q)
     keep_frame_buffer_for_reuse(q);
     buffer_trim(&q->buf);
     buffer_trim(&q->encoded);
-    if (net->n_pool < POOL_MAX) {
-        request_clear(q);
-        list_add_first(&net->pool, &q->r.link);
-        net->n_pool++;
-    } else {
-        request_drop(q);
-    }
+    keep_request_for_reuse(q);
     net_finish_stop_if_idle(net);
 }
 

@@ -136,6 +136,27 @@ TEST(net, the_buffer_of_a_large_request_is_reused)
     net_world_drop(w);
 }
 
+/* Requests that have piled up once don't keep their memory. */
+TEST(net, unused_requests_are_freed)
+{
+    static const int counts[] = {1, 40, 1};
+    struct net_world *w = net_world_new(17);
+    struct raw *r = raw_dial(w, 2);
+    size_t used[3];
+
+    for (int i = 0, n = 0; i < 3; i++) {
+        send_frames(r, counts[i], 3);
+        net_world_run(w, 10);
+        while (n < w->n_held)
+            net_world_respond(w, n++);
+        net_world_run(w, 20000);
+        used[i] = heap_used(io_heap(w->io));
+    }
+    CHECK(used[1] > used[0] + 40000 && used[2] < used[0] + 4000);
+    raw_free(r);
+    net_world_drop(w);
+}
+
 /* Aborting a request closes its connection, and the handlers of its other pending requests are notified. */
 TEST(net, abort_closes_the_connection)
 {

@@ -305,7 +305,8 @@ static bool user_has_capacity(const struct cache *p, struct slice user, size_t b
     return (o ? o->bytes : 0) + bytes <= p->owner_bytes_max;
 }
 
-/* Makes space for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been idle for eviction_ms. */
+/* Makes space for `slots` more sessions and `bytes` more bytes. If necessary, evicts sessions that have been idle for eviction_ms.
+ * It evicts all such sessions of followers: these never pause for so long, and each restart or cut network leaves a session behind. */
 static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int slots, size_t bytes,
                           int64_t now_ms)
 {
@@ -318,7 +319,7 @@ static bool make_capacity(struct fetch_sessions *s, struct fetch_user user, int 
             break;
         bool must_evict = user_has_capacity(p, user.name, bytes) ? !cache_has_capacity(p, slots, bytes)
                                                                  : slice_eq(old->owner->name, user.name);
-        if (must_evict && !old->busy)
+        if ((must_evict || user.follower) && !old->busy)
             session_free(s, old);
     }
     return cache_has_capacity(p, slots, bytes) && user_has_capacity(p, user.name, bytes);

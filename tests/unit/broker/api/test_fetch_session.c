@@ -279,6 +279,21 @@ TEST(fetch_session, clients_never_evict_followers)
     rig_end(&g);
 }
 
+/* The sessions that followers have abandoned don't pile up until the cache is full. */
+TEST(fetch_session, abandoned_sessions_of_followers_are_evicted)
+{
+    struct rig g;
+    struct fetch_session *s;
+
+    rig_init(&g, 4);
+    g.user.follower = true;
+    create_session(&g, 11, 1);
+    CHECK_OK(fetch_session_open(g.sessions, g.user, make_request(&g, 0, 0, 1, 0), 12, 12, 1001, &s));
+    CHECK(s && fetch_sessions_count(g.sessions) == 1);
+    fetch_session_close(s);
+    rig_end(&g);
+}
+
 /* The serving loops divide the session slots of consumers among them, but each loop has all slots for followers. */
 TEST(fetch_session, followers_have_all_slots_on_every_loop)
 {

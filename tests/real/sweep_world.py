@@ -251,6 +251,7 @@ class World:
                 **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), voter),
                 "Scrub": dict(Action=1, FirstOffset=0),
                 "NodeStatus": dict(NodeId=self.node.id),
+                "ReadReplica": dict(MaxBytes=1 << 20),
             }.get(api, {})}
 
     # A scene is the fixture of one request: it creates what the request needs, yields the field values, and cleans up afterwards.

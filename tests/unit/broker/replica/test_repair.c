@@ -1,0 +1,172 @@
+/* Tests the repair of damaged replicas on whole nodes. Nothing here scrubs: readers find the damage. */
+#include "tests/unit/broker/support/replicated_topic.h"
+
+#define SEGMENT "/data/0/t-0/00000000000000000000.log"
+enum { BATCHES = 5, WAIT_MS = 20000 };
+
+struct cluster {
+    struct three_nodes nodes;
+    struct uuid topic;
+    uint8_t good[4096]; /* the segment, before any damage */
+    size_t len;
+};
+
+/* Node 0 leads t-0, which has five batches of the same size on its first n nodes. */
+static void cluster_init(struct cluster *c, uint64_t seed, int n)
+{
+    three_nodes_init(&c->nodes, seed);
+    c->topic = three_nodes_topic(&c->nodes, 1, n, "min.insync.replicas", "1");
+    for (int b = 0; b < BATCHES; b++)
+        three_nodes_produce(&c->nodes, 0, c->topic, 0, 1);
+    three_nodes_run(&c->nodes, 2000);
+    CHECK_OK(sim_file_read(c->nodes.sim, 1, SEGMENT, 0, c->good, sizeof(c->good), &c->len));
+}
+
+static void flip_batch(struct cluster *c, int i, int batch)
+{
+    CHECK_OK(sim_file_flip(c->nodes.sim, i + 1, SEGMENT, (int64_t)c->len / BATCHES * (batch + 1) - 2, 1));
+}
+
+static bool are_all_whole(void *arg)
+{
+    const struct cluster *c = arg;
+
+    for (int node = 1; node <= N; node++) {
+        uint8_t has[sizeof(c->good)];
+        size_t len;
+
+        if (sim_file_read(c->nodes.sim, node, SEGMENT, 0, has, sizeof(has), &len) || len != c->len ||
+            memcmp(has, c->good, len) != 0 ||
+            sim_file_size(c->nodes.sim, node, "/data/0/t-0/weir-damage") >= 0)
+            return false;
+    }
+    return true;
+}
+
+static void restart(struct cluster *c, int i)
+{
+    weir_node_crash(c->nodes.v[i], SIM_PROCESS);
+    weir_node_start(c->nodes.v[i]);
+    CHECK(sim_run(c->nodes.sim, weir_node_up, c->nodes.v[i], WAIT_MS * NS_PER_MS));
+}
+
+/* The start after a crash finds a flipped bit, and the replica gets that batch from another one. */
+TEST(replica_repair, a_start_finds_damage_and_the_replica_is_repaired)
+{
+    for (int batch = 0; batch < BATCHES; batch++) {
+        struct cluster c;
+
+        cluster_init(&c, (uint64_t)batch, 3);
+        flip_batch(&c, 0, batch);
+        restart(&c, 0);
+        CHECK(sim_run(c.nodes.sim, are_all_whole, &c, WAIT_MS * NS_PER_MS));
+        three_nodes_drop(&c.nodes);
+    }
+}
+
+/* If every replica is damaged in another place, all end up whole. */
+TEST(replica_repair, damaged_replicas_repair_each_other)
+{
+    struct cluster c;
+
+    cluster_init(&c, 1, 3);
+    for (int i = 0; i < N; i++) {
+        flip_batch(&c, i, i);
+        flip_batch(&c, i, (i + 1) % N);
+    }
+    for (int i = 0; i < N; i++)
+        restart(&c, i);
+    CHECK(sim_run(c.nodes.sim, are_all_whole, &c, WAIT_MS * NS_PER_MS));
+    three_nodes_drop(&c.nodes);
+}
+
+/* A new replica that receives a wrong CRC makes the leader find its damage. Both then get the batch from the third replica. */
+TEST(replica_repair, a_follower_makes_the_leader_find_its_damage)
+{
+    struct cluster c;
+
+    cluster_init(&c, 2, 2);
+    flip_batch(&c, 0, 2);
+    CHECK_EQ(three_nodes_reassign(&c.nodes, 0, (struct ids){(const int32_t[]){1, 2, 3}, 3}), 0);
+    CHECK(sim_run(c.nodes.sim, are_all_whole, &c, WAIT_MS * NS_PER_MS));
+    three_nodes_drop(&c.nodes);
+}
+
+/* Returns the error of a consumer's fetch from node 0. */
+static enum err fetch_error(struct cluster *c, int64_t offset)
+{
+    struct FetchRequest *in = wire_in(&c->nodes.requests[0], API_Fetch);
+    struct arena *a = &c->nodes.requests[0].arena;
+    const struct FetchResponse *out;
+
+    CHECK(sim_call(c->nodes.sim, c->nodes.client, LOOP_NET, three_nodes_client_dial, &c->nodes));
+    three_nodes_run(&c->nodes, 1000);
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
+    in->topics.v[0].topic_id = c->topic;
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].partitions.v[0].fetch_offset = offset;
+    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
+    out = three_nodes_request(&c->nodes, 0, in);
+    return err_of_wire(out->responses.v[0].partitions.v[0].error_code);
+}
+
+/* While a replica that may have the batch is down, a consumer gets an error that it retries. Once all have answered that they lack it, it
+ * gets CORRUPT_MESSAGE. */
+TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)
+{
+    struct cluster c;
+
+    cluster_init(&c, 3, 2);
+    flip_batch(&c, 0, 2);
+    flip_batch(&c, 1, 2);
+    weir_node_crash(c.nodes.v[1], SIM_PROCESS);
+    three_nodes_run(&c.nodes, 2000);
+    restart(&c, 0);
+    three_nodes_run(&c.nodes, 5000);
+    CHECK(fetch_error(&c, 2) == E_KAFKA_STORAGE_ERROR);
+    weir_node_start(c.nodes.v[1]);
+    three_nodes_run(&c.nodes, 10000);
+    CHECK(fetch_error(&c, 2) == E_CORRUPT_MESSAGE);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_unrepairable), 1);
+    three_nodes_drop(&c.nodes);
+}
+
+/* A node stops cleanly at any moment of a repair, and its next run completes the repair. */
+TEST(replica_repair, a_node_stops_at_any_moment_of_a_repair)
+{
+    for (int ms = 0; ms < 1200; ms += 100) {
+        struct cluster c;
+        struct weir_node *node;
+
+        cluster_init(&c, (uint64_t)ms, 3);
+        node = c.nodes.v[2];
+        flip_batch(&c, 2, 1);
+        restart(&c, 2);
+        sim_disk_slow(c.nodes.sim, 3, "/data/0/t-0", 60 * NS_PER_MS, SIM_FOREVER);
+        three_nodes_run(&c.nodes, ms);
+        weir_node_stop(node);
+        CHECK(sim_run(c.nodes.sim, weir_node_over, node, WAIT_MS * NS_PER_MS));
+        weir_node_start(node);
+        CHECK(sim_run(c.nodes.sim, are_all_whole, &c, WAIT_MS * NS_PER_MS));
+        CHECK(sim_run(c.nodes.sim, weir_node_up, node, WAIT_MS * NS_PER_MS));
+        three_nodes_drop(&c.nodes);
+    }
+}
+
+/* A replica may be removed at any moment of its repair. */
+TEST(replica_repair, a_replica_is_removed_at_any_moment_of_its_repair)
+{
+    for (int ms = 0; ms < 1200; ms += 100) {
+        struct cluster c;
+
+        cluster_init(&c, (uint64_t)ms, 3);
+        flip_batch(&c, 2, 1);
+        restart(&c, 2);
+        sim_disk_slow(c.nodes.sim, 3, "/data/0/t-0", 60 * NS_PER_MS, SIM_FOREVER);
+        three_nodes_run(&c.nodes, ms);
+        CHECK_EQ(three_nodes_reassign(&c.nodes, 0, (struct ids){(const int32_t[]){1, 2}, 2}), 0);
+        three_nodes_run(&c.nodes, 5000);
+        CHECK_EQ(three_nodes_replica_size(&c.nodes, 2, 0), -1);
+        three_nodes_drop(&c.nodes);
+    }
+}

@@ -1,5 +1,5 @@
 /* The offsets that a log has lost, and the file `weir-damage` that keeps them across restarts. Kafka ignores that file. It exists only from
- * the finding of damage until its repair is complete, and is replaced as a whole. It is text:
+ * the finding of damage until its repair is complete (in a compacted log, until the stop after the next compaction), and is replaced as a whole. It is text:
  *
  *     0                   version
  *     1470 1470           reindex_from and compact_from of struct log_damage

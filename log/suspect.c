@@ -15,7 +15,7 @@ static bool is_confirmed(const struct batch_view *before, const struct batch_vie
 static struct slice trim_suspect(struct slice records, int32_t max_epoch)
 {
     struct slice rest = records;
-    struct batch_view before, v, after;
+    struct batch_view before = {0}, v, after;
     size_t len = 0;
 
     while (!batch_next(&rest, &v) && v.leader_epoch <= max_epoch &&

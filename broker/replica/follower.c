@@ -40,13 +40,21 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
     return (struct follower_work){.kind = WORK_TRUNCATE, .offset = to};
 }
 
-/* Only a damaged leader epoch can be above the current one. The leader refuses a fetch that names it, so its batches are fetched again. */
+/* A damaged leader epoch may be above the current one. The leader refuses a fetch that names it, so that batch is fetched again. Damage
+ * changes one batch. If several have such an epoch, the metadata was restored from a backup, and they must stay. */
 static bool plan_truncation_of_future_epoch(struct partitions *ps, struct partition *p,
                                             struct follower_work *work)
 {
-    const struct epochs *epochs = log_epochs(p->log);
+    int64_t first = log_epoch_end(p->log, p->rep.leader_epoch).end;
+    struct log_range range;
+    bool is_last_batch;
 
-    if (epochs_latest(epochs) <= p->rep.leader_epoch)
+    if (epochs_latest(log_epochs(p->log)) <= p->rep.leader_epoch)
+        return false;
+    is_last_batch = !log_read(p->log, first, &(struct log_limits){.up_to = INT64_MAX}, &range) &&
+                    range.first_end == log_end(p->log);
+    log_range_drop(&range);
+    if (!is_last_batch)
         return false;
     *work = plan_truncation(ps, p, p->rep.leader_epoch, log_end(p->log));
     return true;

@@ -35,7 +35,9 @@ pytestmark = [pytest.mark.root, pytest.mark.needs("ip", "fsfreeze"), pytest.mark
 GIVE_WAY_SECONDS = 25  # less than replica.lag.time.max.ms, after which even a leader that is told nothing drops a follower
 AUDIT_SECONDS, FINAL_CHECK_SECONDS = 60, 45
 WARM_UP_MINUTES = 5
-GROWTH_MAX = {"heap": 128 << 10, "resident": 512 << 10, "files": 10}
+# The faults add some 20 KiB a minute to the entries of the metadata log that a voter keeps, until it has 5,000 (quorum/snapshots.c).
+# Resident memory takes a step when a thread first meets a large job, because malloc keeps its pages. Open files vary with the segments.
+GROWTH_MAX = {"heap": 512 << 10, "resident": 2 << 20, "files": 40}
 METRICS_PORT = 9404
 
 SETTINGS = [

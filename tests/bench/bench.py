@@ -4,7 +4,7 @@
     bench.py [--scale S] [--only GROUP,…] [--system kafka,weir] [--out FILE]
 
 Groups: start produce tls codecs java requests latency burst partitions many wider members groups tools slow_disk, and of three nodes:
-three traffic three_java replicas failover takeover transactions. A scale of 1 produces 1 GB a row.
+three traffic three_java replicas failover faults takeover transactions. A scale of 1 produces 1 GB a row.
 README.md says what each row does."""
 import argparse
 import json

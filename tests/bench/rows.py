@@ -7,6 +7,25 @@ def traffic_rows(name, what, target, switches="", p99=""):
             (f"{name}_consumed_p50_ms", "ms", "  to the consumer: p50", ""), (f"{name}_consumed_p99_ms", "ms", "  p99", "")]
 
 
+# The faults of faults.py: name -> what, and the targets for the median and the worst gap in seconds
+FAULTS = {
+    "kill": ("kill -9 of a leader", 0.2, 1.1),
+    "kill_controller": ("kill -9 of a leader that is the active controller", 0.2, 1.1),
+    "leader_full": ("a leader's disk is full", 1.5, 3),
+    "follower_full": ("a follower's disk is full", 1.5, 3),
+    "follower_vanishes": ("a follower's machine vanishes", 2.5, 4),
+    "leader_vanishes": ("a leader's machine vanishes, with the manual's client settings", 4, 6),
+}
+FAULT_CLIENTS = ["java", "librdkafka"]
+
+
+def fault_rows():
+    for fault, (what, median, worst) in FAULTS.items():
+        for client in FAULT_CLIENTS:
+            yield f"{fault}_{client}_median_s", "s", f"{what}: the longest gap of {client}, median", f"≤ {median} s"
+            yield f"{fault}_{client}_worst_s", "s", "  the worst", f"≤ {worst} s"
+
+
 # (figure, unit, what, target)
 ROWS = [
     *traffic_rows("trickle", "trickle: 3 nodes, 12 partitions, 500/s of 200 B", "≤ 1.5 × floor", switches="≤ 12"),
@@ -99,6 +118,7 @@ ROWS = [
     ("failover_ms", "ms", "kill -9 of the leader to the next acknowledged record: median", "≤ 250 ms"),
     ("failover_max_ms", "ms", "  the longest", "≤ 500 ms"),
     ("restart_ms", "ms", "the leader is restarted cleanly: the longest gap", "≤ 200 ms"),
+    *fault_rows(),
     ("takeover_100k_s", "s", "kill -9 of the active controller to the next new topic, 100,000 partitions: the longest", "≤ 1 s"),
     ("transactions_per_s", "1/s", "three replicas, transactions of ten records, one producer: rate", "≥ 2 × Kafka"),
     ("transaction_p50_ms", "ms", "  a commit: p50", ""),

@@ -13,6 +13,12 @@ SCALE ?= 0.3
 bench: ## weir beside Apache Kafka, figures and ratios (SCALE=gigabytes ONLY=groups SYSTEM=kafka,weir; needs Java and Maven)
 	@$(BUILD) all $(B)/bench_load $(B)/bench_floor $(B)/bench_slow_syncs.so
 	/usr/bin/python3 tests/bench/bench.py --scale $(SCALE) $(if $(ONLY),--only $(ONLY)) $(if $(SYSTEM),--system $(SYSTEM)) --out build/bench.json
+bench-faults: ## only the gaps that kills, full disks and vanished machines cause (TURNS=n of each, ONLY=faults; needs root)
+	@$(BUILD) all
+	/usr/bin/python3 tests/bench/faults.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY))
+bench-clients: ## the manual's table: how long each client library waits for a dead leader (TURNS=n, ONLY=clients; needs root)
+	@$(BUILD) all
+	/usr/bin/python3 tests/bench/client_settings.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY))
 
 # Rows of the product's trace go through the bench: it notes the pauses of the control loop.
 $(B)/bench_metadata: $(call obj,tests/bench/metadata.c tests/bench/meta_node.c $(UV_SRC)) $(LIB)
@@ -32,4 +38,4 @@ bench-metadata: ## one image of a million partitions: memory, snapshot, start, d
 		build/opt/bench_commits build/bench-metadata/3 3
 	@rm -rf build/bench-metadata
 
-.PHONY: bench bench-metadata
+.PHONY: bench bench-faults bench-clients bench-metadata

@@ -2,10 +2,12 @@
 import json
 import shutil
 import subprocess
+import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import systems
+import faults
 import voters
 from harness import BIN, wire
 from harness.cluster import Cluster
@@ -171,6 +173,14 @@ class ThreeNodes:
             self.report("restart_ms", max(self.gap(three, seconds, lambda n: (n.stop(), n.start())) for _ in range(3)))
         finally:
             three.stop()
+
+    def group_faults(self):
+        """In a process of its own, because it moves into a private network."""
+        if self.system != "weir":
+            return
+        done = subprocess.run([sys.executable, faults.__file__, "--json"], check=True, stdout=subprocess.PIPE)
+        for row, seconds in json.loads(done.stdout).items():
+            self.report(row, seconds)
 
     def group_takeover(self):
         """The active controller is killed, and at that moment a client sends CreateTopics to another broker."""

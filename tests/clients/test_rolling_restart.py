@@ -1,12 +1,9 @@
-"""Clients with default settings write and read while three nodes are restarted one after another.
-
-A client takes BOOTSTRAP TOPIC PARTITIONS. Every 10 ms it writes the next number to each partition, and it reads the topic from its
-beginning. It prints `written PARTITION NUMBER` for an acknowledgement, `read PARTITION NUMBER`, or `error WHAT`."""
+"""Clients with default settings write and read while three nodes are restarted one after another."""
 import json
 
 import pytest
 
-from clients import toolchain
+from clients import steady
 from clients.program import ClientProgram
 from clients.workload import ROUNDS, TopicReader, wait_all_in_sync
 from harness import clients
@@ -14,12 +11,7 @@ from harness.node import weir
 from harness.wait import until
 
 PARTITIONS = 3
-CLIENTS = {
-    "librdkafka": lambda: toolchain.pypi_python("steady_confluent.py"),
-    "java": lambda: toolchain.java("Steady"),
-    "franz-go": lambda: [*toolchain.go("franz"), "steady"],
-    "sarama": lambda: [*toolchain.go("sarama"), "steady"],
-}
+CLIENTS = {name: steady.PROGRAMS[name] for name in ("librdkafka", "java", "franz-go", "sarama")}
 # The clients whose default settings guarantee idempotence. With librdkafka, a retry may duplicate a record. sarama has acks=1, so a leader
 # change may also lose a record.
 IDEMPOTENT = {"java", "franz-go"}

@@ -1,4 +1,5 @@
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -9,11 +10,10 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Writes and reads steadily with default settings, for test_rolling_restart.py: Steady BOOTSTRAP TOPIC PARTITIONS */
+/** The client that steady.py specifies. */
 class Steady {
-    static void read(String bootstrap, String topic, int partitions) {
-        KafkaConsumer<String, String> consumer =
-            new KafkaConsumer<>(Map.of("bootstrap.servers", bootstrap), new StringDeserializer(), new StringDeserializer());
+    static void read(Map<String, Object> settings, String topic, int partitions) {
+        KafkaConsumer<String, String> consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
         consumer.assign(IntStream.range(0, partitions).mapToObj(p -> new TopicPartition(topic, p)).collect(Collectors.toList()));
         consumer.seekToBeginning(consumer.assignment());
         for (;;)
@@ -22,12 +22,14 @@ class Steady {
 
     public static void main(String[] args) throws Exception {
         int partitions = Integer.parseInt(args[2]);
-        Thread reader = new Thread(() -> read(args[0], args[1], partitions));
+        Map<String, Object> settings = new HashMap<>(Map.of("bootstrap.servers", args[0]));
+        for (int i = 3; i < args.length; i++)
+            settings.put(args[i].split("=")[0], args[i].split("=")[1]);
+        Thread reader = new Thread(() -> read(settings, args[1], partitions));
         reader.setDaemon(true);
         reader.setUncaughtExceptionHandler((t, e) -> System.out.println("error reading " + e));
         reader.start();
-        KafkaProducer<String, String> producer =
-            new KafkaProducer<>(Map.of("bootstrap.servers", args[0]), new StringSerializer(), new StringSerializer());
+        KafkaProducer<String, String> producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
         for (int number = 0;; number++, Thread.sleep(10)) {
             String value = String.valueOf(number);
             for (int p = 0; p < partitions; p++)

@@ -1,4 +1,4 @@
-"""Writes and reads steadily with default settings, for test_rolling_restart.py: BOOTSTRAP TOPIC PARTITIONS."""
+"""The client that steady.py specifies, on confluent-kafka."""
 import itertools
 import os
 import sys
@@ -13,17 +13,18 @@ def report(what, error, message):
     os.write(1, f"{line}\n".encode())  # with print(), two threads would share a line
 
 
-def read(bootstrap, topic, partitions):
-    consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": topic})
+def read(settings, topic, partitions):
+    consumer = Consumer({**settings, "group.id": topic})
     consumer.assign([TopicPartition(topic, p, OFFSET_BEGINNING) for p in range(partitions)])
     while True:
         if (message := consumer.poll(1)) is not None:
             report("read", message.error(), message)
 
 
-def main(bootstrap, topic, partitions):
-    threading.Thread(target=read, args=(bootstrap, topic, int(partitions)), daemon=True).start()
-    producer = Producer({"bootstrap.servers": bootstrap})
+def main(bootstrap, topic, partitions, *words):
+    settings = {"bootstrap.servers": bootstrap, **dict(word.split("=") for word in words)}
+    threading.Thread(target=read, args=(settings, topic, int(partitions)), daemon=True).start()
+    producer = Producer(settings)
     for number in itertools.count():
         for p in range(int(partitions)):
             producer.produce(topic, str(number), partition=p, on_delivery=lambda error, message: report("written", error, message))

@@ -4,17 +4,33 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"weir/clients/client"
 )
 
-// Writes and reads steadily with default settings, for test_rolling_restart.py: BOOTSTRAP TOPIC PARTITIONS.
+var durationOptions = map[string]func(time.Duration) kgo.Opt{
+	"DialTimeout":            kgo.DialTimeout,
+	"RequestTimeoutOverhead": kgo.RequestTimeoutOverhead,
+	"MetadataMinAge":         kgo.MetadataMinAge,
+	"ProduceRequestTimeout":  func(d time.Duration) kgo.Opt { return kgo.ProduceRequestTimeout(d) },
+	"FetchMaxWait":           func(d time.Duration) kgo.Opt { return kgo.FetchMaxWait(d) },
+}
+
+func newSteadyClient(bootstrap []string, options ...kgo.Opt) (*kgo.Client, error) {
+	for name, value := range client.Settings() {
+		options = append(options, durationOptions[name](client.Duration(value)))
+	}
+	return kgo.NewClient(append(options, kgo.SeedBrokers(bootstrap...))...)
+}
+
+// The client that steady.py specifies.
 func steady(bootstrap []string, topic, partitions string) error {
 	ctx := context.Background()
 	n, _ := strconv.Atoi(partitions)
-	reader, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	reader, err := newSteadyClient(bootstrap, kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return err
 	}
@@ -25,7 +41,7 @@ func steady(bootstrap []string, topic, partitions string) error {
 			got.EachRecord(func(r *kgo.Record) { fmt.Println("read", r.Partition, string(r.Value)) })
 		}
 	}()
-	writer, err := kgo.NewClient(kgo.SeedBrokers(bootstrap...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	writer, err := newSteadyClient(bootstrap, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		return err
 	}

@@ -3,18 +3,32 @@ package main
 import (
 	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/IBM/sarama"
 
 	"weir/clients/client"
 )
 
-// Writes and reads steadily with default settings, for test_rolling_restart.py: BOOTSTRAP TOPIC PARTITIONS.
+func applySettings(how *sarama.Config) {
+	durations := map[string]*time.Duration{"Net.DialTimeout": &how.Net.DialTimeout, "Net.ReadTimeout": &how.Net.ReadTimeout,
+		"Consumer.Retry.Backoff": &how.Consumer.Retry.Backoff}
+	for name, value := range client.Settings() {
+		if name == "Producer.Retry.Max" {
+			how.Producer.Retry.Max, _ = strconv.Atoi(value)
+		} else {
+			*durations[name] = client.Duration(value)
+		}
+	}
+}
+
+// The client that steady.py specifies.
 func steady(bootstrap []string, topic, partitions string) error {
 	n, _ := strconv.Atoi(partitions)
 	how := sarama.NewConfig()
 	how.Producer.Return.Successes = true
 	how.Producer.Partitioner = sarama.NewManualPartitioner
+	applySettings(how)
 	reader, err := sarama.NewConsumer(bootstrap, how)
 	if err != nil {
 		return err

@@ -116,6 +116,9 @@ void sim_disk_stall(struct sim *s, int node,
  * isn't copied. */
 #define SIM_FOREVER (INT64_MAX / 2)
 void sim_disk_slow(struct sim *s, int node, const char *below, int64_t takes_ns, int64_t until_ns);
+/* Lets the calls below that path hang until it is called with NULL: all of them, or only those that wait for the disk. The string isn't
+ * copied. */
+void sim_disk_hang(struct sim *s, int node, const char *below, bool all_calls);
 /* Drops the files below that path from the page cache. */
 void sim_cache_drop(struct sim *s, int node, const char *below);
 /* Sets how long the node's syncs and uncached reads take; NULL: as in the options. */
@@ -134,10 +137,15 @@ void sim_files(struct sim *s, int node, const char *path,
 /* Writes a file durably, and creates missing parent directories. */
 enum err sim_file_put(struct sim *s, int node, const char *path, const void *p, size_t len);
 enum err sim_file_flip(struct sim *s, int node, const char *path, int64_t at, uint8_t bits); /* bit rot */
+/* These two are durable at once. */
+enum err sim_file_cut(struct sim *s, int node, const char *path, int64_t size);
+enum err sim_file_remove(struct sim *s, int node, const char *path); /* also a directory with its files */
 
 /* The network. Anywhere. */
 struct addr sim_addr(int node, uint16_t port);
 void sim_partition(struct sim *s, int from, int to, bool on); /* blocks or unblocks one direction */
+/* Blocks the connections to that port between the node and the other nodes 1 .. n, whichever end opens them. Only port 0 ends this. */
+void sim_partition_port(struct sim *s, int node, int n, uint16_t port);
 /* The settings of one direction between two nodes. They override the options. */
 struct sim_link {
     struct sim_range net;

@@ -133,6 +133,7 @@ void clients_add_topic(struct clients *c, const char *topic, int partitions, con
         b->durable = strstr(settings, "log.durable=true") != NULL;
         b->stamped = strstr(settings, "LogAppendTime") != NULL;
         b->compacted = strstr(settings, "cleanup.policy=compact") != NULL;
+        b->tombstones = strstr(settings, "delete.retention.ms") != NULL;
     }
 }
 
@@ -203,6 +204,11 @@ void clients_use_one_broker(struct clients *c)
 void clients_move_replicas(struct clients *c)
 {
     c->moves = true;
+}
+
+void clients_expect_damage(struct clients *c, const struct injector *j)
+{
+    c->injector = j;
 }
 
 void clients_of_cluster(struct clients *c, int brokers, int replicas)

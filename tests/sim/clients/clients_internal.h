@@ -124,6 +124,7 @@ struct clients {
     int64_t
         behind_until; /* when the server's clock was last so far behind that batches were rejected, in ns */
     struct msg start;
+    const struct injector *injector; /* NULL: nothing is damaged */
     bool one_of_several;
     bool moves;            /* the admin client moves replicas between brokers and directories */
     int brokers, replicas; /* for replicated topics; 0: topics have one replica */

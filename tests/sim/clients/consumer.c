@@ -125,13 +125,15 @@ static void reader_fresh(struct link *l)
 /* ---- responses ---- */
 
 /* The response must name the first record at or after the timestamp, even if the clock has jumped. This can't be checked if the start of
- * the log was deleted. */
+ * the log was deleted, or while an index or a batch header may be damaged. */
 static void check_time(struct reader *r, int p,
                        const struct ListOffsetsResponse_ListOffsetsPartitionResponse *out)
 {
     struct history *b = r->histories[p];
     bool found = out->offset >= 0;
 
+    if (injector_was_damaged(r->link.c->injector, r->topic, p, r->ask.asked))
+        return;
     SIM_CHECK(!found || out->timestamp >= r->time[p],
               "%s-%d: offset %lld has timestamp %lld, but %lld was requested", r->topic, p,
               (long long)out->offset, (long long)out->timestamp, (long long)r->time[p]);
@@ -221,8 +223,16 @@ static void offsets_done(struct wire_request *a)
     link_tick(&r->link, REST_NS);
 }
 
-/* Reads one batch of a response. It may begin before the requested offset. */
-static void batch_read(struct reader *r, int p, const struct batch_view *v)
+/* The reader passes over the offsets from `from` to `end` of a compacted topic. */
+static void check_gap(const struct history *b, int64_t from, int64_t end)
+{
+    for (int64_t o = from; o < end; o++)
+        SIM_CHECK(!history_is_permanent(b, o), "%s-%d: a reader is moved past the record at %lld", b->topic,
+                  b->partition, (long long)o);
+}
+
+/* Reads one batch of a response. It may begin before `next`, the offset that the reader expects. */
+static void batch_read(struct reader *r, int p, const struct batch_view *v, int64_t next)
 {
     struct history *b = r->histories[p];
     struct record_iter it;
@@ -231,7 +241,10 @@ static void batch_read(struct reader *r, int p, const struct batch_view *v)
     SIM_CHECK(batch_crc_ok(v), "%s-%d: a torn batch at %lld", r->topic, p, (long long)v->base_offset);
     record_iter_open(&it, io_heap(r->link.c->io), NULL, v, 1 << 20);
     while (record_next(&it, &rec) == E_OK) {
-        uint32_t number = history_number_of(b, rec.value);
+        uint32_t number = history_number_of(b, &rec);
+
+        check_gap(b, next, rec.offset);
+        next = next > rec.offset ? next : rec.offset + 1;
         r->link.c->tally.records++;
         if (r->power_losses[p] == b->power_losses) {
             history_record_seen(b, rec.offset, number, promise_of(b, r->durable[p]));
@@ -240,6 +253,7 @@ static void batch_read(struct reader *r, int p, const struct batch_view *v)
         }
     }
     record_iter_close(&it);
+    check_gap(b, next, v->last_offset + 1);
 }
 
 static void records_read(struct reader *r, int p, struct slice rest, int64_t hw)
@@ -257,7 +271,7 @@ static void records_read(struct reader *r, int p, struct slice rest, int64_t hw)
                   (long long)v.last_offset, (long long)at);
         SIM_CHECK(v.last_offset < hw, "%s-%d: offset %lld is visible, but the high watermark is %lld",
                   r->topic, p, (long long)v.last_offset, (long long)hw);
-        batch_read(r, p, &v);
+        batch_read(r, p, &v, at);
         at = v.last_offset + 1;
         n++;
     }
@@ -307,7 +321,8 @@ static void check_part(struct reader *r, const struct FetchResponse_PartitionDat
         history_high_watermark_seen(b, r->fetched[p], out->high_watermark);
     r->hw[p] = out->high_watermark;
     r->start[p] = out->log_start_offset;
-    records_read(r, p, out->records, out->high_watermark);
+    records_read(r, p, injector_trim_records(r->link.c->injector, r->topic, p, out->records),
+                 out->high_watermark);
     if (r->from_start[p] && r->position[p] >= b->promised_end)
         r->done[p] = true;
 }

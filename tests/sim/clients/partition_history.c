@@ -1,11 +1,10 @@
 #include "partition_history.h"
-#include "proto/batch.h"
 #include "proto/uuid.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { OFFSETS_MAX = 1 << 18 };
+enum { OFFSETS_MAX = 1 << 18, DELETED_AFTER_MAX = 64 /* times 8 records */ };
 
 /* ---- numbers and values ---- */
 
@@ -55,12 +54,16 @@ size_t history_value(const struct history *b, uint32_t number, uint8_t *to, size
     return len + fill;
 }
 
-uint32_t history_number_of(const struct history *b, struct slice value)
+uint32_t history_number_of(const struct history *b, const struct record *r)
 {
+    struct slice value = r->value, headers = r->headers, name;
     uint8_t want[HISTORY_VALUE_MAX];
     uint32_t number = 0;
     size_t at = 0;
+    bool bad = false;
 
+    if (!value.p)
+        (void)record_header_next(&headers, &name, &value, &bad);
     while (at < value.len && value.p[at] != ':')
         at++;
     for (at++; at < value.len && value.p[at] != ';'; at++)
@@ -70,6 +73,24 @@ uint32_t history_number_of(const struct history *b, struct slice value)
               "%s-%d holds a value that is damaged, or wasn't sent there: %.*s", b->topic, b->partition,
               (int)(at < value.len ? at : value.len), (const char *)value.p);
     return number;
+}
+
+/* Of eight numbers, the first has a key that may be deleted, the second may be a tombstone, and the fifth is permanent. */
+bool history_is_tombstone(const struct history *b, uint32_t number)
+{
+    return b->tombstones && number % 8 == 1 && number > 8 * (DELETED_AFTER_MAX + 1);
+}
+
+uint32_t history_key(const struct history *b, uint32_t number)
+{
+    if (history_is_tombstone(b, number))
+        return number - 1 - 8 * (1 + (number * 2654435761u >> 16) % DELETED_AFTER_MAX);
+    return number % 4 ? number % 16 : number;
+}
+
+bool history_is_permanent(const struct history *b, int64_t offset)
+{
+    return offset < b->promised_end && b->kept[offset] != NOT_PROMISED && b->at[offset] % 8 == 4;
 }
 
 void history_record_seen(struct history *b, int64_t offset, uint32_t number, enum promise how)
@@ -196,7 +217,7 @@ static void check_batch(struct reading *r, const struct batch_view *v)
 
     record_iter_open(&it, r->heap, NULL, v, 1 << 20);
     while (record_next(&it, &rec) == E_OK) {
-        history_record_seen(r->b, rec.offset, history_number_of(r->b, rec.value), NOT_PROMISED);
+        history_record_seen(r->b, rec.offset, history_number_of(r->b, &rec), NOT_PROMISED);
         history_timestamp_seen(r->b, rec.offset, rec.timestamp);
         r->on_disk[rec.offset] = 1;
     }

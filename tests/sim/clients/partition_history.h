@@ -5,7 +5,7 @@
  *         a record keeps its timestamp, and no record contradicts an earlier ListOffsets response (struct claim).
  * A contradiction fails a SIM_CHECK(). */
 #pragma once
-#include "base/mem.h"
+#include "proto/batch.h"
 #include "tests/sim/sim.h"
 
 enum promise { NOT_PROMISED, PROMISED, PROMISED_DURABLE };
@@ -31,6 +31,7 @@ struct history {
     bool trimmed;     /* records are deleted on purpose: the front may be missing */
     bool stamped;     /* records have the server's time: LogAppendTime */
     bool compacted;   /* only the newest record of each key has to stay */
+    bool tombstones;  /* some records of the compacted topic delete keys */
     int power_losses; /* number of power cuts; each may have lost records at the end that weren't promised */
     uint32_t numbers; /* record numbers assigned so far; the first is 1 */
     uint32_t *at;     /* by offset: number, 0 unknown */
@@ -51,13 +52,13 @@ uint32_t history_next_number(struct history *b); /* assigns the next record numb
 /* Writes the value of a record number: text and filler, from 20 to a few thousand bytes. */
 size_t history_value(const struct history *b, uint32_t number, uint8_t *to, size_t capacity);
 enum { HISTORY_VALUE_MAX = 4096 };
-uint32_t history_number_of(const struct history *b,
-                           struct slice value); /* also verifies every byte of the value */
-/* The key of a record in a compacted topic. Some keys recur, and the others are used once. */
-static inline uint32_t history_key(uint32_t number)
-{
-    return number % 4 ? number % 16 : number;
-}
+/* Also verifies every byte of the value. A tombstone has its value in a header. */
+uint32_t history_number_of(const struct history *b, const struct record *r);
+/* The key of a record in a compacted topic. Some keys recur. The others get one value, and half of those may be deleted later. */
+uint32_t history_key(const struct history *b, uint32_t number);
+bool history_is_tombstone(const struct history *b, uint32_t number);
+/* True if the record is promised, and no other record can have its key. */
+bool history_is_permanent(const struct history *b, int64_t offset);
 /* Notes that the record with this number was seen at this offset. */
 void history_record_seen(struct history *b, int64_t offset, uint32_t number, enum promise how);
 void history_timestamp_seen(struct history *b, int64_t offset,

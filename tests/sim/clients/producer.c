@@ -51,6 +51,27 @@ static void batch_forget(struct batch *b)
     heap_free(io_heap(m->link.c->io), b);
 }
 
+static struct batch_record record_new(const struct producer *m, uint32_t number, struct arena *a)
+{
+    uint8_t *value = arena_alloc(a, HISTORY_VALUE_MAX);
+    uint32_t key = history_key(m->history, number);
+    struct batch_record r = {
+        .timestamp = io_wall_ms(m->link.c->io),
+        .value = slice_of(value, history_value(m->history, number, value, HISTORY_VALUE_MAX))};
+
+    if (m->history->compacted)
+        r.key = arena_copy(a, slice_of(&key, sizeof(key)));
+    if (history_is_tombstone(m->history, number)) {
+        struct batch_header *header = arena_alloc(a, sizeof(*header));
+
+        *header = (struct batch_header){SLICE("number"), r.value};
+        r.headers = header;
+        r.headers_n = 1;
+        r.value = SLICE_NULL;
+    }
+    return r;
+}
+
 static struct slice batch_encode(struct batch *b, struct arena *a)
 {
     struct producer *m = b->producer;
@@ -60,17 +81,8 @@ static struct slice batch_encode(struct batch *b, struct arena *a)
     struct slice out;
 
     batch_spec_init(&spec);
-    for (int i = 0; i < b->n; i++) {
-        uint8_t *value = arena_alloc(a, HISTORY_VALUE_MAX);
-        v[i].timestamp = io_wall_ms(m->link.c->io);
-        v[i].value =
-            slice_of(value, history_value(m->history, b->number + (uint32_t)i, value, HISTORY_VALUE_MAX));
-        if (m->history->compacted) {
-            uint32_t *key = arena_alloc(a, sizeof(*key));
-            *key = history_key(b->number + (uint32_t)i);
-            v[i].key = slice_of(key, sizeof(*key));
-        }
-    }
+    for (int i = 0; i < b->n; i++)
+        v[i] = record_new(m, b->number + (uint32_t)i, a);
     spec.v = v;
     spec.n = b->n;
     spec.producer_id = m->id;

@@ -1,5 +1,5 @@
 /* Runs consumer groups of both protocols while their coordinators are killed, lose power, are paused, stopped and cut off, and their disks
- * fill. members.h lists the checks. After the faults, every partition must get an owner in time, and a stable group must survive the
+ * fill and are damaged. members.h lists the checks. After the faults, every partition must get an owner in time, and a stable group must survive the
  * death of its coordinator. */
 #include "members.h"
 #include "tests/sim/node/faults.h"
@@ -15,6 +15,8 @@ struct world {
     struct sim *s;
     bool durable; /* log.durable: any node may lose its power; otherwise only `weak` does */
     int weak;
+    bool damages;
+    struct injector *injector;
     struct weir_node *nodes[NODES + 1];
     struct clients *clients;
     struct members *members;
@@ -33,10 +35,12 @@ static void nodes_make(struct world *w)
                                 "offsets.commit.timeout.ms=2000",
                                 "group.initial.rebalance.delay.ms=300",
                                 "group.consumer.min.session.timeout.ms=15000",
-                                "group.consumer.session.timeout.ms=15000"};
+                                "group.consumer.session.timeout.ms=15000",
+                                INJECTOR_SETTINGS};
+    int n = sizeof(sets) / sizeof(sets[0]) - (w->damages ? 0 : INJECTOR_SETTINGS_N);
 
     for (int i = 1; i <= NODES; i++)
-        w->nodes[i] = weir_node_new_as(w->s, i, WEIR_NODE_BOTH, 1, sets, sizeof(sets) / sizeof(sets[0]));
+        w->nodes[i] = weir_node_new_as(w->s, i, WEIR_NODE_BOTH, 1, sets, n);
 }
 
 static bool is_down(struct world *w, int i)
@@ -109,6 +113,11 @@ static void heal(struct world *w, bool all)
     }
 }
 
+static void start_nodes(void *w)
+{
+    heal(w, true);
+}
+
 static void settle(struct world *w)
 {
     int64_t end = sim_now(w->s) + SETTLED_S * NS_PER_S;
@@ -144,11 +153,13 @@ static void kill_coordinator(struct world *w, int group)
 
 void scenario_groups(struct sim *s)
 {
-    struct world w = {.s = s};
+    struct world w = {.s = s, .injector = injector_new(s, NODES, false)};
     const struct members_tally *t;
 
     w.durable = sim_below(s, 3) == 0;
     w.weak = 1 + (int)sim_below(s, NODES);
+    w.damages = sim_below(s, 3) > 0;
+    injector_add_topic(w.injector, "__consumer_offsets", 3, true);
     sim_disk_errors(s, 0);
     nodes_make(&w);
     for (int i = 1; i <= NODES; i++)
@@ -165,18 +176,23 @@ void scenario_groups(struct sim *s)
         for (int round = 0; round < ROUNDS; round++) {
             heal(&w, false);
             (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
+            if (w.damages && sim_below(s, 2))
+                injector_damage(w.injector);
             random_fault(&w);
         }
         if (act == ACTS)
             sim_calm(s);
         settle(&w);
     }
+    injector_await_repair(w.injector, start_nodes, &w);
     kill_coordinator(&w, (int)sim_below(s, 2));
     t = members_tally(w.members);
     tally_add(TALLY_groups_commits, t->commits);
     tally_add(TALLY_groups_offsets_read, t->fetches);
     tally_add(TALLY_groups_joined, t->joined);
     tally_add(TALLY_groups_left, t->left);
+    tally_add(TALLY_groups_repaired_coordinator_logs, injector_tally(w.injector)->compacted);
+    injector_drop(w.injector);
     clients_drop(w.clients);
     members_drop(w.members);
     for (int i = 1; i <= NODES; i++)

@@ -1,7 +1,10 @@
 /* Implements the file calls of base/io.h on disk.c. Each call is counted, may fail on demand or at random, and takes virtual time. It
  * takes effect at the end of that time, after whatever other loops did meanwhile. */
 #include "sim_impl.h"
+#include <stdio.h>
 #include <stdlib.h>
+
+static const int64_t HANG_POLL_NS = 100000000;
 
 struct file {
     struct list link;
@@ -93,6 +96,8 @@ static struct outcome call_on(struct io *io, const char *path, const char *what,
     if (h->calls_until < at)
         h->calls_until = at;
     loop_wait(l, at);
+    while (is_below(path, h->hang.below) && (cost != COST_FILE || h->hang.all_calls))
+        loop_wait(l, s->now + HANG_POLL_NS);
     if (outcome.crash && !outcome.half)
         sim_crash(s, io->node, outcome.how);
     if (!outcome.crash && is_below(path, h->broken))
@@ -342,7 +347,7 @@ enum err file_sync(struct file *const *v, int n)
     for (int i = 0; i < n; i++) {
         ASSERT(v[i]->refs > 0 && v[i]->io == io && v[i]->writable);
         marks[i] = inode_mark(v[i]->ino);
-        if (is_below(v[i]->path, host_of(io)->slow.below))
+        if (is_below(v[i]->path, host_of(io)->slow.below) || is_below(v[i]->path, host_of(io)->hang.below))
             slowest = v[i];
     }
     struct outcome outcome = blocking_call_on(io, slowest->path, "sync", COST_DISK);
@@ -576,6 +581,29 @@ enum err sim_file_flip(struct sim *s, int node, const char *path, int64_t at, ui
         return E_NOENT;
     inode_flip(ino, at, bits);
     return E_OK;
+}
+
+enum err sim_file_cut(struct sim *s, int node, const char *path, int64_t size)
+{
+    struct inode *ino = disk_find(disk_at(s, node), path);
+
+    if (!ino || inode_is_dir(ino) || size > inode_size(ino))
+        return E_NOENT;
+    inode_resize(disk_at(s, node), ino, size);
+    inode_sync(ino, inode_mark(ino));
+    return E_OK;
+}
+
+enum err sim_file_remove(struct sim *s, int node, const char *path)
+{
+    struct disk *d = disk_at(s, node);
+    char parent[1024];
+    enum err err = disk_remove(d, path, INT64_MAX);
+
+    snprintf(parent, sizeof(parent), "%.*s", (int)(strrchr(path, '/') - path), path);
+    if (!err)
+        disk_sync_dir(d, disk_find(d, parent));
+    return err;
 }
 
 int sim_files_open(const struct sim *s, int node)

@@ -255,6 +255,14 @@ void sim_disk_slow(struct sim *s, int node, const char *below, int64_t takes_ns,
     h->slow.until_ns = until_ns;
 }
 
+void sim_disk_hang(struct sim *s, int node, const char *below, bool all_calls)
+{
+    struct host *h = host_of(s, node);
+
+    h->hang.below = below;
+    h->hang.all_calls = all_calls;
+}
+
 void sim_disk_speed(struct sim *s, int node, const struct sim_range *disk)
 {
     host_of(s, node)->speed = disk ? *disk : (struct sim_range){0};

@@ -175,7 +175,7 @@ static void dial_arrive(struct sim *s, void *arg, int64_t n)
 
     if (c->end[0].state != END_DIALLING)
         ;
-    else if (node <= 0 || !s->hosts[node].powered || s->blocked[from][node] || s->blocked[node][from]) {
+    else if (node <= 0 || !s->hosts[node].powered || is_partitioned(c, 0) || is_partitioned(c, 1)) {
         if (s->now - c->dialled_at >= s->opt.tcp_timeout)
             end_over(&c->end[0], E_TIMEOUT);
         else

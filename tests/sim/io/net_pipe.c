@@ -41,9 +41,18 @@ void pipe_init(struct conn *c, int side)
 
 /* ---- links ---- */
 
+static bool is_port_cut(const struct conn *c, int node, int peer)
+{
+    const struct host *h = &c->s->hosts[node];
+
+    return h->cut.port && h->cut.port == c->port && peer != node && peer <= h->cut.n;
+}
+
 bool is_partitioned(const struct conn *c, int from_side)
 {
-    return c->s->blocked[c->end[from_side].node][c->end[!from_side].node];
+    int from = c->end[from_side].node, to = c->end[!from_side].node;
+
+    return c->s->blocked[from][to] || is_port_cut(c, from, to) || is_port_cut(c, to, from);
 }
 
 static struct sim_link link_of(const struct conn *c, int from_side)
@@ -312,6 +321,15 @@ void sim_partition(struct sim *s, int from, int to, bool on)
     s->blocked[from][to] = on;
     if (!on)
         net_healed(s);
+}
+
+void sim_partition_port(struct sim *s, int node, int n, uint16_t port)
+{
+    ASSERT(node > 0 && node < SIM_NODES_MAX);
+    world_event(s, "cut port", node, n, port);
+    s->hosts[node].cut.port = port;
+    s->hosts[node].cut.n = n;
+    net_healed(s);
 }
 
 void sim_heal(struct sim *s)

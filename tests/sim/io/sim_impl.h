@@ -35,7 +35,15 @@ struct host {
     struct {
         const char *below; /* NULL: none */
         int64_t takes_ns, until_ns;
-    } slow;                 /* sim_disk_slow() */
+    } slow; /* sim_disk_slow() */
+    struct {
+        const char *below; /* NULL: none */
+        bool all_calls;
+    } hang; /* sim_disk_hang() */
+    struct {
+        uint16_t port; /* 0: none */
+        int n;
+    } cut;                  /* sim_partition_port() */
     int64_t calls_until;    /* when the last file call in progress ends */
     struct sim_range speed; /* of syncs and cold reads; max 0: use the options */
     uint16_t next_port;

@@ -1,5 +1,6 @@
 #include "faults.h"
 #include "log/reserve.h"
+#include "weir_node.h"
 
 enum { WALL_MS_MAX = 3600000 };
 
@@ -83,4 +84,38 @@ void fault_over(struct sim *s, int i)
     sim_fail_at(s, i, 0, SIM_EIO);
     if (sim_paused(s, i))
         sim_pause(s, i, false);
+}
+
+/* ---- lasting faults ---- */
+
+struct lasting_fault lasting_fault_begin(struct sim *s, enum lasting_kind kind, int i, int n)
+{
+    struct lasting_fault f = {kind, i, sim_disk_used(s, i)};
+
+    sim_note(s, "node %d: lasting fault %d begins", i, kind);
+    if (kind == LASTING_FULL && sim_below(s, 2)) /* weir has filled it, and appends leave some space */
+        f.disk_limit += LOG_KEEP_FREE_BYTES;
+    else if (kind == LASTING_DIRECTORY_HANG || kind == LASTING_DISK_HANG)
+        sim_disk_hang(s, i, kind == LASTING_DISK_HANG ? "/" : "/data/0", kind == LASTING_DISK_HANG);
+    else if (kind == LASTING_CUT)
+        sim_partition_port(s, i, n, WEIR_NODE_PORT);
+    lasting_fault_renew(s, &f);
+    return f;
+}
+
+void lasting_fault_renew(struct sim *s, const struct lasting_fault *f)
+{
+    if (f->node && f->kind == LASTING_FULL)
+        sim_disk_limit(s, f->node, f->disk_limit);
+}
+
+void lasting_fault_end(struct sim *s, struct lasting_fault *f)
+{
+    if (!f->node)
+        return;
+    sim_note(s, "node %d: its lasting fault ends", f->node);
+    sim_disk_limit(s, f->node, -1);
+    sim_disk_hang(s, f->node, NULL, false);
+    sim_partition_port(s, f->node, 0, 0);
+    f->node = 0;
 }

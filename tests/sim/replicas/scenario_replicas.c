@@ -1,12 +1,12 @@
 /* Simulates three to five brokers that keep topics with three replicas, while clients produce and read. Meanwhile processes are killed,
- * machines lose power, nodes pause, links are cut in one or both directions, and disks are slow, stall and fill. Replicas move
- * between brokers and between log directories, with throttles.
+ * machines lose power, nodes pause, links are cut in one or both directions, and disks are slow, stall, hang, fill and are
+ * damaged. Replicas move between brokers and between log directories, with throttles.
  *
  * clients/ checks the responses against each partition's history. A record that was acknowledged by acks=all, or read, must
  * be read by every later reader, exactly once and at the same offset. When the faults have ended, every partition must get a leader
  * in time, and all replicas must have the same batches. */
 #include "base/trace.h"
-#include "proto/batch.h"
+#include "copies.h"
 #include "tests/sim/clients/clients.h"
 #include "tests/sim/node/faults.h"
 #include "tests/sim/node/weir_node.h"
@@ -20,14 +20,13 @@ enum {
     BROKERS_MAX = 5,
     CLIENTS = 20,
     REPLICAS = 3,
-    ROUNDS = 25,
+    ROUNDS = 22,
     ACTS = 2,
     GOAL = 5,
     POWER_CUTS = 6,
-    SETS = 16,
+    SETS = 20,
     WORDS = 128
 };
-enum { OFFSETS_MAX = 1 << 16 };
 static const int64_t ROUND_NS = 2500000000, LIVENESS_NS = 90000000000, STOP_NS = 60000000000, EQUAL_S = 240,
                      FLUSHED_NS = 10000000000;
 
@@ -38,7 +37,12 @@ struct world {
     int weak;
     bool moves; /* replicas move; otherwise all machines lose their power at the end */
     struct weir_node *nodes[BROKERS_MAX + 1];
+    bool damages;
+    struct lasting_fault lasting;
+    char compacted_settings[2 * WORDS];
     struct clients *clients;
+    struct injector *injector;
+    struct copies *copies;
 };
 
 /* ---- nodes ---- */
@@ -62,6 +66,7 @@ static void nodes_make(struct world *w)
              300 + (int)sim_below(w->s, 3000));
     snprintf(text[n++], WORDS, "log.durable=%s", w->durable ? "true" : "false");
     snprintf(text[n++], WORDS, "log.cleaner.backoff.ms=%d", 500 + (int)sim_below(w->s, 5000));
+    snprintf(text[n++], WORDS, "log.scrub.interval.ms=%d", 4000 + (int)sim_below(w->s, 12000));
     snprintf(text[n++], WORDS, "log.cleaner.dedupe.buffer.size=1048576");
     snprintf(text[n++], WORDS, "leader.replication.throttled.rate=%d", 20000 + (int)sim_below(w->s, 1000000));
     snprintf(text[n++], WORDS, "follower.replication.throttled.rate=%d",
@@ -224,6 +229,30 @@ static void random_fault(struct world *w)
     }
 }
 
+static void begin_lasting_fault(struct world *w)
+{
+    enum lasting_kind kind = (enum lasting_kind)sim_below(w->s, LASTING_KINDS);
+
+    tally_add(TALLY_replicas_lasting_full_disks + kind, 1);
+    w->lasting = lasting_fault_begin(w->s, kind, 1 + (int)sim_below(w->s, (uint64_t)w->n), w->n);
+}
+
+/* Much damage is allowed only if a node has been down until the others have written a checkpoint. */
+static void damage(struct world *w)
+{
+    int i = 1 + (int)sim_below(w->s, (uint64_t)w->n);
+
+    if (sim_below(w->s, 5) == 0) {
+        if (sim_below(w->s, 2))
+            stop(w, i);
+        else
+            crash(w, i);
+        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, 2 * (uint64_t)ROUND_NS));
+        injector_damage(w->injector);
+    }
+    injector_damage(w->injector);
+}
+
 static void end_some_faults(struct world *w)
 {
     if (sim_below(w->s, 2))
@@ -231,13 +260,31 @@ static void end_some_faults(struct world *w)
     for (int i = 1; i <= w->n; i++) {
         if (sim_below(w->s, 2))
             fault_over(w->s, i);
+        lasting_fault_renew(w->s, &w->lasting);
         if (sim_below(w->s, 3) > 0)
             start(w, i);
     }
 }
 
+static void run_faults(struct world *w)
+{
+    int lasting_from = (int)sim_below(w->s, 2 * ROUNDS);
+
+    for (int round = 0; round < ROUNDS; round++) {
+        end_some_faults(w);
+        if (round == lasting_from)
+            begin_lasting_fault(w);
+        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)ROUND_NS));
+        copies_note_tombstones(w->copies);
+        if (w->damages && sim_below(w->s, 3) == 0)
+            damage(w);
+        random_fault(w);
+    }
+}
+
 static void heal(struct world *w)
 {
+    lasting_fault_end(w->s, &w->lasting);
     sim_heal(w->s);
     for (int i = 1; i <= w->n; i++) {
         fault_over(w->s, i);
@@ -246,6 +293,14 @@ static void heal(struct world *w)
 }
 
 /* ---- progress ---- */
+
+static void start_nodes(void *arg)
+{
+    struct world *w = arg;
+
+    for (int i = 1; i <= w->n; i++)
+        start(w, i);
+}
 
 static bool reached(void *arg)
 {
@@ -268,200 +323,28 @@ static void await_recovery(struct world *w)
                         w->nodes[i]->ready ? ", ready" : "");
             SIM_CHECK(false, "the faults have ended, but the clients make no progress");
         }
-        for (int i = 1; i <= w->n; i++)
-            start(w, i);
+        start_nodes(w);
     }
     tally_add(TALLY_replicas_seconds_to_heal, (uint64_t)((sim_now(w->s) - began) / NS_PER_S));
 }
 
-/* ---- the replicas on disk ---- */
+/* ---- the end ---- */
 
-enum { PRODUCERS_MAX = 512 };
-
-struct sequence { /* the sequence number that a producer's next batch must have */
-    int64_t producer;
-    int16_t epoch;
-    int32_t next;
-};
-
-struct copy {
-    struct sim *s;
-    int node;
-    const struct history *history;
-    int64_t start, end; /* offsets; -1: the node has no replica */
-    uint32_t *crc;      /* by base offset */
-    uint32_t *newest;   /* of a compacted topic, by key: offset + 1 */
-    struct sequence sequences[PRODUCERS_MAX];
-    int n_sequences;
-};
-
-/* Checks that a producer's batches are in the order sent, without gaps or duplicates. */
-static void check_sequence(struct copy *c, const struct batch_view *v)
+static void await_equal_copies(struct world *w)
 {
-    struct sequence *q = NULL;
+    char why[COPIES_WHY];
 
-    if (v->producer_id < 0)
-        return;
-    for (int i = 0; i < c->n_sequences && !q; i++)
-        if (c->sequences[i].producer == v->producer_id)
-            q = &c->sequences[i];
-    if (!q) {
-        SIM_CHECK(c->n_sequences < PRODUCERS_MAX, "too many producers");
-        q = &c->sequences[c->n_sequences++];
-    } else {
-        SIM_CHECK(q->epoch != v->producer_epoch || q->next == v->base_sequence,
-                  "%s-%d on node %d: producer %lld has sequence %d at %lld, but %d was expected",
-                  c->history->topic, c->history->partition, c->node, (long long)v->producer_id,
-                  v->base_sequence, (long long)v->base_offset, q->next);
-    }
-    *q = (struct sequence){v->producer_id, v->producer_epoch, v->base_sequence + v->last_offset_delta + 1};
-}
-
-static void keys_read(struct copy *c, const struct batch_view *v)
-{
-    struct record_iter it;
-    struct record r;
-
-    record_iter_open(&it, NULL, NULL, v, v->len);
-    while (record_next(&it, &r) == E_OK) {
-        uint32_t *newest = &c->newest[history_key(history_number_of(c->history, r.value))];
-
-        *newest = *newest > r.offset ? *newest : (uint32_t)r.offset + 1;
-    }
-    record_iter_close(&it);
-}
-
-/* Compaction may be replacing segments at this moment: then the new one ends in .swap. */
-static bool is_segment(const char *path)
-{
-    const char *end = strstr(path, ".log");
-
-    return end && (!end[4] || strcmp(end, ".log.swap") == 0);
-}
-
-static void copy_file(void *arg, const char *path, bool is_dir, int64_t size)
-{
-    struct copy *c = arg;
-    size_t got = 0;
-    struct batch_view v;
-    struct slice rest;
-    uint8_t *p;
-
-    if (is_dir || !is_segment(path))
-        return;
-    p = malloc((size_t)size + 1);
-    if (sim_file_read(c->s, c->node, path, 0, p, (size_t)size, &got) == E_OK) {
-        rest = slice_of(p, got);
-        while (batch_next(&rest, &v) == E_OK && v.last_offset < OFFSETS_MAX) {
-            if (c->history->compacted) {
-                keys_read(c, &v);
-            } else {
-                check_sequence(c, &v);
-                c->crc[v.base_offset] = v.crc;
-            }
-            if (c->end < 0)
-                c->start = v.base_offset;
-            c->end = c->end > v.last_offset ? c->end : v.last_offset + 1;
-        }
-    }
-    free(p);
-}
-
-static struct copy copy_read(struct world *w, int node, const struct history *b)
-{
-    struct copy c = {.s = w->s,
-                     .node = node,
-                     .history = b,
-                     .start = -1,
-                     .end = -1,
-                     .crc = calloc(OFFSETS_MAX, sizeof(uint32_t)),
-                     .newest = calloc(OFFSETS_MAX, sizeof(uint32_t))};
-    char dir[64];
-
-    for (int i = 0; i < w->nodes[node]->n_dirs; i++) {
-        snprintf(dir, sizeof(dir), "/data/%d/%s-%d", i, b->topic, b->partition);
-        sim_files(w->s, node, dir, copy_file, &c);
-    }
-    return c;
-}
-
-static void copy_drop(struct copy *c)
-{
-    free(c->crc);
-    free(c->newest);
-}
-
-/* Checks that the replica has every promised record, or, if it is compacted, the newest record of each key. */
-static void check_promises(const struct copy *c)
-{
-    const struct history *b = c->history;
-
-    SIM_CHECK(c->end >= b->promised_end && (c->start == 0 || b->compacted),
-              "%s-%d on node %d: %lld to %lld, but records up to %lld were promised", b->topic, b->partition,
-              c->node, (long long)c->start, (long long)c->end, (long long)b->promised_end);
-    for (int64_t o = 0; b->compacted && o < b->promised_end; o++)
-        SIM_CHECK(b->kept[o] == NOT_PROMISED || c->newest[history_key(b->at[o])] > o,
-                  "%s-%d on node %d: %lld was promised, and the newest of its key is at %lld", b->topic,
-                  b->partition, c->node, (long long)o, (long long)c->newest[history_key(b->at[o])] - 1);
-}
-
-/* True if all replicas have the same batches and the same end. Compacted replicas may be compacted to different degrees. */
-static bool copies_agree(struct world *w, const struct history *b, char why[WORDS])
-{
-    struct copy v[BROKERS_MAX];
-    bool same = true;
-    int n = 0;
-
-    for (int i = 1; i <= w->n; i++) {
-        v[n] = copy_read(w, i, b);
-        if (v[n].end < 0)
-            copy_drop(&v[n]);
-        else
-            n++;
-    }
-    for (int i = 1; i < n; i++) {
-        for (int64_t o = 0; o < v[0].end && o < v[i].end; o++)
-            SIM_CHECK(v[0].crc[o] == v[i].crc[o] || o >= b->promised_end,
-                      "%s-%d: nodes %d and %d differ at %lld, but records up to %lld were promised", b->topic,
-                      b->partition, v[0].node, v[i].node, (long long)o, (long long)b->promised_end);
-        if (v[i].end != v[0].end) {
-            same = false;
-            snprintf(why, WORDS, "%s-%d ends at %lld on node %d, at %lld on node %d", b->topic, b->partition,
-                     (long long)v[0].end, v[0].node, (long long)v[i].end, v[i].node);
-        }
-    }
-    for (int i = 0; i < n; i++) {
-        if (same)
-            check_promises(&v[i]);
-        copy_drop(&v[i]);
-    }
-    return same && (n >= REPLICAS || b->promised_end == 0);
-}
-
-static void check_copies(struct world *w)
-{
-    struct history *histories;
-    int n = clients_histories(w->clients, &histories);
-    char why[WORDS] = "a replica is missing";
-
-    for (int64_t second = 0; second < EQUAL_S; second++) {
-        bool same = true;
-
-        for (int i = 0; i < n && same; i++)
-            same = copies_agree(w, &histories[i], why);
-        if (same)
-            return;
+    for (int second = 0; !copies_agree(w->copies, why); second++) {
+        SIM_CHECK(second < EQUAL_S, "replicas don't become equal: %s", why);
         (void)sim_run(w->s, NULL, NULL, NS_PER_S);
     }
-    SIM_CHECK(false, "replicas don't become equal: %s", why);
 }
 
 /* All machines lose power, again several times while they start, and one never returns. The others must still have everything that was
  * flushed, even if the lost machine was the leader. */
 static void all_lose_power(struct world *w)
 {
-    int gone = 1 + (int)sim_below(w->s, (uint64_t)w->n), n;
-    struct history *histories;
+    int gone = 1 + (int)sim_below(w->s, (uint64_t)w->n);
 
     (void)sim_run(w->s, NULL, NULL, FLUSHED_NS);
     for (int cut = 0; cut < POWER_CUTS; cut++) {
@@ -474,22 +357,7 @@ static void all_lose_power(struct world *w)
         (void)sim_run(w->s, NULL, NULL,
                       cut == POWER_CUTS - 1 ? FLUSHED_NS : (int64_t)sim_below(w->s, 2 * (uint64_t)NS_PER_S));
     }
-    n = clients_histories(w->clients, &histories);
-    for (int b = 0; b < n; b++) {
-        int copies = 0;
-
-        for (int i = 1; i <= w->n; i++) {
-            struct copy c = copy_read(w, i, &histories[b]);
-
-            if (c.end >= 0 && i != gone) {
-                check_promises(&c);
-                copies++;
-            }
-            copy_drop(&c);
-        }
-        SIM_CHECK(copies >= REPLICAS - 1 || histories[b].promised_end == 0, "%s-%d: %d copies are left",
-                  histories[b].topic, histories[b].partition, copies);
-    }
+    copies_check_survivors(w->copies, gone);
 }
 
 /* ---- the scenario ---- */
@@ -498,16 +366,21 @@ static void clients_make(struct world *w)
 {
     static const char *const topics[] = {"exact", "plain", "fast", "latest"};
     struct clients *c = w->clients = clients_new(w->s, CLIENTS, 1);
+    /* A new replica may copy a value and miss its tombstone, as in Kafka. So tombstones expire only if no replica moves. */
+    int retention_ms = w->moves ? INT32_MAX : 500 + (int)sim_below(w->s, 4000);
 
+    snprintf(w->compacted_settings, sizeof(w->compacted_settings),
+             "min.insync.replicas=2,segment.ms=900,cleanup.policy=compact,min.cleanable.dirty.ratio=0.01,"
+             "delete.retention.ms=%d",
+             retention_ms);
+    clients_expect_damage(c, w->injector);
     clients_of_cluster(c, w->n, REPLICAS);
     if (w->moves)
         clients_move_replicas(c);
     clients_add_topic(c, "exact", 2, "min.insync.replicas=2,segment.ms=1900");
     clients_add_topic(c, "plain", 1, "min.insync.replicas=2");
     clients_add_topic(c, "fast", 1, "min.insync.replicas=2,segment.ms=2500");
-    clients_add_topic(
-        c, "latest", 1,
-        "min.insync.replicas=2,segment.ms=900,cleanup.policy=compact,min.cleanable.dirty.ratio=0.01");
+    clients_add_topic(c, "latest", 1, w->compacted_settings);
     clients_add_producer(c, clients_history(c, "exact", 0), -1, true);
     clients_add_producer(c, clients_history(c, "exact", 1), -1, true);
     clients_add_producer(c, clients_history(c, "latest", 0), -1, true);
@@ -520,6 +393,31 @@ static void clients_make(struct world *w)
     clients_start(c);
 }
 
+static void injector_make(struct world *w)
+{
+    w->injector = injector_new(w->s, w->n, w->moves);
+    injector_add_topic(w->injector, "exact", 2, false);
+    injector_add_topic(w->injector, "plain", 1, false);
+    injector_add_topic(w->injector, "fast", 1, false);
+    injector_add_topic(w->injector, "latest", 1, true);
+}
+
+static void report_repairs(const struct injector_tally *t)
+{
+    for (int kind = 0; kind < DAMAGE_KINDS; kind++)
+        tally_add(TALLY_replicas_repaired_record_bit + kind, t->kinds[kind]);
+    tally_add(TALLY_replicas_repaired_on_running_nodes, t->running);
+    tally_add(TALLY_replicas_repaired_on_stopped_nodes, t->stopped);
+    tally_add(TALLY_replicas_repaired_on_crashed_nodes, t->crashed);
+    tally_add(TALLY_replicas_repaired_on_leaders, t->leaders);
+    tally_add(TALLY_replicas_repaired_on_followers, t->followers);
+    tally_add(TALLY_replicas_repaired_in_active_segments, t->active);
+    tally_add(TALLY_replicas_repaired_in_closed_segments, t->closed);
+    tally_add(TALLY_replicas_repaired_in_compacted_logs, t->compacted);
+    tally_add(TALLY_replicas_repaired_on_two_replicas, t->second);
+    tally_add(TALLY_replicas_repaired_on_three_replicas, t->third);
+}
+
 static void report_tallies(const struct world *w)
 {
     const struct clients_tally *t = clients_tally(w->clients);
@@ -530,6 +428,7 @@ static void report_tallies(const struct world *w)
     tally_add(TALLY_replicas_batches_refused, t->refused);
     tally_add(TALLY_replicas_batches_retried, t->retried);
     tally_add(TALLY_replicas_records_read, t->records);
+    report_repairs(injector_tally(w->injector));
 }
 
 static void on_log_line(void *arg, int node, struct slice line)
@@ -550,28 +449,30 @@ void scenario_replicas(struct sim *s)
     w.durable = sim_below(s, 3) == 0;
     w.weak = 1 + (int)sim_below(s, (uint64_t)w.n);
     w.moves = sim_below(s, 3) > 0;
+    w.damages = sim_below(s, 4) > 0;
     sim_disk_errors(s, 0);
     sim_log_hook_set(s, on_log_line, &w);
     nodes_make(&w);
+    injector_make(&w);
     clients_make(&w);
+    w.copies = copies_new(s, w.n, w.clients, !w.moves);
     heal(&w);
     for (int act = 1; act <= ACTS; act++) {
-        for (int round = 0; round < ROUNDS; round++) {
-            end_some_faults(&w);
-            (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
-            random_fault(&w);
-        }
+        run_faults(&w);
         if (act == ACTS)
             sim_calm(s);
         await_recovery(&w);
         if (act < ACTS)
             clients_clear_goal(w.clients);
     }
-    check_copies(&w);
+    injector_await_repair(w.injector, start_nodes, &w);
+    await_equal_copies(&w);
     if (!w.moves)
         all_lose_power(&w);
     report_tallies(&w);
+    copies_drop(w.copies);
     clients_drop(w.clients);
+    injector_drop(w.injector);
     for (int i = 1; i <= w.n; i++)
         weir_node_drop(w.nodes[i]);
 }

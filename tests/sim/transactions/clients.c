@@ -1,7 +1,6 @@
 #include "clients.h"
 #include "base/check.h"
 #include "base/err.h"
-#include "producer.h"
 #include "tests/sim/scenario.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -42,6 +41,7 @@ struct txn_clients {
     struct io *io;
     struct loop *loop;
     int node;
+    const struct injector *injector;
     bool made, rest, check, checked;
     struct txn txns[WRITERS][TXNS_MAX];
     uint32_t n_txns[WRITERS];
@@ -131,7 +131,7 @@ static bool copy_some(struct copier *x, struct txn_producer *p, int part, int64_
     enum step_result how = STEP_OK;
 
     x->got.n = 0;
-    committed_read(&x->caller, MADE, part, &next, &end, 2000, &x->got);
+    committed_read(&x->caller, x->all->injector, MADE, part, &next, &end, 2000, &x->got);
     x->at_end[part] = next == *position && next == end ? asked : 0;
     if (next == *position)
         return true;
@@ -261,7 +261,7 @@ static void check_everything(struct txn_clients *t)
             int64_t at = 0, end;
             *to = (struct items){.v = calloc(ITEMS_MAX, sizeof(*to->v))};
             do
-                committed_read(&t->reader, topic, part, &at, &end, 100000, to);
+                committed_read(&t->reader, t->injector, topic, part, &at, &end, 100000, to);
             while (at < end);
             check_items(t, part, to);
         }
@@ -289,7 +289,7 @@ static void read_all(struct caller *c)
         for (int part = 0; part < PARTS; part++) {
             int64_t at = loop_now(c->loop);
             got.n = 0;
-            committed_read(c, MADE, part, &t->position[part], &t->end[part], 20000, &got);
+            committed_read(c, t->injector, MADE, part, &t->position[part], &t->end[part], 20000, &got);
             t->at_end[part] = t->position[part] == t->end[part] ? at : 0;
             check_items(t, part, &got);
             t->tally.read += (uint64_t)got.n;
@@ -301,12 +301,13 @@ static void read_all(struct caller *c)
 
 /* ---- the set of clients ---- */
 
-struct txn_clients *txn_clients_new(struct sim *s, int node, int servers)
+struct txn_clients *txn_clients_new(struct sim *s, int node, int servers, const struct injector *j)
 {
     struct txn_clients *t = calloc(1, sizeof(*t));
 
     t->s = s;
     t->node = node;
+    t->injector = j;
     t->io = sim_node(s, node);
     t->loop = loop_start(t->io, LOOP_NET, "clients");
     caller_start(&t->reader, s, t->io, t->loop, servers, read_all);

@@ -29,11 +29,11 @@ static struct item item_read(struct slice value)
 
 /* Reads records as a client does: it leaves out those of aborted transactions. A transaction begins in this partition
  * at its first offset, and ends with its marker. */
-static int64_t records_read(const struct FetchResponse_PartitionData *p, int64_t from, struct items *to)
+static int64_t records_read(const struct FetchResponse_PartitionData *p, struct slice rest, int64_t from,
+                            struct items *to)
 {
     int32_t n = p->aborted_transactions.n > 0 ? p->aborted_transactions.n : 0;
     bool *over = calloc((size_t)n + 1, sizeof(*over));
-    struct slice rest = p->records;
     struct batch_view v;
 
     while (batch_next(&rest, &v) == E_OK) {
@@ -63,8 +63,8 @@ static int64_t records_read(const struct FetchResponse_PartitionData *p, int64_t
     return from;
 }
 
-void committed_read(struct caller *c, enum topic topic, int part, int64_t *position, int64_t *end,
-                    int32_t bytes, struct items *to)
+void committed_read(struct caller *c, const struct injector *j, enum topic topic, int part, int64_t *position,
+                    int64_t *end, int32_t bytes, struct items *to)
 {
     for (int node = 0;;) {
         struct FetchRequest *in;
@@ -94,8 +94,12 @@ void committed_read(struct caller *c, enum topic topic, int part, int64_t *posit
                   "Fetch: error %d", out->error_code);
         p = &out->responses.v[0].partitions.v[0];
         if (!p->error_code) {
+            struct slice records = injector_trim_records(j, topic_names[topic], part, p->records);
+
             *end = p->high_watermark;
-            *position = records_read(p, *position, to);
+            *position = records_read(p, records, *position, to);
+            if (records.len == 0 && p->records.len > 0)
+                caller_sleep(c, 200 * NS_PER_MS);
             return;
         }
         /* a deposed leader that doesn't know it yet may lack records that were read elsewhere */

@@ -1,4 +1,4 @@
-/* Runs transactional clients while coordinators and leaders are killed, paused, stopped and cut off. clients.h lists the checks. After the
+/* Runs transactional clients while coordinators and leaders are killed, paused, stopped and cut off, and their logs are damaged. clients.h lists the checks. After the
  * faults, every transaction must end in time. */
 #include "clients.h"
 #include "tests/sim/node/three_nodes.h"
@@ -12,6 +12,7 @@ struct world {
     struct sim *s;
     struct three nodes;
     struct txn_clients *clients;
+    struct injector *injector;
 };
 
 /* Runs until `reached`, and restarts nodes that are down. */
@@ -28,6 +29,11 @@ static void reach(struct world *w, bool (*reached)(void *arg), int64_t seconds, 
     } while (!sim_run(w->s, reached, w->clients, 3 * NS_PER_S));
 }
 
+static void start_nodes(void *nodes)
+{
+    three_heal(nodes, true);
+}
+
 static void report_tallies(const struct world *w)
 {
     const struct txn_clients_tally *t = txn_clients_tally(w->clients);
@@ -42,6 +48,8 @@ static void report_tallies(const struct world *w)
     tally_add(TALLY_transactions_fenced, t->fenced);
     tally_add(TALLY_transactions_records_copied, t->copied);
     tally_add(TALLY_transactions_records_read, t->read);
+    tally_add(TALLY_transactions_repaired_records, injector_tally(w->injector)->plain);
+    tally_add(TALLY_transactions_repaired_coordinator_logs, injector_tally(w->injector)->compacted);
 }
 
 void scenario_transactions(struct sim *s)
@@ -52,17 +60,26 @@ void scenario_transactions(struct sim *s)
                                        "transaction.state.log.replication.factor=3",
                                        "transaction.state.log.num.partitions=3",
                                        "transaction.state.log.min.isr=2",
-                                       "min.insync.replicas=2"};
-    struct world w = {.s = s};
+                                       "min.insync.replicas=2",
+                                       INJECTOR_SETTINGS};
+    struct world w = {.s = s, .injector = injector_new(s, THREE, false)};
+    bool damages = sim_below(s, 3) > 0;
 
     sim_disk_errors(s, 0);
-    three_init(&w.nodes, s, CLIENTS, sets, sizeof(sets) / sizeof(sets[0]));
-    w.clients = txn_clients_new(s, CLIENTS, THREE);
+    three_init(&w.nodes, s, CLIENTS, sets,
+               sizeof(sets) / sizeof(sets[0]) - (damages ? 0 : INJECTOR_SETTINGS_N));
+    for (int i = 0; i < TOPICS; i++)
+        injector_add_topic(w.injector, topic_names[i], PARTS, false);
+    injector_add_topic(w.injector, "__consumer_offsets", 2, true);
+    injector_add_topic(w.injector, "__transaction_state", 3, true);
+    w.clients = txn_clients_new(s, CLIENTS, THREE, w.injector);
     for (int act = 1; act <= ACTS; act++) {
         txn_clients_set_idle(w.clients, false);
         for (int round = 0; round < ROUNDS; round++) {
             three_heal(&w.nodes, false);
             (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
+            if (damages && sim_below(s, 2))
+                injector_damage(w.injector);
             three_random_fault(&w.nodes, 1 + (int)sim_below(s, THREE));
         }
         if (act == ACTS)
@@ -70,9 +87,11 @@ void scenario_transactions(struct sim *s)
         txn_clients_set_idle(w.clients, true);
         reach(&w, txn_clients_settled, SETTLED_S, "transactions don't end");
     }
+    injector_await_repair(w.injector, start_nodes, &w.nodes);
     txn_clients_check(w.clients);
     reach(&w, txn_clients_checked, CHECKED_S, "topics can't be read to their end");
     report_tallies(&w);
     txn_clients_drop(w.clients);
+    injector_drop(w.injector);
     three_drop(&w.nodes);
 }

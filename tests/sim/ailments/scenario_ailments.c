@@ -1,0 +1,326 @@
+/* A healthy cluster with the default timeouts takes records with acks=all, and each broker leads a partition. Then one broker's disk fills or
+ * hangs, or the other brokers can't reach it. It must give way in time, and stay out of the way until the fault ends. In other seeds all
+ * disks fill or become slow, and no partition may go back and forth. */
+#include "tests/sim/clients/caller.h"
+#include "tests/sim/damage/newest_metadata.h"
+#include "tests/sim/node/faults.h"
+#include "tests/sim/node/weir_node.h"
+#include "tests/sim/scenario.h"
+#include "tests/sim/tally.h"
+#include <stdlib.h>
+
+enum { VOTERS = 3, BROKERS_MAX = 5, CLIENTS = 20, REPLICAS = 3 };
+enum { WRITE_EVERY_MS = 100, WATCHED_MS = 8000, HEALED_S = 40, NOTICED_MS = 10000 };
+static const char TOPIC[] = "orders", METADATA_DIR[] = "/data/3";
+
+/* The longest time without an acknowledgement. A hang counts after log.dir.hang.timeout.ms, which is 4 s. */
+static const int64_t GAP_MS_MAX[LASTING_KINDS] = {
+    [LASTING_FULL] = 1500, [LASTING_DIRECTORY_HANG] = 8000, [LASTING_DISK_HANG] = 8000, [LASTING_CUT] = 6000};
+/* If the active controller's metadata log hangs too, it hands over first. It may then never learn who leads, and can't report that it ails.
+ * The new controller may take it back into an ISR, and fences it after 9 s. */
+static const int64_t CONTROLLER_HANG_GAP_MS_MAX = 18000;
+
+/* Writes to one partition at one broker, whether that leads or not. So no gap comes from a client's timeouts or its old metadata. */
+struct writer {
+    struct caller caller;
+    struct world *w;
+    int node, partition;
+};
+
+struct world {
+    struct sim *s;
+    int n;                 /* brokers, and partitions */
+    bool has_metadata_dir; /* apart from the log directory */
+    int controller;        /* the active one */
+    struct weir_node *nodes[BROKERS_MAX + 1];
+    struct writer writers[BROKERS_MAX * BROKERS_MAX];
+    int64_t acknowledged_ns[BROKERS_MAX]; /* the last time, by partition */
+    int64_t longest_gap_ns;               /* since mark() */
+    int64_t marked_ns;
+    int64_t marked_offset; /* in the metadata log */
+};
+
+/* ---- the clients ---- */
+
+static void note_gap(struct world *w, int partition)
+{
+    int64_t since =
+        w->acknowledged_ns[partition] > w->marked_ns ? w->acknowledged_ns[partition] : w->marked_ns;
+
+    if (sim_now(w->s) - since <= w->longest_gap_ns)
+        return;
+    w->longest_gap_ns = sim_now(w->s) - since;
+    sim_note(w->s, "partition %d: no acknowledgement for %lld ms", partition,
+             (long long)(w->longest_gap_ns / NS_PER_MS));
+}
+
+static void write_records(struct caller *c)
+{
+    const struct writer *x = container_of(c, struct writer, caller);
+
+    if (x == x->w->writers)
+        caller_create_topic(c, TOPIC, x->w->n, REPLICAS, "min.insync.replicas=2");
+    for (;; caller_sleep(c, WRITE_EVERY_MS * NS_PER_MS)) {
+        struct ProduceRequest *in = caller_in(c, API_Produce);
+        struct ProduceRequest_TopicProduceData *topic;
+        const struct ProduceResponse *out;
+
+        in->acks = -1;
+        in->timeout_ms = 5000;
+        PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_TopicProduceData, in->topic_data, 1);
+        topic = in->topic_data.v;
+        topic->name = SLICE(TOPIC);
+        PROTO_ARRAY_NEW(&c->ask.arena, ProduceRequest_PartitionProduceData, topic->partition_data, 1);
+        topic->partition_data.v[0].index = x->partition;
+        topic->partition_data.v[0].records = caller_batch(c, -1, -1, SLICE("an order"));
+        out = caller_request(c, x->node, 9, in);
+        if (out && !out->responses.v[0].partition_responses.v[0].error_code) {
+            note_gap(x->w, x->partition);
+            x->w->acknowledged_ns[x->partition] = sim_now(c->s);
+        }
+    }
+}
+
+static void start_writers(struct world *w)
+{
+    struct io *io = sim_node(w->s, CLIENTS);
+    struct loop *loop = loop_start(io, LOOP_NET, "clients");
+
+    for (int i = 0; i < w->n * w->n; i++) {
+        w->writers[i] = (struct writer){.w = w, .node = 1 + i / w->n, .partition = i % w->n};
+        caller_start(&w->writers[i].caller, w->s, io, loop, w->n, write_records);
+    }
+}
+
+/* ---- the checks ---- */
+
+static void run_for(struct world *w, int64_t ms)
+{
+    (void)sim_run(w->s, NULL, NULL, ms * NS_PER_MS);
+}
+
+/* The checks below look at what has happened since this call. */
+static void mark(struct world *w)
+{
+    struct newest_metadata m = newest_metadata_read(w->s);
+
+    w->marked_offset = m.model.offset;
+    w->marked_ns = sim_now(w->s);
+    w->longest_gap_ns = 0;
+    newest_metadata_drop(&m);
+}
+
+static int64_t longest_gap_ms(struct world *w)
+{
+    for (int p = 0; p < w->n; p++)
+        note_gap(w, p);
+    return w->longest_gap_ns / NS_PER_MS;
+}
+
+/* What has happened to one partition. */
+struct changes {
+    int leaders;     /* how often it got another leader */
+    uint32_t joined; /* the brokers that joined its ISR */
+    struct model_part now;
+};
+
+static struct changes changes_of(const struct world *w, const struct newest_metadata *m, int partition)
+{
+    const struct model_topic *t = model_topic(&m->model, TOPIC);
+    const struct model_part *states = t->part[partition];
+    struct changes c = {.now = *newest_partition(m, TOPIC, partition)};
+
+    for (int i = 1; i < t->n_part[partition]; i++) {
+        if (states[i].from <= w->marked_offset)
+            continue;
+        c.leaders += states[i].leader != states[i - 1].leader;
+        c.joined |= states[i].isr & ~states[i - 1].isr;
+    }
+    return c;
+}
+
+static void check_gave_way(struct world *w, int ailing, bool may_rejoin)
+{
+    struct newest_metadata m = newest_metadata_read(w->s);
+
+    for (int p = 0; p < w->n; p++) {
+        struct changes c = changes_of(w, &m, p);
+
+        SIM_CHECK(c.now.leader != ailing, "partition %d: broker %d ails, but still leads", p, ailing);
+        SIM_CHECK(may_rejoin || !has_node(c.joined, ailing),
+                  "partition %d: broker %d ails, but was taken back", p, ailing);
+        SIM_CHECK(c.now.isr == (c.now.replicas & ~(1u << ailing)),
+                  "partition %d: broker %d ails, the replicas are %x and the ISR is %x", p, ailing,
+                  c.now.replicas, c.now.isr);
+        SIM_CHECK(c.leaders <= (c.now.preferred == ailing), "partition %d has changed its leader %d times", p,
+                  c.leaders);
+        tally_add(TALLY_ailments_leaders_moved, (uint64_t)c.leaders);
+    }
+    newest_metadata_drop(&m);
+}
+
+static void check_moves(struct world *w, int moves_max)
+{
+    struct newest_metadata m = newest_metadata_read(w->s);
+
+    for (int p = 0; p < w->n; p++)
+        SIM_CHECK(changes_of(w, &m, p).leaders <= moves_max,
+                  "all brokers ail alike, but partition %d has changed its leader %d times", p,
+                  changes_of(w, &m, p).leaders);
+    newest_metadata_drop(&m);
+}
+
+static bool is_healthy(struct world *w)
+{
+    struct newest_metadata m = newest_metadata_read(w->s);
+    bool healthy = true;
+
+    for (int p = 0; p < w->n && healthy; p++) {
+        const struct model_part *now = newest_partition(&m, TOPIC, p);
+
+        healthy = now && now->isr == now->replicas && now->leader == now->preferred &&
+                  w->acknowledged_ns[p] > sim_now(w->s) - NS_PER_S / 2;
+    }
+    newest_metadata_drop(&m);
+    return healthy;
+}
+
+static void await_health(struct world *w)
+{
+    for (int second = 0; run_for(w, 1000), !is_healthy(w); second++)
+        SIM_CHECK(second < HEALED_S, "no fault is left, but a partition lacks its leader or its full ISR");
+}
+
+/* ---- the faults ---- */
+
+static void one_broker_ails(struct world *w, enum lasting_kind kind)
+{
+    int ailing = 1 + (int)sim_below(w->s, (uint64_t)w->n);
+    bool stops_quorum_loop =
+        kind == LASTING_DISK_HANG || (kind == LASTING_DIRECTORY_HANG && !w->has_metadata_dir);
+    bool is_unreported = stops_quorum_loop && ailing == w->controller;
+    int64_t gap_ms_max = is_unreported ? CONTROLLER_HANG_GAP_MS_MAX : GAP_MS_MAX[kind];
+    struct lasting_fault fault = lasting_fault_begin(w->s, kind, ailing, w->n);
+
+    tally_add(TALLY_ailments_full_disks + kind, 1);
+    run_for(w, gap_ms_max);
+    if (kind == LASTING_FULL && sim_below(w->s, 2)) {
+        tally_add(TALLY_ailments_restarts, 1);
+        weir_node_crash(w->nodes[ailing], SIM_PROCESS);
+        weir_node_start(w->nodes[ailing]);
+    }
+    run_for(w, WATCHED_MS);
+    check_gave_way(w, ailing, is_unreported);
+    SIM_CHECK(longest_gap_ms(w) <= gap_ms_max, "broker %d has fault %d, and writes stood still for %lld ms",
+              ailing, kind, (long long)longest_gap_ms(w));
+    lasting_fault_end(w->s, &fault);
+    if (weir_node_over(w->nodes[ailing])) /* it had no space to start */
+        weir_node_start(w->nodes[ailing]);
+}
+
+/* The brokers notice at different times that they ail. Until then each may seem better than the leader. */
+static void check_settles(struct world *w)
+{
+    run_for(w, NOTICED_MS);
+    check_moves(w, REPLICAS);
+    mark(w);
+    run_for(w, WATCHED_MS);
+    check_moves(w, 0);
+}
+
+static void all_disks_fill(struct world *w)
+{
+    struct lasting_fault faults[BROKERS_MAX + 1];
+
+    tally_add(TALLY_ailments_all_full, 1);
+    for (int i = 1; i <= w->n; i++)
+        faults[i] = lasting_fault_begin(w->s, LASTING_FULL, i, w->n);
+    check_settles(w);
+    for (int i = 1; i <= w->n; i++)
+        lasting_fault_end(w->s, &faults[i]);
+}
+
+static void all_disks_slow_down(struct world *w)
+{
+    bool hang = sim_below(w->s, 2);
+    int64_t takes_ms = (hang ? 5000 : 100) + (int64_t)sim_below(w->s, 2000);
+
+    tally_add(TALLY_ailments_all_slow, 1);
+    for (int i = 1; i <= w->n; i++)
+        sim_disk_slow(w->s, i, "/data/0", takes_ms * NS_PER_MS, SIM_FOREVER);
+    if (hang)
+        check_settles(w);
+    run_for(w, WATCHED_MS);
+    check_moves(w, 0);
+    for (int i = 1; i <= w->n; i++)
+        fault_over(w->s, i);
+}
+
+/* ---- the scenario ---- */
+
+static void on_log_line(void *arg, int node, struct slice line)
+{
+    static const char leads[] = "this node leads the metadata";
+    struct world *w = arg;
+
+    if (memmem(line.p, line.len, leads, strlen(leads)))
+        w->controller = node;
+}
+
+static bool are_all_ready(void *arg)
+{
+    const struct world *w = arg;
+
+    for (int i = 1; i <= w->n; i++)
+        if (!w->nodes[i]->ready)
+            return false;
+    return true;
+}
+
+static void start_nodes(struct world *w)
+{
+    const char *const sets[] = {
+        "controller.quorum.voters=1@10.0.0.1:9093,2@10.0.0.2:9093,3@10.0.0.3:9093",
+        "leader.imbalance.check.interval.seconds=2", "log.flush.offset.checkpoint.interval.ms=1000",
+        sim_below(w->s, 2) ? "log.durable=true" : "log.durable=false", "metadata.log.dir=/data/3"};
+
+    for (int i = 1; i <= w->n; i++) {
+        w->nodes[i] = weir_node_new_as(w->s, i, i <= VOTERS ? WEIR_NODE_BOTH : WEIR_NODE_BROKER, 1, sets,
+                                       sizeof(sets) / sizeof(sets[0]) - !w->has_metadata_dir);
+        if (w->has_metadata_dir)
+            weir_node_dir(w->nodes[i], METADATA_DIR, 0x80);
+        weir_node_start(w->nodes[i]);
+    }
+    SIM_CHECK(sim_run(w->s, are_all_ready, w, HEALED_S * NS_PER_S), "the cluster doesn't start");
+}
+
+void scenario_ailments(struct sim *s)
+{
+    enum { ALL_FULL = LASTING_KINDS, ALL_SLOW, TRIALS };
+    struct world *w = calloc(1, sizeof(*w));
+    int trial = (int)sim_below(s, TRIALS);
+
+    w->s = s;
+    w->n = VOTERS + (int)sim_below(s, BROKERS_MAX - VOTERS + 1);
+    sim_calm(s);
+    sim_log_hook_set(s, on_log_line, w);
+    w->has_metadata_dir = trial == ALL_SLOW || sim_below(s, 2);
+    start_nodes(w);
+    start_writers(w);
+    await_health(w);
+    run_for(w, (int64_t)sim_below(s, 1000));
+    mark(w);
+    if (trial == ALL_FULL)
+        all_disks_fill(w);
+    else if (trial == ALL_SLOW)
+        all_disks_slow_down(w);
+    else
+        one_broker_ails(w, (enum lasting_kind)trial);
+    await_health(w);
+    sim_crash(s, CLIENTS, SIM_PROCESS);
+    for (int i = 0; i < w->n * w->n; i++)
+        caller_drop(&w->writers[i].caller);
+    for (int i = 1; i <= w->n; i++)
+        weir_node_drop(w->nodes[i]);
+    free(w);
+}

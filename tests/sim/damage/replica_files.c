@@ -1,0 +1,232 @@
+#include "replica_files.h"
+#include "proto/bigend.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { LOG_DIRS_MAX = 4, INDEX_ROW = 8, TIME_ROW = 12 };
+
+#define NOTE_FLAW(r, ...) ((r)->flaw = (r)->flaw ? (r)->flaw : arena_printf((r)->arena, __VA_ARGS__))
+
+/* Returns the file's bytes, which a NUL follows. If there is no such file, p is NULL. */
+static struct slice read_file(const struct replica_files *r, const char *path)
+{
+    int64_t size = sim_file_size(r->s, r->node, path);
+    struct slice bytes = SLICE_NULL;
+
+    if (size >= 0) {
+        bytes.p = arena_alloc(r->arena, (size_t)size + 1);
+        (void)sim_file_read(r->s, r->node, path, 0, bytes.p, (size_t)size, &bytes.len);
+    }
+    return bytes;
+}
+
+static const char *path_in(const struct replica_files *r, const char *dir, const char *name)
+{
+    return arena_printf(r->arena, "%s/%s", dir, name);
+}
+
+const char *replica_segment_path(const struct replica_files *r, int segment, const char *suffix)
+{
+    return arena_printf(r->arena, "%s/%020lld%s", r->dir, (long long)r->segments.v[segment].base, suffix);
+}
+
+const char *replica_epochs_path(const struct replica_files *r)
+{
+    return path_in(r, r->dir, "leader-epoch-checkpoint");
+}
+
+int64_t replica_segment_end(const struct replica_files *r, int segment)
+{
+    if (segment + 1 < r->segments.n)
+        return r->segments.v[segment + 1].base;
+    return r->end > r->recovery_point ? r->end : r->recovery_point;
+}
+
+/* ---- batches ---- */
+
+/* Compaction gives a batch another CRC, and keeps its offsets and its epoch. */
+static const struct flipped_header *find_flipped(const struct partition_name *partition,
+                                                 const struct batch_view *v)
+{
+    for (int i = 0; i < partition->flipped.n; i++) {
+        const struct flipped_header *f = &partition->flipped.v[i];
+
+        if (f->header.base_offset == v->base_offset && f->header.last_offset == v->last_offset &&
+            f->header.leader_epoch == v->leader_epoch && (f->in_epoch || f->header.crc == v->crc))
+            return f;
+    }
+    return NULL;
+}
+
+bool is_batch_valid(const struct partition_name *partition, const struct batch_view *v)
+{
+    return batch_crc_ok(v) && !find_flipped(partition, v);
+}
+
+/* Compaction leaves gaps within a segment, but keeps its last batch. */
+static void read_batches(struct replica_files *r, int segment)
+{
+    const struct stored_segment *s = &r->segments.v[segment];
+
+    if (s->base != r->end)
+        NOTE_FLAW(r, "%s follows offset %lld", s->path, (long long)r->end - 1);
+    r->end = s->base;
+    for (size_t at = 0; at < s->bytes.len;) {
+        struct batch_view v;
+        bool parsed = batch_view(slice_of(s->bytes.p + at, s->bytes.len - at), &v) == E_OK;
+
+        if (!parsed || !is_batch_valid(r->partition, &v)) {
+            const struct flipped_header *flipped = parsed ? find_flipped(r->partition, &v) : NULL;
+
+            NOTE_FLAW(r, "%s has no valid batch at position %zu", s->path, at);
+            r->has_flipped_epoch |= flipped && flipped->in_epoch;
+            at++;
+            continue;
+        }
+        if (v.base_offset < r->end || (v.base_offset > r->end && !r->partition->compacted))
+            NOTE_FLAW(r, "%s has offset %lld after %lld", s->path, (long long)v.base_offset,
+                      (long long)r->end - 1);
+        *vector_add(r->arena, &r->batches) = (struct stored_batch){v, segment, (int64_t)at};
+        r->end = v.last_offset + 1;
+        at += v.len;
+    }
+}
+
+/* ---- the directory ---- */
+
+static int64_t read_checkpoint(const struct replica_files *r, const char *log_dir, const char *name)
+{
+    const char *text = (const char *)read_file(r, path_in(r, log_dir, name)).p;
+    const char *key = arena_printf(r->arena, "\n%s %d ", r->partition->topic, r->partition->index);
+    const char *row = text ? strstr(text, key) : NULL;
+
+    return row ? strtoll(row + strlen(key), NULL, 10) : 0;
+}
+
+/* weir-damage has two lines before its ranges. */
+static void check_damage_file(struct replica_files *r, const char *path)
+{
+    long long first, end;
+
+    if (sscanf((const char *)read_file(r, path).p, "%*d %*d %*d %lld %lld", &first, &end) == 2)
+        NOTE_FLAW(r, "%s lists the offsets %lld to %lld", path, first, end - 1);
+}
+
+static void on_file_listed(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    struct replica_files *r = arg;
+    char *suffix;
+    int64_t offset = strtoll(strrchr(path, '/') + 1, &suffix, 10);
+    bool swap = strcmp(suffix, ".log.swap") == 0;
+
+    r->swapping |= swap;
+    if (swap || strcmp(suffix, ".log") == 0)
+        *vector_add(r->arena, &r->segments) =
+            (struct stored_segment){offset, arena_str(r->arena, SLICE(path)), read_file(r, path)};
+    else if (strcmp(suffix, ".recovery") == 0 && offset < r->recovery_point)
+        r->recovery_point = offset;
+    else if (strcmp(suffix, "weir-damage") == 0)
+        check_damage_file(r, path);
+}
+
+static void on_any_file(void *arg, const char *path, bool is_dir, int64_t size)
+{
+    *(bool *)arg = true;
+}
+
+struct replica_files replica_files_read(struct sim *s, struct arena *a, int node,
+                                        const struct partition_name *partition)
+{
+    struct replica_files r = {.s = s, .arena = a, .partition = partition, .node = node};
+
+    for (int i = 0; i < LOG_DIRS_MAX && !r.dir; i++) {
+        const char *log_dir = arena_printf(a, "/data/%d", i);
+        const char *dir = arena_printf(a, "%s/%s-%d", log_dir, partition->topic, partition->index);
+        bool exists = false;
+
+        sim_files(s, node, dir, on_any_file, &exists);
+        if (!exists)
+            continue;
+        r.dir = dir;
+        r.recovery_point = read_checkpoint(&r, log_dir, "recovery-point-offset-checkpoint");
+        r.high_watermark = read_checkpoint(&r, log_dir, "replication-offset-checkpoint");
+        r.stopped_cleanly =
+            !sim_up(s, node) && sim_file_size(s, node, path_in(&r, log_dir, ".kafka_cleanshutdown")) >= 0;
+        sim_files(s, node, dir, on_file_listed, &r);
+    }
+    for (int i = 0; i < r.segments.n; i++)
+        read_batches(&r, i);
+    if (r.end < r.recovery_point)
+        NOTE_FLAW(&r, "%s ends at %lld, before its recovery point %lld", r.dir, (long long)r.end,
+                  (long long)r.recovery_point);
+    return r;
+}
+
+/* ---- indexes and leader epochs ---- */
+
+/* Each row must name a batch, in the order of the batches. Rows may be missing: that only makes a search longer. */
+static const char *check_segment_indexes(const struct replica_files *r, int segment)
+{
+    struct slice index = read_file(r, replica_segment_path(r, segment, ".index"));
+    struct slice times = read_file(r, replica_segment_path(r, segment, ".timeindex"));
+    const struct stored_segment *s = &r->segments.v[segment];
+    size_t index_at = 0, time_at = 0;
+    int64_t max_timestamp = -1;
+
+    if ((!index.p || !times.p) && segment + 1 < r->segments.n)
+        return arena_printf(r->arena, "%s lacks an index", s->path);
+    for (int i = 0; i < r->batches.n; i++) {
+        const struct stored_batch *b = &r->batches.v[i];
+        int64_t delta = b->view.last_offset - s->base;
+
+        if (b->segment != segment)
+            continue;
+        if (b->view.max_timestamp > max_timestamp)
+            max_timestamp = b->view.max_timestamp;
+        if (index_at + INDEX_ROW <= index.len && get_be32(index.p + index_at) == delta &&
+            get_be32(index.p + index_at + 4) == b->at)
+            index_at += INDEX_ROW;
+        if (time_at + TIME_ROW <= times.len && (int64_t)get_be64(times.p + time_at) == max_timestamp &&
+            get_be32(times.p + time_at + 8) <= delta &&
+            get_be32(times.p + time_at + 8) >= b->view.base_offset - s->base)
+            time_at += TIME_ROW;
+    }
+    if (index_at + INDEX_ROW <= index.len)
+        return arena_printf(r->arena, "row %zu of the index of %s is wrong", index_at / INDEX_ROW, s->path);
+    if (time_at + TIME_ROW <= times.len)
+        return arena_printf(r->arena, "row %zu of the time index of %s is wrong", time_at / TIME_ROW,
+                            s->path);
+    return NULL;
+}
+
+const char *replica_check_indexes(const struct replica_files *r)
+{
+    const char *wrong = NULL;
+
+    for (int i = 0; i < r->segments.n && !wrong; i++)
+        wrong = check_segment_indexes(r, i);
+    return wrong;
+}
+
+/* The file is written when the recovery point advances, so it may lack the epochs of later batches. */
+const char *replica_check_epochs(const struct replica_files *r)
+{
+    const char *path = replica_epochs_path(r);
+    char *text = (char *)read_file(r, path).p;
+    int64_t version = text ? strtoll(text, &text, 10) : 0, rows = text ? strtoll(text, &text, 10) : 0;
+    int64_t epoch = -1, next_epoch = -1, next_start = -1;
+
+    for (int i = 0; i < r->batches.n && r->batches.v[i].view.base_offset < r->recovery_point; i++) {
+        const struct batch_view *v = &r->batches.v[i].view;
+
+        while (next_start <= v->base_offset) {
+            epoch = next_epoch;
+            next_epoch = rows > 0 ? strtoll(text, &text, 10) : -1;
+            next_start = rows-- > 0 ? strtoll(text, &text, 10) : INT64_MAX;
+        }
+        if (version != 0 || epoch != v->leader_epoch)
+            return arena_printf(r->arena, "%s has epoch %lld for offset %lld, but the batch has %d", path,
+                                (long long)epoch, (long long)v->base_offset, v->leader_epoch);
+    }
+    return NULL;
+}

@@ -1,0 +1,63 @@
+/* Reads one replica from a node's simulated disk, without any code of the log engine, and says what is wrong with it.
+ * It may be called anywhere and takes no virtual time. Memory: everything is in the caller's arena. */
+#pragma once
+#include "base/vector.h"
+#include "proto/batch.h"
+#include "tests/sim/sim.h"
+
+/* A batch header after a bit of its offset or its leader epoch was flipped. The CRC covers neither. */
+struct flipped_header {
+    struct batch_view header;
+    bool in_epoch;
+};
+
+struct partition_name {
+    const char *topic;
+    int32_t index;
+    bool compacted;
+    VECTOR(struct flipped_header) flipped; /* the batches with these headers are damaged */
+};
+
+struct stored_batch {
+    struct batch_view view;
+    int segment; /* an index into `segments` */
+    int64_t at;
+};
+
+struct stored_segment {
+    int64_t base;
+    const char *path; /* of its .log */
+    struct slice bytes;
+};
+
+struct replica_files {
+    struct sim *s;
+    struct arena *arena;
+    const struct partition_name *partition;
+    int node;
+    const char *dir; /* NULL: the node has no such directory */
+    VECTOR(struct stored_segment) segments;
+    VECTOR(struct stored_batch) batches; /* only the valid ones */
+    int64_t end;                         /* the offset after the last of those, or the last segment's base */
+    int64_t recovery_point;              /* everything below it is synced */
+    int64_t high_watermark;              /* from its checkpoint */
+    bool stopped_cleanly;
+    bool swapping;          /* a segment is being replaced */
+    bool has_flipped_epoch; /* in one of its batches */
+    /* The first reason why its records aren't whole; NULL: every byte belongs to a valid batch, and no offset is missing. */
+    const char *flaw;
+};
+
+struct replica_files replica_files_read(struct sim *s, struct arena *a, int node,
+                                        const struct partition_name *partition);
+/* Returns the offset at which the next segment begins. For the last one, it is the end that the log has, or ought to have. */
+int64_t replica_segment_end(const struct replica_files *r, int segment);
+/* Returns the path of another file of that segment, such as ".index". */
+const char *replica_segment_path(const struct replica_files *r, int segment, const char *suffix);
+const char *replica_epochs_path(const struct replica_files *r);
+
+/* These two compare other files with the valid batches. They return what is wrong, or NULL. */
+const char *replica_check_indexes(const struct replica_files *r);
+const char *replica_check_epochs(const struct replica_files *r);
+
+bool is_batch_valid(const struct partition_name *partition, const struct batch_view *v);

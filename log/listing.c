@@ -72,16 +72,24 @@ static void add_listed_segment(void *arg, const char *name, bool is_dir)
     log_segment_push(l->log, s);
 }
 
+static bool has_deleted_file(const struct listing *l, const char *name, const char *suffix)
+{
+    char file[BASE_DIGITS + sizeof ".timeindex.deleted"];
+    int len = snprintf(file, sizeof file, "%.*s%s.deleted", BASE_DIGITS, name, suffix);
+
+    return l->remove.len > 0 && memmem(l->remove.p, l->remove.len, file, (size_t)len + 1);
+}
+
 /* True if an index without a .log shows a loss. A .log is created before its indexes, and deleted or renamed before them. So
  * something else has removed it. After a power cut that is certain only below the recovery point. */
 static bool is_log_lost(const struct listing *l, const char *name, int64_t base)
 {
     const struct log_start *from = l->log->opening;
-    char file[BASE_DIGITS + sizeof ".log.deleted"];
+    /* If both have a .deleted, those are from the segment that compaction or a repair has replaced by this one. */
+    bool is_half_deleted =
+        has_deleted_file(l, name, ".log") && !has_deleted_file(l, name, name + BASE_DIGITS);
 
-    (void)snprintf(file, sizeof file, "%.*s.log.deleted", BASE_DIGITS, name);
-    return !l->log->promised && base >= 0 && base < OFFSET_MAX &&
-           !(l->remove.len > 0 && memmem(l->remove.p, l->remove.len, file, sizeof file)) &&
+    return !l->log->promised && base >= 0 && base < OFFSET_MAX && !is_half_deleted &&
            (from->past.clean || from->past.same_boot || base < from->recovery_point);
 }
 

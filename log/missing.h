@@ -3,7 +3,8 @@
  *     what is missing                        how it shows
  *     a segment, or the end of a closed one  the batches of a segment end before the next segment begins (gaps.c has the exceptions)
  *     the first segments                     after a clean stop: the checkpoint has a lower log start offset. After a crash that proves
- *                                            nothing, but the snapshot at the new first segment does: retention would have removed it
+ *                                            nothing, but an index without its .log does, or the snapshot at the new first segment:
+ *                                            retention would have removed them
  *     the end of the log, or all of it       the log ends before its recovery point, or before the last row of an index
  *
  * A log may lose more at its end than these show. Nothing on the disk tells of the records after the recovery point and the last index row.

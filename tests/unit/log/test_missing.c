@@ -197,6 +197,22 @@ TEST(missing, first_segment_is_missed_after_producers_were_rebuilt)
     check_and_end(r);
 }
 
+/* A repair leaves the files of the old segment as .deleted, and no snapshot after it. If the new .log is lost, its indexes show that. */
+TEST(missing, replaced_segment_does_not_hide_a_lost_one)
+{
+    static const char *const leftovers[] = {".log.deleted", ".index.deleted", ".timeindex.deleted"};
+    struct run *r = run_filled(KILL, false);
+    int second = 0;
+
+    while (r->segment[second] == 0)
+        second++;
+    CHECK_OK(sim_file_remove(r->sim, 1, path_of(r, second, ".snapshot")));
+    for (size_t i = 0; i < sizeof(leftovers) / sizeof(*leftovers); i++)
+        CHECK_OK(sim_file_put(r->sim, 1, path_of(r, 0, leftovers[i]), "", 0));
+    lose(r, 0, LOG_FILE);
+    check_and_end(r);
+}
+
 /* After kill -9 the index shows what an active segment has lost, even without a checkpoint. */
 TEST(missing, index_shows_the_end_of_a_cut_segment)
 {

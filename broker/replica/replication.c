@@ -117,6 +117,11 @@ static void update_follower(const struct replication *r, struct replica *f, cons
         f->doubted_ms = f->retry_ms = 0;
         f->refusals = 0;
     }
+    /* That its last process had caught up says nothing about this one, whose disk may be full. */
+    if (f->image_epoch != now->image_epoch && !now->in_isr) {
+        f->caught_up_ms = INT64_MIN / 2;
+        f->leader_end = INT64_MAX;
+    }
     if (removed_by_controller && now->active)
         doubt_follower(r, f, now_ms);
     f->in_isr = now->in_isr;

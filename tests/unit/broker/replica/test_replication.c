@@ -190,6 +190,21 @@ TEST(replication, a_removed_follower_does_not_hold_back_the_high_watermark)
     fixture_drop(&w);
 }
 
+/* A follower that restarts with a full disk stays where it was. That its last process had caught up doesn't hold back the high watermark. */
+TEST(replication, a_restarted_follower_has_to_catch_up_again)
+{
+    struct fixture w;
+
+    fixture_init_with_removed_follower(&w);
+    set_log_end(&w, 11);
+    w.replicas[1].image_epoch += 10;
+    apply_image(&w);
+    follower_fetch(&w, 3, 10);
+    follower_fetch(&w, 2, 11);
+    CHECK_EQ(w.r.hw, 11);
+    fixture_drop(&w);
+}
+
 /* After replica.lag.time.max.ms the high watermark waits for a removed follower that keeps up, so that it can join a busy leader. */
 TEST(replication, a_removed_follower_can_join_a_busy_leader_later)
 {

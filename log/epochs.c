@@ -78,6 +78,15 @@ void epochs_merge(struct epochs *e, const struct epochs *more)
     epochs_drop(&own);
 }
 
+bool epochs_are_equal(const struct epochs *a, const struct epochs *b)
+{
+    bool same = a->n == b->n;
+
+    for (int i = 0; i < a->n && same; i++)
+        same = a->v[i].epoch == b->v[i].epoch && a->v[i].start == b->v[i].start;
+    return same;
+}
+
 int32_t epochs_latest(const struct epochs *e)
 {
     return e->n ? e->v[e->n - 1].epoch : -1;

@@ -47,6 +47,7 @@ bool epochs_truncate_start(struct epochs *e, int64_t start);
 /* Adds the rows of `more`. Of two rows that conflict, the one that starts first stays. */
 void epochs_merge(struct epochs *e, const struct epochs *more);
 
+bool epochs_are_equal(const struct epochs *a, const struct epochs *b);
 int32_t epochs_latest(const struct epochs *e);             /* -1: none */
 int32_t epochs_at(const struct epochs *e, int64_t offset); /* of the batch at that offset; -1: before all */
 /* The result of OffsetForLeaderEpoch: the largest known epoch <= `epoch`, and its end offset. The latest epoch ends at `log_end`. An epoch

@@ -55,15 +55,6 @@ enum err log_record_epoch(struct log *log, const struct batch_view *v, void *unu
     return E_OK;
 }
 
-static bool are_epochs_equal(const struct epochs *a, const struct epochs *b)
-{
-    bool same = a->n == b->n;
-
-    for (int i = 0; i < a->n && same; i++)
-        same = a->v[i].epoch == b->v[i].epoch && a->v[i].start == b->v[i].start;
-    return same;
-}
-
 /* After the recovery point the scan knows better than the file, except where the batches are damaged. Without those rows, followers that
  * have the lost batches would be told to truncate them. */
 static void merge_scanned_epochs(struct log *log, struct epochs *scanned)
@@ -99,7 +90,7 @@ enum err log_recover_epochs(struct log *log, const char *path)
     /* In this order an empty log keeps no epoch. After a crash in log_restart_at(), the file has those of the old records. */
     (void)epochs_truncate_start(&log->epochs, log->start);
     (void)epochs_truncate_end(&log->epochs, log->end);
-    log->epochs_dirty = !are_epochs_equal(&log->epochs, &saved);
+    log->epochs_dirty = !epochs_are_equal(&log->epochs, &saved);
     epochs_drop(&scanned);
     epochs_drop(&saved);
     return err;

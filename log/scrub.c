@@ -181,6 +181,16 @@ static enum err walk_stretch(struct log_scrub *scrub, struct stretch *x)
     return defer_if_malformed(x->s, check_aborted_rows(x, scrub->next), REINDEX_ABORTED);
 }
 
+static enum err load_saved_epochs(struct log_scrub *scrub)
+{
+    const struct log *view = scrub->task.view;
+    char *path = log_path(view);
+    enum err err = epochs_load(&scrub->saved_epochs, view->env->io, path);
+
+    heap_free(view->env->heap, path);
+    return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
+}
+
 static enum err scrub_stretch(struct log_task *task)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
@@ -201,7 +211,7 @@ static enum err scrub_stretch(struct log_task *task)
     vector_drop(env->heap, &x.aborts);
     producers_drop(&x.producers);
     segment_walk_close(&x.walk);
-    return err;
+    return !err && scrub->check_epochs ? load_saved_epochs(scrub) : err;
 }
 
 /* ---- on the log's loop ---- */
@@ -211,8 +221,13 @@ static enum err end_stretch(struct log_task *task, enum err err)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
     const struct log *view = task->view;
+    bool is_stale = log_task_is_stale(task);
 
-    if (log_task_is_stale(task))
+    if (!is_stale && !err && scrub->check_epochs &&
+        !epochs_are_equal(&scrub->saved_epochs, &task->log->epochs))
+        task->log->epochs_dirty = true;
+    epochs_drop(&scrub->saved_epochs);
+    if (is_stale)
         return E_CANCELED;
     ranges_add_all(&scrub->damage, view->env->heap, log_damage(view));
     scrub->bytes_read = (int64_t)view->env->cold.peeked;
@@ -235,6 +250,7 @@ static enum err begin_stretch(struct log_task *task, enum err err)
         return E_OK;
     }
     scrub->active = s == log_active(log);
+    scrub->check_epochs = scrub->next == log->start;
     scrub->check_aborts = log_damage(log)->n == 0 && log_damage_state(log)->reindex_from == INT64_MAX;
     log_task_view(task, log_segment_number(log, s), 1);
     cold_inspect(task->view, scrub->active && s->tail ? INSPECT_AS_READ : INSPECT_DISK);
@@ -244,6 +260,7 @@ static enum err begin_stretch(struct log_task *task, enum err err)
 void log_scrub_init(struct log_scrub *s, struct log *log, int64_t offset, int64_t max_bytes)
 {
     *s = (struct log_scrub){.next = offset, .max_bytes = max_bytes};
+    epochs_init(&s->saved_epochs, log->env->heap);
     log_task_init(&s->task, log, "scrubbing", begin_stretch);
 }
 

@@ -3,6 +3,8 @@
  * It checks each batch, and the rows of .index, .timeindex and .txnindex against the batches. Damaged batches go to log_damage(), and wrong
  * indexes to log_reindex(). A transaction that began before the stretch may lack its row in .txnindex without being noticed.
  *
+ * The first stretch also compares leader-epoch-checkpoint with the epochs in memory. If it differs, the next full sync writes it again.
+ *
  * It reads with file_inspect(), so it sees what the disk has and leaves the page cache as it is. Only a segment that is being appended to
  * is checked as consumers would get it, because appends would have to wait for a read from the disk.
  *
@@ -20,8 +22,10 @@ struct log_scrub {
     bool wrong_index;
     /* ---- scrub.c's own ---- */
     int64_t max_bytes;
-    bool active;       /* the segment may grow, and its last index rows may still be in memory */
-    bool check_aborts; /* false: the log is damaged, so .txnindex has to wait for the repair */
+    bool active; /* the segment may grow, and its last index rows may still be in memory */
+    bool check_epochs;
+    struct epochs saved_epochs; /* empty if the file is missing or malformed */
+    bool check_aborts;          /* false: the log is damaged, so .txnindex has to wait for the repair */
 };
 
 /* The stretch begins at `offset`. It ends with its segment, or with the batch that reaches `max_bytes`. */

@@ -102,6 +102,27 @@ TEST(scrub, finds_flipped_bits)
     run(scrub_flipped_bits);
 }
 
+static void scrub_wrong_epochs_file(struct run *r)
+{
+    static const char path[] = WORLD_DIR "/" WORLD_LOG "/" EPOCHS_FILE;
+    int64_t size;
+
+    CHECK_OK(log_sync(&r->w.log, 1, LOG_SYNC_ALL));
+    size = sim_file_size(r->sim, 1, path);
+    (void)scrub_log(r, INT32_MAX);
+    CHECK(size > 0 && !log_needs_sync(r->w.log, LOG_SYNC_ALL));
+    CHECK_OK(sim_file_remove(r->sim, 1, path));
+    (void)scrub_log(r, INT32_MAX);
+    CHECK_OK(log_sync(&r->w.log, 1, LOG_SYNC_ALL));
+    CHECK_EQ(sim_file_size(r->sim, 1, path), size);
+}
+
+/* If leader-epoch-checkpoint is lost while the log is open, the sync after a scrub writes it again. */
+TEST(scrub, finds_a_lost_epochs_file)
+{
+    run(scrub_wrong_epochs_file);
+}
+
 /* Checks that a scrub has the file rebuilt as it was. */
 static void check_restored(struct run *r, const char *path, struct slice good)
 {

@@ -215,8 +215,8 @@ enum err segment_truncate(struct segment *s, int64_t offset)
         return E_OK;
     if (err == E_CORRUPT_MESSAGE && (!s->log->promised || head.base_offset == offset))
         err = E_OK; /* remove the whole damaged part */
-    if (!err)
-        err = index_truncate(s, head.base_offset);
+    if (!err && (err = index_truncate(s, head.base_offset)) == E_MALFORMED)
+        err = index_keep_rows(s, 0, 0); /* an index has lost rows; a search rebuilds it if it needs them */
     if (!err)
         err = aborted_truncate(s, head.base_offset);
     if (!err)

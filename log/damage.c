@@ -86,6 +86,34 @@ static bool is_plausible_later_header(const struct segment_walk *w, struct slice
            v->base_offset >= w->next && v->last_offset < w->end && (int64_t)v->len <= w->s->size - at;
 }
 
+static enum err peek_header(const struct segment_walk *w, int64_t at, struct batch_view *v, bool *exists)
+{
+    uint8_t head[BATCH_HEAD];
+    size_t got = 0;
+    enum err err =
+        at < w->s->size ? cold_read(w->s, SEGMENT_LOG, w->file, at, head, sizeof(head), &got) : E_OK;
+
+    *exists = !err && !batch_head(slice_of(head, got), v);
+    return err;
+}
+
+/* If the damaged batch and the next one, `v`, are out of order, either may have the wrong offset: compaction leaves room for both to move.
+ * Then `v` is valid only if what follows confirms it. */
+static enum err confirm_offset(const struct segment_walk *w, int64_t at, const struct batch_view *v,
+                               bool *valid)
+{
+    struct batch_view other;
+    bool exists;
+    enum err err = peek_header(w, w->at, &other, &exists);
+
+    if (!exists || w->at + (int64_t)other.len != at || other.last_offset < v->base_offset)
+        return err;
+    err = peek_header(w, at + (int64_t)v->len, &other, &exists);
+    *valid =
+        (exists ? other.base_offset : w->next_base) == v->last_offset + 1 || (!exists && w->next_base < 0);
+    return err;
+}
+
 /* Searches for the first valid batch after w->at. If there is none, *at is the segment's size. */
 static enum err find_valid_batch(const struct segment_walk *w, int64_t *at, struct batch_view *v, bool *found)
 {
@@ -103,6 +131,8 @@ static enum err find_valid_batch(const struct segment_walk *w, int64_t *at, stru
             *at = from + (int64_t)i;
             if (is_plausible_later_header(w, slice_of(buf + i, got - i), *at, v))
                 err = segment_batch_check_crc(w, *at, v, found);
+            if (!err && *found && w->s->log->config->cleanup_compact)
+                err = confirm_offset(w, *at, v, found);
         }
     }
     heap_free(w->s->log->env->heap, buf);

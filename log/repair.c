@@ -115,6 +115,20 @@ static enum err look_at_source(struct repair *r, struct source_part *part)
     return E_OK;
 }
 
+/* Returns the highest leader epoch that a batch before `offset` may have. In a compacted log the offset may lie in a gap, where an epoch
+ * may have begun that the log knows only from its next batch. */
+static int32_t max_epoch_before(const struct repair *r, int64_t offset)
+{
+    const struct log *view = r->task.view;
+
+    if (!r->compacted && offset < view->end)
+        return epochs_at(&view->epochs, offset);
+    for (int i = 0; i < view->epochs.n; i++)
+        if (view->epochs.v[i].start >= offset)
+            return view->epochs.v[i].epoch;
+    return r->leader_epoch;
+}
+
 /* The log's own leader epochs may lack those that began within the damage. */
 static bool fits_gap(const struct repair *r, const struct batch_view *v, int64_t gap_end)
 {
@@ -124,7 +138,7 @@ static bool fits_gap(const struct repair *r, const struct batch_view *v, int64_t
 
     return v->base_offset >= r->fresh->last_end && v->last_offset < gap_end &&
            v->leader_epoch >= epochs_at(&view->epochs, v->base_offset) &&
-           v->leader_epoch <= (good < view->end ? epochs_at(&view->epochs, good) : r->leader_epoch);
+           v->leader_epoch <= max_epoch_before(r, good);
 }
 
 /* A topic may have been compacted formerly. In any other, a gap is damage that the source doesn't know of. */
@@ -205,6 +219,8 @@ static enum err write_filler(struct repair *r, int64_t first, int64_t *end, int3
     int32_t epoch = epochs_at(epochs, first);
     struct batch_spec spec;
 
+    if (epoch < epochs_latest(&r->epochs)) /* it began within the damage */
+        epoch = epochs_latest(&r->epochs);
     *end = lower(*end, r->fresh->base + INT32_MAX + 1);
     for (int i = 0; i < epochs->n; i++)
         if (epochs->v[i].start > first)

@@ -398,6 +398,12 @@ void injector_damage(struct injector *j)
 
 /* ---- the judge ---- */
 
+/* A repair ends a segment with such a batch if compaction has removed its last offsets. */
+static bool is_filler(const struct batch_view *v)
+{
+    return v->count == 0 && v->max_timestamp < 0;
+}
+
 static const char *compare_replicas(const struct replica_files *r, const struct replica_files *other)
 {
     const struct stored_batch *theirs = other->batches.v, *end = theirs + other->batches.n;
@@ -411,6 +417,8 @@ static const char *compare_replicas(const struct replica_files *r, const struct 
         while (theirs < end && theirs->view.last_offset < v->base_offset)
             theirs++;
         if (theirs == end || theirs->view.base_offset > v->last_offset)
+            continue;
+        if (r->partition->compacted && (is_filler(v) || is_filler(&theirs->view)))
             continue;
         if (theirs->view.base_offset != v->base_offset || theirs->view.last_offset != v->last_offset ||
             theirs->view.leader_epoch != v->leader_epoch ||

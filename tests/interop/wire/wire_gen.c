@@ -1,6 +1,7 @@
 /* Our side of the comparison with Kafka's message classes.
  *   wire_gen make SEED ROUNDS   writes lines: message, version, hex, JSON (with tabs between), of random values
  *   wire_gen check FILE         reads lines: message, version, hex; each must come back byte for byte */
+#include "broker/net/request.h"
 #include "proto_gen.h"
 #include "tests/wire/random.h"
 #include <stdlib.h>
@@ -67,7 +68,10 @@ static void make_line(struct tool *w, const struct proto_type *t, int version, s
 /* Ours, which Kafka has no class for. */
 static bool ours(const struct proto_type *t)
 {
-    return strncmp(t->name, "Raft", 4) == 0 || strncmp(t->name, "Node", 4) == 0;
+    for (int i = 0; i < proto_apis_n; i++)
+        if (t == proto_apis[i].request || t == proto_apis[i].response)
+            return proto_apis[i].key >= OWN_API_FIRST;
+    return false;
 }
 
 static void make(struct tool *w, uint64_t seed, int rounds)

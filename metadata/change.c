@@ -354,7 +354,8 @@ static int32_t elect_clean_leader(const struct changer *c, const struct change *
 {
     int32_t best = best_candidate(c, ch, among);
 
-    if (best == NOBODY || (ch->election == ELECT_PREFERRED && best == ch->replicas.v[0]))
+    if (best == NOBODY || (ch->election == ELECT_PREFERRED && best == ch->replicas.v[0] &&
+                           changer_health(c, ch, best, NOBODY) == HEALTH_GOOD))
         return best;
     if (is_candidate(c, ch, among, ch->old.leader) &&
         (ch->keeps_leader || !is_healthier(c, ch, best, ch->old.leader)))

@@ -38,6 +38,7 @@ def test_more_connections_than_descriptors(tmp_path):
         produce_and_fetch("old", 1)
         produce_and_fetch("new", 0)
 
+    node.wait_until("it has closed the idle connections", lambda: node.open_files() < descriptors + 100)
     wire.check_serves(node)
     clients.create_topic(node, "afterwards", 3)
     for p in (0, partitions - 1):

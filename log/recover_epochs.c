@@ -5,15 +5,14 @@
 
 enum { CHECK_AHEAD = 4096 };
 
-/* Batches before the first row don't count: DeleteRecords may have reached this file, and not the checkpoint of the log start offset. */
+/* The first row may begin within a batch, at the log's start. */
 static bool contradicts_epochs(const struct log *log, const struct batch_view *v)
 {
     int32_t first = epochs_at(&log->epochs, v->base_offset), last = epochs_at(&log->epochs, v->last_offset);
 
     if (v->leader_epoch < 0 || v->last_offset < log->start || ranges_contain(log_damage(log), v->last_offset))
         return false;
-    return log->epochs.n == 0 || (first >= 0 && first != v->leader_epoch) ||
-           (last >= 0 && last != v->leader_epoch);
+    return (first >= 0 && first != v->leader_epoch) || last != v->leader_epoch;
 }
 
 /* E_MALFORMED: log->epochs is wrong for the batch at `offset`, or for one just before it. */

@@ -153,7 +153,7 @@ TEST(give_way, the_rest_of_a_proposal_is_accepted)
     cluster_stop(&c);
 }
 
-/* A damaged follower is in the ISR just as long as min.insync.replicas needs it, and no other damaged one displaces it. */
+/* A damaged follower stays in the ISR only while min.insync.replicas needs it. Another damaged follower can't take its place. */
 TEST(give_way, min_isr_may_need_a_damaged_follower)
 {
     struct cluster c;

@@ -179,7 +179,7 @@ TEST_EACH(group, connection_older_than_the_coordinator_cannot_lower_an_offset, p
 }
 
 /* A transaction commits on its producer's connection, which may be older or newer than the member's. */
-TEST_EACH(group, connections_of_transactions_are_not_ordered, protocols)
+TEST_EACH(group, transactional_commit_may_use_an_older_connection, protocols)
 {
     struct group_world w;
     struct OffsetCommitRequest *in;

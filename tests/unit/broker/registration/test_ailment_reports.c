@@ -156,7 +156,7 @@ TEST(ailment_reports, blocked_serving_loop_is_a_hang)
 }
 
 /* A disk whose syncs take 2 s is slow, and doesn't hang. Nor does it while the whole process is paused. */
-TEST(ailment_reports, slow_disk_and_pause_are_no_hang)
+TEST(ailment_reports, slow_disk_or_paused_process_is_not_reported_as_hanging)
 {
     struct node_world *w = world_with_topic(1);
 

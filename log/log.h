@@ -10,10 +10,10 @@
  */
 #pragma once
 #include "base/vector.h"
+#include "log/damage/ranges.h"
 #include "log/dir.h"
 #include "log/epochs.h"
 #include "log/producers.h"
-#include "log/ranges.h"
 #include "proto/batch.h"
 
 struct log;

@@ -2,9 +2,9 @@
  * of the file. A search by timestamp also decodes the records of a batch. */
 #include "base/check.h"
 #include "log/aborted.h"
-#include "log/damage.h"
+#include "log/damage/damage.h"
+#include "log/damage/suspect.h"
 #include "log/log_internal.h"
-#include "log/suspect.h"
 
 enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20 };
 

@@ -2,7 +2,7 @@
 #include "log/segment.h"
 #include "base/check.h"
 #include "log/aborted.h"
-#include "log/damage.h"
+#include "log/damage/damage.h"
 #include "log/log_internal.h"
 
 struct segment *segment_new(struct log *log, int64_t base, const char *suffix)

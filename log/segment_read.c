@@ -4,7 +4,7 @@
  * batch before it and the batch after it. If it doesn't fit, the checksum decides whether this batch or the
  * next one is damaged. Its leader epoch isn't covered either, and is compared with its neighbours and the log's epochs. */
 #include "base/check.h"
-#include "log/damage.h"
+#include "log/damage/damage.h"
 #include "log/log_internal.h"
 
 enum { FIND_AHEAD = sizeof((struct segment_walk *)0)->near, LARGE_BATCH = 8 << 20, SPARSE_BYTES = 128 << 10 };

@@ -2,7 +2,7 @@
  * the view was made. It never rebuilds an index, because the log's loop may be using that file. */
 #include "log/task.h"
 #include "base/check.h"
-#include "log/damage.h"
+#include "log/damage/damage.h"
 #include "log/log_internal.h"
 
 /* ---- the view ---- */

@@ -4,7 +4,7 @@
  *  1. The first configuration is on disk before weir-quorum-state. So weir-quorum-state without a log means that the log
  *     was lost.
  *  2. weir-quorum-state names an epoch before the first batch of that epoch is written.
- *  3. What was recovered is synced before it is reported. Only an incomplete last append is truncated (log/torn.h). A
+ *  3. What was recovered is synced before it is reported. Only an incomplete last append is truncated (log/recovery/torn.h). A
  *     damaged batch may have been acknowledged, so it stops the start, with file and position.
  *  4. Two snapshots are kept, since one may be damaged. The log before the older one may be deleted.
  *  5. A voter doesn't start if its log ends before the offset up to which it was synced. The missing part may

@@ -1,6 +1,6 @@
 /* Gives the controller the checks and defaults of settings that its decisions need (struct ctl_rules). As in
  * Kafka, the controller doesn't check the values of a broker's settings. The broker checks them before it
- * forwards the request (api/configs_alter.c), because only the broker knows its static settings. */
+ * forwards the request (api/admin/configs_alter.c), because only the broker knows its static settings. */
 #include "broker/config/rows.h"
 #include "metadata/controller.h"
 

@@ -6,7 +6,7 @@
 #include "broker/coordinator/calls.h"
 #include "broker/step/java_hash.h"
 #include "broker/storage/store.h"
-#include "log/suspect.h"
+#include "log/damage/suspect.h"
 
 enum {
     STEP_BYTES = 256 << 10, /* bytes of records that one step of loading replays */

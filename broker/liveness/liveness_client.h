@@ -4,7 +4,7 @@
  *
  *     control loop                   net[0]
  *     liveness_client_set_voters ─┐
- *     liveness_client_set_epoch  ─┴─► each voter: connect, send BrokerHeartbeat ──► api/brokers.c counts it
+ *     liveness_client_set_epoch  ─┴─► each voter: connect, send BrokerHeartbeat ──► api/nodes/brokers.c counts it
  *                                        ▲
  *                                        └── again when the connection ended, with a new epoch, or by timer
  *

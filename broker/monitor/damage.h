@@ -1,7 +1,7 @@
 /* Counts the damaged replicas of a broker, and names the records that no replica has. */
 #pragma once
 #include "base/mem.h"
-#include "log/ranges.h"
+#include "log/damage/ranges.h"
 
 enum { LOST_RANGES_MAX = 20 };
 

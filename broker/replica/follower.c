@@ -1,5 +1,5 @@
 #include "broker/replica/partitions_internal.h"
-#include "log/suspect.h"
+#include "log/damage/suspect.h"
 #include "proto_gen.h"
 
 void follower_begin_epoch(struct partition *p)

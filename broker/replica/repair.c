@@ -4,8 +4,8 @@
 #include "broker/peer/channel.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/storage/tasks.h"
-#include "log/clean.h"
-#include "log/repair.h"
+#include "log/clean/clean.h"
+#include "log/damage/repair.h"
 #include "proto_gen.h"
 
 enum {

@@ -1,5 +1,5 @@
-/* Repairs the damaged replicas of one serving loop from the other replicas, one at a time. log/repair.h does the work on the log, and
- * api/read_replica.c is the other side. From the finding of damage until its end the controller knows of it, and lets others lead.
+/* Repairs the damaged replicas of one serving loop from the other replicas, one at a time. log/damage/repair.h works on the log, and
+ * api/records/read_replica.c is the other side. From the finding of damage until its end the controller knows of it, and lets others lead.
  *
  * A round asks each other replica in turn, and ends early when the log is whole:
  *
@@ -13,7 +13,7 @@
  * Always: batches are copied only between two logs that agree with the leader's in the same leader epoch. */
 #pragma once
 #include "base/io.h"
-#include "log/ranges.h"
+#include "log/damage/ranges.h"
 
 struct partition;
 struct partitions;

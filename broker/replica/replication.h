@@ -19,7 +19,7 @@
  *     as about to join, and is proposed only if it reaches the high watermark without that help.
  *  7. A refused change is proposed again after a back-off that doubles, or when the partition has changed.
  *
- * Not every fetch is an event: most leave out partitions that haven't changed (api/fetch_session.h). So fetched_ms and caught_up_ms may be
+ * Not every fetch is an event: most leave out partitions that haven't changed (fetch_session.h). So fetched_ms and caught_up_ms may be
  * some seconds old, a small part of replica.lag.time.max.ms. */
 #pragma once
 #include "base/mem.h"

@@ -4,7 +4,7 @@
  * A node that leads the metadata quorum doesn't resign: the other voters hold an election as soon as its port refuses
  * connections. */
 #include "base/pool.h"
-#include "broker/api/fetch_session.h"
+#include "broker/api/records/fetch_session.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"
 #include "broker/peer/client_security.h"

@@ -7,7 +7,7 @@
  * After a compaction that has failed or was canceled, it backs off instead. */
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
-#include "log/clean.h"
+#include "log/clean/clean.h"
 
 enum {
     MAPS_SHARE = 8,            /* the offset maps of all compactions may take 1/8 of the node's memory */

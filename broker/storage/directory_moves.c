@@ -14,7 +14,7 @@
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
-#include "log/suspect.h"
+#include "log/damage/suspect.h"
 #include "log/whole_file.h"
 
 enum {

@@ -6,7 +6,7 @@
 #include "base/text.h"
 #include "broker/storage/store_internal.h"
 #include "broker/storage/throttle.h"
-#include "log/scrub.h"
+#include "log/damage/scrub.h"
 #include "log/whole_file.h"
 #include <stdio.h>
 #include <stdlib.h>

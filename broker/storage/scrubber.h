@@ -1,4 +1,4 @@
-/* Reads the logs of one serving loop to find damage (log/scrub.h), one short stretch at a time. It has two queues of partitions:
+/* Reads the logs of one serving loop to find damage (log/damage/scrub.h), one short stretch at a time. It has two queues of partitions:
  *
  *     the pass   all partitions, by name, once in log.scrub.interval.ms. Pauses spread the stretches evenly over that time
  *     requests   those that `weir scrub` has asked for. They go first, without pauses

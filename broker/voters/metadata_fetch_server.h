@@ -2,7 +2,7 @@
  * something new has committed or the leader has changed. The progress of each observer is kept for
  * DescribeQuorum.
  *
- *     NET loop (api/fetch_metadata.c)            control loop                      the quorum's DISK loop
+ *     NET loop (api/nodes/fetch_metadata.c)            control loop                      the quorum's DISK loop
  *     observers_fetch ─────────────────────────► quorum_read ────────────────────► reads the log
  *     done ◄── records, or the time is over ◄─── nothing new: waits for a commit ◄──┘
  *

@@ -1,7 +1,7 @@
 /* Carries Raft messages between the controllers of a cluster.
  *
  *     control loop             net[0]                                        net[0]              control loop
- *     raft_transport_send ──► one connection per controller ───────────► api/raft_messages.c ──► ops.received
+ *     raft_transport_send ──► one connection per controller ───────────► api/nodes/raft_messages.c ──► ops.received
  *          ▲                  first RaftHello, then Raft messages             checks the hello          │
  *          └── the message no longer counts as waiting ◄───────── response ◄────────────────────────────┘
  *

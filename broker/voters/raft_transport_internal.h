@@ -1,5 +1,5 @@
 /* Shared by raft_transport.c (connections and sending), raft_peers.c (who the peers are and where),
- * raft_handshake.c (checks of future voters) and api/raft_messages.c (serving). Nobody else includes it. */
+ * raft_handshake.c (checks of future voters) and api/nodes/raft_messages.c (serving). Nobody else includes it. */
 #pragma once
 #include "base/check.h"
 #include "base/trace.h"

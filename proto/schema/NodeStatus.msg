@@ -1,6 +1,6 @@
 # The status page of one node asks the other nodes for their numbers. Status is JSON: see status_write_node() in
 # broker/monitor/status.h. `weir status` asks with LimitsOnly for the tagged fields instead: LimitsReached (see
-# broker/api/node_status.h), and what ails the broker. The directories are given by their paths.
+# broker/api/admin/node_status.h), and what ails the broker. The directories are given by their paths.
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request

@@ -1,5 +1,5 @@
 # A broker whose replica is damaged reads committed batches from another replica, leader or follower: see broker/replica/repair.h.
-# The response describes the offsets from Offset to EndOffset. broker/api/read_replica.c has the meaning of the fields.
+# The response describes the offsets from Offset to EndOffset. broker/api/records/read_replica.c has the meaning of the fields.
 api ReadReplica key=28676 versions=0 flexible=0+ listeners=broker
 
 request

@@ -6,7 +6,7 @@ from collections import namedtuple
 from harness import wire
 
 HEADER_BYTES, CONTROL = 61, 0x20
-DAMAGE_FILE = "weir-damage"  # log/damage_file.c
+DAMAGE_FILE = "weir-damage"  # log/damage/damage_file.c
 
 # first, end: its first offset, and the offset after its last. at: its position in the file `path`.
 Batch = namedtuple("Batch", "first end path at data")

@@ -1,6 +1,6 @@
 #include "tools/health/diagnosis.h"
 #include "base/vector.h"
-#include "broker/api/node_status.h"
+#include "broker/api/admin/node_status.h"
 
 enum { NAMES_MAX = 3 };
 

@@ -10,7 +10,7 @@
  *    until that is repaired. If partitions get new replicas, the wrong epoch is an impossible one.
  * 5. In a compacted log no damage leaves valid batches in rising order: compaction could have left the same. */
 #include "injector.h"
-#include "log/ranges.h"
+#include "log/damage/ranges.h"
 #include "newest_metadata.h"
 #include "replica_files.h"
 #include "tests/sim/scenario.h"

@@ -44,7 +44,7 @@ void clean_world_reopen(struct clean_world *w)
     CHECK_OK(clean_world_open(w, w->io));
     CHECK(log_end(w->log) >= (w->same_boot ? w->n : w->synced) && log_end(w->log) <= w->n);
     w->n = log_end(w->log);
-    if (w->checkpoint > w->n) /* as the cleaner does (clean_choose.h) */
+    if (w->checkpoint > w->n) /* as the cleaner does (clean/choose.h) */
         w->checkpoint = -1;
 }
 

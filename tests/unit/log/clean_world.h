@@ -1,6 +1,6 @@
 /* Test fixture: a compacted log, and a model that keeps every record ever appended to it. */
 #pragma once
-#include "log/clean.h"
+#include "log/clean/clean.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 

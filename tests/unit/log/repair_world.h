@@ -1,7 +1,7 @@
 /* Test fixture: two replicas of one partition in one log directory, and what a read_committed consumer must find in them. All calls run
  * inside sim_call() on a DISK loop. */
 #pragma once
-#include "log/repair.h"
+#include "log/damage/repair.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
 

@@ -1,4 +1,4 @@
-#include "log/clean_batch.h"
+#include "log/clean/batch.h"
 #include "tests/check.h"
 #include <limits.h>
 #include <stdio.h>

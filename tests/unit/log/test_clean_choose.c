@@ -1,4 +1,4 @@
-#include "log/clean_choose.h"
+#include "log/clean/choose.h"
 #include "tests/check.h"
 
 /* Four closed segments of 100 bytes and 10 offsets each, and the active one. Timestamps rise by 1000 per segment. */

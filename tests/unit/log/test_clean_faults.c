@@ -1,4 +1,4 @@
-#include "log/clean_swap.h"
+#include "log/clean/swap.h"
 #include "tests/unit/log/clean_world.h"
 #include "tests/unit/log/fault_sweep.h"
 

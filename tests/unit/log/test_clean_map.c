@@ -1,4 +1,4 @@
-#include "log/clean_map.h"
+#include "log/clean/map.h"
 #include "tests/check.h"
 
 static const uint64_t KEY[2] = {0x0706050403020100u, 0x0f0e0d0c0b0a0908u};

@@ -1,5 +1,5 @@
 /* Compaction of a log that is written in transactions, as __consumer_offsets is. */
-#include "log/clean.h"
+#include "log/clean/clean.h"
 #include "log/log_internal.h"
 #include "log/marker.h"
 #include "tests/unit/log/clean_world.h"

@@ -1,5 +1,5 @@
 /* Random histories of a compacted log that is written in transactions, while the process and the machine crash. */
-#include "log/clean.h"
+#include "log/clean/clean.h"
 #include "log/marker.h"
 #include "tests/unit/log/clean_world.h"
 #include <stdlib.h>

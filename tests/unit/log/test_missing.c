@@ -1,6 +1,6 @@
 /* What a log's files have lost is in log_damage() once the log is opened, and a healthy log has nothing there. */
+#include "log/damage/suspect.h"
 #include "log/log_internal.h"
-#include "log/suspect.h"
 #include "tests/unit/log/log_world.h"
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "log/ranges.h"
+#include "log/damage/ranges.h"
 #include "tests/check.h"
 
 /* After any additions and removals, the set has the offsets of a bit mask, in ranges that don't touch. */

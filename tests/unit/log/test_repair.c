@@ -1,5 +1,5 @@
 /* Tests the repair of one log from another. */
-#include "log/clean.h"
+#include "log/clean/clean.h"
 #include "log/log_internal.h"
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/repair_world.h"

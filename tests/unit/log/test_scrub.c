@@ -1,6 +1,6 @@
 /* A scrub finds every damaged batch and every wrong index row, and nothing in a sound log. */
 #include "log/aborted.h"
-#include "log/scrub.h"
+#include "log/damage/scrub.h"
 #include "tests/unit/log/log_world.h"
 
 #define FIRST_SEGMENT WORLD_DIR "/" WORLD_LOG "/00000000000000000000"

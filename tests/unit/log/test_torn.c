@@ -1,5 +1,5 @@
 /* Checks that tail_check_torn() distinguishes a torn write from corruption, at every position in a batch. */
-#include "log/torn.h"
+#include "log/recovery/torn.h"
 #include "metadata/batches.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"

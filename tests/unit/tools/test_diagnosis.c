@@ -1,4 +1,4 @@
-#include "broker/api/node_status.h"
+#include "broker/api/admin/node_status.h"
 #include "tests/check.h"
 #include "tools/health/diagnosis.h"
 

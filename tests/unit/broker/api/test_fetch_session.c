@@ -1,7 +1,7 @@
 /* Tests incremental fetch sessions against the behaviour of KIP-227 and Kafka's FetchManager. */
 #include "base/call.h"
 #include "base/check.h"
-#include "broker/api/fetch_session.h"
+#include "broker/api/records/fetch_session.h"
 #include "tests/unit/broker/support/node_world.h"
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 /* Authorization, tested through the protocol: every API is sent to a node whose authorizer denies everything. */
+#include "broker/api/admin/scrub.h"
 #include "broker/api/handlers.h"
-#include "broker/api/scrub.h"
 #include "broker/net/net.h"
 #include "broker/node/node.h"
 #include "tests/unit/broker/support/node_world.h"

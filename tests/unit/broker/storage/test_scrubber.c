@@ -1,5 +1,5 @@
 /* Tests of the search for damage, on a whole node with one serving loop. */
-#include "broker/api/scrub.h"
+#include "broker/api/admin/scrub.h"
 #include "broker/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 

@@ -1,0 +1,204 @@
+/* The handlers that describe, list and delete groups: DescribeGroups, ConsumerGroupDescribe, ListGroups,
+ * DeleteGroups. */
+#include "base/map.h"
+#include "broker/api/cluster.h"
+#include "broker/api/groups/group_members.h"
+#include "broker/api/handlers.h"
+#include "broker/api/partition_call.h"
+#include "broker/coordinator/calls.h"
+#include "broker/group/group.h"
+#include "proto_gen.h"
+
+/* ---- DescribeGroups ---- */
+
+struct described {
+    struct DescribeGroupsRequest in;
+    struct DescribeGroupsResponse out;
+};
+
+static void respond_describe_groups(struct request *r)
+{
+    const struct DescribeGroupsRequest *in = r->in;
+    struct DescribeGroupsResponse *out = r->out;
+    const struct described *d = r->state;
+
+    PROTO_ARRAY_NEW(&r->arena, DescribeGroupsResponse_DescribedGroup, out->groups, in->groups.n);
+    for (int32_t i = 0; i < in->groups.n; i++) {
+        struct DescribeGroupsResponse_DescribedGroup *g = &out->groups.v[i];
+        *g = d[i].out.groups.v[0];
+        if (in->include_authorized_operations && !g->error_code)
+            g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
+    }
+    request_respond(r);
+}
+
+void describe_groups(struct request *r)
+{
+    const struct DescribeGroupsRequest *in = r->in;
+    struct described *d = arena_alloc(&r->arena, (size_t)in->groups.n * sizeof(*d));
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_describe_groups);
+
+    r->state = d;
+    for (int32_t i = 0; i < in->groups.n; i++) {
+        d[i].in.groups.v = &in->groups.v[i];
+        d[i].in.groups.n = 1;
+        proto_defaults(&DescribeGroupsResponse_type, &d[i].out);
+        if (authorize(r, OP_DESCRIBE, RES_GROUP, in->groups.v[i]))
+            coordinator_calls_add(calls, in->groups.v[i], &d[i].in, &d[i].out);
+        else
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_GROUP_AUTHORIZATION_FAILED);
+    }
+    coordinator_calls_send(calls);
+}
+
+/* ---- ConsumerGroupDescribe ---- */
+
+struct consumers_described {
+    struct ConsumerGroupDescribeRequest in;
+    struct ConsumerGroupDescribeResponse out;
+};
+
+/* True if the client may describe all topics of the group's members. Otherwise the response lists no members. */
+static bool may_describe_topics(const struct request *r,
+                                const struct ConsumerGroupDescribeResponse_DescribedGroup *g)
+{
+    for (int32_t i = 0; i < g->members.n; i++) {
+        const struct ConsumerGroupDescribeResponse_Member *m = &g->members.v[i];
+        for (int32_t j = 0; j < m->assignment.topic_partitions.n; j++)
+            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, m->assignment.topic_partitions.v[j].topic_name))
+                return false;
+        for (int32_t j = 0; j < m->target_assignment.topic_partitions.n; j++)
+            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, m->target_assignment.topic_partitions.v[j].topic_name))
+                return false;
+    }
+    return true;
+}
+
+static void respond_consumer_group_describe(struct request *r)
+{
+    const struct ConsumerGroupDescribeRequest *in = r->in;
+    struct ConsumerGroupDescribeResponse *out = r->out;
+    const struct consumers_described *d = r->state;
+
+    PROTO_ARRAY_NEW(&r->arena, ConsumerGroupDescribeResponse_DescribedGroup, out->groups, in->group_ids.n);
+    for (int32_t i = 0; i < in->group_ids.n; i++) {
+        struct ConsumerGroupDescribeResponse_DescribedGroup *g = &out->groups.v[i];
+        *g = d[i].out.groups.v[0];
+        if (!may_describe_topics(r, g)) {
+            g->error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
+            g->error_message =
+                SLICE("The group has described topic(s) that the client is not authorized to describe.");
+            g->members.n = 0;
+        }
+        if (in->include_authorized_operations && !g->error_code)
+            g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
+    }
+    request_respond(r);
+}
+
+void consumer_group_describe(struct request *r)
+{
+    const struct ConsumerGroupDescribeRequest *in = r->in;
+    struct consumers_described *d = arena_alloc(&r->arena, (size_t)in->group_ids.n * sizeof(*d));
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &group_coordinator, respond_consumer_group_describe);
+
+    r->state = d;
+    for (int32_t i = 0; i < in->group_ids.n; i++) {
+        d[i].in.group_ids.v = &in->group_ids.v[i];
+        d[i].in.group_ids.n = 1;
+        proto_defaults(&ConsumerGroupDescribeResponse_type, &d[i].out);
+        if (!is_consumer_protocol_enabled(r))
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_UNSUPPORTED_VERSION);
+        else if (in->group_ids.v[i].len == 0)
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_INVALID_GROUP_ID);
+        else if (authorize(r, OP_DESCRIBE, RES_GROUP, in->group_ids.v[i]))
+            coordinator_calls_add(calls, in->group_ids.v[i], &d[i].in, &d[i].out);
+        else
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_GROUP_AUTHORIZATION_FAILED);
+    }
+    coordinator_calls_send(calls);
+}
+
+/* ---- DeleteGroups ---- */
+
+struct deleted {
+    struct DeleteGroupsRequest in;
+    struct DeleteGroupsResponse out;
+};
+
+static void respond_delete_groups(struct request *r)
+{
+    struct DeleteGroupsResponse *out = r->out;
+    const struct deleted *d = r->state;
+
+    for (int32_t i = 0; i < out->results.n; i++)
+        out->results.v[i] = d[i].out.results.v[0];
+    request_respond(r);
+}
+
+/* A group that is named twice is deleted once, and has one result. */
+void delete_groups(struct request *r)
+{
+    const struct DeleteGroupsRequest *in = r->in;
+    struct DeleteGroupsResponse *out = r->out;
+    struct deleted *d = arena_alloc(&r->arena, (size_t)in->groups_names.n * sizeof(*d));
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_delete_groups);
+    struct map seen;
+
+    r->state = d;
+    request_map_init(r, &seen);
+    PROTO_ARRAY_NEW(&r->arena, DeleteGroupsResponse_DeletableGroupResult, out->results, in->groups_names.n);
+    out->results.n = 0;
+    for (int32_t i = 0; i < in->groups_names.n; i++) {
+        struct slice *group = &in->groups_names.v[i];
+        struct deleted *one = &d[out->results.n];
+        if (map_put(&seen, *group, group))
+            continue;
+        out->results.n++;
+        one->in.groups_names.v = group;
+        one->in.groups_names.n = 1;
+        proto_defaults(&DeleteGroupsResponse_type, &one->out);
+        if (authorize(r, OP_DELETE, RES_GROUP, *group))
+            coordinator_calls_add(calls, *group, &one->in, &one->out);
+        else
+            coordinator_calls_refuse(calls, &one->in, &one->out, E_GROUP_AUTHORIZATION_FAILED);
+    }
+    map_drop(&seen);
+    coordinator_calls_send(calls);
+}
+
+/* ---- ListGroups ---- */
+
+static void respond_list_groups(struct request *r)
+{
+    struct ListGroupsResponse *out = r->out;
+    const struct coordinator_calls *calls = r->state;
+    bool all = may(r, OP_DESCRIBE, RES_CLUSTER, CLUSTER_NAME);
+    int32_t n = 0;
+
+    coordinator_calls_each(call, calls) n += ((const struct ListGroupsResponse *)call->request.out)->groups.n;
+    PROTO_ARRAY_NEW(&r->arena, ListGroupsResponse_ListedGroup, out->groups, n);
+    n = 0;
+    coordinator_calls_each(call, calls)
+    {
+        const struct ListGroupsResponse *part = call->request.out;
+        if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))
+            out->error_code = part->error_code;
+        for (int32_t i = 0; i < part->groups.n; i++)
+            if (all || may(r, OP_DESCRIBE, RES_GROUP, part->groups.v[i].group_id))
+                out->groups.v[n++] = part->groups.v[i];
+    }
+    out->groups.n = out->error_code ? 0 : n;
+    request_respond(r);
+}
+
+/* Lists the groups that this broker coordinates. If some of them are still being loaded, the response is only that error. */
+void list_groups(struct request *r)
+{
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_list_groups);
+
+    r->state = calls;
+    coordinator_calls_add_all(calls, groups_list_prepare(r->in, &r->arena));
+    coordinator_calls_send(calls);
+}

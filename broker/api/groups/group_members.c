@@ -1,0 +1,95 @@
+/* The requests of group members: JoinGroup, SyncGroup, Heartbeat and LeaveGroup, and ConsumerGroupHeartbeat of
+ * the new protocol. The handlers check authorization; the group coordinator decides the response. JoinGroup and
+ * SyncGroup get their responses when the other members have sent theirs. Until then, later responses on the same
+ * connection wait too, as in Kafka. */
+#include "broker/api/groups/group_members.h"
+#include "broker/api/cluster.h"
+#include "broker/api/handlers.h"
+#include "broker/coordinator/calls.h"
+#include "metadata/features.h"
+#include "proto_gen.h"
+
+/* Sends the request to the group's coordinator, or refuses it with `err`. */
+static void call_coordinator(struct request *r, struct slice group, enum err err)
+{
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, request_respond);
+    int16_t api = r->handler->key;
+
+    if (err) {
+        coordinator_calls_refuse(calls, r->in, r->out, err);
+        request_respond(r);
+        return;
+    }
+    if (api == API_JoinGroup || api == API_ConsumerGroupHeartbeat) { /* it may add a member */
+        calls->common.client_host = SLICE(arena_printf(&r->arena, "/%s", peer_ip_text(r)));
+        io_random(r->net->node->io, &calls->common.random, sizeof(calls->common.random));
+    }
+    calls->release_frame =
+        api == API_JoinGroup || api == API_SyncGroup; /* may wait a long time for other members */
+    coordinator_calls_add(calls, group, r->in, r->out);
+    coordinator_calls_send(calls);
+}
+
+/* ---- The classic protocol ---- */
+
+static void handle_classic_request(struct request *r, struct slice group)
+{
+    if (!authorize(r, OP_READ, RES_GROUP, group))
+        call_coordinator(r, group, E_GROUP_AUTHORIZATION_FAILED);
+    else
+        call_coordinator(r, group, group.len == 0 ? E_INVALID_GROUP_ID : E_OK);
+}
+
+void join_group(struct request *r)
+{
+    handle_classic_request(r, ((const struct JoinGroupRequest *)r->in)->group_id);
+}
+
+void sync_group(struct request *r)
+{
+    handle_classic_request(r, ((const struct SyncGroupRequest *)r->in)->group_id);
+}
+
+void heartbeat(struct request *r)
+{
+    handle_classic_request(r, ((const struct HeartbeatRequest *)r->in)->group_id);
+}
+
+void leave_group(struct request *r)
+{
+    handle_classic_request(r, ((const struct LeaveGroupRequest *)r->in)->group_id);
+}
+
+/* ---- The new protocol ---- */
+
+bool is_consumer_protocol_enabled(const struct request *r)
+{
+    struct config_list protocols = config_list(r->net->config, C_group_coordinator_rebalance_protocols);
+
+    for (int i = 0; i < protocols.n; i++)
+        if (strcmp(protocols.v[i], "consumer") == 0)
+            return image_feature(r->net->image, FEATURE_GROUP) > 0;
+    return false;
+}
+
+/* A client that subscribes to topics by name must be authorized to describe all of them. */
+static enum err subscription_check(const struct request *r)
+{
+    const struct ConsumerGroupHeartbeatRequest *in = r->in;
+
+    if (!is_consumer_protocol_enabled(r))
+        return E_UNSUPPORTED_VERSION;
+    if (!authorize(r, OP_READ, RES_GROUP, in->group_id))
+        return E_GROUP_AUTHORIZATION_FAILED;
+    for (int32_t i = 0; i < in->subscribed_topic_names.n; i++)
+        if (!authorize(r, OP_DESCRIBE, RES_TOPIC, in->subscribed_topic_names.v[i]))
+            return E_TOPIC_AUTHORIZATION_FAILED;
+    return E_OK;
+}
+
+void consumer_group_heartbeat(struct request *r)
+{
+    const struct ConsumerGroupHeartbeatRequest *in = r->in;
+
+    call_coordinator(r, in->group_id, subscription_check(r));
+}

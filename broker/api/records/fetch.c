@@ -1,0 +1,279 @@
+/* Fetch: sends records to consumers and followers. Each partition's loop finds a range of a log file, and the request's loop sends the
+ * ranges from the page cache.
+ *
+ *   fetch() ─► open the session ─► find the active partitions ─► first pass ─► advance() ─► respond
+ *                                                                                ▲   │ too little, or not in memory
+ *                                     a pass or a job ends, a partition changes, └───┘
+ *                                     max.wait is over, the connection closes
+ *
+ * This file runs on the request's loop. The others:
+ *   fetch_session.h    which partitions a request has to look at
+ *   fetch_set.h        takes them to their loops, and learns of their changes
+ *   fetch_part.h       reads one of them, by the rules in fetch_consumer.c or fetch_follower.c
+ *   fetch_response.h   divides max.bytes, and builds the response */
+#include "broker/api/handlers.h"
+#include "broker/api/records/fetch_response.h"
+#include "broker/node/lost_brokers.h"
+
+/* A session's idle partitions are still read this many times per replica.lag.time.max.ms. That keeps a follower in the ISR, and shows
+ * every reader what retention has deleted. */
+enum { IDLE_READS = 4 };
+
+struct fetch {
+    struct request *r;
+    struct fetch_reader reader;
+    struct fetch_session *session;
+    struct timer timer;
+    bool may_wait; /* for min.bytes */
+};
+
+/* ---- waiting and responding ---- */
+
+static void end_fetch(struct fetch *f)
+{
+    timer_stop(&f->timer);
+    fetch_set_end(&f->session->set);
+    fetch_session_close(f->session);
+    request_respond(f->r);
+}
+
+/* A follower that catches up on some partitions must not hold back the others, whose producers wait. Its session remembers what the pool
+ * has read, so a later response can have it. Every other fetch waits for the disk. */
+static bool skips_cold(const struct fetch *f)
+{
+    return f->reader.is_broker && f->session->id;
+}
+
+/* Returns false if the response has to wait for the disk. */
+static bool try_to_respond(struct fetch *f, bool is_urgent)
+{
+    struct fetch_division d = fetch_divide_max_bytes(f->session, f->reader.max_bytes, skips_cold(f));
+
+    if (d.has_cold && !(skips_cold(f) && (d.bytes > 0 || is_urgent)))
+        return false;
+    fetch_build_response(f->r, f->session, &f->reader,
+                         f->reader.kind->charge(f->r, d.bytes, d.throttled_bytes));
+    end_fetch(f);
+    return true;
+}
+
+static bool waits_for_disk(const struct fetch *f)
+{
+    return f->session->set.jobs > 0 && !skips_cold(f);
+}
+
+/* Decides the next step after any event, from the present state alone. */
+static void advance(void *arg)
+{
+    struct fetch *f = arg;
+    struct fetch_set *set = &f->session->set;
+    struct fetch_found found;
+    bool is_due;
+
+    if (fetch_set_is_reading(set) || waits_for_disk(f))
+        return;
+    if (!f->r->conn) {
+        end_fetch(f);
+        return;
+    }
+    if (fetch_set_has_unread(set)) {
+        fetch_set_read(set);
+        return;
+    }
+    found = fetch_set_found(set);
+    is_due = !f->may_wait || found.is_urgent || found.bytes >= f->reader.min_bytes || found.searches > 0;
+    if (is_due && try_to_respond(f, found.is_urgent))
+        return;
+    if (!waits_for_disk(f))
+        fetch_set_read(set);
+}
+
+static void on_max_wait_over(struct timer *t)
+{
+    struct fetch *f = container_of(t, struct fetch, timer);
+
+    f->may_wait = false;
+    advance(f);
+}
+
+static void on_shutdown_begun(struct request *r)
+{
+    struct fetch *f = r->state;
+
+    timer_set(r->net->loop, &f->timer, loop_now(r->net->loop));
+}
+
+static void on_connection_closed(struct request *r)
+{
+    struct fetch *f = r->state;
+
+    if (f->reader.is_broker)
+        lost_brokers_add(r->net->node->lost_brokers, f->reader.replica, loop_now(r->net->loop));
+    fetch_set_abandon_jobs(&f->session->set);
+    advance(f);
+}
+
+/* ---- finding the partitions ---- */
+
+/* A topic is looked up and authorized once for all its partitions in a row, because a fetch may name thousands. */
+struct topic_lookup {
+    const struct fetch_part *of;
+    enum err err;
+    const struct image_topic *topic;
+    const struct serving_loop *first; /* the loop of its partition 0 */
+};
+
+static struct topic_lookup look_up_topic(struct fetch *f, const struct fetch_part *part)
+{
+    struct request *r = f->r;
+    struct topic_lookup l = {.of = part,
+                             .topic = r->version >= 13 ? image_topic_by_id(r->net->image, part->id.topic_id)
+                                                       : image_topic_by_name(r->net->image, part->topic)};
+
+    if (!l.topic && r->version >= 13)
+        l.err = E_UNKNOWN_TOPIC_ID;
+    else if (!f->reader.kind->authorize(r, &f->reader, l.topic ? l.topic->name : part->topic))
+        l.err = E_TOPIC_AUTHORIZATION_FAILED;
+    else if (!l.topic)
+        l.err = E_UNKNOWN_TOPIC_OR_PARTITION;
+    else
+        l.first = partition_loop(r->net->node, l.topic->name, 0);
+    return l;
+}
+
+static enum err place_part(struct fetch *f, struct fetch_part *part, struct topic_lookup *last)
+{
+    if (!last->of || !fetch_parts_share_topic(last->of, part))
+        *last = look_up_topic(f, part);
+    if (last->err)
+        return last->err;
+    part->id.topic_id = last->topic->id;
+    if (part->id.index < 0 || (uint32_t)part->id.index >= last->topic->partitions.count)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    fetch_set_place(&f->session->set, part, partition_loop_from(last->first, part->id.index));
+    return E_OK;
+}
+
+/* Returns true if they differ from those of the session's last request. */
+static bool update_terms(struct fetch *f)
+{
+    const struct request *r = f->r;
+    const struct FetchRequest *in = r->in;
+    int64_t period_ms = config_int(r->net->config, C_replica_lag_time_max_ms) / IDLE_READS;
+    /* The session's id staggers the periods. A broker is authorized for all topics at once, and its watches see those that it follows. */
+    struct fetch_terms terms = {.access_version = f->reader.is_broker ? 0 : r->net->access_version,
+                                .replica_epoch = f->reader.replica_epoch,
+                                .period = (loop_now(r->net->loop) / NS_PER_MS + f->session->id) /
+                                          (period_ms > 0 ? period_ms : 1),
+                                .replica = f->reader.replica,
+                                .version = r->version,
+                                .isolation_level = in->isolation_level,
+                                .is_malformed = f->reader.is_malformed};
+    bool differ;
+
+    memcpy(terms.ip, r->peer->ip, sizeof(terms.ip));
+    differ = memcmp(&terms, &f->session->terms, sizeof(terms)) != 0;
+    f->session->terms = terms;
+    return differ;
+}
+
+/* Chooses the parts that the first pass reads. Returns false if any was refused. */
+static bool place_active_parts(struct fetch *f)
+{
+    bool has_new_terms = f->session->id && update_terms(f), all_placed = true;
+    struct topic_lookup last = {0};
+
+    if (has_new_terms)
+        fetch_session_activate_all(f->session);
+    fetch_session_sort(f->session);
+    list_each (it, &f->session->set.active) {
+        struct fetch_part *part = container_of(it, struct fetch_part, active);
+
+        if (has_new_terms || !part->shard || part->err)
+            part->err = place_part(f, part, &last);
+        part->is_refused = part->err != E_OK;
+        part->is_idle = false;
+        if (part->is_refused)
+            all_placed = false;
+        else
+            fetch_set_mark_unread(part);
+    }
+    return all_placed;
+}
+
+/* ---- the request ---- */
+
+static bool is_isolation_level_valid(const struct FetchRequest *in)
+{
+    return in->isolation_level == 0 || in->isolation_level == 1;
+}
+
+static void reader_init(struct fetch_reader *reader, struct request *r)
+{
+    const struct FetchRequest *in = r->in;
+    int64_t limit = config_int(r->net->config, C_fetch_max_bytes);
+
+    reader->replica = r->version >= 15 ? in->replica_state.replica_id : in->replica_id;
+    reader->kind = reader->replica < 0 ? &fetch_by_consumer : &fetch_by_follower;
+    reader->is_malformed = in->max_bytes < 0 || !is_isolation_level_valid(in);
+    reader->min_bytes = in->max_wait_ms > 0 ? in->min_bytes : 0;
+    reader->max_bytes = in->max_bytes < limit ? in->max_bytes : limit;
+    reader->deadline = loop_now(r->net->loop) + (int64_t)in->max_wait_ms * NS_PER_MS;
+    reader->kind->begin(r, reader);
+}
+
+static enum err open_session(struct fetch *f)
+{
+    struct request *r = f->r;
+    const struct FetchRequest *in = r->in;
+    const struct fetch_user user = {.name = r->principal->name, .follower = f->reader.is_broker};
+    int32_t random = 0;
+    enum err err;
+
+    if (in->session_epoch == FETCH_SESSION_INITIAL)
+        io_random(r->net->node->io, &random, sizeof(random));
+    err = fetch_session_open(r->net->sessions, user, in, r->version, (random & INT32_MAX) | 1,
+                             loop_now(r->net->loop) / NS_PER_MS, &f->session);
+    if (err)
+        return err;
+    if (!f->session)
+        f->session = fetch_session_for_request(r->net->sessions, in, r->arena.allowance);
+    if (r->version < 7 || is_isolation_level_valid(in))
+        return E_OK;
+    fetch_session_close(f->session);
+    return E_UNKNOWN_SERVER_ERROR;
+}
+
+static void fetch_partitions(struct request *r)
+{
+    struct fetch *f = arena_alloc(&r->arena, sizeof(*f));
+    struct FetchResponse *out = r->out;
+    enum err err;
+
+    f->r = r;
+    reader_init(&f->reader, r);
+    err = open_session(f);
+    if (err) {
+        out->error_code = err_wire(err);
+        request_respond(r);
+        return;
+    }
+    f->may_wait = place_active_parts(f) && !fetch_session_is_empty(f->session) && f->reader.min_bytes > 0 &&
+                  request_may_wait(r);
+    list_init(&f->timer.link);
+    f->timer.fire = on_max_wait_over;
+    if (f->may_wait)
+        timer_set(r->net->loop, &f->timer, f->reader.deadline);
+    r->state = f;
+    r->on_close = on_connection_closed;
+    r->on_shutdown = on_shutdown_begun;
+    fetch_set_begin(&f->session->set, r->net->loop, &f->reader, advance, f);
+}
+
+void fetch(struct request *r)
+{
+    if (r->listener && r->listener->controller)
+        fetch_metadata(r);
+    else
+        fetch_partitions(r);
+}

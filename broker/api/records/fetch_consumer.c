@@ -1,0 +1,110 @@
+/* A consumer's fetch. It reads committed records of the topics that it may read, from the leader or a follower, within its quota. */
+#include "broker/api/records/fetch_part.h"
+#include "broker/replica/repair.h"
+#include "broker/security/quotas.h"
+
+enum { FOLLOWERS_FROM = 11 }; /* from this version of Fetch on, consumers may read from followers (KIP-392) */
+/* A consumer gets records from at most RANGES_MAX partitions of each serving loop, and from none after ABORTED_MAX aborted transactions
+ * have been read. That limits the time of a fetch. The other partitions are treated as if max.bytes were used up. */
+enum { RANGES_MAX = 2000, ABORTED_MAX = 50000 };
+/* A fetch stops waiting once it holds more aborted transactions than this for a partition, because no memory budget covers them. */
+enum { WAITING_ABORTED_MAX = 32 };
+
+/* ---- on the request's loop ---- */
+
+static bool has_quotas(const struct request *r)
+{
+    return r->net->node->quotas && r->net->image->quotas.count > 0;
+}
+
+static void consumer_begin(struct request *r, struct fetch_reader *reader)
+{
+    const struct FetchRequest *in = r->in;
+    const struct quota_client c = {r->principal->name, r->client_id};
+    int64_t at_once =
+        has_quotas(r) ? quotas_max_amount(r->net->node->quotas, r->net->image, &c, QUOTA_FETCH) : INT64_MAX;
+
+    if (reader->max_bytes > at_once)
+        reader->max_bytes = at_once;
+    reader->reads_committed = in->isolation_level == 1;
+    reader->may_read_followers = r->version >= FOLLOWERS_FROM;
+    reader->rack = in->rack_id;
+}
+
+static bool consumer_authorize(struct request *r, const struct fetch_reader *reader, struct slice topic)
+{
+    return authorize(r, OP_READ, RES_TOPIC, topic);
+}
+
+/* A consumer that exceeds consumer_byte_rate gets no records, and waits for r->throttle_ms. */
+static bool consumer_charge(struct request *r, int64_t bytes, int64_t throttled_bytes)
+{
+    const struct quota_client c = {r->principal->name, r->client_id};
+
+    if (r->throttle_ms == 0 && has_quotas(r) && bytes > 0)
+        r->throttle_ms = quotas_use(r->net->node->quotas, r->net->image, &c, QUOTA_FETCH, (double)bytes,
+                                    QUOTA_IF_FITS, loop_now(r->net->loop));
+    return r->throttle_ms == 0;
+}
+
+/* ---- on the partition's loop ---- */
+
+/* A leader sends consumers to a replica in their rack, if replica.selector.class says so. -1: they stay. */
+static int32_t find_nearer_replica(const struct fetch_read *read)
+{
+    const struct replication *rep = partition_replication(read->partition);
+    int32_t nearest;
+
+    if (read->reader->rack.len == 0 || !read->reader->may_read_followers || rep->role != ROLE_LEADER ||
+        !fetch_selects_replicas(read->owner))
+        return -1;
+    nearest = partition_nearest_replica(read->owner->partitions, read->partition, read->reader->rack,
+                                        read->part->offset);
+    return nearest == rep->self ? -1 : nearest;
+}
+
+static enum err find_committed_records(const struct fetch_read *read)
+{
+    const struct fetch_part *part = read->part;
+    int64_t sent_max = config_int(read->owner->config, C_fetch_max_bytes);
+    /* Aborted transactions are listed for the whole range, so it is no longer than what can be sent. */
+    int64_t max_bytes = part->max_bytes < sent_max ? part->max_bytes : sent_max;
+    enum err err = fetch_part_find_records(read, part->last_stable, max_bytes);
+
+    if (part->records && part->records->aborted.n > WAITING_ABORTED_MAX)
+        read->found->is_urgent = true;
+    return err;
+}
+
+static enum err consumer_read(const struct fetch_read *read)
+{
+    struct fetch_part *part = read->part;
+    const struct partition *p = read->partition;
+    bool in_log = part->offset >= part->log_start && part->offset <= log_end(partition_log(p));
+    enum err err;
+
+    if (!in_log && partition_replication(p)->role == ROLE_FOLLOWER)
+        return E_NOT_LEADER_OR_FOLLOWER; /* the leader may have it */
+    if (in_log && part->offset > part->hw)
+        return E_OK; /* the records haven't committed, so consumers don't see them yet */
+    part->nearest = find_nearer_replica(read);
+    if (part->nearest >= 0 || (in_log && part->offset == part->hw))
+        return E_OK;
+    if (in_log && partition_awaits_first_flush(p))
+        return E_OK;
+    if (read->found->ranges >= RANGES_MAX || read->found->aborted_rows >= ABORTED_MAX) {
+        part->is_idle = false;
+        return E_OK;
+    }
+    err = read->reader->reads_committed ? find_committed_records(read)
+                                        : fetch_part_find_records(read, part->hw, part->max_bytes);
+    /* Clients retry after this error, and find the next leader. CORRUPT_MESSAGE would reach the application. */
+    return err == E_CORRUPT_MESSAGE && partition_repair_state(p) != REPAIR_IMPOSSIBLE ? E_KAFKA_STORAGE_ERROR
+                                                                                      : err;
+}
+
+const struct fetch_kind fetch_by_consumer = {.watches = WATCH_CONSUMER,
+                                             .begin = consumer_begin,
+                                             .authorize = consumer_authorize,
+                                             .charge = consumer_charge,
+                                             .read = consumer_read};

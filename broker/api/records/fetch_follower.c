@@ -1,0 +1,117 @@
+/* A follower's fetch. It reads up to the log's end, and its offset acknowledges all records before it.
+ *
+ * A follower gets a new high watermark with its next response: with the next records of any partition, or when max.wait is over. A response
+ * for the high watermark alone would double the number of fetches. It is sent only if consumers may depend on it. */
+#include "broker/api/handlers.h"
+#include "broker/api/records/fetch_part.h"
+#include "broker/node/lost_brokers.h"
+#include "broker/replica/repair.h"
+#include "broker/storage/throttle.h"
+
+/* Staggers the fetch deadlines of different followers, so that a large cluster's work doesn't come in bursts. */
+enum { STAGGER_NS = 7 * NS_PER_MS };
+
+static struct throttle_rate leader_rate(const struct config *config)
+{
+    return throttle_rate(config, C_leader_replication_throttled_rate);
+}
+
+/* ---- on the request's loop ---- */
+
+static void follower_begin(struct request *r, struct fetch_reader *reader)
+{
+    const struct FetchRequest *in = r->in;
+
+    reader->replica_epoch = r->version >= 15 ? in->replica_state.replica_epoch : -1;
+    /* Aligns the deadlines of one follower's fetches, so that one wake-up of a loop serves several. That shortens the first waits. */
+    if (in->max_wait_ms > 0)
+        reader->deadline -= (reader->deadline + (int64_t)reader->replica * STAGGER_NS) %
+                            ((int64_t)in->max_wait_ms * NS_PER_MS);
+    reader->is_broker = authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME);
+    if (!reader->is_broker)
+        return;
+    request_exempt_from_quota(r);
+    lost_brokers_remove(r->net->node->lost_brokers, reader->replica);
+}
+
+static bool follower_authorize(struct request *r, const struct fetch_reader *reader, struct slice topic)
+{
+    return reader->is_broker;
+}
+
+static bool follower_charge(struct request *r, int64_t bytes, int64_t throttled_bytes)
+{
+    struct throttle_rate rate = leader_rate(r->net->config);
+
+    throttle_add(&r->net->node->throttles->leader, &rate, throttled_bytes, loop_now(r->net->loop));
+    return true;
+}
+
+/* ---- on the partition's loop ---- */
+
+static bool is_throttle_exceeded(const struct serving_loop *owner)
+{
+    struct throttle_rate rate = leader_rate(owner->config);
+
+    return throttle_exceeded(&owner->node->throttles->leader, &rate, loop_now(owner->loop));
+}
+
+/* Consumers see a follower's high watermark if they read from followers. They also do if it takes over from this broker with an ISR
+ * below min.insync.replicas: it can't raise the high watermark then, and would hide records that were acknowledged. */
+static bool consumers_may_need_follower_hw(const struct fetch_read *read)
+{
+    const struct replication *rep = partition_replication(read->partition);
+
+    return replication_isr_size(rep) <= rep->min_isr || fetch_selects_replicas(read->owner);
+}
+
+/* True if the follower has to learn the log's start or the high watermark now. */
+static bool has_urgent_offsets(const struct fetch_read *read)
+{
+    const struct fetch_part *part = read->part;
+    /* A follower's high watermark can't pass its own end: one that lags needs records first. */
+    bool lacks_hw = part->hw > part->known_hw && part->offset > part->known_hw;
+
+    return part->log_start > part->own_start || (lacks_hw && consumers_may_need_follower_hw(read));
+}
+
+/* The offset counts only when the request arrives. After a wait, the follower may have restarted and lost those records. */
+static enum err follower_read(const struct fetch_read *read)
+{
+    const struct fetch_reader *reader = read->reader;
+    struct fetch_part *part = read->part;
+    struct partition *p = read->partition;
+    const struct replica *follower = replication_follower(partition_replication(p), reader->replica);
+    int64_t end = log_end(partition_log(p));
+    bool is_throttled, is_urgent;
+    enum err err = E_OK;
+
+    if (part->offset < part->log_start || part->offset > end)
+        return E_OFFSET_OUT_OF_RANGE;
+    if (read->is_first)
+        err = partition_on_follower_fetch(read->owner->partitions, p, reader->replica, reader->replica_epoch,
+                                          part->own_start, part->offset);
+    if (err || !follower)
+        return E_NOT_LEADER_OR_FOLLOWER;
+    part->hw = partition_hw(p);
+    part->last_stable = partition_last_stable(p);
+    is_urgent = has_urgent_offsets(read);
+    read->found->is_urgent |= is_urgent;
+    /* A follower outside the ISR joins it by its fetches, so each of them has to count. */
+    part->is_idle = follower->in_isr && follower->end == end && part->offset == end && !is_urgent;
+    is_throttled = partition_leader_throttled(p) && !follower->in_isr;
+    if (part->offset == end || (is_throttled && is_throttle_exceeded(read->owner)))
+        return E_OK;
+    err = fetch_part_find_records(read, end, part->max_bytes);
+    if (err == E_CORRUPT_MESSAGE)
+        partition_blocks_follower(read->owner->partitions, p, part->offset);
+    if (part->records)
+        part->records->is_throttled = is_throttled;
+    return err;
+}
+
+const struct fetch_kind fetch_by_follower = {.watches = WATCH_FOLLOWER,
+                                             .begin = follower_begin,
+                                             .authorize = follower_authorize,
+                                             .charge = follower_charge,
+                                             .read = follower_read};

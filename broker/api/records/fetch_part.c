@@ -1,0 +1,132 @@
+#include "broker/api/records/fetch_part.h"
+
+bool fetch_selects_replicas(const struct serving_loop *owner)
+{
+    const char *selector = config_str(owner->config, C_replica_selector_class);
+
+    return selector && *selector;
+}
+
+void fetch_part_init(struct fetch_part *part, struct slice topic, struct uuid topic_id, int32_t index)
+{
+    part->topic = topic;
+    part->id = (struct partition_id){.topic_id = topic_id, .index = index};
+    list_init(&part->active);
+    list_init(&part->in_shard);
+}
+
+void fetch_part_ask(struct fetch_part *part, const struct FetchRequest_FetchPartition *in)
+{
+    if (part->offset != in->fetch_offset)
+        part->warmed = 0;
+    part->leader_epoch = in->current_leader_epoch < 0 ? -1 : in->current_leader_epoch;
+    part->last_fetched_epoch = in->last_fetched_epoch;
+    part->max_bytes = in->partition_max_bytes;
+    part->offset = in->fetch_offset;
+    part->own_start = in->log_start_offset;
+    part->known_hw = in->high_watermark;
+}
+
+/* The parts of one topic of a request share its name, which may be long. */
+bool fetch_parts_share_topic(const struct fetch_part *a, const struct fetch_part *b)
+{
+    if (a->topic.len == 0 && b->topic.len == 0)
+        return uuid_eq(a->id.topic_id, b->id.topic_id);
+    return (a->topic.p == b->topic.p && a->topic.len == b->topic.len) || slice_eq(a->topic, b->topic);
+}
+
+/* ---- records ---- */
+
+/* sign: 1 adds the records to `found`, -1 takes them out. */
+static void count_records(struct fetch_found *found, const struct fetch_records *records, int sign)
+{
+    found->ranges += sign;
+    found->searches += records->is_search ? sign : 0;
+    found->bytes += records->is_search ? 0 : sign * (int64_t)records->range.len;
+    found->aborted_rows += sign * (int64_t)records->aborted.rows_read;
+}
+
+enum err fetch_part_find_records(const struct fetch_read *read, int64_t up_to, int64_t max_bytes)
+{
+    struct fetch_part *part = read->part;
+    struct heap *heap = read->owner->node->heap;
+    struct aborted_list aborted = {.heap = heap};
+    const struct log_limits limits = {.up_to = up_to,
+                                      .max_bytes = (size_t)max_bytes,
+                                      .min_one = true,
+                                      .aborted = read->reader->reads_committed ? &aborted : NULL};
+    struct log_range range;
+    enum err err = log_read(partition_log(read->partition), part->offset, &limits, &range);
+
+    if (!range.file) {
+        vector_drop(heap, &aborted);
+        return err;
+    }
+    part->records = heap_alloc(heap, sizeof(*part->records));
+    *part->records = (struct fetch_records){.range = range,
+                                            .dir = partition_dir(read->owner->partitions, read->partition),
+                                            .aborted = aborted,
+                                            .is_search = err == E_COLD};
+    part->is_idle = false;
+    count_records(read->found, part->records, 1);
+    return E_OK;
+}
+
+void fetch_part_drop_records(struct fetch_part *part, struct heap *heap, struct fetch_found *found)
+{
+    if (!part->records)
+        return;
+    count_records(found, part->records, -1);
+    log_range_drop(&part->records->range);
+    vector_drop(heap, &part->records->aborted);
+    heap_free(heap, part->records);
+    part->records = NULL;
+}
+
+/* ---- reading ---- */
+
+/* Sets part->diverging if the reader's log differs from this one, judging by its last fetched epoch. */
+static enum err find_divergence(const struct partition *p, struct fetch_part *part)
+{
+    struct epoch_end end;
+
+    if (part->last_fetched_epoch < 0)
+        return E_OK;
+    end = partition_epoch_end(p, part->last_fetched_epoch);
+    if (end.epoch < 0)
+        return E_OFFSET_OUT_OF_RANGE;
+    if (end.epoch < part->last_fetched_epoch || end.end < part->offset)
+        part->diverging = end;
+    return E_OK;
+}
+
+static enum err check_and_read(const struct fetch_read *read)
+{
+    struct fetch_part *part = read->part;
+    const struct partition *p = read->partition;
+    enum err err;
+
+    if (part->max_bytes < 0 || read->reader->is_malformed)
+        return E_UNKNOWN_SERVER_ERROR; /* the error that Kafka returns */
+    part->hw = partition_hw(p);
+    part->last_stable = partition_last_stable(p);
+    part->log_start = log_start(partition_log(p));
+    err = partition_epoch_check(p, part->leader_epoch);
+    if (!err)
+        err = find_divergence(p, part);
+    return err || part->diverging.epoch >= 0 ? err : read->reader->kind->read(read);
+}
+
+void fetch_part_read(const struct fetch_read *read, enum err err)
+{
+    struct fetch_part *part = read->part;
+
+    fetch_part_drop_records(part, read->owner->node->heap, read->found);
+    part->diverging.epoch = part->nearest = -1;
+    part->is_idle = true;
+    part->err = err ? err : check_and_read(read);
+    if ((part->err && part->err != E_BUSY) || part->diverging.epoch >= 0 || part->nearest >= 0) {
+        part->is_idle = false;
+        read->found->is_urgent = true;
+    }
+}

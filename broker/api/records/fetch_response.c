@@ -1,0 +1,194 @@
+#include "broker/api/records/fetch_response.h"
+#include "broker/api/records/new_leaders.h"
+#include "broker/metrics/net_counts.h"
+#include "broker/net/net.h"
+
+/* ---- max.bytes ---- */
+
+struct space {
+    int64_t left;
+    bool is_used;
+};
+
+/* Returns how much of a part's range fits, and takes that from `space`. The first batch of a response always fits: otherwise a client
+ * could never read a batch that is larger than its limits. */
+static size_t take_space(struct space *space, const struct fetch_part *part, size_t len)
+{
+    int64_t whole = (int64_t)part->records->range.first_len;
+
+    if (space->is_used && (space->left < whole || part->max_bytes < whole))
+        return 0;
+    if ((int64_t)len > space->left)
+        len = (size_t)(space->left > whole ? space->left : whole);
+    space->left -= (int64_t)len;
+    space->is_used = true;
+    return len;
+}
+
+/* The bytes at the start of a part's range that are in memory: none, or a batch at least. */
+static size_t warm_len(const struct fetch_part *part)
+{
+    const struct log_range *range = &part->records->range;
+
+    if (part->records->is_search)
+        return 0;
+    if (range->warm || part->warmed >= range->len)
+        return range->len;
+    return part->warmed >= range->first_len ? part->warmed : 0;
+}
+
+/* How much the pool has to read for a part that isn't in memory. */
+static size_t take_cold_space(struct space *space, const struct fetch_part *part)
+{
+    if (!part->records->is_search)
+        return take_space(space, part, part->records->range.len);
+    return !space->is_used || space->left > 0 ? part->records->range.len : 0;
+}
+
+struct fetch_division fetch_divide_max_bytes(struct fetch_session *session, int64_t max_bytes,
+                                             bool skips_cold)
+{
+    struct space space = {.left = max_bytes}, later = space;
+    struct fetch_division d = {0};
+    int ranges = fetch_set_found(&session->set).ranges;
+
+    fetch_session_sort(session);
+    for (struct list *it = session->set.active.next; ranges > 0; it = it->next) {
+        struct fetch_part *part = container_of(it, struct fetch_part, active);
+        struct fetch_records *records = part->records;
+        size_t warm, cold;
+
+        if (!records)
+            continue;
+        ranges--;
+        warm = warm_len(part);
+        records->len = warm > 0 ? take_space(&space, part, warm) : 0;
+        d.bytes += (int64_t)records->len;
+        d.throttled_bytes += records->is_throttled ? (int64_t)records->len : 0;
+        cold = warm > 0 ? 0 : take_cold_space(skips_cold ? &later : &space, part);
+        if (cold > 0)
+            fetch_set_warm(&session->set, part, cold);
+        d.has_cold |= cold > 0;
+    }
+    return d;
+}
+
+/* ---- the response ---- */
+
+struct response {
+    struct request *r;
+    const struct fetch_reader *reader;
+    int8_t isolation_level;
+    struct new_leaders leaders;
+    VECTOR(struct FetchResponse_FetchableTopicResponse) topics;
+    const struct fetch_part *first; /* of the last topic */
+};
+
+static void fill_error(struct response *x, const struct fetch_part *part,
+                       struct FetchResponse_PartitionData *out)
+{
+    out->error_code = err_wire(part->err);
+    /* As in Kafka: empty if the partition wasn't read, else null. */
+    out->aborted_transactions.n =
+        part->is_refused || (x->isolation_level != 0 && x->isolation_level != 1) ? 0 : -1;
+    /* A follower needs the offsets to start again. */
+    if (part->err != E_OFFSET_OUT_OF_RANGE || x->reader->replica < 0)
+        out->high_watermark = out->last_stable_offset = out->log_start_offset = -1;
+    if (x->r->version >= 12 &&
+        (part->err == E_NOT_LEADER_OR_FOLLOWER || part->err == E_FENCED_LEADER_EPOCH)) {
+        struct new_leader now = new_leaders_look_up(&x->leaders, &part->id.topic_id, part->id.index);
+
+        out->current_leader.leader_id = now.id;
+        out->current_leader.leader_epoch = now.epoch;
+    }
+}
+
+static void fill_partition(struct response *x, const struct fetch_part *part,
+                           struct FetchResponse_PartitionData *out)
+{
+    out->partition_index = part->id.index;
+    out->high_watermark = part->hw;
+    out->last_stable_offset = part->last_stable;
+    out->log_start_offset = part->log_start;
+    out->aborted_transactions.n = x->isolation_level == 1 ? 0 : -1;
+    out->records = SLICE(""); /* clients before Kafka 2.0 can't read null */
+    if (part->err) {
+        fill_error(x, part, out);
+        return;
+    }
+    out->preferred_read_replica = part->nearest;
+    if (part->diverging.epoch >= 0) {
+        out->diverging_epoch.epoch = part->diverging.epoch;
+        out->diverging_epoch.end_offset = part->diverging.end;
+    }
+}
+
+/* Lists the aborted transactions in the response. The consumer skips their records. */
+static void fill_aborted_transactions(struct request *r, const struct aborted_list *aborted,
+                                      struct FetchResponse_PartitionData *out)
+{
+    PROTO_ARRAY_NEW(&r->arena, FetchResponse_AbortedTransaction, out->aborted_transactions, aborted->n);
+    for (int i = 0; i < aborted->n; i++) {
+        out->aborted_transactions.v[i].producer_id = aborted->v[i].producer_id;
+        out->aborted_transactions.v[i].first_offset = aborted->v[i].first;
+    }
+}
+
+static void fill_records(struct response *x, struct fetch_part *part, struct FetchResponse_PartitionData *out)
+{
+    struct request *r = x->r;
+    const struct fetch_records *records = part->records;
+    const struct part range = {
+        .file = file_ref(records->range.file), .at = records->range.at, .len = records->len};
+
+    out->records = request_attach_range(r, &range);
+    if (records->aborted.n > 0)
+        fill_aborted_transactions(r, &records->aborted, out);
+    net_counts_add_read(net_counts(r->net->net), r->net->image, &part->id.topic_id, records->len,
+                        x->reader->replica >= 0);
+    part->warmed = 0; /* it may be long until the reader asks for them again */
+}
+
+/* Adjacent partitions of the same topic share one topic entry. */
+static void add_to_topic(struct response *x, const struct fetch_part *part,
+                         struct FetchResponse_PartitionData *out)
+{
+    if (!x->first || !fetch_parts_share_topic(x->first, part)) {
+        struct FetchResponse_FetchableTopicResponse *topic = vector_add(&x->r->arena, &x->topics);
+
+        topic->topic = arena_copy(&x->r->arena, part->topic); /* the session may end first */
+        topic->topic_id = part->id.topic_id;
+        topic->partitions.v = out;
+        x->first = part;
+    }
+    x->topics.v[x->topics.n - 1].partitions.n++;
+}
+
+void fetch_build_response(struct request *r, struct fetch_session *session, const struct fetch_reader *reader,
+                          bool has_records)
+{
+    const struct FetchRequest *in = r->in;
+    struct FetchResponse *out = r->out;
+    struct response x = {
+        .r = r, .reader = reader, .isolation_level = in->isolation_level, .leaders = {.request = r}};
+    struct FetchResponse_PartitionData *next =
+        proto_new(&FetchResponse_PartitionData_type, &r->arena, session->set.n_active);
+
+    list_each_safe (it, &session->set.active) {
+        struct fetch_part *part = container_of(it, struct fetch_part, active);
+        bool sends = has_records && part->records && part->records->len > 0;
+
+        if (!fetch_session_must_send(session, part, sends))
+            continue;
+        add_to_topic(&x, part, next);
+        fill_partition(&x, part, next);
+        if (sends)
+            fill_records(&x, part, next);
+        next++;
+    }
+    out->session_id = session->id;
+    out->responses.v = x.topics.v;
+    out->responses.n = x.topics.n;
+    if (r->version >= 16 && x.leaders.n > 0)
+        NEW_LEADERS_FILL(&x.leaders, FetchResponse_NodeEndpoint, out->node_endpoints);
+}

@@ -1,0 +1,488 @@
+#include "broker/api/records/fetch_set.h"
+#include "base/call.h"
+#include "base/check.h"
+#include "broker/storage/store.h"
+
+enum {
+    STEP_PARTS = 500, /* a pass reads this many parts in one callback */
+    LOADS_MAX = 64    /* partitions that the pool prepares for one shard at a time */
+};
+
+struct fetch_shard {
+    struct fetch_set *set;
+    struct fetch_shard *next;
+    struct serving_loop *owner;
+    bool has_wake; /* used at home: the wake is there */
+    struct msg call, wake;
+    /* These travel with the pass. */
+    struct msg *lent_wake;    /* NULL: the owner has it from an earlier pass, or it is on its way home */
+    struct list unread, read; /* struct fetch_part.in_shard */
+    struct list forgotten;
+    struct fetch_found found;
+    bool is_watching;
+    /* Used by the owner. */
+    struct watcher watcher;
+    int holds; /* one for each struct loading, and one while read_next_parts() goes on */
+};
+
+/* A part whose partition isn't ready yet. */
+struct loading {
+    struct msg call;
+    struct fetch_part *part;
+};
+
+struct fetch_job {
+    struct warm_job warm;
+    struct list link; /* in fetch_set.finished_jobs */
+    struct fetch_set *set;
+    struct fetch_part *part; /* NULL: forgotten */
+    int64_t offset;          /* the part's, when the job began */
+    bool is_search;
+};
+
+void fetch_set_mark_unread(struct fetch_part *part)
+{
+    list_remove(&part->in_shard);
+    list_add(&part->shard->unread, &part->in_shard);
+}
+
+/* ---- on a shard's owner ---- */
+
+/* Without a session, watches serve only a fetch that waits. It doesn't if this shard alone has enough. */
+static bool needs_watches(const struct fetch_shard *shard)
+{
+    const struct fetch_set *set = shard->set;
+
+    return set->is_session || (!shard->found.is_urgent && shard->found.bytes < set->reader->min_bytes);
+}
+
+static void free_forgotten_parts(struct fetch_shard *shard)
+{
+    list_each_safe (it, &shard->forgotten) {
+        struct fetch_part *part = container_of(it, struct fetch_part, in_shard);
+
+        list_remove(it);
+        watch_remove(&part->watch);
+        heap_free(shard->set->heap, part);
+    }
+}
+
+static void read_next_parts(struct msg *call);
+
+static void release_pass(struct fetch_shard *shard)
+{
+    if (--shard->holds > 0)
+        return;
+    if (!list_empty(&shard->unread)) { /* it has stopped at LOADS_MAX */
+        shard->holds = 1;
+        read_next_parts(&shard->call);
+        return;
+    }
+    shard->is_watching = needs_watches(shard);
+    if (!shard->is_watching)
+        watcher_clear(&shard->watcher);
+    else if (shard->lent_wake)
+        watcher_wait(&shard->watcher, shard->lent_wake);
+    loop_return(&shard->call);
+}
+
+static enum err find_partition(const struct fetch_part *part, struct partition **out)
+{
+    struct partitions *ps = part->shard->owner->partitions;
+
+    return part->shard->set->reader->may_read_followers ? partition_find_replica(ps, &part->id, out)
+                                                        : partition_find(ps, &part->id, out);
+}
+
+static void load_and_read(struct fetch_part *part);
+
+/* The read and the new watch are in one callback, so no change falls between them. */
+static void read_and_watch(struct fetch_part *part, struct partition *p, enum err err)
+{
+    struct fetch_shard *shard = part->shard;
+    const struct fetch_read read = {.reader = shard->set->reader,
+                                    .owner = shard->owner,
+                                    .partition = p,
+                                    .part = part,
+                                    .found = &shard->found,
+                                    .is_first = shard->set->passes == 1};
+
+    fetch_part_read(&read, err);
+    if (part->err == E_BUSY) { /* the pool rebuilds an index first */
+        load_and_read(part);
+        return;
+    }
+    if (!part->err && needs_watches(shard))
+        watcher_add(&shard->watcher, &part->watch, p, read.reader->kind->watches);
+    list_add(&shard->read, &part->in_shard);
+}
+
+static void on_partition_loaded(struct msg *call)
+{
+    struct loading *loading = container_of(call, struct loading, call);
+    struct fetch_part *part = loading->part;
+    struct partition *p;
+    enum err err = find_partition(part, &p);
+
+    heap_free(part->shard->set->heap, loading);
+    read_and_watch(part, p, err);
+    release_pass(part->shard);
+}
+
+static void load_and_read(struct fetch_part *part)
+{
+    struct fetch_shard *shard = part->shard;
+    struct loading *loading = heap_alloc(shard->set->heap, sizeof(*loading));
+
+    loading->part = part;
+    shard->holds++;
+    partition_prepare(shard->owner->partitions, &part->id, FOR_READING,
+                      call_begin(shard->owner->loop, &loading->call, on_partition_loaded));
+}
+
+/* Spares most reads the lookup in partition_is_ready(). A log that is lent to the pool can still be read at its end, so the creation of
+ * a partition's first files delays no fetch. */
+static bool must_prepare(const struct fetch_part *part, const struct partition *p, enum err err)
+{
+    if (!err && (!log_is_lent(partition_log(p)) || part->offset == log_end(partition_log(p))))
+        return false;
+    return !partition_is_ready(part->shard->owner->partitions, &part->id, FOR_READING);
+}
+
+static void read_part(struct fetch_part *part)
+{
+    struct partition *p;
+    enum err err;
+
+    list_remove(&part->in_shard);
+    watch_remove(&part->watch); /* first, or a follower's acknowledgement would wake its own fetch */
+    if (part->is_refused)
+        return;
+    err = find_partition(part, &p);
+    if (must_prepare(part, p, err))
+        load_and_read(part);
+    else
+        read_and_watch(part, p, err);
+}
+
+static void read_next_parts(struct msg *call)
+{
+    struct fetch_shard *shard = container_of(call, struct fetch_shard, call);
+
+    for (int i = 0; i < STEP_PARTS && shard->holds <= LOADS_MAX && !list_empty(&shard->unread); i++)
+        read_part(list_first(&shard->unread, struct fetch_part, in_shard));
+    if (list_empty(&shard->unread) || shard->holds > LOADS_MAX)
+        release_pass(shard);
+    else
+        loop_post(shard->owner->loop, call, read_next_parts);
+}
+
+static void on_pass_arrived(struct msg *call)
+{
+    struct fetch_shard *shard = container_of(call, struct fetch_shard, call);
+    struct watch *watch;
+
+    free_forgotten_parts(shard);
+    while ((watch = watcher_take_changed(&shard->watcher))) {
+        struct fetch_part *part = container_of(watch, struct fetch_part, watch);
+
+        if (list_empty(&part->in_shard))
+            list_add(&shard->unread, &part->in_shard);
+    }
+    shard->holds = 1;
+    read_next_parts(call);
+}
+
+/* A wake that was posted earlier arrives before this call returns. None is posted later. */
+static void stop_watching(struct msg *call)
+{
+    watcher_clear(&container_of(call, struct fetch_shard, call)->watcher);
+    loop_return(call);
+}
+
+/* ---- events at home ---- */
+
+static void apply_job(struct fetch_job *job)
+{
+    struct fetch_part *part = job->part;
+
+    part->job = NULL;
+    if (part->offset != job->offset || job->warm.err == E_CANCELED)
+        return;
+    if (!job->warm.err && job->is_search) {
+        fetch_set_mark_unread(part);
+    } else if (!job->warm.err) {
+        part->warmed = (uint32_t)job->warm.range.len;
+    } else if (part->records) {
+        part->err = E_KAFKA_STORAGE_ERROR;
+        part->shard->found.is_urgent = true;
+        fetch_part_drop_records(part, job->set->heap, &part->shard->found);
+    }
+}
+
+/* May free the set. */
+static void report_event(struct fetch_set *set)
+{
+    if (set->calls > 0)
+        return;
+    list_each_safe (it, &set->finished_jobs) {
+        struct fetch_job *job = container_of(it, struct fetch_job, link);
+
+        if (job->part)
+            apply_job(job);
+        list_remove(it);
+        heap_free(set->heap, job);
+        set->jobs--;
+    }
+    if (set->on_event)
+        set->on_event(set->arg);
+}
+
+static void on_wake(struct msg *wake)
+{
+    struct fetch_shard *shard = container_of(wake, struct fetch_shard, wake);
+
+    shard->has_wake = true;
+    report_event(shard->set);
+}
+
+static void on_shard_returned(struct msg *call)
+{
+    struct fetch_shard *shard = container_of(call, struct fetch_shard, call);
+
+    list_each_safe (it, &shard->read) {
+        list_remove(it);
+        fetch_set_activate(shard->set, container_of(it, struct fetch_part, in_shard));
+    }
+    shard->set->calls--;
+    report_event(shard->set);
+}
+
+/* ---- parts ---- */
+
+void fetch_set_activate(struct fetch_set *set, struct fetch_part *part)
+{
+    if (!list_empty(&part->active))
+        return;
+    list_add(&set->active, &part->active);
+    set->n_active++;
+}
+
+void fetch_set_deactivate(struct fetch_set *set, struct fetch_part *part)
+{
+    set->n_active -= !list_empty(&part->active);
+    list_remove(&part->active);
+}
+
+void fetch_set_forget(struct fetch_set *set, struct fetch_part *part)
+{
+    fetch_set_deactivate(set, part);
+    if (part->job)
+        part->job->part = NULL;
+    list_remove(&part->in_shard);
+    if (part->shard)
+        list_add(&part->shard->forgotten, &part->in_shard);
+    else
+        heap_free(set->heap, part);
+}
+
+static struct fetch_shard *shard_new(struct fetch_set *set, struct serving_loop *owner)
+{
+    struct fetch_shard *shard = heap_alloc(set->heap, sizeof(*shard));
+
+    shard->set = set;
+    shard->owner = owner;
+    shard->has_wake = true;
+    list_init(&shard->unread);
+    list_init(&shard->read);
+    list_init(&shard->forgotten);
+    watcher_init(&shard->watcher);
+    shard->next = set->shards;
+    set->shards = shard;
+    set->shard_bytes += sizeof(*shard);
+    return shard;
+}
+
+static struct fetch_shard *find_or_add_shard(struct fetch_set *set, struct serving_loop *owner)
+{
+    if (!set->shards)
+        return shard_new(set, owner);
+    if (set->shards->owner == owner)
+        return set->shards;
+    if (!set->by_loop) {
+        size_t bytes = (size_t)owner->node->serving->n * sizeof(*set->by_loop);
+
+        set->by_loop = heap_alloc(set->heap, bytes);
+        set->by_loop[set->shards->owner->index] = set->shards;
+        set->shard_bytes += bytes;
+    }
+    if (!set->by_loop[owner->index])
+        set->by_loop[owner->index] = shard_new(set, owner);
+    return set->by_loop[owner->index];
+}
+
+void fetch_set_place(struct fetch_set *set, struct fetch_part *part, struct serving_loop *owner)
+{
+    if (!part->shard) /* a partition's loop never changes */
+        part->shard = find_or_add_shard(set, owner);
+}
+
+/* ---- a request ---- */
+
+static bool has_work(const struct fetch_shard *shard)
+{
+    return !list_empty(&shard->unread) || !list_empty(&shard->forgotten);
+}
+
+void fetch_set_read(struct fetch_set *set)
+{
+    ASSERT(set->calls == 0);
+    set->passes++;
+    for (struct fetch_shard *shard = set->shards; shard; shard = shard->next) {
+        if (!shard->has_wake && !has_work(shard))
+            continue;
+        shard->lent_wake = shard->has_wake ? call_begin(set->home, &shard->wake, on_wake) : NULL;
+        shard->has_wake = false;
+        set->calls++;
+        loop_call(set->home, shard->owner->loop, &shard->call, on_pass_arrived, on_shard_returned);
+    }
+}
+
+static void make_first_pass(struct msg *msg)
+{
+    struct fetch_set *set = container_of(msg, struct fetch_set, begin);
+
+    set->calls--;
+    fetch_set_read(set);
+    report_event(set);
+}
+
+/* The pass begins behind the wakes that are queued, so that it finds all records that were acknowledged before the request came. */
+void fetch_set_begin(struct fetch_set *set, struct loop *home, const struct fetch_reader *reader,
+                     void (*on_event)(void *arg), void *arg)
+{
+    set->home = home;
+    set->reader = reader;
+    set->on_event = on_event;
+    set->arg = arg;
+    set->passes = 0;
+    atomic_store(&set->is_abandoned, false);
+    set->calls++;
+    loop_post(home, &set->begin, make_first_pass);
+}
+
+void fetch_set_end(struct fetch_set *set)
+{
+    ASSERT(set->calls == 0);
+    list_each (it, &set->active) {
+        struct fetch_part *part = container_of(it, struct fetch_part, active);
+
+        if (part->records)
+            fetch_part_drop_records(part, set->heap, &part->shard->found);
+    }
+    for (struct fetch_shard *shard = set->shards; shard; shard = shard->next) {
+        ASSERT(shard->found.ranges == 0);
+        shard->found.is_urgent = false;
+    }
+    set->reader = NULL;
+    set->on_event = NULL;
+}
+
+bool fetch_set_is_reading(const struct fetch_set *set)
+{
+    return set->calls > 0;
+}
+
+struct fetch_found fetch_set_found(const struct fetch_set *set)
+{
+    struct fetch_found all = {0};
+
+    for (const struct fetch_shard *shard = set->shards; shard; shard = shard->next) {
+        all.bytes += shard->found.bytes;
+        all.ranges += shard->found.ranges;
+        all.searches += shard->found.searches;
+        all.is_urgent |= shard->found.is_urgent;
+    }
+    return all;
+}
+
+bool fetch_set_has_unread(const struct fetch_set *set)
+{
+    for (const struct fetch_shard *shard = set->shards; shard; shard = shard->next)
+        if (has_work(shard))
+            return true;
+    return false;
+}
+
+/* ---- cold ranges ---- */
+
+static void on_range_warmed(struct msg *call)
+{
+    struct fetch_job *job = container_of(call, struct fetch_job, warm.pool.call);
+
+    list_add(&job->set->finished_jobs, &job->link);
+    report_event(job->set);
+}
+
+void fetch_set_warm(struct fetch_set *set, struct fetch_part *part, size_t len)
+{
+    const struct fetch_records *records = part->records;
+    const struct log_range range = {.file = records->range.file, .at = records->range.at, .len = len};
+    struct fetch_job *job;
+
+    if (part->job)
+        return;
+    job = part->job = heap_alloc(set->heap, sizeof(*job));
+    *job = (struct fetch_job){.set = set,
+                              .part = part,
+                              .offset = part->offset,
+                              .warm.canceled = &set->is_abandoned,
+                              .is_search = records->is_search};
+    set->jobs++;
+    store_warm(set->home, records->dir, &range, &job->warm, on_range_warmed);
+}
+
+void fetch_set_abandon_jobs(struct fetch_set *set)
+{
+    atomic_store(&set->is_abandoned, true);
+}
+
+/* ---- beginning and end ---- */
+
+void fetch_set_init(struct fetch_set *set, struct heap *heap, bool is_session)
+{
+    *set = (struct fetch_set){.heap = heap, .is_session = is_session};
+    list_init(&set->active);
+    list_init(&set->finished_jobs);
+}
+
+static void finish_closing(void *arg)
+{
+    struct fetch_set *set = arg;
+
+    if (set->jobs > 0)
+        return;
+    for (struct fetch_shard *shard = set->shards, *next; shard; shard = next) {
+        next = shard->next;
+        free_forgotten_parts(shard);
+        heap_free(set->heap, shard);
+    }
+    heap_free(set->heap, set->by_loop);
+    set->on_closed(set);
+}
+
+void fetch_set_close(struct fetch_set *set, void (*closed)(struct fetch_set *set))
+{
+    ASSERT(set->calls == 0);
+    set->on_closed = closed;
+    set->on_event = finish_closing;
+    set->arg = set;
+    fetch_set_abandon_jobs(set);
+    for (struct fetch_shard *shard = set->shards; shard; shard = shard->next) {
+        if (!shard->is_watching)
+            continue;
+        set->calls++;
+        loop_call(set->home, shard->owner->loop, &shard->call, stop_watching, on_shard_returned);
+    }
+    report_event(set);
+}

@@ -1,0 +1,579 @@
+/* Produce. The sections of this file are the steps of a request, in their order:
+ *
+ * On the request's loop:
+ *  1. produce() finds each partition in the image, and has the batches checked (produce_batches.h). Costly checks run in the pool.
+ *  2. on_batches_checked() sends each serving loop its shard of the request (replica/scatter.h).
+ * On the loops of its partitions:
+ *  3. part_append() appends each batch to its partition's log, which wakes the followers' fetches (replica/watchers.c).
+ *     Each follower appends what it receives and fetches again (replica/fetcher.c).
+ *  4. With log.durable or flush.messages, the shard waits for a flush, which it shares with other appends (storage/flush.h).
+ *  5. With acks=all, each batch waits until the high watermark has passed it (replica/waits.c). The next fetch of a follower
+ *     is its acknowledgement: partition_on_follower_fetch() in replica/isr.c may raise the high watermark.
+ * On the request's loop again:
+ *  6. When all shards are back, respond_to_produce() sends the response.
+ *
+ * Transactions add a detour before step 3. The first batch that a transaction writes to a partition isn't appended until the
+ * transaction's coordinator has confirmed that the partition belongs to the transaction (replica/verification.h). The producer's
+ * later batches wait behind it. */
+#include "base/check.h"
+#include "base/trace.h"
+#include "broker/api/handlers.h"
+#include "broker/api/partition_call.h"
+#include "broker/api/records/new_leaders.h"
+#include "broker/api/records/produce_batches.h"
+#include "broker/api/topic_rules.h"
+#include "broker/coordinator/transaction_check.h"
+#include "broker/replica/partitions.h"
+#include "metadata/quota.h"
+#include "proto_gen.h"
+
+enum { ACKS_ALL = -1 };
+/* Frames below RELEASED_FRAME_MIN are kept until the response. Releasing one below RELEASED_AT_ONCE_MIN doesn't wake the request's loop. */
+enum { RELEASED_FRAME_MIN = 4096, RELEASED_AT_ONCE_MIN = 256 << 10 };
+
+struct produce_part {
+    struct scatter_item item;
+    struct ProduceResponse_PartitionProduceResponse *out;
+    struct produce_batch batch;
+    struct produce_transaction *transaction; /* NULL: not transactional, or verification is off */
+    int64_t last_offset;
+    int32_t leader_epoch; /* in which it was appended */
+    bool must_flush;
+    struct hw_wait hw;
+    struct shard *shard;
+    struct produce_part *next; /* in produce.not_led */
+};
+
+struct produce_transaction {
+    struct verification_wait verify;
+    struct produce_part *part;
+    struct slice topic;
+};
+
+/* The state of one shard. */
+struct produce_shard {
+    struct shard *shard;
+    int pending; /* events until step 3 ends: the end of the pass, the coordinator's response, each unverified batch */
+    bool must_flush;
+    struct msg flushed;
+    struct shard_verification *verification; /* NULL: no batch is to be verified */
+};
+
+/* A shard's part of the verification request to the transaction coordinator. */
+struct shard_verification {
+    struct transaction_check check;
+    struct shard *shard;
+};
+
+struct produce {
+    struct scatter *scatter;
+    struct produce_batches batches;
+    int16_t acks;
+    int32_t timeout_ms;
+    int64_t now_ms;
+    int32_t node_id;
+    enum err refused; /* an error for the whole request */
+    bool failed;
+    struct produce_part *not_led; /* partitions that another broker leads */
+    _Atomic int verifying;        /* shards that may still add partitions to verify */
+    _Atomic(struct transaction_check *) checks;
+    _Atomic int appending; /* shards that still need the frame; 0 at the start: no early release */
+    struct frame_release release;
+};
+
+static void verify_or_append_part(struct shard *shard, struct scatter_item *it);
+static void on_parts_processed(struct shard *shard);
+static void part_verify(struct shard *shard, struct produce_part *part);
+static void on_batches_checked(struct produce_batches *batches);
+static void verifications_prepare(struct request *r, struct scatter *sc);
+static void verification_add(struct produce *s, struct transaction_check *c);
+static void count_down_appends(struct shard *shard);
+static void await_flush(struct shard *shard);
+static void await_replicas(struct shard *shard);
+static void respond_to_produce(struct scatter *sc);
+
+/* Clients of transaction.version 2 leave it to the broker to add partitions to their transactions. */
+static bool broker_adds_partitions(const struct request *r)
+{
+    return r->version >= 12;
+}
+
+static void part_fail(struct produce *s, struct produce_part *p, enum err err)
+{
+    p->out->error_code = err_wire(err);
+    p->out->base_offset = -1;
+    p->out->log_append_time_ms = -1;
+    s->failed = true;
+    if (err == E_NOT_LEADER_OR_FOLLOWER) {
+        p->next = s->not_led;
+        s->not_led = p;
+    }
+}
+
+/* ---- 1. on the request's loop: find the partitions ---- */
+
+/* Checks that all transactional batches have the same producer, and that the client may use the transactional id. */
+static enum err transactions_check(const struct request *r, const struct ProduceRequest *in)
+{
+    struct batch_view first, v;
+    bool any = false;
+
+    for (int32_t i = 0; i < in->topic_data.n; i++)
+        for (int32_t j = 0; j < in->topic_data.v[i].partition_data.n; j++) {
+            if (batch_head(in->topic_data.v[i].partition_data.v[j].records, &v) != E_OK ||
+                !(v.attributes & BATCH_TRANSACTIONAL))
+                continue;
+            if (!any)
+                first = v;
+            any = true;
+            if (v.producer_id != first.producer_id || v.producer_epoch != first.producer_epoch)
+                return E_INVALID_PRODUCER_ID_MAPPING;
+        }
+    if (any &&
+        (!in->transactional_id.p || !authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id)))
+        return E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    return E_OK;
+}
+
+static struct produce_transaction *transaction_new(struct request *r, struct produce_part *p,
+                                                   const struct batch_view *b, struct slice topic)
+{
+    struct produce_transaction *t;
+
+    if (!broker_adds_partitions(r) &&
+        !config_bool(r->net->config, C_transaction_partition_verification_enable))
+        return NULL;
+    t = arena_alloc(&r->arena, sizeof(*t));
+    t->part = p;
+    t->topic = arena_copy(&r->arena, topic);
+    t->verify = (struct verification_wait){.producer_id = b->producer_id,
+                                           .producer_epoch = b->producer_epoch,
+                                           .sequence = b->base_sequence,
+                                           .add = broker_adds_partitions(r)};
+    return t;
+}
+
+/* The image may change before the batch is checked, so this copies what is needed of the topic. */
+static void batch_add(struct request *r, struct produce *s, struct produce_part *p,
+                      const struct image_topic *topic, struct slice records)
+{
+    const struct log_config *log = &topic_rules_get(r->net->rules, r->net, topic)->log;
+    struct batch_view head;
+
+    p->batch = (struct produce_batch){.rules = {.produce_version = r->version,
+                                                .compacted = log->cleanup_compact,
+                                                .internal = topic_is_internal(topic->name),
+                                                .append_time = log->append_time,
+                                                .recompress = log->recompress,
+                                                .codec = log->codec,
+                                                .max_message_bytes = log->max_message_bytes,
+                                                .before_max_ms = log->timestamp_before_max_ms,
+                                                .after_max_ms = log->timestamp_after_max_ms,
+                                                .now_ms = s->now_ms},
+                                      .level = log->codec_level,
+                                      .bytes = records,
+                                      .out = p->out};
+    if (batch_head(records, &head) == E_OK && head.attributes & BATCH_TRANSACTIONAL && head.producer_id >= 0)
+        p->transaction = transaction_new(r, p, &head, topic->name);
+    produce_batches_add(&s->batches, &p->batch);
+}
+
+static enum err part_prepare(struct request *r, struct produce *s, struct named_topic named,
+                             struct produce_part *p, struct slice records)
+{
+    const struct image_topic *topic = named.topic;
+    const struct image_partition *ip = topic ? image_partition(topic, p->item.id.index) : NULL;
+    enum err err;
+
+    if (!topic && r->version >= 13)
+        return E_UNKNOWN_TOPIC_ID;
+    if (!named.allowed)
+        return E_TOPIC_AUTHORIZATION_FAILED;
+    if (!ip)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    if (topic_is_internal(topic->name) && !slice_eq(r->client_id, SLICE("__admin_client")))
+        return E_INVALID_TOPIC_EXCEPTION;
+    if (s->acks < ACKS_ALL || s->acks > 1)
+        return E_INVALID_REQUIRED_ACKS;
+    scatter_set_destination(r, &p->item, topic);
+    err = partition_check_leader(ip, s->node_id);
+    if (!err)
+        batch_add(r, s, p, topic, records);
+    return err;
+}
+
+static void topic_prepare(struct request *r, struct scatter *sc,
+                          const struct ProduceRequest_TopicProduceData *in,
+                          struct ProduceResponse_TopicProduceResponse *out)
+{
+    struct produce *s = sc->state;
+    const struct image_topic *topic = r->version >= 13 ? image_topic_by_id(r->net->image, in->topic_id)
+                                                       : image_topic_by_name(r->net->image, in->name);
+    struct produce_part *parts = arena_alloc(&r->arena, (size_t)in->partition_data.n * sizeof(*parts));
+    struct named_topic named = {.topic = topic};
+
+    if (!s->refused && (topic || r->version < 13))
+        named.allowed = authorize(r, OP_WRITE, RES_TOPIC, topic ? topic->name : in->name);
+    out->name = arena_copy(&r->arena, in->name); /* the frame may be gone before the response */
+    out->topic_id = in->topic_id;
+    PROTO_ARRAY_NEW(&r->arena, ProduceResponse_PartitionProduceResponse, out->partition_responses,
+                    in->partition_data.n);
+    for (int32_t i = 0; i < in->partition_data.n; i++) {
+        struct produce_part *p = &parts[i];
+        enum err err;
+        p->out = &out->partition_responses.v[i];
+        p->out->index = p->item.id.index = in->partition_data.v[i].index;
+        err = s->refused ? s->refused : part_prepare(r, s, named, p, in->partition_data.v[i].records);
+        if (err)
+            part_fail(s, p, err);
+    }
+}
+
+void produce(struct request *r)
+{
+    const struct ProduceRequest *in = r->in;
+    struct ProduceResponse *out = r->out;
+    struct scatter *sc = scatter_new(r, verify_or_append_part, on_parts_processed, respond_to_produce);
+    struct produce *s = arena_alloc(&r->arena, sizeof(*s));
+
+    sc->must_finish = true; /* respond_to_produce() frees the recompressed batches */
+    sc->use = FOR_APPENDING;
+    s->scatter = sc;
+    s->batches.request = r;
+    s->batches.done = on_batches_checked;
+    s->acks = in->acks;
+    s->timeout_ms = in->timeout_ms;
+    s->now_ms = io_wall_ms(r->net->node->io);
+    s->node_id = r->net->node->id;
+    sc->state = s;
+    sc->shard_state_bytes = sizeof(struct produce_shard);
+    request_use_quota(r, QUOTA_PRODUCE, (int64_t)r->frame.len);
+    s->refused = transactions_check(r, in);
+    PROTO_ARRAY_NEW(&r->arena, ProduceResponse_TopicProduceResponse, out->responses, in->topic_data.n);
+    out->responses.n = 0;
+    for (int32_t i = 0; i < in->topic_data.n; i++)
+        if (in->topic_data.v[i].partition_data.n > 0) /* Kafka leaves out the others */
+            topic_prepare(r, sc, &in->topic_data.v[i], &out->responses.v[out->responses.n++]);
+    produce_batches_check(&s->batches);
+}
+
+/* ---- 2. send the shards ---- */
+
+static void on_batches_checked(struct produce_batches *batches)
+{
+    struct produce *s = container_of(batches, struct produce, batches);
+    struct request *r = batches->request;
+    const struct ProduceRequest *in = r->in;
+
+    for (struct produce_batch *b = batches->first; b; b = b->next) {
+        struct produce_part *p = container_of(b, struct produce_part, batch);
+
+        if (b->err)
+            part_fail(s, p, b->err);
+        else
+            scatter_add(s->scatter, &p->item);
+    }
+    scatter_each_shard (shard, s->scatter)
+        ((struct produce_shard *)shard->state)->pending = 1;
+    if (in->transactional_id.p)
+        verifications_prepare(r, s->scatter);
+    if (in->acks == ACKS_ALL && r->frame.len >= RELEASED_FRAME_MIN)
+        s->appending = s->scatter->n_shards;
+    scatter_send(s->scatter);
+}
+
+/* ---- 3. on each serving loop: append ---- */
+
+static void part_append(struct shard *shard, struct produce_part *part)
+{
+    struct partitions *ps = shard->owner->partitions;
+    const struct produce *s = shard->scatter->state;
+    struct produce_shard *state = shard->state;
+    struct log_append a = {.bytes = part->batch.recompressed.p ? part->batch.recompressed : part->batch.bytes,
+                           .origin = LOG_FROM_CLIENT,
+                           .now_ms = s->now_ms};
+    struct partition *p;
+    enum err err = partition_find(ps, &part->item.id, &p);
+
+    if (!err && s->acks == ACKS_ALL && !replication_enough(partition_replication(p)))
+        err = E_NOT_ENOUGH_REPLICAS;
+    if (!err)
+        err = partition_append(ps, p, &a);
+    part->item.err = err;
+    if (err)
+        return;
+    part->must_flush = a.flush_due;
+    state->must_flush |= part->must_flush;
+    part->last_offset = a.last_offset;
+    part->leader_epoch = a.leader_epoch;
+    part->out->base_offset = a.base_offset;
+    part->out->log_append_time_ms = part->batch.rules.append_time ? a.max_timestamp : -1;
+    part->out->log_start_offset = log_start(partition_log(p));
+}
+
+static void verify_or_append_part(struct shard *shard, struct scatter_item *it)
+{
+    struct produce_part *part = container_of(it, struct produce_part, item);
+
+    if (part->transaction)
+        part_verify(shard, part);
+    else
+        part_append(shard, part);
+}
+
+static void on_parts_processed(struct shard *shard)
+{
+    struct produce_shard *state = shard->state;
+
+    if (state->verification) {
+        state->pending += state->verification->check.partitions_n > 0;
+        verification_add(shard->scatter->state, &state->verification->check);
+    }
+    count_down_appends(shard);
+}
+
+/* Decrements produce_shard.pending. At zero, all batches of the shard are appended or refused. */
+static void count_down_appends(struct shard *shard)
+{
+    struct produce_shard *state = shard->state;
+    struct produce *s = shard->scatter->state;
+    struct request *r = shard->scatter->request;
+
+    if (--state->pending > 0)
+        return;
+    for (struct scatter_item *it = shard->first; it; it = it->next)
+        produce_batch_drop(r, &container_of(it, struct produce_part, item)->batch);
+    if (atomic_fetch_sub(&s->appending, 1) == 1) /* the wait for the followers needs no records */
+        request_release_frame(r, &s->release, r->frame.len >= RELEASED_AT_ONCE_MIN);
+    if (state->must_flush)
+        await_flush(shard);
+    else
+        await_replicas(shard);
+}
+
+/* ---- 4. wait for the flush ---- */
+
+/* After a change of the leader epoch, another leader may have overwritten the records. */
+static enum err check_still_leader(const struct partition *p, const struct produce_part *part)
+{
+    const struct replication *r = p ? partition_replication(p) : NULL;
+
+    if (!r)
+        return E_UNKNOWN_TOPIC_OR_PARTITION;
+    return r->role == ROLE_LEADER && r->leader_epoch == part->leader_epoch ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
+}
+
+/* The flush may have failed, so this checks that the batches are on disk. */
+static void on_shard_flushed(struct msg *call)
+{
+    struct shard *shard = container_of(call, struct produce_shard, flushed)->shard;
+
+    for (struct scatter_item *it = shard->first; it; it = it->next) {
+        struct produce_part *part = container_of(it, struct produce_part, item);
+        struct partition *p;
+
+        if (it->err || !part->must_flush)
+            continue;
+        p = partition_find_loaded(shard->owner->partitions, &it->id);
+        it->err = check_still_leader(p, part);
+        if (!it->err && log_synced(partition_log(p)) <= part->last_offset)
+            it->err = E_KAFKA_STORAGE_ERROR;
+    }
+    await_replicas(shard);
+}
+
+static void await_flush(struct shard *shard)
+{
+    struct serving_loop *owner = shard->owner;
+    struct produce_shard *state = shard->state;
+    struct call_group *g = call_group_new(owner->node->heap, owner->loop,
+                                          call_begin(owner->loop, &state->flushed, on_shard_flushed));
+
+    state->shard = shard;
+    for (struct scatter_item *it = shard->first; it; it = it->next) {
+        struct partition *p;
+
+        if (container_of(it, struct produce_part, item)->must_flush &&
+            (p = partition_find_loaded(owner->partitions, &it->id)))
+            partition_flush(owner->partitions, p, call_group_add(g, NULL));
+    }
+    call_group_close(g);
+}
+
+/* ---- 5. wait for the followers ---- */
+
+static void on_part_replicated(struct hw_wait *w, enum err err)
+{
+    struct produce_part *part = container_of(w, struct produce_part, hw);
+
+    part->item.err = err;
+    shard_release(part->shard);
+}
+
+/* Each batch that waits holds the shard. The last release returns it to the request's loop. */
+static void await_replicas(struct shard *shard)
+{
+    struct partitions *ps = shard->owner->partitions;
+    const struct produce *s = shard->scatter->state;
+
+    for (struct scatter_item *it = shard->first; it && s->acks == ACKS_ALL; it = it->next) {
+        struct produce_part *part = container_of(it, struct produce_part, item);
+        struct partition *p = partition_find_loaded(ps, &it->id);
+
+        if (!it->err)
+            it->err = check_still_leader(p, part);
+        if (it->err || part->last_offset < partition_hw(p))
+            continue;
+        shard_hold(shard);
+        part->shard = shard;
+        part->hw.last_offset = part->last_offset;
+        part->hw.deadline = loop_now(shard->owner->loop) + s->timeout_ms * NS_PER_MS;
+        part->hw.done = on_part_replicated;
+        partition_wait_for_hw(ps, p, &part->hw);
+    }
+    shard_release(shard);
+}
+
+/* ---- 6. back on the request's loop: respond ---- */
+
+static void add_new_leaders(struct request *r, const struct produce *s)
+{
+    struct ProduceResponse *out = r->out;
+    struct new_leaders leaders = {.request = r};
+
+    for (struct produce_part *p = s->not_led; p; p = p->next) {
+        struct new_leader now = new_leaders_look_up(&leaders, &p->item.id.topic_id, p->item.id.index);
+
+        p->out->current_leader.leader_id = now.id;
+        p->out->current_leader.leader_epoch = now.epoch;
+    }
+    if (leaders.n > 0)
+        NEW_LEADERS_FILL(&leaders, ProduceResponse_NodeEndpoint, out->node_endpoints);
+}
+
+/* Translates the coordinator's errors for producers. After NOT_ENOUGH_REPLICAS a producer just sends the batch again. */
+static enum err verification_error(const struct request *r, struct produce_part *p)
+{
+    switch (p->item.err) {
+    case E_INVALID_TXN_STATE:
+        p->out->error_message = SLICE("This partition isn't in an open transaction of the producer");
+        return E_INVALID_TXN_STATE;
+    case E_CONCURRENT_TRANSACTIONS:
+        if (broker_adds_partitions(r))
+            return E_CONCURRENT_TRANSACTIONS;
+        break;
+    case E_NETWORK_EXCEPTION:
+    case E_COORDINATOR_LOAD_IN_PROGRESS:
+    case E_COORDINATOR_NOT_AVAILABLE:
+    case E_NOT_COORDINATOR:
+    case E_OPERATION_NOT_ATTEMPTED: /* the coordinator doesn't know another partition of the request */
+        break;
+    default:
+        return p->item.err;
+    }
+    p->out->error_message = SLICE("The transaction's coordinator can't confirm this partition yet");
+    return E_NOT_ENOUGH_REPLICAS;
+}
+
+static void respond_to_produce(struct scatter *sc)
+{
+    struct request *r = sc->request;
+    struct produce *s = sc->state;
+
+    for (struct produce_batch *b = s->batches.first; b; b = b->next)
+        produce_batch_drop(r, b); /* frees a recompressed copy that was never appended */
+    scatter_each (it, sc)
+        if (it->err) {
+            struct produce_part *p = container_of(it, struct produce_part, item);
+            part_fail(s, p, p->transaction ? verification_error(r, p) : it->err);
+        }
+    if (s->not_led && r->version >= 10)
+        add_new_leaders(r, s);
+    if (s->acks != 0)
+        request_respond(r);
+    else if (s->failed)
+        request_abort(r);
+    else
+        request_end_without_response(r);
+}
+
+/* ---- the detour of transactions: partition_verify() ─► transaction_check_start() ─► coordinator ─► step 3 ---- */
+
+static void on_verification_returned(struct transaction_check *c)
+{
+    count_down_appends(container_of(c, struct shard_verification, check)->shard);
+}
+
+/* On the request's loop: allocates the coordinator's requests, one for each shard. */
+static void verifications_prepare(struct request *r, struct scatter *sc)
+{
+    const struct ProduceRequest *in = r->in;
+    struct produce *s = sc->state;
+
+    scatter_each_shard (shard, sc) {
+        struct produce_shard *state = shard->state;
+        const struct produce_transaction *t = NULL;
+        int n = 0;
+
+        for (struct scatter_item *it = shard->first; it; it = it->next)
+            if (container_of(it, struct produce_part, item)->transaction) {
+                t = container_of(it, struct produce_part, item)->transaction;
+                n++;
+            }
+        if (!t)
+            continue;
+        s->verifying++;
+        state->verification = arena_alloc(&r->arena, sizeof(*state->verification));
+        state->verification->shard = shard;
+        state->verification->check = (struct transaction_check){
+            .transactional_id = in->transactional_id,
+            .producer_id = t->verify.producer_id,
+            .producer_epoch = t->verify.producer_epoch,
+            .add = broker_adds_partitions(r),
+            .old_client = r->version < 11,
+            .partitions = arena_alloc(&r->arena, (size_t)n * sizeof(*state->verification->check.partitions)),
+            .owner = shard->owner,
+            .done = on_verification_returned};
+    }
+}
+
+static void on_part_verified(struct verification_wait *w, enum err err)
+{
+    struct produce_part *part = container_of(w, struct produce_transaction, verify)->part;
+
+    part->item.err = err;
+    if (!err)
+        part_append(part->shard, part);
+    count_down_appends(part->shard);
+}
+
+static void part_verify(struct shard *shard, struct produce_part *part)
+{
+    struct partitions *ps = shard->owner->partitions;
+    struct produce_transaction *t = part->transaction;
+    struct produce_shard *state = shard->state;
+    struct transaction_check *c = &state->verification->check;
+    struct partition *p;
+
+    part->item.err = partition_find(ps, &part->item.id, &p);
+    if (part->item.err)
+        return;
+    state->pending++;
+    part->shard = shard;
+    t->verify.done = on_part_verified;
+    if (partition_verify(ps, p, &t->verify))
+        c->partitions[c->partitions_n++] = (struct transaction_check_partition){
+            .topic = t->topic, .id = part->item.id, .verify_id = t->verify.verify_id};
+}
+
+/* Adds a shard's partitions to verify. The last shard sends all of them to the coordinator in one request. */
+static void verification_add(struct produce *s, struct transaction_check *c)
+{
+    if (c->partitions_n > 0) {
+        c->next = atomic_load(&s->checks);
+        while (!atomic_compare_exchange_weak(&s->checks, &c->next, c))
+            ;
+    }
+    if (atomic_fetch_sub(&s->verifying, 1) == 1 && (c = atomic_load(&s->checks)))
+        transaction_check_start(c);
+}

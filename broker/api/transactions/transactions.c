@@ -1,0 +1,371 @@
+/* Handlers of the transaction APIs: InitProducerId with a transactional id, AddPartitionsToTxn, AddOffsetsToTxn,
+ * EndTxn, DescribeTransactions, ListTransactions. They check what the client is authorized for and whether the
+ * partitions exist. The transaction coordinator decides the rest.
+ *
+ * ListTransactions queries every partition of __transaction_state that this broker leads. */
+#include "broker/api/transactions/transactions.h"
+#include "base/regex.h"
+#include "broker/api/cluster.h"
+#include "broker/api/handlers.h"
+#include "broker/api/partition_call.h"
+#include "broker/api/transactions/init_producer_id.h"
+#include "broker/coordinator/calls.h"
+#include "broker/step/java_hash.h"
+#include "broker/transaction/transaction.h"
+#include "proto_gen.h"
+
+/* ---- InitProducerId and EndTxn, which may need a new producer id ---- */
+
+struct producer_change {
+    struct coordinator_call *call;
+    struct producer_id_wait wait;
+};
+
+static void on_producer_id_taken(struct producer_id_wait *w, enum err err, int64_t id)
+{
+    struct producer_change *c = container_of(w, struct producer_change, wait);
+    struct request *r = c->call->calls->from;
+
+    if (err) {
+        transaction_refuse(&c->call->request, err);
+        request_respond(r);
+        return;
+    }
+    c->call->request.new_producer_id = id;
+    coordinator_calls_send(c->call->calls);
+}
+
+static void on_producer_change_returned(struct request *r)
+{
+    struct producer_change *c = r->state;
+
+    if (c->call->request.wants_producer_id) {
+        c->call->request.wants_producer_id = false;
+        c->wait.done = on_producer_id_taken;
+        producer_id_take(r->net->producer_ids, &c->wait);
+        return;
+    }
+    request_respond(r);
+}
+
+/* Sends r->in to the coordinator. If the coordinator needs a new producer id, gets one and sends the request again. */
+static void send_producer_change(struct request *r, struct slice transactional_id)
+{
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, on_producer_change_returned);
+    struct producer_change *c = arena_alloc(&r->arena, sizeof(*c));
+
+    r->state = c;
+    c->call = coordinator_calls_add(calls, transactional_id, r->in, r->out);
+    coordinator_calls_send(calls);
+}
+
+void transactional_producer_init(struct request *r)
+{
+    const struct InitProducerIdRequest *in = r->in;
+
+    send_producer_change(r, in->transactional_id);
+}
+
+/* ---- AddPartitionsToTxn ---- */
+
+static struct named_topic find_and_authorize_topic(const struct request *r, struct slice name)
+{
+    return (struct named_topic){
+        .topic = image_topic_by_name(r->net->image, name),
+        .allowed = r->version >= 4 || (!topic_is_internal(name) && authorize(r, OP_WRITE, RES_TOPIC, name))};
+}
+
+static enum err partition_check(struct named_topic t, int32_t partition)
+{
+    if (!t.allowed)
+        return E_TOPIC_AUTHORIZATION_FAILED;
+    return t.topic && image_partition(t.topic, partition) ? E_OK : E_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
+/* If one partition can't be added, none is. */
+static bool check_all_partitions(struct request *r,
+                                 const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *in,
+                                 struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *out)
+{
+    struct named_topic *topics = arena_alloc(&r->arena, (size_t)in->topics.n * sizeof(*topics));
+    bool ok = true;
+
+    for (int32_t i = 0; i < in->topics.n; i++) {
+        topics[i] = find_and_authorize_topic(r, in->topics.v[i].name);
+        for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++)
+            ok = ok && !partition_check(topics[i], in->topics.v[i].partitions.v[j]);
+    }
+    if (ok)
+        return true;
+    PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnTopicResult, out->topic_results,
+                    in->topics.n);
+    for (int32_t i = 0; i < in->topics.n; i++) {
+        const struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *t = &in->topics.v[i];
+        struct AddPartitionsToTxnResponse_AddPartitionsToTxnTopicResult *to = &out->topic_results.v[i];
+
+        to->name = t->name;
+        PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnPartitionResult,
+                        to->results_by_partition, t->partitions.n);
+        for (int32_t j = 0; j < t->partitions.n; j++) {
+            enum err err = partition_check(topics[i], t->partitions.v[j]);
+            to->results_by_partition.v[j].partition_index = t->partitions.v[j];
+            to->results_by_partition.v[j].partition_error_code =
+                err_wire(err ? err : E_OPERATION_NOT_ATTEMPTED);
+        }
+    }
+    return false;
+}
+
+static void respond_add_partitions(struct request *r)
+{
+    struct AddPartitionsToTxnResponse *out = r->out;
+    const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result = r->state;
+
+    if (r->version < 4) {
+        out->results_by_topic_v3_and_below.v = result->topic_results.v;
+        out->results_by_topic_v3_and_below.n = result->topic_results.n;
+    }
+    request_respond(r);
+}
+
+/* Versions below 4 come from clients, for one transaction. Later versions come from brokers, for several. */
+void add_partitions_to_txn(struct request *r)
+{
+    const struct AddPartitionsToTxnRequest *in = r->in;
+    struct AddPartitionsToTxnResponse *out = r->out;
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
+    struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result;
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, respond_add_partitions);
+
+    if (r->version >= 4) {
+        if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME)) {
+            out->error_code = err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
+            request_respond(r);
+            return;
+        }
+        PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnResponse_AddPartitionsToTxnResult,
+                        out->results_by_transaction, in->transactions.n);
+        for (int32_t i = 0; i < in->transactions.n; i++) {
+            result = &out->results_by_transaction.v[i];
+            result->transactional_id = in->transactions.v[i].transactional_id;
+            if (check_all_partitions(r, &in->transactions.v[i], result))
+                coordinator_calls_add(calls, result->transactional_id, &in->transactions.v[i], result);
+        }
+        coordinator_calls_send(calls);
+        return;
+    }
+    one = proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &r->arena, 1);
+    one->transactional_id = in->v3_and_below_transactional_id;
+    one->producer_id = in->v3_and_below_producer_id;
+    one->producer_epoch = in->v3_and_below_producer_epoch;
+    one->topics.v = in->v3_and_below_topics.v;
+    one->topics.n = in->v3_and_below_topics.n;
+    r->state = result = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
+    if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, one->transactional_id))
+        coordinator_calls_refuse(calls, one, result, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    else if (check_all_partitions(r, one, result))
+        coordinator_calls_add(calls, one->transactional_id, one, result);
+    coordinator_calls_send(calls);
+}
+
+/* ---- AddOffsetsToTxn ---- */
+
+static void respond_add_offsets(struct request *r)
+{
+    struct AddOffsetsToTxnResponse *out = r->out;
+    const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result = r->state;
+
+    out->error_code = result->topic_results.v[0].results_by_partition.v[0].partition_error_code;
+    request_respond(r);
+}
+
+/* Adds the partition of __consumer_offsets in which the group's offsets are stored. */
+void add_offsets_to_txn(struct request *r)
+{
+    const struct AddOffsetsToTxnRequest *in = r->in;
+    struct AddOffsetsToTxnResponse *out = r->out;
+    const struct image_topic *offsets = image_topic_by_name(r->net->image, SLICE(group_coordinator.topic));
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *one;
+    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTopic *topic;
+    struct coordinator_calls *calls;
+    enum err err = E_OK;
+
+    if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id))
+        err = E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
+    else if (!authorize(r, OP_READ, RES_GROUP, in->group_id))
+        err = E_GROUP_AUTHORIZATION_FAILED;
+    if (err) {
+        out->error_code = err_wire(err);
+        request_respond(r);
+        return;
+    }
+    one = proto_new(&AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction_type, &r->arena, 1);
+    one->transactional_id = in->transactional_id;
+    one->producer_id = in->producer_id;
+    one->producer_epoch = in->producer_epoch;
+    PROTO_ARRAY_NEW(&r->arena, AddPartitionsToTxnRequest_AddPartitionsToTxnTopic, one->topics, 1);
+    topic = &one->topics.v[0];
+    topic->name = SLICE(group_coordinator.topic);
+    topic->partitions.v = arena_alloc(&r->arena, sizeof(*topic->partitions.v));
+    topic->partitions.n = 1;
+    topic->partitions.v[0] = key_partition(
+        in->group_id, offsets ? (int32_t)offsets->partitions.count
+                              : (int32_t)config_int(r->net->config, C_offsets_topic_num_partitions));
+    r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
+    calls = coordinator_calls_new(r, &transaction_coordinator, respond_add_offsets);
+    calls->common.api = API_AddPartitionsToTxn;
+    coordinator_calls_add(calls, in->transactional_id, one, r->state);
+    coordinator_calls_send(calls);
+}
+
+/* ---- EndTxn ---- */
+
+void end_txn(struct request *r)
+{
+    const struct EndTxnRequest *in = r->in;
+    struct EndTxnResponse *out = r->out;
+
+    if (!authorize(r, OP_WRITE, RES_TRANSACTIONAL_ID, in->transactional_id)) {
+        out->error_code = err_wire(E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+        request_respond(r);
+        return;
+    }
+    send_producer_change(r, in->transactional_id);
+}
+
+/* ---- DescribeTransactions ---- */
+
+struct described {
+    struct DescribeTransactionsRequest in;
+    struct DescribeTransactionsResponse out;
+};
+
+static void respond_describe_transactions(struct request *r)
+{
+    const struct DescribeTransactionsRequest *in = r->in;
+    struct DescribeTransactionsResponse *out = r->out;
+    const struct described *d = r->state;
+
+    PROTO_ARRAY_NEW(&r->arena, DescribeTransactionsResponse_TransactionState, out->transaction_states,
+                    in->transactional_ids.n);
+    for (int32_t i = 0; i < in->transactional_ids.n; i++) {
+        struct DescribeTransactionsResponse_TransactionState *t = &out->transaction_states.v[i];
+        int32_t visible = 0;
+
+        *t = d[i].out.transaction_states.v[0];
+        for (int32_t j = 0; j < t->topics.n; j++)
+            if (authorize(r, OP_DESCRIBE, RES_TOPIC, t->topics.v[j].topic))
+                t->topics.v[visible++] = t->topics.v[j];
+        t->topics.n = visible;
+    }
+    request_respond(r);
+}
+
+void describe_transactions(struct request *r)
+{
+    const struct DescribeTransactionsRequest *in = r->in;
+    struct described *d = arena_alloc(&r->arena, (size_t)in->transactional_ids.n * sizeof(*d));
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, respond_describe_transactions);
+
+    r->state = d;
+    for (int32_t i = 0; i < in->transactional_ids.n; i++) {
+        d[i].in.transactional_ids.v = &in->transactional_ids.v[i];
+        d[i].in.transactional_ids.n = 1;
+        proto_defaults(&DescribeTransactionsResponse_type, &d[i].out);
+        if (authorize(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, in->transactional_ids.v[i]))
+            coordinator_calls_add(calls, in->transactional_ids.v[i], &d[i].in, &d[i].out);
+        else
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, E_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
+    }
+    coordinator_calls_send(calls);
+}
+
+/* ---- ListTransactions ---- */
+
+enum { IDS_PER_STEP = 1000 };
+
+/* Removes the ids from the response that the client may not describe or that don't match the request's pattern. */
+struct list_filter {
+    struct msg step;
+    struct request *request;
+    struct regex *regex; /* NULL: there is no pattern */
+    struct regex_matcher *matcher;
+    int32_t next; /* in the response */
+    int32_t kept;
+};
+
+static void filter_next_ids(struct msg *msg)
+{
+    struct list_filter *f = container_of(msg, struct list_filter, step);
+    struct request *r = f->request;
+    struct ListTransactionsResponse *out = r->out;
+
+    for (int i = 0; f->next < out->transaction_states.n && !regex_gave_up(f->matcher); i++, f->next++) {
+        struct slice id = out->transaction_states.v[f->next].transactional_id;
+
+        if (i == IDS_PER_STEP || regex_should_pause(f->matcher)) {
+            loop_post(r->net->loop, &f->step, filter_next_ids);
+            return;
+        }
+        if (may(r, OP_DESCRIBE, RES_TRANSACTIONAL_ID, id) &&
+            (!f->regex || regex_matches(f->matcher, f->regex, id)))
+            out->transaction_states.v[f->kept++] = out->transaction_states.v[f->next];
+    }
+    if (regex_gave_up(f->matcher))
+        out->error_code = err_wire(E_INVALID_REGULAR_EXPRESSION);
+    out->transaction_states.n = out->error_code ? 0 : f->kept;
+    regex_matcher_drop(f->matcher);
+    regex_drop(f->regex);
+    request_respond(r);
+}
+
+static void list_filter_start(struct request *r)
+{
+    struct slice pattern = ((const struct ListTransactionsRequest *)r->in)->transactional_id_pattern;
+    struct ListTransactionsResponse *out = r->out;
+    struct list_filter *f = arena_alloc(&r->arena, sizeof(*f));
+    struct heap *heap = r->net->node->heap;
+
+    *f = (struct list_filter){.request = r, .matcher = regex_matcher_new(heap)};
+    if (pattern.len > 0 && regex_new(heap, pattern, REGEX_RE2, &f->regex))
+        out->error_code = err_wire(E_INVALID_REGULAR_EXPRESSION);
+    if (out->error_code)
+        out->transaction_states.n = 0;
+    filter_next_ids(&f->step);
+}
+
+static void merge_listed_transactions(struct request *r)
+{
+    struct ListTransactionsResponse *out = r->out;
+    const struct coordinator_calls *calls = r->state;
+    int32_t n = 0;
+
+    coordinator_calls_each(call, calls) n +=
+        ((const struct ListTransactionsResponse *)call->request.out)->transaction_states.n;
+    PROTO_ARRAY_NEW(&r->arena, ListTransactionsResponse_TransactionState, out->transaction_states, n);
+    n = 0;
+    coordinator_calls_each(call, calls)
+    {
+        const struct ListTransactionsResponse *part = call->request.out;
+
+        if (part->error_code && part->error_code != err_wire(E_NOT_COORDINATOR))
+            out->error_code = part->error_code;
+        for (int32_t i = 0; i < part->transaction_states.n; i++)
+            out->transaction_states.v[n++] = part->transaction_states.v[i];
+    }
+    list_filter_start(r);
+}
+
+void list_transactions(struct request *r)
+{
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &transaction_coordinator, merge_listed_transactions);
+
+    r->in = transactions_list_prepare(r->in, r->out, &r->arena);
+    r->state = calls;
+    coordinator_calls_add_all(calls, r->in);
+    coordinator_calls_send(calls);
+}

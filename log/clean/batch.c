@@ -1,0 +1,248 @@
+#include "log/clean/batch.h"
+
+enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
+                         const struct batch_view *v, int64_t from, size_t record_max, int64_t *end)
+{
+    struct record_iter it;
+    struct record r;
+    enum err err;
+
+    *end = v->last_offset + 1;
+    if (v->attributes & BATCH_CONTROL)
+        return E_OK;
+    record_iter_open(&it, h, codecs, v, record_max);
+    while (!(err = record_next(&it, &r)))
+        if (r.key.p && r.offset >= from && r.offset < *end && !clean_map_put(m, r.key, r.offset)) {
+            *end = r.offset;
+            break;
+        }
+    record_iter_close(&it);
+    return err == E_EOF ? E_OK : err;
+}
+
+static bool has_delete_horizon_passed(const struct clean_rules *rules, const struct batch_view *v)
+{
+    return v->attributes & BATCH_DELETE_HORIZON && rules->now_ms >= v->base_timestamp;
+}
+
+static bool record_is_kept(const struct clean_rules *rules, const struct batch_view *v,
+                           const struct record *r)
+{
+    if (v->attributes & BATCH_CONTROL || r->offset >= rules->map_end)
+        return true;
+    if (!r->key.p || r->offset < clean_map_get(rules->map, r->key))
+        return false;
+    return r->value.p || !has_delete_horizon_passed(rules, v);
+}
+
+struct survey {
+    int32_t stay;
+    bool tombstones; /* a kept record is a tombstone, and the map covers the whole batch */
+};
+
+static enum err count_kept_records(const struct clean_rules *rules, const struct batch_view *v,
+                                   struct survey *s)
+{
+    struct record_iter it;
+    struct record r;
+    enum err err;
+
+    *s = (struct survey){.stay = 0};
+    record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
+    while (!(err = record_next(&it, &r)))
+        if (record_is_kept(rules, v, &r)) {
+            s->stay++;
+            s->tombstones |= !r.value.p && v->last_offset < rules->map_end;
+        }
+    record_iter_close(&it);
+    return err == E_EOF ? E_OK : err;
+}
+
+/* Copies the header fields that compaction never changes into a batch spec. */
+static void copy_header_to_spec(const struct batch_view *v, struct batch_spec *s)
+{
+    batch_spec_init(s);
+    s->base_offset = v->base_offset;
+    s->producer_id = v->producer_id;
+    s->leader_epoch = v->leader_epoch;
+    s->base_sequence = v->base_sequence;
+    s->last_offset_delta = v->last_offset_delta;
+    s->producer_epoch = v->producer_epoch;
+    s->attributes = v->attributes & (BATCH_APPEND_TIME | BATCH_TRANSACTIONAL | BATCH_CONTROL);
+    s->sparse = true;
+    s->max_timestamp = v->max_timestamp;
+}
+
+static enum err write_kept_records(const struct clean_rules *rules, const struct batch_view *v,
+                                   const struct survey *s, struct bytes *out)
+{
+    struct batch_spec spec;
+    struct batch_builder builder;
+    struct record_iter it;
+    struct record r;
+    enum err err;
+
+    copy_header_to_spec(v, &spec);
+    spec.codec = batch_codec(v);
+    if (v->attributes & BATCH_DELETE_HORIZON)
+        spec.delete_horizon = v->base_timestamp;
+    else if (s->tombstones &&
+             __builtin_add_overflow(rules->now_ms, rules->delete_retention_ms, &spec.delete_horizon))
+        spec.delete_horizon = INT64_MAX;
+    batch_builder_open(&builder, &spec, out);
+    record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
+    while (!(err = record_next(&it, &r)))
+        if (record_is_kept(rules, v, &r))
+            batch_builder_copy(&builder, &r);
+    record_iter_close(&it);
+    if (err != E_EOF) {
+        batch_builder_cancel(&builder);
+        return err;
+    }
+    batch_builder_close(&builder, rules->codecs);
+    return E_OK;
+}
+
+static bool must_keep_header(const struct clean_rules *rules, const struct batch_view *v)
+{
+    if (v->last_offset + 1 >= rules->upto)
+        return true;
+    return v->producer_id >= 0 && producers_need_batch(rules->producers, v->producer_id, v->producer_epoch,
+                                                       v->last_offset, v->attributes & BATCH_CONTROL);
+}
+
+/* Compacts a transaction marker. If the producer state depends on the marker, its record is kept, so that its epochs stay known. */
+static enum err compact_marker(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
+                               struct bytes *out, int32_t *records)
+{
+    const struct survey horizon = {.stay = v->count, .tombstones = true};
+    bool removed =
+        obsolete && (v->count == 0 || has_delete_horizon_passed(rules, v)) && !must_keep_header(rules, v);
+
+    if (obsolete && v->count > 0 && !(v->attributes & BATCH_DELETE_HORIZON))
+        return write_kept_records(rules, v, &horizon, out);
+    if (removed)
+        *records = 0;
+    else
+        bytes_add(out, v->p, v->len);
+    return E_OK;
+}
+
+enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
+                     struct bytes *out, int32_t *records)
+{
+    struct survey s = {.stay = 0};
+    enum err err = E_OK;
+
+    *records = v->count;
+    if (v->attributes & BATCH_CONTROL)
+        return compact_marker(rules, v, obsolete, out, records);
+    if (!obsolete && v->base_offset >= rules->map_end) {
+        bytes_add(out, v->p, v->len);
+        return E_OK;
+    }
+    if (!obsolete)
+        err = count_kept_records(rules, v, &s);
+    if (err)
+        return err;
+    *records = s.stay;
+    if (s.stay == 0) {
+        struct batch_spec empty;
+        copy_header_to_spec(v, &empty);
+        if (must_keep_header(rules, v))
+            batch_build(NULL, &empty, out);
+        return E_OK;
+    }
+    if (s.stay == v->count && (!s.tombstones || v->attributes & BATCH_DELETE_HORIZON)) {
+        bytes_add(out, v->p, v->len);
+        return E_OK;
+    }
+    return write_kept_records(rules, v, &s, out);
+}
+
+/* ---- two copies of a batch ---- */
+
+struct cursor {
+    struct record_iter it;
+    struct record record; /* its offset is INT64_MAX after the last one */
+};
+
+static enum err cursor_advance(struct cursor *c)
+{
+    enum err err = record_next(&c->it, &c->record);
+
+    if (err)
+        c->record.offset = INT64_MAX;
+    return err == E_EOF ? E_OK : err;
+}
+
+/* Sets *differs unless the result has exactly the records of `a`. */
+static enum err merge_records(struct cursor *a, struct cursor *b, struct batch_builder *builder,
+                              bool *differs)
+{
+    enum err err = cursor_advance(a);
+
+    if (!err)
+        err = cursor_advance(b);
+    while (!err && (a->record.offset < INT64_MAX || b->record.offset < INT64_MAX)) {
+        bool in_a = a->record.offset <= b->record.offset, in_b = b->record.offset <= a->record.offset;
+        const struct record *r = in_a ? &a->record : &b->record;
+        bool stays = (in_a && in_b) || !r->value.p;
+
+        if (stays)
+            batch_builder_copy(builder, r);
+        *differs |= stays != in_a;
+        if (in_a)
+            err = cursor_advance(a);
+        if (in_b && !err)
+            err = cursor_advance(b);
+    }
+    return err;
+}
+
+static struct batch_view without_records(const struct batch_view *v)
+{
+    struct batch_view empty = *v;
+
+    empty.count = 0;
+    empty.len = BATCH_HEAD;
+    empty.attributes &= (uint16_t)~BATCH_CODEC;
+    return empty;
+}
+
+enum err clean_batch_merge(struct heap *h, struct codec_cache *const codecs[2], const struct batch_view *own,
+                           const struct batch_view *other, struct bytes *out)
+{
+    const struct batch_view *fuller = !own || (other && other->count > own->count) ? other : own;
+    const struct batch_view none = without_records(fuller);
+    struct batch_spec spec;
+    struct batch_builder builder;
+    struct cursor a, b;
+    bool differs = false;
+    enum err err;
+
+    if (fuller->attributes & BATCH_CONTROL ||
+        (own && other && own->crc == other->crc && own->len == other->len)) {
+        bytes_add(out, fuller->p, fuller->len);
+        return E_OK;
+    }
+    copy_header_to_spec(fuller, &spec);
+    spec.codec = batch_codec(fuller);
+    batch_builder_open(&builder, &spec, out);
+    record_iter_open(&a.it, h, codecs[0], own ? own : &none, CLEAN_RECORD_MAX);
+    record_iter_open(&b.it, h, codecs[1], other ? other : &none, CLEAN_RECORD_MAX);
+    err = merge_records(&a, &b, &builder, &differs);
+    record_iter_close(&a.it);
+    record_iter_close(&b.it);
+    if (!err && differs && builder.count > 0) {
+        batch_builder_close(&builder, codecs[0]);
+        return E_OK;
+    }
+    batch_builder_cancel(&builder);
+    spec.codec = CODEC_NONE;
+    if (!err && differs && other)
+        batch_build(NULL, &spec, out);
+    else if (!err && !differs && own)
+        bytes_add(out, own->p, own->len);
+    return err;
+}

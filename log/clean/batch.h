@@ -1,0 +1,48 @@
+/* Decides which records of a batch stay after compaction, and rewrites the batch. The rules are Kafka's:
+ *
+ *  - Only the part of the log whose keys are in the map (clean/map.h) is cleaned. Later records stay.
+ *  - A record stays if the cleaned part has no later record with the same key. A record without a key is
+ *    deleted.
+ *  - A tombstone (a record without a value) stays until the delete horizon of its batch. The horizon is set
+ *    when a batch with a tombstone is first cleaned: to now + delete.retention.ms. It is stored in the batch
+ *    itself. So a reader that starts from the beginning has that much time to see the tombstone.
+ *  - A batch without records is deleted. But its header stays if it has the last sequence of a live producer or
+ *    the last offset of the new segment. So there is never a gap between two segments, unless a power cut took files.
+ *  - Records that stay keep their offset, timestamp and sequence. The batch keeps its first and last offset,
+ *    its producer and its codec.
+ *  - Records of aborted transactions are deleted. The marker of a transaction gets a delete horizon when no
+ *    batch of the transaction is left in front of it (clean/txns.h). The marker stays until that horizon.
+ *
+ * Loop:   any, but one at a time. No file is read or written here.
+ * Memory: a batch that loses records is held uncompressed while it is rewritten. Headers are copied as bytes. */
+#pragma once
+#include "log/clean/map.h"
+#include "log/producers.h"
+#include "proto/batch.h"
+
+enum { CLEAN_RECORD_MAX = 256 << 20 }; /* one record, uncompressed */
+
+struct clean_rules {
+    struct heap *heap;
+    struct codec_cache *codecs;
+    const struct clean_map *map;
+    const struct producers *producers;
+    int64_t map_end; /* the map covers the dirty offsets below this one */
+    int64_t upto;    /* where the new segment ends */
+    int64_t now_ms;
+    int64_t delete_retention_ms;
+    size_t record_max; /* a record that is larger when uncompressed gives E_NOMEM */
+};
+
+/* Appends the compacted batch to `out`, and sets *records to the number kept. `obsolete` is from clean_txns_visit(): the batch is aborted
+ * data, or a marker that is no longer needed. */
+enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
+                     struct bytes *out, int32_t *records);
+/* Adds the batch's keys from offset `from` on to the map. Sets *end to the offset after the batch, or to that of the first key that didn't
+ * fit. */
+enum err clean_batch_map(struct clean_map *m, struct heap *h, struct codec_cache *codecs,
+                         const struct batch_view *v, int64_t from, size_t record_max, int64_t *end);
+/* Appends what two compacted copies of one batch come to together: the values that both have, and the tombstones and markers that either
+ * has. One copy may be NULL, if compaction has removed it. If neither is, at least the header stays. */
+enum err clean_batch_merge(struct heap *h, struct codec_cache *const codecs[2], const struct batch_view *own,
+                           const struct batch_view *other, struct bytes *out);

@@ -1,0 +1,250 @@
+#include "log/clean/swap.h"
+#include "base/check.h"
+#include "log/log_internal.h"
+#include "log/snapshot_files.h"
+#include "log/whole_file.h"
+#include <stdio.h>
+
+enum { NAME_MAX_ = 64 };
+
+static enum err remove_temporary_files(const struct segment *s)
+{
+    struct io *io = s->log->env->io;
+    struct heap *h = s->log->env->heap;
+    enum err err = E_OK;
+
+    for (int kind = 0; kind < SEGMENT_FILES; kind++)
+        for (int swapped = 0; swapped < 2; swapped++) {
+            char *path = segment_path(s, (enum segment_file)kind, swapped ? ".swap" : ".cleaned");
+            enum err one = path_remove(io, path);
+            if (one && one != E_NOENT && !err)
+                err = one;
+            heap_free(h, path);
+        }
+    return err;
+}
+
+enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh)
+{
+    *fresh = segment_new(log, base, ".cleaned");
+    enum err err = remove_temporary_files(*fresh);
+    if (err) {
+        segment_free(*fresh);
+        *fresh = NULL;
+    }
+    return err;
+}
+
+void clean_swap_discard(struct segment *fresh)
+{
+    struct log *log = fresh->log;
+    enum err err;
+
+    segment_files_close(fresh);
+    err = remove_temporary_files(fresh);
+    if (err && fresh->finished) /* the next startup would swap it in; it only deletes .cleaned files */
+        log_dir_fail(log->env, log->dir, err, "undoing a compaction");
+    segment_free(fresh);
+}
+
+/* The .log file is created even if it is empty, because recovery looks for it. */
+enum err clean_swap_seal(struct segment *fresh)
+{
+    struct file *f;
+    enum err err = segment_file(fresh, SEGMENT_LOG, &f);
+
+    if (!err)
+        err = segment_finish(fresh);
+    if (!err)
+        err = segment_sync(fresh);
+    if (!err)
+        err = segment_rename(fresh, ".swap");
+    return err ? err : log_names_sync(fresh->log);
+}
+
+/* Drops the old segments, and the producer snapshots that were taken at their bases. */
+static enum err drop_replaced_segments(struct log *log, struct segment *const *old, uint32_t n)
+{
+    char *path = log_path(log);
+    enum err err = E_OK;
+
+    for (uint32_t i = 0; i < n; i++) {
+        if (!err && i > 0)
+            err = snapshot_remove(log->env->io, path, old[i]->base);
+        if (!err)
+            err = log_segment_drop(log, old[i], log->env->now_ms);
+        if (err) /* the next startup finishes the swap and deletes the remaining files */
+            segment_free(old[i]);
+    }
+    heap_free(log->env->heap, path);
+    return err;
+}
+
+enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct segment *fresh)
+{
+    enum err err;
+
+    ASSERT(first + n < log->segments_n && (n == 0 || log->segments[first]->base == fresh->base));
+    err = drop_replaced_segments(log, log->segments + first, n);
+    log_segments_splice(log, first, n, &fresh, 1);
+    if (!err)
+        err = log_names_sync(log);
+    if (!err)
+        err = segment_rename(fresh, "");
+    if (!err)
+        err = log_names_sync(log);
+    if (err)
+        log_dir_fail(log->env, log->dir, err, "replacing compacted segments");
+    return err;
+}
+
+/* ---- recovery at startup ---- */
+
+struct names {
+    struct arena arena;
+    VECTOR(char *);
+};
+
+static bool parse_base_offset(const char *name, int64_t *base)
+{
+    uint64_t v = 0;
+
+    for (int i = 0; i < BASE_DIGITS; i++) {
+        if (name[i] < '0' || name[i] > '9' || v > (INT64_MAX - 9) / 10)
+            return false;
+        v = v * 10 + (uint64_t)(name[i] - '0');
+    }
+    *base = (int64_t)v;
+    return name[BASE_DIGITS] == '.';
+}
+
+static bool ends_with(const char *name, const char *end)
+{
+    size_t len = strlen(name), end_len = strlen(end);
+    return len >= end_len && strcmp(name + len - end_len, end) == 0;
+}
+
+static void collect_file_name(void *arg, const char *name, bool is_dir)
+{
+    struct names *l = arg;
+    int64_t base;
+
+    if (is_dir || !parse_base_offset(name, &base) || strlen(name) >= NAME_MAX_)
+        return;
+    *vector_add(&l->arena, l) = arena_str(&l->arena, SLICE(name));
+}
+
+static enum err remove_file_if_exists(struct io *io, const char *dir, const char *name)
+{
+    char *path = path_join(io_heap(io), dir, name);
+    enum err err = path_remove(io, path);
+
+    heap_free(io_heap(io), path);
+    return err == E_NOENT ? E_OK : err;
+}
+
+/* Removes ".swap" from a file's name. A missing file is no error. */
+static enum err remove_swap_suffix(struct io *io, const char *dir, const char *name)
+{
+    struct heap *h = io_heap(io);
+    char plain[NAME_MAX_];
+
+    (void)snprintf(plain, sizeof(plain), "%.*s", (int)(strlen(name) - strlen(".swap")), name);
+    char *from = path_join(h, dir, name), *to = path_join(h, dir, plain);
+    enum err err = path_move(io, from, to);
+    heap_free(h, from);
+    heap_free(h, to);
+    return err == E_NOENT ? E_OK : err;
+}
+
+/* The offset after the segment's last batch, or after the last valid one if it was damaged since. */
+static enum err read_swap_end_offset(struct io *io, const char *dir, const char *name, int64_t base,
+                                     int64_t *end)
+{
+    uint8_t head[BATCH_HEAD];
+    struct batch_view v;
+    struct file *f;
+    size_t got;
+    int64_t size;
+    char *path = path_join(io_heap(io), dir, name);
+    enum err err = file_open(io, path, 0, &f);
+
+    *end = base;
+    heap_free(io_heap(io), path);
+    if (err)
+        return err;
+    err = file_size(f, &size);
+    for (int64_t at = 0; at < size && !err; at += (int64_t)v.len) {
+        err = file_read(f, at, head, sizeof(head), &got);
+        if (!err && batch_head(slice_of(head, got), &v))
+            break;
+        if (!err)
+            *end = v.last_offset + 1;
+    }
+    file_unref(f);
+    return err;
+}
+
+static bool is_segment_file(const char *name)
+{
+    return ends_with(name, ".log") || ends_with(name, "index");
+}
+
+/* Finishes one swap. The .log is renamed last, so that the next startup repeats the swap if this one is interrupted. */
+static enum err finish_swap(struct io *io, const char *dir, const struct names *l, const char *swap)
+{
+    int64_t base, end, at;
+    enum err err = E_OK;
+
+    if (!parse_base_offset(swap, &base))
+        return E_MALFORMED;
+    err = read_swap_end_offset(io, dir, swap, base, &end);
+    for (int i = 0; i < l->n && !err; i++)
+        if (is_segment_file(l->v[i]) && parse_base_offset(l->v[i], &at) &&
+            (at == base || (at > base && at < end)))
+            err = remove_file_if_exists(io, dir, l->v[i]);
+    if (!err)
+        err = dir_sync(io, dir);
+    for (int i = 0; i < l->n && !err; i++)
+        if (ends_with(l->v[i], "index.swap") && parse_base_offset(l->v[i], &at) && at == base)
+            err = remove_swap_suffix(io, dir, l->v[i]);
+    return err ? err : remove_swap_suffix(io, dir, swap);
+}
+
+/* Removes indexes that still end in ".swap" though their .log doesn't, because of a crash in between. They are
+ * rebuilt. */
+static enum err remove_orphan_indexes(struct io *io, const char *dir, const struct names *l)
+{
+    enum err err = E_OK;
+
+    for (int i = 0; i < l->n && !err; i++)
+        if (ends_with(l->v[i], "index.swap"))
+            err = remove_file_if_exists(io, dir, l->v[i]);
+    return err;
+}
+
+enum err clean_swap_recover(struct io *io, const char *path)
+{
+    struct names l = {0};
+    bool found = false;
+    enum err err;
+
+    arena_init(&l.arena, io_heap(io), SIZE_MAX);
+    err = dir_list(io, path, collect_file_name, &l);
+    for (int i = 0; i < l.n && !err; i++)
+        if (ends_with(l.v[i], ".cleaned")) {
+            err = remove_file_if_exists(io, path, l.v[i]);
+            found = true;
+        }
+    for (int i = 0; i < l.n && !err; i++)
+        if (ends_with(l.v[i], ".log.swap")) {
+            err = finish_swap(io, path, &l, l.v[i]);
+            found = true;
+        }
+    if (!err)
+        err = remove_orphan_indexes(io, path, &l);
+    if (!err && found)
+        err = dir_sync(io, path);
+    arena_drop(&l.arena);
+    return err;
+}

@@ -1,0 +1,74 @@
+#include "log/clean/txns.h"
+#include <stdlib.h>
+
+void clean_txns_init(struct clean_txns *t, struct heap *h)
+{
+    *t = (struct clean_txns){.aborted.heap = h};
+}
+
+void clean_txns_drop(struct clean_txns *t)
+{
+    vector_drop(t->aborted.heap, &t->aborted);
+    vector_drop(t->aborted.heap, &t->open);
+}
+
+static int compare_producer_and_offset(const void *a, const void *b)
+{
+    const struct aborted *x = a, *y = b;
+
+    if (x->producer_id != y->producer_id)
+        return x->producer_id < y->producer_id ? -1 : 1;
+    return (x->first > y->first) - (x->first < y->first);
+}
+
+void clean_txns_sort(struct clean_txns *t)
+{
+    if (t->aborted.n > 1)
+        qsort(t->aborted.v, (size_t)t->aborted.n, sizeof(*t->aborted.v), compare_producer_and_offset);
+}
+
+bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *v)
+{
+    const struct aborted batch = {.producer_id = v->producer_id, .first = v->base_offset};
+    int low = 0, high = t->aborted.n;
+
+    if (!(v->attributes & BATCH_TRANSACTIONAL) || v->attributes & BATCH_CONTROL)
+        return false;
+    while (low < high) { /* find the last transaction that begins at or before the batch */
+        int mid = low + (high - low) / 2;
+
+        if (compare_producer_and_offset(&t->aborted.v[mid], &batch) <= 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low > 0 && t->aborted.v[low - 1].producer_id == v->producer_id &&
+           t->aborted.v[low - 1].last > v->base_offset;
+}
+
+static int find_open_transaction(const struct clean_txns *t, int64_t producer_id)
+{
+    int i = 0;
+
+    while (i < t->open.n && t->open.v[i] != producer_id)
+        i++;
+    return i;
+}
+
+bool clean_txns_visit(struct clean_txns *t, const struct batch_view *v)
+{
+    int at;
+
+    if (!(v->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) || v->producer_id < 0)
+        return false;
+    at = find_open_transaction(t, v->producer_id);
+    if (v->attributes & BATCH_CONTROL) {
+        if (at == t->open.n)
+            return true;
+        t->open.v[at] = t->open.v[--t->open.n];
+        return false;
+    }
+    if (at == t->open.n)
+        *vector_add(t->aborted.heap, &t->open) = v->producer_id;
+    return clean_txns_is_aborted(t, v);
+}

@@ -1,0 +1,280 @@
+#include "log/damage/scrub.h"
+#include "log/aborted.h"
+#include "log/log_internal.h"
+
+enum { SCRUB_AHEAD = 256 << 10 };
+
+/* An abort marker, and what the stretch shows of its transaction. */
+struct abort {
+    struct aborted row; /* first is -1 if the stretch has none of its records */
+    bool complete;      /* the stretch also has the producer's marker before it */
+};
+
+/* A walk over a stretch. The rows of the indexes are read along with the batches. */
+struct stretch {
+    struct segment *s;
+    struct segment_walk walk;
+    int64_t first; /* offset */
+    bool active;
+    uint32_t index_i, time_i; /* the next rows */
+    int64_t indexed_at;       /* position of the last batch that had a row */
+    struct producers producers;
+    VECTOR(struct abort) aborts;
+    bool damaged;
+};
+
+/* ---- .index and .timeindex; E_MALFORMED: a row is wrong or missing ---- */
+
+static enum err check_index_row(struct stretch *x, const struct batch_view *v, int64_t at)
+{
+    struct index_row row = {.offset = INT64_MAX, .at = INT64_MAX};
+    enum err err = x->index_i < x->s->index_n ? index_get(x->s, x->index_i, &row) : E_OK;
+
+    if (err)
+        return err;
+    if (row.offset > v->last_offset && row.at > at)
+        return !x->active && at - x->indexed_at > segment_sparse_bytes(x->s) ? E_MALFORMED : E_OK;
+    x->index_i++;
+    x->indexed_at = at;
+    return row.offset == v->last_offset && row.at == at ? E_OK : E_MALFORMED;
+}
+
+/* A row has the timestamp of its batch, and no batch before it has a larger one. */
+static enum err check_time_row(struct stretch *x, const struct batch_view *v)
+{
+    struct time_row row = {.timestamp = INT64_MAX, .offset = INT64_MAX};
+    enum err err = x->time_i < x->s->time_n ? time_get(x->s, x->time_i, &row) : E_OK;
+
+    if (err)
+        return err;
+    if (row.offset > v->last_offset)
+        return row.timestamp >= v->max_timestamp ? E_OK : E_MALFORMED;
+    x->time_i++;
+    return row.offset >= v->base_offset && row.timestamp == v->max_timestamp ? E_OK : E_MALFORMED;
+}
+
+static enum err seek_rows(struct stretch *x, int64_t offset)
+{
+    x->indexed_at = x->walk.at;
+    return index_count_rows_below(x->s, offset, &x->index_i, &x->time_i);
+}
+
+/* Leaves an index that is wrong to log_reindex(). The walk goes on without it. */
+static enum err defer_if_malformed(struct segment *s, enum err err, enum reindex what)
+{
+    if (err == E_MALFORMED)
+        s->to_reindex |= (uint8_t)what;
+    return err == E_MALFORMED ? E_OK : err;
+}
+
+/* ---- .txnindex ---- */
+
+/* Compaction removes the records and markers of aborted transactions. Kafka keeps their rows, and weir doesn't. */
+static bool is_compacted(const struct stretch *x)
+{
+    return x->s->log->config->cleanup_compact;
+}
+
+static void follow_transaction(struct stretch *x, const struct batch_view *v)
+{
+    const struct producer *known = producers_get(&x->producers, v->producer_id);
+    struct abort a = {.row = {.producer_id = v->producer_id,
+                              .first = -1,
+                              .last = v->last_offset,
+                              .stable = v->last_offset + 1},
+                      .complete = known && known->coordinator_epoch >= 0};
+    struct producer_batch b;
+
+    producer_batch_from_view(v, &b);
+    if (!b.control && v->count == 0 && is_compacted(x))
+        return;
+    if (producers_describe_abort(&x->producers, &b, &a.row) || (b.aborts && !is_compacted(x)))
+        *vector_add(x->producers.heap, &x->aborts) = a;
+    producers_apply(&x->producers, &b);
+    (void)producers_last_stable_offset(&x->producers, v->last_offset + 1); /* forgets ended transactions */
+}
+
+static bool is_row_of(const struct stretch *x, const struct aborted *row, const struct abort *a)
+{
+    bool may_begin_earlier =
+        is_compacted(x) ? row->first < a->row.first : row->first < x->first && !a->complete;
+
+    return row->producer_id == a->row.producer_id && row->stable <= a->row.stable &&
+           (row->first == a->row.first || may_begin_earlier);
+}
+
+/* Each row must belong to a marker, and each marker that aborts records must have a row. Both lists are sorted by the marker's offset. */
+static bool do_rows_match_aborts(const struct stretch *x, const struct aborted_list *rows, int64_t end)
+{
+    int i = 0;
+
+    for (int j = 0; j <= x->aborts.n; j++) {
+        const struct abort *a = j < x->aborts.n ? &x->aborts.v[j] : NULL;
+
+        for (; i < rows->n && rows->v[i].last < (a ? a->row.last : end); i++)
+            if (!is_compacted(x))
+                return false;
+        if (a && i < rows->n && rows->v[i].last == a->row.last) {
+            if (!is_row_of(x, &rows->v[i++], a))
+                return false;
+        } else if (a && a->row.first >= 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* It finds the rows as a consumer's fetch would. */
+static enum err check_aborted_rows(const struct stretch *x, int64_t end)
+{
+    struct aborted_list rows = {.heap = x->producers.heap};
+    bool more;
+    enum err err = x->s->aborted_n ? aborted_find(x->s, x->first, end, &rows, &more) : E_OK;
+
+    if (!err && !do_rows_match_aborts(x, &rows, end))
+        err = E_MALFORMED;
+    vector_drop(rows.heap, &rows);
+    return err;
+}
+
+/* ---- the walk, in the pool ---- */
+
+/* E_EOF: the segment has ended. */
+static enum err check_next_batch(struct stretch *x)
+{
+    int64_t at = x->walk.at;
+    struct batch_view v;
+    enum err err = segment_walk_batch(&x->walk, &v);
+
+    if (err == E_CORRUPT_MESSAGE) {
+        x->damaged = true;
+        err = segment_walk_skip_damage(&x->walk);
+        return err ? err : seek_rows(x, x->walk.next > x->first ? x->walk.next : x->first);
+    }
+    if (err == E_EOF && !x->active && (x->index_i < x->s->index_n || x->time_i < x->s->time_n))
+        x->s->to_reindex |= REINDEX_INDEXES;
+    if (err || v.last_offset < x->first)
+        return err;
+    if (v.producer_id >= 0 && v.attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL))
+        follow_transaction(x, &v);
+    err = check_index_row(x, &v, at);
+    return err ? err : check_time_row(x, &v);
+}
+
+static enum err walk_stretch(struct log_scrub *scrub, struct stretch *x)
+{
+    struct segment_walk *w = &x->walk;
+    enum err err = defer_if_malformed(x->s, seek_rows(x, x->first), REINDEX_INDEXES);
+
+    while (!err && (scrub->bytes < scrub->max_bytes || w->at == x->s->size)) {
+        int64_t at = w->at;
+
+        err = defer_if_malformed(x->s, check_next_batch(x), REINDEX_INDEXES);
+        if (w->next > x->first)
+            scrub->bytes += w->at - at;
+    }
+    if (err && err != E_EOF)
+        return err;
+    scrub->next = err ? x->s->log->end : w->next;
+    if (x->damaged || !scrub->check_aborts)
+        return E_OK;
+    return defer_if_malformed(x->s, check_aborted_rows(x, scrub->next), REINDEX_ABORTED);
+}
+
+static enum err load_saved_epochs(struct log_scrub *scrub)
+{
+    const struct log *view = scrub->task.view;
+    char *path = log_path(view);
+    enum err err = epochs_load(&scrub->saved_epochs, view->env->io, path);
+
+    heap_free(view->env->heap, path);
+    return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
+}
+
+static enum err scrub_stretch(struct log_task *task)
+{
+    struct log_scrub *scrub = container_of(task, struct log_scrub, task);
+    struct log_env *env = task->view->env;
+    struct stretch x = {.s = task->view->segments[0], .first = scrub->next, .active = scrub->active};
+    int64_t most = scrub->max_bytes < x.s->size ? scrub->max_bytes : x.s->size;
+    size_t ahead = most < SCRUB_AHEAD ? (size_t)most : SCRUB_AHEAD;
+    enum err err = segment_walk_row(&x.walk, x.s, x.first, ahead);
+
+    if (err == E_MALFORMED) {
+        x.s->to_reindex |= REINDEX_INDEXES;
+        err = segment_walk_open(&x.walk, x.s, ahead);
+    }
+    if (err)
+        return err;
+    producers_init(&x.producers, env->heap, env->seed);
+    err = walk_stretch(scrub, &x);
+    vector_drop(env->heap, &x.aborts);
+    producers_drop(&x.producers);
+    segment_walk_close(&x.walk);
+    return !err && scrub->check_epochs ? load_saved_epochs(scrub) : err;
+}
+
+/* ---- on the log's loop ---- */
+
+/* A stretch that was read counts, even if the task was canceled meanwhile. */
+static enum err end_stretch(struct log_task *task, enum err err)
+{
+    struct log_scrub *scrub = container_of(task, struct log_scrub, task);
+    const struct log *view = task->view;
+    bool is_stale = log_task_is_stale(task);
+
+    if (!is_stale && !err && scrub->check_epochs &&
+        !epochs_are_equal(&scrub->saved_epochs, &task->log->epochs))
+        task->log->epochs_dirty = true;
+    epochs_drop(&scrub->saved_epochs);
+    if (is_stale)
+        return E_CANCELED;
+    ranges_add_all(&scrub->damage, view->env->heap, log_damage(view));
+    scrub->bytes_read = (int64_t)view->env->cold.peeked;
+    scrub->wrong_index = view->segments[0]->to_reindex != 0;
+    return err;
+}
+
+static enum err begin_stretch(struct log_task *task, enum err err)
+{
+    struct log_scrub *scrub = container_of(task, struct log_scrub, task);
+    const struct log *log = task->log;
+    const struct segment *s;
+
+    if (err || task->canceled)
+        return err ? err : E_CANCELED;
+    scrub->next = scrub->next > log->start ? scrub->next : log->start;
+    s = log_segment_at(log, scrub->next);
+    if (!s || scrub->next >= log->end) {
+        scrub->next = log->end;
+        return E_OK;
+    }
+    scrub->active = s == log_active(log);
+    scrub->check_epochs = scrub->next == log->start;
+    scrub->check_aborts = log_damage(log)->n == 0 && log_damage_state(log)->reindex_from == INT64_MAX;
+    log_task_view(task, log_segment_number(log, s), 1);
+    cold_inspect(task->view, scrub->active && s->tail ? INSPECT_AS_READ : INSPECT_DISK);
+    return log_task_continue(task, scrub_stretch, end_stretch);
+}
+
+void log_scrub_init(struct log_scrub *s, struct log *log, int64_t offset, int64_t max_bytes)
+{
+    *s = (struct log_scrub){.next = offset, .max_bytes = max_bytes};
+    epochs_init(&s->saved_epochs, log->env->heap);
+    log_task_init(&s->task, log, "scrubbing", begin_stretch);
+}
+
+int64_t log_scrub_bytes_left(const struct log *log, int64_t offset)
+{
+    int64_t bytes = log_size(log);
+
+    for (uint32_t i = 0; i < log->segments_n && log->segments[i]->base < offset; i++) {
+        const struct segment *s = log->segments[i];
+        int64_t end = log_segment_end(log, i);
+
+        bytes -= offset >= end
+                     ? s->size
+                     : (int64_t)((double)s->size * (double)(offset - s->base) / (double)(end - s->base));
+    }
+    return bytes;
+}

@@ -140,13 +140,15 @@ static struct model_part *part_now(const struct model_topic *topic, int32_t inde
     return &topic->part[index][topic->n_part[index] - 1];
 }
 
+/* The replica that completes a reassignment joins the ISR in the same record. It may lead only if the old leader is removed. */
 static void check_election(const struct model *t, const struct model_topic *topic, int32_t index,
                            const struct model_part *now)
 {
     const struct model_part *was = part_now(topic, index);
+    bool is_leader_removed = was->leader > 0 && !(now->replicas >> was->leader & 1);
 
     SIM_CHECK(now->leader <= 0 || now->leader == was->leader || now->recovering ||
-                  (was->isr | was->elr) >> now->leader & 1 || was->replicas != now->replicas,
+                  (was->isr | was->elr) >> now->leader & 1 || is_leader_removed,
               "%s-%d: at %lld %d is elected, the ISR was %x, eligible were %x", topic->name, index,
               (long long)t->offset, now->leader, was->isr, was->elr);
 }

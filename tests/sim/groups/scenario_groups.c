@@ -1,5 +1,5 @@
 /* Runs consumer groups of both protocols while their coordinators are killed, lose power, are paused, stopped and cut off, and their disks
- * fill and are damaged. members.h lists the checks. After the faults, every partition must get an owner in time, and a stable group must survive the
+ * fill, hang and are damaged. members.h lists the checks. After the faults, every partition must get an owner in time, and a stable group must survive the
  * death of its coordinator. */
 #include "members.h"
 #include "tests/sim/node/faults.h"
@@ -113,6 +113,25 @@ static void heal(struct world *w, bool all)
     }
 }
 
+static void run_faults(struct world *w)
+{
+    int lasting_from = (int)sim_below(w->s, 2 * ROUNDS);
+    struct lasting_fault lasting = {0};
+
+    for (int round = 0; round < ROUNDS; round++) {
+        heal(w, false);
+        lasting_fault_renew(w->s, &lasting);
+        if (round == lasting_from)
+            lasting = lasting_fault_begin_random(w->s, NODES);
+        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)ROUND_NS));
+        if (w->damages && sim_below(w->s, 2))
+            injector_damage(w->injector);
+        random_fault(w);
+    }
+    tally_add(TALLY_groups_lasting_faults, lasting.node != 0);
+    lasting_fault_end(w->s, &lasting);
+}
+
 static void start_nodes(void *w)
 {
     heal(w, true);
@@ -173,13 +192,7 @@ void scenario_groups(struct sim *s)
     settle(&w);
     for (int act = 1; act <= ACTS; act++) {
         members_stop_leaving(w.members, false);
-        for (int round = 0; round < ROUNDS; round++) {
-            heal(&w, false);
-            (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
-            if (w.damages && sim_below(s, 2))
-                injector_damage(w.injector);
-            random_fault(&w);
-        }
+        run_faults(&w);
         if (act == ACTS)
             sim_calm(s);
         settle(&w);

@@ -103,6 +103,13 @@ struct lasting_fault lasting_fault_begin(struct sim *s, enum lasting_kind kind, 
     return f;
 }
 
+struct lasting_fault lasting_fault_begin_random(struct sim *s, int n)
+{
+    enum lasting_kind kind = (enum lasting_kind)sim_below(s, LASTING_KINDS);
+
+    return lasting_fault_begin(s, kind, 1 + (int)sim_below(s, (uint64_t)n), n);
+}
+
 void lasting_fault_renew(struct sim *s, const struct lasting_fault *f)
 {
     if (f->node && f->kind == LASTING_FULL)

@@ -31,6 +31,7 @@ struct lasting_fault {
     int64_t disk_limit;
 };
 struct lasting_fault lasting_fault_begin(struct sim *s, enum lasting_kind kind, int i, int n);
+struct lasting_fault lasting_fault_begin_random(struct sim *s, int n); /* of any kind, on any node */
 /* Call it after fault_over() and fault_disk_fill(), which change the size of the disk. */
 void lasting_fault_renew(struct sim *s, const struct lasting_fault *f);
 void lasting_fault_end(struct sim *s, struct lasting_fault *f);

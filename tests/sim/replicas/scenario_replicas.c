@@ -20,7 +20,7 @@ enum {
     BROKERS_MAX = 5,
     CLIENTS = 20,
     REPLICAS = 3,
-    ROUNDS = 22,
+    ROUNDS = 25,
     ACTS = 2,
     GOAL = 5,
     POWER_CUTS = 6,
@@ -231,10 +231,8 @@ static void random_fault(struct world *w)
 
 static void begin_lasting_fault(struct world *w)
 {
-    enum lasting_kind kind = (enum lasting_kind)sim_below(w->s, LASTING_KINDS);
-
-    tally_add(TALLY_replicas_lasting_full_disks + kind, 1);
-    w->lasting = lasting_fault_begin(w->s, kind, 1 + (int)sim_below(w->s, (uint64_t)w->n), w->n);
+    w->lasting = lasting_fault_begin_random(w->s, w->n);
+    tally_add(TALLY_replicas_lasting_full_disks + w->lasting.kind, 1);
 }
 
 /* Much damage is allowed only if a node has been down until the others have written a checkpoint. */

@@ -1,6 +1,7 @@
-/* Runs transactional clients while coordinators and leaders are killed, paused, stopped and cut off, and their logs are damaged. clients.h lists the checks. After the
- * faults, every transaction must end in time. */
+/* Runs transactional clients while coordinators and leaders are killed, paused, stopped and cut off, and their disks fill, hang and are damaged.
+ * clients.h lists the checks. After the faults, every transaction must end in time. */
 #include "clients.h"
+#include "tests/sim/node/faults.h"
 #include "tests/sim/node/three_nodes.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
@@ -14,6 +15,25 @@ struct world {
     struct txn_clients *clients;
     struct injector *injector;
 };
+
+static void run_faults(struct world *w, bool damages)
+{
+    int lasting_from = (int)sim_below(w->s, 2 * ROUNDS);
+    struct lasting_fault lasting = {0};
+
+    for (int round = 0; round < ROUNDS; round++) {
+        three_heal(&w->nodes, false);
+        lasting_fault_renew(w->s, &lasting);
+        if (round == lasting_from)
+            lasting = lasting_fault_begin_random(w->s, THREE);
+        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)ROUND_NS));
+        if (damages && sim_below(w->s, 2))
+            injector_damage(w->injector);
+        three_random_fault(&w->nodes, 1 + (int)sim_below(w->s, THREE));
+    }
+    tally_add(TALLY_transactions_lasting_faults, lasting.node != 0);
+    lasting_fault_end(w->s, &lasting);
+}
 
 /* Runs until `reached`, and restarts nodes that are down. */
 static void reach(struct world *w, bool (*reached)(void *arg), int64_t seconds, const char *what)
@@ -75,13 +95,7 @@ void scenario_transactions(struct sim *s)
     w.clients = txn_clients_new(s, CLIENTS, THREE, w.injector);
     for (int act = 1; act <= ACTS; act++) {
         txn_clients_set_idle(w.clients, false);
-        for (int round = 0; round < ROUNDS; round++) {
-            three_heal(&w.nodes, false);
-            (void)sim_run(s, NULL, NULL, (int64_t)sim_below(s, (uint64_t)ROUND_NS));
-            if (damages && sim_below(s, 2))
-                injector_damage(w.injector);
-            three_random_fault(&w.nodes, 1 + (int)sim_below(s, THREE));
-        }
+        run_faults(&w, damages);
         if (act == ACTS)
             sim_calm(s);
         txn_clients_set_idle(w.clients, true);

@@ -7,7 +7,8 @@
  *    So there only the records are damaged, unless the node is down and has to catch up before it can lead.
  * 4. A batch's leader epoch can only be checked against leader-epoch-checkpoint, which can only be rebuilt from the batches, and a
  *    follower copies a plausible epoch unchecked. So either is falsified only while all replicas are whole, and nothing else is damaged
- *    until that is repaired. If partitions get new replicas, the wrong epoch is an impossible one.
+ *    until that is repaired. If partitions get new replicas, the wrong epoch is an impossible one. It is never that of the next or
+ *    the previous batch: a wrong start offset in the file looks the same.
  * 5. In a compacted log no damage leaves valid batches in rising order: compaction could have left the same. */
 #include "injector.h"
 #include "log/damage/ranges.h"
@@ -95,6 +96,14 @@ static bool may_lose(const struct attempt *a, struct offset_range lost)
 static bool may_falsify_epoch(const struct attempt *a, struct offset_range r)
 {
     return count_damaged(a) == 0 && count_keepers(a, r) == REPLICAS - 1 && r.end <= a->victim->recovery_point;
+}
+
+static bool has_neighbour_with_epoch(const struct attempt *a, int32_t epoch)
+{
+    const struct stored_batch *b = a->batch, *first = a->victim->batches.v;
+
+    return (b > first && b[-1].view.leader_epoch == epoch) ||
+           (b + 1 < first + a->victim->batches.n && b[1].view.leader_epoch == epoch);
 }
 
 static bool has_false_epoch(const struct attempt *a)
@@ -212,7 +221,8 @@ static bool damage_epoch_bit(const struct attempt *a)
     int bit = a->j->moves || random_below(a, 2) ? 16 + (int)random_below(a, 16) : (int)random_below(a, 6);
 
     f.header.leader_epoch = (int32_t)((uint32_t)f.header.leader_epoch ^ UINT32_C(1) << bit);
-    return may_falsify_epoch(a, offsets_of_batch(a)) && flip_unchecked_field(a, BATCH_MAGIC_AT, bit, f);
+    return !has_neighbour_with_epoch(a, f.header.leader_epoch) && may_falsify_epoch(a, offsets_of_batch(a)) &&
+           flip_unchecked_field(a, BATCH_MAGIC_AT, bit, f);
 }
 
 static bool damage_magic_bit(const struct attempt *a)

@@ -8,11 +8,12 @@ enum { CHECK_AHEAD = 4096 };
 /* The first row may begin within a batch, at the log's start. */
 static bool contradicts_epochs(const struct log *log, const struct batch_view *v)
 {
-    int32_t first = epochs_at(&log->epochs, v->base_offset), last = epochs_at(&log->epochs, v->last_offset);
+    int64_t first = v->base_offset > log->start ? v->base_offset : log->start;
 
     if (v->leader_epoch < 0 || v->last_offset < log->start || ranges_contain(log_damage(log), v->last_offset))
         return false;
-    return (first >= 0 && first != v->leader_epoch) || last != v->leader_epoch;
+    return epochs_at(&log->epochs, first) != v->leader_epoch ||
+           epochs_at(&log->epochs, v->last_offset) != v->leader_epoch;
 }
 
 /* E_MALFORMED: log->epochs is wrong for the batch at `offset`, or for one just before it. */

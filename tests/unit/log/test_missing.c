@@ -274,8 +274,6 @@ TEST(missing, wrong_epochs_file_is_rebuilt)
 
     CHECK_OK(sim_file_read(r->sim, 1, DIR "/" EPOCHS_FILE, 0, text, sizeof(text), &len));
     for (size_t i = 0; i < 4 * len; i++) {
-        if (i / 4 == strlen("0\n5\n0 ")) /* a later start of the first epoch is that of DeleteRecords */
-            continue;
         text[i / 4] ^= (uint8_t)(1 << i % 4);
         CHECK_OK(sim_file_put(r->sim, 1, DIR "/" EPOCHS_FILE, text, len));
         text[i / 4] ^= (uint8_t)(1 << i % 4);

@@ -12,6 +12,7 @@ struct abort {
 
 /* A walk over a stretch. The rows of the indexes are read along with the batches. */
 struct stretch {
+    struct log_scrub *scrub;
     struct segment *s;
     struct segment_walk walk;
     int64_t first; /* offset */
@@ -47,6 +48,8 @@ static enum err check_time_row(struct stretch *x, const struct batch_view *v)
 
     if (err)
         return err;
+    if (row.offset < INT64_MAX)
+        x->scrub->time_row_offset = row.offset;
     if (row.offset > v->last_offset)
         return row.timestamp >= v->max_timestamp ? E_OK : E_MALFORMED;
     x->time_i++;
@@ -195,7 +198,8 @@ static enum err scrub_stretch(struct log_task *task)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
     struct log_env *env = task->view->env;
-    struct stretch x = {.s = task->view->segments[0], .first = scrub->next, .active = scrub->active};
+    struct stretch x = {
+        .scrub = scrub, .s = task->view->segments[0], .first = scrub->next, .active = scrub->active};
     int64_t most = scrub->max_bytes < x.s->size ? scrub->max_bytes : x.s->size;
     size_t ahead = most < SCRUB_AHEAD ? (size_t)most : SCRUB_AHEAD;
     enum err err = segment_walk_row(&x.walk, x.s, x.first, ahead);
@@ -231,6 +235,8 @@ static enum err end_stretch(struct log_task *task, enum err err)
         return E_CANCELED;
     ranges_add_all(&scrub->damage, view->env->heap, log_damage(view));
     scrub->bytes_read = (int64_t)view->env->cold.peeked;
+    if (scrub->time_row_offset >= task->log->end) /* the walk took it for the row of a later append */
+        view->segments[0]->to_reindex |= REINDEX_INDEXES;
     scrub->wrong_index = view->segments[0]->to_reindex != 0;
     return err;
 }

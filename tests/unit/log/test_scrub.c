@@ -2,6 +2,7 @@
 #include "log/aborted.h"
 #include "log/damage/scrub.h"
 #include "tests/unit/log/log_world.h"
+#include <stdio.h>
 
 #define FIRST_SEGMENT WORLD_DIR "/" WORLD_LOG "/00000000000000000000"
 
@@ -162,6 +163,26 @@ static void scrub_wrong_rows(struct run *r)
 TEST(scrub, finds_wrong_index_rows)
 {
     run(scrub_wrong_rows);
+}
+
+static void scrub_row_beyond_end(struct run *r)
+{
+    enum { OFFSET_FROM_END = 3 };
+    char path[200], *active = log_active_file(r->w.log);
+
+    snprintf(path, sizeof(path), "%.*s.timeindex", (int)(strlen(active) - strlen(".log")), active);
+    heap_free(io_heap(r->w.io), active);
+    CHECK_OK(world_stop(&r->w));
+    CHECK_OK(world_start(&r->w, r->w.io));
+    CHECK_OK(sim_file_flip(r->sim, 1, path, sim_file_size(r->sim, 1, path) - OFFSET_FROM_END, 1));
+    CHECK_EQ(scrub_log(r, INT32_MAX).wrong_indexes, 1);
+    CHECK_EQ(scrub_log(r, INT32_MAX).wrong_indexes, 0);
+}
+
+/* A row of the active segment's .timeindex that names an offset after the log's end is found, and the index is rebuilt. */
+TEST(scrub, finds_a_time_row_beyond_the_end)
+{
+    run(scrub_row_beyond_end);
 }
 
 static void scrub_wrong_aborts(struct run *r)

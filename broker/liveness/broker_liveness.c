@@ -48,6 +48,8 @@ struct broker_liveness {
 static int64_t running_ms(struct broker_liveness *w, int64_t now_ms)
 {
     if (now_ms > w->due_ms) {
+        for (int i = 0; now_ms - w->due_ms > w->rules.session_min_ms && i < w->brokers.n; i++)
+            w->brokers.v[i].evidence.interval_ms = 0;
         w->stalled_ms += now_ms - w->due_ms;
         w->due_ms = now_ms;
     }

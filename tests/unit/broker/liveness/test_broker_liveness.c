@@ -223,13 +223,30 @@ TEST(broker_liveness, a_paused_controller_fences_nobody_for_that)
         init_connected(&p);
         fast_heartbeat(&p);
         run_for(&p, silent);
-        p.now += silent ? SHORT_SESSION - silent : 10 * SESSION;
+        p.now += SHORT_SESSION - silent;
         run_for(&p, SHORT_SESSION / 4);
         CHECK_EQ(p.fences, 0);
         run_for(&p, SHORT_SESSION);
         CHECK_EQ(p.fences, 1);
         fixture_drop(&p);
     }
+}
+
+/* While a controller's machine is paused for long, brokers give up their connections, and TCP repeats a lost SYN only after a second. They
+ * get their short sessions back with their next fast heartbeat. */
+TEST(broker_liveness, brokers_have_time_to_reconnect_after_a_long_pause)
+{
+    struct fixture p;
+
+    init_connected(&p);
+    fast_heartbeat(&p);
+    run_for(&p, 100);
+    p.now += 10 * SESSION;
+    run_for(&p, 3 * SHORT_SESSION);
+    CHECK_EQ(p.fences, 0);
+    fast_heartbeat(&p);
+    check_fenced_after(&p, SHORT_SESSION);
+    fixture_drop(&p);
 }
 
 static const struct {

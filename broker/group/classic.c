@@ -730,7 +730,7 @@ void classic_tick(struct step *s, struct group *g)
 void classic_loaded(struct step *s, struct group *g)
 {
     map_each (struct member, m, &g->classic.members) {
-        m->connected_ns = s->now.ms * NS_PER_MS;
+        m->commit_order = commit_order_unknown(s);
         classic_renew_session(s, g, m);
     }
     if (g->classic.members.count > (uint32_t)s->gs->config.max_size)

@@ -106,7 +106,7 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
     if (g->classic.state == GROUP_COMPLETING_REBALANCE)
         return E_REBALANCE_IN_PROGRESS;
     classic_renew_session(s, g, m);
-    return offsets_check_order(g, r, &m->connected_ns);
+    return offsets_check_order(g, r, &m->commit_order);
 }
 
 static void read_subscription(const struct group *g, struct subscription *out)

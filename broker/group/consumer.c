@@ -589,7 +589,7 @@ void consumer_tick(struct step *s, struct group *g)
 void consumer_loaded(struct step *s, struct group *g)
 {
     map_each (struct consumer, m, &g->consumer->members) {
-        m->connected_ns = s->now.ms * NS_PER_MS;
+        m->commit_order = commit_order_unknown(s);
         consumer_renew_session(s, g, m);
     }
 }

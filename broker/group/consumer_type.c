@@ -45,7 +45,7 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
         if (!t)
             return stale;
     }
-    return offsets_check_order(g, r, &m->connected_ns);
+    return offsets_check_order(g, r, &m->commit_order);
 }
 
 /* If the OffsetFetch names a member, it must have that member's current epoch. */

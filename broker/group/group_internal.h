@@ -2,7 +2,6 @@
 #pragma once
 #include "base/deadlines.h"
 #include "base/map.h"
-#include "base/time.h"
 #include "broker/group/assignor.h"
 #include "broker/group/group.h"
 #include "broker/group/group_type.h"
@@ -144,6 +143,12 @@ struct member_protocols {
     member_protocol v[]; /* in the member's order of preference; their bytes follow */
 };
 
+/* Commits of a member on connections that arrived before `connected_ns` may be late. */
+struct commit_order {
+    int64_t connected_ns; /* of the newest connection on which it has committed */
+    bool unknown;         /* it hasn't committed since it was loaded, and connected_ns is the time of that */
+};
+
 struct member {
     struct slice id;
     struct slice instance_id; /* null: a dynamic member */
@@ -153,8 +158,8 @@ struct member {
     struct slice assignment;
     int32_t rebalance_timeout_ms;
     int32_t session_timeout_ms;
-    int64_t deadline;          /* the member is removed then, unless it waits for a response */
-    int64_t connected_ns;      /* for offsets_check_order() */
+    int64_t deadline; /* the member is removed then, unless it waits for a response */
+    struct commit_order commit_order;
     struct step_request *join; /* waits for the end of the rebalance */
     struct step_request *sync; /* waits for the leader's assignment */
     bool is_new;               /* never had a response to its JoinGroup, so it can't send heartbeats */
@@ -342,7 +347,7 @@ struct consumer {
     int64_t deadline; /* of its session */
     /* The member is removed if it hasn't revoked its partitions, joined or synced by then. NEVER: nothing is outstanding. */
     int64_t rebalance_due;
-    int64_t connected_ns; /* for offsets_check_order() */
+    struct commit_order commit_order;
 };
 
 enum {
@@ -466,9 +471,10 @@ void mixed_leave(struct step *s, struct group *g, struct step_request *r);
 
 /* ---- offsets.c ---- */
 
-/* The last check of a member's commit: refuses one that a later commit has overtaken. *connected_ns is the member's: when the newest
- * connection on which it has committed arrived. A coordinator that loads the member doesn't know that, and sets it to the present. */
-enum err offsets_check_order(const struct group *g, struct step_request *r, int64_t *connected_ns);
+/* For a member that this coordinator has loaded or converted. */
+struct commit_order commit_order_unknown(const struct step *s);
+/* The last check of a member's commit: refuses one that a later commit may have overtaken. */
+enum err offsets_check_order(const struct group *g, struct step_request *r, struct commit_order *order);
 void offsets_commit(struct step *s, struct step_request *r);
 void offsets_fetch(struct step *s, struct step_request *r);
 void offsets_delete(struct step *s, struct step_request *r);

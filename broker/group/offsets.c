@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/time.h"
 #include "broker/group/group_internal.h"
 #include "broker/step/java_hash.h"
 
@@ -32,18 +33,26 @@ static bool lowers_an_offset(const struct group *g, const struct OffsetCommitReq
     return false;
 }
 
+struct commit_order commit_order_unknown(const struct step *s)
+{
+    return (struct commit_order){.connected_ns = s->now.ms * NS_PER_MS, .unknown = true};
+}
+
 /* A client gives up a silent connection and commits on a new one, but its kernel goes on sending what the old one had queued. Such a
  * commit looks like that of a member that seeks backwards and uses several connections. Closing the connection tells them apart: only a
  * client that still wants the commit sends it again, on a new connection. An error wouldn't do, as the retry might use the old one. */
-enum err offsets_check_order(const struct group *g, struct step_request *r, int64_t *connected_ns)
+enum err offsets_check_order(const struct group *g, struct step_request *r, struct commit_order *order)
 {
+    bool is_old = r->connected_ns < order->connected_ns;
+
     if (r->producer) /* the connection isn't the member's */
         return E_OK;
-    if (r->connected_ns >= *connected_ns)
-        *connected_ns = r->connected_ns;
-    else
-        r->overtaken = lowers_an_offset(g, r->in);
-    return r->overtaken ? E_NOT_COORDINATOR : E_OK;
+    r->overtaken = is_old && lowers_an_offset(g, r->in);
+    if (r->overtaken)
+        return E_NOT_COORDINATOR;
+    if (!is_old || order->unknown)
+        *order = (struct commit_order){.connected_ns = r->connected_ns};
+    return E_OK;
 }
 
 /* A consumer that assigns partitions to itself commits without a generation. */

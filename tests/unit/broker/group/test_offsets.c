@@ -161,7 +161,7 @@ TEST_EACH(group, old_connection_cannot_lower_an_offset, protocols)
     group_world_drop(&w);
 }
 
-/* A new coordinator doesn't know where a member has committed last, so only connections that are newer than it can lower an offset. */
+/* A new coordinator doesn't know where a member has committed last. So the first commit can lower an offset only on a new connection. */
 TEST_EACH(group, connection_older_than_the_coordinator_cannot_lower_an_offset, protocols)
 {
     struct group_world w;
@@ -175,6 +175,23 @@ TEST_EACH(group, connection_older_than_the_coordinator_cannot_lower_an_offset, p
     group_world_failover(&w);
     CHECK(!commits_on(&w, old, in, 432));
     CHECK(commits_on(&w, new_connection(&w), in, 432));
+    group_world_drop(&w);
+}
+
+/* A member may keep its connection to the broker that becomes its coordinator. Once it has committed there, it can seek backwards. */
+TEST_EACH(group, only_connection_can_lower_an_offset_after_a_failover, protocols)
+{
+    struct group_world w;
+    struct OffsetCommitRequest *in;
+    int64_t kept;
+
+    group_world_init(&w);
+    in = member_commit(&w, row->classic);
+    kept = new_connection(&w);
+    CHECK(commits_on(&w, new_connection(&w), in, 622));
+    group_world_failover(&w);
+    CHECK(commits_on(&w, kept, in, 630));
+    CHECK(commits_on(&w, kept, in, 100));
     group_world_drop(&w);
 }
 

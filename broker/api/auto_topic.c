@@ -3,6 +3,7 @@
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/controller/control.h"
+#include "broker/net/client_log.h"
 #include "broker/peer/leader_apis.h"
 #include "metadata/topic_name.h"
 #include "proto_gen.h"
@@ -57,6 +58,14 @@ static const struct coordinator_topic coordinator_topics[] = {
 };
 enum { COORDINATOR_TOPICS = sizeof(coordinator_topics) / sizeof(coordinator_topics[0]) };
 
+static const struct coordinator_topic *find_coordinator_topic(struct slice name)
+{
+    for (int i = 0; i < COORDINATOR_TOPICS; i++)
+        if (slice_eq(name, SLICE(coordinator_topics[i].name)))
+            return &coordinator_topics[i];
+    return NULL;
+}
+
 struct auto_topics *auto_topics_new(struct request *r, int max)
 {
     struct auto_topics *a = arena_alloc(&r->arena, sizeof(*a));
@@ -92,13 +101,13 @@ static void fill_coordinator_topic_settings(struct auto_topics *a, const struct 
 static void add_topic(struct auto_topics *a, struct slice name)
 {
     struct CreateTopicsRequest_CreatableTopic *t = &a->create.topics.v[a->create.topics.n++];
+    const struct coordinator_topic *internal = find_coordinator_topic(name);
 
     t->name = name;
     t->num_partitions = (int32_t)config_int(a->r->net->config, C_num_partitions);
     t->replication_factor = (int16_t)config_int(a->r->net->config, C_default_replication_factor);
-    for (int i = 0; i < COORDINATOR_TOPICS; i++)
-        if (slice_eq(name, SLICE(coordinator_topics[i].name)))
-            fill_coordinator_topic_settings(a, &coordinator_topics[i], t);
+    if (internal)
+        fill_coordinator_topic_settings(a, internal, t);
 }
 
 enum err auto_topics_add(struct auto_topics *a, struct slice name)
@@ -119,10 +128,29 @@ void auto_topics_add_internal(struct auto_topics *a, struct slice name)
     a->internal = true;
 }
 
-/* Ignores the result. On its next request, the client finds the topic or triggers its creation again. */
+/* Clients only learn that there is no coordinator yet, so the operator needs the reason. */
+static void log_if_internal(const struct request *r, struct slice name, enum err err, struct slice why)
+{
+    if (!err || err == E_TOPIC_ALREADY_EXISTS || !find_coordinator_topic(name))
+        return;
+    if (why.len == 0)
+        why = SLICE(err_text(err));
+    TRACE_CLIENT(r->net->net, r->peer, internal_topic_not_created, (int)name.len, (const char *)name.p,
+                 (int)why.len, (const char *)why.p);
+}
+
+/* The client doesn't get the result. On its next request, it finds the topic or triggers its creation again. */
 static void on_decided(struct control_call *c)
 {
     struct auto_topics *a = c->arg;
+
+    for (int32_t i = 0; c->err && i < a->create.topics.n; i++)
+        log_if_internal(a->r, a->create.topics.v[i].name, c->err, SLICE_NULL);
+    for (int32_t i = 0; !c->err && i < a->response.topics.n; i++) {
+        const struct CreateTopicsResponse_CreatableTopicResult *t = &a->response.topics.v[i];
+
+        log_if_internal(a->r, t->name, err_of_wire(t->error_code), t->error_message);
+    }
     a->done(a->r);
 }
 

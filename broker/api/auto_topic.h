@@ -6,7 +6,8 @@
  * finds the topic when it retries.
  * Loop:   the request's loop. `done` runs there, at once if there is nothing to create.
  * Memory: from the request's arena; names are lent.
- * Always: topics of coordinators get the partitions, replicas and settings that the broker's settings name. */
+ * Always: topics of coordinators get the partitions, replicas and settings that the broker's settings name. If such a
+ *         topic can't be created, the log says why. */
 #pragma once
 #include "base/err.h"
 #include "broker/net/request.h"

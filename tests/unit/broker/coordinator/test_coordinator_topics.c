@@ -30,12 +30,20 @@ static bool has_topic(void *arg)
            NULL;
 }
 
+static void find_group_coordinator(struct three_nodes *w, int node)
+{
+    struct FindCoordinatorRequest *in = wire_in(&w->requests[node], API_FindCoordinator);
+    struct slice group = SLICE("g");
+
+    in->coordinator_keys.v = &group;
+    in->coordinator_keys.n = 1;
+    (void)three_nodes_request(w, node, in);
+}
+
 /* FindCoordinator creates __consumer_offsets even if the client isn't authorized to create topics. */
 TEST(coordinator_topics, are_created_without_create_permission)
 {
     static const char client[] = "10.0.0.9";
-    struct FindCoordinatorRequest *in;
-    struct slice group = SLICE("g");
     struct three_nodes w;
     int node;
 
@@ -46,10 +54,21 @@ TEST(coordinator_topics, are_created_without_create_permission)
     acl_create(&w, RES_CLUSTER, "kafka-cluster", "*", ACL_ALLOW);
     acl_create(&w, RES_CLUSTER, "kafka-cluster", client, ACL_DENY);
     node = (three_nodes_leader(&w) + 1) % N;
-    in = wire_in(&w.requests[node], API_FindCoordinator);
-    in->coordinator_keys.v = &group;
-    in->coordinator_keys.n = 1;
-    (void)three_nodes_request(&w, node, in);
+    find_group_coordinator(&w, node);
     CHECK(sim_run(w.sim, has_topic, &w, 2000 * NS_PER_MS));
+    three_nodes_drop(&w);
+}
+
+/* If the topic can't be created, the broker that was asked logs that, whether or not it is the active controller. */
+TEST(coordinator_topics, a_failed_creation_is_logged)
+{
+    static const char *const sets[] = {"offsets.topic.replication.factor=4"};
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 1, sets, 1);
+    for (int i = 0; i < N; i++) {
+        find_group_coordinator(&w, i);
+        CHECK_EQ(three_nodes_log_count(&w, i, TR_internal_topic_not_created), 1);
+    }
     three_nodes_drop(&w);
 }

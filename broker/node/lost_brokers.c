@@ -2,7 +2,9 @@
 
 /* If a lost broker isn't fenced within this time, it is alive after all, or no new leader can be elected. */
 static const int64_t LOST_MAX_NS = 1000000000;
-enum { SLOTS = 64 }; /* ids that share a slot may be confused, which only delays a response */
+enum {
+    SLOTS = 64
+}; /* if two brokers with the same slot are lost at once, responses wait only for the later one */
 
 struct lost_brokers {
     struct slot {
@@ -30,7 +32,7 @@ void lost_brokers_remove(struct lost_brokers *l, int32_t id)
 {
     struct slot *p = &l->slots[id % SLOTS];
 
-    if (atomic_load(&p->since) != 0)
+    if (atomic_load(&p->since) != 0 && atomic_load(&p->id) == id)
         atomic_store(&p->since, 0);
 }
 

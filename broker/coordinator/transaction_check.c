@@ -184,21 +184,6 @@ struct transaction_checks *transaction_checks_new(struct net_loop *net)
     return cs;
 }
 
-void transaction_checks_on_new_image(struct transaction_checks *cs, const struct published *old)
-{
-    struct image_brokers w;
-    const struct image_broker *b, *now;
-
-    if (!cs->channel || !old)
-        return;
-    w = image_brokers_all(old->image);
-    while ((b = image_brokers_next(&w))) {
-        now = image_broker(cs->net->image, b->reg.id);
-        if (!b->reg.fenced && (!now || now->reg.fenced))
-            channel_cancel(cs->channel, b->reg.id);
-    }
-}
-
 void transaction_checks_stop(struct transaction_checks *cs, struct msg *call)
 {
     channel_stop(cs->channel, call);

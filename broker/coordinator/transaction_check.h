@@ -55,8 +55,6 @@ void transaction_check_start(struct transaction_check *first);
 
 /* One for each loop. */
 struct transaction_checks *transaction_checks_new(struct net_loop *net);
-/* Call this after a new image. It fails the checks that wait for a fenced or removed broker. */
-void transaction_checks_on_new_image(struct transaction_checks *cs, const struct published *old);
 /* Fails all current and future checks with E_NETWORK_EXCEPTION, then returns `call`. */
 void transaction_checks_stop(struct transaction_checks *cs, struct msg *call);
 void transaction_checks_drop(struct transaction_checks *cs);

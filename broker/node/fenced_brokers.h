@@ -6,7 +6,6 @@
  * Loop: each loop with connections has its own, and fills it from the images that it adopts. */
 #pragma once
 #include "base/vector.h"
-#include "metadata/image.h"
 
 enum { FENCED_RECENTLY_MS = 3000 };
 
@@ -19,8 +18,6 @@ struct fenced_brokers {
     VECTOR(struct fenced_broker); /* oldest first */
 };
 
-/* Notes the brokers that are unfenced in `before` and fenced in `after`. */
-void fenced_brokers_update(struct fenced_brokers *f, struct heap *h, const struct image *before,
-                           const struct image *after, int64_t now_ns);
+void fenced_brokers_add(struct fenced_brokers *f, struct heap *h, int32_t id, int64_t now_ns);
 bool fenced_brokers_is_recent(const struct fenced_brokers *f, int32_t id, int64_t now_ns);
 void fenced_brokers_drop(struct fenced_brokers *f, struct heap *h);

@@ -131,6 +131,7 @@ struct serving_loop {
     const struct config *config;
     struct list
         long_shards; /* replica/scatter.c: shards that wait for the pool or take several steps, and shards queued behind them */
+    struct list broker_channels;       /* peer/channel.c */
     struct store *store;               /* storage/store.h */
     struct partitions *partitions;     /* replica/partitions.h */
     struct coordinators *coordinators; /* coordinator/coordinator.h */

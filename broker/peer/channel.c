@@ -13,6 +13,7 @@ struct channel {
     struct msg *stopped; /* the call of channel_stop() */
     /* used by the loop of the connections */
     struct client *client; /* NULL before the first call */
+    struct list link;      /* in serving_loop.broker_channels, or in no list */
     int n_calls;
 };
 
@@ -47,6 +48,8 @@ static void client_open(struct channel *ch)
         o.local = net->net ? net : node->serving->v[0]->net;
     err = client_new(&o, &ch->client);
     ASSERT(!err); /* only a bootstrap list can be invalid, and there is none */
+    if (ch->o.to == DIAL_BROKERS && net->serving)
+        list_add(&net->serving->broker_channels, &ch->link);
 }
 
 static enum err route_find(struct channel *ch, struct target to, struct client_route *out)
@@ -138,6 +141,12 @@ static void disconnect_node(struct msg *msg)
     heap_free(c->channel->heap, c);
 }
 
+void channels_disconnect_broker(struct serving_loop *loop, int32_t broker)
+{
+    list_each (it, &loop->broker_channels)
+        client_disconnect(container_of(it, struct channel, link)->client, broker);
+}
+
 static void on_client_closed(void *arg)
 {
     loop_return(arg);
@@ -147,6 +156,7 @@ static void stop_on_net_loop(struct msg *call)
 {
     struct channel *ch = container_of(call, struct channel, stop);
 
+    list_remove(&ch->link);
     if (ch->client)
         client_close(ch->client, on_client_closed, call);
     else
@@ -173,6 +183,7 @@ struct channel *channel_new(const struct channel_options *options, const char *f
 
     ch->o = *options;
     ch->heap = heap;
+    list_init(&ch->link);
     va_start(args, format);
     (void)vsnprintf(ch->client_id, sizeof(ch->client_id), format, args);
     va_end(args);

@@ -15,7 +15,8 @@
  * Order:  calls to one node leave in the order given. `done` runs once for each call, never inside a function of this header.
  * Self:   a call to this node as a broker takes no socket and needs no permission: see request_run_local().
  * Errors: `err` is E_OK if a response came, whatever it says. E_BROKER_NOT_AVAILABLE: the node's address is unknown.
- *         E_INVALID_REQUEST: the given address is malformed. E_CANCELED: channel_cancel() or channel_stop(). client.h has the others. */
+ *         E_INVALID_REQUEST: the given address is malformed. E_CANCELED: channel_cancel(), channel_stop() or
+ *         channels_disconnect_broker(). client.h has the others. */
 #pragma once
 #include "broker/peer/dial.h"
 
@@ -94,6 +95,10 @@ uint64_t channel_bytes_received(const struct channel *ch, int32_t node);
 /* Ends all calls and frees the channel, which must not be used from now on. Returns `call` after the last `done`; `net` must run
  * until then. `ch` may be NULL. */
 void channel_stop(struct channel *ch, struct msg *call);
+
+/* Closes that loop's connections to a broker, in all channels. Call it on that loop when the broker is fenced or has restarted: a machine
+ * that vanishes closes no connections, so calls to it would wait for their timeouts, even after it is back. */
+void channels_disconnect_broker(struct serving_loop *loop, int32_t broker);
 
 /* These two are for inspect(), or for done() if `home` is the loop of `net`. Their results are lent for that callback. */
 const struct ApiVersionsResponse *node_call_versions(

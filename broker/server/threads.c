@@ -7,6 +7,7 @@
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/coordinator/transaction_check.h"
+#include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"
 #include <stdio.h>
 
@@ -36,6 +37,19 @@ static void serving_loop_on_image(struct serving_loop *d, const struct published
         log_storage_start_on_loop(d);
 }
 
+/* A loop may skip images, so a broker that has restarted may never appear as fenced. */
+static void on_broker_changed(void *arg, const struct image_broker *before, const struct image_broker *after)
+{
+    struct net_loop *n = arg;
+
+    if (!before || before->reg.fenced ||
+        (after && !after->reg.fenced && after->reg.epoch == before->reg.epoch))
+        return;
+    fenced_brokers_add(&n->fenced, n->node->heap, before->reg.id, loop_now(n->loop));
+    if (n->serving)
+        channels_disconnect_broker(n->serving, before->reg.id);
+}
+
 void net_loop_on_image(struct image_slot *slot, const struct published *old, const struct published *now)
 {
     struct net_loop *n = container_of(slot, struct net_loop, slot);
@@ -45,10 +59,9 @@ void net_loop_on_image(struct image_slot *slot, const struct published *old, con
     n->access_version += !old || old->image->topics.root != now->image->topics.root ||
                          old->image->acls.root != now->image->acls.root;
     if (old)
-        fenced_brokers_update(&n->fenced, n->node->heap, old->image, now->image, loop_now(n->loop));
+        image_diff(old->image, now->image, &(struct image_diff){.broker = on_broker_changed, .arg = n});
     net_on_new_image(n->net);
     topic_rules_on_new_image(n->rules, old, now);
-    transaction_checks_on_new_image(n->transaction_checks, old);
     if (n->serving)
         serving_loop_on_image(n->serving, old, now);
 }
@@ -64,6 +77,7 @@ struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net)
     d->net = net;
     net->serving = d;
     list_init(&d->long_shards);
+    list_init(&d->broker_channels);
     d->config = n->config;
     log_storage_add_loop(s->storage, d);
     d->partitions = partitions_new(d);

@@ -417,16 +417,11 @@ TEST(api_metadata, wrong_cursors_are_refused)
 TEST(metadata, a_broker_stays_listed_shortly_after_it_was_fenced)
 {
     struct meta_world m;
-    struct image *now;
     struct MetadataResponse out;
 
     meta_world_init(&m, no_creation);
-    now = m.image;
-    m.image = image_new(&m.free_list);
-    put_broker(&m, 2, "PLAINTEXT", false);
-    image_seal(m.image);
     for (int i = 0; i < NET_WORLD_LOOPS; i++)
-        fenced_brokers_update(&m.w->loops[i].fenced, m.small.heap, m.image, now, sim_now(m.w->sim));
+        fenced_brokers_add(&m.w->loops[i].fenced, m.small.heap, 2, sim_now(m.w->sim));
     out = request_metadata(&m, 12, NAMES("a"));
     CHECK(out.brokers.n == 2 && out.brokers.v[1].node_id == 2);
     CHECK_EQ(out.topics.v[0].partitions.v[0].offline_replicas.v[0], 2);

@@ -375,3 +375,61 @@ TEST(fetcher, replicates_between_different_numbers_of_loops)
         world_drop(&w);
     }
 }
+
+/* ---- connections that stay silent ---- */
+
+static void elect_preferred_leaders(struct world *w)
+{
+    struct ElectLeadersRequest *in = wire_in(&w->nodes.requests[FOLLOWER], API_ElectLeaders);
+    const struct ElectLeadersResponse *out;
+
+    in->topic_partitions.n = -1;
+    out = three_nodes_request(&w->nodes, FOLLOWER, in);
+    CHECK(out->replica_election_results.n == 1 &&
+          out->replica_election_results.v[0].partition_result.v[0].error_code == 0);
+}
+
+/* A follower gives up the fetch that a vanished leader will never answer. So when that broker leads again, a new session begins at once. */
+TEST(fetcher, does_not_wait_for_a_leader_that_has_vanished)
+{
+    struct world w;
+
+    world_init(&w, 1, "min.insync.replicas", "1");
+    weir_node_crash(w.nodes.v[LEADER], SIM_POWER);
+    three_nodes_run(&w.nodes, 2000);
+    weir_node_start(w.nodes.v[LEADER]);
+    three_nodes_run(&w.nodes, 3000);
+    elect_preferred_leaders(&w);
+    three_nodes_run(&w.nodes, 1500);
+    w.requests = 0;
+    three_nodes_run(&w.nodes, 2000);
+    CHECK(w.requests > 0 && w.requests <= 5);
+    world_drop(&w);
+}
+
+/* After a network cut, TCP may wait long before it sends a lost response again. A follower doesn't wait for that once its leader answers on
+ * a new connection. Here the bytes that are sent during the cut take a minute. */
+TEST(fetcher, gives_up_a_connection_that_stays_silent_after_a_cut)
+{
+    const struct sim_link slow = {.net = {60 * NS_PER_S, 60 * NS_PER_S}};
+    struct three_nodes w;
+    struct uuid topic;
+    int follower;
+
+    three_nodes_init(&w, 1);
+    for (uint64_t seed = 2; three_nodes_leader(&w) == LEADER; seed++) { /* so that nobody is fenced */
+        three_nodes_drop(&w);
+        three_nodes_init(&w, seed);
+    }
+    follower = N - three_nodes_leader(&w);
+    topic = three_nodes_topic(&w, 1, N, "min.insync.replicas", "2");
+    three_nodes_produce(&w, LEADER, topic, 0, 1);
+    three_nodes_run(&w, 2000);
+    sim_link(w.sim, LEADER + 1, follower + 1, &slow);
+    three_nodes_run(&w, 6000);
+    sim_heal(w.sim);
+    three_nodes_produce(&w, LEADER, topic, 0, 1);
+    three_nodes_run(&w, 4000);
+    CHECK_EQ(three_nodes_replica_size(&w, follower, 0), three_nodes_replica_size(&w, LEADER, 0));
+    three_nodes_drop(&w);
+}

@@ -431,8 +431,9 @@ static enum err begin_segment(struct repair *r)
     enum err err;
 
     if (r->offset == r->old_end) {
-        r->old =
-            log_segment_at(view, r->compacted ? r->offset : ranges_next(log_damage(view), r->offset).first);
+        int64_t damaged = ranges_next(log_damage(view), r->offset).first;
+
+        r->old = log_segment_at(view, r->compacted || damaged < r->offset ? r->offset : damaged);
         r->old_end = log_segment_end(view, log_segment_number(view, r->old));
         r->offset = r->next = r->old->base;
         r->at = 0;

@@ -179,6 +179,26 @@ TEST_EACH(repair, refuses_a_batch_that_does_not_fit, tamperings)
     run(offer_a_wrong_batch, 5, false);
 }
 
+static void damage_across_segments(struct repair_world *w)
+{
+    int64_t border;
+
+    repair_world_fill(w, 5);
+    repair_world_roll(w);
+    border = log_end(w->logs[0]);
+    repair_world_fill(w, 5);
+    (void)repair_world_damage(w, 0, border - 1);
+    (void)repair_world_damage(w, 0, border);
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check_equal(w);
+}
+
+/* A pass ends, and restores everything, if the damage goes on from one segment into the next. */
+TEST(repair, restores_damage_across_two_segments)
+{
+    run(damage_across_segments, 12, false);
+}
+
 static void lose_the_end(struct repair_world *w)
 {
     uint32_t segments_n;

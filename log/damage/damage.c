@@ -97,8 +97,18 @@ static enum err peek_header(const struct segment_walk *w, int64_t at, struct bat
     return err;
 }
 
-/* If the damaged batch and the next one, `v`, are out of order, either may have the wrong offset: compaction leaves room for both to move.
- * Then `v` is valid only if what follows confirms it. */
+/* True if the offset of `v`, which no CRC covers, may be damaged too: it leaves no offsets for the damaged bytes before it, or it doesn't
+ * continue the header of the damaged batch. `damaged` is NULL unless that batch ends where `v` begins. */
+static bool is_offset_suspect(const struct segment_walk *w, const struct batch_view *damaged,
+                              const struct batch_view *v)
+{
+    if (v->base_offset == w->next)
+        return true;
+    return damaged && (w->s->log->config->cleanup_compact ? v->base_offset <= damaged->last_offset
+                                                          : v->base_offset != damaged->last_offset + 1);
+}
+
+/* Clears *valid if the offset of `v`, at position `at`, is suspect and what follows doesn't confirm it. */
 static enum err confirm_offset(const struct segment_walk *w, int64_t at, const struct batch_view *v,
                                bool *valid)
 {
@@ -106,7 +116,7 @@ static enum err confirm_offset(const struct segment_walk *w, int64_t at, const s
     bool exists;
     enum err err = peek_header(w, w->at, &other, &exists);
 
-    if (!exists || w->at + (int64_t)other.len != at || other.last_offset < v->base_offset)
+    if (err || !is_offset_suspect(w, exists && w->at + (int64_t)other.len == at ? &other : NULL, v))
         return err;
     err = peek_header(w, at + (int64_t)v->len, &other, &exists);
     *valid =
@@ -131,7 +141,7 @@ static enum err find_valid_batch(const struct segment_walk *w, int64_t *at, stru
             *at = from + (int64_t)i;
             if (is_plausible_later_header(w, slice_of(buf + i, got - i), *at, v))
                 err = segment_batch_check_crc(w, *at, v, found);
-            if (!err && *found && w->s->log->config->cleanup_compact)
+            if (!err && *found)
                 err = confirm_offset(w, *at, v, found);
         }
     }

@@ -232,6 +232,38 @@ TEST_EACH(damage, flipped_header_bit_affects_only_its_batch, places)
         }
 }
 
+/* If zeros end within a header, that batch keeps its CRC and has offset 0. It isn't served as the log's first batch. */
+TEST(damage, zeroed_offset_does_not_hide_the_damage)
+{
+    struct run *r = run_new(fill_and_stop);
+    uint8_t byte;
+    size_t got;
+
+    for (int64_t at = 0; at < r->at[2] + (int64_t)sizeof(int64_t); at++) {
+        CHECK_OK(sim_file_read(r->sim, 1, r->path[0], at, &byte, 1, &got));
+        flip(r, 0, at, byte);
+    }
+    r->bad_n = 3;
+    r->must_detect = true;
+    run_step(r, start_and_read);
+    run_end(r);
+}
+
+/* A batch whose offset is wrong isn't taken for the first good one after a damaged batch. */
+TEST(damage, wrong_offset_after_a_damaged_batch_is_found)
+{
+    enum { LAST_OFFSET_BYTE = 7 };
+    struct run *r = run_new(fill_and_stop);
+
+    flip(r, 2, BATCH_HEAD, 1);
+    flip(r, 3, LAST_OFFSET_BYTE, 2);
+    r->bad = 2;
+    r->bad_n = 2;
+    r->must_detect = true;
+    run_step(r, start_and_read);
+    run_end(r);
+}
+
 static void read_again(struct run *r)
 {
     check_readable(r);

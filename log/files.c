@@ -178,7 +178,7 @@ enum err segment_rename(struct segment *s, const char *suffix)
 
     segment_files_close(s);
     /* When a suffix is added, the .log is renamed first; when it is removed, last. So no .log ever has older indexes.
-     * The sync keeps a power cut from bringing the .log back without its aborted transactions. */
+     * The sync after the first rename keeps a power cut from leaving a .log without its aborted transactions. */
     for (int i = 0; i < SEGMENT_FILES && !err; i++) {
         enum segment_file kind = *suffix ? (enum segment_file)i : (enum segment_file)(SEGMENT_FILES - 1 - i);
         char *from = segment_path(s, kind, s->suffix);
@@ -187,7 +187,7 @@ enum err segment_rename(struct segment *s, const char *suffix)
         err = path_move(env->io, from, to);
         if (err == E_NOENT)
             err = E_OK;
-        if (!err && kind == SEGMENT_LOG && *suffix && s->aborted_n > 0)
+        if (!err && i == 0 && s->aborted_n > 0)
             err = log_names_sync(s->log);
         heap_free(env->heap, from);
         heap_free(env->heap, to);

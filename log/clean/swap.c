@@ -84,7 +84,7 @@ enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct 
 {
     enum err err;
 
-    ASSERT(first + n < log->segments_n && (n == 0 || log->segments[first]->base == fresh->base));
+    ASSERT(first + n < log->segments_n && (n == 0 || log->segments[first]->base >= fresh->base));
     err = drop_replaced_segments(log, log->segments + first, n);
     log_segments_splice(log, first, n, &fresh, 1);
     if (!err)
@@ -190,7 +190,8 @@ static bool is_segment_file(const char *name)
     return ends_with(name, ".log") || ends_with(name, "index");
 }
 
-/* Finishes one swap. The .log is renamed last, so that the next startup repeats the swap if this one is interrupted. */
+/* Finishes one swap with the .log file alone. The crash may have left only some of the indexes, and a missing .txnindex would mean
+ * that nothing was aborted. Recovery rebuilds all three if it finds none. */
 static enum err finish_swap(struct io *io, const char *dir, const struct names *l, const char *swap)
 {
     int64_t base, end, at;
@@ -205,15 +206,10 @@ static enum err finish_swap(struct io *io, const char *dir, const struct names *
             err = remove_file_if_exists(io, dir, l->v[i]);
     if (!err)
         err = dir_sync(io, dir);
-    for (int i = 0; i < l->n && !err; i++)
-        if (ends_with(l->v[i], "index.swap") && parse_base_offset(l->v[i], &at) && at == base)
-            err = remove_swap_suffix(io, dir, l->v[i]);
     return err ? err : remove_swap_suffix(io, dir, swap);
 }
 
-/* Removes indexes that still end in ".swap" though their .log doesn't, because of a crash in between. They are
- * rebuilt. */
-static enum err remove_orphan_indexes(struct io *io, const char *dir, const struct names *l)
+static enum err remove_swap_indexes(struct io *io, const char *dir, const struct names *l)
 {
     enum err err = E_OK;
 
@@ -242,7 +238,7 @@ enum err clean_swap_recover(struct io *io, const char *path)
             found = true;
         }
     if (!err)
-        err = remove_orphan_indexes(io, path, &l);
+        err = remove_swap_indexes(io, path, &l);
     if (!err && found)
         err = dir_sync(io, path);
     arena_drop(&l.arena);

@@ -1,5 +1,5 @@
-/* Replaces several segments by the compacted one, or a damaged segment by the repaired one. A crash at any moment leaves all old segments or the new one,
- * never a mixture. The steps and file names are Kafka's, so a Kafka broker can finish them too:
+/* Swaps a new segment into a log: one that compaction has made of several, or one that a repair has written. A crash at any moment leaves
+ * all old segments or the new one, never a mixture. The steps and file names are Kafka's, so a Kafka broker can finish them too:
  *
  *     1  <base>.{log,index,timeindex}.cleaned   written and synced          after a crash: removed
  *     2  … .swap                                renamed, directory synced   after a crash: finished, from here on
@@ -8,7 +8,7 @@
  *
  * After a crash, the next start finishes a .swap segment. It removes every old segment whose base offset lies
  * between the base and the last batch of the .swap segment. Old segments that begin later stay, and are
- * compacted again.
+ * compacted again. The indexes of the new segment are rebuilt.
  *
  * The log switches to the new segment between steps 2 and 3. Until step 4 is done, its files have either name (segment_file()).
  *
@@ -19,8 +19,8 @@
 /* Creates the empty segment for step 1, and deletes any files that an earlier attempt left under its names. */
 enum err clean_swap_begin(struct log *log, int64_t base, struct segment **fresh);
 enum err clean_swap_seal(struct segment *fresh); /* steps 1 and 2, when it is fully written */
-/* Steps 3 and 4: `fresh` replaces n segments from `first` on, or none, and the log takes ownership of it. After an error the next startup must
- * finish the swap, so the directory goes offline. */
+/* Steps 3 and 4. Removes n segments, beginning with number `first`, and puts `fresh` in their place. If n is 0, `fresh` is inserted before
+ * that segment. The log owns `fresh` from now on. An error takes the directory offline, and the next start finishes the swap. */
 enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct segment *fresh);
 /* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the directory goes offline. */
 void clean_swap_discard(struct segment *fresh);

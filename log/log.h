@@ -269,7 +269,7 @@ struct log_limits {
     bool min_one;     /* return the whole first batch even if it exceeds max_bytes */
     bool checks_header; /* of the first batch, even if its place is known from a recent append (suspect.h) */
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
-     * frees aborted->v. */
+     * frees aborted->v. Before damage, which may hide their markers, the batches of transactions then count as damaged too. */
     struct aborted_list *aborted;
 };
 struct log_range {

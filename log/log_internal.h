@@ -188,6 +188,10 @@ enum err log_reindex_repaired(struct log *log);  /* from log_damage.reindex_from
 enum err log_rebuild_aborted(struct segment *s); /* because a row of its .txnindex is invalid */
 /* Adds the aborted transactions that have records in [from, upto) to `out`. */
 enum err log_collect_aborted(struct log *log, int64_t from, int64_t upto, struct aborted_list *out);
+static inline bool batch_is_transactional_data(const struct batch_view *v)
+{
+    return (v->attributes & (BATCH_TRANSACTIONAL | BATCH_CONTROL)) == BATCH_TRANSACTIONAL;
+}
 /* Fills *b from a batch. A control batch must be completely in memory, because its marker is read. */
 void producer_batch_from_view(const struct batch_view *v, struct producer_batch *b);
 

@@ -6,7 +6,7 @@
 #include "log/damage/suspect.h"
 #include "log/log_internal.h"
 
-enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20 };
+enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20, CHECK_BYTES_MAX = 256 << 10 };
 
 void log_range_drop(struct log_range *r)
 {
@@ -78,6 +78,29 @@ static enum err collect_aborted_in_range(struct log *log, uint32_t i, int64_t of
     return err ? err : log_collect_aborted(log, offset, upto, limits->aborted);
 }
 
+/* Damage may hide the marker of a transaction, and .txnindex may have been built without it. So before damage, a read of committed records
+ * ends at the first batch of a transaction. Lowers *end to that batch. */
+static enum err stop_before_transactions(struct segment *s, int64_t at, int64_t base_offset, int64_t *end)
+{
+    struct segment_walk w;
+    struct batch_view v;
+    int64_t checked = at;
+    enum err err = segment_walk_open(&w, s, TIME_AHEAD);
+
+    if (err)
+        return err;
+    w.at = at;
+    w.next = base_offset;
+    while (checked < *end && checked - at < CHECK_BYTES_MAX && !(err = segment_walk_head(&w, &v)) &&
+           !batch_is_transactional_data(&v))
+        checked = w.at;
+    segment_walk_close(&w);
+    if (err && err != E_EOF)
+        return err;
+    *end = checked < *end ? checked : *end;
+    return checked > at ? E_OK : E_CORRUPT_MESSAGE;
+}
+
 static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
                                   const struct log_limits *limits, struct log_range *out)
 {
@@ -93,6 +116,8 @@ static enum err read_from_segment(struct log *log, uint32_t i, int64_t offset,
     if (head.last_offset >= limits->up_to)
         return E_OK;
     err = find_read_end_position(log, i, at, limits->up_to, &end);
+    if (!err && limits->aborted && ranges_next(log_damage(log), offset).first < INT64_MAX)
+        err = stop_before_transactions(s, at, head.base_offset, &end);
     if (!err)
         err = segment_file(s, SEGMENT_LOG, &file);
     if (err)

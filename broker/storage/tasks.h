@@ -24,4 +24,5 @@ void store_task_start(struct store *st, struct open_log *o,
                       struct store_task *t); /* set the first fields before */
 void store_task_cancel(struct open_log *o);  /* does nothing if the log has no task */
 bool store_task_is_canceled(const struct store_task *t);
-void store_task_resume(struct store_task *t); /* if it pauses, asks pause_ns() again now */
+/* Cuts a pause short: calls pause_ns() again at once, instead of when the timer fires. Does nothing if the task isn't pausing. */
+void store_task_resume(struct store_task *t);

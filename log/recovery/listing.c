@@ -10,9 +10,10 @@ struct listing {
     struct log *log;
     struct log_listing *out;
     uint8_t *indexes; /* for each segment, a bit per index file that it has */
-    /* Names to remove, each with a NUL. The orphans go first: without their .log.deleted they would be signs of a loss. */
-    struct bytes orphans;
-    struct bytes remove;
+    /* The names of files to remove, each with a NUL. Orphans are removed first. If their .log.deleted went first and the node crashed, the
+     * next start would take them for the indexes of a lost segment. */
+    struct bytes orphans; /* indexes whose .log was deleted on purpose */
+    struct bytes remove;  /* all other leftovers */
 };
 
 static bool ends_with(const char *name, const char *end)

@@ -11,6 +11,7 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
+    STUCK_PAUSE_FACTOR = 10, /* a round that is stuck may be repeated so much more slowly than it runs */
     TIMEOUT_MS = 10000,
     PIECE_BYTES = 1 << 20,
     LARGE_BATCH_SHARE = 4, /* a response may take 1/4 of the memory, because its first batch comes whole */
@@ -28,6 +29,7 @@ struct damaged_replica {
     enum repair_obstacle logged;
     struct offset_range skip; /* the operator's; empty: none */
     bool alerts_leader;
+    bool is_stuck; /* the last round was */
 };
 
 struct repairer {
@@ -42,9 +44,12 @@ struct repairer {
     bool is_busy;
     struct damaged_replica *replica; /* NULL: its partition is gone */
     int32_t leader_epoch;
-    int n_asked;    /* replicas */
-    int32_t source; /* a broker, or OPERATOR */
-    bool has_failed;
+    int n_asked;          /* replicas */
+    int32_t source;       /* a broker, or OPERATOR */
+    int64_t began;        /* loop time */
+    bool has_failed;      /* a replica wasn't asked, or couldn't supply what it may have */
+    bool was_interrupted; /* a replica has some of the offsets, but its pass didn't get to the end */
+    bool is_stuck;        /* a pass has restored nothing, and would do the same again */
     struct node_call call;
     struct arena arena;
     bool is_calling;
@@ -72,9 +77,19 @@ static bool is_damaged(const struct partition *p)
     return log_damage(p->log)->n > 0;
 }
 
-static bool has_skippable_damage(const struct partition *p, struct offset_range range)
+static bool has_damage_in(const struct partition *p, struct offset_range range)
 {
     return range.first < range.end && ranges_next(log_damage(p->log), range.first).first < range.end;
+}
+
+static bool is_skipping(const struct repairer *rr, const struct partition *p)
+{
+    return p->rep.role == ROLE_LEADER && has_damage_in(p, rr->replica->skip);
+}
+
+static void note_interruption(struct repairer *rr)
+{
+    rr->has_failed = rr->was_interrupted = true;
 }
 
 /* ---- calls to a source ---- */
@@ -99,7 +114,8 @@ static void read_from_source(struct repairer *rr, struct partition *p, int64_t o
     in->high_watermark = partition_agrees_with_leader(p) ? p->rep.hw : -1;
     in->offset = offset;
     in->max_bytes = rr->pass ? PIECE_BYTES : 0;
-    in->hold_compaction = rr->pass != NULL;
+    in->hold_compaction =
+        rr->pass && !rr->replica->is_stuck; /* or the source would never be compacted again */
     rr->call = (struct node_call){.to = to_node(rr->source),
                                   .api_key = API_ReadReplica,
                                   .in = in,
@@ -143,10 +159,11 @@ static void on_log_finished(struct log_job *job, enum err err)
     const struct ranges *result = repair_result(rr->pass);
     long long first = result->v[0].first, last = result->v[result->n - 1].end - 1;
 
-    rr->has_failed |= err != E_OK;
-    if (!err && rr->replica && rr->source == OPERATOR)
+    if (err)
+        note_interruption(rr);
+    else if (rr->replica && rr->source == OPERATOR)
         TRACE(rr->ps->io, damage_skipped, log_name(rr->replica->partition->log), first, last);
-    else if (!err && rr->replica)
+    else if (rr->replica)
         TRACE(rr->ps->io, damage_repaired, log_name(rr->replica->partition->log), first, last, rr->source);
     end_pass(rr);
 }
@@ -181,10 +198,13 @@ static void finish_pass(struct repairer *rr)
 static void on_task_done(struct store_task *t, enum err err)
 {
     struct repairer *rr = container_of(t, struct repairer, task);
+    enum repair_obstacle obstacle = repair_obstacle(rr->pass);
 
     rr->is_task_running = false;
-    rr->has_failed |= err && repair_obstacle(rr->pass) != OBSTACLE_DELETED_KEY;
-    log_obstacle(rr, repair_obstacle(rr->pass));
+    if (err && obstacle != OBSTACLE_DELETED_KEY)
+        note_interruption(rr);
+    rr->is_stuck |= (obstacle || !err) && repair_result(rr->pass)->n == 0;
+    log_obstacle(rr, obstacle);
     finish_pass(rr);
 }
 
@@ -254,11 +274,14 @@ static void on_log_prepared(struct log_job *job, enum err err)
     struct partition *p = round_partition(rr);
 
     if (err || !p || !store_task_may_start(p->open)) {
-        rr->has_failed = true;
+        note_interruption(rr);
         ask_next_source(rr);
         return;
     }
-    rr->pass = repair_new(p->log, rr->leader_epoch, store_compacted_below(rr->ps->store, p->open));
+    rr->pass = repair_new(
+        p->log, &(struct repair_options){.leader_epoch = rr->leader_epoch,
+                                         .compacted_below = store_compacted_below(rr->ps->store, p->open),
+                                         .may_revive_keys = is_skipping(rr, p)});
     rr->generation = -1;
     rr->task = (struct store_task){
         .task = repair_task(rr->pass), .pause_ns = fetch_needed_piece, .done = on_task_done};
@@ -304,6 +327,16 @@ static void on_probed(struct node_call *call)
 static void update_replica(struct damaged_replica *d);
 static void begin_round(struct msg *step);
 
+/* A pass may copy gigabytes before it gets stuck. */
+static void wait_for_next_round(const struct repairer *rr, struct damaged_replica *d)
+{
+    struct loop *loop = rr->ps->owner->loop;
+    int64_t pause_ms = rr->is_stuck ? (loop_now(loop) - rr->began) / NS_PER_MS * STUCK_PAUSE_FACTOR : 0;
+
+    d->backoff.max_ms = pause_ms > RETRY_MAX_MS ? pause_ms : RETRY_MAX_MS;
+    backoff_wait(&d->backoff, loop);
+}
+
 static void end_round(struct repairer *rr)
 {
     struct damaged_replica *d = rr->replica;
@@ -317,10 +350,11 @@ static void end_round(struct repairer *rr)
         if (state == REPAIR_IMPOSSIBLE && d->state != state)
             TRACE(rr->ps->io, damage_unrepairable, log_name(d->partition->log), (long long)first.first,
                   (long long)first.end - 1);
+        d->is_stuck = rr->is_stuck;
         if (list_empty(&d->due) || d->state != REPAIR_RUNNING)
             d->state = state;
         if (list_empty(&d->due))
-            backoff_wait(&d->backoff, rr->ps->owner->loop);
+            wait_for_next_round(rr, d);
     }
     if (d)
         update_replica(d);
@@ -346,7 +380,7 @@ static void ask_next_source(struct repairer *rr)
             return;
         }
     }
-    if (rr->source != OPERATOR && p->rep.role == ROLE_LEADER && has_skippable_damage(p, rr->replica->skip)) {
+    if (rr->source != OPERATOR && !rr->was_interrupted && is_skipping(rr, p)) {
         rr->source = OPERATOR;
         begin_pass(rr, p);
     } else {
@@ -385,7 +419,8 @@ static void begin_round(struct msg *step)
     rr->leader_epoch = p->rep.leader_epoch;
     rr->n_asked = 0;
     rr->source = alerts_leader ? p->rep.leader : p->rep.self;
-    rr->has_failed = false;
+    rr->began = loop_now(rr->ps->owner->loop);
+    rr->has_failed = rr->was_interrupted = rr->is_stuck = false;
     d->alerts_leader = false;
     if (alerts_leader) {
         read_from_source(rr, p, log_end(p->log), on_leader_alerted);
@@ -428,7 +463,6 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
     list_init(&d->due);
     backoff_init(&d->backoff, on_backoff_ended);
     d->backoff.first_ms = RETRY_FIRST_MS;
-    d->backoff.max_ms = RETRY_MAX_MS;
     return d;
 }
 
@@ -460,11 +494,12 @@ void repair_forget(struct partitions *ps, struct partition *p)
 /* Frees the struct if there is nothing left to do. */
 static void update_replica(struct damaged_replica *d)
 {
+    if (!has_damage_in(d->partition, d->skip)) /* the permission doesn't hold for later damage */
+        d->skip = (struct offset_range){0};
     if (is_damaged(d->partition))
         return;
     report(d, REPLICA_WHOLE);
     d->state = REPAIR_NONE;
-    d->skip = (struct offset_range){0};
     if (d->repairer->replica != d && !d->alerts_leader)
         repair_forget(d->repairer->ps, d->partition);
 }
@@ -524,7 +559,7 @@ uint64_t partitions_damage_found(const struct partitions *ps)
 
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range)
 {
-    if (!has_skippable_damage(p, range))
+    if (!has_damage_in(p, range))
         return E_INVALID_REQUEST;
     if (partition_repair_state(p) == REPAIR_RUNNING)
         return E_BUSY;

@@ -5,7 +5,8 @@
  *
  *     next source ──► does it have any of the offsets? ──► prepare ──► pass ──► finish ──► next source … ──► back-off
  *
- * The operator's permission to skip offsets is the last source. A round that doesn't end the damage is repeated after a back-off, or at
+ * The operator's permission to skip offsets is the last source. It isn't used in a round in which a replica has shown that it has some of the
+ * offsets, and its pass was interrupted. A round that doesn't end the damage is repeated after a back-off, or at
  * once when the partition's metadata changes or more damage is found.
  *
  * Loop:   the partitions'.
@@ -31,7 +32,7 @@ enum repair_state partition_repair_state(const struct partition *p);
 uint64_t partitions_damage_found(
     const struct partitions *ps); /* how often a replica's damage has begun or grown */
 /* Gives up the damaged offsets within `range` on a leader. The repair asks the other replicas once more, and then puts empty batches in
- * their place. It has ended when log_damage() no longer has them.
+ * their place. In a compacted log it now takes their batches even if a deleted key could come back. It has ended when log_damage() no longer has them.
  * E_INVALID_REQUEST  none of these offsets is damaged
  * E_BUSY             the state is REPAIR_RUNNING */
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range);

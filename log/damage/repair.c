@@ -7,27 +7,39 @@
  *
  * Only a compacted log asks the source in the rows with *. Other logs keep what they have there.
  *
- * Where one replica is damaged, batches are taken on the word of the other. That is unsafe in one case: this other replica has itself lost a
- * later part that it hadn't compacted yet, and the first one has removed records from that part. One of them may have been the tombstone
- * of a value that was taken, or the marker of its transaction. The pass then ends, and changes nothing. */
+ * Where one replica of a compacted log is damaged, the pass trusts the batches of the other. That is unsafe if the trusted replica is damaged
+ * further on, and the first one has removed records from that later part. A removed record may have been:
+ *
+ *     the tombstone of a trusted value        unless the trusted replica has compacted that part too, and so has no such value
+ *     the marker of a trusted transaction     unless that transaction has ended before that part
+ *
+ * The pass then ends with OBSTACLE_DELETED_KEY, and changes nothing. */
 #include "log/damage/repair.h"
 #include "base/check.h"
 #include "log/aborted.h"
 #include "log/clean/batch.h"
+#include "log/clean/clean.h"
 #include "log/clean/swap.h"
 #include "log/damage/damage.h"
 #include "log/log_internal.h"
 
 enum { STEP_BYTES = 1 << 20, UNSYNCED_BYTES_MAX = 32 << 20 };
 
+/* What is known about the batches that only one of the replicas could show. */
+struct trust {
+    int64_t
+        sure_below; /* none of their values has a tombstone below this offset; INT64_MAX: there is no such batch */
+    VECTOR(int64_t) open; /* the producers of those whose marker hasn't come yet */
+};
+
 struct repair {
     struct log_task task;
     struct heap *heap;
+    struct repair_options options;
     bool compacted;
-    int32_t leader_epoch;
-    int64_t compacted_below;
-    int64_t end;    /* of the closed segments */
-    int64_t offset; /* all below it is decided */
+    int64_t own_compacted_below; /* clean_known_offset() */
+    int64_t end;                 /* of the closed segments */
+    int64_t offset;              /* all below it is decided */
     struct repair_piece piece;
     bool needs_piece;
 
@@ -46,10 +58,8 @@ struct repair {
     struct ranges restored;           /* by those, and by `fresh` */
     struct ranges result;             /* by the segments that are swapped in */
     struct epochs epochs;             /* of the restored batches */
-    bool has_new_batches;
-    /* Batches were taken on the word of that replica alone. Their tombstones and markers, if any, aren't below this offset.
-     * INT64_MAX: none was taken. */
-    int64_t source_sure_below, own_sure_below;
+    bool needs_reindex;               /* producers or .txnindex may lack some of them */
+    struct trust in_source, in_own;
     enum repair_obstacle obstacle;
     enum err err;
 };
@@ -126,7 +136,7 @@ static int32_t max_epoch_before(const struct repair *r, int64_t offset)
     for (int i = 0; i < view->epochs.n; i++)
         if (view->epochs.v[i].start >= offset)
             return view->epochs.v[i].epoch;
-    return r->leader_epoch;
+    return r->options.leader_epoch;
 }
 
 /* The log's own leader epochs may lack those that began within the damage. */
@@ -144,7 +154,7 @@ static bool fits_gap(const struct repair *r, const struct batch_view *v, int64_t
 /* A topic may have been compacted formerly. In any other, a gap is damage that the source doesn't know of. */
 static bool may_have_gap(const struct repair *r)
 {
-    return r->compacted || r->offset < r->compacted_below || r->offset < r->piece.compacted_below;
+    return r->compacted || r->offset < r->own_compacted_below || r->offset < r->piece.compacted_below;
 }
 
 static bool is_same_batch(const struct batch_view *a, const struct batch_view *b)
@@ -158,26 +168,61 @@ static bool has_lost_records(const struct batch_view *v)
     return v->count <= v->last_offset_delta;
 }
 
-/* ---- the new segment ---- */
+/* ---- trust ---- */
 
-static enum err check_space(struct repair *r, int64_t bytes)
+static bool is_trusting(const struct trust *t)
 {
-    const struct log *view = r->task.view;
-    int64_t bytes_free, all;
-    bool is_known = !path_space(view->env->io, view->dir->path, &bytes_free, &all);
-
-    return is_known && bytes_free - bytes < view->env->config.keep_free ? give_up(r, OBSTACLE_NO_SPACE)
-                                                                        : E_OK;
+    return t->sure_below < INT64_MAX;
 }
 
-/* Until repair_finish(), readers of the other batches need the aborted transactions that the old segment knows. */
+static void end_transaction(struct trust *t, int64_t producer_id)
+{
+    for (int i = t->open.n; i-- > 0;)
+        if (t->open.v[i] == producer_id)
+            vector_remove(&t->open, i, 1);
+}
+
+/* A replica that is compacted below an offset has no value whose tombstone is below it. */
+static void trust_batch(struct repair *r, struct trust *t, const struct batch_view *v,
+                        int64_t compacted_below)
+{
+    if (!r->compacted)
+        return;
+    t->sure_below = lower(t->sure_below, compacted_below);
+    end_transaction(t, v->producer_id);
+    if (batch_is_transactional_data(v))
+        *vector_add(r->heap, &t->open) = v->producer_id;
+}
+
+/* The trusted replica lacks the offsets up to `end`, and the other one has removed records there. */
+static enum err check_removal(struct repair *r, const struct trust *t, int64_t end)
+{
+    bool may_revive_key = end > t->sure_below && !r->options.may_revive_keys;
+
+    return may_revive_key || t->open.n > 0 ? give_up(r, OBSTACLE_DELETED_KEY) : E_OK;
+}
+
+/* ---- the new segment ---- */
+
+/* A repair never fills the disk: the other logs there would stop taking appends. */
+static enum err check_space(struct repair *r)
+{
+    const struct log *view = r->task.view;
+    int64_t needed = (r->old ? r->old->size - r->at : 0) + (int64_t)r->piece.batches.len, bytes_free, all;
+
+    if (path_space(view->env->io, view->dir->path, &bytes_free, &all))
+        return E_OK;
+    return bytes_free - needed < view->env->config.keep_free ? give_up(r, OBSTACLE_NO_SPACE) : E_OK;
+}
+
 static enum err copy_aborted(struct repair *r)
 {
     struct aborted_list list = {.heap = r->heap};
     bool more;
     enum err err = r->old->aborted_n ? aborted_find(r->old, r->old->base, INT64_MAX, &list, &more) : E_OK;
 
-    err = err == E_MALFORMED ? E_OK : err;
+    if (err == E_MALFORMED)
+        err = log_rebuild_aborted(r->old);
     for (int i = 0; i < list.n && !err && list.v[i].last < r->offset; i++)
         err = aborted_add(r->fresh, &list.v[i]);
     vector_drop(r->heap, &list);
@@ -194,8 +239,12 @@ static enum err write_batch(struct repair *r, struct slice bytes)
         return give_up(r, OBSTACLE_TOO_LARGE);
     if (r->fresh->size - r->fresh_synced >= UNSYNCED_BYTES_MAX) {
         r->fresh_synced = r->fresh->size;
-        if ((err = segment_sync(r->fresh)) || (err = check_space(r, UNSYNCED_BYTES_MAX)))
+        if ((err = segment_sync(r->fresh)))
             return err;
+    }
+    if (v.attributes & BATCH_CONTROL) {
+        end_transaction(&r->in_source, v.producer_id);
+        end_transaction(&r->in_own, v.producer_id);
     }
     return segment_append(r->fresh, &bytes, 1,
                           &(struct segment_batch){v.base_offset, v.last_offset, v.max_timestamp, v.len}, 1);
@@ -205,6 +254,17 @@ static void note_epoch(struct repair *r, int32_t epoch, int64_t offset)
 {
     if (epoch >= 0)
         (void)epochs_assign(&r->epochs, epoch, offset);
+}
+
+/* Rebuilding the producers reads the rest of the log. An old batch outside a transaction, as the scrubber finds them, isn't worth that. */
+static void note_new_batch(struct repair *r, const struct batch_view *v)
+{
+    const struct log_env *env = r->task.view->env;
+    bool has_live_producer =
+        v->producer_id >= 0 && v->max_timestamp > env->now_ms - env->config.producer_expiration_ms;
+
+    note_epoch(r, v->leader_epoch, v->base_offset);
+    r->needs_reindex |= r->compacted || v->attributes & BATCH_TRANSACTIONAL || has_live_producer;
 }
 
 static void note_restored(struct repair *r, int64_t end)
@@ -245,6 +305,7 @@ static enum err write_merged(struct repair *r, const struct batch_view *own, con
     err = clean_batch_merge(r->heap, r->codecs, own, other, &r->batch);
     if (err || r->batch.len == 0)
         return err;
+    r->needs_reindex |= other != NULL;
     r->fresh_differs |= !own || !slice_eq(bytes_slice(&r->batch), slice_of(own->p, own->len));
     return write_batch(r, bytes_slice(&r->batch));
 }
@@ -256,25 +317,6 @@ static bool is_damage_ahead(const struct repair *r)
     return ranges_next(log_damage(r->task.view), r->offset).first < r->end;
 }
 
-static bool has_trusted_source(const struct repair *r)
-{
-    return r->source_sure_below < INT64_MAX;
-}
-
-/* A replica that is compacted below an offset has no value whose tombstone is below it. Nothing like that holds for markers. */
-static void trust(const struct repair *r, int64_t *sure_below, const struct batch_view *v,
-                  int64_t compacted_below)
-{
-    if (r->compacted)
-        *sure_below = lower(*sure_below, v->attributes & BATCH_TRANSACTIONAL ? 0 : compacted_below);
-}
-
-/* The trusted replica lacks the offsets up to `end`, and the other one has removed records there. */
-static enum err check_removal(struct repair *r, int64_t sure_below, int64_t end)
-{
-    return end > sure_below ? give_up(r, OBSTACLE_DELETED_KEY) : E_OK;
-}
-
 static enum err restore(struct repair *r, const struct source_part *part, int64_t *end)
 {
     const struct batch_view *v = &part->batch;
@@ -283,12 +325,11 @@ static enum err restore(struct repair *r, const struct source_part *part, int64_
     if (part->kind == SOURCE_GIVEN_UP)
         err = write_filler(r, r->offset, end, v->leader_epoch);
     else if (part->kind == SOURCE_GAP || has_lost_records(v))
-        err = check_removal(r, r->own_sure_below, *end);
+        err = check_removal(r, &r->in_own, *end);
     if (!err && part->kind == SOURCE_BATCH) {
         err = write_batch(r, slice_of(v->p, v->len));
-        note_epoch(r, v->leader_epoch, v->base_offset);
-        trust(r, &r->source_sure_below, v, r->piece.compacted_below);
-        r->has_new_batches = true;
+        note_new_batch(r, v);
+        trust_batch(r, &r->in_source, v, r->piece.compacted_below);
     }
     r->fresh_differs = true;
     note_restored(r, *end);
@@ -306,6 +347,18 @@ static bool is_fresh_full(const struct repair *r, const struct source_part *part
             (is_batch && s->size + (int64_t)part->batch.len > r->task.config.segment_bytes));
 }
 
+/* After DeleteRecords a log may start within a batch. If its first segment is lost, the empty one in its place begins there too. */
+static enum err align_first_segment(struct repair *r, const struct batch_view *v)
+{
+    struct log *view = r->task.view;
+
+    if (r->old != view->segments[0] || r->old->size > 0 || r->fresh->size > 0 ||
+        v->base_offset >= r->fresh->base)
+        return E_OK;
+    clean_swap_discard(r->fresh);
+    return clean_swap_begin(view, v->base_offset, &r->fresh);
+}
+
 /* Decides about the first offsets of a gap that ends at `gap_end`. E_EOF: the new segment is full. */
 static enum err cross_gap(struct repair *r, int64_t gap_end)
 {
@@ -315,11 +368,13 @@ static enum err cross_gap(struct repair *r, int64_t gap_end)
     struct source_part part;
     enum err err;
 
-    if (!is_damaged && !has_trusted_source(r)) {
+    if (!is_damaged && !is_trusting(&r->in_source)) {
         r->offset = end;
         return E_OK;
     }
     if ((err = look_at_source(r, &part)))
+        return err;
+    if (part.kind == SOURCE_BATCH && (err = align_first_segment(r, &part.batch)))
         return err;
     if (part.kind == SOURCE_BATCH ? !fits_gap(r, &part.batch, gap_end)
                                   : part.kind == SOURCE_GAP && !may_have_gap(r))
@@ -328,7 +383,7 @@ static enum err cross_gap(struct repair *r, int64_t gap_end)
         return E_EOF;
     end = part.kind == SOURCE_BATCH ? part.end : lower(end, part.end);
     if (part.kind == SOURCE_LACKING)
-        err = is_damaged ? E_OK : check_removal(r, r->source_sure_below, end);
+        err = is_damaged ? E_OK : check_removal(r, &r->in_source, end);
     else if (damage.first < end)
         err = restore(r, &part, &end);
     else if (part.kind == SOURCE_BATCH)
@@ -350,18 +405,18 @@ static enum err merge_own_batch(struct repair *r, const struct batch_view *own, 
         return err;
     if (part.kind == SOURCE_BATCH && is_same_batch(own, &part.batch)) {
         if (is_damaged)
-            trust(r, &r->source_sure_below, own, r->piece.compacted_below);
+            trust_batch(r, &r->in_source, own, r->piece.compacted_below);
         return write_merged(r, own, &part.batch);
     }
     if (part.kind == SOURCE_GAP && part.end > own->last_offset) {
         if (is_data && is_damage_ahead(r)) { /* that may hold the tombstones of its values, and its marker */
             r->fresh_differs = true;
-            return r->own_sure_below < INT64_MAX ? write_merged(r, own, NULL) : E_OK;
+            return is_trusting(&r->in_own) ? write_merged(r, own, NULL) : E_OK;
         }
     } else if (part.kind != SOURCE_GIVEN_UP) {
         *confirmed = false;
-        trust(r, &r->own_sure_below, own, r->compacted_below);
-        err = has_lost_records(own) ? check_removal(r, r->source_sure_below, own->last_offset + 1) : E_OK;
+        trust_batch(r, &r->in_own, own, r->own_compacted_below);
+        err = has_lost_records(own) ? check_removal(r, &r->in_source, own->last_offset + 1) : E_OK;
     }
     return err ? err : write_batch(r, slice_of(own->p, own->len));
 }
@@ -371,7 +426,7 @@ static enum err keep_own_batch(struct repair *r, const struct batch_view *own)
 {
     bool is_damaged = ranges_next(log_damage(r->task.view), r->offset).first <= own->last_offset;
     bool needs_source =
-        r->compacted && (is_damage_ahead(r) || (has_trusted_source(r) && has_lost_records(own)));
+        r->compacted && (is_damage_ahead(r) || (is_trusting(&r->in_source) && has_lost_records(own)));
     bool confirmed = true;
     enum err err = needs_source ? merge_own_batch(r, own, is_damaged, &confirmed)
                                 : write_batch(r, slice_of(own->p, own->len));
@@ -380,8 +435,7 @@ static enum err keep_own_batch(struct repair *r, const struct batch_view *own)
         return err;
     if (is_damaged && confirmed) {
         note_restored(r, own->last_offset + 1);
-        note_epoch(r, own->leader_epoch, own->base_offset);
-        r->has_new_batches = true;
+        note_new_batch(r, own);
     }
     r->offset = own->last_offset + 1;
     return E_OK;
@@ -428,7 +482,6 @@ static enum err copy_own_batches(struct repair *r)
 static enum err begin_segment(struct repair *r)
 {
     struct log *view = r->task.view;
-    enum err err;
 
     if (r->offset == r->old_end) {
         int64_t damaged = ranges_next(log_damage(view), r->offset).first;
@@ -440,8 +493,8 @@ static enum err begin_segment(struct repair *r)
     }
     r->fresh_differs = false;
     r->fresh_synced = 0;
-    err = check_space(r, r->old ? r->old->size : 0);
-    return err ? err : clean_swap_begin(view, r->offset, &r->fresh);
+    r->needs_reindex |= !r->old; /* that also writes the producer snapshot at its base */
+    return clean_swap_begin(view, r->offset, &r->fresh);
 }
 
 /* A closed segment has a batch with its last offset. Otherwise recovery would take the gap for lost files. */
@@ -475,6 +528,8 @@ static enum err write_next_batches(struct log_task *task)
     enum err err = r->fresh ? E_OK : begin_segment(r);
 
     if (!err)
+        err = check_space(r);
+    if (!err)
         err = r->old ? copy_own_batches(r) : E_EOF;
     if (err == E_EOF) {
         err = cross_gaps_until(r, r->old_end);
@@ -490,9 +545,9 @@ static enum err write_next_batches(struct log_task *task)
 static uint32_t find_place(const struct repair *r, const struct log *log, uint32_t *i)
 {
     const struct segment *s = log_segment_at(log, r->written.v[0]->base);
-    bool replaces = s->base == r->written.v[0]->base;
+    bool replaces = !s || s->base == r->written.v[0]->base; /* NULL: see align_first_segment() */
 
-    *i = log_segment_number(log, s) + !replaces;
+    *i = s ? log_segment_number(log, s) + !replaces : 0;
     return replaces;
 }
 
@@ -558,14 +613,24 @@ static enum err splice_segment(struct log_task *task, enum err err)
     return log_task_continue(task, install_segment, on_segment_installed);
 }
 
+/* The new segments lack the damaged bytes, so only weir-damage keeps readers from passing over them. If the pass has come across damage
+ * that isn't in that file, nothing is swapped in. In a compacted log the batches before that damage haven't been merged, either. */
+static bool has_found_more_damage(const struct repair *r)
+{
+    return log_damage_state(r->task.view)->unsaved;
+}
+
 /* Once segments are being swapped in, a cancellation waits for all of them. */
 static enum err choose_next_step(struct log_task *task, enum err err)
 {
     struct repair *r = repair_of(task);
     bool is_over = !r->fresh && r->offset == r->old_end &&
-                   (r->offset == r->end || !(is_damage_ahead(r) || has_trusted_source(r)));
+                   (r->offset == r->end || !(is_damage_ahead(r) || is_trusting(&r->in_source)));
+    bool may_swap = !r->fresh && (!r->compacted || (is_over && r->restored.n > 0));
 
-    if (!err && !r->fresh && (is_over || !r->compacted)) {
+    if (!err && may_swap && has_found_more_damage(r))
+        err = E_CANCELED;
+    if (!err && may_swap) {
         if (r->written.n > 0)
             return log_task_continue(task, seal_segment, splice_segment);
         ranges_add_all(&r->result, r->heap, &r->restored);
@@ -586,21 +651,22 @@ static enum err begin_pass(struct log_task *task, enum err err)
         return err ? err : E_CANCELED;
     log_task_view(task, 0, log->segments_n);
     ranges_add_all(&log_damage_edit(task->view)->ranges, r->heap, log_damage(log));
+    task->view->damage->unsaved = false;
     r->compacted = log->config->cleanup_compact;
+    r->own_compacted_below = clean_known_offset(log, r->options.compacted_below);
     r->offset = r->old_end = log->segments[0]->base;
     r->end = log_active(log)->base;
     return choose_next_step(task, E_OK);
 }
 
-struct repair *repair_new(struct log *log, int32_t leader_epoch, int64_t compacted_below)
+struct repair *repair_new(struct log *log, const struct repair_options *options)
 {
     struct repair *r = heap_alloc(log->env->heap, sizeof(*r));
 
     *r = (struct repair){.heap = log->env->heap,
-                         .leader_epoch = leader_epoch,
-                         .compacted_below = compacted_below,
-                         .source_sure_below = INT64_MAX,
-                         .own_sure_below = INT64_MAX};
+                         .options = *options,
+                         .in_source.sure_below = INT64_MAX,
+                         .in_own.sure_below = INT64_MAX};
     for (int i = 0; i < 2; i++)
         r->codecs[i] = codec_cache_new(r->heap);
     bytes_init(&r->batch, r->heap);
@@ -644,6 +710,8 @@ void repair_drop(struct repair *r)
         codec_cache_drop(r->codecs[i]);
     bytes_drop(&r->batch);
     epochs_drop(&r->epochs);
+    vector_drop(r->heap, &r->in_source.open);
+    vector_drop(r->heap, &r->in_own.open);
     vector_drop(r->heap, &r->written);
     vector_drop(r->heap, &r->restored);
     vector_drop(r->heap, &r->result);
@@ -657,24 +725,15 @@ static bool is_active_damaged(const struct log *log)
     return ranges_next(log_damage(log), log_active(log)->base).first < INT64_MAX;
 }
 
-static bool must_mark_for_compaction(const struct log *log)
-{
-    return log->config->cleanup_compact &&
-           ranges_next(log_damage(log), 0).first < log_damage_state(log)->compact_from;
-}
-
 bool repair_is_prepared(const struct log *log)
 {
-    return log_active(log) && !is_active_damaged(log) && !must_mark_for_compaction(log) &&
-           !log_damage_state(log)->unsaved;
+    return log_active(log) && !is_active_damaged(log) && !log_damage_state(log)->unsaved;
 }
 
 enum err repair_prepare(struct log *log)
 {
     enum err err = log->dir->offline ? E_KAFKA_STORAGE_ERROR : E_OK;
 
-    if (must_mark_for_compaction(log))
-        log_damage_edit(log)->compact_from = log_damage(log)->v[0].first;
     if (!err && log_active(log) && is_active_damaged(log))
         err = log_roll_durably(log);
     if (!err && (err = log_damage_save(log)))
@@ -690,8 +749,18 @@ static void add_epochs(struct log *log, const struct epochs *restored)
     log->epochs_dirty = true;
 }
 
+/* Recovery believes the header of a damaged batch, and may have taken it for the start of a transaction. */
+static bool has_transaction_in(const struct log *log, const struct ranges *offsets)
+{
+    for (uint32_t i = 0; i < log->producers.n; i++)
+        if (ranges_contain(offsets, log->producers.rows[i].txn_first))
+            return true;
+    return false;
+}
+
 enum err repair_finish(const struct repair *r, struct log *log)
 {
+    struct log_damage *state;
     enum err err = E_OK;
 
     if (log->dir->offline)
@@ -699,16 +768,17 @@ enum err repair_finish(const struct repair *r, struct log *log)
     if (r->result.n == 0 || log->truncations != r->task.truncations)
         return E_OK;
     add_epochs(log, &r->epochs);
-    if (r->has_new_batches) {
-        struct log_damage *d = log_damage_edit(log);
-
-        d->reindex_from = lower(d->reindex_from, r->compacted ? log->start : r->result.v[0].first);
+    state = log_damage_edit(log);
+    if (r->needs_reindex || has_transaction_in(log, &r->result)) {
+        state->reindex_from = lower(state->reindex_from, r->compacted ? log->start : r->result.v[0].first);
         err = log_damage_save(log);
     }
     if (!err)
         err = log_reindex_repaired(log);
     if (err)
         return log_handle_error(log, err, "repairing");
+    if (r->compacted)
+        state->compact_from = lower(state->compact_from, r->result.v[0].first);
     for (int i = 0; i < r->result.n; i++)
         ranges_remove(&log_damage_edit(log)->ranges, r->heap, r->result.v[i]);
     for (uint32_t i = 0; i < log->segments_n; i++) /* found in a new segment meanwhile */

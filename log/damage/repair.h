@@ -13,6 +13,7 @@
  * Always: 1. A good batch is given up only if the source has compacted it away.
  *         2. A batch is taken only if its CRC is right, and its offsets and its leader epoch fit between its neighbours.
  *         3. Offsets stay in log_damage() until producers, epochs and indexes have their batches. After a crash the pass is repeated.
+ *         4. Damage is in weir-damage before its bytes are dropped. A pass that finds more ends with E_CANCELED, and is repeated.
  * The caller ensures that the source's batches are committed, that both logs agree with the leader's, and that the source isn't compacted
  * during the pass.
  *
@@ -33,12 +34,18 @@ struct repair_piece {
     int64_t compacted_below; /* the source's clean_known_offset() */
 };
 
-/* Why a pass has ended with E_CANCELED, if log_task_cancel() wasn't called. */
+/* Why a pass has ended with E_CANCELED, if repeating it at once won't help. */
 enum repair_obstacle {
     OBSTACLE_NONE,
     OBSTACLE_NO_SPACE,  /* for the new segment */
     OBSTACLE_TOO_LARGE, /* the source is so much less compacted that its batches don't fit into the segment */
-    OBSTACLE_DELETED_KEY /* both replicas are damaged and compacted, and a tombstone may be lost on both */
+    OBSTACLE_DELETED_KEY /* both replicas are damaged and compacted, and a tombstone or a marker may be lost on both */
+};
+
+struct repair_options {
+    int32_t leader_epoch;    /* the partition's */
+    int64_t compacted_below; /* the log's row of cleaner-offset-checkpoint */
+    bool may_revive_keys;    /* the operator has accepted that a tombstone may be lost */
 };
 
 struct repair;
@@ -47,8 +54,7 @@ struct repair;
 enum err repair_prepare(struct log *log);
 bool repair_is_prepared(const struct log *log);
 
-/* The log is prepared. leader_epoch: the partition's. compacted_below: the log's row of cleaner-offset-checkpoint. */
-struct repair *repair_new(struct log *log, int32_t leader_epoch, int64_t compacted_below);
+struct repair *repair_new(struct log *log, const struct repair_options *options); /* the log is prepared */
 struct log_task *repair_task(struct repair *r);
 /* True if the task's next work needs the piece that begins at *offset. Without it, that work does nothing. */
 bool repair_needs(const struct repair *r, int64_t *offset);

@@ -37,8 +37,10 @@ enum err repair_world_open(struct repair_world *w, struct io *io, bool clean)
                                                   .producer_expiration_ms = INT64_MAX});
     w->logs[0] = w->logs[1] = NULL;
     for (int i = 0; i < 2 && !err; i++) {
-        const struct log_start from = {
-            .recovery_point = w->recovery_point[i], .hw = w->base[w->n], .past.clean = clean};
+        const struct log_start from = {.start = w->start,
+                                       .recovery_point = w->recovery_point[i],
+                                       .hw = w->base[w->n],
+                                       .past.clean = clean};
 
         err = log_open(w->env, log_env_dir(w->env, "data"), names[i], &id, &w->config, &from, &w->logs[i]);
     }
@@ -131,11 +133,25 @@ static void append_random_records(struct repair_world *w, bool transactional, bo
     append_records(w, keys, n, transactional, counts);
 }
 
+static void append_marker(struct repair_world *w, bool commit)
+{
+    struct bytes batch;
+
+    bytes_init(&batch, io_heap(w->io));
+    marker_build(&(struct marker){.producer_id = PRODUCER, .commit = commit}, w->now_ms, &batch);
+    append_to_both(w, &batch);
+}
+
+void repair_world_transact(struct repair_world *w, const int *keys, int n, bool commit)
+{
+    append_records(w, keys, n, true, commit);
+    append_marker(w, commit);
+}
+
 void repair_world_fill(struct repair_world *w, int n)
 {
     while (n-- > 0) {
-        struct marker m = {.producer_id = PRODUCER, .commit = test_random_below(&w->random, 2)};
-        struct bytes batch;
+        bool commit = test_random_below(&w->random, 2);
 
         w->epoch += test_random_below(&w->random, 10) == 0;
         if (test_random_below(&w->random, 4)) {
@@ -143,10 +159,8 @@ void repair_world_fill(struct repair_world *w, int n)
             continue;
         }
         for (uint64_t i = 1 + test_random_below(&w->random, 3); i > 0; i--)
-            append_random_records(w, true, m.commit);
-        bytes_init(&batch, io_heap(w->io));
-        marker_build(&m, w->now_ms, &batch);
-        append_to_both(w, &batch);
+            append_random_records(w, true, commit);
+        append_marker(w, commit);
     }
 }
 
@@ -192,7 +206,7 @@ static enum err read_batches(struct log *log, int64_t offset, struct log_limits 
     return err;
 }
 
-struct offset_range repair_world_damage(struct repair_world *w, int i, int64_t offset)
+struct offset_range repair_world_flip(struct repair_world *w, int i, int64_t offset)
 {
     struct log *log = w->logs[i];
     struct offset_range damaged;
@@ -209,10 +223,17 @@ struct offset_range repair_world_damage(struct repair_world *w, int i, int64_t o
     path = segment_path(log_segment_at(log, v.base_offset), SEGMENT_LOG, "");
     CHECK_OK(sim_file_flip(w->sim, 1, path, range.at + BATCH_CRC_FROM - 1, 1));
     damaged = (struct offset_range){v.base_offset, v.last_offset + 1};
-    log_note_damage(log, damaged);
     heap_free(io_heap(w->io), path);
     log_range_drop(&range);
     bytes_drop(&batch);
+    return damaged;
+}
+
+struct offset_range repair_world_damage(struct repair_world *w, int i, int64_t offset)
+{
+    struct offset_range damaged = repair_world_flip(w, i, offset);
+
+    log_note_damage(w->logs[i], damaged);
     return damaged;
 }
 
@@ -253,7 +274,7 @@ static enum err run_pass(struct repair_world *w, int i, int source)
     if (err)
         return err;
     bytes_init(&buffer, io_heap(w->io));
-    r = repair_new(log, w->epoch, w->compacted_below[i]);
+    r = repair_new(log, &(struct repair_options){w->epoch, w->compacted_below[i], w->may_revive_keys});
     while ((err = log_task_advance(repair_task(r), w->now_ms)) == E_BUSY) {
         struct repair_piece piece = {.kind = PIECE_GIVEN_UP, .end = INT64_MAX};
         int64_t offset;
@@ -271,9 +292,16 @@ static enum err run_pass(struct repair_world *w, int i, int source)
     return err ? err : finished;
 }
 
-enum err repair_world_repair(struct repair_world *w, int i)
+enum err repair_world_pass(struct repair_world *w, int i)
 {
     return run_pass(w, i, 1 - i);
+}
+
+enum err repair_world_repair(struct repair_world *w, int i)
+{
+    enum err err = repair_world_pass(w, i);
+
+    return err == E_CANCELED && !w->obstacle ? repair_world_pass(w, i) : err;
 }
 
 enum err repair_world_give_up(struct repair_world *w, int i)
@@ -319,12 +347,12 @@ void repair_world_check(struct repair_world *w, int i)
     for (int key = 0; key < REPAIR_KEYS; key++)
         values[key] = -1;
     bytes_init(&batch, io_heap(w->io));
-    for (int64_t offset = 0; offset < log_end(log); offset = v.last_offset + 1) {
+    for (int64_t offset = w->start; offset < log_end(log); offset = v.last_offset + 1) {
         aborted.n = 0;
         CHECK_OK(read_batches(log, offset, (struct log_limits){.aborted = &aborted}, &batch));
         CHECK_OK(batch_view(bytes_slice(&batch), &v));
-        CHECK(batch_crc_ok(&v) && (v.base_offset == offset || w->config.cleanup_compact));
-        CHECK_EQ(v.leader_epoch, epochs_at(log_epochs(log), v.base_offset));
+        CHECK(batch_crc_ok(&v) && (v.base_offset <= offset || w->config.cleanup_compact));
+        CHECK_EQ(v.leader_epoch, epochs_at(log_epochs(log), v.last_offset));
         if (!(v.attributes & BATCH_CONTROL) && !is_aborted(&aborted, &v))
             consume_batch(w, &v, values);
     }

@@ -18,6 +18,8 @@ struct repair_world {
     int64_t now_ms;
     int64_t compacted_below[2];
     int64_t recovery_point[2];
+    int64_t start; /* for the next repair_world_open() */
+    bool may_revive_keys;
     int32_t epoch, sequence;
     enum codec codec;
     void (*tamper)(struct repair_piece *piece); /* changes each piece before the pass gets it; may be NULL */
@@ -34,13 +36,19 @@ void repair_world_close(struct repair_world *w);
 void repair_world_abandon(struct repair_world *w);
 /* Appends a batch to both replicas. A key that is negative gives a tombstone for -key. */
 void repair_world_put(struct repair_world *w, const int *keys, int n);
+/* The same in a transaction, followed by its marker. */
+void repair_world_transact(struct repair_world *w, const int *keys, int n, bool commit);
 /* Appends n random batches or transactions to both replicas, with new leader epochs now and then. */
 void repair_world_fill(struct repair_world *w, int n);
 void repair_world_roll(struct repair_world *w);
 void repair_world_compact(struct repair_world *w, int i);
-/* Flips a bit in the first batch from `offset` on, and notes the damage as a reader would. Returns that batch's offsets. */
+/* Flips a bit in the first batch from `offset` on. Returns that batch's offsets. */
+struct offset_range repair_world_flip(struct repair_world *w, int i, int64_t offset);
+/* The same, and notes the damage as a reader would. */
 struct offset_range repair_world_damage(struct repair_world *w, int i, int64_t offset);
 /* One pass for replica i with the other one as its source. */
+enum err repair_world_pass(struct repair_world *w, int i);
+/* The same, and a second pass if the first has found more damage. */
 enum err repair_world_repair(struct repair_world *w, int i);
 enum err repair_world_give_up(struct repair_world *w, int i);
 /* Checks that the replica is whole, and that a consumer ends up with the model's values. */

@@ -1,6 +1,7 @@
 /* Tests the repair of one log from another. */
 #include "log/clean/clean.h"
 #include "log/log_internal.h"
+#include "log/snapshot_files.h"
 #include "tests/unit/log/fault_sweep.h"
 #include "tests/unit/log/repair_world.h"
 
@@ -265,6 +266,110 @@ TEST(repair, a_truncation_keeps_the_damage_below_it)
     run(truncate_into_damage, 8, false);
 }
 
+static void lose_a_start_within_a_batch(struct repair_world *w)
+{
+    repair_world_put(w, (int[]){1, 2, 3}, 3);
+    repair_world_roll(w);
+    repair_world_put(w, (int[]){4}, 1);
+    repair_world_close(w);
+    CHECK_OK(path_remove(w->io, "data/events-0/00000000000000000000.log"));
+    w->start = 1;
+    CHECK_OK(repair_world_open(w, w->io, true));
+    CHECK(is_damaged_exactly(w->logs[0], (struct offset_range){1, 3}));
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check(w, 0);
+    restart(w);
+    CHECK_EQ(log_start(w->logs[0]), 1);
+    repair_world_check(w, 0);
+}
+
+/* A lost first segment comes back although DeleteRecords has left the log's start within a batch. */
+TEST(repair, restores_a_batch_that_begins_before_the_start)
+{
+    run(lose_a_start_within_a_batch, 14, false);
+}
+
+static void run_out_of_space(struct repair_world *w)
+{
+    int64_t all;
+
+    repair_world_fill(w, 60);
+    CHECK_OK(log_truncate(w->logs[0], 0));
+    repair_world_close(w);
+    w->recovery_point[0] = w->recovery_point[1];
+    sim_disk_limit(w->sim, 1, 64 << 20);
+    CHECK_OK(repair_world_open(w, w->io, true));
+    CHECK_OK(path_space(w->io, "data", &w->env->config.keep_free, &all));
+    w->env->config.keep_free -= 10;
+    CHECK(repair_world_repair(w, 0) == E_CANCELED && w->obstacle == OBSTACLE_NO_SPACE);
+    CHECK_EQ(log_size(w->logs[0]), 0);
+}
+
+/* Lost segments don't come back into the space that appends leave free. */
+TEST(repair, does_not_fill_the_disk)
+{
+    run(run_out_of_space, 15, false);
+}
+
+static void repair_an_old_batch(struct repair_world *w)
+{
+    repair_world_put(w, (int[]){1}, 1);
+    repair_world_roll(w);
+    repair_world_fill(w, 60);
+    (void)repair_world_damage(w, 0, 0);
+    CHECK_OK(snapshot_remove(w->io, "data/events-0", 1)); /* a rebuild would write it again */
+    CHECK_OK(repair_world_repair(w, 0));
+    CHECK_EQ(sim_file_size(w->sim, 1, "data/events-0/00000000000000000001.snapshot"), -1);
+    repair_world_check_equal(w);
+}
+
+/* The rest of the log isn't read again for a batch on which no producer depends. */
+TEST(repair, rebuilds_producers_only_if_they_need_the_batch)
+{
+    run(repair_an_old_batch, 16, false);
+}
+
+/* ---- transactions ---- */
+
+/* Returns how many bytes a read_committed consumer gets from that offset on, or -1 for E_CORRUPT_MESSAGE. */
+static int64_t read_committed(struct repair_world *w, int64_t offset)
+{
+    struct aborted_list aborted = {.heap = io_heap(w->io)};
+    struct log_limits limits = {.up_to = INT64_MAX, .max_bytes = 1 << 20, .aborted = &aborted};
+    struct log_range range;
+    enum err err = log_read(w->logs[0], offset, &limits, &range);
+    int64_t len = (int64_t)range.len;
+
+    CHECK(!err || err == E_CORRUPT_MESSAGE);
+    log_range_drop(&range);
+    vector_drop(aborted.heap, &aborted);
+    return err ? -1 : len;
+}
+
+static void lose_an_abort_marker(struct repair_world *w)
+{
+    int64_t first_len;
+
+    repair_world_put(w, (int[]){1}, 1);
+    first_len = log_size(w->logs[0]);
+    repair_world_transact(w, (int[]){2}, 1, false);
+    repair_world_transact(w, (int[]){3}, 1, true);
+    (void)repair_world_damage(w, 0, 1);
+    for (int i = 0; i < 2; i++)
+        (void)repair_world_damage(w, i, 2);
+    CHECK_OK(repair_world_repair(w, 0));
+    CHECK(is_damaged_exactly(w->logs[0], (struct offset_range){2, 3}));
+    CHECK_EQ(read_committed(w, 0), first_len);
+    CHECK_EQ(read_committed(w, 1), -1);
+    CHECK(read_committed(w, 3) > 0);
+}
+
+/* While a marker may be damaged, a read_committed consumer stops before the transaction. It can read what follows the damage. */
+TEST(repair, aborted_records_stay_hidden_while_their_marker_is_damaged)
+{
+    run(lose_an_abort_marker, 17, false);
+}
+
 /* ---- compacted logs ---- */
 
 /* Key 1 has a value at offset 0 and its tombstone at offset 2. */
@@ -337,6 +442,65 @@ TEST(repair, refuses_if_a_tombstone_may_be_lost_on_both)
     run(lose_a_tombstone_twice, 11, true);
 }
 
+static void accept_a_deleted_key(struct repair_world *w)
+{
+    lose_a_tombstone_twice(w);
+    w->may_revive_keys = true;
+    w->values[1] = 0;
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(repair_world_repair(w, i));
+        repair_world_check(w, i);
+    }
+}
+
+/* With the operator's permission both become whole. The deleted key is back, and no live key is lost. */
+TEST(repair, the_operator_may_accept_that_a_deleted_key_comes_back)
+{
+    run(accept_a_deleted_key, 11, true);
+}
+
+static void damage_both_compacted_alike(struct repair_world *w)
+{
+    repair_world_transact(w, (int[]){1}, 1, true);
+    repair_world_put(w, (int[]){2, 3}, 2);
+    repair_world_put(w, (int[]){2}, 1);
+    repair_world_roll(w);
+    for (int i = 0; i < 2; i++) {
+        repair_world_compact(w, i);
+        (void)repair_world_damage(w, i, 2 * i);
+        CHECK_OK(repair_prepare(w->logs[i]));
+    }
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(repair_world_repair(w, i));
+        repair_world_check(w, i);
+    }
+}
+
+/* Two replicas that are compacted equally far repair each other, also if a damaged batch belongs to a transaction. */
+TEST(repair, replicas_that_are_compacted_alike_repair_each_other)
+{
+    run(damage_both_compacted_alike, 18, true);
+}
+
+static void come_across_a_lost_tombstone(struct repair_world *w)
+{
+    repair_world_put(w, (int[]){1}, 1);
+    repair_world_put(w, (int[]){1, 2}, 2);
+    repair_world_put(w, (int[]){-2}, 1);
+    repair_world_roll(w);
+    remove_tombstones(w, 1);
+    (void)repair_world_damage(w, 0, 0);
+    (void)repair_world_flip(w, 0, 3);
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check(w, 0);
+}
+
+/* The pass itself finds that a tombstone is damaged, after it has copied the value. The key stays deleted. */
+TEST(repair, a_lost_tombstone_that_the_pass_finds_takes_its_value_along)
+{
+    run(come_across_a_lost_tombstone, 19, true);
+}
+
 static int n_mutual, n_refused;
 
 static struct offset_range damage_at_random(struct repair_world *w, int i, struct offset_range except)
@@ -379,12 +543,12 @@ static void compact_and_damage_at_random(struct repair_world *w)
 }
 
 /* However differently two replicas are compacted, a repair loses no live key and brings back no deleted or aborted one. If both are
- * damaged it may refuse, but often it doesn't. */
+ * damaged it may refuse, but mostly it doesn't. */
 TEST(repair, compacted_replicas_keep_exactly_the_live_keys)
 {
     for (uint64_t seed = 1; seed <= 150; seed++)
         run(compact_and_damage_at_random, seed, true);
-    CHECK(n_refused < n_mutual * 3 / 4);
+    CHECK(n_refused < n_mutual / 4);
 }
 
 /* ---- faults ---- */
@@ -407,7 +571,11 @@ static void prepare_damage(struct sweep *s)
         if (sweeps_compacted)
             repair_world_compact(w, 0);
     }
-    (void)repair_world_damage(w, 0, 0);
+    repair_world_roll(w);
+    repair_world_transact(w, (int[]){1}, 1, false); /* its row in .txnindex has to survive the swap */
+    repair_world_put(w, (int[]){2}, 1);
+    repair_world_put(w, (int[]){3}, 1);
+    (void)repair_world_damage(w, 0, sweeps_compacted ? 0 : w->base[w->n - 1]);
     (void)repair_world_damage(w, 0, w->base[w->n - 2]);
     repair_world_close(w);
 }
@@ -437,4 +605,37 @@ TEST_EACH(repair, survives_a_fault_at_every_file_call, faults)
     sweeps_compacted = row->compacted;
     CHECK(sweep_run(&(struct sweep_case){prepare_damage, open_and_repair, repair_again, NULL}, row->fault,
                     1) > 50);
+}
+
+static void prepare_unknown_damage(struct sweep *s)
+{
+    struct repair_world *w = &world;
+
+    repair_world_init(w, s->sim, 13, false);
+    CHECK_OK(repair_world_open(w, s->io, false));
+    for (int b = 0; b < 5; b++)
+        repair_world_put(w, (int[]){1}, 1);
+    (void)repair_world_damage(w, 0, 1);
+    (void)repair_world_flip(w, 0, 3);
+    (void)repair_world_damage(w, 1, 3);
+    repair_world_close(w);
+}
+
+static void read_lost_offset(struct sweep *s)
+{
+    struct log_range range;
+    enum err err;
+
+    CHECK_OK(repair_world_open(&world, s->io, false));
+    err = log_read(world.logs[0], 3, &(struct log_limits){.up_to = INT64_MAX}, &range);
+    CHECK(err == E_CORRUPT_MESSAGE || range.base_offset == 3);
+    repair_world_close(&world);
+}
+
+/* A pass comes across further damage, which the source has too. Whenever the node is killed, readers don't pass over those offsets. */
+TEST(repair, damage_that_a_pass_finds_is_never_skipped)
+{
+    const struct sweep_case c = {prepare_unknown_damage, open_and_repair, read_lost_offset, NULL};
+
+    CHECK(sweep_run(&c, SIM_CRASH_PROCESS, 1) > 50);
 }

@@ -1,4 +1,5 @@
-/* Tests the repair of damaged replicas on whole nodes. Nothing here scrubs: readers find the damage. */
+/* Tests the repair of damaged replicas on whole nodes. */
+#include "broker/api/admin/scrub.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"
@@ -128,6 +129,35 @@ TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)
     three_nodes_run(&c.nodes, 10000);
     CHECK(fetch_error(&c, 2) == E_CORRUPT_MESSAGE);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_unrepairable), 1);
+    three_nodes_drop(&c.nodes);
+}
+
+/* Sends a Scrub request for the offsets of t-0 up to `last` to node 0, and lets it work. */
+static void scrub(struct cluster *c, int8_t action, int64_t last)
+{
+    struct ScrubRequest *in = wire_in(&c->nodes.requests[0], API_Scrub);
+    const struct ScrubResponse *out;
+
+    *in = (struct ScrubRequest){.action = action, .topic = SLICE("t"), .last_offset = last};
+    out = three_nodes_request(&c->nodes, 0, in);
+    CHECK_EQ(out->error_code, 0);
+    three_nodes_run(&c->nodes, 3000);
+}
+
+/* The permission to skip offsets is used once. Damage that is found there later needs a new one. */
+TEST(replica_repair, later_damage_is_not_skipped_with_an_old_permission)
+{
+    struct cluster c;
+
+    cluster_init(&c, 4, 1);
+    flip_batch(&c, 0, 1);
+    flip_batch(&c, 0, 3);
+    scrub(&c, SCRUB_START, -1);
+    scrub(&c, SCRUB_SKIP, 1);
+    CHECK_OK(fetch_error(&c, 1));
+    flip_batch(&c, 0, 0);
+    scrub(&c, SCRUB_START, -1);
+    CHECK(fetch_error(&c, 0) == E_CORRUPT_MESSAGE);
     three_nodes_drop(&c.nodes);
 }
 

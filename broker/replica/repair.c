@@ -92,7 +92,30 @@ static void note_interruption(struct repairer *rr)
     rr->has_failed = rr->was_interrupted = true;
 }
 
+/* True for members of the ISR and the ELR. Below the high watermark their logs equal the leader's. */
+static bool has_all_committed(const struct partitions *ps, const struct partition *p, int32_t broker)
+{
+    const struct image_topic *t = image_topic_by_id(ps->owner->image, p->id.topic_id);
+    const struct image_partition *ip = t ? image_partition(t, p->id.index) : NULL;
+
+    return ip && (ids_has(partition_isr(ip), broker) || ids_has(partition_elr(ip), broker));
+}
+
+bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
+                                   int64_t end)
+{
+    int64_t damaged = ranges_next(log_damage(p->log), end - 1).first;
+
+    return damaged < end && damaged <= p->rep.hw && has_all_committed(ps, p, follower);
+}
+
 /* ---- calls to a source ---- */
+
+/* A leader that has lost epochs can't see where a follower has diverged. So our high watermark may not hold for every source. */
+static int64_t high_watermark_for_source(const struct repairer *rr, const struct partition *p)
+{
+    return partition_agrees_with_leader(p) && has_all_committed(rr->ps, p, rr->source) ? p->rep.hw : -1;
+}
 
 static void read_from_source(struct repairer *rr, struct partition *p, int64_t offset,
                              void (*done)(struct node_call *))
@@ -111,7 +134,7 @@ static void read_from_source(struct repairer *rr, struct partition *p, int64_t o
     in->topic_id = p->id.topic_id;
     in->partition = p->id.index;
     in->leader_epoch = rr->leader_epoch;
-    in->high_watermark = partition_agrees_with_leader(p) ? p->rep.hw : -1;
+    in->high_watermark = high_watermark_for_source(rr, p);
     in->offset = offset;
     in->max_bytes = rr->pass ? PIECE_BYTES : 0;
     in->hold_compaction =

@@ -38,6 +38,10 @@ uint64_t partitions_damage_found(
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range);
 /* A follower's fetch has met damage at that offset. */
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int64_t offset);
+/* A log that has lost leader-epoch-checkpoint doesn't know the epochs that began within its damage. True if the offsets before `end` are
+ * damaged, and the follower certainly has the leader's batches there: it must keep them, even if the leader doesn't know their epoch. */
+bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
+                                   int64_t end);
 
 /* ---- for a replica that is the source ---- */
 

@@ -1,4 +1,5 @@
 #include "broker/api/records/fetch_part.h"
+#include "broker/replica/repair.h"
 
 bool fetch_selects_replicas(const struct serving_loop *owner)
 {
@@ -86,8 +87,10 @@ void fetch_part_drop_records(struct fetch_part *part, struct heap *heap, struct 
 /* ---- reading ---- */
 
 /* Sets part->diverging if the reader's log differs from this one, judging by its last fetched epoch. */
-static enum err find_divergence(const struct partition *p, struct fetch_part *part)
+static enum err find_divergence(const struct fetch_read *read)
 {
+    const struct partition *p = read->partition;
+    struct fetch_part *part = read->part;
     struct epoch_end end;
 
     if (part->last_fetched_epoch < 0)
@@ -95,6 +98,8 @@ static enum err find_divergence(const struct partition *p, struct fetch_part *pa
     end = partition_epoch_end(p, part->last_fetched_epoch);
     if (end.epoch < 0)
         return E_OFFSET_OUT_OF_RANGE;
+    if (partition_may_have_lost_epoch(read->owner->partitions, p, read->reader->replica, end.end))
+        end.epoch = part->last_fetched_epoch;
     if (end.epoch < part->last_fetched_epoch || end.end < part->offset)
         part->diverging = end;
     return E_OK;
@@ -113,7 +118,7 @@ static enum err check_and_read(const struct fetch_read *read)
     part->log_start = log_start(partition_log(p));
     err = partition_epoch_check(p, part->leader_epoch);
     if (!err)
-        err = find_divergence(p, part);
+        err = find_divergence(read);
     return err || part->diverging.epoch >= 0 ? err : read->reader->kind->read(read);
 }
 

@@ -11,6 +11,7 @@
  *    the previous batch: a wrong start offset in the file looks the same.
  * 5. In a compacted log no damage leaves valid batches in rising order: compaction could have left the same. */
 #include "injector.h"
+#include "base/codec.h"
 #include "log/damage/ranges.h"
 #include "newest_metadata.h"
 #include "replica_files.h"
@@ -19,8 +20,15 @@
 enum { REPLICAS = 3, TRIES = 12, SECTOR = 512, SECTORS_MAX = 8, REPAIR_S = 90 };
 enum { LENGTH_AT = 8, EPOCH_AT = 12, CRC_AT = 17 };
 
+/* A batch in which a bit was flipped that the CRC covers. */
+struct spoiled_batch {
+    int node;
+    uint32_t fingerprint;
+};
+
 struct target {
     struct partition_name name;
+    VECTOR(struct spoiled_batch) spoiled;
     int64_t
         damaged_until; /* when it was found whole after its last damage; INT64_MAX: not yet; -1: it was never damaged */
 };
@@ -43,6 +51,7 @@ struct attempt {
     const struct replica_files *victim;
     const struct stored_batch *batch; /* one of the victim's */
     const struct stored_segment *segment;
+    int64_t last_damaged; /* an offset that the previous victim has lost; -1: there was none */
 };
 
 /* ---- the rules ---- */
@@ -173,6 +182,26 @@ static bool flip_in_batch(const struct attempt *a, int64_t from, int64_t to)
     return flip_bit(a, a->segment->path, at, (int)random_below(a, 8));
 }
 
+/* The fingerprint covers the CRC field too. */
+static uint32_t fingerprint(const uint8_t *batch, size_t len)
+{
+    return crc32c(0, batch + CRC_AT, len - CRC_AT);
+}
+
+/* Flips a bit that makes the batch's CRC wrong, and remembers the batch that results. */
+static bool spoil_batch(const struct attempt *a, int64_t from, int64_t to)
+{
+    const struct replica_files *r = a->victim;
+    size_t len = a->batch->view.len;
+    uint8_t *bytes = arena_alloc(r->arena, len);
+
+    if (!flip_in_batch(a, from, to))
+        return false;
+    (void)sim_file_read(r->s, r->node, a->segment->path, a->batch->at, bytes, len, &len);
+    *vector_add(a->j->heap, &a->target->spoiled) = (struct spoiled_batch){r->node, fingerprint(bytes, len)};
+    return true;
+}
+
 /* Flips a bit of the big-endian field that ends before `field_end`, and remembers the header that results. */
 static bool flip_unchecked_field(const struct attempt *a, int64_t field_end, int bit, struct flipped_header f)
 {
@@ -189,12 +218,12 @@ static bool remove_path(const struct attempt *a, const char *path)
 static bool damage_record_bit(const struct attempt *a)
 {
     return a->batch->view.len > BATCH_HEAD && count_keepers(a, offsets_of_batch(a)) > 0 &&
-           flip_in_batch(a, BATCH_HEAD, (int64_t)a->batch->view.len);
+           spoil_batch(a, BATCH_HEAD, (int64_t)a->batch->view.len);
 }
 
 static bool damage_checked_header_bit(const struct attempt *a)
 {
-    return may_lose(a, offsets_of_batch(a)) && flip_in_batch(a, CRC_AT, BATCH_HEAD);
+    return may_lose(a, offsets_of_batch(a)) && spoil_batch(a, CRC_AT, BATCH_HEAD);
 }
 
 static bool damage_offset_bit(const struct attempt *a)
@@ -329,11 +358,14 @@ static bool read_replicas(struct attempt *a, const struct newest_metadata *m, st
     return true;
 }
 
-/* Chooses a batch of the victim, often one of the last. */
+/* Chooses a batch of the victim: often one of the last, or the one that the previous victim has lost. */
 static void choose_batch(struct attempt *a)
 {
     int n = a->victim->batches.n, back = (int)random_below(a, random_below(a, 3) || n < 40 ? n : 40);
 
+    if (a->last_damaged >= 0 && random_below(a, 2))
+        for (back = 0; back < n - 1 && a->victim->batches.v[n - 1 - back].view.base_offset > a->last_damaged;)
+            back++;
     a->batch = &a->victim->batches.v[n - 1 - back];
     a->segment = &a->victim->segments.v[a->batch->segment];
 }
@@ -369,6 +401,7 @@ static bool damage_replica(struct attempt *a, const struct replica_files *victim
         if (damage_functions[kind](a)) {
             add_to_tally(a, kind);
             a->target->damaged_until = INT64_MAX;
+            a->last_damaged = a->batch->view.base_offset;
             return true;
         }
     }
@@ -385,14 +418,13 @@ static int choose_first_victim(const struct attempt *a)
     return first;
 }
 
-void injector_damage(struct injector *j)
+static void damage_partition(struct injector *j, struct target *t, const struct newest_metadata *m)
 {
-    struct attempt a = {.j = j, .target = &j->targets.v[sim_below(j->s, (uint64_t)j->targets.n)]};
-    struct newest_metadata m = newest_metadata_read(j->s);
+    struct attempt a = {.j = j, .target = t, .last_damaged = -1};
     struct arena arena;
 
     arena_init(&arena, j->heap, SIZE_MAX);
-    if (read_replicas(&a, &m, &arena)) {
+    if (read_replicas(&a, m, &arena)) {
         int first = choose_first_victim(&a), n = 1 + (int)random_below(&a, REPLICAS);
 
         for (int i = 0; i < n; i++) {
@@ -403,10 +435,58 @@ void injector_damage(struct injector *j)
         }
     }
     arena_drop(&arena);
+}
+
+void injector_damage(struct injector *j)
+{
+    struct newest_metadata m = newest_metadata_read(j->s);
+
+    damage_partition(j, &j->targets.v[sim_below(j->s, (uint64_t)j->targets.n)], &m);
+    newest_metadata_drop(&m);
+}
+
+void injector_damage_all(struct injector *j)
+{
+    struct newest_metadata m = newest_metadata_read(j->s);
+
+    for (int i = 0; i < j->targets.n; i++)
+        damage_partition(j, &j->targets.v[i], &m);
     newest_metadata_drop(&m);
 }
 
 /* ---- the judge ---- */
+
+/* Returns a node on which the batch was spoiled, if possible `node`. 0: none. */
+static int origin_of_damage(const struct target *t, const struct batch_view *v, int node)
+{
+    uint32_t wanted = fingerprint(v->p, v->len);
+    int origin = 0;
+
+    for (int i = 0; i < t->spoiled.n && origin != node; i++)
+        if (t->spoiled.v[i].fingerprint == wanted)
+            origin = t->spoiled.v[i].node;
+    return origin;
+}
+
+void injector_check_no_spread(struct injector *j, int node, const char *text)
+{
+    for (const struct target *t = j->targets.v; t < j->targets.v + j->targets.n; t++) {
+        struct replica_files r = {0};
+        struct arena arena;
+
+        arena_init(&arena, j->heap, SIZE_MAX);
+        if (strstr(text, arena_printf(&arena, "%s-%d", t->name.topic, t->name.index)))
+            r = replica_files_read(j->s, &arena, node, &t->name);
+        for (int i = 0; i < r.invalid.n; i++) {
+            int origin = origin_of_damage(t, &r.invalid.v[i], node);
+
+            SIM_CHECK(origin == 0 || origin == node,
+                      "%s on node %d has copied the damaged batch at %lld from node %d", r.dir, node,
+                      (long long)r.invalid.v[i].base_offset, origin);
+        }
+        arena_drop(&arena);
+    }
+}
 
 /* A repair ends a segment with such a batch if compaction has removed its last offsets. */
 static bool is_filler(const struct batch_view *v)

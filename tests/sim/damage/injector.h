@@ -36,6 +36,10 @@ void injector_add_topic(struct injector *j, const char *topic, int partitions, b
 
 /* Damages up to three replicas of one partition, as far as that is allowed now. It prefers nodes that are down. */
 void injector_damage(struct injector *j);
+void injector_damage_all(struct injector *j); /* the same for each partition */
+/* Fails if the node has copied a batch with a wrong CRC from another node. It looks at the partitions that `text` names. Call it with each
+ * log line about damage: a repair would soon remove the evidence. */
+void injector_check_no_spread(struct injector *j, int node, const char *text);
 /* Runs the simulation until all replicas are whole, and fails if that takes too long. No other fault may be left; start_nodes()
  * starts those that are down. Whole means:
  *   - every byte of every segment belongs to a valid batch, no offset is missing, and weir-damage lists none

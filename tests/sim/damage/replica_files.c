@@ -80,6 +80,8 @@ static void read_batches(struct replica_files *r, int segment)
 
             NOTE_FLAW(r, "%s has no valid batch at position %zu", s->path, at);
             r->has_flipped_epoch |= flipped && flipped->in_epoch;
+            if (parsed)
+                *vector_add(r->arena, &r->invalid) = v;
             at++;
             continue;
         }

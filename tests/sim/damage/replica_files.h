@@ -38,6 +38,7 @@ struct replica_files {
     const char *dir; /* NULL: the node has no such directory */
     VECTOR(struct stored_segment) segments;
     VECTOR(struct stored_batch) batches; /* only the valid ones */
+    VECTOR(struct batch_view) invalid;   /* the others, as far as they can be parsed */
     int64_t end;                         /* the offset after the last of those, or the last segment's base */
     int64_t recovery_point;              /* everything below it is synced */
     int64_t high_watermark;              /* from its checkpoint */

@@ -28,7 +28,7 @@ enum {
     WORDS = 128
 };
 static const int64_t ROUND_NS = 2500000000, LIVENESS_NS = 90000000000, STOP_NS = 60000000000, EQUAL_S = 240,
-                     FLUSHED_NS = 10000000000;
+                     FLUSHED_NS = 10000000000, ABSENCE_NS = 15000000000;
 
 struct world {
     struct sim *s;
@@ -140,6 +140,11 @@ static void stop(struct world *w, int i)
 
 /* ---- faults ---- */
 
+static void run_up_to(struct world *w, int64_t ns)
+{
+    (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)ns));
+}
+
 static void rolling_restart(struct world *w)
 {
     tally_add(TALLY_replicas_rolls, 1);
@@ -158,12 +163,12 @@ static void crash_all(struct world *w)
     tally_add(TALLY_replicas_crashes_of_all, 1);
     for (int i = 1 + (int)sim_below(w->s, 3), k = 0; k < w->n; k++, i = 1 + i % w->n) {
         crash(w, i);
-        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)NS_PER_S));
+        run_up_to(w, NS_PER_S);
     }
     for (int i = 1 + (int)sim_below(w->s, 3), k = 0, by = 1 + (int)sim_below(w->s, 2); k < w->n;
          k++, i = 1 + (i + by - 1) % w->n) {
         start(w, i);
-        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, 3 * (uint64_t)NS_PER_S));
+        run_up_to(w, 3 * NS_PER_S);
     }
 }
 
@@ -235,20 +240,48 @@ static void begin_lasting_fault(struct world *w)
     tally_add(TALLY_replicas_lasting_full_disks + w->lasting.kind, 1);
 }
 
-/* Much damage is allowed only if a node has been down until the others have written a checkpoint. */
-static void damage(struct world *w)
+/* Much damage is allowed only if a node has been down until the others have written a checkpoint. If it stays down longer, they may remove
+ * the tombstones that it has lost. */
+static void damage_absent_node(struct world *w)
 {
     int i = 1 + (int)sim_below(w->s, (uint64_t)w->n);
 
-    if (sim_below(w->s, 5) == 0) {
-        if (sim_below(w->s, 2))
-            stop(w, i);
-        else
-            crash(w, i);
-        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, 2 * (uint64_t)ROUND_NS));
-        injector_damage(w->injector);
+    if (sim_below(w->s, 2))
+        stop(w, i);
+    else
+        crash(w, i);
+    copies_note_tombstones(w->copies);
+    run_up_to(w, 2 * ROUND_NS);
+    injector_damage_all(w->injector);
+    if (!w->moves)
+        run_up_to(w, ABSENCE_NS);
+}
+
+/* The nodes start in the order in which they stopped. So a damaged replica may have to lead, because the last leader isn't back yet. */
+static void damage_stopped_cluster(struct world *w)
+{
+    int first = (int)sim_below(w->s, (uint64_t)w->n);
+
+    tally_add(TALLY_replicas_stops_of_all, 1);
+    for (int k = 0; k < w->n; k++)
+        stop(w, 1 + (first + k) % w->n);
+    injector_damage_all(w->injector);
+    for (int k = 0; k < w->n; k++) {
+        start(w, 1 + (first + k) % w->n);
+        run_up_to(w, 2 * ROUND_NS);
     }
-    injector_damage(w->injector);
+}
+
+static void damage(struct world *w)
+{
+    uint64_t choice = sim_below(w->s, 15);
+
+    if (choice == 0)
+        damage_stopped_cluster(w);
+    else if (choice <= 3)
+        damage_absent_node(w);
+    else
+        injector_damage(w->injector);
 }
 
 static void end_some_faults(struct world *w)
@@ -272,7 +305,7 @@ static void run_faults(struct world *w)
         end_some_faults(w);
         if (round == lasting_from)
             begin_lasting_fault(w);
-        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)ROUND_NS));
+        run_up_to(w, ROUND_NS);
         copies_note_tombstones(w->copies);
         if (w->damages && sim_below(w->s, 3) == 0)
             damage(w);
@@ -431,6 +464,7 @@ static void report_tallies(const struct world *w)
 
 static void on_log_line(void *arg, int node, struct slice line)
 {
+    struct world *w = arg;
     char text[256];
 
     snprintf(text, sizeof(text), "%.*s", (int)(line.len < 250 ? line.len : 250), (const char *)line.p);
@@ -438,6 +472,8 @@ static void on_log_line(void *arg, int node, struct slice line)
     tally_add(TALLY_replicas_directory_moves, strstr(text, "moved to the log directory") != NULL);
     tally_add(TALLY_replicas_deletions, strstr(text, "is deleted") != NULL);
     tally_add(TALLY_replicas_isr_changes, strstr(text, "requesting an ISR") != NULL);
+    if (strstr(text, "is damaged"))
+        injector_check_no_spread(w->injector, node, text);
 }
 
 void scenario_replicas(struct sim *s)

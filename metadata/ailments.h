@@ -19,7 +19,7 @@ enum replica_health {
     HEALTH_GOOD,
     HEALTH_DAMAGED,   /* it takes appends, but can't serve some of its records */
     HEALTH_CUT_OFF,   /* its broker is blamed for a cut that another replica reports */
-    HEALTH_UNWRITABLE /* its log directory is full or hangs */
+    HEALTH_UNWRITABLE /* it can't take appends, because its log directory is full or hangs */
 };
 
 struct BrokerHeartbeatRequest;

@@ -19,7 +19,7 @@ enum {
     CONN_UNSENT_MAX = 64 * 1024, /* bytes of encoded responses after which a connection isn't read any more */
     SCRATCH_BYTES = 16 * 1024,   /* a first read; the rest of a larger body is read into its frame */
     POOL_MAX = 256,              /* requests that a loop keeps for reuse */
-    POOL_UNUSED_MS = 10000,      /* one that isn't needed for this long is freed */
+    POOL_UNUSED_MS = 10000,      /* a kept request is freed once it hasn't been reused for this long */
     POOL_BYTES_MAX = 4096,       /* the largest frame and response buffers that they keep */
     KEPT_MAX = 32,               /* larger frame buffers that a loop keeps while it has connections */
     KEPT_BYTES_MAX = 12 << 20,   /* the total size of those buffers */

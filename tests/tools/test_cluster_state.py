@@ -62,7 +62,8 @@ def test_status_lists_the_worst_problem_first(cluster):
     assert re.match(r"CRITICAL: 1 partition has no leader: .* \(single-0\)\n", output)
     for text in ("start broker 3", "fewer replicas in sync than min.insync.replicas", "broker 3 is registered and not running"):
         assert text in output
-    assert max(map(len, on_terminal(cluster, "status", columns=40, code=2).splitlines())) <= 40
+    for line in on_terminal(cluster, "status", columns=40, code=2).splitlines():
+        assert len(line) <= 40 or re.fullmatch(r" *`weir [^`]*`", line), "only a command may be wider, so that it can be copied"
 
     cluster.node(3).start()
     until("the status isn't critical any more", lambda: not is_critical())

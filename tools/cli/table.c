@@ -114,17 +114,21 @@ void table_print_even(const struct table *t, int width, struct bytes *out)
 
 enum { LAST_COLUMN_MIN = 24, LIST_INDENT = 6 };
 
-/* The number of bytes of `text` that fit into so many columns. Breaks at the last blank if there is one. */
+/* The number of bytes of `text` that fit into so many columns. Breaks at the last blank if there is one. A command between backquotes stays
+ * on one line even if it doesn't fit, so that it can be copied. */
 static size_t line_length(const char *text, int columns)
 {
     size_t at = 0, blank = 0;
     int width = 0;
+    bool in_command = false;
 
     for (; text[at]; at++) {
         width += ((uint8_t)text[at] & 0xc0) != 0x80;
-        if (width > columns)
+        if (width > columns && (blank || !in_command))
             return blank ? blank : at;
-        if (text[at] == ' ')
+        if (text[at] == '`')
+            in_command = !in_command && strchr(text + at + 1, '`');
+        if (text[at] == ' ' && !in_command)
             blank = at;
     }
     return at;

@@ -282,6 +282,17 @@ FILE *tool_file_create(const char *path)
     return fd < 0 ? NULL : fdopen(fd, "w");
 }
 
+const char *tool_connection_flags(struct tool *t, struct arena *a)
+{
+    static const char *const names[] = {"bootstrap-server", "command-config"};
+    const char *text = "";
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (flag_given(&t->flags, names[i]))
+            text = arena_printf(a, "%s --%s %s", text, names[i], flag_text(&t->flags, names[i]));
+    return text;
+}
+
 void tool_exec(struct tool *t, const char *program, const char *command)
 {
     char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 4) * sizeof(*argv));

@@ -95,6 +95,8 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 #define FLAG_DRY_RUN {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "show what would change, but change nothing"}
 /* clang-format on */
 
+/* For a command that is printed for the user to run: --bootstrap-server and --command-config as they were given, each after a blank. */
+const char *tool_connection_flags(struct tool *t, struct arena *a);
 /* Sets t->options from --command-config and the flag `servers`, which has the addresses. Returns false if it has reported an error. */
 bool tool_read_client_options(struct tool *t, const char *servers);
 /* Sets t->options for a command that knows the addresses itself. */

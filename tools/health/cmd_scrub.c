@@ -310,10 +310,10 @@ static void print_findings(struct run *run)
         if (f->outcome != SCRUB_LOST || is_same_loss(lost, f))
             continue;
         rows_printf(
-            r, "%s    weir scrub --topic %.*s --partition %d --skip %lld-%lld\n",
+            r, "%s    weir scrub --topic %.*s --partition %d --skip %lld-%lld%s\n",
             lost ? "" : "To give up the lost records, so that consumers and new replicas pass over them:\n",
             (int)f->topic.len, f->topic.p, f->partition, (long long)f->first_offset,
-            (long long)f->last_offset);
+            (long long)f->last_offset, tool_connection_flags(run->t, &run->t->arena));
         lost = f;
     }
 }

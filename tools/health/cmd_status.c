@@ -31,6 +31,16 @@ static const char *cluster_summary_text(struct tool *t, const struct view *v)
                         v->n_partitions == 1 ? "" : "s", text_of_bytes(session_arena(t), bytes));
 }
 
+/* Adds this command's connection flags to the command that the advice names, so that it works as printed. */
+static const char *advice_text(struct tool *t, const char *advice)
+{
+    const char *command = strstr(advice, "`weir "), *end = command ? strchr(command + 1, '`') : NULL;
+
+    return end ? arena_printf(session_arena(t), "%.*s%s%s", (int)(end - advice), advice,
+                              tool_connection_flags(t, session_arena(t)), end)
+               : advice;
+}
+
 /* The first line is a summary, because a monitoring system shows only that. */
 static void findings_print(struct tool *t, const struct view *v, const struct diagnosis *f)
 {
@@ -49,15 +59,17 @@ static void findings_print(struct tool *t, const struct view *v, const struct di
     table_init(&table, t->heap, 2);
     rows_begin(r, "findings", NULL);
     for (int i = 0; i < f->n; i++) {
+        const char *advice = advice_text(t, f->v[i].next);
+
         row_begin(r, NULL);
         row_str(r, "level", verdict_name(f->v[i].level));
         row_str(r, "what", f->v[i].what);
-        row_str(r, "next", f->v[i].next);
+        row_str(r, "next", advice);
         row_end(r);
         table_cell(&table, "%s", verdict_name(f->v[i].level));
         table_cell(&table, "%s", f->v[i].what);
         table_cell(&table, "%s", "");
-        table_cell(&table, "-> %s", f->v[i].next);
+        table_cell(&table, "-> %s", advice);
     }
     rows_end(r);
     screen_print_table(t, &table);

@@ -29,6 +29,8 @@ struct file {
     /* The kernel reports a failed write to only one caller. So threads take turns to wait for a file, and the first one leaves a note. */
     sem_t sync_turn;
     bool sync_failed; /* permanent: the kernel may have discarded pages that it couldn't write */
+    int64_t
+        differs_at; /* the first byte that file_inspect() has seen differ in the page cache; INT64_MAX: none */
 };
 
 enum err err_of_errno(int error)
@@ -86,6 +88,7 @@ enum err file_open(struct io *io, const char *path, int how, struct file **out)
     struct file *f = heap_alloc(io->heap, sizeof(*f));
     f->heap = io->heap;
     f->fd = fd;
+    f->differs_at = INT64_MAX;
     sem_init(&f->sync_turn, 0, 1);
     atomic_init(&f->refs, 1);
     *out = f;
@@ -281,32 +284,37 @@ struct pages {
     uint8_t cached[INSPECT_PAGES];
 };
 
-/* Returns false after any error. The file system may lack O_DIRECT; if the disk has failed, an ordinary read reports that. */
-static bool read_directly(struct file *f, struct pages *p)
+/* Returns 0 or an errno. EINVAL: the file system lacks O_DIRECT. */
+static int read_directly(struct file *f, struct pages *p)
 {
-    int flags = fcntl(f->fd, F_GETFL);
+    int flags = fcntl(f->fd, F_GETFL), error;
     ssize_t n;
 
     if (flags < 0 || fcntl(f->fd, F_SETFL, flags | O_DIRECT) != 0)
-        return false;
-    n = pread(f->fd, p->buf, p->n * p->page, p->at);
+        return EINVAL;
+    do
+        n = pread(f->fd, p->buf, p->n * p->page, p->at);
+    while (n < 0 && errno == EINTR);
+    error = n < 0 ? errno : 0;
     (void)fcntl(f->fd, F_SETFL, flags);
     p->got = n < 0 ? 0 : (size_t)n;
-    return n >= 0;
+    return error;
 }
 
-/* A direct read first writes the dirty pages back, so only damage makes a page differ. The kernel ignores a range that covers just a part
- * of a large folio, so the whole file is dropped. */
-static void drop_cache_if_different(struct file *f, const struct pages *p, uint8_t *scratch)
+/* A direct read first writes the dirty pages back, so only damage makes a page differ. */
+static void compare_with_cache(struct file *f, const struct pages *p, uint8_t *scratch)
 {
     for (size_t i = 0, done = 0; done < p->got; i++, done += p->page) {
-        size_t len = p->got - done < p->page ? p->got - done : p->page, got;
+        size_t len = p->got - done < p->page ? p->got - done : p->page, got, same = 0;
+        int64_t at = p->at + (int64_t)done;
 
-        if (p->cached[i] & 1 && !file_read(f, p->at + (int64_t)done, scratch, len, &got) &&
-            memcmp(scratch, p->buf + done, got) != 0) {
-            (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
-            return;
-        }
+        if (!(p->cached[i] & 1) || file_read(f, at, scratch, len, &got) ||
+            memcmp(scratch, p->buf + done, got) == 0)
+            continue;
+        while (scratch[same] == p->buf[done + same])
+            same++;
+        if (at + (int64_t)same < f->differs_at)
+            f->differs_at = at + (int64_t)same;
     }
 }
 
@@ -326,12 +334,14 @@ static enum err read_and_drop_new_pages(struct file *f, struct pages *p)
 
 static enum err inspect_pages(struct file *f, enum inspect how, struct pages *p)
 {
+    int error;
+
     if (!find_cached_pages(f, p->at, p->n * p->page, p->cached))
         memset(p->cached, 1, p->n);
-    if (how == INSPECT_AS_READ || !read_directly(f, p))
+    if (how == INSPECT_AS_READ || (error = read_directly(f, p)) == EINVAL)
         return read_and_drop_new_pages(f, p);
-    drop_cache_if_different(f, p, p->buf + p->n * p->page);
-    return E_OK;
+    compare_with_cache(f, p, p->buf + p->n * p->page);
+    return err_of_errno(error);
 }
 
 enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, size_t len, size_t *got)
@@ -360,6 +370,14 @@ enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, si
     }
     heap_free(f->heap, memory);
     return err;
+}
+
+/* The kernel ignores a range that covers just a part of a large folio, so the whole file is dropped. */
+void file_drop_differing_cache(struct file *f, int64_t end)
+{
+    assert_may_block();
+    if (f->differs_at < end)
+        (void)posix_fadvise(f->fd, 0, 0, POSIX_FADV_DONTNEED);
 }
 
 static void begin_sync_turn(struct file *f)

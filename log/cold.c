@@ -1,8 +1,14 @@
 #include "log/cold.h"
 #include "base/check.h"
 #include "log/log_internal.h"
+#include "log/whole_file.h"
 
 enum { LOG_AHEAD = 256 << 10, INDEX_WINDOW = 4 << 20 };
+enum {
+    SECTOR = 4096,
+    BAD_SECTORS_MAX = 8, /* in one read; each may take the disk seconds */
+    UNREADABLE = 0xa5    /* not 0, which records often have, so that the CRC fails */
+};
 
 void cold_begin(struct log *log)
 {
@@ -53,6 +59,63 @@ static enum err ask_for_range(struct cold *cold, enum segment_file kind, struct 
     return E_COLD;
 }
 
+/* ---- bad sectors ---- */
+
+/* True if the disk itself, and not the page cache, can supply another file of the log. */
+static bool does_disk_work(const struct log *log)
+{
+    char *dir = log_path(log), *path = path_join(log->env->heap, dir, METADATA_FILE);
+    struct file *file;
+    uint8_t byte;
+    size_t got;
+    enum err err = file_open(log->env->io, path, 0, &file);
+
+    if (!err) {
+        err = file_inspect(file, INSPECT_DISK, 0, &byte, 1, &got);
+        file_unref(file);
+    }
+    heap_free(log->env->heap, path);
+    heap_free(log->env->heap, dir);
+    return !err;
+}
+
+/* It bypasses the page cache, where a bad sector makes a whole large folio fail. */
+static enum err read_around_bad_sectors(struct file *file, int64_t at, uint8_t *to, size_t len, size_t *got)
+{
+    int64_t size;
+    int n_bad = 0;
+    enum err err = file_size(file, &size);
+
+    for (*got = 0; !err && *got < len && at < size;) {
+        size_t piece = SECTOR - (size_t)(at % SECTOR), piece_got;
+
+        piece = piece < len - *got ? piece : len - *got;
+        piece = (int64_t)piece < size - at ? piece : (size_t)(size - at);
+        err = file_inspect(file, INSPECT_DISK, at, to + *got, piece, &piece_got);
+        if (err == E_IO && ++n_bad <= BAD_SECTORS_MAX) {
+            memset(to + *got, UNREADABLE, piece);
+            err = E_OK;
+        } else if (piece_got < piece) { /* the file has been trimmed meanwhile */
+            size = at;
+            piece = piece_got;
+        }
+        at += (int64_t)piece;
+        *got += piece;
+    }
+    return err;
+}
+
+static enum err read_for_view(struct segment *s, struct file *file, int64_t at, void *to, size_t len,
+                              size_t *got)
+{
+    enum inspect how = s->log->env->cold.inspect;
+    enum err err = how ? file_inspect(file, how, at, to, len, got) : file_read(file, at, to, len, got);
+
+    return err == E_IO && does_disk_work(s->log) ? read_around_bad_sectors(file, at, to, len, got) : err;
+}
+
+/* ---- reads ---- */
+
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
                    size_t len, size_t *got)
 {
@@ -60,8 +123,8 @@ enum err cold_read(struct segment *s, enum segment_file kind, struct file *file,
     enum err err;
 
     cold->peeked += len;
-    if (cold->inspect)
-        return file_inspect(file, cold->inspect, at, to, len, got);
+    if (s->log->is_view)
+        return read_for_view(s, file, at, to, len, got);
     if (!cold->active)
         return file_read(file, at, to, len, got);
     err = file_peek(file, at, to, len, got);

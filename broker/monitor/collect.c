@@ -211,9 +211,9 @@ static void collect_on_serving_loop(struct share *s)
     int n_dirs = config_log_dirs(s->owner->node->config).n;
 
     s->at = 0;
-    s->damage.found = partitions_damage_found(s->owner->partitions);
     s->replicated_bytes = partitions_replicated_bytes(s->owner->partitions);
     s->scrub = store_scrub_numbers(s->owner->store);
+    s->damage.found = partitions_damage_found(s->owner->partitions) + s->scrub.restored;
     for (int i = 0; i < n_dirs && i < DIRS_MAX; i++)
         s->offline[i] = store_dir_is_offline(s->owner->store, i);
     loop_post(s->loop, &s->msg, collect_partitions);

@@ -373,6 +373,7 @@ static void on_stretch_ended(struct store_task *t, enum err err)
 
     throttle_add(&sc->store->owner->node->throttles->scrubber, &rate, x->bytes_read, now);
     sc->numbers.bytes += (uint64_t)x->bytes;
+    sc->numbers.restored += x->restored;
     if (s && sc->serving == SCRUB_REQUESTS)
         add_to_result(
             sc, s,

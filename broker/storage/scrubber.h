@@ -50,6 +50,7 @@ struct scrub_status store_scrub_status(const struct store *st, struct slice topi
 
 struct scrub_numbers {
     uint64_t bytes;       /* checked by this process */
+    uint64_t restored;    /* stretches whose damage it has repaired from the page cache */
     int64_t completed_ms; /* when a pass last ended; 0: never */
 };
 struct scrub_numbers store_scrub_numbers(const struct store *st);

@@ -15,8 +15,7 @@ struct stretch {
     struct log_scrub *scrub;
     struct segment *s;
     struct segment_walk walk;
-    int64_t first; /* offset */
-    bool active;
+    int64_t first;            /* offset */
     uint32_t index_i, time_i; /* the next rows */
     int64_t indexed_at;       /* position of the last batch that had a row */
     struct producers producers;
@@ -34,7 +33,7 @@ static enum err check_index_row(struct stretch *x, const struct batch_view *v, i
     if (err)
         return err;
     if (row.offset > v->last_offset && row.at > at)
-        return !x->active && at - x->indexed_at > segment_sparse_bytes(x->s) ? E_MALFORMED : E_OK;
+        return !x->scrub->active && at - x->indexed_at > segment_sparse_bytes(x->s) ? E_MALFORMED : E_OK;
     x->index_i++;
     x->indexed_at = at;
     return row.offset == v->last_offset && row.at == at ? E_OK : E_MALFORMED;
@@ -142,6 +141,33 @@ static enum err check_aborted_rows(const struct stretch *x, int64_t end)
 
 /* ---- the walk, in the pool ---- */
 
+/* The page cache may have the last good copy of a batch that is damaged on disk. Writing it back also makes the disk replace a bad sector.
+ * Returns what segment_walk_batch() does. */
+static enum err restore_from_cache(struct stretch *x, struct batch_view *v)
+{
+    struct segment_walk *w = &x->walk;
+    struct log *view = x->s->log;
+    int64_t at = w->at;
+    struct slice batch;
+    enum err err;
+
+    cold_inspect(view, INSPECT_AS_READ);
+    w->buf_len = 0;
+    err = segment_walk_batch(w, v);
+    w->buf_len = 0;
+    cold_inspect(view, INSPECT_DISK);
+    if (err)
+        return err;
+    batch = slice_of(v->p, v->len);
+    if ((err = file_write(w->file, at, &batch, 1)) || (err = file_sync(&w->file, 1)))
+        return err;
+    TRACE(view->env->io, damage_restored, view->name, (long long)v->base_offset, (long long)v->last_offset,
+          view->dir->path);
+    ranges_add(&x->scrub->damage, view->env->heap, (struct offset_range){v->base_offset, v->last_offset + 1});
+    x->scrub->restored = true;
+    return E_OK;
+}
+
 /* E_EOF: the segment has ended. */
 static enum err check_next_batch(struct stretch *x)
 {
@@ -149,12 +175,14 @@ static enum err check_next_batch(struct stretch *x)
     struct batch_view v;
     enum err err = segment_walk_batch(&x->walk, &v);
 
+    if (err == E_CORRUPT_MESSAGE && x->s->log->env->cold.inspect == INSPECT_DISK)
+        err = restore_from_cache(x, &v);
     if (err == E_CORRUPT_MESSAGE) {
         x->damaged = true;
         err = segment_walk_skip_damage(&x->walk);
         return err ? err : seek_rows(x, x->walk.next > x->first ? x->walk.next : x->first);
     }
-    if (err == E_EOF && !x->active && (x->index_i < x->s->index_n || x->time_i < x->s->time_n))
+    if (err == E_EOF && !x->scrub->active && (x->index_i < x->s->index_n || x->time_i < x->s->time_n))
         x->s->to_reindex |= REINDEX_INDEXES;
     if (err || v.last_offset < x->first)
         return err;
@@ -164,8 +192,9 @@ static enum err check_next_batch(struct stretch *x)
     return err ? err : check_time_row(x, &v);
 }
 
-static enum err walk_stretch(struct log_scrub *scrub, struct stretch *x)
+static enum err walk_stretch(struct stretch *x)
 {
+    struct log_scrub *scrub = x->scrub;
     struct segment_walk *w = &x->walk;
     enum err err = defer_if_malformed(x->s, seek_rows(x, x->first), REINDEX_INDEXES);
 
@@ -179,6 +208,8 @@ static enum err walk_stretch(struct log_scrub *scrub, struct stretch *x)
     if (err && err != E_EOF)
         return err;
     scrub->next = err ? x->s->log->end : w->next;
+    if (w->file)
+        file_drop_differing_cache(w->file, w->at);
     if (x->damaged || !scrub->check_aborts)
         return E_OK;
     return defer_if_malformed(x->s, check_aborted_rows(x, scrub->next), REINDEX_ABORTED);
@@ -198,20 +229,20 @@ static enum err scrub_stretch(struct log_task *task)
 {
     struct log_scrub *scrub = container_of(task, struct log_scrub, task);
     struct log_env *env = task->view->env;
-    struct stretch x = {
-        .scrub = scrub, .s = task->view->segments[0], .first = scrub->next, .active = scrub->active};
+    struct stretch x = {.scrub = scrub, .s = task->view->segments[0], .first = scrub->next};
     int64_t most = scrub->max_bytes < x.s->size ? scrub->max_bytes : x.s->size;
     size_t ahead = most < SCRUB_AHEAD ? (size_t)most : SCRUB_AHEAD;
     enum err err = segment_walk_row(&x.walk, x.s, x.first, ahead);
+    bool is_row_suspect = err == E_MALFORMED;
 
-    if (err == E_MALFORMED) {
-        x.s->to_reindex |= REINDEX_INDEXES;
+    if (is_row_suspect)
         err = segment_walk_open(&x.walk, x.s, ahead);
-    }
     if (err)
         return err;
     producers_init(&x.producers, env->heap, env->seed);
-    err = walk_stretch(scrub, &x);
+    err = walk_stretch(&x);
+    if (is_row_suspect && !x.damaged && !scrub->restored) /* otherwise its batch may be what is wrong */
+        x.s->to_reindex |= REINDEX_INDEXES;
     vector_drop(env->heap, &x.aborts);
     producers_drop(&x.producers);
     segment_walk_close(&x.walk);

@@ -6,7 +6,8 @@
  * The first stretch also compares leader-epoch-checkpoint with the epochs in memory. If it differs, the next full sync writes it again.
  *
  * It reads with file_inspect(), so it sees what the disk has and leaves the page cache as it is. Only a segment that is being appended to
- * is checked as consumers would get it, because appends would have to wait for a read from the disk.
+ * is checked as consumers would get it, because appends would have to wait for a read from the disk. Where the disk and the page cache
+ * differ, the right copy wins: a good batch in the cache is written back, and otherwise the cache is dropped.
  *
  * Memory: a buffer and the stretch's transactions, while the pool works. */
 #pragma once
@@ -19,6 +20,7 @@ struct log_scrub {
     int64_t bytes;        /* of the batches that were checked */
     int64_t bytes_read;   /* from all files, with the read-ahead */
     struct ranges damage; /* that wasn't known before; the caller drops it, however the task has ended */
+    bool restored;        /* some of that was written back from the page cache, and isn't in log_damage() */
     bool wrong_index;
     /* ---- scrub.c's own ---- */
     int64_t max_bytes;

@@ -137,6 +137,8 @@ void sim_files(struct sim *s, int node, const char *path,
 /* Writes a file durably, and creates missing parent directories. */
 enum err sim_file_put(struct sim *s, int node, const char *path, const void *p, size_t len);
 enum err sim_file_flip(struct sim *s, int node, const char *path, int64_t at, uint8_t bits); /* bit rot */
+/* Bad sectors: reading these pages from the disk fails with E_IO, until one of them is written. The page cache keeps its copies. */
+enum err sim_file_spoil(struct sim *s, int node, const char *path, int64_t at, size_t len);
 /* These two are durable at once. */
 enum err sim_file_cut(struct sim *s, int node, const char *path, int64_t size);
 enum err sim_file_remove(struct sim *s, int node, const char *path); /* also a directory with its files */

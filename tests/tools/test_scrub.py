@@ -1,12 +1,13 @@
 """`weir scrub`: it finds damage under running nodes, shows what becomes of it, and gives up records that no replica has."""
 import os
+import re
 
 import pytest
 from confluent_kafka import TopicPartition
 
 from harness import clients
 from harness.disks import Image
-from harness.node import Node
+from harness.node import Node, weir
 from harness.replica_files import NotWhole, compare_replicas, flip_bit, read_replica
 from harness.wait import LIMIT, until
 from interop.command_lines import CLASSES
@@ -86,8 +87,7 @@ def test_lost_records_are_reported_and_passed_over_after_skip(cluster, kafka_too
     damage(cluster.node(1))
     assert cluster.json("scrub", code=1)["findings"] == [finding(1, "lost")]
     assert "Nothing was changed" in cluster.weir(SKIP, "--dry-run").stdout
-    assert f"    weir {SKIP}\n" in cluster.weir("scrub --topic t", code=1).stdout
-    assert f"`weir {SKIP}`" in cluster.weir("status", code=2).stdout
+    assert f"    weir {SKIP} --bootstrap-server {cluster.bootstrap}\n" in cluster.weir("scrub --topic t", code=1).stdout
 
     assert "now pass over the lost records at offsets 4-4 of t-0" in on_terminal(cluster, SKIP, typed="y\n")
     assert consume(cluster, len(rest)) == rest
@@ -102,9 +102,19 @@ def test_lost_records_are_reported_and_passed_over_after_skip(cluster, kafka_too
     cluster.weir("scrub")
 
 
+def test_the_command_that_status_prints_works_as_printed(cluster):
+    """All replicas have lost the same batch. The command is copied from a narrow terminal."""
+    fill_topic(cluster, [1, 2, 3])
+    for node in cluster.nodes:
+        damage(node)
+    assert cluster.json("scrub", code=1)["findings"] == [finding(broker, "lost") for broker in (1, 2, 3)]
+    weir(*re.search(r"`weir (scrub .*)`", on_terminal(cluster, "status", columns=60, code=2))[1].split())
+    assert consume(cluster, RECORDS - 1) == [value(offset) for offset in range(RECORDS) if offset != DAMAGED]
+
+
 @pytest.mark.root
-def test_the_disk_counts_and_not_the_page_cache(tmp_path):
-    """A damaged page in the cache is dropped, because the disk has the right bytes. Damage below a sound page is found."""
+def test_the_right_copy_wins_if_disk_and_page_cache_differ(tmp_path):
+    """A damaged page in the cache is dropped, because the disk has the right bytes. A sound page is written over damage on the disk."""
     def flip_on_disk():
         with disk.file.open("r+b") as image:
             flip_bit(image, position)
@@ -124,7 +134,8 @@ def test_the_disk_counts_and_not_the_page_cache(tmp_path):
         assert consume(node, RECORDS) == [value(offset) for offset in range(RECORDS)]
 
         flip_on_disk()
-        assert node.json("scrub", code=1)["findings"] == [finding(1, "lost")]
+        assert node.json("scrub")["findings"] == [finding(1, "repaired")]
+        assert disk.file.read_bytes()[position:position + 10] == value(DAMAGED)[:10]
         node.stop()
 
 

@@ -44,6 +44,9 @@ size_t inode_write(struct disk *d, struct inode *ino, int64_t at,
 void inode_resize(struct disk *d, struct inode *ino, int64_t size);
 enum page_state inode_page(const struct inode *ino, int64_t at); /* WARM past the end */
 void inode_page_set(struct inode *ino, int64_t at, size_t len, enum page_state st);
+/* The disk can't read the pages of this range until one of them is written. Replaces an earlier range. */
+void inode_spoil(struct inode *ino, int64_t at, size_t len);
+bool inode_is_spoiled(const struct inode *ino, int64_t at, size_t len);
 void inode_flip(struct inode *ino, int64_t at, uint8_t bits); /* flips the bits in the durable copy too */
 
 uint64_t inode_mark(const struct inode *ino);             /* what a sync that begins now must cover */

@@ -202,6 +202,17 @@ void inode_page_set(struct inode *ino, int64_t at, size_t len, enum page_state s
         ino->live.state[i] = (uint8_t)st;
 }
 
+void inode_spoil(struct inode *ino, int64_t at, size_t len)
+{
+    ino->bad.at = at / DISK_PAGE * DISK_PAGE;
+    ino->bad.end = (at + (int64_t)len + DISK_PAGE - 1) / DISK_PAGE * DISK_PAGE;
+}
+
+bool inode_is_spoiled(const struct inode *ino, int64_t at, size_t len)
+{
+    return at < ino->bad.end && at + (int64_t)len > ino->bad.at;
+}
+
 static void pages_flip(struct pages *p, int64_t at, uint8_t bits)
 {
     uint8_t b = 0;

@@ -44,6 +44,9 @@ struct inode {
     bool seen, seen_live; /* marks for disk_collect() */
     bool moved;           /* a temporary mark while the pending directory changes are scanned */
     int opens;
+    struct {
+        int64_t at, end;
+    } bad; /* inode_spoil() */
     struct pages live, durable;
     struct table live_names, durable_names;
     struct change *first, **last;

@@ -233,6 +233,15 @@ static bool is_warm(const struct file *f, int64_t at, size_t len)
     return true;
 }
 
+/* A page that is in the page cache hides its bad sector. */
+static bool meets_bad_sector(const struct file *f, int64_t at, size_t len)
+{
+    for (int64_t i = at / DISK_PAGE * DISK_PAGE; i < at + (int64_t)len; i += DISK_PAGE)
+        if (inode_is_spoiled(f->ino, i, 1) && inode_page(f->ino, i) == PAGE_COLD)
+            return true;
+    return false;
+}
+
 enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got)
 {
     ASSERT(f->refs > 0 && at >= 0);
@@ -240,6 +249,8 @@ enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got
         blocking_call_on(f->io, f->path, "read", is_warm(f, at, len) ? COST_FILE : COST_DISK);
 
     *got = 0;
+    if (meets_bad_sector(f, at, len))
+        outcome.err = E_IO;
     if (outcome.err == E_OK) {
         *got = inode_read(f->ino, at, to, len);
         inode_page_set(f->ino, at, *got, PAGE_WARM);
@@ -247,15 +258,22 @@ enum err file_read(struct file *f, int64_t at, void *to, size_t len, size_t *got
     return call_end(f->io, outcome, outcome.err);
 }
 
-/* The page cache and the disk never differ here, except by writes that aren't synced yet. */
 enum err file_inspect(struct file *f, enum inspect how, int64_t at, void *to, size_t len, size_t *got)
 {
     ASSERT(f->refs > 0 && at >= 0);
     struct outcome outcome = blocking_call_on(
         f->io, f->path, "inspect", how == INSPECT_AS_READ && is_warm(f, at, len) ? COST_FILE : COST_DISK);
 
+    if (how == INSPECT_DISK ? inode_is_spoiled(f->ino, at, len) : meets_bad_sector(f, at, len))
+        outcome.err = E_IO;
     *got = outcome.err ? 0 : inode_read(f->ino, at, to, len);
     return call_end(f->io, outcome, outcome.err);
+}
+
+/* The page cache and the disk never differ here, except by writes that aren't synced yet. */
+void file_drop_differing_cache(struct file *f, int64_t end)
+{
+    ASSERT(f->refs > 0);
 }
 
 static size_t total(const struct slice *v, int n)
@@ -295,6 +313,8 @@ enum err file_write(struct file *f, int64_t at, const struct slice *v, int n)
         return call_end(f->io, outcome, E_IO);
     if (!write_some(f, at, v, n, len) && !outcome.err)
         outcome.err = E_FULL;
+    if (inode_is_spoiled(f->ino, at, len))
+        inode_spoil(f->ino, 0, 0);
     return call_end(f->io, outcome, outcome.err);
 }
 
@@ -316,6 +336,8 @@ enum err file_warm(struct file *f, int64_t at, size_t len)
     struct outcome outcome =
         blocking_call_on(f->io, f->path, "warm", is_warm(f, at, len) ? COST_FILE : COST_DISK);
 
+    if (meets_bad_sector(f, at, len))
+        outcome.err = E_IO;
     if (!outcome.err)
         inode_page_set(f->ino, at, len, PAGE_WARM);
     return call_end(f->io, outcome, outcome.err);
@@ -580,6 +602,16 @@ enum err sim_file_flip(struct sim *s, int node, const char *path, int64_t at, ui
     if (!ino || inode_is_dir(ino) || at >= inode_size(ino))
         return E_NOENT;
     inode_flip(ino, at, bits);
+    return E_OK;
+}
+
+enum err sim_file_spoil(struct sim *s, int node, const char *path, int64_t at, size_t len)
+{
+    struct inode *ino = disk_find(disk_at(s, node), path);
+
+    if (!ino || inode_is_dir(ino) || at + (int64_t)len > inode_size(ino))
+        return E_NOENT;
+    inode_spoil(ino, at, len);
     return E_OK;
 }
 

@@ -209,6 +209,24 @@ TEST(scrub, finds_wrong_aborted_transactions)
     run(scrub_wrong_aborts);
 }
 
+static void scrub_dead_disk(struct run *r)
+{
+    struct log_scrub s;
+
+    CHECK_OK(sim_file_spoil(r->sim, 1, FIRST_SEGMENT ".log", 0, 1));
+    CHECK_OK(sim_file_spoil(r->sim, 1, WORLD_DIR "/" WORLD_LOG "/partition.metadata", 0, 1));
+    sim_cache_drop(r->sim, 1, WORLD_DIR);
+    log_scrub_init(&s, r->w.log, 0, INT32_MAX);
+    CHECK_EQ(log_task_run(&s.task, WORLD_T0), E_KAFKA_STORAGE_ERROR);
+    CHECK(log_directory(r->w.log)->offline && log_damage(r->w.log)->n == 0);
+}
+
+/* If the disk can't read another file either, its directory goes offline, and no offset counts as damaged. */
+TEST(scrub, tells_a_failed_disk_from_a_bad_sector)
+{
+    run(scrub_dead_disk);
+}
+
 static void scrub_cold_log(struct run *r)
 {
     struct file *f;

@@ -93,6 +93,30 @@ TEST(replica_repair, a_follower_makes_the_leader_find_its_damage)
     three_nodes_drop(&c.nodes);
 }
 
+static bool is_repaired(void *arg)
+{
+    struct cluster *c = arg;
+
+    return three_nodes_log_count(&c->nodes, 0, TR_damage_repaired) > 0;
+}
+
+/* A sector that the scrubber can't read is repaired from another replica, and its directory stays online. */
+TEST(replica_repair, a_bad_sector_is_repaired)
+{
+    struct cluster c;
+    struct ScrubRequest *in;
+
+    cluster_init(&c, 1, 3);
+    CHECK_OK(sim_file_spoil(c.nodes.sim, 1, SEGMENT, 0, 1));
+    sim_cache_drop(c.nodes.sim, 1, "/data/0");
+    in = wire_in(&c.nodes.requests[0], API_Scrub);
+    in->action = SCRUB_START;
+    (void)three_nodes_request(&c.nodes, 0, in);
+    CHECK(sim_run(c.nodes.sim, is_repaired, &c, WAIT_MS * NS_PER_MS));
+    CHECK(are_all_whole(&c) && three_nodes_log_count(&c.nodes, 0, TR_log_dir_failed) == 0);
+    three_nodes_drop(&c.nodes);
+}
+
 /* Returns the error of a consumer's fetch from node 0. */
 static enum err fetch_error(struct cluster *c, int64_t offset)
 {

@@ -3,6 +3,8 @@
 #include "broker/storage/store_internal.h"
 #include "tests/unit/broker/support/node_world.h"
 
+#define SEGMENT "/data/0/t-3/00000000000000000000.log"
+
 enum { PARTITIONS = 4, BATCHES = 10, BATCH_BYTES = 50000 };
 enum { INTERVAL_MS = 40000 };
 
@@ -44,7 +46,7 @@ TEST(scrubber, finds_damage_that_nobody_reads)
 {
     struct node_world *w = begin(NULL);
 
-    CHECK_OK(sim_file_flip(w->sim, 1, "/data/0/t-3/00000000000000000000.log", 3 * BATCH_BYTES / 2, 1));
+    CHECK_OK(sim_file_flip(w->sim, 1, SEGMENT, 3 * BATCH_BYTES / 2, 1));
     node_run(w, INTERVAL_MS);
     CHECK(ranges_contain(log_damage(store_find(store_of(w), SLICE("t"), 3)->open->log), 1));
     node_world_drop(w);
@@ -122,7 +124,7 @@ TEST(scrubber, repeated_requests_add_no_work)
     struct node_world *w = begin("log.scrub.interval.ms=0");
     const struct ScrubResponse *out;
 
-    CHECK_OK(sim_file_flip(w->sim, 1, "/data/0/t-3/00000000000000000000.log", 3 * BATCH_BYTES / 2, 1));
+    CHECK_OK(sim_file_flip(w->sim, 1, SEGMENT, 3 * BATCH_BYTES / 2, 1));
     sim_disk_slow(w->sim, 1, "/data/0/t-", 100 * NS_PER_MS, SIM_FOREVER);
     for (int i = 0; i < 10; i++)
         CHECK_EQ(send_scrub(w, SCRUB_START)->partitions_left, PARTITIONS);
@@ -131,6 +133,54 @@ TEST(scrubber, repeated_requests_add_no_work)
     CHECK(out->partitions_left == 0 && partitions_scrubbed(w) == PARTITIONS && out->findings.n == 1);
     CHECK(out->findings.v[0].partition == 3 && out->findings.v[0].outcome == SCRUB_LOST);
     CHECK(out->findings.v[0].first_offset == 1 && out->findings.v[0].last_offset == 1);
+    node_world_drop(w);
+}
+
+static const struct ScrubResponse *scrub_now(struct node_world *w)
+{
+    (void)send_scrub(w, SCRUB_START);
+    node_run(w, 5000);
+    return send_scrub(w, SCRUB_STATUS);
+}
+
+/* A bad sector costs only the offsets of its batch, and the directory stays online. */
+TEST(scrubber, takes_a_bad_sector_for_damage)
+{
+    struct node_world *w = begin("log.scrub.interval.ms=0");
+    const struct ScrubResponse *out;
+
+    CHECK_OK(sim_file_spoil(w->sim, 1, SEGMENT, 3 * BATCH_BYTES / 2, 1));
+    sim_cache_drop(w->sim, 1, "/data/0");
+    out = scrub_now(w);
+    CHECK(out->offline_log_dirs == 0 && out->findings.n == 1 && out->findings.v[0].outcome == SCRUB_LOST);
+    CHECK(out->findings.v[0].first_offset == 1 && out->findings.v[0].last_offset == 1);
+    node_world_drop(w);
+}
+
+/* Many bad sectors in a row mean that the disk has failed. */
+TEST(scrubber, takes_many_bad_sectors_for_a_failed_disk)
+{
+    struct node_world *w = begin("log.scrub.interval.ms=0");
+
+    CHECK_OK(sim_file_spoil(w->sim, 1, SEGMENT, 0, 2 * BATCH_BYTES));
+    sim_cache_drop(w->sim, 1, "/data/0");
+    (void)send_scrub(w, SCRUB_START);
+    node_run(w, 5000);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_log_dir_failed), 1);
+    node_world_drop(w);
+}
+
+/* A batch that only the page cache still has is written back, so the only replica loses nothing. */
+TEST(scrubber, restores_a_batch_from_the_page_cache)
+{
+    struct node_world *w = begin("log.scrub.interval.ms=0");
+    const struct ScrubResponse *out;
+
+    CHECK_OK(sim_file_spoil(w->sim, 1, SEGMENT, 3 * BATCH_BYTES / 2, 1));
+    out = scrub_now(w);
+    CHECK(out->findings.n == 1 && out->findings.v[0].outcome == SCRUB_REPAIRED);
+    sim_cache_drop(w->sim, 1, "/data/0");
+    CHECK_EQ(scrub_now(w)->findings.n, 0);
     node_world_drop(w);
 }
 

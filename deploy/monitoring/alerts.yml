@@ -117,7 +117,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} damaged replicas are being repaired or wait for another replica (on {{ $labels.instance }})"
-          action: "Wait: this ends by itself; if it lasts, start the brokers that have the other replicas, or look into the broker's log."
+          action: "Wait: this ends by itself, unless no replica has the records; if it lasts, start the brokers that have the other replicas, or look into the broker's log."
 
       - alert: WeirDamageFound
         expr: increase(weir_damage_found_total[1440m]) > 0
@@ -127,11 +127,11 @@ groups:
           action: "They are repaired from other replicas, but a disk may be failing: the node's log names the files, so check their disk."
 
       - alert: WeirMetadataDamaged
-        expr: weir_events_total{event=~"metadata_log_damaged|log_batch_damaged"} > 0
+        expr: weir_events_total{event="metadata_log_damaged"} > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found damage in its metadata log"
-          action: "If the other controllers work, set metadata.log.dir to a new directory and restart the node: it copies the metadata from them; otherwise restore the metadata from a backup."
+          action: "If other controllers work, stop the node, set metadata.log.dir to a new directory, run `weir format --ignore-formatted` and start it: the metadata is copied from them; otherwise restore the metadata from a backup."
 
       - alert: WeirConsumersFallBehind
         expr: sum by (group) (weir_group_lag_records) > 10000 and sum by (group) (deriv(weir_group_lag_records[15m])) > 0

@@ -231,11 +231,11 @@ enum err damage_find(const struct segment_walk *w, const struct damage **out)
         return err;
     *out = d = add_part(w, end, v.base_offset);
     path = segment_path(s, SEGMENT_LOG, s->suffix);
-    if (d->first <= d->last)
+    if (d->first > d->last)
+        TRACE(s->log->env->io, log_junk, s->log->name, path, (long long)d->at, (long long)d->end);
+    else if (!s->log->promised) /* nothing repairs the metadata log, so log_note_damage() has other advice */
         TRACE(s->log->env->io, log_damaged, s->log->name, path, (long long)d->at, (long long)d->end,
               (long long)d->first, (long long)d->last);
-    else
-        TRACE(s->log->env->io, log_junk, s->log->name, path, (long long)d->at, (long long)d->end);
     heap_free(s->log->env->heap, path);
     log_note_damage(s->log, (struct offset_range){d->first, d->last + 1});
     return E_OK;

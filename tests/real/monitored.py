@@ -1,11 +1,16 @@
-"""Helpers for the tests of metrics, alerts and the status page: a cluster that serves metrics, and clients that generate traffic."""
+"""Helpers for the tests of metrics, alerts and the status page: a cluster that serves metrics, clients that generate traffic, and a browser."""
+import json
+import os
+import shutil
 import urllib.request
 
 from harness import clients
+from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.load import Worker
 from harness.ports import free_port
-from harness.wait import LIMIT
+from harness.process import Process
+from harness.wait import LIMIT, until
 
 TOPIC, PARTITIONS, GROUP = "safe", 6, "readers"
 
@@ -57,3 +62,44 @@ class MonitoredCluster(Cluster):
         clients.create_topic(self.start(), TOPIC, PARTITIONS, replicas=3)
         self.traffic = Traffic(self).start()
         return self
+
+
+class Browser(Process):
+    """Headless Chromium, driven by WebDriver."""
+
+    def __init__(self, directory):
+        self.port, self.session = free_port(), ""
+        super().__init__(directory, ["chromedriver", f"--port={self.port}"])
+        self.start()
+        until("chromedriver is ready", lambda: self.call("/status")["ready"], ignore=OSError)
+        flags = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
+                 "--disable-component-update", "--disable-sync", "--hide-scrollbars", f"--user-data-dir={self.dir / 'profile'}"]
+        if os.geteuid() == 0:
+            flags.append("--no-sandbox")
+        wanted = {"browserName": "chrome", "goog:chromeOptions": {"args": flags, "binary": shutil.which("chromium")},
+                  "goog:loggingPrefs": {"browser": "ALL"}}
+        self.session = "/session/" + self.call("/session", {"capabilities": {"alwaysMatch": wanted}})["sessionId"]
+        at_end(lambda: self.call("", method="DELETE"))  # ends Chromium
+
+    def call(self, path, body=None, method=None):
+        data = None if body is None else json.dumps(body).encode()
+        url = f"http://127.0.0.1:{self.port}{self.session}{path}"
+        request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
+        with urllib.request.urlopen(request, timeout=LIMIT) as response:
+            return json.load(response)["value"]
+
+    def show_page(self, node):
+        self.call("/url", {"url": f"http://{node.host}:{node.metrics_port}/"})
+        return self
+
+    def evaluate(self, expression):
+        return self.call("/execute/sync", {"script": f"return {expression}", "args": []})
+
+    def devtools(self, command, **parameters):
+        return self.call("/goog/cdp/execute", {"cmd": command, "params": parameters})
+
+    def wait_for_texts(self, *texts):
+        def shown():
+            return self.evaluate("document.body.innerText")
+        for text in texts:
+            until(f"the page says {text!r}", lambda: text in shown(), state=shown)

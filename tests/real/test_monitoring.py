@@ -17,11 +17,13 @@ from confluent_kafka.admin import NewTopic
 from harness import ROOT, clients, wire
 from harness.disks import Image, frozen, full
 from harness.load import Worker
+from harness.network import Network
 from harness.node import Node
 from harness.ports import free_port
 from harness.process import Process, run
+from harness.replica_files import flip_bit
 from harness.wait import LIMIT, until
-from real.monitored import TOPIC, MonitoredCluster, http_get, serve_metrics
+from real.monitored import TOPIC, Browser, MonitoredCluster, http_get, serve_metrics
 
 FILES = ROOT / "deploy" / "monitoring"
 # A scrape takes 3 s while a thread of the node is stuck. The second job has time for that.
@@ -44,7 +46,7 @@ class Prometheus(Process):
                                                       f"--web.listen-address=127.0.0.1:{self.port}"])
         rules = re.sub(r"(for: |\[)(\d+)m", lambda m: f"{m[1]}{int(m[2]) * minute}s", (FILES / "alerts.yml").read_text())
         (self.dir / "rules.yml").write_text(rules)
-        (self.dir / "prometheus.yml").write_text(CONFIG.format(targets=[f"127.0.0.1:{node.metrics_port}" for node in cluster.nodes]))
+        (self.dir / "prometheus.yml").write_text(CONFIG.format(targets=[f"{node.host}:{node.metrics_port}" for node in cluster.nodes]))
         self.start().wait_for_output("Server is ready")
         self.wait_for_data('sum(up{job="weir"}) == 3')
 
@@ -166,10 +168,9 @@ def test_each_other_fault_fires_its_alert(tmp_path):
 
 @pytest.mark.soak
 @pytest.mark.root
-@pytest.mark.needs("prometheus")
+@pytest.mark.needs("prometheus", "chromium", "chromedriver")
 def test_ailments_are_shown_while_they_last(tmp_path):
-    """A directory that is full, and one that hangs, show in `weir status` and fire their alerts until they work again. Records that no
-    replica has fire an alert with the command that gives them up."""
+    """A directory that is full, and one that hangs, show in `weir status` and on the page, and fire their alerts until they work again."""
     def status():
         return first.weir("status", code=None).stdout
 
@@ -181,24 +182,87 @@ def test_ailments_are_shown_while_they_last(tmp_path):
         first, _, third = cluster.nodes
         third.settings += [f"metadata.log.dir={third.data}", f"log.dirs={disk.path}/data", "num.serving.threads=2"]
         prometheus = Prometheus(cluster.start_with_traffic(), minute=1)
+        browser = Browser(tmp_path / "browser").show_page(third)
         with full(disk):
             prometheus.wait_for_alerts("WeirDirectoryFull")
             assert f"1 log directory is full: {disk.path}/data of broker 3" in status()
+            browser.wait_for_texts(f"1 log directory is full: {disk.path}/data of node 3")
         wait_until_over("WeirDirectoryFull")
         with frozen(disk):
             prometheus.wait_for_alerts("WeirDirectoryHangs")
+            browser.wait_for_texts(f"1 log directory hangs: {disk.path}/data of node 3")
         wait_until_over("WeirDirectoryHangs")
-
-        clients.create_topic(cluster, "alone", assignment=[[1]])
-        first.weir("produce", "--topic", "alone", input="a record\n")
-        with next(first.data.glob(f"**/alone-0/{0:020}.log")).open("r+b") as segment:
-            segment.seek(65)  # within the record
-            segment.write(b"bad")
-        first.weir("scrub", "--topic", "alone", code=1)
-        prometheus.wait_for_alerts("WeirRecordsLost")
-        assert "weir scrub --topic alone --partition 0 --skip 0-0" in http_get(prometheus.port, "/api/v1/alerts")
         cluster.traffic.end()
         cluster.stop()
+
+
+@pytest.mark.soak
+@pytest.mark.needs("prometheus", "chromium", "chromedriver")
+def test_damage_is_shown_until_it_is_given_up(tmp_path):
+    """While the other replica is down, the repair waits. When that lacks the record too, the page and an alert give the command."""
+    skip = "scrub --topic t --partition 0 --skip 0-0"
+    cluster = MonitoredCluster(tmp_path).start()
+    first, second, _ = cluster.nodes
+    prometheus, browser = Prometheus(cluster, minute=1), Browser(tmp_path / "browser").show_page(first)
+    clients.create_topic(cluster, "t", assignment=[[1, 2]])
+    first.weir("produce", "--topic", "t", input="a record\n")
+    second.stop()
+    for node in (first, second):
+        with next(node.data.glob(f"**/t-0/{0:020}.log")).open("r+b") as segment:
+            segment.seek(65)  # within the record
+            segment.write(b"bad")
+    first.weir("scrub --topic t --timeout 0", code=1)
+    browser.wait_for_texts("1 damaged replica is being repaired or waits for another replica (on broker 1)")
+    prometheus.wait_for_alerts("WeirRepairWaits")
+
+    second.start()
+    browser.wait_for_texts("No replica has the records at offsets 0-0 of t-0", f"weir {skip}")
+    prometheus.wait_for_alerts("WeirRecordsLost")
+    assert f"weir {skip}" in http_get(prometheus.port, "/api/v1/alerts")
+
+    first.weir(skip)
+    browser.wait_for_texts("Everything works")
+    until("the alerts have ended", lambda: not prometheus.query('ALERTS{alertname=~"WeirRecordsLost|WeirRepairWaits"}'))
+    cluster.stop()
+
+
+@pytest.mark.soak
+@pytest.mark.needs("prometheus")
+def test_damage_in_the_old_metadata_log_fires_an_alert(tmp_path):
+    """A snapshot covers the damaged batch, so the node starts and serves."""
+    cluster = MonitoredCluster(tmp_path)
+    third = cluster.node(3)
+    third.settings.append("metadata.log.max.snapshot.interval.ms=300")
+    prometheus = Prometheus(cluster.start(), minute=1)
+    directory = next(third.data.glob("**/__cluster_metadata-0"))
+    for topic in ("a", "b"):  # each is longer than the distance between two rows of the index
+        snapshots = set(directory.glob("*.checkpoint"))
+        clients.create_topic(cluster, topic, 100)
+        until("there is a new snapshot", lambda: set(directory.glob("*.checkpoint")) - snapshots)
+    third.stop()
+    with min(directory.glob("*.log")).open("r+b") as segment:
+        flip_bit(segment, 16)  # the magic byte of the first batch
+    third.start()
+    prometheus.wait_for_alerts("WeirMetadataDamaged")
+    cluster.stop()
+
+
+@pytest.mark.soak
+@pytest.mark.root
+@pytest.mark.needs("ip", "prometheus", "chromium", "chromedriver")
+def test_a_cut_between_two_brokers_is_shown(tmp_path):
+    """`weir status`, the page and an alert name a follower and the leader that it can't fetch from."""
+    cluster = MonitoredCluster(tmp_path)
+    network, (first, second, third) = Network(cluster), cluster.nodes
+    for node in cluster.nodes:
+        node.settings.append(f"metrics.listener={node.host}:{node.metrics_port}")
+    clients.create_topic(cluster.start(), "t", assignment=[[1, 2, 3]])
+    prometheus, browser = Prometheus(cluster, minute=1), Browser(tmp_path / "browser").show_page(third)
+    with network.broker_port_blocked([second], [first]):
+        prometheus.wait_for_alerts("WeirLeaderUnreachable")
+        browser.wait_for_texts("can't fetch records: broker 2 from broker 1")
+        assert "can't fetch records: broker 2 from broker 1" in cluster.weir("status", code=1).stdout
+    cluster.stop()
 
 
 @pytest.mark.soak

@@ -1,20 +1,14 @@
 """The status page of a node, as JSON and in a browser."""
 import base64
 import json
-import os
-import shutil
-import urllib.request
 
 import pytest
 
 from harness import BUILD, clients
-from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.node import BROKER, CONTROLLER
-from harness.ports import free_port
-from harness.process import Process
-from harness.wait import LIMIT, until
-from real.monitored import GROUP, TOPIC, MonitoredCluster, http_get, serve_metrics
+from harness.wait import until
+from real.monitored import GROUP, TOPIC, Browser, MonitoredCluster, http_get, serve_metrics
 
 
 def test_the_page_shows_controllers_that_require_a_login(tmp_path):
@@ -32,43 +26,6 @@ def test_the_page_shows_controllers_that_require_a_login(tmp_path):
     cluster.stop()
 
 
-class Browser(Process):
-    """Headless Chromium, driven by WebDriver."""
-
-    def __init__(self, directory):
-        self.port, self.session = free_port(), ""
-        super().__init__(directory, ["chromedriver", f"--port={self.port}"])
-        self.start()
-        until("chromedriver is ready", lambda: self.call("/status")["ready"], ignore=OSError)
-        flags = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
-                 "--disable-component-update", "--disable-sync", "--hide-scrollbars", f"--user-data-dir={self.dir / 'profile'}"]
-        if os.geteuid() == 0:
-            flags.append("--no-sandbox")
-        wanted = {"browserName": "chrome", "goog:chromeOptions": {"args": flags, "binary": shutil.which("chromium")},
-                  "goog:loggingPrefs": {"browser": "ALL"}}
-        self.session = "/session/" + self.call("/session", {"capabilities": {"alwaysMatch": wanted}})["sessionId"]
-        at_end(lambda: self.call("", method="DELETE"))  # ends Chromium
-
-    def call(self, path, body=None, method=None):
-        data = None if body is None else json.dumps(body).encode()
-        url = f"http://127.0.0.1:{self.port}{self.session}{path}"
-        request = urllib.request.Request(url, data, {"Content-Type": "application/json"}, method=method)
-        with urllib.request.urlopen(request, timeout=LIMIT) as response:
-            return json.load(response)["value"]
-
-    def evaluate(self, expression):
-        return self.call("/execute/sync", {"script": f"return {expression}", "args": []})
-
-    def devtools(self, command, **parameters):
-        return self.call("/goog/cdp/execute", {"cmd": command, "params": parameters})
-
-    def wait_for_texts(self, *texts):
-        def shown():
-            return self.evaluate("document.body.innerText")
-        for text in texts:
-            until(f"the page says {text!r}", lambda: text in shown(), state=shown)
-
-
 @pytest.mark.soak
 @pytest.mark.needs("chromium", "chromedriver")
 def test_the_page_says_what_is_wrong(tmp_path):
@@ -76,7 +33,7 @@ def test_the_page_says_what_is_wrong(tmp_path):
     and shows HTML in names as text. The test leaves pictures in build/results."""
     cluster, browser = MonitoredCluster(tmp_path).start_with_traffic(), Browser(tmp_path / "browser")
     cluster.weir("consume", "--topic", TOPIC, "--group", "<img src=x onerror=alert(1)>", "--max-messages", 5, "--from-beginning")
-    browser.call("/url", {"url": f"http://127.0.0.1:{cluster.node(1).metrics_port}/"})
+    browser.show_page(cluster.node(1))
     browser.wait_for_texts("Everything works", "Broker 3", GROUP, "<img src=x")
     assert browser.evaluate("document.images.length") == 0
 

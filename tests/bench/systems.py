@@ -1,5 +1,7 @@
-"""weir and Kafka as the benchmarks run them: with their default settings, and in build/bench. Import it before `harness`."""
+"""weir and Kafka as the benchmarks run them: with their default settings, and in build/bench. Import it before `harness`.
+A benchmark that is interrupted then stops all that it has started."""
 import shutil
+import signal
 import sys
 from pathlib import Path
 
@@ -8,6 +10,19 @@ from harness import BUILD, kafka
 from harness.node import WEIR, Node, WeirProgram
 
 DATA = BUILD / "bench"
+INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+
+def exit_orderly(number, _frame):
+    """Python runs no cleanup if a signal ends it, and a second signal would interrupt the cleanup."""
+    for interrupt in INTERRUPTS:
+        signal.signal(interrupt, lambda *_: None)
+    sys.exit(128 + number)
+
+
+for interrupt in INTERRUPTS:
+    if signal.getsignal(interrupt) != signal.SIG_IGN:  # as under nohup
+        signal.signal(interrupt, exit_orderly)
 
 
 def new_directory(name):

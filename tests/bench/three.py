@@ -178,9 +178,16 @@ class ThreeNodes:
         """In a process of its own, because it moves into a private network."""
         if self.system != "weir":
             return
-        done = subprocess.run([sys.executable, faults.__file__, "--json"], check=True, stdout=subprocess.PIPE)
-        for row, seconds in json.loads(done.stdout).items():
-            self.report(row, seconds)
+        with subprocess.Popen([sys.executable, faults.__file__, "--json"], stdout=subprocess.PIPE) as child:
+            try:
+                for line in child.stdout:
+                    for row, seconds in json.loads(line).items():
+                        self.report(row, seconds)
+            except BaseException:
+                child.terminate()  # not kill(): it has to stop its nodes
+                raise
+        if child.returncode:
+            raise RuntimeError(f"faults.py exited with {child.returncode}")
 
     def group_takeover(self):
         """The active controller is killed, and at that moment a client sends CreateTopics to another broker."""

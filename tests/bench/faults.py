@@ -3,10 +3,14 @@
 
 The nodes have default settings, and each has its own network address and file system. Each client writes a record to each of three
 partitions every 10 ms, and all clients go through the same faults. Unless a fault says which, the victim is the active controller in every
-second turn."""
+second turn.
+
+Turns follow each other within seconds, and what backs off after repeated faults would add up. So librdkafka is restarted for each turn: it
+would wait up to 10 s before it connects to a node again. So is a node whose disk was full, which would stay out of the ISR ever longer."""
 import argparse
 import contextlib
 import json
+import random
 import re
 import statistics
 import subprocess
@@ -26,6 +30,8 @@ from rows import FAULT_CLIENTS, FAULTS
 PARTITIONS, DISK_MB = 3, 512
 WRITTEN, READ = "written", "read"
 CALM_S = 0.5  # before a fault, each client has worked this long without a pause of half that time
+TIMER_S = 1  # the period of librdkafka's timers; a fault comes at a random moment of it
+WATCH_S = 3.5  # gaps count this long after the victim has left the ISRs, because Metadata stops listing a fenced broker after 3 s
 
 
 def manual_settings(library):
@@ -155,7 +161,7 @@ class Machines:
     def full(self, node):
         with disks.full(self._disks[node]):
             yield
-        node.kill()  # a running node would stay out of the ISR for longer after each turn
+        node.kill()
         node.start()
 
     def measure(self, running, fault, turn, leads=True, controller=None, reads=False, limit=LIMIT):
@@ -166,20 +172,21 @@ class Machines:
         others = [node for node in self.cluster.nodes if node is not victim]
         self._place_leaders(self.cluster.nodes if leads else others)
         for client in running:
-            if client.library == "librdkafka" and turn > 0:  # after the turns before, it would wait up to 10 s to connect to a node again
+            if client.library == "librdkafka" and turn > 0:
                 client.stop()
                 client.start()
         placed = time.monotonic()
         until("the clients work steadily", lambda: all(client.is_calm(placed) for client in running),
               state=lambda: [client.library for client in running if not client.is_calm(placed)])
+        time.sleep(random.uniform(0, TIMER_S))
         watched = [(client, kind) for client in running for kind in (client.kinds() if reads else [WRITTEN])]
         began = time.monotonic()
         with fault(victim):
             until("the victim has left every ISR", lambda: all(victim.id not in p["isr"] for p in self._partitions(others[0])))
-            moved = time.monotonic()
+            end = time.monotonic() + WATCH_S
             with contextlib.suppress(AssertionError):
-                until("the clients go on", lambda: all(client.has_worked_since(moved + 0.1, [kind]) for client, kind in watched), limit)
-            return {(client.library, kind): client.longest_gap(kind, began) if client.has_worked_since(moved, [kind]) else float("inf")
+                until("the clients go on", lambda: all(client.has_worked_since(end, [kind]) for client, kind in watched), limit)
+            return {(client.library, kind): client.longest_gap(kind, began) if client.has_worked_since(end, [kind]) else float("inf")
                     for client, kind in watched}
 
 
@@ -211,19 +218,22 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--turns", type=int, default=20)
     parser.add_argument("--only", default=",".join(FAULTS), help="default: %(default)s")
-    parser.add_argument("--json", action="store_true", help="print the figures by their names in rows.py")
+    parser.add_argument("--json", action="store_true", help="print a line for each fault, with its figures by their names in rows.py")
     args = parser.parse_args()
-    machines, figures = Machines(FAULT_CLIENTS), {}
+    machines = Machines(FAULT_CLIENTS)
     table = ["| fault | " + " | ".join(f"{library}: median / worst, s" for library in FAULT_CLIENTS) + " | target |", "|---" * 4 + "|"]
     for name in args.only.split(","):
         what, median_target, worst_target = FAULTS[name]
-        cells = []
+        cells, figures = [], {}
         for library, gaps in measure_row(machines, name, args.turns).items():
             median, worst = statistics.median(gaps), max(gaps)
             figures |= {f"{name}_{library}_median_s": median, f"{name}_{library}_worst_s": worst}
             cells.append(f"{median:.2f} / {worst:.2f}" + (", missed" if median > median_target or worst > worst_target else ""))
         table.append(f"| {what} | {' | '.join(cells)} | {median_target} / {worst_target} |")
-    print(json.dumps(figures) if args.json else "\n".join(table))
+        if args.json:
+            print(json.dumps(figures), flush=True)
+    if not args.json:
+        print("\n".join(table))
 
 
 if __name__ == "__main__":

@@ -358,7 +358,7 @@ static int32_t elect_clean_leader(const struct changer *c, const struct change *
                            changer_health(c, ch, best, NOBODY) == HEALTH_GOOD))
         return best;
     if (is_candidate(c, ch, among, ch->old.leader) &&
-        (ch->keeps_leader || !is_healthier(c, ch, best, ch->old.leader)))
+        (ch->is_proposal || !is_healthier(c, ch, best, ch->old.leader)))
         return ch->old.leader;
     return best;
 }
@@ -430,7 +430,7 @@ static bool must_elect_from_elr(const struct changer *c, const struct change *ch
 {
     int32_t in_isr, in_elr;
 
-    if (!c->elr || ch->keeps_leader || ch->isr.n >= c->min_isr ||
+    if (!c->elr || ch->is_proposal || ch->isr.n >= c->min_isr ||
         !ailments_blocks_follower(c->out->rules->ailments, &ch->old, ch->old.leader))
         return false;
     in_isr = best_candidate(c, ch, ch->isr);
@@ -534,7 +534,7 @@ bool changer_emit_change(struct changer *c, struct change *ch)
     put_isr_and_elr(c, ch, &r, elr);
     put_replicas_and_dirs(c, ch, &r);
     ch->now = ch->old;
-    if (changes_nothing(&r))
+    if (changes_nothing(&r) && !ch->is_proposal)
         return false;
     partition_merge(&ch->now, &r);
     ASSERT(partition_is_valid(&ch->now));

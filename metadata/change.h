@@ -3,7 +3,7 @@
  *
  *   changer_init ─► changer_set_topic ─► changer_begin_change ─► set the new values in `struct change` ─► changer_emit_change
  *
- * changer_emit_change() writes one record, or none if nothing has changed.
+ * changer_emit_change() writes one record, or none if nothing has changed and ch->is_proposal isn't set.
  *
  * A replica may lead if it is in the ISR (or in the ELR, if the ISR is empty), its broker is active and its
  * directory is online. A leader stays as long as it may lead, except in a preferred election.
@@ -65,7 +65,8 @@ struct change {
     struct ids removing;
     struct ids adding;
     bool recovering;
-    bool keeps_leader;  /* the leader doesn't hand over because of its health */
+    /* The leader has proposed `isr`. Then the partition epoch always rises, and an ailing leader stays. */
+    bool is_proposal;
     int32_t dir_broker; /* the broker whose replica is in `dir` now, or NOBODY */
     struct uuid dir;
     int32_t
@@ -78,9 +79,10 @@ void changer_init(struct changer *c, const struct image *tip, struct ctl_out *o,
 void changer_end(struct changer *c);
 void changer_set_topic(struct changer *c, const struct image_topic *t);
 bool changer_begin_change(struct changer *c, int32_t index, struct change *ch); /* false: no such partition */
-/* Takes the followers of rule 2 out of ch->isr, which a leader has proposed. false: nothing is left of the proposal then. */
+/* Applies rule 2 to ch->isr, which a leader has proposed. Returns false if that undoes all of the proposed changes. */
 bool changer_filter_proposal(struct changer *c, struct change *ch);
-/* A follower that reports a cut from `leader` counts as cut off. */
+/* The health of replica `id` as a follower of `leader`: it also counts as cut off if it can't fetch from that broker. With NOBODY, its
+ * health as a leader. */
 enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
                                    int32_t leader);
 /* Completes a reassignment if possible, elects a leader, and writes the record. false: nothing has changed. */

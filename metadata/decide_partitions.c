@@ -90,7 +90,7 @@ static enum err alter_partition_isr(struct changer *c, int32_t broker, const alt
     if (err)
         return err;
     ch.isr = isr.ids;
-    ch.keeps_leader = true;
+    ch.is_proposal = true;
     if (!changer_filter_proposal(c, &ch))
         return E_INELIGIBLE_REPLICA;
     ch.recovering = a->leader_recovery_state == RECOVERING;

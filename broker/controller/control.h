@@ -64,7 +64,8 @@ struct control_call {
     int64_t visible_from; /* the first metadata offset that reflects the response, as in struct request */
     /* For a change that images don't record: returns true once the change is visible on this node. NULL for all other changes. */
     bool (*is_visible)(const struct control_call *c);
-    enum err err; /* E_REQUEST_TIMED_OUT: it may still happen; E_NOT_CONTROLLER; E_UNSUPPORTED_VERSION */
+    bool repeated; /* it was sent more than once, so an earlier copy may still reach a controller */
+    enum err err;  /* E_REQUEST_TIMED_OUT: it may still happen; E_NOT_CONTROLLER; E_UNSUPPORTED_VERSION */
     void (*done)(struct control_call *c);
     void *arg;
 };

@@ -50,6 +50,7 @@ static void on_forwarded_call_done(struct controller_call *forwarded)
     struct control_call *call = container_of(forwarded, struct control_call, forwarded);
 
     call->err = forwarded->err;
+    call->repeated |= forwarded->failures > 0;
     if (forwarded->here)
         call_submit(call);
     else

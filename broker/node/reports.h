@@ -24,7 +24,9 @@ struct isr_change {
     struct serving_loop *sender;
     struct partition_id partition;
     int32_t leader_epoch, partition_epoch;
-    bool refused; /* the result: the controller has rejected it, so no image will bring this ISR */
+    /* The result. */
+    bool refused;  /* by the controller */
+    bool repeated; /* it was sent more than once, so a late copy may be accepted in spite of a refusal */
     int32_t n;
     struct isr_member isr[];
 };
@@ -65,9 +67,7 @@ void report_leader_health(struct node *node, struct leader_health health);
 enum replica_damage {
     REPLICA_WHOLE,   /* again; or this broker no longer has it */
     REPLICA_DAMAGED, /* it takes appends, but can't serve some of its records */
-    /* A damaged leader, and a follower can't catch up because it needs those records. So they were never committed if that follower is in
-     * the ELR. */
-    REPLICA_BLOCKS_FOLLOWER
+    REPLICA_BLOCKS_FOLLOWER /* it leads, and a follower can't catch up because it needs damaged records that aren't committed */
 };
 void report_replica_damage(struct node *node, struct partition_id partition, enum replica_damage damage);
 

@@ -40,6 +40,7 @@ struct controller_call {
     /* the response */
     enum err err; /* E_NOT_CONTROLLER: `here` is set, or this node stops */
     bool here;    /* this node is the active controller: decide it locally */
+    int failures; /* attempts that got no response, or NOT_CONTROLLER */
     void *out;
     int16_t version;
     /* private */
@@ -50,7 +51,6 @@ struct controller_call {
     struct node_call attempt;
     int64_t deadline, retry_at;
     int32_t to;
-    int failures;
     bool made;
 };
 

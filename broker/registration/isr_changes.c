@@ -28,7 +28,7 @@ static void finish_isr_change(struct isr_change *c, bool refused)
     loop_return(&c->report.call);
 }
 
-/* True if the controller has rejected the change for good. Other errors mean that a newer state of the partition will arrive with the
+/* True if the controller has rejected the change itself. Other errors mean that a newer state of the partition will arrive with the
  * next image. */
 static bool is_refusal(enum err err)
 {
@@ -50,6 +50,14 @@ static enum err partition_error(const struct AlterPartitionResponse *out, int i)
                                               : E_OK;
 }
 
+static void mark_repeated(struct isr_changes *s)
+{
+    struct list *it = s->changes.next;
+
+    for (int i = 0; i < s->n_in_flight; i++, it = it->next)
+        container_of(it, struct isr_change, report.link)->repeated = true;
+}
+
 static void on_response(struct control_call *call)
 {
     struct isr_changes *s = container_of(call, struct isr_changes, call);
@@ -59,7 +67,8 @@ static void on_response(struct control_call *call)
     if (s->stopped)
         return;
     again = call->err || out->error_code || out->topics.n != s->n_in_flight;
-
+    if (again || call->repeated)
+        mark_repeated(s);
     for (int i = 0; i < s->n_in_flight && !again; i++)
         finish_isr_change(list_first(&s->changes, struct isr_change, report.link),
                           is_refusal(partition_error(out, i)));

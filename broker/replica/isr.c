@@ -7,26 +7,51 @@ enum { LOGGED_MAX = 20 }; /* shrinks, and expansions, that a loop logs one by on
 
 /* ---- proposing ---- */
 
+static void on_proposal_returned(struct msg *call);
+
+/* Sends the proposed ISR to the controller, or else the current one. */
+static void send_isr(struct partitions *ps, const struct partition *p, bool proposed)
+{
+    struct isr_change *c = heap_alloc(ps->heap, sizeof(*c) + (size_t)(p->rep.n + 1) * sizeof(c->isr[0]));
+
+    c->sender = ps->owner;
+    c->partition = p->id;
+    c->leader_epoch = p->rep.leader_epoch;
+    c->partition_epoch = p->rep.partition_epoch;
+    c->isr[c->n++] = (struct isr_member){.id = p->rep.self, .epoch = -1};
+    for (const struct replica *f = p->rep.followers; f < p->rep.followers + p->rep.n; f++)
+        if (proposed ? f->proposed : f->in_isr)
+            c->isr[c->n++] = (struct isr_member){.id = f->id, .epoch = proposed ? f->broker_epoch : -1};
+    report_isr_change(c, on_proposal_returned);
+}
+
+/* A late copy of a refused proposal could still add a follower that has fallen behind since. So the high watermark goes on waiting for that
+ * follower, and the leader sends its current ISR. That raises the partition epoch, which makes every copy invalid. */
 static void on_proposal_returned(struct msg *call)
 {
     struct isr_change *c = container_of(call, struct isr_change, report.call);
     struct partitions *ps = c->sender->partitions;
     struct partition *p = partition_find_loaded(ps, &c->partition);
+    bool is_current =
+        p && p->rep.leader_epoch == c->leader_epoch && p->rep.partition_epoch == c->partition_epoch;
 
-    if (p && c->refused && p->rep.leader_epoch == c->leader_epoch &&
-        p->rep.partition_epoch == c->partition_epoch) {
+    if (is_current && c->refused && !c->repeated) {
         replication_on_proposal_refused(&p->rep, partitions_now_ms(ps));
         partition_advance_hw(ps, p);
+    } else if (is_current && c->refused && !ps->stopping) {
+        send_isr(ps, p, false);
     }
     heap_free(ps->heap, c);
 }
 
 /* A broker that restarts joins the ISRs of thousands of partitions at once. One that ails is refused again and again. */
-static void log_proposal(struct partitions *ps, const struct partition *p, int size)
+static void log_proposal(struct partitions *ps, const struct partition *p)
 {
-    int old_size = replication_isr_size(&p->rep);
-    int *count = size < old_size ? &ps->isr.shrinks : &ps->isr.expansions;
+    int old_size = replication_isr_size(&p->rep), size = 1, *count;
 
+    for (int i = 0; i < p->rep.n; i++)
+        size += p->rep.followers[i].proposed;
+    count = size < old_size ? &ps->isr.shrinks : &ps->isr.expansions;
     if (!replication_repeats_proposal(&p->rep) && ++*count <= LOGGED_MAX)
         TRACE(ps->io, isr_proposed, log_name(p->log), size, old_size);
     else
@@ -35,22 +60,10 @@ static void log_proposal(struct partitions *ps, const struct partition *p, int s
 
 static void propose_if_due(struct partitions *ps, struct partition *p)
 {
-    struct isr_change *c;
-
     if (ps->stopping || !replication_propose_isr(&p->rep, partitions_now_ms(ps)))
         return;
-    c = heap_alloc(ps->heap, sizeof(*c) + (size_t)(p->rep.n + 1) * sizeof(c->isr[0]));
-    c->sender = ps->owner;
-    c->partition = p->id;
-    c->leader_epoch = p->rep.leader_epoch;
-    c->partition_epoch = p->rep.partition_epoch;
-    c->isr[c->n++] = (struct isr_member){.id = p->rep.self, .epoch = -1};
-    for (int i = 0; i < p->rep.n; i++)
-        if (p->rep.followers[i].proposed)
-            c->isr[c->n++] =
-                (struct isr_member){.id = p->rep.followers[i].id, .epoch = p->rep.followers[i].broker_epoch};
-    log_proposal(ps, p, c->n);
-    report_isr_change(c, on_proposal_returned);
+    log_proposal(ps, p);
+    send_isr(ps, p, true);
 }
 
 /* ---- the timer that finds followers that have stopped fetching ---- */

@@ -2,7 +2,7 @@
 #include "base/check.h"
 #include "broker/peer/backoff.h"
 
-enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000 };
+enum { REFUSED_BACKOFF_MS = 500, REFUSED_BACKOFF_MAX_MS = 4000, DOUBTED_LAG_SHARE = 100 };
 
 void replication_init(struct replication *r, int32_t self, int64_t end, int64_t hw, int32_t lag_max_ms)
 {
@@ -65,13 +65,18 @@ static bool is_caught_up(const struct replication *r, const struct replica *f, i
 
 /* ---- the high watermark ---- */
 
+/* Rule 6. */
+static bool is_doubted(const struct replica *f, int64_t now_ms)
+{
+    return f->doubted_ms > 0 && now_ms - f->caught_up_ms >= (now_ms - f->doubted_ms) / DOUBTED_LAG_SHARE;
+}
+
 /* A follower that is about to join the ISR counts, too. Otherwise the high watermark of a busy leader would always be ahead
  * of it, and it could never join. */
 static bool hw_waits_for(const struct replication *r, const struct replica *f, int64_t now_ms)
 {
-    bool doubted = f->doubted_ms > 0 && f->caught_up_ms < f->doubted_ms;
-
-    return f->in_isr || f->proposed || (may_join_isr(f) && !doubted && is_caught_up(r, f, now_ms));
+    return f->in_isr || f->proposed ||
+           (may_join_isr(f) && !is_doubted(f, now_ms) && is_caught_up(r, f, now_ms));
 }
 
 bool replication_commits_alone(const struct replication *r, int64_t now_ms)
@@ -100,10 +105,11 @@ static bool hw_advance(struct replication *r, int64_t now_ms)
 
 /* ---- events ---- */
 
-/* Rule 6. Its last fetch counts no longer, because it may be the last for a long time. */
-static void doubt_follower(const struct replication *r, struct replica *f, int64_t now_ms)
+/* Rule 6 counts from the end of the back-off, so that the high watermark waits only for a follower that can be proposed. Its last fetch
+ * counts no longer, because it may be the last for a long time. */
+static void doubt_follower(struct replica *f, int64_t from_ms)
 {
-    f->doubted_ms = now_ms + r->lag_max_ms;
+    f->doubted_ms = from_ms;
     f->broker_epoch = -1;
 }
 
@@ -117,13 +123,13 @@ static void update_follower(const struct replication *r, struct replica *f, cons
         f->doubted_ms = f->retry_ms = 0;
         f->refusals = 0;
     }
-    /* That its last process had caught up says nothing about this one, whose disk may be full. */
+    /* A restarted follower has to catch up again: its disk may be full now. */
     if (f->image_epoch != now->image_epoch && !now->in_isr) {
         f->caught_up_ms = INT64_MIN / 2;
         f->leader_end = INT64_MAX;
     }
     if (removed_by_controller && now->active)
-        doubt_follower(r, f, now_ms);
+        doubt_follower(f, now_ms + REFUSED_BACKOFF_MS);
     f->in_isr = now->in_isr;
     f->active = now->active;
     f->image_epoch = now->image_epoch;
@@ -265,6 +271,6 @@ void replication_on_proposal_refused(struct replication *r, int64_t now_ms)
         f->proposed = f->in_isr;
         f->retry_ms = now_ms + backoff_ms(f->refusals++, REFUSED_BACKOFF_MS, REFUSED_BACKOFF_MAX_MS);
         if (!f->in_isr)
-            doubt_follower(r, f, now_ms);
+            doubt_follower(f, f->retry_ms);
     }
 }

@@ -15,8 +15,8 @@
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
  *  5. Below min.insync.replicas the high watermark stands still.
- *  6. A follower that the controller has removed or refused probably ails (metadata/change.h). For replica.lag.time.max.ms it doesn't count
- *     as about to join, and is proposed only if it reaches the high watermark without that help.
+ *  6. A follower that the controller has removed or refused probably ails (metadata/change.h). It counts as about to join only if it is
+ *     behind by less than 1/100 of the time since then. So a quick one soon joins a busy leader, and a slow one seldom holds up writes.
  *  7. A refused change is proposed again after a back-off that doubles, or when the partition has changed.
  *
  * Not every fetch is an event: most leave out partitions that haven't changed (fetch_session.h). So fetched_ms and caught_up_ms may be
@@ -38,7 +38,7 @@ struct replica {
     int64_t leader_end;   /* our log end offset at its last fetch */
     int64_t fetched_ms;   /* the time of its last fetch */
     int64_t caught_up_ms; /* when it last had all records */
-    int64_t doubted_ms;   /* rule 6 applies until then; 0: it hasn't since the follower last joined */
+    int64_t doubted_ms;   /* rule 6 counts from then; 0: it doesn't apply */
     int64_t retry_ms;     /* rule 7: it isn't proposed to join or leave before then */
     int32_t refusals;     /* since it last joined or left */
 };
@@ -89,7 +89,7 @@ bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw);
 /* Checks whether the ISR should change. true: followers[].proposed is the new one, until an image has a newer partition epoch
  * or replication_on_proposal_refused() is called. false: it should stay as it is, or another one is proposed already. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms);
-/* The controller has refused the proposed ISR. Not for a failed request: it may have been accepted. */
+/* The controller has refused the proposed ISR. Not if another request with that ISR may have been accepted, or may still be. */
 void replication_on_proposal_refused(struct replication *r, int64_t now_ms);
 /* True if the controller has refused each of the proposed changes before. */
 bool replication_repeats_proposal(const struct replication *r);

@@ -205,20 +205,33 @@ TEST(replication, a_restarted_follower_has_to_catch_up_again)
     fixture_drop(&w);
 }
 
-/* After replica.lag.time.max.ms the high watermark waits for a removed follower that keeps up, so that it can join a busy leader. */
-TEST(replication, a_removed_follower_can_join_a_busy_leader_later)
+/* Returns how long the removed follower stays one fetch behind before the high watermark waits for it, so that it can be proposed. */
+static int64_t ms_until_proposed(int64_t ms_between_fetches)
 {
     struct fixture w;
     char text[8];
+    int64_t waited_ms = 0;
 
     fixture_init_with_removed_follower(&w);
-    w.now_ms += LAG_MS;
-    append_under_load(&w);
-    append_under_load(&w);
-    CHECK_STR(proposal(&w, text), "");
-    append_under_load(&w);
-    CHECK_STR(proposal(&w, text), "123");
+    for (; !*proposal(&w, text) && waited_ms < 100 * LAG_MS; waited_ms += ms_between_fetches) {
+        w.now_ms += ms_between_fetches;
+        append_under_load(&w);
+    }
+    CHECK_STR(text, "123");
     fixture_drop(&w);
+    return waited_ms;
+}
+
+/* A removed follower that is quick again can soon join a busy leader. */
+TEST(replication, a_removed_follower_can_join_a_busy_leader_later)
+{
+    CHECK(ms_until_proposed(10) < 5000);
+}
+
+/* A removed follower whose disk takes seconds doesn't hold up the writes again for a long time. */
+TEST(replication, a_slow_follower_seldom_holds_back_the_high_watermark)
+{
+    CHECK(ms_until_proposed(5000) > 100 * 5000);
 }
 
 /* A refused follower is proposed less and less often, and holds back nothing in between. */

@@ -5,7 +5,7 @@
 
 enum { CUTS_MAX = 1000 }; /* in one heartbeat */
 
-/* A sorted array. Its elements have no padding, so their bytes can be compared. */
+/* A sorted array without duplicates. Its elements have no padding, so their bytes can be compared. */
 struct set {
     void *v;
     int n;
@@ -21,6 +21,7 @@ struct broker_report {
     int32_t id;
     int64_t epoch;
     bool active;
+    enum { REPORT_AWAITED, REPORT_OVERDUE, REPORT_RECEIVED } state;
     int n_dirs;             /* as registered */
     int n_cuts;             /* that it takes part in, at either end */
     struct set unwritable;  /* struct uuid */
@@ -75,15 +76,27 @@ static struct set set_new(struct heap *h, const struct set_kind *kind, int n, in
     return n > 0 ? (struct set){heap_alloc(h, (size_t)n * kind->size), n} : (struct set){0};
 }
 
-/* Sorts `by` and takes it over. Returns true if the set has changed. */
+static void set_sort_unique(struct set *s, const struct set_kind *kind)
+{
+    char *v = s->v;
+    size_t last = 0;
+
+    if (s->n == 0)
+        return;
+    qsort(v, (size_t)s->n, kind->size, kind->compare);
+    for (size_t i = 1; i < (size_t)s->n; i++)
+        if (kind->compare(v + last * kind->size, v + i * kind->size) != 0)
+            memmove(v + ++last * kind->size, v + i * kind->size, kind->size);
+    s->n = (int)last + 1;
+}
+
+/* Takes over `by`, whose elements may be in any order. Returns true if the set has changed. */
 static bool set_replace(struct heap *h, struct set *s, const struct set_kind *kind, struct set by)
 {
-    bool changed = s->n != by.n;
+    bool changed;
 
-    if (by.n > 0) {
-        qsort(by.v, (size_t)by.n, kind->size, kind->compare);
-        changed = changed || memcmp(s->v, by.v, (size_t)by.n * kind->size) != 0;
-    }
+    set_sort_unique(&by, kind);
+    changed = s->n != by.n || (by.n > 0 && memcmp(s->v, by.v, (size_t)by.n * kind->size) != 0);
     heap_free(h, s->v);
     *s = by;
     return changed;
@@ -128,6 +141,7 @@ static void sum_up(struct ailments *a)
             }
         }
         a->any |= from->unwritable.n > 0 || from->damaged.n > 0 || from->n_cuts > 0;
+        a->any |= from->active && from->state == REPORT_OVERDUE;
     }
 }
 
@@ -163,18 +177,13 @@ bool ailments_set_image(struct ailments *a, const struct image *image)
 
 static struct set unwritable_dirs(struct heap *h, const struct BrokerHeartbeatRequest *beat)
 {
-    struct set s = set_new(h, &DIRS, beat->full_log_dirs.n + beat->hanging_log_dirs.n, DIRS_MAX);
-    struct uuids full = {beat->full_log_dirs.v, beat->full_log_dirs.n};
+    int n_full = beat->full_log_dirs.n;
+    struct set s = set_new(h, &DIRS, n_full + beat->hanging_log_dirs.n, 2 * DIRS_MAX);
     struct uuid *v = s.v;
-    int n = 0;
 
-    for (int i = 0; i < s.n; i++) {
-        struct uuid dir = i < full.n ? full.v[i] : beat->hanging_log_dirs.v[i - full.n];
-
-        if (!uuids_have((struct uuids){v, n}, dir))
-            v[n++] = dir;
-    }
-    return (struct set){v, n};
+    for (int i = 0; i < s.n; i++)
+        v[i] = i < n_full ? beat->full_log_dirs.v[i] : beat->hanging_log_dirs.v[i - n_full];
+    return s;
 }
 
 static struct set damaged_replicas(struct heap *h, const struct BrokerHeartbeatRequest *beat)
@@ -213,9 +222,20 @@ enum ailments_news ailments_note(struct ailments *a, const struct BrokerHeartbea
         news = NEWS_OF_REPLICAS;
     if (set_replace(a->heap, &b->unwritable, &DIRS, unwritable_dirs(a->heap, beat)))
         news = NEWS_OF_REPLICAS;
+    if (b->state == REPORT_OVERDUE)
+        news = NEWS_OF_REPLICAS;
+    b->state = REPORT_RECEIVED;
     if (news != NEWS_NONE)
         sum_up(a);
     return news;
+}
+
+void ailments_set_overdue(struct ailments *a)
+{
+    for (int i = 0; i < a->brokers.n; i++)
+        if (a->brokers.v[i].state == REPORT_AWAITED)
+            a->brokers.v[i].state = REPORT_OVERDUE;
+    sum_up(a);
 }
 
 /* ---- queries ---- */
@@ -228,6 +248,20 @@ bool ailments_any(const struct ailments *a)
 static const struct broker_report *find_report(const struct ailments *a, int32_t id)
 {
     return ailments_any(a) ? find_broker(a, id) : NULL;
+}
+
+bool ailments_await_report(const struct ailments *a, int32_t broker)
+{
+    const struct broker_report *b = a ? find_broker(a, broker) : NULL;
+
+    return b && b->state != REPORT_RECEIVED;
+}
+
+bool ailments_has_writable_dir(const struct ailments *a, int32_t broker)
+{
+    const struct broker_report *b = find_report(a, broker);
+
+    return !b || (b->state != REPORT_OVERDUE && (b->unwritable.n == 0 || b->unwritable.n < b->n_dirs));
 }
 
 bool ailments_has_cut(const struct ailments *a, int32_t follower, int32_t leader)
@@ -258,11 +292,11 @@ bool ailments_blocks_follower(const struct ailments *a, const struct record_part
     return damage && damage->blocks_follower;
 }
 
-/* A replica whose directory isn't known counts as unwritable if all directories of its broker are. */
-static bool is_unwritable(const struct broker_report *b, struct uuid dir)
+/* The directory of a new replica isn't known yet. Its broker chooses a writable one if it has any. */
+static bool is_unwritable(const struct ailments *a, const struct broker_report *b, struct uuid dir)
 {
-    if (directory_is_reserved(&dir))
-        return b->unwritable.n > 0 && b->unwritable.n >= b->n_dirs;
+    if (directory_is_reserved(&dir) || b->state == REPORT_OVERDUE)
+        return !ailments_has_writable_dir(a, b->id);
     return set_find(b->unwritable, &DIRS, &dir) != NULL;
 }
 
@@ -281,7 +315,7 @@ enum replica_health ailments_health(const struct ailments *a, const struct recor
 
     if (!b)
         return HEALTH_GOOD;
-    if (is_unwritable(b, dir))
+    if (is_unwritable(a, b, dir))
         return HEALTH_UNWRITABLE;
     if (is_cut_off(a, b, p->replicas))
         return HEALTH_CUT_OFF;

@@ -6,7 +6,9 @@
  * reports never put the blame on another. Only cuts between active brokers count.
  *
  * 1. Each heartbeat replaces the broker's last report. A report ends with its broker epoch.
- * 2. A replica's health doesn't depend on the partition's leader or ISR. So acting on it doesn't change it, and nothing swings back.
+ * 2. A node stores its vote before it learns of a new controller, so a hanging disk keeps it from reporting. Therefore a broker joins no
+ *    ISR before its first report, and its directories count as hanging once that report is overdue.
+ * 3. A replica's health doesn't depend on the partition's leader or ISR. So acting on it doesn't change it, and nothing swings back.
  *
  * Loop: the control loop. The queries accept NULL, which means that nothing ails. */
 #pragma once
@@ -19,7 +21,7 @@ enum replica_health {
     HEALTH_GOOD,
     HEALTH_DAMAGED,   /* it takes appends, but can't serve some of its records */
     HEALTH_CUT_OFF,   /* its broker is blamed for a cut that another replica reports */
-    HEALTH_UNWRITABLE /* it can't take appends, because its log directory is full or hangs */
+    HEALTH_UNWRITABLE /* its log directory is full or hangs, or its broker's first report is overdue */
 };
 
 struct BrokerHeartbeatRequest;
@@ -30,18 +32,25 @@ void ailments_drop(struct ailments *a);
 void ailments_clear(struct ailments *a); /* forgets the brokers too, until the next image */
 
 enum ailments_news { NEWS_NONE, NEWS_OF_CUTS, NEWS_OF_REPLICAS };
-/* Takes the brokers from the newest committed image. Returns true if one has become active, or has ceased to be. */
+/* Call it with each committed image, to keep the list of registered brokers current. Returns true if the set of active ones has changed. */
 bool ailments_set_image(struct ailments *a, const struct image *image);
-/* Notes the report in a heartbeat, unless that image lacks its broker epoch. Returns the most urgent kind of change. */
+/* Notes the report in a heartbeat. Ignores a broker epoch that the last image doesn't have. Returns the most urgent kind of change. */
 enum ailments_news ailments_note(struct ailments *a, const struct BrokerHeartbeatRequest *beat);
+/* The reports that are still missing are overdue now. */
+void ailments_set_overdue(struct ailments *a);
 
 /* ---- queries ---- */
 
 bool ailments_any(const struct ailments *a);
+/* True if this controller has had no report from the broker yet. */
+bool ailments_await_report(const struct ailments *a, int32_t broker);
+bool ailments_has_writable_dir(const struct ailments *a, int32_t broker);
 /* The health of the replica that `broker` keeps in `dir`. Of `p` it reads topic, index and replicas. */
 enum replica_health ailments_health(const struct ailments *a, const struct record_partition *p,
                                     int32_t broker, struct uuid dir);
 /* True if the replica is damaged, and a follower can't catch up because it needs the damaged records. */
 bool ailments_blocks_follower(const struct ailments *a, const struct record_partition *p, int32_t broker);
+/* True if `follower` reports that it can't fetch from `leader`. */
 bool ailments_has_cut(const struct ailments *a, int32_t follower, int32_t leader);
-int ailments_count_cuts(const struct ailments *a, int32_t broker); /* that it takes part in */
+/* Counts the cuts that the broker reports, and those that others report about it. */
+int ailments_count_cuts(const struct ailments *a, int32_t broker);

@@ -56,6 +56,15 @@ static bool is_isr_eligible(const struct image *tip, const struct new_isr *isr)
     return true;
 }
 
+/* Rule 2 of ailments.h. */
+static bool adds_unreported_follower(const struct ailments *a, const struct change *ch)
+{
+    for (int i = 0; i < ch->isr.n; i++)
+        if (!ids_has(ch->old.isr, ch->isr.v[i]) && ailments_await_report(a, ch->isr.v[i]))
+            return true;
+    return false;
+}
+
 /* If the request's epochs are higher than ours, another node has become the controller and this one hasn't noticed. */
 static enum err check_isr_change(const struct image *tip, const struct record_partition *p, int32_t broker,
                                  const alter *a, const struct new_isr *isr)
@@ -77,7 +86,8 @@ static enum err check_isr_change(const struct image *tip, const struct record_pa
 }
 
 /* Changes one partition's ISR. If that completes a reassignment which removes the requesting leader, or adds a healthier replica, the
- * change is made and the broker gets NEW_LEADER_ELECTED. An ailing follower is left out without holding up the rest of the change. */
+ * change is made and the broker gets NEW_LEADER_ELECTED. An ailing follower is left out without holding up the rest of the change.
+ * Unlike Kafka's, an accepted request raises the partition epoch even if it changes nothing: a leader withdraws a proposal that way. */
 static enum err alter_partition_isr(struct changer *c, int32_t broker, const alter *a, altered *out)
 {
     struct new_isr isr = requested_isr(a, c->out);
@@ -91,7 +101,7 @@ static enum err alter_partition_isr(struct changer *c, int32_t broker, const alt
         return err;
     ch.isr = isr.ids;
     ch.is_proposal = true;
-    if (!changer_filter_proposal(c, &ch))
+    if (adds_unreported_follower(c->out->rules->ailments, &ch) || !changer_filter_proposal(c, &ch))
         return E_INELIGIBLE_REPLICA;
     ch.recovering = a->leader_recovery_state == RECOVERING;
     (void)changer_emit_change(c, &ch);

@@ -7,7 +7,8 @@
  *  3. Within a rack, the leader goes to the broker with the fewest leaders, and a follower to the broker with
  *     the fewest replicas. Only replicas that were assigned in this request count.
  *  4. After as many partitions as there are active brokers, racks and brokers are shuffled. So a broker
- *     doesn't share all its partitions with the same other brokers. */
+ *     doesn't share all its partitions with the same other brokers.
+ *  5. A broker whose log directories are all full or hang counts as fenced, unless no other broker is better. */
 #include "base/check.h"
 #include "metadata/change.h"
 #include <stdlib.h>
@@ -119,25 +120,44 @@ static bool all_cordoned(const struct image_broker *b)
     return n > 0 && n >= b->reg.dirs.n;
 }
 
+static bool takes_new_replicas(const struct image_broker *b)
+{
+    return !b->reg.in_controlled_shutdown && !all_cordoned(b);
+}
+
+static bool has_writable_broker(const struct image *tip, const struct ailments *a)
+{
+    struct image_brokers w = image_brokers_all(tip);
+    const struct image_broker *b;
+
+    while ((b = image_brokers_next(&w)))
+        if (takes_new_replicas(b) && !b->reg.fenced && ailments_has_writable_dir(a, b->reg.id))
+            return true;
+    return false;
+}
+
 struct api_error placer_new(const struct image *tip, struct ctl_out *o, int replicas, struct placer **out)
 {
     struct placer *p = *out = arena_alloc(o->work, sizeof(*p));
     struct image_brokers w = image_brokers_all(tip);
+    const struct ailments *ailments =
+        has_writable_broker(tip, o->rules->ailments) ? o->rules->ailments : NULL;
     const struct image_broker *b;
 
     p->out = o;
     p->replicas = replicas;
     p->racks = arena_alloc(o->work, (tip->brokers.count + 1) * sizeof(*p->racks));
     while ((b = image_brokers_next(&w))) {
+        bool is_up = !b->reg.fenced && ailments_has_writable_dir(ailments, b->reg.id);
         struct rack *r;
         struct ring *ring;
 
-        if (b->reg.in_controlled_shutdown || all_cordoned(b))
+        if (!takes_new_replicas(b))
             continue;
         r = find_or_add_rack(p, b->reg.rack, tip->brokers.count);
-        ring = b->reg.fenced ? &r->down : &r->up;
+        ring = is_up ? &r->up : &r->down;
         ring->brokers[ring->n++] = (struct broker_load){.broker = b->reg.id, .last = -1};
-        p->n_up += !b->reg.fenced;
+        p->n_up += is_up;
         p->n_all++;
     }
     if (replicas <= 0)

@@ -15,26 +15,24 @@ struct give_way {
     struct controller_tasks_ops ops;
     struct ailments *ailments;
     const struct image *image; /* NULL before the first one */
-    bool active, in_flight;
+    bool active;
     int64_t due_ns; /* of the next decision; INT64_MAX: none is needed */
-    struct timer timer;
+    struct timer decide, reports_overdue;
+};
+
+/* A decision doesn't wait until the previous one has committed. If this node's disk hangs, its records still reach the next controller. */
+struct decision {
+    struct node *node;
     struct ctl_request ctl;
     struct arena arena;
     struct gave_way out;
 };
 
-static const char *const REASONS[] = {[HEALTH_GOOD] = "was being reassigned",
-                                      [HEALTH_DAMAGED] = "has a damaged replica",
-                                      [HEALTH_CUT_OFF] = "is cut off from other brokers",
-                                      [HEALTH_UNWRITABLE] = "has a log directory that is full or hangs"};
-
-static void set_timer(struct give_way *g)
-{
-    if (g->due_ns == INT64_MAX || g->in_flight)
-        timer_stop(&g->timer);
-    else
-        timer_set(g->loop, &g->timer, g->due_ns);
-}
+static const char *const REASONS[] = {
+    [HEALTH_GOOD] = "was being reassigned",
+    [HEALTH_DAMAGED] = "has a damaged replica",
+    [HEALTH_CUT_OFF] = "is cut off from other brokers",
+    [HEALTH_UNWRITABLE] = "has a log directory that is full or hangs, or doesn't report its state"};
 
 static void decide_within(struct give_way *g, int64_t ms)
 {
@@ -43,31 +41,39 @@ static void decide_within(struct give_way *g, int64_t ms)
     if (!ailments_any(g->ailments) || due_ns >= g->due_ns)
         return;
     g->due_ns = due_ns;
-    set_timer(g);
+    timer_set(g->loop, &g->decide, due_ns);
 }
 
 static void on_decided(struct ctl_request *r, enum err err)
 {
-    struct give_way *g = container_of(r, struct give_way, ctl);
-    const struct gave_way *out = &g->out;
+    struct decision *d = container_of(r, struct decision, ctl);
+    const struct gave_way *out = &d->out;
 
     if (!err && out->leaders + out->isrs > 0)
-        TRACE(g->node->io, replicas_gave_way, out->leaders, out->isrs, out->broker, REASONS[out->health]);
-    arena_reset(&g->arena);
-    g->in_flight = false;
-    set_timer(g);
+        TRACE(d->node->io, replicas_gave_way, out->leaders, out->isrs, out->broker, REASONS[out->health]);
+    arena_drop(&d->arena);
+    heap_free(d->node->heap, d);
 }
 
-static void on_timer(struct timer *timer)
+static void on_decision_due(struct timer *timer)
 {
-    struct give_way *g = container_of(timer, struct give_way, timer);
+    struct give_way *g = container_of(timer, struct give_way, decide);
+    struct decision *d = heap_alloc(g->node->heap, sizeof(*d));
 
     g->due_ns = INT64_MAX;
-    g->in_flight = true;
-    g->out = (struct gave_way){0};
-    g->ctl = (struct ctl_request){
-        .decide = decide_give_way, .out = &g->out, .arena = &g->arena, .done = on_decided};
-    g->ops.submit(g->ops.arg, &g->ctl);
+    d->node = g->node;
+    d->ctl = (struct ctl_request){
+        .decide = decide_give_way, .out = &d->out, .arena = &d->arena, .done = on_decided};
+    arena_init(&d->arena, g->node->heap, SIZE_MAX);
+    g->ops.submit(g->ops.arg, &d->ctl);
+}
+
+static void on_reports_overdue(struct timer *timer)
+{
+    struct give_way *g = container_of(timer, struct give_way, reports_overdue);
+
+    ailments_set_overdue(g->ailments);
+    decide_within(g, GATHER_MS);
 }
 
 /* ---- events ---- */
@@ -81,9 +87,15 @@ void give_way_set_image(struct give_way *g, const struct image *image)
 
 void give_way_set_active(struct give_way *g, bool active)
 {
+    const int64_t timeout_ms = config_int(g->node->config, C_log_dir_hang_timeout_ms);
+
     g->active = active;
     g->due_ns = INT64_MAX;
-    set_timer(g);
+    timer_stop(&g->decide);
+    if (active)
+        timer_set(g->loop, &g->reports_overdue, loop_now(g->loop) + timeout_ms * NS_PER_MS);
+    else
+        timer_stop(&g->reports_overdue);
     ailments_clear(g->ailments);
     if (g->image)
         give_way_set_image(g, g->image);
@@ -113,16 +125,15 @@ struct give_way *give_way_new(struct node *node, struct loop *control, const str
                            .ops = *ops,
                            .ailments = ailments_new(node->heap),
                            .due_ns = INT64_MAX,
-                           .timer.fire = on_timer};
-    arena_init(&g->arena, node->heap, SIZE_MAX);
+                           .decide.fire = on_decision_due,
+                           .reports_overdue.fire = on_reports_overdue};
     return g;
 }
 
 void give_way_drop(struct give_way *g)
 {
-    ASSERT(!g->active && !g->in_flight);
+    ASSERT(!g->active);
     ailments_drop(g->ailments);
-    arena_drop(&g->arena);
     heap_free(g->node->heap, g);
 }
 

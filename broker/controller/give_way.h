@@ -1,8 +1,9 @@
 /* Keeps the ailments that brokers report to the active controller (metadata/ailments.h), and runs decide_give_way() when they have changed.
  * Every other change of a partition takes them into account by itself (metadata/change.h), so nothing runs while they stay the same.
  *
- * The decision waits a moment for further reports. Otherwise leaders would move to a broker whose own report is still on its way: when a
- * cause hits several brokers, and when all of them report to a new controller.
+ * The decision waits a moment for further reports. Otherwise leaders could move to a broker whose own report is still on its way, because
+ * one cause has hit several brokers, or because the controller is new. A new controller gives each broker log.dir.hang.timeout.ms for its
+ * first report.
  *
  * Loop:   the control loop.
  * Memory: the image is lent until the next one. */

@@ -1,4 +1,5 @@
-/* Counts the damaged replicas of a broker, and names the records that no replica has. */
+/* A broker's numbers about damage, for the status page and /metrics: how many replicas are being repaired, and which offsets are lost
+ * because they are damaged on every replica. */
 #pragma once
 #include "base/mem.h"
 #include "log/damage/ranges.h"

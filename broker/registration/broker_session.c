@@ -132,13 +132,11 @@ static void on_image(struct broker_session *s, const struct broker_session_event
         s->due_ms = s->last_response_ms + SESSION_LEAVE_POLL_MS;
 }
 
-/* A new leader gets a heartbeat at once. */
+/* A new leader gets a heartbeat at once, even in this process: it adds no replica of this broker to an ISR before that. */
 static void on_leader(struct broker_session *s, const struct broker_session_event *ev)
 {
     s->local = ev->local;
-    if (s->state == SESSION_ACTIVE && s->local && s->unfenced && !s->ailing)
-        s->due_ms = SESSION_NEVER;
-    else if (s->state != SESSION_IDLE && s->state != SESSION_LEFT && s->state != SESSION_FAILED)
+    if (s->state != SESSION_IDLE && s->state != SESSION_LEFT && s->state != SESSION_FAILED)
         s->due_ms = ev->now_ms;
 }
 

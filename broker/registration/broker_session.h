@@ -15,6 +15,7 @@
  * 3. `ready` is reported once: when an image shows this broker, in this epoch, as unfenced.
  * 4. A broker in the same process as the active controller needs no heartbeats while it is ACTIVE. It sends
  *    them until then, while it leaves, and when an image shows that it is fenced or unregistered after all.
+ *    It also sends one when its node becomes the active controller.
  * 5. `tick_ms` is when the caller must send SESSION_TICK. A session that has failed or left needs no tick.
  * 6. A broker leaves without waiting for the controller if it isn't registered, if no other broker can take
  *    over its partitions, or if too many voters are dead to elect a leader.

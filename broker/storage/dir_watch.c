@@ -6,7 +6,7 @@
 #include "log/reserve.h"
 
 enum {
-    CHECK_MS = 1000,
+    CHECK_MS = 500,
     /* A directory with less room at the start would refuse a batch of the default max.message.bytes. */
     START_MARGIN_BYTES = 1 << 20,
     /* A full directory has room again with 1/32 of its disk, within these bounds. The lower one includes writing the reserve again. */
@@ -14,6 +14,14 @@ enum {
     MARGIN_BYTES_MIN = 2 * LOG_RESERVE_BYTES,
     MARGIN_BYTES_MAX = 256 << 20,
 };
+
+enum dir_ailment { FULL, HANGING, DIR_AILMENTS };
+
+/* For the log. */
+static const struct {
+    const char *symptom, *remedy, *recovery;
+} WORDS[DIR_AILMENTS] = {[FULL] = {"is full", "free some space", "has enough free space"},
+                         [HANGING] = {"hangs", "check its disk", "responds promptly"}};
 
 /* A call whose duration is counted in checks. */
 struct timed_call {
@@ -26,7 +34,9 @@ struct watched_dir {
     const struct locked_dir *dir;
     struct pool_queue *queues;
     uint32_t jobs_ended[DIR_WORK_KINDS]; /* at the last check */
-    struct ailment full, hanging;
+    int64_t reads_stalled_ms;
+    struct ailment ailments[DIR_AILMENTS];
+    atomic_bool ails; /* one of them is present */
 
     atomic_bool refusal_posted;
     struct msg refusal;
@@ -60,9 +70,39 @@ static void report(const struct watched_dir *d)
 {
     report_directory_health(d->watch->node, (struct directory_health){.dir = d->dir->meta.directory_id,
                                                                       .path = d->dir->path,
-                                                                      .full = d->full.present,
-                                                                      .hanging = d->hanging.present,
+                                                                      .full = d->ailments[FULL].present,
+                                                                      .hanging = d->ailments[HANGING].present,
                                                                       .blocked = d->watch->blocked.present});
+}
+
+static void observe_dir(struct watched_dir *d, enum dir_ailment kind, bool symptom)
+{
+    struct io *io = d->watch->node->io;
+
+    if (!observe(d->watch, &d->ailments[kind], symptom))
+        return;
+    if (symptom)
+        TRACE(io, log_dir_gives_way, d->dir->path, WORDS[kind].symptom, WORDS[kind].remedy);
+    else
+        TRACE(io, log_dir_recovered, d->dir->path, WORDS[kind].recovery);
+    atomic_store(&d->ails, d->ailments[FULL].present || d->ailments[HANGING].present);
+    report(d);
+}
+
+/* Returns NULL if the directory was offline at the start. */
+static struct watched_dir *find_dir(struct dir_watch *w, const char *path)
+{
+    for (int i = 0; i < w->n; i++)
+        if (strcmp(w->v[i].dir->path, path) == 0)
+            return &w->v[i];
+    return NULL;
+}
+
+bool dir_watch_is_ailing(struct dir_watch *w, const char *path)
+{
+    struct watched_dir *d = find_dir(w, path);
+
+    return d && atomic_load(&d->ails);
 }
 
 /* ---- timed calls ---- */
@@ -113,44 +153,23 @@ static int64_t room_bytes(const struct watched_dir *d, int64_t *disk_bytes)
     return bytes_free - LOG_KEEP_FREE_BYTES;
 }
 
-static void observe_space(struct watched_dir *d, bool full)
-{
-    if (!observe(d->watch, &d->full, full))
-        return;
-    if (full)
-        TRACE(d->watch->node->io, log_dir_gives_way, d->dir->path, "is full", "free some space");
-    else
-        TRACE(d->watch->node->io, log_dir_recovered, d->dir->path, "has enough free space");
-    report(d);
-}
-
 static void on_refusal(struct msg *msg)
 {
     struct watched_dir *d = container_of(msg, struct watched_dir, refusal);
 
     atomic_store(&d->refusal_posted, false);
-    observe_space(d, true);
+    observe_dir(d, FULL, true);
 }
 
 void dir_watch_note_full(struct dir_watch *w, const char *path)
 {
-    for (int i = 0; i < w->n; i++)
-        if (strcmp(w->v[i].dir->path, path) == 0 && !atomic_exchange(&w->v[i].refusal_posted, true))
-            loop_post(w->loop, &w->v[i].refusal, on_refusal);
+    struct watched_dir *d = find_dir(w, path);
+
+    if (d && !atomic_exchange(&d->refusal_posted, true))
+        loop_post(w->loop, &d->refusal, on_refusal);
 }
 
 /* ---- hanging ---- */
-
-static void observe_hang(struct watched_dir *d, bool hangs)
-{
-    if (!observe(d->watch, &d->hanging, hangs))
-        return;
-    if (hangs)
-        TRACE(d->watch->node->io, log_dir_gives_way, d->dir->path, "hangs", "check its disk");
-    else
-        TRACE(d->watch->node->io, log_dir_recovered, d->dir->path, "responds promptly");
-    report(d);
-}
 
 static void run_probe(struct pool_job *job)
 {
@@ -165,36 +184,38 @@ static void on_probe_done(struct msg *call)
 {
     struct watched_dir *d = container_of(call, struct watched_dir, probe_job.call);
 
-    if (d->full.present)
-        observe_space(d, !d->has_room);
-    if (d->hanging.present)
-        observe_hang(d, !timed_call_was_prompt(d->watch, &d->probe));
+    if (d->ailments[FULL].present)
+        observe_dir(d, FULL, !d->has_room);
+    if (d->ailments[HANGING].present)
+        observe_dir(d, HANGING, !timed_call_was_prompt(d->watch, &d->probe));
     timed_call_end(d->watch, &d->probe);
 }
 
-/* True if a queue is running jobs, and none of them has ended since the last call. */
-static bool has_stalled_queue(struct watched_dir *d)
+/* True if the queue is running jobs, and none has ended since the last call. */
+static bool is_queue_stalled(struct watched_dir *d, enum dir_work kind)
 {
-    bool stalled = false;
+    struct pool_progress progress = pool_queue_progress(&d->queues[kind]);
+    bool stalled = progress.running && progress.ended == d->jobs_ended[kind];
 
-    for (int i = 0; i < DIR_WORK_KINDS; i++) {
-        struct pool_progress progress = pool_queue_progress(&d->queues[i]);
-
-        stalled |= progress.running && progress.ended == d->jobs_ended[i];
-        d->jobs_ended[i] = progress.ended;
-    }
+    d->jobs_ended[kind] = progress.ended;
     return stalled;
 }
 
 static void check_dir(struct watched_dir *d, bool loop_stalled)
 {
     struct dir_watch *w = d->watch;
-    bool stalled = has_stalled_queue(d) || loop_stalled;
+    bool needs_probe = loop_stalled || atomic_load(&d->ails);
 
-    if (d->probe.running) {
-        if (timed_call_is_overdue(w, &d->probe))
-            observe_hang(d, true);
-    } else if (stalled || d->full.present || d->hanging.present) {
+    for (int kind = 0; kind < DIR_WORK_KINDS; kind++) {
+        bool stalled = is_queue_stalled(d, kind);
+
+        if (kind == DIR_READ)
+            d->reads_stalled_ms = stalled ? d->reads_stalled_ms + CHECK_MS : 0;
+        needs_probe |= stalled;
+    }
+    if ((d->probe.running && timed_call_is_overdue(w, &d->probe)) || d->reads_stalled_ms > w->timeout_ms)
+        observe_dir(d, HANGING, true);
+    if (needs_probe && !d->probe.running) {
         timed_call_begin(w, &d->probe);
         pool_call(w->loop, &d->probe_queue, &d->probe_job, run_probe, on_probe_done);
     }
@@ -269,7 +290,7 @@ struct dir_watch *dir_watch_new(struct node *node, struct loop *control, const s
         w->n++;
         *d = (struct watched_dir){.watch = w, .dir = &dirs->dirs[i], .queues = &queues[i * DIR_WORK_KINDS]};
         pool_queue_init(&d->probe_queue, node->pool, 1);
-        observe_space(d, room_bytes(d, &disk_bytes) < START_MARGIN_BYTES);
+        observe_dir(d, FULL, room_bytes(d, &disk_bytes) < START_MARGIN_BYTES);
     }
     return w;
 }

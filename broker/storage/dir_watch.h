@@ -3,12 +3,13 @@
  * Full:    from the first write that is refused for lack of space, or from the start. It ends only when there is a margin of free space.
  * Hanging: a long job and a busy disk look like a hang from outside. So if a queue of the directory, or a serving loop, has made no progress
  *          since the last check, the pool probes the directory: it writes and syncs one block. The directory hangs if that takes
- *          log.dir.hang.timeout.ms. A disk that has no work isn't probed, and may sleep.
+ *          log.dir.hang.timeout.ms. A disk that has no work isn't probed, and may sleep. The reads of requests are short jobs, so
+ *          the directory also hangs if none of them ends in that time.
  * Blocked: a serving loop hasn't run for that time, usually because it writes to a hanging directory. That stops its partitions in all
  *          directories.
  * Waits are counted in checks and not by the clock, so a pause of the whole process doesn't count.
  *
- * Loop:    the control loop, which uses no log directory while the node serves. */
+ * Loop:    the control loop. */
 #pragma once
 #include "base/pool.h"
 #include "broker/storage/log_dirs.h"
@@ -21,5 +22,7 @@ struct dir_watch *dir_watch_new(struct node *node, struct loop *control, const s
 void dir_watch_start(struct dir_watch *w); /* begins the periodic checks */
 /* A write to the log directory `path` has found no space. On any thread. */
 void dir_watch_note_full(struct dir_watch *w, const char *path);
+/* True if the log directory `path` is full or hangs. On any thread. */
+bool dir_watch_is_ailing(struct dir_watch *w, const char *path);
 void dir_watch_stop(struct dir_watch *w, struct msg *call); /* while the serving loops still run */
 void dir_watch_drop(struct dir_watch *w);

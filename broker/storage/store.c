@@ -87,22 +87,31 @@ int store_dir_in_metadata(const struct store *st, const struct image_partition *
     return DIR_MISSING;
 }
 
-/* Chooses the working directory that has the fewest partitions of this loop. Each loop begins its search at another
- * directory, so that the first partitions of all loops don't end up in the same one. Cordoned directories are used only if
- * all are cordoned: an operator may still have assigned the partition to this broker. */
+/* Lower is better. A cordoned directory is the last resort: an operator may still have assigned the partition to this broker. */
+static int dir_rank(const struct store *st, int dir)
+{
+    if (config_is_cordoned(st->owner->config, dir))
+        return 2;
+    return dir_watch_is_ailing(st->watch, st->dirs[dir].log_dir->path) ? 1 : 0;
+}
+
+static bool is_better_dir(const struct store *st, int dir, int than)
+{
+    int difference = dir_rank(st, dir) - dir_rank(st, than);
+
+    return difference ? difference < 0 : st->dirs[dir].n_partitions < st->dirs[than].n_partitions;
+}
+
+/* Of the online directories with the best rank, chooses the one that has the fewest partitions of this loop. Each loop begins its search at
+ * another directory, so that the first partitions of all loops don't end up in the same one. */
 static int dir_choose(const struct store *st)
 {
-    const struct config *config = st->owner->config;
-    bool any_uncordoned = false;
     int best = -1;
 
-    for (int i = 0; i < st->n_dirs; i++)
-        any_uncordoned |= !store_dir_is_offline(st, i) && !config_is_cordoned(config, i);
     for (int i = 0; i < st->n_dirs; i++) {
         int at = (st->owner->index + i) % st->n_dirs;
 
-        if (!store_dir_is_offline(st, at) && !(any_uncordoned && config_is_cordoned(config, at)) &&
-            (best < 0 || st->dirs[at].n_partitions < st->dirs[best].n_partitions))
+        if (!store_dir_is_offline(st, at) && (best < 0 || is_better_dir(st, at, best)))
             best = at;
     }
     return best;

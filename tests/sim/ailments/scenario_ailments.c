@@ -13,12 +13,11 @@ enum { VOTERS = 3, BROKERS_MAX = 5, CLIENTS = 20, REPLICAS = 3 };
 enum { WRITE_EVERY_MS = 100, WATCHED_MS = 8000, HEALED_S = 40, NOTICED_MS = 10000 };
 static const char TOPIC[] = "orders", METADATA_DIR[] = "/data/3";
 
-/* The longest time without an acknowledgement. A hang counts after log.dir.hang.timeout.ms, which is 4 s. */
+/* The longest time without an acknowledgement. A hang counts after log.dir.hang.timeout.ms, which is 3 s. */
 static const int64_t GAP_MS_MAX[LASTING_KINDS] = {
-    [LASTING_FULL] = 1500, [LASTING_DIRECTORY_HANG] = 8000, [LASTING_DISK_HANG] = 8000, [LASTING_CUT] = 6000};
-/* If the active controller's metadata log hangs too, it hands over first. It may then never learn who leads, and can't report that it ails.
- * The new controller may take it back into an ISR, and fences it after 9 s. */
-static const int64_t CONTROLLER_HANG_GAP_MS_MAX = 18000;
+    [LASTING_FULL] = 1500, [LASTING_DIRECTORY_HANG] = 5000, [LASTING_DISK_HANG] = 5000, [LASTING_CUT] = 6000};
+/* If the active controller's metadata log hangs too, it takes 2 s more to hand over. */
+static const int64_t CONTROLLER_HANG_GAP_MS_MAX = 8000;
 
 /* Writes to one partition at one broker, whether that leads or not. So no gap comes from a client's timeouts or its old metadata. */
 struct writer {
@@ -139,7 +138,7 @@ static struct changes changes_of(const struct world *w, const struct newest_meta
     return c;
 }
 
-static void check_gave_way(struct world *w, int ailing, bool may_rejoin)
+static void check_gave_way(struct world *w, int ailing)
 {
     struct newest_metadata m = newest_metadata_read(w->s);
 
@@ -147,8 +146,7 @@ static void check_gave_way(struct world *w, int ailing, bool may_rejoin)
         struct changes c = changes_of(w, &m, p);
 
         SIM_CHECK(c.now.leader != ailing, "partition %d: broker %d ails, but still leads", p, ailing);
-        SIM_CHECK(may_rejoin || !has_node(c.joined, ailing),
-                  "partition %d: broker %d ails, but was taken back", p, ailing);
+        SIM_CHECK(!has_node(c.joined, ailing), "partition %d: broker %d ails, but was taken back", p, ailing);
         SIM_CHECK(c.now.isr == (c.now.replicas & ~(1u << ailing)),
                   "partition %d: broker %d ails, the replicas are %x and the ISR is %x", p, ailing,
                   c.now.replicas, c.now.isr);
@@ -196,10 +194,10 @@ static void await_health(struct world *w)
 static void one_broker_ails(struct world *w, enum lasting_kind kind)
 {
     int ailing = 1 + (int)sim_below(w->s, (uint64_t)w->n);
-    bool stops_quorum_loop =
+    bool stops_metadata_log =
         kind == LASTING_DISK_HANG || (kind == LASTING_DIRECTORY_HANG && !w->has_metadata_dir);
-    bool is_unreported = stops_quorum_loop && ailing == w->controller;
-    int64_t gap_ms_max = is_unreported ? CONTROLLER_HANG_GAP_MS_MAX : GAP_MS_MAX[kind];
+    bool needs_new_controller = stops_metadata_log && ailing == w->controller;
+    int64_t gap_ms_max = needs_new_controller ? CONTROLLER_HANG_GAP_MS_MAX : GAP_MS_MAX[kind];
     struct lasting_fault fault = lasting_fault_begin(w->s, kind, ailing, w->n);
 
     tally_add(TALLY_ailments_full_disks + kind, 1);
@@ -210,7 +208,7 @@ static void one_broker_ails(struct world *w, enum lasting_kind kind)
         weir_node_start(w->nodes[ailing]);
     }
     run_for(w, WATCHED_MS);
-    check_gave_way(w, ailing, is_unreported);
+    check_gave_way(w, ailing);
     SIM_CHECK(longest_gap_ms(w) <= gap_ms_max, "broker %d has fault %d, and writes stood still for %lld ms",
               ailing, kind, (long long)longest_gap_ms(w));
     lasting_fault_end(w->s, &fault);

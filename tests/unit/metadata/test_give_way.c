@@ -104,6 +104,8 @@ static const struct {
     {"2", {"2", "1", "", ""}, "1 2 3/1 3 L1 E0"},
     /* both followers are cut off from all */
     {"1", {"", "134", "124", "23"}, "1 2 3/1 L1 E0"},
+    /* a broker that names a leader several times counts once */
+    {"1", {"", "14", "", "111"}, "1 2 3/1 3 L1 E0"},
     /* a cut that doesn't concern the partition */
     {"2", {"4", "", "", "1"}, "1 2 3/1 2 3 L1 E0"},
     /* a new leader is one that the others can reach */
@@ -137,6 +139,39 @@ TEST(give_way, a_follower_is_refused_while_it_ails)
     report(&c, 1, "");
     CHECK_OK(propose(&c, "231"));
     CHECK_EQ(elect_preferred_leaders(&c), 1);
+    cluster_stop(&c);
+}
+
+/* A new controller adds no replica to an ISR before its broker has reported: a hanging disk may keep it from that. */
+TEST(give_way, a_new_controller_waits_for_the_report_of_a_follower)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    ailments_clear(c.ailments);
+    (void)ailments_set_image(c.ailments, ctl_image(c.w.c));
+    CHECK_OK(propose(&c, "12"));
+    CHECK_EQ(propose(&c, "123"), E_INELIGIBLE_REPLICA);
+    report(&c, 3, "");
+    CHECK_OK(propose(&c, "123"));
+    cluster_stop(&c);
+}
+
+/* A broker whose first report is overdue gives way, until it reports. */
+TEST(give_way, a_broker_that_does_not_report_to_a_new_controller_gives_way)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    ailments_clear(c.ailments);
+    (void)ailments_set_image(c.ailments, ctl_image(c.w.c));
+    for (int i = 2; i <= 4; i++)
+        report(&c, i, "");
+    CHECK_STR(give_way(&c), "1 2 3/1 2 3 L1 E0");
+    ailments_set_overdue(c.ailments);
+    CHECK_STR(give_way(&c), "1 2 3/2 3 L2 E1");
+    report(&c, 1, "");
+    CHECK(!ailments_any(c.ailments));
     cluster_stop(&c);
 }
 
@@ -210,6 +245,30 @@ TEST(give_way, a_new_partition_begins_on_healthy_replicas)
     CHECK_STR(cluster_text(&c, "u", 0), "1 2 3/2 3 L2 E0");
     cluster_place(&c, "v", 1, ONE_TWO_THREE);
     CHECK_STR(cluster_text(&c, "v", 0), "1/1 L1 E0");
+    cluster_stop(&c);
+}
+
+static bool has_replica_on(struct cluster *c, const char *topic, int partitions, int32_t broker)
+{
+    for (int i = 0; i < partitions; i++)
+        if (ids_has(cluster_part(c, topic, i)->replicas, broker))
+            return true;
+    return false;
+}
+
+/* A broker that can't write gets new replicas only if there are too few others. */
+TEST(give_way, new_replicas_avoid_a_broker_that_cannot_write)
+{
+    struct cluster c;
+
+    start(&c, "2");
+    report(&c, 4, "F");
+    CHECK_EQ(cluster_create(&c, "three", 8, 3), 0);
+    CHECK(!has_replica_on(&c, "three", 8, 4));
+    CHECK_EQ(cluster_create(&c, "four", 1, 4), 0);
+    for (int i = 1; i <= 3; i++)
+        report(&c, i, "H");
+    CHECK_EQ(cluster_create(&c, "any", 8, 1), 0);
     cluster_stop(&c);
 }
 

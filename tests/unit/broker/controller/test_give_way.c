@@ -1,8 +1,9 @@
 /* Three whole nodes, of which one ails: clients are served again soon. tests/unit/metadata/test_give_way.c tests the rules. */
+#include "broker/node/reports.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 /* Until acks=all succeeds again. A hang is found after log.dir.hang.timeout.ms, and an active controller then needs 2 s to hand over. */
-enum { FULL_MS = 1000, HANGING_MS = 9000, CUT_MS = 6000 };
+enum { FULL_MS = 1000, HANGING_MS = 7000, CUT_MS = 6000 };
 
 struct world {
     struct three_nodes nodes;
@@ -131,6 +132,20 @@ TEST_EACH(sick_node, a_hanging_disk_costs_clients_a_few_seconds, ROLES)
     three_nodes_drop(&w.nodes);
 }
 
+/* The active controller hands over early, because another change waits for its hanging disk. It then can't report the hang, and gives way
+ * all the same. */
+TEST(sick_node, a_former_controller_whose_disk_hangs_gives_way)
+{
+    struct world w;
+
+    world_init(&w, ROLES[1]);
+    sim_disk_slow(w.nodes.sim, w.sick + 1, "/", SIM_FOREVER, sim_now(w.nodes.sim) + 15 * NS_PER_S);
+    three_nodes_create_begin(&w.nodes, 2);
+    CHECK(longest_gap_ms(&w, 14000) < HANGING_MS);
+    CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
+    three_nodes_drop(&w.nodes);
+}
+
 /* A broker finds its disk full when a write fails. So if all disks are full, each replica leads at most once, and then nothing moves. */
 TEST(sick_node, the_partition_comes_to_rest_if_all_disks_are_full)
 {
@@ -183,5 +198,64 @@ TEST(sick_node, a_follower_that_is_cut_off_does_not_unseat_the_leader)
     sim_heal(w.nodes.sim);
     CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
     CHECK_EQ(partition(&w)->leader_epoch, 0);
+    three_nodes_drop(&w.nodes);
+}
+
+/* ---- proposals that must not be accepted ---- */
+
+/* Node 0 leads the partition, node 1 is the active controller, and node 2 is the sick one. Nobody is fenced. */
+static void world_init_apart(struct world *w)
+{
+    static const char *const settings[] = {"broker.session.timeout.ms=60000",
+                                           "controller.socket.timeout.ms=1000"};
+
+    w->sick = 2;
+    for (uint64_t seed = 1;; seed++) {
+        three_nodes_init_with(&w->nodes, seed, settings, 2);
+        if (three_nodes_leader(&w->nodes) == 1)
+            break;
+        three_nodes_drop(&w->nodes);
+    }
+    create_topic(w);
+    CHECK(produce(w));
+}
+
+static void report_damage(struct world *w, enum replica_damage damage)
+{
+    report_replica_damage(w->nodes.v[w->sick]->node, (struct partition_id){w->topic, 0}, damage);
+}
+
+static bool has_proposed_again(void *arg)
+{
+    return count_log_lines(arg, TR_isr_proposed_quietly) > 0;
+}
+
+/* A proposal is held up in the network, and its repetition is refused. Records then commit without the follower. So the first request must
+ * not add that follower when it arrives, though the follower is well by then. */
+TEST(sick_node, a_late_copy_of_a_refused_proposal_is_not_accepted)
+{
+    struct world w;
+    struct sim_link slow;
+
+    world_init_apart(&w);
+    report_damage(&w, REPLICA_DAMAGED);
+    three_nodes_run(&w.nodes, 300);
+    CHECK(!is_sick_node_in_isr(&w));
+    CHECK(sim_run(w.nodes.sim, has_proposed_again, &w, 10 * NS_PER_S));
+    slow = sim_link_plain(w.nodes.sim);
+    slow.net = (struct sim_range){10 * NS_PER_S, 10 * NS_PER_S};
+    sim_link(w.nodes.sim, 1, 2, &slow);
+    three_nodes_run(&w.nodes, 2);
+    sim_heal(w.nodes.sim);
+    sim_partition(w.nodes.sim, 1, 3, true);
+    three_nodes_run(&w.nodes, 1500);
+    CHECK(produce(&w));
+    report_damage(&w, REPLICA_WHOLE);
+    three_nodes_run(&w.nodes, 100);
+    sim_pause(w.nodes.sim, 3, true);
+    CHECK(!sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 15 * NS_PER_S));
+    sim_pause(w.nodes.sim, 3, false);
+    sim_heal(w.nodes.sim);
+    CHECK(sim_run(w.nodes.sim, is_sick_node_in_isr, &w, 30 * NS_PER_S));
     three_nodes_drop(&w.nodes);
 }

@@ -6,7 +6,7 @@
 #include "tests/unit/broker/support/node_world.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
-enum { MIB = 1 << 20, HANG_FOUND_MS = 7000, UNREACHABLE_FOUND_MS = 4000 };
+enum { MIB = 1 << 20, HANG_FOUND_MS = 5000, UNREACHABLE_FOUND_MS = 4000 };
 enum { ENDS_MS = AILMENT_HOLD_FIRST_MS + 4000 };
 
 /* The lengths of the lists in a heartbeat. */
@@ -138,6 +138,51 @@ TEST(ailment_reports, hanging_sync_marks_only_its_directory)
     CHECK(!is_well_within(w->sim, w->whole, 13000));
     CHECK_EQ(named_by(w->whole).hanging, 1);
     CHECK(is_well_within(w->sim, w->whole, HANG_FOUND_MS + ENDS_MS));
+    node_world_drop(w);
+}
+
+/* A read that doesn't return marks its directory, even if the disk still syncs other files. */
+TEST(ailment_reports, hanging_read_marks_its_directory)
+{
+    static struct ListOffsetsRequest_ListOffsetsPartition partition = {.current_leader_epoch = -1};
+    struct ListOffsetsRequest_ListOffsetsTopic topic = {.name = SLICE("t"), .partitions = {&partition, 1}};
+    struct node_world *w = world_with_topic(1);
+    struct ListOffsetsRequest *search = node_in(w, 1, API_ListOffsets);
+
+    search->replica_id = -1;
+    search->topics.v = &topic;
+    search->topics.n = 1;
+    sim_cache_drop(w->sim, 1, "/data/0/t-0");
+    sim_disk_slow(w->sim, 1, "/data/0/t-0", SIM_FOREVER, sim_now(w->sim) + 20 * NS_PER_S);
+    node_send(w, 1, 7, search);
+    CHECK(ails_within(w->sim, w->whole, HANG_FOUND_MS));
+    CHECK(!is_well_within(w->sim, w->whole, 13000));
+    CHECK_EQ(named_by(w->whole).hanging, 1);
+    CHECK(is_well_within(w->sim, w->whole, HANG_FOUND_MS + ENDS_MS));
+    node_world_drop(w);
+}
+
+/* New replicas go to a directory that works. */
+TEST(ailment_reports, new_replicas_avoid_an_ailing_directory)
+{
+    struct node_world *w = world_with_topic(2);
+    const char *dir = sim_file_size(w->sim, 1, "/data/0/t-0/partition.metadata") >= 0 ? "/data/0" : "/data/1";
+    const struct image *image;
+    struct uuid hanging;
+
+    sim_disk_slow(w->sim, 1, dir, SIM_FOREVER, sim_now(w->sim) + 10 * NS_PER_S);
+    begin_produce(w);
+    CHECK(ails_within(w->sim, w->whole, HANG_FOUND_MS));
+    CHECK_EQ(node_topic(w, "new", 8, NULL, 0), 0);
+    CHECK(is_well_within(w->sim, w->whole, HANG_FOUND_MS + ENDS_MS));
+    image = control_image(w->whole->node->control);
+    hanging = partition_dir_of(image_partition(image_topic_by_name(image, SLICE("t")), 0), 1);
+    for (int i = 0; i < 8; i++) {
+        struct uuid chosen =
+            partition_dir_of(image_partition(image_topic_by_name(image, SLICE("new")), i), 1);
+
+        CHECK(!directory_is_reserved(&chosen) && !uuid_eq(chosen, hanging));
+    }
     node_world_drop(w);
 }
 

@@ -104,14 +104,16 @@ TEST(broker_session, heartbeats_keep_their_interval)
     }
 }
 
-/* A broker that shares a process with the active controller sends no heartbeats. It starts sending them when another node becomes the
+/* A broker that shares a process with the active controller sends it one heartbeat. It sends more when another node becomes the
  * active controller. */
-TEST(broker_session, a_broker_on_the_active_controller_sends_no_heartbeats)
+TEST(broker_session, a_broker_on_the_active_controller_sends_one_heartbeat)
 {
     struct fixture d;
 
     make_active(&d);
     leader(&d, true);
+    CHECK(d.fx.send_heartbeat);
+    heartbeat_response(&d, E_OK, false, false);
     CHECK(!d.fx.send_heartbeat && d.fx.tick_ms == SESSION_NEVER);
     leader(&d, false);
     CHECK(d.fx.send_heartbeat);
@@ -214,8 +216,7 @@ TEST(broker_session, a_shutdown_waits_for_permission)
 
         make_active(&d);
         leader(&d, local);
-        if (!local)
-            heartbeat_response(&d, E_OK, false, false);
+        heartbeat_response(&d, E_OK, false, false);
         deliver(&d, (struct broker_session_event){.type = SESSION_LEAVE});
         CHECK(d.fx.send_heartbeat && d.fx.want_shut_down && !d.fx.left);
         heartbeat_response(&d, E_OK, false, false);

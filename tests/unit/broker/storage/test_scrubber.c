@@ -162,7 +162,8 @@ TEST(scrubber, takes_many_bad_sectors_for_a_failed_disk)
 {
     struct node_world *w = begin("log.scrub.interval.ms=0");
 
-    CHECK_OK(sim_file_spoil(w->sim, 1, SEGMENT, 0, 2 * BATCH_BYTES));
+    (void)scrub_now(w); /* loads the log, so that the scrub is what meets them */
+    CHECK_OK(sim_file_spoil(w->sim, 1, SEGMENT, 2 * BATCH_BYTES, 2 * BATCH_BYTES));
     sim_cache_drop(w->sim, 1, "/data/0");
     (void)send_scrub(w, SCRUB_START);
     node_run(w, 5000);

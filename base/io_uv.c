@@ -18,7 +18,6 @@
 
 enum {
     CPU_PERIOD_US = 100000, /* the kernel's default */
-    MMAP_FROM_BYTES = 4 << 20,
     LOG_DROPPABLE_MAX = 64 * 1024,
     LOG_BEHIND_BYTES = 8 << 20,
     LOG_RETRY_MS = 100,
@@ -170,9 +169,7 @@ struct io *io_uv_new(void)
 {
     sigset_t stop = stop_signals();
 
-    /* A busy thread keeps a few MiB of freed memory, so that a large request doesn't fault in new pages each time. */
-    mallopt(M_MMAP_THRESHOLD, MMAP_FROM_BYTES);
-    mallopt(M_TRIM_THRESHOLD, 2 * MMAP_FROM_BYTES);
+    configure_malloc();
     ASSERT(signal(SIGPIPE, SIG_IGN) != SIG_ERR); /* sendfile() has no MSG_NOSIGNAL */
     ASSERT(pthread_sigmask(SIG_BLOCK, &stop, NULL) == 0);
 
@@ -231,8 +228,10 @@ void io_uv_run(struct io *io)
     uint64_t count;
 
     while (is_any_loop_running(io)) {
-        int n = poll(v, 2, -1);
-        ASSERT(n > 0 || errno == EINTR);
+        int n = poll(v, 2, TRIM_MS);
+        ASSERT(n >= 0 || errno == EINTR);
+        if (n == 0)
+            malloc_trim(0); /* see io_uv_malloc.c */
         if (n > 0 && v[1].revents && read(io->signal_fd, &info, sizeof(info)) == sizeof(info))
             on_signal(io, &info, &set);
         if (n > 0 && v[0].revents)
@@ -407,6 +406,9 @@ void log_writer_init(struct io *io)
     ASSERT(pthread_mutex_init(&io->log.lock, NULL) == 0 && pthread_cond_init(&io->log.has_lines, NULL) == 0);
     bytes_init(&io->log.waiting, io->heap);
     bytes_init(&io->log.newest, io->heap);
+    (void)bytes_more(&io->log.newest,
+                     RECENT_LOG_BYTES + RECENT_LOG_BYTES / 4); /* so that it never has to grow */
+    io->log.newest.len = 0;
     io->log.journal = stderr_is_journal();
 }
 

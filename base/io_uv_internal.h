@@ -76,6 +76,7 @@ struct loop {
 
     unsigned long aio; /* io_uv_sync.c: its aio_context_t; 0: none */
     struct timer aio_idle;
+    struct timer trim; /* io_uv_malloc.c */
 
     struct msg stop;
     bool stopping;
@@ -117,6 +118,11 @@ void log_writer_end(struct io *io);
 
 enum err err_of_errno(int error);
 int file_fd(const struct file *f);
+
+/* io_uv_malloc.c: returns freed memory to the kernel, every TRIM_MS. */
+enum { TRIM_MS = 10000 };
+void configure_malloc(void);
+void trim_arena_later(struct loop *loop); /* on the loop's thread */
 
 /* io_uv_sync.c: does fdatasync() for each descriptor, at the same time if the kernel can. */
 enum { SYNCS_AT_ONCE = 256 };

@@ -264,6 +264,7 @@ static void *loop_thread_main(void *arg)
     struct io *io = loop->io;
 
     loop->now = clock_ns();
+    trim_arena_later(loop);
     while (!loop->stopping || !is_mailbox_empty(loop) ||
            (loop->kind != LOOP_DISK && !net_has_no_sockets(loop))) {
         wait_for_work(loop);

@@ -415,7 +415,7 @@ void bytes_add_line(struct bytes *b, struct slice line, size_t keep)
 {
     bytes_add(b, line.p, line.len);
     bytes_add(b, "\n", 1);
-    if (b->len <= 2 * keep)
+    if (b->len <= keep + keep / 8)
         return;
     size_t from = b->len - keep;
     while (from > 0 && b->p[from - 1] != '\n')

@@ -93,7 +93,7 @@ void bytes_init(struct bytes *b, struct heap *h);
 uint8_t *bytes_more(struct bytes *b, size_t len); /* appends len bytes, not zeroed, and returns them */
 void bytes_add(struct bytes *b, const void *p, size_t len);
 void bytes_printf(struct bytes *b, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-/* Adds a line and its newline. Then drops the oldest lines if there are more than 2 * `keep` bytes, so that at least the newest
+/* Adds a line and its newline. Then drops the oldest lines if there is an eighth more than `keep` bytes, so that at least the newest
  * `keep` bytes stay. */
 void bytes_add_line(struct bytes *b, struct slice line, size_t keep);
 void bytes_drop(struct bytes *b);

@@ -145,6 +145,17 @@ def test_decompression_bombs_take_limited_memory(node, codec, megabytes):
     check_peak_memory(node, before, 500 * MB)
 
 
+@pytest.mark.no_sanitizer
+def test_freed_memory_returns_to_the_kernel(node):
+    """Threads keep the buffers of a large batch only for some seconds."""
+    clients.create_topic(node, "large", 1, config={"compression.type": "lz4"})
+    before = node.reset_peak_memory()
+    batch = wire.batch(wire.compress(CODECS["gzip"], wire.record(0, bytes(2 * MB))), CODECS["gzip"])
+    assert wire.produce_error(exchange(node, wire.produce("large", batch)))[0] == 0
+    assert node.memory("VmHWM") - before > 2 * MB
+    until("the memory is returned", lambda: node.memory() - before < MB, state=lambda: node.memory() - before)
+
+
 def test_slow_clients_block_nobody(node, connect):
     """Connections that stall inside a frame's length prefix, or send a huge frame byte by byte, don't block other clients. If another
     request needs their memory, the node closes them."""

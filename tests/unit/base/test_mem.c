@@ -126,7 +126,7 @@ TEST(mem, line_buffer_keeps_its_newest_lines)
         size_t len = (size_t)snprintf(line, sizeof(line), "line %d", i);
 
         bytes_add_line(&b, slice_of(line, len), 100);
-        CHECK(b.len <= 200 && (b.len >= 100 || i < 20));
+        CHECK(b.len <= 112 && (b.len >= 100 || i < 20));
         CHECK(memcmp(b.p, "line ", 5) == 0 && b.p[b.len - 1] == '\n');
         CHECK(memcmp(b.p + b.len - len - 1, line, len) == 0);
     }

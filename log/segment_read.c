@@ -27,6 +27,7 @@ enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahe
     w->next_base = end < INT64_MAX ? log_batches_end(log, i) : -1;
     w->epochs_end = log->opening ? 0 : INT64_MAX;
     w->epoch = -1;
+    ahead = (int64_t)ahead < s->size ? ahead : (size_t)s->size;
     w->ahead = ahead > FIND_AHEAD ? ahead : FIND_AHEAD;
     w->buf = ahead > FIND_AHEAD ? heap_alloc(log->env->heap, ahead) : w->near;
     return E_OK;

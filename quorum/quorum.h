@@ -57,7 +57,7 @@ struct quorum_settings {
         election_ms; /* quorum.election.ms (weir only): how long the leader may be silent before an election */
     int32_t heartbeat_ms;   /* between two heartbeats of the leader */
     int64_t snapshot_bytes; /* metadata.log.max.record.bytes.between.snapshots */
-    /* Entries kept in memory after a snapshot, for voters that lag; 0: the default, some thousands. */
+    /* The most entries kept in memory after a snapshot, for voters that lag; 0: the default, some thousands. */
     int32_t trailing_entries;
     int64_t snapshot_ms;   /* metadata.log.max.snapshot.interval.ms; 0: never by time */
     int64_t segment_bytes; /* metadata.log.segment.bytes */

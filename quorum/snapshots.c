@@ -1,11 +1,14 @@
 #include "quorum/snapshots.h"
 
 enum {
-    STOP_BYTES = 1 << 16,     /* a stop writes a snapshot if the log after the last one is longer than this */
-    POSTPONE_MS = 60000,      /* the delay after a full disk */
-    ENTRIES_MAX = 50000,      /* a snapshot is due when more entries than this are in memory */
-    ENTRIES_TRAILING = 5000,  /* entries kept in memory after a snapshot, for lagging followers */
-    BYTES_TRAILING = 16 << 20 /* the limit on the size of these entries */
+    STOP_BYTES = 1 << 16,    /* a stop writes a snapshot if the log after the last one is longer than this */
+    POSTPONE_MS = 60000,     /* the delay after a full disk */
+    ENTRIES_MAX = 50000,     /* a snapshot is due when more entries than this are in memory */
+    ENTRIES_TRAILING = 5000, /* entries kept in memory after a snapshot, for lagging followers */
+    TRAILING_BYTES_MIN =
+        32 << 10, /* they take as many bytes as the snapshot's records, within these limits */
+    TRAILING_BYTES_MAX = 16 << 20,
+    COMPRESSION_RATIO = 10 /* of a snapshot's file, roughly */
 };
 
 bool snapshots_busy(const struct snapshots *s)
@@ -77,16 +80,17 @@ void snapshots_on_written(struct snapshots *s, bool good)
     s->env->ops.released(s->env->ops.arg, image);
 }
 
+/* A follower that lacks more records than the snapshot has is served faster by the snapshot. */
 unsigned snapshots_count_trailing_entries(const struct snapshots *s)
 {
     int32_t n = 0, max = s->env->settings.trailing_entries > 0 ? s->env->settings.trailing_entries
                                                                : ENTRIES_TRAILING;
     const struct entry *e;
-    size_t bytes = 0;
+    int64_t bytes = 0, size = s->storage->newest_bytes * COMPRESSION_RATIO;
 
-    while (n < max && bytes < BYTES_TRAILING &&
+    while (n < max && (bytes < TRAILING_BYTES_MIN || bytes < size) && bytes < TRAILING_BYTES_MAX &&
            (e = entries_at(&s->core->log, (uint64_t)(s->storage->newest.voters.index - n)))) {
-        bytes += e->batch.len;
+        bytes += (int64_t)e->batch.len;
         n++;
     }
     return (unsigned)n;

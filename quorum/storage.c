@@ -215,6 +215,7 @@ static void write_next_snapshot_part(struct msg *msg)
         return;
     }
     s->snapshot_good = !s->files.err && s->files.newest.offset == s->snapshot.id.offset;
+    s->newest_bytes = s->files.writer.at;
     s->snapshot_log_start = s->files.log ? log_start(s->files.log) : 0;
     report_failure(s);
     loop_return(msg);

@@ -60,6 +60,7 @@ struct storage {
     struct opened found; /* the result of opening the files, for opened() */
     int64_t log_start;   /* the log's first offset */
     struct core_snapshot newest;
+    int64_t newest_bytes;      /* the size of its file; valid in written() */
     struct quorum_state state; /* as on disk */
 
     /* ---- storage.c's own ---- */

@@ -1,4 +1,5 @@
 /* Voters are added and removed while nodes stop and crash. Acknowledged entries must survive, and all nodes must agree on the voters. */
+#include "base/trace.h"
 #include "proto_gen.h"
 #include "tests/unit/quorum/voters_world.h"
 
@@ -305,6 +306,37 @@ TEST(voters, an_uncommitted_configuration_is_undone)
         vworld_agree(&w);
         vworld_drop(&w);
     }
+}
+
+/* Returns how many snapshots a follower fetches after it has missed some topics. Each takes 100 bytes of the log. */
+static uint64_t count_installs(int topics, int missed)
+{
+    struct vworld w;
+    uint64_t installs;
+    int away;
+
+    vworld_init(&w, 3, 1);
+    for (int i = 1; i <= 3; i++)
+        w.nodes[i].settings.snapshot_bytes = 10000;
+    vworld_restart_all(&w);
+    vworld_write(&w, topics);
+    vworld_agree(&w);
+    away = vworld_leader(&w)->id % 3 + 1;
+    vworld_stop(&w, away);
+    vworld_write(&w, missed);
+    vworld_start(&w, away);
+    vworld_agree(&w);
+    installs = trace_count(io_trace(w.nodes[away].io), TR_quorum_installed);
+    vworld_drop(&w);
+    return installs;
+}
+
+/* For followers that lag, a voter keeps old entries in memory: 32 KiB, or about as much as its snapshot holds. */
+TEST(voters, old_entries_take_no_more_memory_than_the_snapshot)
+{
+    CHECK_EQ(count_installs(1, 200), 0);
+    CHECK_EQ(count_installs(1, 500), 1);
+    CHECK_EQ(count_installs(1200, 500), 0);
 }
 
 /* If the start of the log was deleted, a new voter gets the leader's snapshot with the right voters in it. It joins in less than a

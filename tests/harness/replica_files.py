@@ -1,5 +1,7 @@
 """Reads, compares and damages the files of replicas, without weir's help. The nodes may be running."""
+import itertools
 import os
+import re
 import struct
 from collections import namedtuple
 
@@ -7,6 +9,7 @@ from harness import wire
 
 HEADER_BYTES, CONTROL = 61, 0x20
 DAMAGE_FILE = "weir-damage"  # log/damage/damage_file.c
+EPOCHS_FILE = "leader-epoch-checkpoint"
 
 # first, end: its first offset, and the offset after its last. at: its position in the file `path`.
 Batch = namedtuple("Batch", "first end path at data")
@@ -73,6 +76,45 @@ def read_replica(directory, start=0):
         if batch.first < before.end:
             raise NotWhole(f"{batch.path}: offset {batch.first} follows offset {before.end - 1}")
     return [batch for batch in batches if batch.end > start]
+
+
+def check_indexes(path, batches):
+    """Each row of a segment's indexes must name one of its batches. Rows may be missing: that only makes a search longer."""
+    def rows_of(suffix, layout):
+        data, size = path.with_suffix(suffix).read_bytes(), struct.calcsize(layout)
+        return list(struct.iter_unpack(layout, data[:len(data) // size * size]))
+
+    base, newest, places, times = int(path.stem), -1, set(), set()
+    for batch in batches:
+        newest = max(newest, *struct.unpack_from(">q", batch.data, 35))
+        places.add((batch.end - 1 - base, batch.at))
+        times.update((newest, offset - base) for offset in range(batch.first, batch.end))
+    for suffix, layout, allowed in (".index", ">ii", places), (".timeindex", ">qi", times):
+        if path.with_suffix(suffix).exists() and (wrong := set(rows_of(suffix, layout)) - allowed):
+            raise NotWhole(f"{path.with_suffix(suffix)} has the wrong rows {sorted(wrong)[:5]}")
+
+
+def check_epochs(path, batches):
+    """leader-epoch-checkpoint must give each of the batches its epoch."""
+    if not (text := re.fullmatch(rb"0\n(\d+)\n((?:\d+ \d+\n)*)", path.read_bytes())) or int(text[1]) != text[2].count(b"\n"):
+        raise NotWhole(f"{path} is malformed")
+    rows = [tuple(map(int, line.split())) for line in text[2].splitlines()]
+    for batch in batches:
+        saved = [epoch for epoch, start in rows if start < batch.end][-1:]
+        if saved != list(struct.unpack_from(">i", batch.data, 12)):
+            raise NotWhole(f"{path} has the wrong epoch {saved} for offset {batch.first}")
+
+
+def check_indexes_and_epochs(directory, offsets):
+    """Raises NotWhole if an index is wrong, or the saved leader epoch of one of the offsets. A node saves epochs with its recovery point."""
+    batches = read_replica(directory)
+    try:
+        for path, of_segment in itertools.groupby(batches, lambda batch: batch.path):
+            check_indexes(path, of_segment)
+        if saved := [batch for batch in batches if batch.end - 1 in offsets]:
+            check_epochs(directory / EPOCHS_FILE, saved)
+    except FileNotFoundError as e:
+        raise NotWhole(f"{e.filename} is missing") from None
 
 
 def latest_values(batches):

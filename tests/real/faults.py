@@ -3,10 +3,11 @@ Leaving it undoes the fault, except for damage, which the cluster must repair.""
 import contextlib
 import os
 import shutil
+import uuid
 from collections import namedtuple
 
 from harness.disks import frozen, full
-from harness.replica_files import NotWhole, batches_in, flip_bit
+from harness.replica_files import EPOCHS_FILE, NotWhole, batches_in, flip_bit
 from real.controllers import others
 from real.workload import COMPACTED
 
@@ -43,6 +44,23 @@ def pause(world, node, rng):
     node.pause()
     yield ""
     node.resume()
+
+
+def draw_boot_id(node):
+    """The node sees this file as the kernel's boot id. A new id tells it that the page cache was lost."""
+    (node.dir / "boot_id").write_text(f"{uuid.uuid4()}\n")
+
+
+@fault(ends_process=True)
+def power_cut(world, node, rng):
+    """The disk loses what wasn't synced."""
+    with world.network.unplugged(node):
+        node.kill()
+        world.disks[node].top.die()
+        world.disks[node].top.back()
+        yield ""
+    draw_boot_id(node)
+    node.start(wait=False)
 
 
 # ---- the network ----
@@ -108,7 +126,10 @@ def hanging_syncs(world, node, rng):
         yield ""
 
 
-# ---- damage ----
+# ---- damage: the kinds of tests/sim/damage/kinds.def ----
+
+SECTOR = 512
+
 
 class Segment:
     """A segment's open .log file. It stays the same file if the node compacts the log meanwhile."""
@@ -159,6 +180,35 @@ def flip_closed(replica, rng):
     return flip_in(replica.closed, rng, set())
 
 
+def zero_sectors(replica, rng):
+    """Up to eight, as far as they hold batches that may be damaged."""
+    if not replica.closed + replica.active:
+        return None
+    segment = rng.choice(replica.closed + replica.active)
+    sector, last = rng.choice(segment.batches).at // SECTOR, segment.batches[-1]
+    start, end = max(sector * SECTOR, segment.batches[0].at), min((sector + rng.randint(1, 8)) * SECTOR, last.at + len(last.data))
+    os.pwrite(segment.file.fileno(), bytes(end - start), start)
+    return f"{segment}: zeros from position {start} to {end - 1}"
+
+
+def flip_in_file(path, rng):
+    with contextlib.suppress(FileNotFoundError), path.open("r+b") as file:
+        if size := os.fstat(file.fileno()).st_size:
+            byte, bit = rng.randrange(size), rng.randrange(8)
+            flip_bit(file, byte, bit)
+            return f"{path.parent.name}/{path.name}: bit {bit} of byte {byte}"
+    return None
+
+
+def flip_index(replica, rng):
+    paths = [segment.path.with_suffix(suffix) for segment in replica.closed + replica.active for suffix in (".index", ".timeindex")]
+    return flip_in_file(rng.choice(paths), rng) if paths else None
+
+
+def flip_epochs(replica, rng):
+    return flip_in_file(replica.directory / EPOCHS_FILE, rng)
+
+
 def cut_in(segments, compacted, rng):
     """Compaction leaves gaps, too, so nobody could notice that a compacted segment is cut between two batches."""
     if not segments:
@@ -198,6 +248,13 @@ def remove_index(replica, rng):
     return remove_files(replica.closed + replica.active, rng.sample([".index", ".timeindex"], rng.randint(1, 2)), rng)
 
 
+def remove_epochs(replica, rng):
+    with contextlib.suppress(FileNotFoundError):
+        (replica.directory / EPOCHS_FILE).unlink()
+        return f"{replica.directory.name}/{EPOCHS_FILE}"
+    return None
+
+
 def remove_directory(replica, rng):
     shutil.rmtree(replica.directory)
     return replica.directory.name
@@ -227,9 +284,10 @@ def add_damage_fault(damage, running):
 
 
 # The end of a running node's active segment may have the only copy of a batch.
-for each in (flip_active, flip_closed, cut_closed):
+for each in (flip_active, flip_closed, flip_index, flip_epochs, zero_sectors, cut_closed, remove_epochs):
     add_damage_fault(each, running=True)
-for each in (flip_active, flip_closed, cut_active, cut_closed, remove_segment, remove_index, remove_directory):
+for each in (flip_active, flip_closed, flip_index, flip_epochs, zero_sectors, cut_active, cut_closed,
+             remove_segment, remove_index, remove_epochs, remove_directory):
     add_damage_fault(each, running=False)
 
 

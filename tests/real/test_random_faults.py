@@ -15,6 +15,7 @@ import re
 import shutil
 import statistics
 import time
+from pathlib import Path
 
 import pytest
 
@@ -22,11 +23,11 @@ from harness.cluster import Cluster
 from harness.disks import Image
 from harness.load import PARTITIONS
 from harness.network import Network
-from harness.node import SEVERAL_LOOPS, weir, weir_program
-from harness.replica_files import NotWhole, compare_replicas
+from harness.node import SEVERAL_LOOPS, weir_program
+from harness.replica_files import NotWhole, check_indexes_and_epochs, compare_replicas
 from harness.wait import until
 from real.controllers import FREQUENT_SNAPSHOTS, others
-from real.faults import FAULTS
+from real.faults import FAULTS, draw_boot_id
 from real.random_requests import seeded_random
 from real.workload import COMPACTED, KEYED, OFFSETS, PLAIN, TRANSACTION_STATE, TRANSACTIONAL, Workload
 
@@ -35,9 +36,8 @@ pytestmark = [pytest.mark.root, pytest.mark.needs("ip", "fsfreeze"), pytest.mark
 GIVE_WAY_SECONDS = 25  # less than replica.lag.time.max.ms, after which even a leader that is told nothing drops a follower
 AUDIT_SECONDS, FINAL_CHECK_SECONDS = 60, 45
 WARM_UP_MINUTES = 5
-# The faults add some 20 KiB a minute to the entries of the metadata log that a voter keeps, until it has 5,000 (quorum/snapshots.c).
-# Resident memory takes a step when a thread first meets a large job, because malloc keeps its pages. Open files vary with the segments.
-GROWTH_MAX = {"heap": 512 << 10, "resident": 2 << 20, "files": 40}
+# In a run of 30 minutes, some 100 faults lie between the figures that are compared. So a leak of 2 KiB for each fault fails the test.
+GROWTH_MAX = {"heap": 128 << 10, "resident": 512 << 10, "files": 10}
 METRICS_PORT = 9404
 
 SETTINGS = [
@@ -67,6 +67,8 @@ class World:
             below = stack.enter_context(Image(node.dir / "below", 160))
             self.disks[node] = Disk(stack.enter_context(Image(below.path / "disk", 96)), below)
             node.data = self.disks[node].top.path / "data"
+            draw_boot_id(node)
+            node.prefix += ["sh", "-c", 'mount --bind boot_id /proc/sys/kernel/random/boot_id && exec "$@"', "sh"]
         self.cluster.node(2).settings.append(f"metadata.log.dir={self.cluster.node(2).dir}/metadata")  # the others have a single disk
         self.survivor.settings.append(f"metrics.listener={self.survivor.host}:{METRICS_PORT}")
         stack.push(self._keep_files_after_a_failure)
@@ -84,6 +86,8 @@ class World:
 
     def _compare_replicas(self, partition):
         start, directories = self.workload.start_of(*partition), [self.directory(node, partition) for node in self.cluster.nodes]
+        for directory in directories:
+            check_indexes_and_epochs(directory, range(start, self.whole[partition].stop))
         return range(start, compare_replicas(directories, start, self.whole[partition].stop, partition.topic in COMPACTED))
 
     def wait_healed(self):
@@ -110,7 +114,15 @@ class World:
         with contextlib.closing(http.client.HTTPConnection(self.survivor.host, METRICS_PORT)) as connection:
             connection.request("GET", "/metrics")
             heap = re.search(r"^weir_heap_bytes (\S+)", connection.getresponse().read().decode(), re.M)[1]
-        return {"heap": float(heap), "resident": self.survivor.memory(), "files": self.survivor.open_files()}
+        return {"heap": float(heap), "resident": self.survivor.memory(), "files": self._count_other_files()}
+
+    def _count_other_files(self):
+        """The survivor's descriptors, without the first for each file of a segment that still exists: it keeps those open for a while."""
+        targets = []
+        for link in Path(f"/proc/{self.survivor.pid}/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):
+                targets.append(os.readlink(link))
+        return len(targets) - len({target for target in targets if target.endswith((".log", "index"))})
 
     def end_and_check(self):
         """Returns the number of acknowledged records."""
@@ -118,10 +130,6 @@ class World:
         self.cluster.stop()
         for partition in WATCHED:
             self._compare_replicas(partition)
-            indexes = "*.index" if partition.topic in COMPACTED else "*index"  # like Kafka's tool, it finds no time in an emptied batch
-            files = [path for node in self.cluster.nodes for path in self.directory(node, partition).glob(indexes)]
-            if files:
-                weir("dump", "--verify-index-only", "--files", ",".join(map(str, files)))
         return acknowledged
 
 

@@ -155,6 +155,8 @@ static enum err read_and_verify_header(struct segment_walk *w, struct batch_view
     }
     if (err && err != E_CORRUPT_MESSAGE)
         return err;
+    if (err && v->base_offset > w->next && !log->config->cleanup_compact)
+        return err; /* neither neighbour confirms its offset */
     if ((end < w->s->size && damage_at_position(w->s, end)) ||
         (!err && after.base_offset == v->last_offset + 1))
         return E_OK;

@@ -264,6 +264,21 @@ TEST(damage, wrong_offset_after_a_damaged_batch_is_found)
     run_end(r);
 }
 
+/* A batch whose offset has risen is found even if the next header, which would contradict it, is damaged too. */
+TEST(damage, wrong_offset_before_a_damaged_batch_is_found)
+{
+    enum { LAST_OFFSET_BYTE = 7 };
+    struct run *r = run_new(fill_and_stop);
+
+    flip(r, 2, LAST_OFFSET_BYTE, 4);
+    flip(r, 3, BATCH_MAGIC_AT, 8);
+    r->bad = 2;
+    r->bad_n = 2;
+    r->must_detect = true;
+    run_step(r, start_and_read);
+    run_end(r);
+}
+
 static void read_again(struct run *r)
 {
     check_readable(r);

@@ -138,8 +138,11 @@ bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch
     int32_t likely = c->expected >= 0 ? c->expected : c->before;
     int n = count_up_to(e, epoch, true);
 
-    if (epoch == -1 || epoch == c->expected || epoch == c->before || epoch == c->after[0] ||
-        epoch == c->after[1])
+    if (epoch == -1 || epoch == c->expected || epoch == c->before || epoch == c->after[0])
+        return false;
+    if (c->is_checked && c->expected >= 0)
+        return true;
+    if (epoch == c->after[1])
         return false;
     if (epoch < c->before || (c->after[0] >= 0 && c->after[0] >= c->before && epoch > c->after[0]))
         return true;
@@ -147,7 +150,7 @@ bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch
         return false;
     if (likely >= 0 && differs_in_one_high_bit(epoch, likely))
         return true;
-    return c->expected >= 0 && (c->is_checked || c->before == c->expected || c->after[0] == c->expected);
+    return c->expected >= 0 && (c->before == c->expected || c->after[0] == c->expected);
 }
 
 /* Reads a decimal number and the byte after it. */

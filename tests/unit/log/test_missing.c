@@ -1,4 +1,5 @@
 /* What a log's files have lost is in log_damage() once the log is opened, and a healthy log has nothing there. */
+#include "log/damage/scrub.h"
 #include "log/damage/suspect.h"
 #include "log/log_internal.h"
 #include "tests/unit/log/log_world.h"
@@ -280,6 +281,77 @@ TEST(missing, wrong_epochs_file_is_rebuilt)
         step(r, open_and_check);
     }
     check_and_end(r);
+}
+
+static void append_three_records(struct run *r)
+{
+    struct log_append a = {.origin = LOG_FROM_LEADER};
+    struct bytes b;
+
+    CHECK_OK(world_start(&r->w, r->io));
+    world_batch(io_heap(r->io), 2, 0, &b);
+    a.bytes = bytes_slice(&b);
+    CHECK_OK(log_append(r->w.log, &a));
+    bytes_drop(&b);
+    end_process(r);
+}
+
+static void open_and_check_first_epoch(struct run *r)
+{
+    CHECK_OK(world_start(&r->w, r->io));
+    CHECK_EQ(epochs_at(log_epochs(r->w.log), 0), 0);
+    end_process(r);
+}
+
+/* The first leader epoch begins at the log's start, even if a wrong digit moves it only within the first batch. */
+TEST(missing, first_epoch_begins_at_the_start)
+{
+    struct run *r = run_new(STOP);
+
+    step(r, append_three_records);
+    CHECK_OK(sim_file_flip(r->sim, 1, DIR "/" EPOCHS_FILE, strlen("0\n1\n0 "), 1));
+    step(r, open_and_check_first_epoch);
+    sim_drop(r->sim);
+    free(r);
+}
+
+/* Gives the batch r->w.damaged the leader epoch of the term r->w.terms while the log is open, and scrubs the log. */
+static void falsify_epoch_and_scrub(struct run *r)
+{
+    int i = r->w.damaged;
+    struct log_scrub s = {0};
+
+    CHECK_OK(world_start(&r->w, r->io));
+    CHECK_OK(sim_file_flip(r->sim, 1, path_of(r, i, ".log"), r->at[i] + LAST_EPOCH_BYTE - 1,
+                           (uint8_t)((r->w.epoch[r->w.terms * EPOCH_BATCHES] ^ r->w.epoch[i]) >> 8)));
+    while (s.next < log_end(r->w.log)) {
+        log_scrub_init(&s, r->w.log, s.next, INT32_MAX);
+        CHECK_OK(log_task_run(&s.task, WORLD_T0));
+        vector_drop(io_heap(r->io), &s.damage);
+    }
+    CHECK_EQ(log_damage(r->w.log)->n, 1);
+    CHECK(log_damage(r->w.log)->v[0].first == r->w.base[i] &&
+          log_damage(r->w.log)->v[0].end == r->w.base[i + 1]);
+    end_process(r);
+}
+
+/* In an open log a batch with another of the log's leader epochs is found, also at either end of a segment. Only a neighbour's epoch passes. */
+TEST(missing, scrub_finds_a_plausible_leader_epoch)
+{
+    for (int i = 1; i < BATCHES - 1; i++) {
+        for (int epoch = 0; epoch <= BATCHES / EPOCH_BATCHES; epoch++) {
+            struct run *r;
+
+            if (epoch == (i - 1) / EPOCH_BATCHES || epoch == (i + 1) / EPOCH_BATCHES)
+                continue;
+            r = run_filled(STOP, false);
+            r->w.damaged = i;
+            r->w.terms = epoch;
+            step(r, falsify_epoch_and_scrub);
+            sim_drop(r->sim);
+            free(r);
+        }
+    }
 }
 
 /* The scan after a crash takes a batch whose leader epoch is out of order for damaged, and not for the beginning of an epoch. */

@@ -188,6 +188,11 @@ static void on_log_finished(struct log_job *job, enum err err)
         TRACE(rr->ps->io, damage_skipped, log_name(rr->replica->partition->log), first, last);
     else if (rr->replica)
         TRACE(rr->ps->io, damage_repaired, log_name(rr->replica->partition->log), first, last, rr->source);
+    if (!err &&
+        rr->replica) { /* finishing reads the log, and may have found damage that nobody was asked for */
+        rr->has_failed = true;
+        backoff_reset(&rr->replica->backoff);
+    }
     end_pass(rr);
 }
 
@@ -370,12 +375,13 @@ static void end_round(struct repairer *rr)
     if (d && is_damaged(d->partition) && !rr->stopped) {
         struct offset_range first = log_damage(d->partition->log)->v[0];
 
+        if (!list_empty(&d->due) && d->state == REPAIR_RUNNING) /* more was found meanwhile */
+            state = REPAIR_RUNNING;
         if (state == REPAIR_IMPOSSIBLE && d->state != state)
             TRACE(rr->ps->io, damage_unrepairable, log_name(d->partition->log), (long long)first.first,
                   (long long)first.end - 1);
         d->is_stuck = rr->is_stuck;
-        if (list_empty(&d->due) || d->state != REPAIR_RUNNING)
-            d->state = state;
+        d->state = state;
         if (list_empty(&d->due))
             wait_for_next_round(rr, d);
     }

@@ -156,6 +156,27 @@ TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)
     three_nodes_drop(&c.nodes);
 }
 
+/* Damage that a repair comes across at its end is repaired next. Nobody is told that no replica has it. */
+TEST(replica_repair, damage_found_by_a_repair_is_not_taken_for_lost)
+{
+    struct cluster c;
+
+    cluster_init(&c, 4, 2);
+    three_nodes_set(&c.nodes, "message.timestamp.type", "LogAppendTime");
+    three_nodes_set(&c.nodes, "segment.ms", "1000");
+    three_nodes_run(&c.nodes, 2000);
+    three_nodes_produce(&c.nodes, 0, c.topic, 0, 1);
+    three_nodes_set(&c.nodes, "cleanup.policy", "compact"); /* then the repair reads the active segment */
+    three_nodes_run(&c.nodes, 2000);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, "/data/0/t-0/00000000000000000005.log", BATCH_MAGIC_AT, 8));
+    CHECK_OK(sim_file_flip(c.nodes.sim, 1, SEGMENT, BATCH_MAGIC_AT, 8));
+    CHECK(fetch_error(&c, 0) == E_KAFKA_STORAGE_ERROR);
+    three_nodes_run(&c.nodes, 5000);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_unrepairable), 0);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 2);
+    three_nodes_drop(&c.nodes);
+}
+
 /* Sends a Scrub request for the offsets of t-0 up to `last` to node 0, and lets it work. */
 static void scrub(struct cluster *c, int8_t action, int64_t last)
 {

@@ -142,7 +142,7 @@ bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch
         return false;
     if (c->is_checked && c->expected >= 0)
         return true;
-    if (epoch == c->after[1])
+    if (epoch == c->after[1] && c->after[0] != c->expected) /* the next batch is the damaged one */
         return false;
     if (epoch < c->before || (c->after[0] >= 0 && c->after[0] >= c->before && epoch > c->after[0]))
         return true;

@@ -41,15 +41,35 @@ static enum err read_lost_segment_end(struct log *log, int64_t base, int64_t *en
     return err == E_FULL ? E_OK : err;
 }
 
+/* Sets *has if the valid batches from the index row before `offset` on reach beyond it. */
+static enum err check_has_offset(struct segment *s, int64_t offset, bool *has)
+{
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err = segment_walk_row(&w, s, offset - 1, 0);
+
+    *has = false;
+    if (err)
+        return err == E_MALFORMED ? E_OK : err;
+    while (!err && w.next <= offset)
+        err = segment_walk_batch(&w, &v);
+    *has = !err;
+    segment_walk_close(&w);
+    return err == E_EOF || err == E_CORRUPT_MESSAGE ? E_OK : err;
+}
+
 /* A killed process has written each batch before its index row. The scan drops a row that points beyond the file, so its offset is saved as
  * damage first. */
 static enum err note_cut_active_segment(struct log *log)
 {
     struct segment *s = log_active(log);
     struct index_row row;
+    bool is_row_wrong;
     enum err err = s->no_index ? E_OK : get_last_row(s, &row);
 
     if (err || s->no_index || row.at == 0 || row.at + BATCH_HEAD <= s->size)
+        return err;
+    if ((err = check_has_offset(s, row.offset, &is_row_wrong)) || is_row_wrong)
         return err;
     log_note_damage(log, (struct offset_range){row.offset, row.offset + 1});
     return log_damage_save(log);

@@ -229,6 +229,24 @@ TEST(missing, index_shows_the_end_of_a_cut_segment)
     check_and_end(r);
 }
 
+/* After kill -9 a wrong position in the last index row isn't taken for a cut file. */
+TEST(missing, wrong_last_index_row_is_no_loss)
+{
+    enum { THIRD_LAST = 3 };
+    struct run *r = run_new(KILL);
+    const char *index;
+
+    r->skips_checkpoint = true;
+    r->w.config.segment_bytes = 1 << 20;
+    r->w.config.index_interval_bytes = 1;
+    step(r, fill);
+    step(r, end_process);
+    reboot(r);
+    index = path_of(r, BATCHES - 1, ".index");
+    CHECK_OK(sim_file_flip(r->sim, 1, index, sim_file_size(r->sim, 1, index) - THIRD_LAST, 1));
+    check_and_end(r);
+}
+
 /* After kill -9 a damaged last batch keeps its offsets, whichever field of its header has the wrong bit. */
 TEST(missing, damaged_last_batch_keeps_its_offsets)
 {
@@ -351,6 +369,19 @@ TEST(missing, scrub_finds_a_plausible_leader_epoch)
             sim_drop(r->sim);
             free(r);
         }
+    }
+}
+
+/* The last but one batch of a leader epoch takes the next epoch. The file shows that it is the damaged one, and not the batch after it. */
+TEST(missing, epochs_file_decides_between_two_batches)
+{
+    for (int i = EPOCH_BATCHES - 2; i + 2 < BATCHES; i += EPOCH_BATCHES) {
+        struct run *r = run_filled(STOP, false);
+
+        CHECK_OK(sim_file_flip(r->sim, 1, path_of(r, i, ".log"), r->at[i] + LAST_EPOCH_BYTE - 1,
+                               (uint8_t)((r->w.epoch[i] ^ r->w.epoch[i + 2]) >> 8)));
+        r->lost = (struct offset_range){r->w.base[i], r->w.base[i + 1]};
+        check_and_end(r);
     }
 }
 

@@ -17,7 +17,7 @@
 #include "replica_files.h"
 #include "tests/sim/scenario.h"
 
-enum { REPLICAS = 3, TRIES = 12, SECTOR = 512, SECTORS_MAX = 8, REPAIR_S = 90 };
+enum { REPLICAS = 3, REPLICAS_MAX = 5, TRIES = 12, SECTOR = 512, SECTORS_MAX = 8, REPAIR_S = 90 };
 enum { LENGTH_AT = 8, EPOCH_AT = 12, CRC_AT = 17 };
 
 /* A batch in which a bit was flipped that the CRC covers. */
@@ -47,7 +47,8 @@ struct attempt {
     struct injector *j;
     struct target *target;
     const struct model_part *state;
-    struct replica_files replicas[REPLICAS];
+    struct replica_files replicas[REPLICAS_MAX];
+    int n_replicas; /* more than REPLICAS during a reassignment, and after some that were canceled */
     const struct replica_files *victim;
     const struct stored_batch *batch; /* one of the victim's */
     const struct stored_segment *segment;
@@ -292,6 +293,8 @@ static bool damage_missing_segment(const struct attempt *a)
 
     if (is_appended_to(a) || !may_lose(a, offsets_at(a, 0, INT64_MAX)))
         return false;
+    if (a->batch->segment == 0 && a->victim->recovery_point <= a->segment->base) /* as after a power cut */
+        return false;
     if (sim_file_size(a->j->s, a->victim->node,
                       replica_segment_path(a->victim, a->batch->segment, ".timeindex")) < 0)
         return false;
@@ -344,17 +347,15 @@ static bool (*const damage_functions[])(const struct attempt *a) = {
 
 /* ---- choosing a damage ---- */
 
-/* Reads the partition's replicas. Returns false if it doesn't exist yet, is being reassigned, or its state may not have committed. */
+/* Reads the partition's replicas. Returns false if it doesn't exist yet, or its state may not have committed. */
 static bool read_replicas(struct attempt *a, const struct newest_metadata *m, struct arena *arena)
 {
-    int n = 0;
-
     a->state = newest_partition(m, a->target->name.topic, a->target->name.index);
-    if (!a->state || __builtin_popcount(a->state->replicas) != REPLICAS || a->state->from >= m->majority_end)
+    if (!a->state || a->state->from >= m->majority_end)
         return false;
     for (int node = 1; node <= a->j->nodes; node++)
         if (has_node(a->state->replicas, node))
-            a->replicas[n++] = replica_files_read(a->j->s, arena, node, &a->target->name);
+            a->replicas[a->n_replicas++] = replica_files_read(a->j->s, arena, node, &a->target->name);
     return true;
 }
 
@@ -527,7 +528,7 @@ static const char *find_flaw(const struct attempt *a, const struct replica_files
         flaw = replica_check_indexes(r);
     if (!flaw && r->dir)
         flaw = replica_check_epochs(r);
-    for (int i = 0; i < REPLICAS && !flaw; i++)
+    for (int i = 0; i < a->n_replicas && !flaw; i++)
         flaw = compare_replicas(r, &a->replicas[i]);
     return flaw;
 }
@@ -540,9 +541,9 @@ static bool is_whole(struct injector *j, struct target *t, const struct newest_m
     bool whole;
 
     arena_init(&arena, j->heap, SIZE_MAX);
-    whole = read_replicas(&a, m, &arena);
+    whole = read_replicas(&a, m, &arena) && a.n_replicas >= REPLICAS;
     SIM_CHECK(whole || !last_chance, "%s-%d doesn't have three replicas", t->name.topic, t->name.index);
-    for (int i = 0; i < REPLICAS && whole; i++) {
+    for (int i = 0; i < a.n_replicas && whole; i++) {
         const char *flaw = find_flaw(&a, &a.replicas[i]);
 
         SIM_CHECK(!flaw || !last_chance, "%s-%d on node %d isn't repaired: %s", t->name.topic, t->name.index,

@@ -156,7 +156,11 @@ static void kill_coordinator(struct world *w, int group)
 {
     int i;
 
-    (void)sim_run(w->s, NULL, NULL, 20 * NS_PER_S); /* lets the replicas catch up */
+    for (int second = 0; second < 20;
+         second++) { /* lets the replicas catch up, also on a node that was stopping */
+        start_nodes(w);
+        (void)sim_run(w->s, NULL, NULL, NS_PER_S);
+    }
     settle(w);
     i = members_coordinator(w->members, group);
     members_note_generations(w->members);

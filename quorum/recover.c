@@ -1,6 +1,14 @@
 #include "quorum/recover.h"
 #include "base/check.h"
+#include "metadata/image_check.h"
 #include "quorum/opening.h"
+
+enum {
+    BATCH_RECORDS = 100,
+    LOST_CHANGES_MIN = 100000,
+    LOST_CHANGES_MAX = 100000000,
+    PRODUCER_IDS_PER_CHANGE = 1000000
+};
 
 /* Reads every batch, as a start does. */
 static enum err inspect_metadata_log(struct quorum_files *d, struct opened *o, struct recovery *out)
@@ -25,6 +33,104 @@ static enum err inspect_metadata_log(struct quorum_files *d, struct opened *o, s
     return E_OK;
 }
 
+/* ---- rule 4: leader epochs, partition epochs and producer ids ---- */
+
+/* The records of the next batch. */
+struct appender {
+    struct quorum_files *files;
+    int32_t epoch;
+    struct bytes values;
+    size_t ends[BATCH_RECORDS];
+    int n;
+};
+
+static void append_batch(struct appender *x)
+{
+    struct quorum_files *d = x->files;
+    const struct batch_place at = {log_end(d->log), x->epoch, io_wall_ms(d->io)};
+    struct bytes batch;
+    struct arena a;
+
+    bytes_init(&batch, io_heap(d->io));
+    arena_init(&a, io_heap(d->io), SIZE_MAX);
+    batches_write_data(&at, bytes_slice(&x->values), x->ends, x->n, &a, &batch);
+    (void)!quorum_files_record_error(d, quorum_files_append(d, bytes_slice(&batch)), "raising the epochs");
+    arena_drop(&a);
+    bytes_drop(&batch);
+    x->values.len = x->n = 0;
+}
+
+static void add_record(struct appender *x, const struct meta_record *r)
+{
+    if (x->n == BATCH_RECORDS)
+        append_batch(x);
+    record_encode(r, &x->values);
+    x->ends[x->n++] = x->values.len;
+}
+
+/* More changes of one partition than the lost metadata can have had. One is added for each second of the log's age, so a second recovery
+ * from the same backup passes the first. */
+static int32_t count_lost_changes(int64_t last_append_ms, int64_t now_ms)
+{
+    int64_t age_s = last_append_ms > 0 && last_append_ms < now_ms ? (now_ms - last_append_ms) / 1000 : 0;
+
+    return age_s < LOST_CHANGES_MAX ? LOST_CHANGES_MIN + (int32_t)age_s : LOST_CHANGES_MAX;
+}
+
+static int32_t raised_epoch(int32_t epoch, int32_t by)
+{
+    return epoch < PARTITION_EPOCH_MAX - by ? epoch + by : PARTITION_EPOCH_MAX;
+}
+
+/* A transaction that is still open is aborted first. Otherwise the next leader would abort these records with it. */
+static void append_raised_numbers(struct quorum_files *d, struct image *newest, int32_t epoch)
+{
+    const struct image *image = image_settled(newest);
+    const int32_t changes = count_lost_changes(newest->append_ms, io_wall_ms(d->io));
+    const int64_t ids = (int64_t)changes * PRODUCER_IDS_PER_CHANGE;
+    struct image_records walk = image_records(image);
+    struct appender x = {.files = d, .epoch = epoch};
+    struct meta_record r = {.type = RECORD_ABORT_TRANSACTION,
+                            .abort_transaction.reason = SLICE("the quorum was recovered")};
+
+    bytes_init(&x.values, io_heap(d->io));
+    if (newest->before)
+        add_record(&x, &r);
+    while (image_records_next(&walk, &r)) {
+        if (r.type != RECORD_PARTITION)
+            continue;
+        r.partition.leader_epoch = raised_epoch(r.partition.leader_epoch, changes);
+        r.partition.partition_epoch = raised_epoch(r.partition.partition_epoch, changes);
+        add_record(&x, &r);
+    }
+    r = (struct meta_record){.type = RECORD_PRODUCER_IDS,
+                             .producer_ids = {.broker_id = -1, .broker_epoch = -1}};
+    r.producer_ids.next_producer_id =
+        image->next_producer_id < INT64_MAX - ids ? image->next_producer_id + ids : INT64_MAX;
+    add_record(&x, &r);
+    append_batch(&x);
+    bytes_drop(&x.values);
+}
+
+static enum err skip_lost_numbers(struct quorum_files *d, const struct opened *o, int32_t epoch)
+{
+    struct image *draft = o->image ? image_draft(o->image, &d->free_list) : image_new(&d->free_list);
+    char why[REFUSAL_TEXT_MAX];
+    struct arena a;
+
+    arena_init(&a, io_heap(d->io), SIZE_MAX);
+    for (int i = 0; i < o->disk.log.n && !d->err; i++, arena_reset(&a))
+        (void)!quorum_files_record_error(
+            d, image_replay_batch(draft, &d->free_list, o->disk.log.v[i].batch, &a, why), why);
+    arena_drop(&a);
+    if (!d->err)
+        append_raised_numbers(d, draft, epoch);
+    image_unref(draft, &d->free_list);
+    return quorum_files_sync(d);
+}
+
+/* ---- the new quorum ---- */
+
 static struct voters single_voter_configuration(const struct quorum_files *d)
 {
     struct voters v = {.n = 1, .kraft_version = 1};
@@ -43,21 +149,18 @@ static struct voters single_voter_configuration(const struct quorum_files *d)
     return v;
 }
 
-static enum err make_this_node_sole_voter(struct quorum_files *d, const struct quorum_state *before,
-                                          struct recovery *out)
+/* An error is in d->err. */
+static void rewrite(struct quorum_files *d, const struct opened *o, struct recovery *out)
 {
     const struct voters v = single_voter_configuration(d);
-    struct quorum_state now = *before;
+    struct quorum_state now = o->state;
 
     now.voted_id = -1;
     now.removed_index = 0;
-    now.epoch = out->epoch + RECOVER_EPOCHS;
-    if (quorum_files_write_state(d, &now) ||
-        quorum_files_record_error(d, quorum_files_append_voters(d, &v, now.epoch, io_wall_ms(d->io)),
-                                  "writing the configuration"))
-        return d->err;
-    out->epoch = now.epoch;
-    return E_OK;
+    now.epoch = out->epoch += RECOVER_EPOCHS;
+    if (!quorum_files_write_state(d, &now) && !skip_lost_numbers(d, o, now.epoch) && !out->alone)
+        (void)!quorum_files_record_error(d, quorum_files_append_voters(d, &v, now.epoch, io_wall_ms(d->io)),
+                                         "writing the configuration");
 }
 
 enum err recover(struct io *io, const struct quorum_settings *settings, int gives_up, struct recovery *out)
@@ -72,8 +175,8 @@ enum err recover(struct io *io, const struct quorum_settings *settings, int give
     err = inspect_metadata_log(&d, &o, out);
     out->reached = d.least;
     out->lacked = d.lacks;
-    if (!err && !out->alone && (gives_up & RECOVER_VOTERS || d.lacks))
-        (void)!make_this_node_sole_voter(&d, &o.state, out); /* an error is in d.err */
+    if (!err && (gives_up & RECOVER_VOTERS || d.lacks))
+        rewrite(&d, &o, out);
     opened_drop(&o, &d.free_list);
     free_list_drain(&d.free_list);
     err = quorum_files_close(&d);

@@ -3,8 +3,8 @@
  *
  *     inspect   reads every batch, as a start does; changes only what a start would repair (an incomplete last
  *               append)
- *     rewrite   writes a new weir-quorum-state with an epoch that the lost voters can't have reached; appends one batch
- *               with the new configuration: this node alone, kraft.version 1
+ *     rewrite   writes a new weir-quorum-state with an epoch that the lost voters can't have reached; appends the records
+ *               of rule 4, and one batch with the new configuration: this node alone, kraft.version 1
  *
  *  1. The configuration is written last, as one batch. If a crash prevents that, the old configuration is still
  *     in force, at most with a higher epoch, and recovery can be repeated.
@@ -13,6 +13,8 @@
  *     meet this node again: without a leader, they would believe that they were removed.
  *  3. Everything in this log counts as committed from then on. What the others had committed beyond its end is
  *     lost, and this node can't know whether there was any.
+ *  4. Logs, brokers and clients may have leader epochs, partition epochs and producer ids from the lost part. So all of these are
+ *     raised beyond what it can have reached. Broker epochs aren't: a broker whose epoch is unknown registers again.
  *
  * Loop: a DISK loop, or a thread without one. */
 #pragma once

@@ -85,8 +85,8 @@ static void print_next_steps(struct tool *t, const struct recovery *r, int32_t n
 {
     rows_printf(
         &t->rows,
-        "Recovered: node %d is the only voter now, as offset %" PRId64
-        ", epoch %d says; kraft.version is 1.\nNext:\n  1. Never start another former voter with its old "
+        "Recovered: node %d is the only voter now, in epoch %d; kraft.version is 1.\nNext:\n  1. Never start "
+        "another former voter with its old "
         "disk: two of them would continue the old metadata.\n  2. In the settings of all nodes, set "
         "controller.quorum.bootstrap.servers to this controller, and remove\n     "
         "controller.quorum.voters.\n  3. Start this node, and check the cluster: weir metadata stats, weir "
@@ -95,7 +95,7 @@ static void print_next_steps(struct tool *t, const struct recovery *r, int32_t n
         "metadata-quorum add-controller\n     --command-config server.properties\n  5. If a broker says that "
         "its copy of the metadata belongs to another history, it has changes that this node\n     lacks: "
         "delete __cluster_metadata-0 in its metadata directory, and start it again.\n",
-        node, r->end, r->epoch);
+        node, r->epoch);
 }
 
 /* ---- a log that has lost its last records ---- */

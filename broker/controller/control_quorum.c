@@ -44,6 +44,7 @@ static void on_snapshot_installed(void *arg, struct image *image)
 {
     struct control *c = arg;
 
+    publisher_note_snapshot(c->publisher, image);
     ctl_load_image(c->ctl, image);
     observers_wake(c->observers);
     control_publish_image(c);

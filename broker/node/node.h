@@ -66,6 +66,8 @@ struct serving_loops {
 struct published {
     const struct image *image;
     const struct config *config; /* this broker's settings under that image */
+    /* Counts the snapshots that may have come from restored metadata. If it has risen, what the image lacks may never have been deleted. */
+    uint32_t possible_restores;
 };
 
 struct image_slot {

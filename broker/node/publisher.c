@@ -20,6 +20,7 @@ struct publisher {
     const struct config *base;
     struct shared_config *config;
     struct image *last; /* the newest published one, with a reference */
+    uint32_t possible_restores;
     VECTOR(struct image_slot *) slots;
     int64_t woken; /* when all loops were woken last */
     struct timer wake;
@@ -190,6 +191,7 @@ static void publish_to_slot(struct publisher *p, struct image_slot *slot, struct
     c->config->refs++;
     c->pub.image = image;
     c->pub.config = publisher_config(p);
+    c->pub.possible_restores = p->possible_restores;
     stale = atomic_exchange_explicit(&slot->newest, &c->pub, memory_order_acq_rel);
     if (stale)
         copy_free(container_of(stale, struct copy, pub));
@@ -265,6 +267,25 @@ void publisher_load_config(struct publisher *p, const struct image *image)
 {
     ASSERT(!p->last);
     config_renew(p, image);
+}
+
+static void note_controller_change(void *arg, const struct image_controller *before,
+                                   const struct image_controller *after)
+{
+    *(bool *)arg |= !before || !after || !uuid_eq(before->reg.incarnation, after->reg.incarnation);
+}
+
+/* Restoring the metadata takes a restart of the controllers. Then the epoch changes, and they register again. */
+void publisher_note_snapshot(struct publisher *p, const struct image *snapshot)
+{
+    bool restarted;
+
+    if (!p->last)
+        return;
+    restarted = snapshot->epoch != p->last->epoch;
+    image_diff(p->last, snapshot,
+               &(struct image_diff){.controller = note_controller_change, .arg = &restarted});
+    p->possible_restores += restarted;
 }
 
 void publisher_publish(struct publisher *p, struct image *image)

@@ -20,6 +20,8 @@ int64_t publisher_adopted_offset(const struct publisher *p);
 void publisher_on_adopted(struct publisher *p, void (*on_adopted)(void *arg), void *arg);
 /* Computes the settings under the loaded image, before anything is published. */
 void publisher_load_config(struct publisher *p, const struct image *image);
+/* Call it before you publish a snapshot that has come from the leader. */
+void publisher_note_snapshot(struct publisher *p, const struct image *snapshot);
 /* Does nothing if the image is the last one. */
 void publisher_publish(struct publisher *p, struct image *image);
 const struct config *publisher_config(const struct publisher *p); /* in force on the control loop */

@@ -94,15 +94,15 @@ static void apply_replica_change(struct partitions *ps, const struct image_topic
         store_load_later(ps->store, topic, index);
 }
 
-/* If the replica was moved to another broker while this one was down, its directory is left to the operator, as in Kafka.
- * Unlike a deletion, a move can be undone: metadata from a backup may not know that the replica has come back since. */
-static void remove_replica(struct partitions *ps, const struct image_topic *topic, int32_t index)
+/* `why` is the error for the requests that wait. Unless `is_certain`, the directory is left to the operator. */
+static void remove_replica(struct partitions *ps, const struct image_topic *topic, int32_t index,
+                           enum err why, bool is_certain)
 {
     struct partition *p = find_loaded_partition(ps, topic, index);
 
     if (p)
-        partition_unload(ps, p, E_NOT_LEADER_OR_FOLLOWER);
-    if (ps->follow_metadata.registered)
+        partition_unload(ps, p, why);
+    if (is_certain && !ps->follow_metadata.may_be_restored)
         store_delete(ps->store, topic, index);
     else
         store_set_aside(ps->store, topic, index);
@@ -111,17 +111,12 @@ static void remove_replica(struct partitions *ps, const struct image_topic *topi
 static void delete_if_gone(void *arg, const struct image_topic *topic, const struct image_partition *before,
                            const struct image_partition *after)
 {
-    struct partitions *ps = arg;
-    struct partition *p;
-
-    if (after)
-        return;
-    p = find_loaded_partition(ps, topic, partition_index(before));
-    if (p)
-        partition_unload(ps, p, E_UNKNOWN_TOPIC_OR_PARTITION);
-    store_delete(ps->store, topic, partition_index(before));
+    if (!after)
+        remove_replica(arg, topic, partition_index(before), E_UNKNOWN_TOPIC_OR_PARTITION, true);
 }
 
+/* A replica that was moved to another broker while this one was down is only set aside, as in Kafka. Unlike a deletion, a move can be
+ * undone: metadata from a backup may not know that the replica has come back since. */
 static void on_partition_changed(void *arg, const struct image_topic *topic,
                                  const struct image_partition *before, const struct image_partition *after)
 {
@@ -132,7 +127,8 @@ static void on_partition_changed(void *arg, const struct image_topic *topic,
     if (ids_has(partition_replicas(after), ps->owner->node->id))
         apply_replica_change(ps, topic, after, !before);
     else
-        remove_replica(ps, topic, partition_index(after));
+        remove_replica(ps, topic, partition_index(after), E_NOT_LEADER_OR_FOLLOWER,
+                       ps->follow_metadata.registered);
 }
 
 /* A broker was fenced or unfenced, or has registered again: it may be a follower of partitions that are led here. */
@@ -209,6 +205,7 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
 {
     struct image_diff ops = {.broker = on_broker_changed, .partition = on_partition_changed, .arg = ps};
 
+    ps->follow_metadata.may_be_restored = old && old->possible_restores != now->possible_restores;
     if (!old || old->config != now->config)
         apply_new_defaults(ps);
     /* A topic may have been deleted and created again: its old partitions must leave the store first. */

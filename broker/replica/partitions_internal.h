@@ -66,6 +66,7 @@ struct loop_follow_metadata {
     /* ---- follow_metadata.c's own ---- */
     bool has_image;
     bool registered;
+    bool may_be_restored; /* the newest image may have come from a backup */
 };
 
 struct partition {

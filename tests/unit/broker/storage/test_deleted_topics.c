@@ -48,15 +48,20 @@ static void count_segment(void *arg, const char *path, bool is_dir, int64_t size
     *(int *)arg += strstr(path, "/t-0") && strstr(path, ".log") && size > 0;
 }
 
-/* Starts the node DOWN, and returns how many segments of t with records it keeps, in directories of any kind. */
-static int segments_after_start(struct three_nodes *w)
+/* Returns how many segments of t with records the node DOWN keeps, in directories of any kind. */
+static int count_segments(struct three_nodes *w)
 {
     int n = 0;
 
-    start_node(w, DOWN);
-    three_nodes_run(w, 2000);
     sim_files(w->sim, DOWN + 1, "/data/0", count_segment, &n);
     return n;
+}
+
+static int segments_after_start(struct three_nodes *w)
+{
+    start_node(w, DOWN);
+    three_nodes_run(w, 2000);
+    return count_segments(w);
 }
 
 static const struct {
@@ -114,6 +119,14 @@ TEST_EACH(deleted_topics, directory_with_a_damaged_id_is_kept, damaged_ids)
     three_nodes_drop(&w);
 }
 
+static void delete_topic_and_pass_the_log(struct three_nodes *w)
+{
+    delete_topic(w);
+    three_nodes_topic(w, 1, 2, "min.insync.replicas", "1");
+    for (int i = 0; i < TRAILING + 200; i++)
+        three_nodes_set(w, "retention.bytes", i % 2 ? "1000000" : "2000000");
+}
+
 /* The directory is also deleted if the leader has dropped that part of its log, and sends a snapshot. */
 TEST(deleted_topics, directory_is_deleted_after_a_snapshot)
 {
@@ -121,10 +134,7 @@ TEST(deleted_topics, directory_is_deleted_after_a_snapshot)
 
     three_nodes_init_with(&w, 4, sets, 1);
     create_topic_and_kill(&w);
-    delete_topic(&w);
-    three_nodes_topic(&w, 1, 2, "min.insync.replicas", "1");
-    for (int i = 0; i < TRAILING + 200; i++)
-        three_nodes_set(&w, "retention.bytes", i % 2 ? "1000000" : "2000000");
+    delete_topic_and_pass_the_log(&w);
     CHECK_EQ(segments_after_start(&w), 0);
     CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_quorum_installed), 1);
     three_nodes_drop(&w);
@@ -169,34 +179,92 @@ static void start_the_others(struct three_nodes *w)
     three_nodes_run(w, 1000);
 }
 
+enum { BACKUPS = 6 /* the first of two machines that only keep copies of disks */ };
+
+static void start_and_back_up(struct three_nodes *w)
+{
+    three_nodes_init_with(w, 4, sets, 1);
+    three_nodes_run(w, 2000);
+    for (int i = 0; i < DOWN; i++) {
+        sim_node(w->sim, BACKUPS + i);
+        sim_crash(w->sim, BACKUPS + i, SIM_PROCESS);
+        copy_disk(w->sim, i + 1, BACKUPS + i);
+    }
+}
+
+/* The other two nodes go back to the backup, and go on until their snapshot has passed the log of the node DOWN. */
+static void restore_the_others(struct three_nodes *w)
+{
+    for (int i = 0; i < DOWN; i++) {
+        weir_node_crash(w->v[i], SIM_PROCESS);
+        copy_disk(w->sim, BACKUPS + i, i + 1);
+    }
+    start_the_others(w);
+    for (int i = 0; i < 60; i++) {
+        three_nodes_create_begin(w, 0);
+        three_nodes_wait_created(w, 0, 30000);
+    }
+    for (int i = 0; i < DOWN; i++) /* then they keep no entries before their snapshots */
+        weir_node_crash(w->v[i], SIM_PROCESS);
+    start_the_others(w);
+}
+
 /* While a node is down, the controllers go back to a backup that is older than a topic. Their snapshot later passes the node's log, and
  * lacks the topic as if it had been deleted. The node keeps what may be the last copy of its records. */
 TEST(deleted_topics, directory_is_kept_if_the_metadata_was_restored)
 {
-    enum { BACKUPS = 6 /* the first of two machines that only keep copies of disks */ };
+    struct three_nodes w;
+
+    start_and_back_up(&w);
+    create_topic_and_kill(&w);
+    restore_the_others(&w);
+    CHECK_EQ(segments_after_start(&w), 1);
+    CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_quorum_installed), 1);
+    three_nodes_drop(&w);
+}
+
+/* ---- a node that keeps running ---- */
+
+static void create_topic_and_cut_off(struct three_nodes *w)
+{
+    create_topic_and_kill(w);
+    start_node(w, DOWN);
+    three_nodes_run(w, 2000);
+    for (int i = 0; i < DOWN; i++) {
+        sim_partition(w->sim, i + 1, DOWN + 1, true);
+        sim_partition(w->sim, DOWN + 1, i + 1, true);
+    }
+    three_nodes_run(w, 5000);
+}
+
+static int segments_after_snapshot(struct three_nodes *w)
+{
+    sim_heal(w->sim);
+    three_nodes_run(w, 90000); /* more than file.delete.delay.ms */
+    CHECK_EQ(three_nodes_log_count(w, DOWN, TR_quorum_installed), 1);
+    return count_segments(w);
+}
+
+/* A node that is cut off during the restore keeps the records too. */
+TEST(deleted_topics, running_node_keeps_what_a_restored_snapshot_lacks)
+{
+    struct three_nodes w;
+
+    start_and_back_up(&w);
+    create_topic_and_cut_off(&w);
+    restore_the_others(&w);
+    CHECK_EQ(segments_after_snapshot(&w), 1);
+    three_nodes_drop(&w);
+}
+
+/* If the snapshot is from the leader that it has followed before, the topic was certainly deleted. */
+TEST(deleted_topics, running_node_deletes_what_a_snapshot_of_its_leader_lacks)
+{
     struct three_nodes w;
 
     three_nodes_init_with(&w, 4, sets, 1);
-    three_nodes_run(&w, 2000);
-    for (int i = 0; i < DOWN; i++) {
-        sim_node(w.sim, BACKUPS + i);
-        sim_crash(w.sim, BACKUPS + i, SIM_PROCESS);
-        copy_disk(w.sim, i + 1, BACKUPS + i);
-    }
-    create_topic_and_kill(&w);
-    for (int i = 0; i < DOWN; i++) {
-        weir_node_crash(w.v[i], SIM_PROCESS);
-        copy_disk(w.sim, BACKUPS + i, i + 1);
-    }
-    start_the_others(&w);
-    for (int i = 0; i < 60; i++) {
-        three_nodes_create_begin(&w, 0);
-        three_nodes_wait_created(&w, 0, 30000);
-    }
-    for (int i = 0; i < DOWN; i++) /* then they keep no entries before their snapshots */
-        weir_node_crash(w.v[i], SIM_PROCESS);
-    start_the_others(&w);
-    CHECK_EQ(segments_after_start(&w), 1);
-    CHECK_EQ(three_nodes_log_count(&w, DOWN, TR_quorum_installed), 1);
+    create_topic_and_cut_off(&w);
+    delete_topic_and_pass_the_log(&w);
+    CHECK_EQ(segments_after_snapshot(&w), 0);
     three_nodes_drop(&w);
 }

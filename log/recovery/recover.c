@@ -1,7 +1,7 @@
 /* Opens a log from its files. How the last process ended decides what is scanned:
  *
  *     clean stop    nothing. The end of the log is found from the last index row on. It is never before the
- *                   recovery point, which a clean stop sets to the end
+ *                   recovery point
  *     same boot     the process died, but the page cache outlived it: all from the last index row or from the
  *                   recovery point on, whichever is earlier
  *     power cut     all from the recovery point on. What lies before it, indexes included, was synced

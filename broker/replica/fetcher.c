@@ -169,7 +169,7 @@ static void back_off(struct partitions *ps, struct partition *p, enum err err)
     int64_t ms =
         backoff_ms(f->failures, BACKOFF_FIRST_MS, config_int(ps->owner->config, C_replica_fetch_backoff_ms));
 
-    if (!is_stale_metadata_error(err))
+    if (!is_stale_metadata_error(err) && err != E_FULL) /* a full directory is logged once, by itself */
         TRACE(ps->io, follower_failed, log_name(p->log), p->rep.leader, err_text(err));
     leave_stream(p);
     f->failures += f->failures < INT8_MAX;

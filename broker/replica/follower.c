@@ -41,7 +41,7 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
 }
 
 /* A damaged leader epoch may be above the current one. The leader refuses a fetch that names it, so that batch is fetched again. Damage
- * changes one batch. If several have such an epoch, the metadata was restored from a backup, and they must stay. */
+ * changes one batch. If several have such an epoch, the metadata has gone back, and they must stay. */
 static bool plan_truncation_of_future_epoch(struct partitions *ps, struct partition *p,
                                             struct follower_work *work)
 {
@@ -77,6 +77,7 @@ static enum err plan_restart(struct partitions *ps, struct partition *p, int64_t
 static struct follower_work plan_work_before_append(struct partitions *ps, const struct partition *p,
                                                     struct slice records)
 {
+    const int64_t end = log_end(p->log), damaged = ranges_next(log_damage(p->log), end - 1).first;
     struct batch_view first;
     int64_t base;
 
@@ -84,10 +85,10 @@ static struct follower_work plan_work_before_append(struct partitions *ps, const
         return (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
     if (log_starts_inside_batch(p->log, records, &base))
         return (struct follower_work){.kind = WORK_RESTART, .offset = base, .precedes_append = true};
-    /* The end of a damaged last batch was a guess. */
-    if (ranges_contain(log_damage(p->log), log_end(p->log) - 1) && !batch_head(records, &first) &&
-        first.base_offset < log_end(p->log))
-        return (struct follower_work){.kind = WORK_TRUNCATE, .offset = first.base_offset};
+    /* The end of a damaged last batch was a guess. The leader's batch is unchecked and may begin before our start, so only damage goes. */
+    if (damaged < end && !batch_head(records, &first) && first.base_offset < end)
+        return (struct follower_work){.kind = WORK_TRUNCATE,
+                                      .offset = first.base_offset > damaged ? first.base_offset : damaged};
     return (struct follower_work){.kind = WORK_NONE};
 }
 

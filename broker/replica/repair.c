@@ -572,6 +572,19 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
         report(p->damaged, REPLICA_BLOCKS_FOLLOWER);
 }
 
+/* After a crash, a log doesn't know how far its lost end has reached, nor which leader epochs began there. A restarted broker is in no ISR,
+ * so such a log leads only if it was elected from the ELR. */
+bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end)
+{
+    const struct replica *f = replication_follower(&p->rep, follower);
+
+    if (!ranges_contain(log_damage(p->log), end - 1) || !f || f->in_isr ||
+        !has_all_committed(ps, p, follower))
+        return false;
+    partition_blocks_follower(ps, p, log_end(p->log));
+    return true;
+}
+
 enum repair_state partition_repair_state(const struct partition *p)
 {
     if (!is_damaged(p))

@@ -43,6 +43,10 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
                                    int64_t end);
 
+/* Call it before a follower is told to truncate at `end`. True if it must wait instead, because it may have acknowledged records that this
+ * leader has lost: the offsets before `end` are damaged, and the follower is in the ELR. The controller is then asked to elect it. */
+bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end);
+
 /* ---- for a replica that is the source ---- */
 
 /* True for the leader, and for a follower whose log the leader has found to be a part of its own. */

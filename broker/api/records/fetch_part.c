@@ -100,8 +100,12 @@ static enum err find_divergence(const struct fetch_read *read)
         return E_OFFSET_OUT_OF_RANGE;
     if (partition_may_have_lost_epoch(read->owner->partitions, p, read->reader->replica, end.end))
         end.epoch = part->last_fetched_epoch;
-    if (end.epoch < part->last_fetched_epoch || end.end < part->offset)
-        part->diverging = end;
+    if (end.epoch >= part->last_fetched_epoch && end.end >= part->offset)
+        return E_OK;
+    if (read->reader->is_broker && partition_yields_to_follower(read->owner->partitions, read->partition,
+                                                                read->reader->replica, end.end))
+        return E_KAFKA_STORAGE_ERROR;
+    part->diverging = end;
     return E_OK;
 }
 

@@ -117,6 +117,43 @@ TEST(replica_repair, a_bad_sector_is_repaired)
     three_nodes_drop(&c.nodes);
 }
 
+static void crash_all(struct cluster *c)
+{
+    for (int i = 0; i < N; i++)
+        weir_node_crash(c->nodes.v[i], SIM_PROCESS);
+}
+
+static void start_and_run(struct cluster *c, int i)
+{
+    weir_node_start(c->nodes.v[i]);
+    three_nodes_run(&c->nodes, 15000);
+}
+
+/* All nodes are killed, and the first eligible replica to return has lost more of its end than its checkpoint shows. The other one must not
+ * truncate: it takes over. */
+TEST(replica_repair, a_leader_with_a_damaged_end_yields_to_an_eligible_follower)
+{
+    struct cluster c;
+    int64_t size;
+
+    cluster_init(&c, 1, 2);
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    three_nodes_set(&c.nodes, "retention.ms", "-1");
+    three_nodes_run(&c.nodes, 65000); /* a checkpoint */
+    three_nodes_produce(&c.nodes, 0, c.topic, 0, 1);
+    three_nodes_run(&c.nodes, 1000);
+    size = three_nodes_replica_size(&c.nodes, 1, 0);
+    crash_all(&c);
+    CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES));
+    weir_node_start(c.nodes.v[2]);
+    start_and_run(&c, 0);
+    start_and_run(&c, 1);
+    CHECK_EQ(three_nodes_replica_size(&c.nodes, 1, 0), size);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 0);
+    CHECK(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired) > 0);
+    three_nodes_drop(&c.nodes);
+}
+
 /* Returns the error of a consumer's fetch from node 0. */
 static enum err fetch_error(struct cluster *c, int64_t offset)
 {

@@ -533,16 +533,30 @@ static const char *find_flaw(const struct attempt *a, const struct replica_files
     return flaw;
 }
 
+/* Finds the replicas by their directories, because a long run may have deleted the start of the metadata logs. A partition without
+ * records may lack some. */
+static void find_replicas(struct attempt *a, struct arena *arena)
+{
+    struct replica_files absent = {0};
+
+    for (int node = 1; node <= a->j->nodes; node++) {
+        struct replica_files r = replica_files_read(a->j->s, arena, node, &a->target->name);
+
+        *(r.dir ? &a->replicas[a->n_replicas++] : &absent) = r;
+    }
+    while (a->n_replicas < REPLICAS)
+        a->replicas[a->n_replicas++] = absent;
+}
+
 /* Returns true if all replicas are whole. If they aren't and `last_chance` is set, it fails. */
-static bool is_whole(struct injector *j, struct target *t, const struct newest_metadata *m, bool last_chance)
+static bool is_whole(struct injector *j, struct target *t, bool last_chance)
 {
     struct attempt a = {.j = j, .target = t};
     struct arena arena;
-    bool whole;
+    bool whole = true;
 
     arena_init(&arena, j->heap, SIZE_MAX);
-    whole = read_replicas(&a, m, &arena) && a.n_replicas >= REPLICAS;
-    SIM_CHECK(whole || !last_chance, "%s-%d doesn't have three replicas", t->name.topic, t->name.index);
+    find_replicas(&a, &arena);
     for (int i = 0; i < a.n_replicas && whole; i++) {
         const char *flaw = find_flaw(&a, &a.replicas[i]);
 
@@ -557,19 +571,15 @@ static bool is_whole(struct injector *j, struct target *t, const struct newest_m
 void injector_await_repair(struct injector *j, void (*start_nodes)(void *arg), void *arg)
 {
     int64_t deadline = sim_now(j->s) + REPAIR_S * NS_PER_S;
-    struct newest_metadata m = newest_metadata_read(j->s);
 
     for (struct target *t = j->targets.v; t < j->targets.v + j->targets.n; t++) {
-        while (!is_whole(j, t, &m, sim_now(j->s) > deadline)) {
+        while (!is_whole(j, t, sim_now(j->s) > deadline)) {
             start_nodes(arg);
             (void)sim_run(j->s, NULL, NULL, 2 * NS_PER_S);
-            newest_metadata_drop(&m);
-            m = newest_metadata_read(j->s);
         }
         if (t->damaged_until == INT64_MAX)
             t->damaged_until = sim_now(j->s);
     }
-    newest_metadata_drop(&m);
 }
 
 /* ---- for clients ---- */

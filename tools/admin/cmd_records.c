@@ -21,12 +21,21 @@ static struct client_call *queue_delete_records(struct tool *t, const struct nam
     struct DeleteRecordsRequest *in = session_request(t, API_DeleteRecords);
 
     in->timeout_ms = TIMEOUT_MS;
-    PROTO_ARRAY_NEW(&t->arena, DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(session_arena(t), DeleteRecordsRequest_DeleteRecordsTopic, in->topics, 1);
     in->topics.v[0].name = p->topic;
-    PROTO_ARRAY_NEW(&t->arena, DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions, 1);
+    PROTO_ARRAY_NEW(session_arena(t), DeleteRecordsRequest_DeleteRecordsPartition, in->topics.v[0].partitions,
+                    1);
     in->topics.v[0].partitions.v[0].partition_index = p->partition;
     in->topics.v[0].partitions.v[0].offset = p->offset;
     return session_queue_call(t, client_leader(p->topic, p->partition), API_DeleteRecords, in);
+}
+
+static bool retry_if_leader_moved(struct tool *t, const struct client_call *call)
+{
+    const struct DeleteRecordsResponse *out = call->out;
+
+    return !call->err && out->topics.n == 1 && out->topics.v[0].partitions.n == 1 &&
+           session_retry_if_leader_moved(t, out->topics.v[0].partitions.v[0].error_code);
 }
 
 /* Returns NULL and the first remaining offset, or why no records were deleted. */
@@ -46,13 +55,15 @@ static const char *deletion_result(struct tool *t, const struct client_call *cal
 
 static void records_delete(struct tool *t, const struct named_partitions *partitions)
 {
-    struct client_call **calls = arena_alloc(&t->arena, ((size_t)partitions->n + 1) * sizeof(*calls));
+    struct client_call **calls = arena_alloc(session_arena(t), ((size_t)partitions->n + 1) * sizeof(*calls));
     struct rows *r = &t->rows;
 
-    rows_printf(r, "Executing records delete operation\n");
     for (int i = 0; i < partitions->n; i++)
         calls[i] = queue_delete_records(t, &partitions->v[i]);
     session_wait(t);
+    for (int i = 0; i < partitions->n; i++)
+        if (retry_if_leader_moved(t, calls[i]))
+            return;
     rows_printf(r, "Records delete operation completed:\n");
     rows_begin(r, NULL, NULL);
     for (int i = 0; i < partitions->n; i++) {
@@ -80,9 +91,13 @@ void cmd_delete_records(struct tool *t)
 
     if (!path)
         tool_usage(t, "--offset-json-file FILE is missing; it says which records to delete");
-    else if (partitions_file_read(t, path, true, &partitions) &&
-             screen_confirm(t, "Records of %d partition%s will be deleted.", partitions.n,
-                            partitions.n == 1 ? "" : "s") &&
-             session_begin(t))
+    if (t->ended || !partitions_file_read(t, path, true, &partitions) ||
+        !screen_confirm(t, "Records of %d partition%s will be deleted.", partitions.n,
+                        partitions.n == 1 ? "" : "s") ||
+        !session_begin(t))
+        return;
+    rows_printf(&t->rows, "Executing records delete operation\n");
+    do
         records_delete(t, &partitions);
+    while (session_should_repeat(t));
 }

@@ -311,6 +311,11 @@ bool session_schedule_retry(struct tool *t)
     return true;
 }
 
+bool session_retry_if_leader_moved(struct tool *t, int16_t code)
+{
+    return code == err_wire(E_NOT_LEADER_OR_FOLLOWER) && session_schedule_retry(t);
+}
+
 bool session_should_repeat(struct tool *t)
 {
     if (!t->session->retry) {

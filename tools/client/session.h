@@ -51,6 +51,8 @@ void session_call(struct tool *t, struct client_call *call);
  * report the error. session_should_repeat() returns true after session_schedule_retry(), when it has restarted the session. */
 bool session_schedule_retry(struct tool *t);
 bool session_should_repeat(struct tool *t);
+/* Calls session_schedule_retry() if the error says that another broker leads the partition now, and returns its result. */
+bool session_retry_if_leader_moved(struct tool *t, int16_t code);
 /* Prints t->out, waits, and starts afresh: with new connections, no requests or responses, and no error. */
 void session_restart(struct tool *t, int ms);
 

@@ -251,6 +251,8 @@ static const producers *producers_response(struct tool *t, const struct client_c
     if (!out || !tool_response_check(t, call, out->topics.n == 1 && out->topics.v[0].partitions.n == 1))
         return NULL;
     const producers *p = &out->topics.v[0].partitions.v[0];
+    if (!flag_given(&t->flags, "broker-id") && session_retry_if_leader_moved(t, p->error_code))
+        return NULL;
     if (p->error_code) {
         tool_fail(t, "the producers of %.*s-%d can't be described: %s", (int)of.topic.len, of.topic.p,
                   of.partition, tool_error_text(t, p->error_code, p->error_message));
@@ -353,7 +355,7 @@ static void abort_transaction(struct tool *t)
             for (int j = 0; j < out->markers.v[i].topics.v[k].partitions.n; j++) {
                 int16_t code = out->markers.v[i].topics.v[k].partitions.v[j].error_code;
 
-                if (code)
+                if (code && !session_retry_if_leader_moved(t, code))
                     tool_fail(t, "the transaction can't be aborted: %s",
                               tool_error_text(t, code, SLICE_NULL));
             }

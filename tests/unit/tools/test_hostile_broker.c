@@ -234,6 +234,43 @@ TEST(hostile_broker, endless_pagination_is_an_error)
     CHECK(broker.responses < 10);
 }
 
+static int refusals_left;
+
+static void refuse_as_former_leader(int16_t key, void *response, struct arena *a)
+{
+    struct DeleteRecordsResponse *deleted = response;
+    struct DescribeProducersResponse *described = response;
+    int16_t code = refusals_left > 0 ? err_wire(E_NOT_LEADER_OR_FOLLOWER) : 0;
+
+    if (key == API_DeleteRecords) {
+        deleted->topics.n = deleted->topics.v[0].partitions.n = 1;
+        deleted->topics.v[0].partitions.v[0].error_code = code;
+        refusals_left--;
+    } else if (key == API_DescribeProducers) {
+        described->topics.n = described->topics.v[0].partitions.n = 1;
+        described->topics.v[0].partitions.v[0].error_code = code;
+        refusals_left--;
+    }
+}
+
+static const struct {
+    const char *line;
+} ASK_LEADERS[] = {
+    {"delete-records --offset-json-file /offsets" BROKER},
+    {"transactions describe-producers --topic t --partition 0" BROKER},
+};
+
+/* A command asks again if the partition's leader has just changed, as Kafka's tools do. */
+TEST_EACH(hostile_broker, a_moved_leader_is_asked_again, ASK_LEADERS)
+{
+    struct hostile_broker broker = {.edit = refuse_as_former_leader};
+    struct run run = {0};
+
+    refusals_left = 2;
+    CHECK_EQ(run_command(&run, &broker, row->line), EXIT_OK);
+    CHECK_EQ(refusals_left, -1);
+}
+
 static void without_scrub(int16_t key, void *response, struct arena *a)
 {
     struct ApiVersionsResponse *out = response;

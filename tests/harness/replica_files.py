@@ -78,8 +78,9 @@ def read_replica(directory, start=0):
     return [batch for batch in batches if batch.end > start]
 
 
-def check_indexes(path, batches):
-    """Each row of a segment's indexes must name one of its batches. Rows may be missing: that only makes a search longer."""
+def check_indexes(path, batches, start):
+    """Each row of a segment's indexes must name one of its batches. Rows may be missing: that only makes a search longer. The scrubber
+    begins at the log's start, so the rows of deleted records may be wrong. A reader checks a row before it uses it."""
     def rows_of(suffix, layout):
         data, size = path.with_suffix(suffix).read_bytes(), struct.calcsize(layout)
         return list(struct.iter_unpack(layout, data[:len(data) // size * size]))
@@ -89,8 +90,11 @@ def check_indexes(path, batches):
         newest = max(newest, *struct.unpack_from(">q", batch.data, 35))
         places.add((batch.end - 1 - base, batch.at))
         times.update((newest, offset - base) for offset in range(batch.first, batch.end))
-    for suffix, layout, allowed in (".index", ">ii", places), (".timeindex", ">qi", times):
-        if path.with_suffix(suffix).exists() and (wrong := set(rows_of(suffix, layout)) - allowed):
+    for suffix, layout, offset_at, allowed in (".index", ">ii", 0, places), (".timeindex", ">qi", 1, times):
+        rows = rows_of(suffix, layout) if path.with_suffix(suffix).exists() else []
+        if base < start:
+            rows = itertools.dropwhile(lambda row: row not in allowed or base + row[offset_at] < start, rows)
+        if wrong := set(rows) - allowed:
             raise NotWhole(f"{path.with_suffix(suffix)} has the wrong rows {sorted(wrong)[:5]}")
 
 
@@ -110,7 +114,7 @@ def check_indexes_and_epochs(directory, offsets):
     batches = read_replica(directory)
     try:
         for path, of_segment in itertools.groupby(batches, lambda batch: batch.path):
-            check_indexes(path, of_segment)
+            check_indexes(path, of_segment, offsets.start)
         if saved := [batch for batch in batches if batch.end - 1 in offsets]:
             check_epochs(directory / EPOCHS_FILE, saved)
     except FileNotFoundError as e:

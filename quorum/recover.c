@@ -28,8 +28,6 @@ static enum err inspect_metadata_log(struct quorum_files *d, struct opened *o, s
         return quorum_files_record_error(d, E_UNKNOWN_LEADER_EPOCH, "choosing a new epoch");
     out->votes = voters_index_by_directory(&d->voters, d->settings->node_id, &d->settings->directory_id) >= 0;
     out->alone = out->votes && voters_count_voting(&d->voters) == 1 && d->voters.n == 1;
-    if (out->alone && !d->lacks)
-        return quorum_files_record_error(d, E_INVALID_REQUEST, "looking for other voters");
     return E_OK;
 }
 
@@ -112,7 +110,7 @@ static void append_raised_numbers(struct quorum_files *d, struct image *newest, 
     bytes_drop(&x.values);
 }
 
-static enum err skip_lost_numbers(struct quorum_files *d, const struct opened *o, int32_t epoch)
+static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, int32_t epoch)
 {
     struct image *draft = o->image ? image_draft(o->image, &d->free_list) : image_new(&d->free_list);
     char why[REFUSAL_TEXT_MAX];
@@ -126,7 +124,7 @@ static enum err skip_lost_numbers(struct quorum_files *d, const struct opened *o
     if (!d->err)
         append_raised_numbers(d, draft, epoch);
     image_unref(draft, &d->free_list);
-    return quorum_files_sync(d);
+    (void)!quorum_files_sync(d);
 }
 
 /* ---- the new quorum ---- */
@@ -158,9 +156,11 @@ static void rewrite(struct quorum_files *d, const struct opened *o, struct recov
     now.voted_id = -1;
     now.removed_index = 0;
     now.epoch = out->epoch += RECOVER_EPOCHS;
-    if (!quorum_files_write_state(d, &now) && !skip_lost_numbers(d, o, now.epoch) && !out->alone)
+    if (!quorum_files_write_state(d, &now) && !out->alone)
         (void)!quorum_files_record_error(d, quorum_files_append_voters(d, &v, now.epoch, io_wall_ms(d->io)),
                                          "writing the configuration");
+    if (!d->err)
+        skip_lost_numbers(d, o, now.epoch);
 }
 
 enum err recover(struct io *io, const struct quorum_settings *settings, int gives_up, struct recovery *out)
@@ -175,7 +175,9 @@ enum err recover(struct io *io, const struct quorum_settings *settings, int give
     err = inspect_metadata_log(&d, &o, out);
     out->reached = d.least;
     out->lacked = d.lacks;
-    if (!err && (gives_up & RECOVER_VOTERS || d.lacks))
+    if (!err && out->alone && !gives_up)
+        (void)!quorum_files_record_error(&d, E_INVALID_REQUEST, "looking for other voters");
+    else if (!err && (gives_up & RECOVER_VOTERS || d.lacks || out->alone))
         rewrite(&d, &o, out);
     opened_drop(&o, &d.free_list);
     free_list_drain(&d.free_list);

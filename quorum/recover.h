@@ -3,11 +3,11 @@
  *
  *     inspect   reads every batch, as a start does; changes only what a start would repair (an incomplete last
  *               append)
- *     rewrite   writes a new weir-quorum-state with an epoch that the lost voters can't have reached; appends the records
- *               of rule 4, and one batch with the new configuration: this node alone, kraft.version 1
+ *     rewrite   writes a new weir-quorum-state with an epoch that the lost voters can't have reached; appends one batch
+ *               with the new configuration (this node alone, kraft.version 1), and then the records of rule 4
  *
- *  1. The configuration is written last, as one batch. If a crash prevents that, the old configuration is still
- *     in force, at most with a higher epoch, and recovery can be repeated.
+ *  1. The configuration is the first thing appended, as one batch. If a crash prevents that, the old configuration and
+ *     the old log are still in force, at most with a higher epoch. Recovery can always be repeated.
  *  2. This directory gets a new server id. Old voters send their messages to the old id, and these are dropped.
  *     So an old voter that comes back can't vote here or truncate this log. But old voters that work must not
  *     meet this node again: without a leader, they would believe that they were removed.
@@ -45,7 +45,7 @@ struct recovery {
 
 /* settings: dir, node_id, directory_id and those of the log. gives_up: flags from above; 0: only inspect.
  * E_OFFSET_OUT_OF_RANGE    the end of the log is missing, and RECOVER_END isn't set
- * E_INVALID_REQUEST        this node is already the only voter
+ * E_INVALID_REQUEST        this node is already the only voter, and no flag is set
  * E_UNKNOWN_LEADER_EPOCH   out->epoch is above RECOVER_EPOCH_MAX
  * E_NOENT                  there is no log
  * else                     a file is damaged; the log has a line with its name and the position */

@@ -197,7 +197,8 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
         return;
     }
     if (err == E_INVALID_REQUEST)
-        tool_fail(t, "node %d is already the only voter: there is nothing to recover", meta->node_id);
+        tool_fail(t, "node %d is already the only voter. If its metadata is from a backup, add --" CONFIRM,
+                  meta->node_id);
     else if (err == E_UNKNOWN_LEADER_EPOCH)
         tool_fail(t,
                   "%s: the epoch is already %d; a quorum can be recovered only up to epoch %d, because "
@@ -210,12 +211,12 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
                   err_text(err), settings.dir);
     if (err)
         return;
-    write |= r.lacked;
+    write |= r.lacked || r.alone;
     print_result(t, &r, write);
     if (r.alone) {
         rows_printf(
             &t->rows,
-            "Recovered: the metadata continues at offset %" PRId64
+            "Recovered: the metadata continues from offset %" PRId64
             ". Start this node, and check the cluster: weir metadata stats, weir topics --describe.\nIf a "
             "broker says that its copy of the metadata belongs to another history, it has changes that this "
             "node lacks: delete\n__cluster_metadata-0 in its metadata directory, and start it again.\n",

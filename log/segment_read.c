@@ -419,7 +419,7 @@ enum err segment_scan_timestamps(struct segment *s)
     struct segment_walk w;
     enum err err = segment_walk_open(&w, s, FIND_AHEAD);
 
-    return err ? err : walk_timestamps(&w, (struct time_row){.timestamp = -1}, INT64_MAX);
+    return err ? err : walk_timestamps(&w, (struct time_row){.timestamp = -1}, s->size);
 }
 
 enum err segment_load_timestamps(struct segment *s)

@@ -127,10 +127,9 @@ enum err log_task_run(struct log_task *task, int64_t now_ms)
 
 /* ---- common work ---- */
 
-/* The walk goes past the last batch, and so finds a missing end. The batches before it would make the segment look too old. */
 static enum err load_timestamps(struct segment *s)
 {
-    enum err err = s->max_timestamp == INT64_MIN ? segment_load_timestamps_below(s, INT64_MAX) : E_OK;
+    enum err err = s->max_timestamp == INT64_MIN ? segment_load_timestamps_below(s, s->size) : E_OK;
 
     if (err == E_MALFORMED) /* an index is wrong */
         err = segment_scan_timestamps(s);

@@ -175,15 +175,7 @@ static enum err accept_foreign_gap(struct log *log, uint32_t i, const struct log
     return err ? err : log_names_sync(log);
 }
 
-static bool is_checked_at_load(const struct log *log, uint32_t i, const struct log_listing *listing)
-{
-    const struct segment *s = log->segments[i];
-
-    return log->segments_n - i <= MISSING_SEGMENTS_CHECKED || s->size == 0 ||
-           ranges_next(&listing->lost_bases, s->base).first < log_segment_end(log, i);
-}
-
-/* A check reads the last page of the index and the batch headers after its last row. It also rebuilds an index that is far too sparse. */
+/* This reads the last page of each index and the batch headers after its last row. It also rebuilds an index that is far too sparse. */
 enum err log_check_segment_ends(struct log *log, const struct log_listing *listing)
 {
     for (uint32_t i = 0; i < log->segments_n; i++) {
@@ -192,7 +184,7 @@ enum err log_check_segment_ends(struct log *log, const struct log_listing *listi
         int64_t at;
         enum err err = log->opening->foreign ? accept_foreign_gap(log, i, listing) : E_OK;
 
-        if (!err && is_checked_at_load(log, i, listing))
+        if (!err)
             err = segment_find(s, INT64_MAX, &at, &head);
         if (err && err != E_EOF && !err_damaged(err))
             return err;

@@ -9,16 +9,11 @@
  *
  * A log may lose more at its end than these show. Nothing on the disk tells of the records after the recovery point and the last index row.
  *
- * Looking at the end of a segment costs two reads from the disk. So a load does it only for the newest segments, and where the directory's
- * listing shows a loss. In older ones the first reader finds it, or retention, or the scrubber, like any other damage.
- *
  * Lost offsets always lie within a segment, so an empty one takes the place of the first.
  *
  * Loop: the log's. These calls wait for the disk. */
 #pragma once
 #include "log/log.h"
-
-enum { MISSING_SEGMENTS_CHECKED = 16 };
 
 /* What the names in a partition's directory tell, apart from its segments. */
 struct log_listing {
@@ -37,5 +32,5 @@ void log_listing_drop(struct log *log, struct log_listing *listing);
 /* ---- missing.c, in the order of their calls ---- */
 /* Before the scan: sets *end to the offset that the log is known to have reached, and replaces a missing first segment. */
 enum err log_find_missing_files(struct log *log, const struct log_listing *listing, int64_t *end);
-/* When the log's start and end are set: notes the offsets that are missing at the ends of segments. */
+/* When the log's start and end are set: notes the offsets that are missing at the end of each segment. */
 enum err log_check_segment_ends(struct log *log, const struct log_listing *listing);

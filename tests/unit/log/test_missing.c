@@ -1,5 +1,4 @@
 /* What a log's files have lost is in log_damage() once the log is opened, and a healthy log has nothing there. */
-#include "log/damage/missing.h"
 #include "log/damage/scrub.h"
 #include "log/damage/suspect.h"
 #include "log/log_internal.h"
@@ -18,7 +17,6 @@ struct run {
     void (*fn)(struct run *r);
     enum ending ending;
     bool skips_checkpoint;
-    bool keeps_epoch;
     int64_t segment[BATCHES]; /* the base offset of each batch's segment */
     int64_t at[BATCHES];      /* and its position there */
     struct offset_range lost; /* what log_damage() must have */
@@ -66,7 +64,7 @@ static void fill(struct run *r)
 {
     CHECK_OK(world_start(&r->w, r->io));
     for (int i = 0; i < BATCHES; i++) {
-        r->w.terms = r->keeps_epoch ? 0 : i / EPOCH_BATCHES;
+        r->w.terms = i / EPOCH_BATCHES;
         CHECK_OK(world_append(&r->w));
         r->segment[i] = log_active(r->w.log)->base;
         r->at[i] = r->segment[i] == r->w.base[i] ? 0 : r->at[i];
@@ -281,88 +279,6 @@ TEST(missing, retention_keeps_a_lost_first_segment)
 
     lose(r, 0, ALL_FILES);
     step(r, open_and_retain);
-    check_and_end(r);
-}
-
-/* ---- logs with many segments ---- */
-
-static void fill_many_segments(struct run *r)
-{
-    r->keeps_epoch = true; /* a load reads the batches around each change of epoch */
-    fill(r);
-    while (r->w.log->segments_n < 10 * MISSING_SEGMENTS_CHECKED)
-        CHECK_OK(world_append(&r->w));
-    end_process(r);
-}
-
-static struct run *run_with_many_segments(void)
-{
-    struct run *r = run_new(STOP);
-
-    step(r, fill_many_segments);
-    return r;
-}
-
-static void open_and_count_files(struct run *r)
-{
-    CHECK_OK(world_start(&r->w, r->io));
-    CHECK(log_env_counters(r->w.log->env)->files_opened < 2 * (uint64_t)r->w.log->segments_n);
-    end_process(r);
-}
-
-/* A load opens each .log for its size. It opens the indexes only of the newest segments, and of those in which a leader epoch begins. */
-TEST(missing, load_reads_few_of_many_segments)
-{
-    struct run *r = run_with_many_segments();
-
-    step(r, open_and_count_files);
-    check_and_end(r);
-}
-
-static void open_and_read_lost(struct run *r)
-{
-    struct log_range range;
-
-    CHECK_OK(world_start(&r->w, r->io));
-    CHECK_EQ(world_read(r->w.log, r->lost.first, &(struct log_limits){INT64_MAX, .min_one = true}, &range),
-             E_CORRUPT_MESSAGE);
-    end_process(r);
-}
-
-/* The load finds what the listing shows of an old segment's loss, and a reader finds the rest. */
-TEST(missing, loss_in_an_old_segment_is_damage)
-{
-    for (enum loss loss = 0; loss < LOSSES; loss++) {
-        struct run *r = run_with_many_segments();
-
-        lose(r, BATCHES / 2, loss);
-        if (loss != LOG_FILE && loss != ALL_BYTES)
-            step(r, open_and_read_lost);
-        check_and_end(r);
-    }
-}
-
-static void open_and_retain_lost_batch(struct run *r)
-{
-    int lost = 0, removed;
-
-    while (r->w.base[lost] < r->lost.first)
-        lost++;
-    r->w.config.retention_ms = 0;
-    CHECK_OK(world_start(&r->w, r->io));
-    CHECK_EQ(log_damage(r->w.log)->n, 0);
-    CHECK_OK(log_apply_retention(r->w.log, world_time(lost), log_end(r->w.log), &removed));
-    CHECK_EQ(removed, 0);
-    end_process(r);
-}
-
-/* An old segment that has lost its newest batch doesn't expire before that batch would. */
-TEST(missing, retention_finds_a_missing_end)
-{
-    struct run *r = run_with_many_segments();
-
-    lose(r, 0, LAST_BATCH);
-    step(r, open_and_retain_lost_batch);
     check_and_end(r);
 }
 

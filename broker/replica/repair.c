@@ -92,13 +92,26 @@ static void note_interruption(struct repairer *rr)
     rr->has_failed = rr->was_interrupted = true;
 }
 
+static const struct image_partition *find_in_image(const struct partitions *ps, const struct partition *p)
+{
+    const struct image_topic *t = image_topic_by_id(ps->owner->image, p->id.topic_id);
+
+    return t ? image_partition(t, p->id.index) : NULL;
+}
+
 /* True for members of the ISR and the ELR. Below the high watermark their logs equal the leader's. */
 static bool has_all_committed(const struct partitions *ps, const struct partition *p, int32_t broker)
 {
-    const struct image_topic *t = image_topic_by_id(ps->owner->image, p->id.topic_id);
-    const struct image_partition *ip = t ? image_partition(t, p->id.index) : NULL;
+    const struct image_partition *ip = find_in_image(ps, p);
 
     return ip && (ids_has(partition_isr(ip), broker) || ids_has(partition_elr(ip), broker));
+}
+
+/* A member of the ELR can't compare its log with a leader that yields to it. But it must be whole before it is elected. */
+static bool may_copy_committed(const struct partitions *ps, const struct partition *p)
+{
+    return partition_agrees_with_leader(p) ||
+           (p->rep.role == ROLE_FOLLOWER && has_all_committed(ps, p, p->rep.self));
 }
 
 bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
@@ -395,7 +408,7 @@ static void ask_next_source(struct repairer *rr)
     struct partition *p = round_partition(rr);
 
     rr->has_failed |= p && !partition_agrees_with_leader(p);
-    if (!p || !is_damaged(p) || !partition_agrees_with_leader(p)) {
+    if (!p || !is_damaged(p) || !may_copy_committed(rr->ps, p)) {
         end_round(rr);
         return;
     }
@@ -573,13 +586,13 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 }
 
 /* After a crash, a log doesn't know how far its lost end has reached, nor which leader epochs began there. A restarted broker is in no ISR,
- * so such a log leads only if it was elected from the ELR. */
+ * so such a log leads only if it was elected from the ELR. Followers outside the ELR wait too: by joining the ISR they would empty the ELR. */
 bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end)
 {
     const struct replica *f = replication_follower(&p->rep, follower);
+    const struct image_partition *ip = find_in_image(ps, p);
 
-    if (!ranges_contain(log_damage(p->log), end - 1) || !f || f->in_isr ||
-        !has_all_committed(ps, p, follower))
+    if (!ranges_contain(log_damage(p->log), end - 1) || !f || f->in_isr || !ip || partition_elr(ip).n == 0)
         return false;
     partition_blocks_follower(ps, p, log_end(p->log));
     return true;

@@ -11,7 +11,8 @@
  *
  * Loop:   the partitions'.
  * Memory: a struct for each damaged replica, and one response.
- * Always: batches are copied only between two logs that agree with the leader's in the same leader epoch. */
+ * Always: only committed batches are copied, within one leader epoch. The source's log agrees with the leader's. So does the damaged one,
+ *         or it is in the ISR or ELR. */
 #pragma once
 #include "base/io.h"
 #include "log/damage/ranges.h"
@@ -43,8 +44,8 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
                                    int64_t end);
 
-/* Call it before a follower is told to truncate at `end`. True if it must wait instead, because it may have acknowledged records that this
- * leader has lost: the offsets before `end` are damaged, and the follower is in the ELR. The controller is then asked to elect it. */
+/* Call it before a follower is told to truncate at `end`. True if it must wait instead: the offsets before `end` are damaged, and a member of
+ * the ELR may have acknowledged records after them that this leader has lost. The controller is then asked to elect that member. */
 bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end);
 
 /* ---- for a replica that is the source ---- */

@@ -104,7 +104,7 @@ static enum err find_divergence(const struct fetch_read *read)
         return E_OK;
     if (read->reader->is_broker && partition_yields_to_follower(read->owner->partitions, read->partition,
                                                                 read->reader->replica, end.end))
-        return E_KAFKA_STORAGE_ERROR;
+        return E_REPLICA_NOT_AVAILABLE;
     part->diverging = end;
     return E_OK;
 }

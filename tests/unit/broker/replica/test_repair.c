@@ -129,27 +129,43 @@ static void start_and_run(struct cluster *c, int i)
     three_nodes_run(&c->nodes, 15000);
 }
 
-/* All nodes are killed, and the first eligible replica to return has lost more of its end than its checkpoint shows. The other one must not
- * truncate: it takes over. */
-TEST(replica_repair, a_leader_with_a_damaged_end_yields_to_an_eligible_follower)
+/* Acknowledges one batch more than the checkpoints show. Returns the size of the replicas. */
+static int64_t produce_after_checkpoint(struct cluster *c)
+{
+    three_nodes_set(&c->nodes, "min.insync.replicas", "2");
+    three_nodes_set(&c->nodes, "retention.ms", "-1");
+    three_nodes_run(&c->nodes, 65000);
+    three_nodes_produce(&c->nodes, 0, c->topic, 0, 1);
+    three_nodes_run(&c->nodes, 1000);
+    return three_nodes_replica_size(&c->nodes, 1, 0);
+}
+
+static const struct {
+    int replicas;
+    bool is_follower_damaged;
+} lost_ends[] = {{2, false}, {3, false}, {2, true}, {3, true}};
+
+/* All nodes are killed, and the first eligible replica to return has lost more of its end than its checkpoint shows. The other eligible one
+ * must not truncate: it takes over, also if a third replica is back before it, and if it needs a repair first. */
+TEST_EACH(replica_repair, a_leader_with_a_damaged_end_yields_to_an_eligible_follower, lost_ends)
 {
     struct cluster c;
     int64_t size;
 
-    cluster_init(&c, 1, 2);
-    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
-    three_nodes_set(&c.nodes, "retention.ms", "-1");
-    three_nodes_run(&c.nodes, 65000); /* a checkpoint */
-    three_nodes_produce(&c.nodes, 0, c.topic, 0, 1);
-    three_nodes_run(&c.nodes, 1000);
-    size = three_nodes_replica_size(&c.nodes, 1, 0);
+    cluster_init(&c, 1, row->replicas);
+    size = produce_after_checkpoint(&c);
+    weir_node_crash(c.nodes.v[2], SIM_PROCESS); /* it leaves the ISR first, and so isn't eligible */
+    three_nodes_run(&c.nodes, 5000);
     crash_all(&c);
+    if (row->is_follower_damaged)
+        flip_batch(&c, 1, 0);
     CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES));
     weir_node_start(c.nodes.v[2]);
     start_and_run(&c, 0);
     start_and_run(&c, 1);
     CHECK_EQ(three_nodes_replica_size(&c.nodes, 1, 0), size);
-    CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 0);
+    for (int i = 0; i < N; i++)
+        CHECK_EQ(three_nodes_log_count(&c.nodes, i, TR_follower_truncates), 0);
     CHECK(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired) > 0);
     three_nodes_drop(&c.nodes);
 }

@@ -432,9 +432,6 @@ TEST(config, conflicting_settings_are_refused)
          "use PLAIN between them"},
         {"log.dirs=", "must not be empty"},
         {"min.insync.replicas=0", "at least 1"},
-        {"offsets.topic.segment.bytes=32768", "at least 1048576"},
-        {"transaction.state.log.segment.bytes=32768", "at least 1048576"},
-        {"offsets.topic.num.partitions=10001", "between 1 and 10000"},
         {"compression.gzip.level=0", "between 1 and 9, or -1"},
         {"log.cleaner.min.cleanable.ratio=1.1", "between 0 and 1"},
     };

@@ -24,8 +24,8 @@ enum err cold_end(struct log *log, enum err err, struct log_range *needed);
 /* From now on a view reads its files with file_inspect(). `peeked` counts the bytes. */
 void cold_inspect(struct log *view, enum inspect how);
 bool cold_is_active(const struct segment *s);
-/* Like file_read(). `file` is the segment's file of that kind. For a view (task.h), a few sectors that a working disk can't read are no error:
- * it gets wrong bytes there, and so finds damage. */
+/* Like file_read(). `file` is the segment's file of that kind. In a view (task.h), a few bad sectors on an otherwise working disk cause
+ * no error. They are read as filler bytes, so the caller finds a wrong CRC and treats them as damage. */
 enum err cold_read(struct segment *s, enum segment_file kind, struct file *file, int64_t at, void *to,
                    size_t len, size_t *got);
 /* Marks the segment, and returns E_COLD. */

@@ -6,7 +6,7 @@
  * Order:  offsets rise; an append is all or nothing to readers in this process.
  * Always: start <= end; recovered <= synced <= end; after an I/O error, every log of that directory
  *         returns E_KAFKA_STORAGE_ERROR. On a full disk appends return E_FULL until there is space, and no data is lost.
- *         Reading damaged data returns E_CORRUPT_MESSAGE, and all other data stays readable.
+ *         Reading damaged data returns E_CORRUPT_MESSAGE. All other data stays readable, but see log_limits.aborted.
  */
 #pragma once
 #include "base/vector.h"
@@ -269,7 +269,7 @@ struct log_limits {
     bool min_one;     /* return the whole first batch even if it exceeds max_bytes */
     bool checks_header; /* of the first batch, even if its place is known from a recent append (suspect.h) */
     /* If not NULL, receives the aborted transactions that have records in the range, and perhaps some that begin soon after it. The caller
-     * frees aborted->v. Before damage, which may hide their markers, the batches of transactions then count as damaged too. */
+     * frees aborted->v. Such a read treats a transactional batch as damaged if there is damage after it, which may hide its marker. */
     struct aborted_list *aborted;
 };
 struct log_range {

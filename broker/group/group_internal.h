@@ -143,10 +143,10 @@ struct member_protocols {
     member_protocol v[]; /* in the member's order of preference; their bytes follow */
 };
 
-/* Commits of a member on connections that arrived before `connected_ns` may be late. */
+/* A member's commit may be out of date if its connection was opened before `connected_ns`. */
 struct commit_order {
     int64_t connected_ns; /* of the newest connection on which it has committed */
-    bool unknown;         /* it hasn't committed since it was loaded, and connected_ns is the time of that */
+    bool unknown; /* no commit since the member was loaded; connected_ns is then the time of loading */
 };
 
 struct member {

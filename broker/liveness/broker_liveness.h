@@ -24,8 +24,8 @@
  *    (liveness_client.h). A live broker reconnects. One that doesn't reconnect within LIVENESS_RECONNECT_MS
  *    doesn't block the registration. With other directories the new process waits for the session timeout.
  * 6. Time doesn't count while a check is overdue: the controller is paused or busy then, and heartbeats may be waiting
- *    for it. So that it notices this, checks are due several times in each session. After a pause of more than a short session,
- *    brokers may need seconds to connect again. So each has the long session until its next fast heartbeat.
+ *    for it. So that it notices this, checks are due several times in each session. After a pause longer than rules.session_min_ms,
+ *    brokers may need seconds to connect again. So each gets the full broker.session.timeout.ms until its next fast heartbeat.
  * Loop:  the control loop. The callbacks in `ops` run only inside broker_liveness_check(); `reconnect` runs in
  *        broker_liveness_before_registration().
  * Times: milliseconds of one monotonic clock. */

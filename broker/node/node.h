@@ -66,7 +66,8 @@ struct serving_loops {
 struct published {
     const struct image *image;
     const struct config *config; /* this broker's settings under that image */
-    /* Counts the snapshots that may have come from restored metadata. If it has risen, what the image lacks may never have been deleted. */
+    /* Counts the snapshots that may have come from a backup. If it has risen, a topic that the image lacks may just be newer than the
+     * backup, and not deleted. */
     uint32_t possible_restores;
 };
 

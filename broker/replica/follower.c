@@ -85,7 +85,8 @@ static struct follower_work plan_work_before_append(struct partitions *ps, const
         return (struct follower_work){.kind = WORK_PREPARE, .precedes_append = true};
     if (log_starts_inside_batch(p->log, records, &base))
         return (struct follower_work){.kind = WORK_RESTART, .offset = base, .precedes_append = true};
-    /* The end of a damaged last batch was a guess. The leader's batch is unchecked and may begin before our start, so only damage goes. */
+    /* Our last batch is damaged, so its end was a guess, and the leader's batch overlaps it. That batch isn't checked yet and may begin
+     * before our log's start, so only damaged offsets are truncated. */
     if (damaged < end && !batch_head(records, &first) && first.base_offset < end)
         return (struct follower_work){.kind = WORK_TRUNCATE,
                                       .offset = first.base_offset > damaged ? first.base_offset : damaged};

@@ -11,7 +11,7 @@
 enum {
     RETRY_FIRST_MS = 50,
     RETRY_MAX_MS = 30000,
-    STUCK_PAUSE_FACTOR = 10, /* a round that is stuck may be repeated so much more slowly than it runs */
+    STUCK_PAUSE_FACTOR = 10, /* after a stuck round, the back-off may grow to this multiple of its duration */
     TIMEOUT_MS = 10000,
     PIECE_BYTES = 1 << 20,
     LARGE_BATCH_SHARE = 4, /* a response may take 1/4 of the memory, because its first batch comes whole */
@@ -29,7 +29,7 @@ struct damaged_replica {
     enum repair_obstacle logged;
     struct offset_range skip; /* the operator's; empty: none */
     bool alerts_leader;
-    bool is_stuck; /* the last round was */
+    bool is_stuck; /* repairer.is_stuck of its last round */
 };
 
 struct repairer {
@@ -124,7 +124,8 @@ bool partition_may_have_lost_epoch(const struct partitions *ps, const struct par
 
 /* ---- calls to a source ---- */
 
-/* A leader that has lost epochs can't see where a follower has diverged. So our high watermark may not hold for every source. */
+/* A leader that has lost epochs can't see where a follower has diverged. So only a source in the ISR or the ELR is sure to have our
+ * records below the high watermark. Other sources get -1. */
 static int64_t high_watermark_for_source(const struct repairer *rr, const struct partition *p)
 {
     return partition_agrees_with_leader(p) && has_all_committed(rr->ps, p, rr->source) ? p->rep.hw : -1;
@@ -585,8 +586,9 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
         report(p->damaged, REPLICA_BLOCKS_FOLLOWER);
 }
 
-/* After a crash, a log doesn't know how far its lost end has reached, nor which leader epochs began there. A restarted broker is in no ISR,
- * so such a log leads only if it was elected from the ELR. Followers outside the ELR wait too: by joining the ISR they would empty the ELR. */
+/* A log that has lost its end in a crash doesn't know how many records it had there, nor which leader epochs began there. A restarted
+ * broker is in no ISR, so such a log leads only if it was elected from the ELR. Followers outside the ELR wait too, because the ELR is
+ * emptied when they join the ISR. */
 bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end)
 {
     const struct replica *f = replication_follower(&p->rep, follower);

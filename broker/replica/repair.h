@@ -1,12 +1,12 @@
 /* Repairs the damaged replicas of one serving loop from the other replicas, one at a time. log/damage/repair.h works on the log, and
- * api/records/read_replica.c is the other side. From the finding of damage until its end the controller knows of it, and lets others lead.
+ * api/records/read_replica.c is the other side. The controller is told while a replica is damaged, and prefers other leaders.
  *
  * A round asks each other replica in turn, and ends early when the log is whole:
  *
  *     next source ──► does it have any of the offsets? ──► prepare ──► pass ──► finish ──► next source … ──► back-off
  *
- * The operator's permission to skip offsets is the last source. It isn't used in a round in which a replica has shown that it has some of the
- * offsets, and its pass was interrupted. A round that doesn't end the damage is repeated after a back-off, or at
+ * The operator's permission to skip offsets is the last source. A round doesn't use it if the pass with a replica that has some of the
+ * offsets was interrupted: the next round may still copy them. A round that doesn't end the damage is repeated after a back-off, or at
  * once when the partition's metadata changes or more damage is found.
  *
  * Loop:   the partitions'.
@@ -33,7 +33,8 @@ enum repair_state partition_repair_state(const struct partition *p);
 uint64_t partitions_damage_found(
     const struct partitions *ps); /* how often a replica's damage has begun or grown */
 /* Gives up the damaged offsets within `range` on a leader. The repair asks the other replicas once more, and then puts empty batches in
- * their place. In a compacted log it now takes their batches even if a deleted key could come back. It has ended when log_damage() no longer has them.
+ * place of those that are still damaged. In a compacted log it now takes another replica's batches even if a deleted key could come back.
+ * The repair has ended when log_damage() no longer has these offsets.
  * E_INVALID_REQUEST  none of these offsets is damaged
  * E_BUSY             the state is REPAIR_RUNNING */
 enum err partition_skip_damage(struct partitions *ps, struct partition *p, struct offset_range range);

@@ -15,8 +15,9 @@
  *  4. A follower is proposed to join the ISR only when it has reached the high watermark and the start of the
  *     leader's epoch. The process that fetched must still be the registered one: its broker epoch is the image's.
  *  5. Below min.insync.replicas the high watermark stands still.
- *  6. A follower that the controller has removed or refused probably ails (metadata/change.h). It counts as about to join only if it is
- *     behind by less than 1/100 of the time since then. So a quick one soon joins a busy leader, and a slow one seldom holds up writes.
+ *  6. A follower that the controller has removed or refused probably ails (metadata/change.h). The high watermark waits for it to join
+ *     only if its lag is less than 1/100 of the time since the back-off after that ended: 10 ms after a second. So a quick follower soon
+ *     joins a busy leader, and a slow one seldom holds up writes.
  *  7. A refused change is proposed again after a back-off that doubles, or when the partition has changed.
  *
  * Not every fetch is an event: most leave out partitions that haven't changed (fetch_session.h). So fetched_ms and caught_up_ms may be
@@ -89,7 +90,7 @@ bool replication_follow_leader_hw(struct replication *r, int64_t leader_hw);
 /* Checks whether the ISR should change. true: followers[].proposed is the new one, until an image has a newer partition epoch
  * or replication_on_proposal_refused() is called. false: it should stay as it is, or another one is proposed already. */
 bool replication_propose_isr(struct replication *r, int64_t now_ms);
-/* The controller has refused the proposed ISR. Not if another request with that ISR may have been accepted, or may still be. */
+/* The controller has refused the proposed ISR. Don't call this if another copy of the request may have been accepted, or may still be. */
 void replication_on_proposal_refused(struct replication *r, int64_t now_ms);
 /* True if the controller has refused each of the proposed changes before. */
 bool replication_repeats_proposal(const struct replication *r);

@@ -25,7 +25,7 @@
 
 enum { STEP_BYTES = 1 << 20, UNSYNCED_BYTES_MAX = 32 << 20 };
 
-/* What is known about the batches that only one of the replicas could show. */
+/* Describes the trusted batches of one replica: those that the pass has taken from it because the other replica is damaged there. */
 struct trust {
     int64_t
         sure_below; /* none of their values has a tombstone below this offset; INT64_MAX: there is no such batch */

@@ -232,10 +232,13 @@ static bool damage_offset_bit(const struct attempt *a)
     struct offset_range room = offsets_of_batch(a);
     struct flipped_header f = {.header = a->batch->view};
     int bit = (int)random_below(a, random_below(a, 2) ? 12 : 62);
+    bool may_end_anywhere =
+        a->target->name.compacted && room.end >= a->victim->end && room.end > a->victim->recovery_point;
 
     f.header.base_offset ^= INT64_C(1) << bit;
     f.header.last_offset = f.header.base_offset + f.header.last_offset_delta;
-    if (f.header.base_offset >= room.first && f.header.last_offset < room.end) /* rule 5 */
+    if (f.header.base_offset >= room.first &&
+        (f.header.last_offset < room.end || may_end_anywhere)) /* rule 5 */
         return false;
     return may_lose(a, room) && flip_unchecked_field(a, LENGTH_AT, bit, f);
 }

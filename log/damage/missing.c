@@ -110,9 +110,8 @@ static bool is_start_certain(const struct log *log, const struct log_listing *li
         return true;
     if (!from->past.clean && !from->past.same_boot && log->limit == 0)
         return false; /* log_restart_at() may have been interrupted */
-    return (listing->has_first_snapshot ||
-            ranges_next(&listing->lost_bases, 0).first < log->segments[0]->base) &&
-           !from->foreign;
+    return (listing->has_first_snapshot && !from->foreign) ||
+           ranges_next(&listing->lost_bases, 0).first < log->segments[0]->base;
 }
 
 /* Retention may have moved the start since the checkpoint, unless the stop was clean. */

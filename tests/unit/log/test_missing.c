@@ -481,6 +481,31 @@ TEST(missing, gaps_of_kafka_are_not_damage)
     free(r);
 }
 
+static void open_as_foreign_after_crash(struct run *r)
+{
+    struct log_world *w = &r->w;
+    const struct log_start from = {.recovery_point = w->base[BATCHES], .start = -1, .foreign = true};
+    struct log_env *env =
+        log_env_new(&(struct log_env_config){.io = r->io, .files_max = 6, .index_pages_max = 4});
+
+    CHECK_OK(log_open(env, log_env_dir(env, WORLD_DIR), WORLD_LOG, &(struct uuid){{1, 2, 3}}, &w->config,
+                      &from, &w->log));
+    CHECK(log_start(w->log) == 0 && ranges_contain(log_damage(w->log), 0));
+    CHECK_OK(log_close(w->log));
+    log_env_drop(env);
+}
+
+/* After a crash in its first checkpoint, a log looks as if Kafka had written it. An index without its .log still shows a lost start. */
+TEST(missing, foreign_log_notices_its_lost_first_segment)
+{
+    struct run *r = run_filled(KILL, false);
+
+    lose(r, 0, LOG_FILE);
+    step(r, open_as_foreign_after_crash);
+    sim_drop(r->sim);
+    free(r);
+}
+
 /* ---- what readers take ---- */
 
 struct response {

@@ -175,9 +175,12 @@ enum err log_create_dir(struct log *log); /* creates the partition directory for
 /* recover.c: recovers the log from its files. If the directory exists, `verify` is called after leftovers of a crash are removed and before
  * segments are read. */
 enum err log_recover(struct log *log, const struct log_start *from, enum err (*verify)(struct log *log));
-/* Calls `each` for the batches from offset `from` on. Only headers are checked, so a batch with damaged records counts. */
+/* Calls `each` for the batches from offset `from` on. Only headers are checked, so a batch with damaged records counts. But the
+ * CRC is checked where `needs_batch` says so, and for markers. `needs_batch` may be NULL. */
 typedef enum err (*log_batch_fn)(struct log *log, const struct batch_view *v, void *arg);
-enum err log_visit_headers(struct log *log, int64_t from, log_batch_fn each, void *arg);
+enum err log_visit_headers(struct log *log, int64_t from,
+                           bool (*needs_batch)(const struct log *log, const struct batch_view *v),
+                           log_batch_fn each, void *arg);
 /* recover_epochs.c: the scan calls the first for each batch. The second adds the epochs of the file. */
 enum err log_record_epoch(struct log *log, const struct batch_view *v, void *unused);
 enum err log_recover_epochs(struct log *log, const char *path);

@@ -392,7 +392,7 @@ static enum err cross_gap(struct repair *r, int64_t gap_end)
     return err;
 }
 
-/* Sets *confirmed unless the source lacks the batch. */
+/* Clears *confirmed if the source lacks the batch. */
 static enum err merge_own_batch(struct repair *r, const struct batch_view *own, bool is_damaged,
                                 bool *confirmed)
 {
@@ -400,7 +400,6 @@ static enum err merge_own_batch(struct repair *r, const struct batch_view *own, 
     struct source_part part;
     enum err err = look_at_source(r, &part);
 
-    *confirmed = true;
     if (err)
         return err;
     if (part.kind == SOURCE_BATCH && is_same_batch(own, &part.batch)) {
@@ -421,19 +420,32 @@ static enum err merge_own_batch(struct repair *r, const struct batch_view *own, 
     return err ? err : write_batch(r, slice_of(own->p, own->len));
 }
 
-/* A good batch at damaged offsets is from a pass that a crash has ended, or the damage wasn't on the disk. */
+/* No CRC covers a batch's leader epoch. True if that is what is damaged, and the source can supply the offsets. */
+static bool must_replace(const struct repair *r, const struct batch_view *own, const struct source_part *part)
+{
+    if (part->kind == SOURCE_BATCH)
+        return part->batch.leader_epoch != own->leader_epoch &&
+               fits_gap(r, &part->batch, own->last_offset + 1);
+    return part->kind != SOURCE_LACKING && !fits_gap(r, own, own->last_offset + 1);
+}
+
+/* A good batch at damaged offsets is from a pass that a crash has ended, or the damage wasn't on the disk. A bad one leaves a gap. */
 static enum err keep_own_batch(struct repair *r, const struct batch_view *own)
 {
     bool is_damaged = ranges_next(log_damage(r->task.view), r->offset).first <= own->last_offset;
     bool needs_source =
         r->compacted && (is_damage_ahead(r) || (is_trusting(&r->in_source) && has_lost_records(own)));
-    bool confirmed = true;
-    enum err err = needs_source ? merge_own_batch(r, own, is_damaged, &confirmed)
-                                : write_batch(r, slice_of(own->p, own->len));
+    bool confirmed = is_damaged && fits_gap(r, own, own->last_offset + 1);
+    struct source_part part = {.kind = SOURCE_LACKING};
+    enum err err = is_damaged ? look_at_source(r, &part) : E_OK;
 
+    if (err || must_replace(r, own, &part))
+        return err;
+    err = needs_source ? merge_own_batch(r, own, is_damaged, &confirmed)
+                       : write_batch(r, slice_of(own->p, own->len));
     if (err)
         return err;
-    if (is_damaged && confirmed) {
+    if (confirmed) {
         note_restored(r, own->last_offset + 1);
         note_new_batch(r, own);
     }
@@ -749,15 +761,6 @@ static void add_epochs(struct log *log, const struct epochs *restored)
     log->epochs_dirty = true;
 }
 
-/* Recovery believes the header of a damaged batch, and may have taken it for the start of a transaction. */
-static bool has_transaction_in(const struct log *log, const struct ranges *offsets)
-{
-    for (uint32_t i = 0; i < log->producers.n; i++)
-        if (ranges_contain(offsets, log->producers.rows[i].txn_first))
-            return true;
-    return false;
-}
-
 enum err repair_finish(const struct repair *r, struct log *log)
 {
     struct log_damage *state;
@@ -769,7 +772,7 @@ enum err repair_finish(const struct repair *r, struct log *log)
         return E_OK;
     add_epochs(log, &r->epochs);
     state = log_damage_edit(log);
-    if (r->needs_reindex || has_transaction_in(log, &r->result)) {
+    if (r->needs_reindex) {
         state->reindex_from = lower(state->reindex_from, r->compacted ? log->start : r->result.v[0].first);
         err = log_damage_save(log);
     }

@@ -315,7 +315,9 @@ static int64_t last_indexed_offset(struct segment *s)
 
 /* ---- producers ---- */
 
-enum err log_visit_headers(struct log *log, int64_t from, log_batch_fn each, void *arg)
+enum err log_visit_headers(struct log *log, int64_t from,
+                           bool (*needs_batch)(const struct log *log, const struct batch_view *v),
+                           log_batch_fn each, void *arg)
 {
     struct segment *s = log_segment_at(log, from);
     enum err err = E_OK;
@@ -330,8 +332,7 @@ enum err log_visit_headers(struct log *log, int64_t from, log_batch_fn each, voi
         while (!err && !(err = segment_walk_head(&w, &v))) {
             if (v.last_offset < from)
                 continue;
-            if (v.attributes &
-                BATCH_CONTROL) { /* the producer state needs the marker's record, so read the whole batch */
+            if (v.attributes & BATCH_CONTROL || (needs_batch && needs_batch(log, &v))) {
                 segment_walk_back(&w, &v);
                 err = segment_walk_batch(&w, &v);
                 if (err == E_CORRUPT_MESSAGE && !(err = segment_walk_skip_damage(&w)))
@@ -345,6 +346,19 @@ enum err log_visit_headers(struct log *log, int64_t from, log_batch_fn each, voi
         err = err == E_EOF ? E_OK : err;
     }
     return err;
+}
+
+/* True unless the batch just continues its producer's sequence. A damaged header could fence a producer, or begin a transaction that never
+ * ends. So it isn't believed without its CRC. */
+static bool surprises_producers(const struct log *log, const struct batch_view *v)
+{
+    const struct producer *p = v->producer_id >= 0 ? producers_get(&log->producers, v->producer_id) : NULL;
+
+    if (!p)
+        return v->producer_id >= 0;
+    return p->epoch != v->producer_epoch ||
+           producer_sequence_add(producer_last_sequence(p), 1) != v->base_sequence ||
+           (p->txn_first >= 0) != ((v->attributes & BATCH_TRANSACTIONAL) != 0);
 }
 
 /* Applies a batch to the producer state. Rewrites the .txnindex row of an abort marker at or after the offset *arg. */
@@ -413,7 +427,7 @@ static enum err find_unreplicated_markers(struct log *log, int64_t hw)
         markers = p->rows[i].coordinator_epoch >= 0;
     if (!markers || p->snapshot <= hw)
         return E_OK;
-    err = log_visit_headers(log, hw > log->start ? hw : log->start, record_last_marker, &last);
+    err = log_visit_headers(log, hw > log->start ? hw : log->start, NULL, record_last_marker, &last);
     if (last >= 0)
         producers_unstable_put(&log->producers, log->start, last);
     return err;
@@ -459,7 +473,8 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
         p->snapshot_dirty = false;
     no_producers = from && from->past.clean && p->snapshot == 0 && rewrite_from >= log->end;
     if (!err && p->end < log->end && !no_producers)
-        err = log_visit_headers(log, p->end, replay_and_snapshot, &(struct replay){rewrite_from, p->end});
+        err = log_visit_headers(log, p->end, surprises_producers, replay_and_snapshot,
+                                &(struct replay){rewrite_from, p->end});
     if (!err && from)
         err = find_unreplicated_markers(log, from->hw);
     restore_unreplicated_markers(log, (const void *)kept.p, (uint32_t)(kept.len / sizeof(struct unstable)));

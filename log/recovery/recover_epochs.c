@@ -83,7 +83,7 @@ enum err log_recover_epochs(struct log *log, const char *path)
         TRACE(log->env->io, log_epochs_rebuilt, log->name);
     if (err == E_NOENT || err == E_MALFORMED) {
         log->epochs.n = 0;
-        err = log_visit_headers(log, 0, log_record_epoch, NULL);
+        err = log_visit_headers(log, 0, NULL, log_record_epoch, NULL);
     } else {
         merge_scanned_epochs(log, &scanned);
     }

@@ -232,6 +232,41 @@ TEST_EACH(damage, flipped_header_bit_affects_only_its_batch, places)
         }
 }
 
+static void fill_with_producers(struct run *r)
+{
+    r->w.idempotent = true;
+    fill_and_stop(r);
+}
+
+static void start_and_check_producers(struct run *r)
+{
+    const struct producers *p;
+
+    CHECK_OK(world_start(&r->w, r->io));
+    p = log_producers(r->w.log);
+    CHECK_EQ(p->open_n, 0);
+    for (uint32_t i = 0; i < p->n; i++)
+        CHECK(p->rows[i].epoch == 0 && p->rows[i].id <= 4);
+    world_drop(&r->w);
+}
+
+/* When the producers are rebuilt from the headers, a flipped bit there opens no transaction, fences no producer, and invents none. */
+TEST(damage, flipped_header_bit_misleads_no_producer)
+{
+    enum { ATTRIBUTES_END = 23, PRODUCER_ID_END = 51, PRODUCER_EPOCH_END = 53 };
+    static const int field_ends[] = {ATTRIBUTES_END, PRODUCER_ID_END, PRODUCER_EPOCH_END};
+
+    for (int i = 0; i < 3; i++) {
+        struct run *r = run_new(fill_with_producers);
+
+        /* Without the index, the producers are rebuilt from the start. */
+        CHECK_OK(sim_file_remove(r->sim, 1, WORLD_DIR "/" WORLD_LOG "/00000000000000000000.index"));
+        flip(r, BATCHES / 2, field_ends[i] - 1, BATCH_TRANSACTIONAL);
+        run_step(r, start_and_check_producers);
+        run_end(r);
+    }
+}
+
 /* If zeros end within a header, that batch keeps its CRC and has offset 0. It isn't served as the log's first batch. */
 TEST(damage, zeroed_offset_does_not_hide_the_damage)
 {

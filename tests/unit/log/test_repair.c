@@ -78,6 +78,28 @@ TEST(repair, damage_is_known_after_a_restart)
     run(forget_nothing, 2, false);
 }
 
+static void repair_an_epoch_after_restart(struct repair_world *w)
+{
+    enum { EPOCH_AT = 12 };
+
+    repair_world_put(w, (const int[]){1}, 1);
+    repair_world_roll(w);
+    repair_world_fill(w, 10);
+    repair_world_close(w);
+    CHECK_OK(sim_file_flip(w->sim, 1, "data/events-0/00000000000000000000.log", EPOCH_AT + 1, 8));
+    CHECK_OK(repair_world_open(w, w->io, true));
+    CHECK(is_damaged_exactly(w->logs[0], (struct offset_range){0, 1}));
+    restart(w);
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check_equal(w);
+}
+
+/* A batch whose leader epoch is damaged has a valid CRC, and may have no neighbour to compare it with. The repair still replaces it. */
+TEST(repair, replaces_a_batch_with_a_wrong_epoch)
+{
+    run(repair_an_epoch_after_restart, 2, false);
+}
+
 static void load_golden_file(struct repair_world *w)
 {
     static const char golden[] = "0\n9223372036854775807 7\n3 5\n9 10\n";

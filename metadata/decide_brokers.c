@@ -123,10 +123,18 @@ static struct uuids dirs_missing(const struct image_broker *old, const struct Br
     return (struct uuids){missing, n};
 }
 
+/* A broker names its previous epoch if it has lost no records: it stopped cleanly, or the machine kept running. The registration of a
+ * process that was killed at its start may have committed after the next process read the metadata. It has written no records. */
+static bool names_previous_epoch(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
+{
+    return req->previous_broker_epoch == old->reg.epoch ||
+           (req->has_read_metadata && req->previous_broker_epoch >= 0 &&
+            req->previous_broker_epoch < old->reg.epoch);
+}
+
 /* Removes a restarted broker from every ISR, and from the ELR if it may have lost records. It stays leader where it is the only
  * replica, because no other broker can have led meanwhile. It keeps the leader epoch if it lost no records. Otherwise a new epoch warns
- * clients that offsets may now refer to other records. It doesn't lead partitions whose directory is missing. No records were lost if the
- * request names the previous broker epoch: the broker stopped cleanly, or the machine kept running. */
+ * clients that offsets may now refer to other records. It doesn't lead partitions whose directory is missing. */
 static bool begin_incarnation(const struct image *tip, const struct image_broker *old,
                               const struct BrokerRegistrationRequest *req, struct ctl_out *o)
 {
@@ -134,7 +142,7 @@ static bool begin_incarnation(const struct image *tip, const struct image_broker
         struct walk dirs, isr;
     } *s = o->state ? o->state : (o->state = arena_alloc(o->arena, sizeof(*s)));
     struct uuids missing = dirs_missing(old, req, o);
-    bool kept = old && missing.n == 0 && req->previous_broker_epoch == old->reg.epoch;
+    bool kept = old && missing.n == 0 && names_previous_epoch(old, req);
     struct changer c;
     bool over;
 

@@ -24,6 +24,7 @@ static void build_broker_registration(struct server *s)
     r->cluster_id = SLICE(s->node.cluster_id);
     r->incarnation_id = s->node.incarnation;
     r->previous_broker_epoch = log_storage_previous_epoch(s->storage);
+    r->has_read_metadata = true;
     r->rack = rack ? SLICE(rack) : SLICE_NULL;
     PROTO_ARRAY_NEW(&s->arena, BrokerRegistrationRequest_Listener, r->listeners, s->n_listeners);
     for (int i = 0; i < s->n_listeners; i++) {

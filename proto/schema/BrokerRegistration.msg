@@ -17,6 +17,8 @@ request
     IsMigratingZkBroker      bool        1+
     LogDirs                  []uuid      2+  ignorable
     PreviousBrokerEpoch      int64       3+  default=-1 ignorable
+    # weir's own: the broker has read the metadata first. So PreviousBrokerEpoch is its newest registration that had committed by then.
+    HasReadMetadata          bool        0+  tag=0x7000
 
 response
     ThrottleTimeMs  int32  0+

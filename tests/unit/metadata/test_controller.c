@@ -437,7 +437,8 @@ TEST(controller, producer_id_blocks)
 
 /* A restarted broker with the same directories replaces its old registration at once and still leads its partitions. kept: it reports
  * that it lost no records. */
-static void new_incarnation(bool kept)
+/* `behind` is how far the broker's previous epoch is behind its registration; -1: it names none. */
+static void new_incarnation(int behind, bool has_read_metadata, bool kept)
 {
     struct BrokerRegistrationRequest reg;
     struct broker_registration joins = {.request = &reg, .session = true};
@@ -471,7 +472,8 @@ static void new_incarnation(bool kept)
     CHECK_EQ(resp.error_code,
              err_wire(E_DUPLICATE_BROKER_REGISTRATION)); /* other disks, so it is another broker */
     memset(reg.log_dirs.v, 2, sizeof(struct uuid));
-    reg.previous_broker_epoch = kept ? epoch : -1;
+    reg.previous_broker_epoch = behind < 0 ? -1 : epoch - behind;
+    reg.has_read_metadata = has_read_metadata;
     before = ctl_image(w.c)->offset;
     ctl_world_call(&w, decide_broker_registration, &joins, &resp, 4);
     CHECK(resp.error_code == 0 && resp.broker_epoch > epoch);
@@ -494,13 +496,20 @@ static void new_incarnation(bool kept)
 /* A restarted broker that may have lost records leads its single-replica partitions in a new leader epoch. */
 TEST(controller, broker_that_may_have_lost_records_gets_a_new_leader_epoch)
 {
-    new_incarnation(false);
+    new_incarnation(-1, true, false);
+    new_incarnation(1, false, false);
 }
 
 /* A restarted broker that lost no records keeps its leader epochs, so no partition record is written. */
 TEST(controller, broker_that_lost_nothing_keeps_its_leader_epochs)
 {
-    new_incarnation(true);
+    new_incarnation(0, false, true);
+}
+
+/* A broker that is killed while it registers loses no records, even if its next process doesn't know that registration. */
+TEST(controller, broker_may_have_missed_its_last_registration)
+{
+    new_incarnation(1, true, true);
 }
 
 /* As in Kafka, a request that changes two SCRAM credentials of one user is refused for that user. Its other users are still changed. */

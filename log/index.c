@@ -276,13 +276,20 @@ enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
     return err || n == 0 ? err : index_get(s, n - 1, out);
 }
 
+/* No checksum covers a row, and a bound that is too low would hide aborted transactions. So it comes from the second row after `at`, and
+ * only if the first confirms it. */
 enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset)
 {
+    struct index_row first, second;
     uint32_t n;
     enum err err = count_rows_up_to(s, INDEX_POSITION, at - 1, &n);
 
     *offset = INT64_MAX;
-    return err || n == s->index_n ? err : column_get(s, INDEX_OFFSET, n, offset);
+    if (err || n + 1 >= s->index_n || (err = index_get(s, n, &first)) || (err = index_get(s, n + 1, &second)))
+        return err;
+    if (first.at < second.at && first.offset < second.offset)
+        *offset = second.offset;
+    return E_OK;
 }
 
 enum err time_floor(struct segment *s, int64_t timestamp, struct time_row *out)

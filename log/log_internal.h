@@ -252,7 +252,7 @@ enum err index_floor(struct segment *s, int64_t offset, struct index_row *out);
 enum err index_count_rows_below(struct segment *s, int64_t offset, uint32_t *index_n, uint32_t *time_n);
 enum err index_get(struct segment *s, uint32_t i, struct index_row *out);
 /* Sets *offset to an upper bound for the offsets of all batches that begin before position `at`. The bound comes from the index, so it may
- * be higher than necessary. INT64_MAX: no index row follows. */
+ * be higher than necessary. INT64_MAX: the index gives none. */
 enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset);
 enum err time_get(struct segment *s, uint32_t i, struct time_row *out);
 /* Finds the last time index row whose timestamp is <= `timestamp`. Returns {-1, base} if there is none. */

@@ -376,12 +376,11 @@ static void verify_range(struct log_world *w, const struct log_range *r, int i)
     heap_free(h, got);
 }
 
-/* Checks that a read_committed consumer that fetches from batch i skips exactly the aborted batches. */
-static void verify_aborted(struct log_world *w, int i)
+void world_verify_aborted(struct log_world *w, int i, size_t max_bytes)
 {
     struct aborted_list aborted = {.heap = io_heap(w->io)};
     struct log_limits limits = {
-        .up_to = log_end(w->log), .max_bytes = (size_t)(i * 97 % 900), .min_one = true, .aborted = &aborted};
+        .up_to = log_end(w->log), .max_bytes = max_bytes, .min_one = true, .aborted = &aborted};
     struct log_range r;
     int64_t len;
 
@@ -472,7 +471,7 @@ void world_verify(struct log_world *w)
             log_range_drop(&r);
         }
         if (w->transactions && w->base[i] >= log_start(w->log))
-            verify_aborted(w, i);
+            world_verify_aborted(w, i, (size_t)(i * 97 % 900));
         if (w->base[i] >= log_start(w->log) && (w->damaged != i || i == 0)) {
             int first = first_at(w, i);
             struct log_at at;

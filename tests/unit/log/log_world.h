@@ -47,6 +47,8 @@ enum err world_append(struct log_world *w); /* the model's next batch */
 enum err world_sync(struct log_world *w, enum log_sync_how how);
 /* Checks that every batch in the log equals the model's, and can be found by each of its offsets and by its timestamp. */
 void world_verify(struct log_world *w);
+/* With w->transactions: checks that a read_committed consumer that fetches from batch i skips exactly the aborted batches. */
+void world_verify_aborted(struct log_world *w, int i, size_t max_bytes);
 /* With w->transactions: advances the high watermark, and checks that the last stable offset exposes no open transaction. */
 void world_replicated(struct log_world *w, int64_t hw);
 /* With w->idempotent: checks that resending each producer's last batch is detected as a duplicate, and that a sequence gap is rejected. */

@@ -261,7 +261,7 @@ TEST(damage, flipped_header_bit_misleads_no_producer)
 
         /* Without the index, the producers are rebuilt from the start. */
         CHECK_OK(sim_file_remove(r->sim, 1, WORLD_DIR "/" WORLD_LOG "/00000000000000000000.index"));
-        flip(r, BATCHES / 2, field_ends[i] - 1, BATCH_TRANSACTIONAL);
+        flip(r, BATCHES - 3, field_ends[i] - 1, BATCH_TRANSACTIONAL);
         run_step(r, start_and_check_producers);
         run_end(r);
     }
@@ -572,6 +572,40 @@ TEST_EACH(damage, flipped_index_bit_causes_no_wrong_result, indexes)
         CHECK_OK(sim_file_put(r->sim, 1, path, bytes, len));
         bytes[i / 8] ^= (uint8_t)(1 << i % 8);
         run_step(r, start_retain_and_read);
+    }
+    run_end(r);
+}
+
+static void fill_with_transactions(struct run *r)
+{
+    r->w.transactions = true;
+    r->w.config.segment_bytes = 1 << 20;
+    r->w.config.index_interval_bytes = 500;
+    fill_and_stop(r);
+}
+
+static void start_and_verify(struct run *r)
+{
+    CHECK_OK(world_start(&r->w, r->io));
+    world_verify_aborted(&r->w, 0, (size_t)r->at[BATCHES - 1]);
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* The index bounds the search for aborted transactions. With a flipped bit there, a consumer is still told of all that it must skip. */
+TEST(damage, flipped_index_bit_hides_no_aborted_transaction)
+{
+    struct run *r = run_new(fill_with_transactions);
+    uint8_t bytes[INDEX_BYTES];
+    char path[96];
+    size_t len;
+
+    index_path(r, 0, ".index", path);
+    CHECK_OK(sim_file_read(r->sim, 1, path, 0, bytes, INDEX_BYTES, &len));
+    for (size_t i = 0; i < len; i++) {
+        bytes[i] ^= 0x10;
+        CHECK_OK(sim_file_put(r->sim, 1, path, bytes, len));
+        bytes[i] ^= 0x10;
+        run_step(r, start_and_verify);
     }
     run_end(r);
 }

@@ -8,10 +8,27 @@
 
 /* ---- the append ---- */
 
+/* A log that was loaded with damage doesn't know its producers' batches there, and would miss a duplicate or a gap. So a producer that
+ * continues a sequence waits for the repair, or for a better leader, unless it has a batch after the damage. */
+static bool may_lack_sequence(const struct partition *p, const struct log_append *a)
+{
+    const struct ranges *damage = log_damage(p->log);
+    const struct producer *known;
+    struct batch_view v;
+
+    if (damage->n == 0 || partition_repair_state(p) == REPAIR_IMPOSSIBLE || batch_head(a->bytes, &v) ||
+        v.producer_id < 0 || v.base_sequence <= 0)
+        return false;
+    known = producers_get(log_producers(p->log), v.producer_id);
+    return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;
+}
+
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a)
 {
     enum err err = partition_check_prepared(ps, p);
 
+    if (!err && may_lack_sequence(p, a))
+        err = E_KAFKA_STORAGE_ERROR;
     a->leader_epoch = p->rep.leader_epoch;
     if (!err)
         err = log_append(p->log, a);

@@ -70,7 +70,8 @@ struct epoch_end partition_epoch_end(const struct partition *p, int32_t epoch);
 /* ---- a leader writes (commit.c) ---- */
 
 /* Appends record batches in the current leader epoch, and sets a->leader_epoch. If a->flush_due is set, a flush has begun. A caller that
- * responds without waiting for the high watermark has to wait for that flush. */
+ * responds without waiting for the high watermark has to wait for that flush.
+ * Errors: those of log_append(). E_KAFKA_STORAGE_ERROR also if damage may hide the producer's last batch. */
 enum err partition_append(struct partitions *ps, struct partition *p, struct log_append *a);
 /* Returns `call`, which may be NULL, when the records that the log has now are on disk, or the sync has failed, or the partition is gone.
  * log_synced() tells which. Also for followers. */

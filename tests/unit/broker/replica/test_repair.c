@@ -1,5 +1,7 @@
 /* Tests the repair of damaged replicas on whole nodes. */
+#include "base/codec.h"
 #include "broker/api/admin/scrub.h"
+#include "proto/bigend.h"
 #include "tests/unit/broker/support/replicated_topic.h"
 
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"
@@ -206,6 +208,41 @@ TEST(replica_repair, consumers_retry_until_no_replica_can_have_the_batch)
     three_nodes_run(&c.nodes, 10000);
     CHECK(fetch_error(&c, 2) == E_CORRUPT_MESSAGE);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_unrepairable), 1);
+    three_nodes_drop(&c.nodes);
+}
+
+/* Returns the error of an idempotent producer's batch at node 0. */
+static enum err produce_error(struct cluster *c, int32_t sequence)
+{
+    enum { PRODUCER_ID_AT = 43, EPOCH_AT = 51, SEQUENCE_AT = 53 };
+    struct ProduceRequest *in = three_nodes_produce_in(&c->nodes, 0, c->topic, 0, 1, 1);
+    struct slice b = in->topic_data.v[0].partition_data.v[0].records;
+    const struct ProduceResponse *out;
+
+    put_be64(b.p + PRODUCER_ID_AT, 7);
+    put_be16(b.p + EPOCH_AT, 0);
+    put_be32(b.p + SEQUENCE_AT, (uint32_t)sequence);
+    put_be32(b.p + BATCH_CRC_FROM - 4, crc32c(0, b.p + BATCH_CRC_FROM, b.len - BATCH_CRC_FROM));
+    out = three_nodes_request(&c->nodes, 0, in);
+    return err_of_wire(out->responses.v[0].partition_responses.v[0].error_code);
+}
+
+/* Damage may hide a producer's last batch. Until it is repaired, a leader takes only the sequences that it can check. */
+TEST(replica_repair, an_unknown_sequence_waits_for_the_repair)
+{
+    struct cluster c;
+
+    cluster_init(&c, 3, 2);
+    flip_batch(&c, 0, 2);
+    weir_node_crash(c.nodes.v[1], SIM_PROCESS);
+    three_nodes_run(&c.nodes, 2000);
+    restart(&c, 0);
+    three_nodes_run(&c.nodes, 5000);
+    CHECK(fetch_error(&c, 2) == E_KAFKA_STORAGE_ERROR);
+    CHECK(produce_error(&c, 5) == E_KAFKA_STORAGE_ERROR);
+    CHECK_OK(produce_error(&c, 0));
+    CHECK_OK(produce_error(&c, 1));
+    start_and_run(&c, 1);
     three_nodes_drop(&c.nodes);
 }
 

@@ -1,8 +1,12 @@
 #include "log/checkpoint.h"
+#include "base/codec.h"
 #include "log/whole_file.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+
+#define CHECKSUM_TOPIC "#crc32c"
+#define CHECKSUM_ROW   CHECKSUM_TOPIC " 0 "
 
 enum { CHECKPOINT_MAX = 1 << 28, KEY_MAX = 300 };
 
@@ -106,6 +110,13 @@ static bool row_parse(struct checkpoint *c, char *line)
     return true;
 }
 
+static bool is_checksum_wrong(const char *text)
+{
+    const char *row = strstr(text, CHECKSUM_ROW);
+
+    return row && strtoll(row + strlen(CHECKSUM_ROW), NULL, 10) != crc32c(0, text, (size_t)(row - text));
+}
+
 static enum err checkpoint_parse(struct checkpoint *c, char *text, size_t len)
 {
     char *at = text, *line, *end;
@@ -132,7 +143,9 @@ enum err checkpoint_load(struct checkpoint *c, struct io *io, const char *dir, c
     err = whole_file_read(io, path, CHECKPOINT_MAX, &text);
     if (!err) {
         *bytes_more(&text, 1) = 0;
-        err = checkpoint_parse(c, (char *)text.p, text.len - 1);
+        err = is_checksum_wrong((char *)text.p) ? E_CORRUPT_MESSAGE
+                                                : checkpoint_parse(c, (char *)text.p, text.len - 1);
+        checkpoint_remove(c, SLICE(CHECKSUM_TOPIC), 0);
     }
     bytes_drop(&text);
     heap_free(c->heap, path);
@@ -145,10 +158,11 @@ enum err checkpoint_save(const struct checkpoint *c, struct io *io, const char *
     enum err err;
 
     bytes_init(&text, c->heap);
-    bytes_printf(&text, "0\n%u\n", c->rows.count);
+    bytes_printf(&text, "0\n%u\n", c->rows.count + 1);
     map_each (struct checkpoint_row, row, &c->rows)
         bytes_printf(&text, "%.*s %d %" PRId64 "\n", (int)row->topic_len, row->key, row->partition,
                      row->offset);
+    bytes_printf(&text, CHECKSUM_ROW "%" PRIu32 "\n", crc32c(0, text.p, text.len));
     err = whole_file_replace(io, dir, name, bytes_slice(&text));
     bytes_drop(&text);
     return err;

@@ -2,6 +2,9 @@
  * partition, and how far it has been compacted. Each is a text file with version 0, the number of rows, and the
  * rows: `topic partition offset`. It is replaced as a whole. A missing file counts as empty.
  *
+ * A flipped bit could make a node delete records, so weir adds a last row, `#crc32c 0 N`, with the checksum of all before it. To Kafka that
+ * is a partition that doesn't exist, and it writes the file without the row.
+ *
  * A topic may have been deleted and created again since the files were written. So there is one more file, which
  * Kafka doesn't have: weir-topic-checkpoint. It has the beginning of the topic's id in place of the offset, and
  * is written last. If the topic has another id now, the rows of its partitions are ignored.
@@ -31,7 +34,8 @@ void checkpoint_drop(struct checkpoint *c);
 void checkpoint_set(struct checkpoint *c, struct slice topic, int32_t partition, int64_t offset);
 void checkpoint_remove(struct checkpoint *c, struct slice topic, int32_t partition);
 int64_t checkpoint_get(const struct checkpoint *c, struct slice topic, int32_t partition); /* -1: no row */
-/* A missing file is not an error. E_MALFORMED: the file has a bad line; the rows before it are kept. */
+/* A missing file is not an error. E_CORRUPT_MESSAGE: its checksum is wrong, and no row is loaded. E_MALFORMED: it has a bad line; the rows
+ * before it are kept. */
 enum err checkpoint_load(struct checkpoint *c, struct io *io, const char *dir, const char *name);
 /* Replaces the file atomically and syncs it. */
 enum err checkpoint_save(const struct checkpoint *c, struct io *io, const char *dir, const char *name);

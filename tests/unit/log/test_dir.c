@@ -34,7 +34,7 @@ static void checkpoints(struct loop *loop, void *arg)
     CHECK_OK(checkpoint_save(&c, io, "d", CHECKPOINT_HW));
     CHECK_OK(sim_file_read(sim_of(io), 1, "d/replication-offset-checkpoint", 0, text, sizeof text, &got));
     text[got] = 0;
-    CHECK_STR(text, "0\n2\na-b 3 1200\nx 0 7\n");
+    CHECK_STR(text, "0\n3\na-b 3 1200\nx 0 7\n#crc32c 0 2884264816\n");
     CHECK_OK(checkpoint_load(&d, io, "d", CHECKPOINT_HW));
     CHECK_EQ(checkpoint_get(&d, SLICE("a-b"), 3), 1200);
     CHECK_EQ(checkpoint_get(&d, SLICE("x"), 0), 7);
@@ -45,10 +45,41 @@ static void checkpoints(struct loop *loop, void *arg)
     checkpoint_drop(&d);
 }
 
+static void flip_each_checkpoint_bit(struct loop *loop, void *arg)
+{
+    struct io *io = arg;
+    struct checkpoint c;
+
+    CHECK_OK(dir_make(io, "d"));
+    checkpoint_init(&c, io_heap(io), 1);
+    checkpoint_set(&c, SLICE("t"), 0, 1000);
+    checkpoint_set(&c, SLICE("t"), 1, 7);
+    CHECK_OK(checkpoint_save(&c, io, "d", CHECKPOINT_HW));
+    checkpoint_drop(&c);
+    for (int64_t bit = 0; bit < 8 * sim_file_size(sim_of(io), 1, "d/" CHECKPOINT_HW); bit++) {
+        int64_t first, second;
+
+        CHECK_OK(sim_file_flip(sim_of(io), 1, "d/" CHECKPOINT_HW, bit / 8, (uint8_t)(1 << bit % 8)));
+        checkpoint_init(&c, io_heap(io), 1);
+        (void)!checkpoint_load(&c, io, "d", CHECKPOINT_HW);
+        first = checkpoint_get(&c, SLICE("t"), 0);
+        second = checkpoint_get(&c, SLICE("t"), 1);
+        CHECK((first == 1000 || first == -1) && (second == 7 || second == -1));
+        checkpoint_drop(&c);
+        CHECK_OK(sim_file_flip(sim_of(io), 1, "d/" CHECKPOINT_HW, bit / 8, (uint8_t)(1 << bit % 8)));
+    }
+}
+
 /* An offset checkpoint file is written in Kafka's text format and reads back unchanged. A file with a wrong entry count is rejected. */
 TEST(log_dir, checkpoints_round_trip)
 {
     on_disk_loop(checkpoints);
+}
+
+/* No flipped bit in a checkpoint gives a partition a wrong offset. */
+TEST(log_dir, a_damaged_checkpoint_is_not_believed)
+{
+    on_disk_loop(flip_each_checkpoint_bit);
 }
 
 static void small_files(struct loop *loop, void *arg)

@@ -540,6 +540,11 @@ const struct producers *log_producers(const struct log *log)
     return &log->producers;
 }
 
+bool log_producers_may_lack(const struct log *log)
+{
+    return log->producers_missed;
+}
+
 struct epoch_end log_epoch_end(const struct log *log, int32_t epoch)
 {
     return epochs_end_of(&log->epochs, epoch, log->end);

@@ -587,14 +587,20 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 }
 
 /* A log that has lost its end in a crash doesn't know how many records it had there, nor which leader epochs began there. A restarted
- * broker is in no ISR, so such a log leads only if it was elected from the ELR. Followers outside the ELR wait too, because the ELR is
- * emptied when they join the ISR. */
-bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end)
+ * broker is in no ISR, so such a log leads only if it was elected from the ELR. Followers outside the ELR wait even if they agree
+ * with it: they would repair it and join the ISR, which empties the ELR. */
+bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end,
+                                  bool diverges)
 {
-    const struct replica *f = replication_follower(&p->rep, follower);
-    const struct image_partition *ip = find_in_image(ps, p);
+    const struct replica *f;
+    const struct image_partition *ip;
 
-    if (!ranges_contain(log_damage(p->log), end - 1) || !f || f->in_isr || !ip || partition_elr(ip).n == 0)
+    if (!ranges_contain(log_damage(p->log), end - 1) || (!diverges && end != p->rep.epoch_start))
+        return false;
+    f = replication_follower(&p->rep, follower);
+    ip = find_in_image(ps, p);
+    if (!f || f->in_isr || !ip || partition_elr(ip).n == 0 ||
+        (!diverges && ids_has(partition_elr(ip), follower)))
         return false;
     partition_blocks_follower(ps, p, log_end(p->log));
     return true;

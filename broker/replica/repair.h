@@ -45,9 +45,11 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
                                    int64_t end);
 
-/* Call it before a follower is told to truncate at `end`. True if it must wait instead: the offsets before `end` are damaged, and a member of
- * the ELR may have acknowledged records after them that this leader has lost. The controller is then asked to elect that member. */
-bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end);
+/* Call it with a follower's fetch; `end` is where its last leader epoch ends here. True if the follower must wait: the offsets before `end`
+ * are damaged, and a member of the ELR may have acknowledged records after them that this leader has lost. The controller is then asked to
+ * elect that member. */
+bool partition_yields_to_follower(struct partitions *ps, struct partition *p, int32_t follower, int64_t end,
+                                  bool diverges);
 
 /* ---- for a replica that is the source ---- */
 

@@ -481,6 +481,7 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
     heap_free(log->env->heap, kept.p);
     if (!err)
         producers_advance(p, log->end);
+    log->producers_missed = log_damage(log)->n > 0;
     return err;
 }
 

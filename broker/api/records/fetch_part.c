@@ -92,6 +92,7 @@ static enum err find_divergence(const struct fetch_read *read)
     const struct partition *p = read->partition;
     struct fetch_part *part = read->part;
     struct epoch_end end;
+    bool diverges;
 
     if (part->last_fetched_epoch < 0)
         return E_OK;
@@ -100,12 +101,12 @@ static enum err find_divergence(const struct fetch_read *read)
         return E_OFFSET_OUT_OF_RANGE;
     if (partition_may_have_lost_epoch(read->owner->partitions, p, read->reader->replica, end.end))
         end.epoch = part->last_fetched_epoch;
-    if (end.epoch >= part->last_fetched_epoch && end.end >= part->offset)
-        return E_OK;
+    diverges = end.epoch < part->last_fetched_epoch || end.end < part->offset;
     if (read->reader->is_broker && partition_yields_to_follower(read->owner->partitions, read->partition,
-                                                                read->reader->replica, end.end))
+                                                                read->reader->replica, end.end, diverges))
         return E_REPLICA_NOT_AVAILABLE;
-    part->diverging = end;
+    if (diverges)
+        part->diverging = end;
     return E_OK;
 }
 

@@ -132,11 +132,15 @@ static void start_and_run(struct cluster *c, int i)
 }
 
 /* Acknowledges one batch more than the checkpoints show. Returns the size of the replicas. */
-static int64_t produce_after_checkpoint(struct cluster *c)
+static int64_t produce_after_checkpoint(struct cluster *c, bool without_third)
 {
     three_nodes_set(&c->nodes, "min.insync.replicas", "2");
     three_nodes_set(&c->nodes, "retention.ms", "-1");
     three_nodes_run(&c->nodes, 65000);
+    if (without_third) {
+        weir_node_crash(c->nodes.v[2], SIM_PROCESS);
+        three_nodes_run(&c->nodes, 5000);
+    }
     three_nodes_produce(&c->nodes, 0, c->topic, 0, 1);
     three_nodes_run(&c->nodes, 1000);
     return three_nodes_replica_size(&c->nodes, 1, 0);
@@ -144,8 +148,8 @@ static int64_t produce_after_checkpoint(struct cluster *c)
 
 static const struct {
     int replicas;
-    bool is_follower_damaged;
-} lost_ends[] = {{2, false}, {3, false}, {2, true}, {3, true}};
+    bool is_follower_damaged, is_third_behind;
+} lost_ends[] = {{2, false, false}, {3, false, false}, {2, true, false}, {3, true, false}, {3, false, true}};
 
 /* All nodes are killed, and the first eligible replica to return has lost more of its end than its checkpoint shows. The other eligible one
  * must not truncate: it takes over, also if a third replica is back before it, and if it needs a repair first. */
@@ -155,7 +159,7 @@ TEST_EACH(replica_repair, a_leader_with_a_damaged_end_yields_to_an_eligible_foll
     int64_t size;
 
     cluster_init(&c, 1, row->replicas);
-    size = produce_after_checkpoint(&c);
+    size = produce_after_checkpoint(&c, row->is_third_behind);
     weir_node_crash(c.nodes.v[2], SIM_PROCESS); /* it leaves the ISR first, and so isn't eligible */
     three_nodes_run(&c.nodes, 5000);
     crash_all(&c);

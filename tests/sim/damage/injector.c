@@ -350,11 +350,11 @@ static bool (*const damage_functions[])(const struct attempt *a) = {
 
 /* ---- choosing a damage ---- */
 
-/* Reads the partition's replicas. Returns false if it doesn't exist yet, or its state may not have committed. */
+/* Reads the partition's replicas. Returns false if it doesn't exist yet, is being reassigned, or its state may not have committed. */
 static bool read_replicas(struct attempt *a, const struct newest_metadata *m, struct arena *arena)
 {
     a->state = newest_partition(m, a->target->name.topic, a->target->name.index);
-    if (!a->state || a->state->from >= m->majority_end)
+    if (!a->state || __builtin_popcount(a->state->replicas) != REPLICAS || a->state->from >= m->majority_end)
         return false;
     for (int node = 1; node <= a->j->nodes; node++)
         if (has_node(a->state->replicas, node))

@@ -305,6 +305,8 @@ static enum err write_merged(struct repair *r, const struct batch_view *own, con
     err = clean_batch_merge(r->heap, r->codecs, own, other, &r->batch);
     if (err || r->batch.len == 0)
         return err;
+    if (!own) /* its leader epoch may have begun in our gap */
+        note_epoch(r, other->leader_epoch, other->base_offset);
     r->needs_reindex |= other != NULL;
     r->fresh_differs |= !own || !slice_eq(bytes_slice(&r->batch), slice_of(own->p, own->len));
     return write_batch(r, bytes_slice(&r->batch));

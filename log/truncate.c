@@ -119,7 +119,7 @@ enum err log_truncate(struct log *log, int64_t offset)
     if (ends_in_damage)
         log->end = offset;
     err = segment_load_for_appends(s); /* may find a damaged part that extends to the log's end */
-    if (!err)
+    if (!err || err == E_FULL)         /* no space to rebuild an index: the next append tries again */
         err = adjust_state_to_new_end(log);
     if (err)
         return log_handle_error(log, err, "truncating");

@@ -100,6 +100,28 @@ TEST(repair, replaces_a_batch_with_a_wrong_epoch)
     run(repair_an_epoch_after_restart, 2, false);
 }
 
+static void repair_a_plausible_first_epoch(struct repair_world *w)
+{
+    struct log_range range;
+
+    repair_world_put(w, (const int[]){1}, 1);
+    repair_world_roll(w);
+    repair_world_fill(w, 10);
+    repair_world_close(w);
+    CHECK_OK(sim_file_flip(w->sim, 1, "data/events-0/00000000000000000000.log", BATCH_MAGIC_AT - 1, 0x40));
+    CHECK_OK(repair_world_open(w, w->io, true));
+    CHECK_EQ(log_read(w->logs[0], 0, &(struct log_limits){INT64_MAX, .min_one = true}, &range),
+             E_CORRUPT_MESSAGE);
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check_equal(w);
+}
+
+/* The log's first batch is alone in its segment, and gets a leader epoch that could exist. The next segment's lower epoch shows it. */
+TEST(repair, finds_a_wrong_epoch_in_the_first_batch)
+{
+    run(repair_a_plausible_first_epoch, 2, false);
+}
+
 static void load_golden_file(struct repair_world *w)
 {
     static const char golden[] = "0\n9223372036854775807 7\n3 5\n9 10\n";

@@ -35,7 +35,8 @@ struct world {
     int n;
     bool durable; /* log.durable: any node may lose its power; otherwise only `weak` does */
     int weak;
-    bool moves; /* replicas move; otherwise all machines lose their power at the end */
+    int lowest_throttle; /* bytes a second */
+    bool moves;          /* replicas move; otherwise all machines lose their power at the end */
     struct weir_node *nodes[BROKERS_MAX + 1];
     bool damages;
     struct lasting_fault lasting;
@@ -46,6 +47,15 @@ struct world {
 };
 
 /* ---- nodes ---- */
+
+static int draw_throttle(struct world *w)
+{
+    int rate = 20000 + (int)sim_below(w->s, 1000000);
+
+    if (w->lowest_throttle == 0 || rate < w->lowest_throttle)
+        w->lowest_throttle = rate;
+    return rate;
+}
 
 static void nodes_make(struct world *w)
 {
@@ -68,9 +78,8 @@ static void nodes_make(struct world *w)
     snprintf(text[n++], WORDS, "log.cleaner.backoff.ms=%d", 500 + (int)sim_below(w->s, 5000));
     snprintf(text[n++], WORDS, "log.scrub.interval.ms=%d", 4000 + (int)sim_below(w->s, 12000));
     snprintf(text[n++], WORDS, "log.cleaner.dedupe.buffer.size=1048576");
-    snprintf(text[n++], WORDS, "leader.replication.throttled.rate=%d", 20000 + (int)sim_below(w->s, 1000000));
-    snprintf(text[n++], WORDS, "follower.replication.throttled.rate=%d",
-             20000 + (int)sim_below(w->s, 1000000));
+    snprintf(text[n++], WORDS, "leader.replication.throttled.rate=%d", draw_throttle(w));
+    snprintf(text[n++], WORDS, "follower.replication.throttled.rate=%d", draw_throttle(w));
     snprintf(text[n++], WORDS, "replica.alter.log.dirs.io.max.bytes.per.second=%d",
              20000 + (int)sim_below(w->s, 1000000));
     for (int i = 0; i < n; i++)
@@ -340,14 +349,17 @@ static bool reached(void *arg)
     return clients_reached(w->clients);
 }
 
+/* A replica may lack all that was ever produced, and a throttle limits how fast it gets that. */
 static void await_recovery(struct world *w)
 {
-    int64_t began = sim_now(w->s);
+    enum { PRODUCED_BYTES_PER_S = 35000 };
+    int64_t began = sim_now(w->s),
+            throttled_ns = w->moves ? began / w->lowest_throttle * PRODUCED_BYTES_PER_S : 0;
 
     heal(w);
     clients_goal(w->clients, GOAL);
     while (!sim_run(w->s, reached, w, 3 * NS_PER_S)) {
-        if (sim_now(w->s) > began + LIVENESS_NS) {
+        if (sim_now(w->s) > began + LIVENESS_NS + throttled_ns) {
             clients_print_progress(w->clients);
             for (int i = 1; i <= w->n; i++)
                 fprintf(stderr, "node %d: %s%s\n", i, w->nodes[i]->io ? "up" : "down",

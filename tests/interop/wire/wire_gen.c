@@ -19,6 +19,8 @@ static void without_ours(const struct proto_type *t, void *msg)
         ((struct EnvelopeRequest *)msg)->time_left_ms = -1;
     if (t == &EnvelopeResponse_type)
         ((struct EnvelopeResponse *)msg)->visible_from = 0;
+    if (t == &BrokerRegistrationRequest_type)
+        ((struct BrokerRegistrationRequest *)msg)->has_read_metadata = false;
     if (t == &BrokerHeartbeatRequest_type) {
         struct BrokerHeartbeatRequest *r = msg;
 

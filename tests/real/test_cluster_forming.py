@@ -116,6 +116,9 @@ def test_broker_joins_if_its_id_is_free(machines, tmp_path):
     cluster_id = machines.start()
     broker = newcomer("broker", 4).start()
     assert meta_property(broker, "cluster.id") == cluster_id
+    for node in machines.nodes:  # a newcomer may hear from only one of them
+        until("each machine knows broker 4", lambda: any(line.split()[:1] == ["4"]
+                                                            for line in node.weir("cluster list-endpoints").stdout.splitlines()))
     for node_id in (4, 2):
         duplicate = newcomer(f"duplicate-{node_id}", node_id)
         assert duplicate.start(wait=False).wait() == 1

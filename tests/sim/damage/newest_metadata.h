@@ -1,5 +1,5 @@
 /* The state of the partitions, from the metadata logs on the disks of the nodes 1 to 3. These must be the voters, and keep the log in a log
- * directory. A log whose start was deleted counts as empty. Reading it also makes all checks of committed_metadata.h. */
+ * directory. A log whose first segments were deleted is ignored. Reading the state also runs the checks of committed_metadata.h. */
 #pragma once
 #include "tests/sim/cluster/committed_metadata.h"
 

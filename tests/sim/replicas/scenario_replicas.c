@@ -36,7 +36,7 @@ struct world {
     bool durable; /* log.durable: any node may lose its power; otherwise only `weak` does */
     int weak;
     int lowest_throttle; /* bytes a second */
-    bool moves;          /* replicas move; otherwise all machines lose their power at the end */
+    bool moves;          /* true: replicas are reassigned; false: the run ends with power cuts */
     struct weir_node *nodes[BROKERS_MAX + 1];
     bool damages;
     struct lasting_fault lasting;

@@ -591,7 +591,7 @@ static void start_and_verify(struct run *r)
     CHECK_OK(world_stop(&r->w));
 }
 
-/* The index bounds the search for aborted transactions. With a flipped bit there, a consumer is still told of all that it must skip. */
+/* A fetch lists every aborted transaction in its range, even if .index has a flipped bit. The index limits the search for them. */
 TEST(damage, flipped_index_bit_hides_no_aborted_transaction)
 {
     struct run *r = run_new(fill_with_transactions);

@@ -496,7 +496,7 @@ static void open_as_foreign_after_crash(struct run *r)
 }
 
 /* After a crash in its first checkpoint, a log looks as if Kafka had written it. An index without its .log still shows a lost start. */
-TEST(missing, foreign_log_notices_its_lost_first_segment)
+TEST(missing, lost_first_segment_is_found_in_a_log_of_kafka)
 {
     struct run *r = run_filled(KILL, false);
 

@@ -507,7 +507,7 @@ TEST(controller, broker_that_lost_nothing_keeps_its_leader_epochs)
 }
 
 /* A broker that is killed while it registers loses no records, even if its next process doesn't know that registration. */
-TEST(controller, broker_may_have_missed_its_last_registration)
+TEST(controller, broker_killed_during_registration_keeps_its_leader_epochs)
 {
     new_incarnation(1, true, true);
 }

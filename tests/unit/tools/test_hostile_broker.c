@@ -261,7 +261,7 @@ static const struct {
 };
 
 /* A command asks again if the partition's leader has just changed, as Kafka's tools do. */
-TEST_EACH(hostile_broker, a_moved_leader_is_asked_again, ASK_LEADERS)
+TEST_EACH(hostile_broker, commands_retry_after_a_leader_change, ASK_LEADERS)
 {
     struct hostile_broker broker = {.edit = refuse_as_former_leader};
     struct run run = {0};

@@ -151,8 +151,8 @@ static const struct {
     bool is_follower_damaged, is_third_behind;
 } lost_ends[] = {{2, false, false}, {3, false, false}, {2, true, false}, {3, true, false}, {3, false, true}};
 
-/* All nodes are killed, and the first eligible replica to return has lost more of its end than its checkpoint shows. The other eligible one
- * must not truncate: it takes over, also if a third replica is back before it, and if it needs a repair first. */
+/* All nodes are killed. The first member of the ELR to return has lost its last records, some of them newer than its checkpoint. The other
+ * member becomes leader and keeps them. That also holds if a third replica returns earlier, or if the other member needs a repair first. */
 TEST_EACH(replica_repair, a_leader_with_a_damaged_end_yields_to_an_eligible_follower, lost_ends)
 {
     struct cluster c;

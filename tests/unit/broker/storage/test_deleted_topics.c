@@ -245,7 +245,7 @@ static int segments_after_snapshot(struct three_nodes *w)
     return count_segments(w);
 }
 
-/* A node that is cut off during the restore keeps the records too. */
+/* A running node is cut off while the metadata is restored from a backup. It keeps the records of a topic that the backup lacks. */
 TEST(deleted_topics, running_node_keeps_what_a_restored_snapshot_lacks)
 {
     struct three_nodes w;

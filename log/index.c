@@ -276,8 +276,8 @@ enum err index_floor(struct segment *s, int64_t offset, struct index_row *out)
     return err || n == 0 ? err : index_get(s, n - 1, out);
 }
 
-/* No checksum covers a row, and a bound that is too low would hide aborted transactions. So it comes from the second row after `at`, and
- * only if the first confirms it. */
+/* An offset that is too low would hide aborted transactions, and no checksum covers a row. So the offset is taken from the second row
+ * after `at`, and only if the two rows are in order. */
 enum err index_offset_at_position(struct segment *s, int64_t at, int64_t *offset)
 {
     struct index_row first, second;

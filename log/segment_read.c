@@ -104,9 +104,9 @@ static enum err check_leader_epoch(struct segment_walk *w, const struct batch_vi
     }
     if (err && err != E_EOF && err != E_CORRUPT_MESSAGE)
         return err;
+    /* If the log's first batch has too high an epoch, the rebuilt epochs begin after it. Compare it with their first row. */
     if (c.after[0] < 0 && c.is_checked && log->epochs.n > 0 && v->last_offset < log->epochs.v[0].start)
-        c.after[0] =
-            log->epochs.v[0].epoch; /* a rebuild gives no row to a first batch whose epoch is too high */
+        c.after[0] = log->epochs.v[0].epoch;
     return epochs_is_outlier(&log->epochs, v->leader_epoch, &c) ? E_CORRUPT_MESSAGE : E_OK;
 }
 

@@ -123,8 +123,8 @@ static struct uuids dirs_missing(const struct image_broker *old, const struct Br
     return (struct uuids){missing, n};
 }
 
-/* A broker names its previous epoch if it has lost no records: it stopped cleanly, or the machine kept running. The registration of a
- * process that was killed at its start may have committed after the next process read the metadata. It has written no records. */
+/* A broker names its previous epoch if it has lost no records: it stopped cleanly, or the machine kept running. The epoch may be an old
+ * one if a process was killed while it registered, and its successor read the metadata before that committed. No records are lost then. */
 static bool names_previous_epoch(const struct image_broker *old, const struct BrokerRegistrationRequest *req)
 {
     return req->previous_broker_epoch == old->reg.epoch ||

@@ -66,8 +66,8 @@ static void add_record(struct appender *x, const struct meta_record *r)
     x->ends[x->n++] = x->values.len;
 }
 
-/* Returns an upper bound for the changes of one partition in the lost metadata. It grows by one for each second of the log's age, so a
- * later recovery from the same backup gives higher numbers than an earlier one. */
+/* Returns how far to raise the epochs: more than a partition can have changed since the log's last append. The age of that append is
+ * added in seconds, so a second recovery from the same backup gives higher epochs than the first. */
 static int32_t count_lost_changes(int64_t last_append_ms, int64_t now_ms)
 {
     int64_t age_s = last_append_ms > 0 && last_append_ms < now_ms ? (now_ms - last_append_ms) / 1000 : 0;

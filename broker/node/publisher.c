@@ -275,7 +275,7 @@ static void note_controller_change(void *arg, const struct image_controller *bef
     *(bool *)arg |= !before || !after || !uuid_eq(before->reg.incarnation, after->reg.incarnation);
 }
 
-/* Restoring the metadata takes a restart of the controllers. Then the epoch changes, and they register again. */
+/* A restore restarts the controllers. So a snapshot may be from a backup if it has another Raft epoch or controller incarnation. */
 void publisher_note_snapshot(struct publisher *p, const struct image *snapshot)
 {
     bool restarted;

@@ -115,8 +115,8 @@ static void delete_if_gone(void *arg, const struct image_topic *topic, const str
         remove_replica(arg, topic, partition_index(before), E_UNKNOWN_TOPIC_OR_PARTITION, true);
 }
 
-/* A replica that was moved to another broker while this one was down is only set aside, as in Kafka. Unlike a deletion, a move can be
- * undone: metadata from a backup may not know that the replica has come back since. */
+/* If a replica was reassigned to another broker while this broker was down, its directory is renamed to -stray, as in Kafka. It isn't
+ * deleted: the metadata may be from a backup, and lack a later reassignment back to this broker. */
 static void on_partition_changed(void *arg, const struct image_topic *topic,
                                  const struct image_partition *before, const struct image_partition *after)
 {

@@ -422,7 +422,7 @@ static enum err merge_own_batch(struct repair *r, const struct batch_view *own, 
     return err ? err : write_batch(r, slice_of(own->p, own->len));
 }
 
-/* No CRC covers a batch's leader epoch. True if that is what is damaged, and the source can supply the offsets. */
+/* True if our batch has a wrong leader epoch, which no CRC covers, and the source can supply its offsets. */
 static bool must_replace(const struct repair *r, const struct batch_view *own, const struct source_part *part)
 {
     if (part->kind == SOURCE_BATCH)
@@ -431,7 +431,8 @@ static bool must_replace(const struct repair *r, const struct batch_view *own, c
     return part->kind != SOURCE_LACKING && !fits_gap(r, own, own->last_offset + 1);
 }
 
-/* A good batch at damaged offsets is from a pass that a crash has ended, or the damage wasn't on the disk. A bad one leaves a gap. */
+/* A good batch at damaged offsets is from a pass that a crash has ended, or the damage wasn't on the disk. A batch that must be
+ * replaced is left out, and cross_gap() then restores its offsets. */
 static enum err keep_own_batch(struct repair *r, const struct batch_view *own)
 {
     bool is_damaged = ranges_next(log_damage(r->task.view), r->offset).first <= own->last_offset;

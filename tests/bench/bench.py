@@ -1,11 +1,12 @@
 #!/usr/bin/python3
 """weir beside Apache Kafka 4.3.1: the same clients, the same work, one after the other in one run.
 
-    bench.py [--scale S] [--only GROUP,…] [--system kafka,weir] [--out FILE]
+    bench.py [--scale S] [--only GROUP,…|all] [--system kafka,weir] [--out FILE]
 
 Groups: start produce tls codecs java requests latency burst partitions many wider members groups tools slow_disk, and of three nodes:
-three traffic three_java replicas failover faults takeover transactions. A scale of 1 produces 1 GB a row.
-README.md says what each row does."""
+three traffic wide three_java replicas failover faults takeover transactions. A scale of 1 produces 1 GB a row.
+Without --only it runs the groups of publish.py. If it does so with both systems and a scale of at least 1, it writes their figures into
+README.md and docs/benchmarks.md."""
 import argparse
 import json
 import os
@@ -21,6 +22,7 @@ from concurrent.futures import ThreadPoolExecutor
 import systems
 import members
 import probe
+import publish
 from harness import BIN, kafka
 from harness.certificates import Authority
 from harness.ports import free_port
@@ -449,21 +451,19 @@ def floors(scale, only, figures):
 
 def main():
     parse = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parse.add_argument("--scale", type=float, default=0.3)
-    parse.add_argument("--only", default=",".join(GROUPS))
+    parse.add_argument("--scale", type=float, default=1)
+    parse.add_argument("--only")
     parse.add_argument("--system", default="kafka,weir")
-    parse.add_argument("--out", help="the figures as JSON; what it held before stays")
+    parse.add_argument("--out", help="a file for all figures of this run, as JSON")
     args = parse.parse_args()
-    only, figures, failed = args.only.split(","), {}, []
+    only = GROUPS if args.only == "all" else args.only.split(",") if args.only else publish.GROUPS
+    systems_run, figures, failed = args.system.split(","), {}, []
     if not set(only) <= set(GROUPS):
         parse.error(f"groups are {' '.join(GROUPS)}")
-    if args.out and os.path.exists(args.out):
-        with open(args.out) as f:
-            figures = json.load(f)
     touch_memory(4 + 6 * args.scale)
     floors(args.scale, only, figures)
     for group in only:
-        for system in args.system.split(","):
+        for system in systems_run:
             bench = Bench(system, args.scale, figures)
             try:
                 getattr(bench, "group_" + group)()
@@ -479,6 +479,9 @@ def main():
     print(table(figures, ROWS))
     for line in failed:
         print("failed:", line)
+    if not failed and not args.only and args.scale >= 1 and set(systems_run) == set(systems.SYSTEMS):
+        publish.publish(figures)
+        print("README.md and docs/benchmarks.md have the new figures")
     return 1 if failed else 0
 
 

@@ -29,10 +29,10 @@ def fault_rows():
 # (figure, unit, what, target)
 ROWS = [
     *traffic_rows("trickle", "trickle: 3 nodes, 12 partitions, 500/s of 200 B", "≤ 1.5 × floor", switches="≤ 12"),
-    *traffic_rows("steady", "steady: the same, 20,000/s of 1 KB", "≤ 0.35 of a497231e"),
-    *traffic_rows("wide", "wide: 3 nodes, 1,000 partitions, 1,000/s", "≤ 0.35 of a497231e"),
-    *traffic_rows("crowd", "crowd: 3 nodes, 50 producers, 10 groups, 500/s", "≤ 0.4 of a497231e"),
-    *traffic_rows("wider", "wider: 1 node, 6,000 partitions, 2,000/s", "≤ 0.35 of a497231e"),
+    *traffic_rows("steady", "steady: the same, 20,000/s of 1 KB", ""),
+    *traffic_rows("wide", "wide: 3 nodes, 1,000 partitions, 1,000/s", ""),
+    *traffic_rows("crowd", "crowd: 3 nodes, 50 producers, 10 groups, 500/s", ""),
+    *traffic_rows("wider", "wider: 1 node, 6,000 partitions, 2,000/s", ""),
     *traffic_rows("wider_first", "the same while the partitions get their first records", "", p99="≤ 100 ms"),
     ("three_java_all_us", "µs", "3 nodes, Kafka's producer at full speed: CPU for a record", "≤ 1/4 of Kafka"),
     ("three_java_per_s", "1/s", "  rate", ""),

@@ -46,8 +46,8 @@ class Traffic:
         for what, value in run(where.bootstrap, meter, row, max(5, 20 * self.scale)).items():
             self.report(f"{name}_{what}", value)
 
-    def group_traffic(self):
-        for row in ("trickle", "steady", "wide", "crowd"):
+    def three_node_rows(self, *rows):
+        for row in rows:
             three = Three(self.system)
             try:
                 three.create(topics_of(row)[0], WORK[row]["partitions"])
@@ -55,6 +55,12 @@ class Traffic:
                     self.traffic_row(three, three.meter, row, row)
             finally:
                 three.stop()
+
+    def group_traffic(self):
+        self.three_node_rows("trickle", "steady")
+
+    def group_wide(self):
+        self.three_node_rows("wide", "crowd")
 
     def group_wider(self):
         self.start("wider")

@@ -127,13 +127,25 @@ static void print_command_help(struct tool *t)
     table_drop(&table);
 }
 
-/* WEIR_BOOTSTRAP_SERVERS replaces the default of --bootstrap-server. */
-static void apply_bootstrap_from_env(struct tool *t)
+static void set_default_from_env(struct tool *t, const char *flag, const char *variable)
 {
-    const char *servers = t->world->env ? t->world->env(t->world->arg, "WEIR_BOOTSTRAP_SERVERS") : NULL;
+    const char *value = t->world->env ? t->world->env(t->world->arg, variable) : NULL;
 
-    if (servers && *servers && flag_is_defined(&t->flags, "bootstrap-server"))
-        flag_set_default(&t->flags, "bootstrap-server", servers);
+    if (value && *value && flag_is_defined(&t->flags, flag))
+        flag_set_default(&t->flags, flag, value);
+}
+
+static bool has_flag(const struct tool *t, const char *flag)
+{
+    return flag_is_defined(&t->flags, flag) && flag_given(&t->flags, flag);
+}
+
+/* The console clients read --command-config on top of its older names, so there the variable would override a flag. */
+static void set_defaults_from_env(struct tool *t)
+{
+    set_default_from_env(t, "bootstrap-server", "WEIR_BOOTSTRAP_SERVERS");
+    if (!has_flag(t, "producer.config") && !has_flag(t, "consumer.config"))
+        set_default_from_env(t, "command-config", "WEIR_COMMAND_CONFIG");
 }
 
 /* To a monitoring system, the exit codes 1 and 2 of `weir status` are warnings about the cluster. So if the command itself fails,
@@ -180,7 +192,7 @@ void command_run(struct tool *t, int argc, char **argv)
     if (!parsed)
         return;
     screen_choose_format(t, flag_given(&t->flags, "json"));
-    apply_bootstrap_from_env(t);
+    set_defaults_from_env(t);
     if (flag_given(&t->flags, "help"))
         print_command_help(t);
     else if (flag_given(&t->flags, "version"))

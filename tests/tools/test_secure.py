@@ -1,4 +1,5 @@
 """`weir server --secure`, and who may use the controller's port."""
+import os
 import shutil
 import signal
 
@@ -40,6 +41,16 @@ def test_secure_lets_in_only_the_user_of_client_properties(tmp_path, ran_before)
         assert node.weir(f"consume --topic {topic} --from-beginning --max-messages 1", *as_admin(node)).stdout == "a record\n"
         assert node.weir("topics --list", "--command-config", no_login, code=1).stderr
         node.stop()
+
+
+def test_the_environment_gives_the_default_of_command_config(tmp_path):
+    """Commands and console clients read the file that WEIR_COMMAND_CONFIG names, unless a flag names another."""
+    node = Node(tmp_path, flags=["--secure"]).start()
+    admin, missing = ({**os.environ, "WEIR_COMMAND_CONFIG": str(node.data / name)} for name in ("client.properties", "missing"))
+    node.weir("topics --create --topic t", env=admin)
+    node.weir("produce --topic t", input="a record\n", env=admin)
+    node.weir("topics --list", *as_admin(node), env=missing)
+    node.weir("consume --topic t --from-beginning --max-messages 1", "--consumer.config", node.data / "client.properties", env=missing)
 
 
 def test_only_super_users_log_in_on_the_controller_port(tmp_path):

@@ -254,7 +254,7 @@ static void add_controller(struct tool *t)
     bool dry = flag_given(&t->flags, "dry-run");
     char id[UUID_TEXT_LEN + 1];
 
-    if (!path) {
+    if (!flag_given(&t->flags, "command-config")) {
         tool_usage(t, "run add-controller on the machine of the new controller, with --command-config and "
                       "its server.properties");
         return;

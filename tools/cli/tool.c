@@ -282,27 +282,29 @@ FILE *tool_file_create(const char *path)
     return fd < 0 ? NULL : fdopen(fd, "w");
 }
 
+/* The flags that say how to reach the cluster. The environment may give their defaults. */
+static const char *const CONNECTION_FLAGS[] = {"bootstrap-server", "command-config", NULL};
+
 const char *tool_connection_flags(struct tool *t, struct arena *a)
 {
-    static const char *const names[] = {"bootstrap-server", "command-config"};
     const char *text = "";
 
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        if (flag_given(&t->flags, names[i]))
-            text = arena_printf(a, "%s --%s %s", text, names[i], flag_text(&t->flags, names[i]));
+    for (const char *const *name = CONNECTION_FLAGS; *name; name++)
+        if (flag_given(&t->flags, *name))
+            text = arena_printf(a, "%s --%s %s", text, *name, flag_text(&t->flags, *name));
     return text;
 }
 
 void tool_exec(struct tool *t, const char *program, const char *command)
 {
-    char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 4) * sizeof(*argv));
+    char **argv = arena_alloc(&t->arena, (size_t)(t->argc + 5) * sizeof(*argv));
     int n = 0;
 
     argv[n++] = arena_str(&t->arena, SLICE(program));
     argv[n++] = arena_str(&t->arena, SLICE(command));
-    if (flag_is_defined(&t->flags, "bootstrap-server") && !flag_given(&t->flags, "bootstrap-server"))
-        argv[n++] =
-            arena_printf(&t->arena, "--bootstrap-server=%s", flag_text(&t->flags, "bootstrap-server"));
+    for (const char *const *name = CONNECTION_FLAGS; *name; name++)
+        if (flag_is_defined(&t->flags, *name) && !flag_given(&t->flags, *name) && flag_text(&t->flags, *name))
+            argv[n++] = arena_printf(&t->arena, "--%s=%s", *name, flag_text(&t->flags, *name));
     for (int i = 0; i < t->argc; i++)
         argv[n++] = t->argv[i];
     t->world->exec(t->world->arg, program, argv);

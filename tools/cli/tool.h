@@ -85,7 +85,8 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 #define FLAGS_CLIENT                                                                                           \
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", "localhost:9092", NULL,                              \
      "one or more brokers of the cluster; the environment variable WEIR_BOOTSTRAP_SERVERS sets the default"},  \
-    {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL, "a file with settings of the client, such as TLS and SASL"}, \
+    {"command-config", 'c', FLAG_TEXT, "FILE", NULL, NULL,                                                     \
+     "a file with settings of the client, such as TLS and SASL; WEIR_COMMAND_CONFIG sets the default"},        \
     FLAGS_TOOL
 /* The flag of commands that can connect to controllers instead of brokers. */
 #define FLAG_CONTROLLERS                                                                                       \

@@ -12,6 +12,10 @@ demo: ## three nodes under load, whose leader is killed every few seconds; nothi
 	@$(BUILD) all
 	@exec tests/demo.py $(if $(filter command,$(origin SECONDS)),$(SECONDS))
 
+docs: ## write the references of settings, commands and metrics, and the alerts, from the tables in the code
+	@$(BUILD) all
+	python3 -B deploy/generate.py $(B)/weir
+
 PREFIX ?= /usr/local
 SCRIPT_DIR ?= $(PREFIX)/bin
 DESTDIR ?=
@@ -40,4 +44,4 @@ image: deb ## a container image for docker and podman, build/weir-image.tar (nee
 	@$(INSTALL) buildah mmdebstrap
 	deploy/image/build.sh
 
-.PHONY: run demo install deb image
+.PHONY: run demo docs install deb image

@@ -1,11 +1,7 @@
-#!/usr/bin/env python3
-"""Writes metrics.md from broker/monitor/metrics.def, and alerts.yml from broker/monitor/findings.def.
-
-    table.py [--check]        --check: write nothing, and fail if a file isn't up to date"""
+"""Makes docs/metrics.md of broker/monitor/metrics.def, and alerts.yml of broker/monitor/findings.def, for ../generate.py."""
 import json
 import os
 import re
-import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 TABLE = os.path.join(HERE, "../../broker/monitor/metrics.def")
@@ -16,8 +12,11 @@ LABELS = {"NODE": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "
           "GROUP": "group, topic", "PARTITION": "topic, partition"}
 HEAD = """# Metrics
 
-`http://HOST:9404/metrics` serves these metrics in Prometheus' text format; `metrics.listener` sets the address. `metrics.partitions=true`
-adds the metrics with the label `partition`. The last column names the MBeans of Apache Kafka that say the same.
+<!-- `make docs` writes this page from broker/monitor/metrics.def. -->
+
+`http://HOST:9404/metrics` serves these metrics in Prometheus' text format; [Monitoring](monitoring.md) says how
+to collect them. `metrics.partitions=true` adds the metrics with the label `partition`. The last column names
+the MBeans of Apache Kafka that say the same.
 
 | metric | type | labels | what it says | Kafka's MBean |
 |---|---|---|---|---|
@@ -28,7 +27,7 @@ ALERTS_HEAD = """# Alerts for Prometheus. In prometheus.yml:
 #     - job_name: weir
 #       static_configs: [{targets: ['a.example:9404', 'b.example:9404', 'c.example:9404']}]
 # Restarting the nodes one after the other fires no alert. tests/real/test_monitoring.py checks that, and that faults fire them.
-# table.py writes this file. Severities, limits and texts are those of `weir status` and of the status page.
+# `make docs` writes this file. Severities, limits and texts are those of `weir status` and of the status page.
 groups:
   - name: weir
     rules:
@@ -79,7 +78,7 @@ def rows():
             for m in re.finditer(r"^METRIC\((\w+), (\w+), (\w+),\s*" + STRINGS + r",\s*" + STRINGS + ",", source, re.M)]
 
 
-def page():
+def metrics_page():
     lines = []
     for name, kind, scope, says, mbean in rows():
         beans = "<br>".join(f"`{b.strip()}`" for b in mbean.split(";")) if mbean else ""
@@ -115,17 +114,3 @@ def alerts():
                      f"          summary: {json.dumps(sentence(summary, values))}\n"
                      f"          action: {json.dumps(sentence(advice, values) + '.')}\n")
     return ALERTS_HEAD + "\n".join(rules)
-
-
-def main():
-    for name, content in ("metrics.md", page()), ("alerts.yml", alerts()):
-        checks = "--check" in sys.argv[1:]
-        with open(os.path.join(HERE, name), "r" if checks else "w", encoding="utf-8") as f:
-            if not checks:
-                f.write(content)
-            elif f.read() != content:
-                sys.exit(f"deploy/monitoring/{name} isn't up to date: run deploy/monitoring/table.py")
-
-
-if __name__ == "__main__":
-    main()

@@ -66,10 +66,6 @@ class Prometheus(Process):
         until(f"{names} fire", lambda: self.fired(since) >= set(names), 2 * LIMIT, state=lambda: self.fired(since))
 
 
-def test_the_list_of_metrics_and_the_alerts_are_up_to_date():
-    run(FILES / "table.py", "--check")
-
-
 @pytest.mark.needs("prometheus", "promtool")
 def test_a_rolling_restart_fires_no_alert_and_the_dashboard_has_data(tmp_path):
     """With the real alert durations, a rolling restart fires no alert and leaves none pending. promtool accepts the metrics."""

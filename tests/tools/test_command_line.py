@@ -89,6 +89,6 @@ def test_help_groups_the_commands_under_headings_within_100_columns():
 
 
 def test_manual_pages_are_made_from_the_help_texts(tmp_path):
-    run(sys.executable, ROOT / "deploy/help_pages.py", WEIR, tmp_path)
+    run(sys.executable, ROOT / "deploy/generate.py", WEIR, "--man", tmp_path)
     assert ".SS weir \\&status\n" in (tmp_path / "weir.1").read_text()
     assert "min.insync.replicas" in (tmp_path / "weir.properties.5").read_text()

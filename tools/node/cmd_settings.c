@@ -1,7 +1,8 @@
-/* `weir settings`: explains the settings of nodes, topics, groups and metrics subscriptions. The manual page
- * weir.properties(5) is generated from its output. */
-#include "broker/config/config.h"
+/* `weir settings`: explains the settings of nodes, topics, groups and metrics subscriptions. docs/settings.md and
+ * the manual page weir.properties(5) are generated from its output. */
+#include "broker/config/rows.h"
 #include "tools/cli/commands.h"
+#include <math.h>
 
 /* clang-format off */
 const struct flag flags_settings[] = {FLAGS_TOOL, {0}};
@@ -11,6 +12,30 @@ static const char *const RESOURCES[] = {[CONFIG_BROKER] = "server.properties",
                                         [CONFIG_TOPIC] = "topic",
                                         [CONFIG_GROUP] = "group",
                                         [CONFIG_CLIENT_METRICS] = "metrics"};
+static const char *const TYPES[] = {
+    [CONFIG_BOOLEAN] = "boolean", [CONFIG_STRING] = "string", [CONFIG_INT] = "int",
+    [CONFIG_SHORT] = "short",     [CONFIG_LONG] = "long",     [CONFIG_DOUBLE] = "double",
+    [CONFIG_LIST] = "list",       [CONFIG_CLASS] = "class",   [CONFIG_PASSWORD] = "password"};
+static const char *const UPDATE_MODES[] = {[CONFIG_READ_ONLY] = "read-only",
+                                           [CONFIG_PER_BROKER] = "per-broker",
+                                           [CONFIG_CLUSTER_WIDE] = "cluster-wide",
+                                           [CONFIG_DYNAMIC] = "dynamic"};
+
+/* NULL if the row names neither words nor a range. */
+static const char *valid_values(const struct config_row *setting, struct arena *a)
+{
+    if (setting->words || isinf(setting->min))
+        return setting->words;
+    return isinf(setting->max) ? arena_printf(a, "at least %.16g", setting->min)
+                               : arena_printf(a, "%.16g to %.16g", setting->min, setting->max);
+}
+
+static enum config_update update_mode(enum config_id id)
+{
+    if (config_at_start_only(id))
+        return CONFIG_READ_ONLY;
+    return config_is_throttle_rate(id) ? CONFIG_CLUSTER_WIDE : config_row(id)->update;
+}
 
 void cmd_settings(struct tool *t)
 {
@@ -37,6 +62,10 @@ void cmd_settings(struct tool *t)
         row_str(r, "default", setting->preset);
         if (setting->preset && !*setting->preset)
             row_label(r, "default", "empty");
+        row_str(r, "type", TYPES[setting->type]);
+        row_str(r, "values", valid_values(setting, &t->arena));
+        row_str(r, "update", UPDATE_MODES[update_mode((enum config_id)i)]);
+        row_bool(r, "used", !setting->idle && (!setting->later || setting->builtin));
         row_str(r, "what", config_doc(setting, &t->arena));
         row_end(r);
     }

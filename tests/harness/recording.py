@@ -3,7 +3,7 @@
 NAME.txt has a section for each case: a line `=== CASE`, then Kafka's text. `pytest-3 --record -m kafka FILE` writes it.
 
 NAME.diff, written by hand, lists where weir differs on purpose. Each section has exactly the lines that differ, with `- ` before Kafka's
-and `+ ` before weir's. Lines that begin with `### ` give the reason for the sections after them."""
+and `+ ` before weir's. A line that begins with `### ` quotes the sentence of docs/compatibility.md that covers the sections after it."""
 import difflib
 import re
 

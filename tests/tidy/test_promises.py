@@ -1,0 +1,33 @@
+"""docs/compatibility.md agrees with the tests that it rests on."""
+import re
+
+from harness import ROOT
+
+
+def plain(text):
+    """The text in one line, without Markdown's backquotes and links."""
+    return " ".join(re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", text).replace("`", "").split())
+
+
+def test_each_recorded_difference_from_kafka_is_documented():
+    """Each reason in a .diff file is a sentence of docs/compatibility.md, or the beginning of one."""
+    page = plain((ROOT / "docs/compatibility.md").read_text())
+    reasons = {(reason, str(path.relative_to(ROOT))) for path in ROOT.glob("tests/*/recorded/*/*.diff")
+               for reason in re.findall(r"(?m)^### (.*)", path.read_text())}
+    assert reasons
+    assert not [(reason, path) for reason, path in sorted(reasons) if plain(reason).removesuffix(".") not in page]
+
+
+def test_versions_of_clients_and_applications_are_those_that_are_tested():
+    """Each version that the tests pin is in the row of its client or application, and that row has no other."""
+    pins = "".join((ROOT / "tests" / path).read_text() for path in (
+        "clients/toolchain.py", "clients/go/go.mod", "clients/node/package.json", "harness/pom.xml"))
+    page = (ROOT / "docs/compatibility.md").read_text()
+    packages = {"Java client": "kafka-clients", "confluent-kafka": "confluent-kafka", "franz-go": "franz-go", "sarama": "sarama",
+                "kafka-python": "kafka-python", "aiokafka": "aiokafka", "kafkajs": "kafkajs", "@platformatic": "@platformatic/kafka",
+                "Kafka Streams": "kafka-streams", "Kafka Connect": "connect-runtime", "Flink": "flink-clients",
+                "MirrorMaker": "connect-mirror", "command-line tools": "kafka-tools"}
+    for name, package in packages.items():
+        pinned = re.findall(rf'{package}(?:==| v|": "|</artifactId><version>)([\d.]+)', pins)
+        documented = ", ".join(re.findall(rf"(?m)^\|[^|]*{name}[^|]*\| (\d[\d., ]*) \|", page)).split(", ")
+        assert set(documented) == set(pinned), name

@@ -9,6 +9,7 @@ import json
 import re
 import subprocess
 import sys
+import textwrap
 from collections import namedtuple
 from pathlib import Path
 
@@ -66,6 +67,10 @@ as `log.retention.ms` does for `retention.ms`."""),
     "metrics": ("Subscriptions to client metrics", "`weir configs --entity-type client-metrics` changes these."),
 }
 UNUSED_HEAD = "Settings of Kafka that weir doesn't use"
+
+APIS_MARK = "<!-- `make docs` writes the rest of this page from broker/api/handlers.def and proto/schema. -->\n"
+OWN_API_FIRST = 0x7000
+LISTENERS = {"ON_BROKER": "brokers", "ON_CONTROLLER": "controllers", "ON_BOTH": "both"}
 
 MAN_COMMANDS = r""".TH WEIR 1 "" "weir {version}" "User Commands"
 .SH NAME
@@ -210,10 +215,26 @@ def settings_page(settings):
     return SETTINGS_HEAD.format(contents=contents) + "".join(f"\n## {heading}\n\n{text}" for heading, text in sections.items())
 
 
+def compatibility_page():
+    """The page as it is, with a new table of APIs at its end."""
+    schemas = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "proto/schema").glob("*.msg"))
+    keys = sorted((int(key), name) for name, key in re.findall(r"(?m)^api (\w+) key=(\d+)", schemas))
+    handlers = re.findall(r"(?m)^X\((\w+), (\d+), (\d+), (\w+)", (ROOT / "broker/api/handlers.def").read_text(encoding="utf-8"))
+    served = {name: (low if low == high else f"{low}–{high}", LISTENERS[on]) for name, low, high, on in handlers}
+    rows = [(str(key), name, *served[name]) for key, name in keys if name in served and key < OWN_API_FIRST]
+    missing = ", ".join(name for _, name in keys if name not in served)
+    own = ", ".join(name for key, name in keys if key >= OWN_API_FIRST)
+    by_hand, _ = (ROOT / "docs/compatibility.md").read_text(encoding="utf-8").split(APIS_MARK)
+    return "\n".join([by_hand + APIS_MARK, markdown_table(["key", "API", "versions", "served by"], rows),
+                      textwrap.fill(f"**Not served:** {missing}.", 110) + "\n",
+                      textwrap.fill(f"**weir's own**, which only its nodes and tools see: {own}.", 110) + "\n"])
+
+
 def references(weir):
     """Path in the repository -> its text."""
     return {"docs/commands.md": commands_page(list(read_commands(weir))),
             "docs/settings.md": settings_page(read_settings(weir)),
+            "docs/compatibility.md": compatibility_page(),
             "docs/metrics.md": table.metrics_page(),
             "deploy/monitoring/alerts.yml": table.alerts()}
 

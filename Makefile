@@ -1,26 +1,38 @@
-# weir. `make help` says what there is.
+# weir. `make help` says what there is. CC, AR, CPPFLAGS, CFLAGS, LDFLAGS, LDLIBS and PKG_CONFIG have their
+# usual meaning; run `make clean` after changing one of them.
 SHELL := /bin/bash
 .SHELLFLAGS := -o pipefail -c
 MAKEFLAGS += --no-builtin-rules
 .DEFAULT_GOAL := all
 
-BUILD_PACKAGES := gcc libc6-dev make python3 pkg-config libuv1-dev libraft-dev libzstd-dev liblz4-dev libsnappy-dev \
-	zlib1g-dev libisal-dev libpcre2-dev librdkafka-dev libjansson-dev libedit-dev libssl-dev libkrb5-dev \
-	libprotobuf-c-dev protobuf-c-compiler
-INSTALL := deploy/packages.sh
-BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
-
 V ?= opt
 B := build/$(V)
 GEN := build/gen
-# Exists only where the distribution has another libraft: deploy/packages.sh unpacked this one there.
-RAFT := build/libraft-0.22.1
+BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 
-CC := gcc
+# The libraries, by their names in pkg-config. Kerberos isn't linked: it is loaded when a setting asks for it.
+PKG_CONFIG ?= pkg-config
+MODULES := libuv libzstd liblz4 snappy zlib libisal jansson libprotobuf-c libpcre2-8 libssl libcrypto
+CONSOLE_MODULES := rdkafka libedit
+ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi
+pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
+include deploy/libraft.mk
+
+REQUIRE = CC='$(CC)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.sh $(ALL_MODULES)
+INSTALL := deploy/packages.sh
+DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
+	zlib1g-dev libisal-dev libjansson-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
+	librdkafka-dev libedit-dev libkrb5-dev
+# Empty if the system has everything, from whatever source.
+BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))
+
 WARN := -Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wvla -Wundef -Wno-unused-parameter
-WERROR ?= -Werror
-# Every build has these. _FORTIFY_SOURCE is undefined first, because some compilers and Debian's packaging define it themselves.
-HARDEN := -fstack-protector-strong -fstack-clash-protection -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2
+# .ci/run and `make soak` set this to -Werror. A user's newer compiler may warn, and still builds weir.
+WERROR ?=
+# Every build has these. _FORTIFY_SOURCE is undefined first, because some compilers define it themselves.
+HARDEN := -fstack-protector-strong -fstack-clash-protection \
+	$(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
+# V names the folder of a build, and selects one of these. Any other name gets the flags of opt.
 CFLAGS.opt := -O2 -g1 -fno-omit-frame-pointer
 CFLAGS.asan := -O1 -g -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 CFLAGS.tsan := -O1 -g -fno-omit-frame-pointer -fsanitize=thread
@@ -28,12 +40,16 @@ CFLAGS.tsan := -O1 -g -fno-omit-frame-pointer -fsanitize=thread
 CFLAGS.fuzz := -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-sanitize=pointer-overflow
 LDFLAGS.asan := -fsanitize=address,undefined
 LDFLAGS.tsan := -fsanitize=thread
-ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE -I. -isystem $(GEN) -isystem $(RAFT) $(WARN) $(WERROR) $(CFLAGS.$(V)) \
-	-fno-common -pthread -ffunction-sections -fdata-sections $(CFLAGS) $(HARDEN)
+
+# The user's CPPFLAGS, CFLAGS and LDFLAGS come last, so they override ours.
+CODE_FLAGS := $(or $(CFLAGS.$(V)),$(CFLAGS.opt)) -fno-common -pthread -ffunction-sections -fdata-sections \
+	$(HARDEN) $(CPPFLAGS) $(CFLAGS)
+INCLUDES := -I. -isystem $(GEN) $(patsubst -I%,-isystem %,$(RAFT_CFLAGS) $(call pkg_config,--cflags $(ALL_MODULES)))
+ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE $(INCLUDES) $(WARN) $(WERROR) $(CODE_FLAGS)
 # Without --exclude-libs, a shared library that has a function of the same name as ours would call ours: sasl_client_step().
-ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--exclude-libs,libweir.a $(LDFLAGS)
-LIBS := -L$(RAFT) -l:libraft.a -luv -lzstd -llz4 -lsnappy -lz -lisal -ljansson -lprotobuf-c -lpcre2-8 -lssl -lcrypto -lm
-CONSOLE_LIBS := -lrdkafka -ledit
+ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--exclude-libs,libweir.a $(CFLAGS) $(LDFLAGS)
+LIBS := $(RAFT_LIBS) $(call pkg_config,--libs $(MODULES)) -lm $(LDLIBS)
+CONSOLE_LIBS := $(call pkg_config,--libs $(CONSOLE_MODULES))
 
 # Sources: what lies in a product folder is built; nothing else needs to know.
 LIB_SRC := $(sort $(shell find base proto log metadata quorum broker tools -name '*.c' \
@@ -55,13 +71,16 @@ all: $(B)/weir $(B)/weir-console ## build both programs (into build/opt)
 TARGET_FILES := deploy/targets.mk tests/targets.mk tests/bench/targets.mk
 include $(TARGET_FILES)
 
-$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | $(GEN)/quorum.pb-c.h
+requirements:
+	@$(REQUIRE)
+
+$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | $(GEN)/quorum.pb-c.h $(RAFT_HEADER)
 	@mkdir -p $(GEN)
 	python3 proto/gen.py --out $(GEN) proto/schema proto/records
 	@touch $@
 $(GEN)/proto_gen.c: $(GEN_STAMP)
 vpath %.proto proto tests/unit/quorum
-$(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto
+$(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto | requirements
 	@mkdir -p $(GEN)
 	protoc-c --proto_path=$(<D) --c_out=$(GEN) $<
 .SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/newer.pb-c.c
@@ -77,9 +96,9 @@ $(B)/build/gen/%.o: $(GEN)/%.c $(GEN_STAMP)
 	@mkdir -p $(@D)
 	@echo "  cc $<"; $(CC) $(ALL_CFLAGS) -Wno-error -w -MD -MP -c $< -o $@
 
-$(LIB): $(call obj,$(LIB_SRC) $(GEN_SRC))
+$(LIB): $(call obj,$(LIB_SRC) $(GEN_SRC)) $(RAFT_OBJ)
 	@rm -f $@
-	@ar rcs $@ $^
+	@$(AR) rcs $@ $^
 $(B)/weir: $(B)/tools/weir.o $(call obj,$(UV_SRC)) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 $(B)/weir-console: $(call obj,$(CONSOLE_SRC) $(UV_SRC)) $(LIB)
@@ -94,7 +113,7 @@ $(B)/sim: $(call obj,tests/sim/main.c $(SIM_SRC)) $(LIB)
 -include $(shell find $(B) -type f -name '*.d' 2>/dev/null)
 
 clean: ## remove what was built
-	rm -rf $(filter-out $(RAFT),$(wildcard build/*)) weir
+	rm -rf $(filter-out $(RAFT_DIR),$(wildcard build/*)) weir
 help: ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' Makefile $(TARGET_FILES) | sed -E 's/:.*## /\t/' | expand -t 16
-.PHONY: all clean help
+.PHONY: all requirements clean help

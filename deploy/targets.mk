@@ -1,5 +1,8 @@
 # The targets that run, install and package weir.
 
+build-packages: ## install the Debian packages that the build needs
+	@$(INSTALL) $(BUILD_PACKAGES)
+
 DATA ?= ./data
 PORT ?= 9092
 run: ## install what is missing, build, and run one node on 127.0.0.1:9092 (DATA=dir PORT=n)
@@ -44,4 +47,4 @@ image: deb ## a container image for docker and podman, build/weir-image.tar (nee
 	@$(INSTALL) buildah mmdebstrap
 	deploy/image/build.sh
 
-.PHONY: run demo docs install deb image
+.PHONY: build-packages run demo docs install deb image

@@ -16,7 +16,7 @@
 
 /* Debian 12 has an older raft.h, with other structures. */
 #ifndef RAFT_VERSION_NUMBER
-#error "weir needs libraft 0.22.1: run deploy/packages.sh libraft-dev"
+#error "weir needs libraft 0.22.1: see deploy/libraft.mk"
 #endif
 
 /* A snapshot, or only its position in the log. `voters` also has the indexes of its

@@ -26,7 +26,7 @@ test: ## unit tests, simulation, and a real cluster with real clients and kills;
 MINUTES ?= 60
 soak: packages ## what is too long for .ci/run, for MINUTES=n (ONLY=part,… of tests/soak.py; needs root)
 	@$(INSTALL) $(SOAK_PACKAGES)
-	tests/soak.py $(MINUTES) $(ONLY)
+	WERROR=-Werror tests/soak.py $(MINUTES) $(ONLY)
 
 # The other steps of .ci/run.
 

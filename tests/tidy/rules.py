@@ -310,7 +310,8 @@ PRECOMPILED = ("base/trace.h", "proto_gen.h", "stdio.h", "stdlib.h", "string.h")
 def check_ignored(root, files):
     """An `enum err` that nobody looks at: clang knows the attribute on the type (base/err.h), gcc doesn't."""
     wanted = [p for p in files if p.endswith(".c") and p.split("/")[0] in (*PURE, "tools")]
-    clang = ["clang", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-isystem", "build/gen", "-isystem", "build/libraft-0.22.1", "-Wno-everything"]
+    clang = ["clang", "-std=gnu11", "-D_GNU_SOURCE", "-I.", "-isystem", "build/gen", "-isystem", "build/raft-0.22.1/include",
+             "-Wno-everything"]
     with tempfile.TemporaryDirectory() as directory:
         with open(f"{directory}/common.h", "w") as header:
             header.writelines(f"#if __has_include(<{name}>)\n#include <{name}>\n#endif\n" for name in PRECOMPILED)

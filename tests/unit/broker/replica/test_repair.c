@@ -176,6 +176,53 @@ TEST_EACH(replica_repair, a_leader_with_a_damaged_end_yields_to_an_eligible_foll
     three_nodes_drop(&c.nodes);
 }
 
+/* The error of a write with acks=all to node i. */
+static enum err write_error(struct cluster *c, int i)
+{
+    struct ProduceRequest *in = three_nodes_produce_in(&c->nodes, i, c->topic, 0, -1, 1);
+    const struct ProduceResponse *out;
+
+    in->timeout_ms = WAIT_MS;
+    out = three_nodes_request(&c->nodes, i, in);
+    return err_of_wire(out->responses.v[0].partition_responses.v[0].error_code);
+}
+
+static const struct {
+    bool is_third_behind;
+} third_replicas[] = {{false}, {true}};
+
+/* The other member of the ELR never returns, so the partition refuses writes. Once that broker is unregistered, the two replicas that
+ * are left take writes. This is the way out that docs/troubleshooting.md gives. */
+TEST_EACH(replica_repair, unregistering_a_dead_eligible_replica_ends_the_wait_for_it, third_replicas)
+{
+    struct cluster c;
+    struct UnregisterBrokerRequest *in;
+    const struct UnregisterBrokerResponse *out;
+
+    cluster_init(&c, 1, 3);
+    (void)produce_after_checkpoint(&c, row->is_third_behind);
+    weir_node_crash(c.nodes.v[2], SIM_PROCESS);
+    three_nodes_run(&c.nodes, 5000);
+    crash_all(&c);
+    CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES));
+    weir_node_start(c.nodes.v[2]);
+    start_and_run(&c, 0);
+    CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
+    three_nodes_run(&c.nodes, 1000);
+    CHECK_EQ(write_error(&c, 0), E_NOT_ENOUGH_REPLICAS);
+
+    in = wire_in(&c.nodes.requests[0], API_UnregisterBroker);
+    in->broker_id = 2;
+    out = three_nodes_request(&c.nodes, 0, in);
+    CHECK_EQ(out->error_code, 0);
+    three_nodes_run(&c.nodes, WAIT_MS);
+    CHECK(write_error(&c, 0) == E_OK || write_error(&c, 2) == E_OK);
+    CHECK_EQ(three_nodes_replica_size(&c.nodes, 0, 0), (int64_t)c.len);               /* repaired */
+    CHECK(sim_file_size(c.nodes.sim, 1, "/data/0/t-0/00000000000000000005.log") > 0); /* the new write */
+    start_and_run(&c, 1);
+    three_nodes_drop(&c.nodes);
+}
+
 /* A leader has lost its last batches and leader-epoch-checkpoint, so it doesn't know the follower's last epoch. That isn't taken for a
  * divergence: the follower supplies what it has, even if it is too damaged to be elected. */
 TEST(replica_repair, a_leader_without_epochs_is_repaired_from_its_follower)

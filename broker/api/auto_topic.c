@@ -118,7 +118,7 @@ enum err auto_topics_add(struct auto_topics *a, struct slice name)
     if (!topic_name_ok(name))
         return E_INVALID_TOPIC_EXCEPTION;
     add_topic(a, name);
-    return E_UNKNOWN_TOPIC_OR_PARTITION;
+    return E_OK;
 }
 
 void auto_topics_add_internal(struct auto_topics *a, struct slice name)
@@ -139,7 +139,7 @@ static void log_if_internal(const struct request *r, struct slice name, enum err
                  (int)why.len, (const char *)why.p);
 }
 
-/* The client doesn't get the result. On its next request, it finds the topic or triggers its creation again. */
+/* The client doesn't get the controller's errors. If its topic is still missing, its next request tries the creation again. */
 static void on_decided(struct control_call *c)
 {
     struct auto_topics *a = c->arg;

@@ -2,8 +2,8 @@
  * topic for FindCoordinator.
  *
  * The request waits until the controller has decided, so the limits for requests also limit the creations in
- * progress. Metadata then still returns UNKNOWN_TOPIC_OR_PARTITION, as in Kafka, which doesn't wait. The client
- * finds the topic when it retries.
+ * progress. The response is built afterwards, so Metadata lists the new topic. Kafka doesn't wait, and returns
+ * UNKNOWN_TOPIC_OR_PARTITION first.
  * Loop:   the request's loop. `done` runs there, at once if there is nothing to create.
  * Memory: from the request's arena; names are lent.
  * Always: topics of coordinators get the partitions, replicas and settings that the broker's settings name. If such a
@@ -14,9 +14,7 @@
 
 struct auto_topics;
 struct auto_topics *auto_topics_new(struct request *r, int max);
-/* Names must be unique and unknown. Returns the error for this request's response:
- * E_UNKNOWN_TOPIC_OR_PARTITION   the topic will be requested
- * E_INVALID_TOPIC_EXCEPTION, E_TOPIC_AUTHORIZATION_FAILED   it won't be */
+/* Names must be unique and unknown. E_INVALID_TOPIC_EXCEPTION, E_TOPIC_AUTHORIZATION_FAILED: the topic won't be created. */
 enum err auto_topics_add(struct auto_topics *a, struct slice name);
 /* Adds a coordinator's internal topic. The client needs no permission to create it. */
 void auto_topics_add_internal(struct auto_topics *a, struct slice name);

@@ -18,7 +18,7 @@ enum { TOPIC_IDS_FROM = 12 }; /* versions 10 and 11 have the field, but only nam
 /* The requested topics, each once, in the order of the request. */
 struct requested {
     struct slice *v;  /* names, or ids of 16 bytes */
-    enum err *errors; /* for names: E_OK, or the error for a topic that is being created for this request */
+    enum err *errors; /* for names: E_OK, or why a missing topic may not be created */
     int n;
     bool ids;
 };

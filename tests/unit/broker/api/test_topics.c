@@ -53,19 +53,17 @@ TEST(api_topics, metadata_follows_each_change_at_once)
     node_world_drop(w);
 }
 
-/* If a Metadata request creates a topic automatically, its response reports the topic as unknown. The next Metadata response lists the
- * topic. */
-TEST(api_topics, automatic_creation_reports_an_unknown_topic_first)
+/* If a Metadata request creates a topic automatically, its response already lists the topic with its leaders. */
+TEST(api_topics, automatic_creation_reports_the_new_topic)
 {
     static const char *const sets[] = {"num.partitions=4"};
     struct node_world *w = node_world_new(2, 1, sets, 1);
     struct MetadataResponse_MetadataResponseTopic *t = topic_metadata(w, 0, 12, "new", true);
 
-    CHECK_EQ(t->error_code, 3);
-    CHECK(t->partitions.n == 0 && uuid_is_zero(t->topic_id));
-    t = topic_metadata(w, 0, 12, "new", true);
     CHECK_EQ(t->error_code, 0);
     CHECK_EQ(t->partitions.n, 4);
+    CHECK(t->partitions.v[3].leader_id >= 0 && !uuid_is_zero(t->topic_id));
+    CHECK_EQ(topic_metadata(w, 0, 1, "by-an-old-client", true)->partitions.n, 4);
     CHECK_EQ(topic_metadata(w, 0, 12, "other", false)->error_code, 3);
     CHECK_EQ(topic_metadata(w, 0, 12, "other", false)->error_code, 3);
     node_world_drop(w);
@@ -82,8 +80,6 @@ TEST(api_topics, coordinator_topics_have_their_own_settings)
     struct DescribeConfigsResponse *out;
     struct slice key = SLICE("cleanup.policy");
 
-    CHECK(t->error_code == 3 && t->is_internal);
-    t = topic_metadata(w, 0, 12, "__consumer_offsets", true);
     CHECK_EQ(t->error_code, 0);
     CHECK(t->partitions.n == 7 && t->is_internal);
     in = node_in(w, 0, API_DescribeConfigs);

@@ -7,8 +7,6 @@
 
 enum { FILE_MAX = 64 * 1024, PASSWORD_BYTES = 16 };
 
-#define AUTHORITY      "authority.pem"
-#define CLIENT         "client.properties"
 #define ADMIN_IS_PLAIN "The user " SECURED_ADMIN " logs in by PLAIN"
 #define PLAIN          "org.apache.kafka.common.security.plain.PlainLoginModule"
 #define SCRAM          "org.apache.kafka.common.security.scram.ScramLoginModule"
@@ -48,11 +46,11 @@ static void authority_make(const struct secured_node *node, struct bytes *to)
 
 static bool authority_read(const struct secured_node *node, struct bytes *to)
 {
-    const char *path = arena_printf(node->arena, "%s/" AUTHORITY, node->dir);
+    const char *path = arena_printf(node->arena, "%s/" SECURED_AUTHORITY_FILE, node->dir);
     enum err err = whole_file_read(node->io, path, FILE_MAX, to);
 
     if (err && err != E_NOENT)
-        return fail_with_file_error(node, AUTHORITY, err);
+        return fail_with_file_error(node, SECURED_AUTHORITY_FILE, err);
     if (!err)
         return true;
     if (node->creator) {
@@ -66,7 +64,7 @@ static bool authority_read(const struct secured_node *node, struct bytes *to)
         return false;
     }
     authority_make(node, to);
-    return !node->writes || write_private(node, AUTHORITY, bytes_slice(to));
+    return !node->writes || write_private(node, SECURED_AUTHORITY_FILE, bytes_slice(to));
 }
 
 /* Derives a user's password from the authority, so all nodes of the cluster have the same one. */
@@ -95,33 +93,97 @@ static void append_multiline_value(struct bytes *to, struct slice text)
     bytes_printf(to, "\n");
 }
 
-/* Writes client.properties if it is missing. An existing file isn't changed, because somebody may have edited it. */
-static bool write_client_properties(const struct secured_node *node, const struct secured *s, bool scram,
-                                    struct slice certificate)
-{
-    struct bytes text;
-    struct file *had;
-    enum err err = file_open(node->io, s->client, 0, &had);
-    bool ok;
+/* What the user admin needs to connect. */
+struct admin_login {
+    const char *password;
+    bool scram;               /* false: PLAIN */
+    struct slice certificate; /* of the authority */
+};
 
-    if (!err)
-        file_unref(had);
-    if (err != E_NOENT || !node->writes)
-        return !err || err == E_NOENT || fail_with_file_error(node, CLIENT, err);
-    bytes_init(&text, io_heap(node->io));
-    bytes_printf(&text,
+static const char *mechanism_name(const struct admin_login *login)
+{
+    return login->scram ? "SCRAM-SHA-512" : "PLAIN";
+}
+
+static void print_java_properties(const struct admin_login *login, struct bytes *to)
+{
+    bytes_printf(to,
                  "# How the user " SECURED_ADMIN
-                 " connects, for --command-config. Whoever has this file may do "
-                 "everything.\n"
+                 " connects, for --command-config. Whoever has this file may do everything.\n"
                  "security.protocol=SASL_SSL\n"
                  "sasl.mechanism=%s\n"
                  "sasl.jaas.config=%s required username=\"" SECURED_ADMIN "\" password=\"%s\";\n"
                  "ssl.truststore.type=PEM\n"
                  "ssl.truststore.certificates=",
-                 scram ? "SCRAM-SHA-512" : "PLAIN", scram ? SCRAM : PLAIN, s->password);
-    append_multiline_value(&text, certificate);
-    ok = write_private(node, CLIENT, bytes_slice(&text));
-    bytes_drop(&text);
+                 mechanism_name(login), login->scram ? SCRAM : PLAIN, login->password);
+    append_multiline_value(to, login->certificate);
+}
+
+/* kcat reads no value of several lines, so the certificate needs a file of its own. */
+static void print_librdkafka_properties(const struct admin_login *login, struct bytes *to)
+{
+    bytes_printf(to,
+                 "# How the user " SECURED_ADMIN
+                 " connects with librdkafka, as in `kcat -F FILE`. Whoever has this file may do everything.\n"
+                 "security.protocol=SASL_SSL\n"
+                 "sasl.mechanism=%s\n"
+                 "sasl.username=" SECURED_ADMIN "\n"
+                 "sasl.password=%s\n"
+                 "# Copy " SECURED_CA_FILE
+                 " into the directory in which the client runs, or write its whole path here.\n"
+                 "ssl.ca.location=" SECURED_CA_FILE "\n",
+                 mechanism_name(login), login->password);
+}
+
+static void print_certificate(const struct admin_login *login, struct bytes *to)
+{
+    bytes_add(to, login->certificate.p, login->certificate.len);
+}
+
+/* True if the files for clients were written for another authority. */
+static bool is_authority_replaced(const struct secured_node *node, struct slice certificate)
+{
+    const char *path = arena_printf(node->arena, "%s/" SECURED_CA_FILE, node->dir);
+    struct bytes old;
+    bool replaced;
+
+    bytes_init(&old, io_heap(node->io));
+    replaced =
+        whole_file_read(node->io, path, FILE_MAX, &old) == E_OK && !slice_eq(bytes_slice(&old), certificate);
+    bytes_drop(&old);
+    return replaced;
+}
+
+/* As long as the authority stays, an existing file isn't changed, because somebody may have edited it. The certificate is written last,
+ * so that the next start completes an interrupted replacement. */
+static bool write_client_files(const struct secured_node *node, const struct admin_login *login)
+{
+    static const struct {
+        const char *name;
+        void (*print)(const struct admin_login *login, struct bytes *to);
+    } files[] = {{SECURED_CLIENT_FILE, print_java_properties},
+                 {SECURED_LIBRDKAFKA_FILE, print_librdkafka_properties},
+                 {SECURED_CA_FILE, print_certificate}};
+    const bool replaced = is_authority_replaced(node, login->certificate);
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < sizeof(files) / sizeof(files[0]); i++) {
+        struct bytes text;
+        struct file *had;
+        enum err err =
+            file_open(node->io, arena_printf(node->arena, "%s/%s", node->dir, files[i].name), 0, &had);
+
+        if (err && err != E_NOENT)
+            return fail_with_file_error(node, files[i].name, err);
+        if (!err)
+            file_unref(had);
+        if (!node->writes || (!err && !replaced))
+            continue;
+        bytes_init(&text, io_heap(node->io));
+        files[i].print(login, &text);
+        ok = write_private(node, files[i].name, bytes_slice(&text));
+        bytes_drop(&text);
+    }
     return ok;
 }
 
@@ -161,7 +223,7 @@ bool secured_prepare(const struct secured_node *node, struct secured *out)
     const char *node_password;
     bool ok, scram;
 
-    *out = (struct secured){.client = arena_printf(node->arena, "%s/" CLIENT, node->dir)};
+    *out = (struct secured){.client = arena_printf(node->arena, "%s/" SECURED_CLIENT_FILE, node->dir)};
     bytes_init(&authority, io_heap(node->io));
     bytes_init(&key, io_heap(node->io));
     bytes_init(&certificate, io_heap(node->io));
@@ -170,17 +232,18 @@ bool secured_prepare(const struct secured_node *node, struct secured *out)
     if (ok && !(authority_certificate(bytes_slice(&authority), &trusted) &&
                 authority_issue(bytes_slice(&authority), SECURED_NODE, node->hosts,
                                 io_wall_ms(node->io) / 1000, &key, &certificate))) {
-        node->error->text = arena_printf(
-            node->arena,
-            "%s/" AUTHORITY " can't issue a certificate for %s: the file is damaged, or a name is invalid",
-            node->dir, node->hosts);
+        node->error->text =
+            arena_printf(node->arena,
+                         "%s/" SECURED_AUTHORITY_FILE
+                         " can't issue a certificate for %s: the file is damaged, or a name is invalid",
+                         node->dir, node->hosts);
         ok = false;
     }
     if (ok) {
         out->password = derive_password(node->arena, bytes_slice(&authority), SECURED_ADMIN);
         node_password = derive_password(node->arena, bytes_slice(&authority), SECURED_NODE);
         scram = !memmem(authority.p, authority.len, ADMIN_IS_PLAIN, strlen(ADMIN_IS_PLAIN));
-        ok = write_client_properties(node, out, scram, bytes_slice(&trusted));
+        ok = write_client_files(node, &(struct admin_login){out->password, scram, bytes_slice(&trusted)});
     }
     if (ok) {
         add_setting(node->arena, out, "ssl.keystore.key", bytes_to_string(node->arena, &key));

@@ -1,15 +1,23 @@
 /* The files and settings of a node with secure=true: it lets in only clients that log in over TLS, and a client may do only
- * what ACLs allow. The first start writes two files beside the metadata, for their owner alone:
+ * what ACLs allow. The first start writes these files beside the metadata, for their owner alone:
  *
- *   authority.pem       the key and the certificate of an authority; all nodes of a cluster have the same file
- *   client.properties   how the user admin connects, for --command-config
+ *   authority.pem           the key and the certificate of an authority; all nodes of a cluster have the same file
+ *   client.properties       how the user admin connects, for --command-config and Java's clients
+ *   librdkafka.properties   the same for librdkafka and kcat
+ *   ca.pem                  the authority's certificate without its key, which clients trust
  *
+ * The last three are written again if they are missing, or if the authority has been replaced.
  * The rest follows from the authority at each start: a certificate for the names that the machine has then, and the password by
  * which nodes know each other. So a machine may change its address, and there is nothing to renew.
  * Loop:   the main thread, before any loop.
  * Memory: from the arena. */
 #pragma once
 #include "base/io.h"
+
+#define SECURED_AUTHORITY_FILE  "authority.pem"
+#define SECURED_CLIENT_FILE     "client.properties"
+#define SECURED_LIBRDKAFKA_FILE "librdkafka.properties"
+#define SECURED_CA_FILE         "ca.pem"
 
 #define SECURED_ADMIN "admin"
 #define SECURED_NODE  "weir-node" /* the user that nodes use to log in to each other */

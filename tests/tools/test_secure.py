@@ -5,14 +5,22 @@ import signal
 
 import pytest
 
+from harness import clients
 from harness.node import Node, weir
 from harness.ports import free_port
+from harness.process import run
+from harness.wait import LIMIT
 
 pytestmark = [pytest.mark.basic, pytest.mark.asan]
 
 
 def as_admin(node):
     return ["--command-config", node.data / "client.properties"]
+
+
+def librdkafka_settings(node):
+    lines = (node.data / "librdkafka.properties").read_text().splitlines()
+    return dict(line.split("=", 1) for line in lines if not line.startswith("#")) | {"ssl.ca.location": str(node.data / "ca.pem")}
 
 
 def add_controller_listener(node, protocol):
@@ -24,8 +32,8 @@ def add_controller_listener(node, protocol):
 
 @pytest.mark.parametrize("ran_before", [False, True], ids=["new", "ran_before"])
 def test_secure_lets_in_only_the_user_of_client_properties(tmp_path, ran_before):
-    """With --secure, only the user in the generated client.properties can log in, at the first start and at later ones, even if the node
-    ran without --secure before."""
+    """With --secure, only the user in the generated files can log in: with weir's commands, kcat and librdkafka, at the first start and
+    at later ones, even if the node ran without --secure before."""
     node = Node(tmp_path, ["group.initial.rebalance.delay.ms=0"])
     if ran_before:
         node.start().stop()
@@ -34,11 +42,14 @@ def test_secure_lets_in_only_the_user_of_client_properties(tmp_path, ran_before)
     no_login.write_text("default.api.timeout.ms=1000\n")
     for topic in ("first", "second"):
         node.start()
-        for name in ("client.properties", "authority.pem"):
+        for name in ("client.properties", "librdkafka.properties", "authority.pem"):
             assert (node.data / name).stat().st_mode & 0o777 == 0o600
         node.weir(f"topics --create --topic {topic}", *as_admin(node))
         node.weir(f"produce --topic {topic}", *as_admin(node), input="a record\n")
         assert node.weir(f"consume --topic {topic} --from-beginning --max-messages 1", *as_admin(node)).stdout == "a record\n"
+        kcat = ["kcat", "-F", "librdkafka.properties", "-b", node.bootstrap, "-C", "-t", topic, "-c", 1]
+        assert run(*kcat, cwd=node.data).stdout == "a record\n"
+        assert topic in clients.admin(node, librdkafka_settings(node)).list_topics(timeout=LIMIT).topics
         assert node.weir("topics --list", "--command-config", no_login, code=1).stderr
         node.stop()
 
@@ -101,3 +112,46 @@ def test_the_first_machine_of_a_cluster_creates_the_authority(tmp_path):
     for node in (first, second):
         node.popen.send_signal(signal.SIGINT)
     assert [first.wait(), second.wait()] == [0, 0]
+
+
+def test_a_new_authority_locks_out_whoever_has_the_old_one(tmp_path):
+    """Follows "If the authority is lost or stolen" in docs/security.md. Records and the users of applications stay."""
+    machines = ",".join(f"127.0.0.1:{free_port()}" for _ in range(3))
+    nodes = [Node(tmp_path / str(i), flags=["--secure", "--cluster", machines, "--node-id", i]) for i in (1, 2, 3)]
+    first, last = nodes[0], nodes[-1]
+
+    def start_with_a_new_authority():
+        first.start(wait=False).wait_until("it has an authority", (first.data / "authority.pem").exists)
+        for node in nodes[1:]:
+            node.data.mkdir(exist_ok=True)
+            shutil.copy(first.data / "authority.pem", node.data)
+            node.start(wait=False)
+        for node in nodes:
+            node.wait_ready()
+
+    def login_of(user, password, mechanism="SCRAM-SHA-512"):
+        """Flags for a user who trusts the present authority."""
+        module = "plain.PlainLoginModule" if mechanism == "PLAIN" else "scram.ScramLoginModule"
+        path = tmp_path / "login.properties"
+        path.write_text(f"security.protocol=SASL_SSL\nssl.truststore.location={last.data}/ca.pem\nsasl.mechanism={mechanism}\n"
+                        f'sasl.jaas.config=org.apache.kafka.common.security.{module} required username="{user}" password="{password}";\n')
+        return ["--command-config", path]
+
+    start_with_a_new_authority()
+    first.weir("configs --alter --user billing --add-config SCRAM-SHA-512=[password=SECRET]", *as_admin(first))
+    first.weir("acls --add --allow-principal User:billing --consumer --topic orders --group billing", *as_admin(first))
+    first.weir("produce --topic orders", *as_admin(first), input="a record\n")
+    old_file, old_password = shutil.copy(first.data / "client.properties", tmp_path), librdkafka_settings(first)["sasl.password"]
+
+    for node in nodes:
+        node.popen.terminate()
+    for node in nodes:
+        node.wait()
+        (node.data / "authority.pem").unlink()
+    start_with_a_new_authority()
+    last.weir("configs --alter --user admin --delete-config SCRAM-SHA-512", *as_admin(last))
+
+    assert "certificate" in last.weir("topics --list", "--command-config", old_file, code=1).stderr
+    for mechanism in ("SCRAM-SHA-512", "PLAIN"):
+        assert "Authentication failed" in last.weir("topics --list", *login_of("admin", old_password, mechanism), code=1).stderr
+    assert last.weir("consume --topic orders --from-beginning --max-messages 1", *login_of("billing", "SECRET")).stdout == "a record\n"

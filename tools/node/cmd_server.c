@@ -47,7 +47,8 @@ static void print_getting_started(struct server *s, unsigned port)
     if (client)
         rows_printf(&t->rows,
                     "It lets in only clients that log in over TLS. %s has what the user " SECURED_ADMIN
-                    " needs for that: copy it to wherever you work, and keep it secret. ",
+                    " needs for that: copy it to wherever you work, and keep it secret. For kcat and "
+                    "librdkafka, " SECURED_LIBRDKAFKA_FILE " and " SECURED_CA_FILE " are beside it. ",
                     client);
     rows_printf(&t->rows,
                 "In another terminal:\n\n"
@@ -63,11 +64,11 @@ static void print_getting_started(struct server *s, unsigned port)
 /* Prints how to connect as admin. A single node started without --config prints print_getting_started() instead. */
 static void print_admin_hint(struct server *s)
 {
-    rows_printf(
-        &s->tool->rows,
-        "Only clients that log in over TLS are let in. The user " SECURED_ADMIN
-        " connects with --command-config %s; `weir configs` adds users, `weir acls` says what they may do.\n",
-        s->presets.secured.client);
+    rows_printf(&s->tool->rows,
+                "Only clients that log in over TLS are let in. The user " SECURED_ADMIN
+                " connects with --command-config %s, or with " SECURED_LIBRDKAFKA_FILE " and " SECURED_CA_FILE
+                " beside it; `weir configs` adds users, `weir acls` says what they may do.\n",
+                s->presets.secured.client);
 }
 
 static void on_node_ready(void *arg, const struct addr *bound, int n_bound)

@@ -325,7 +325,7 @@ static bool add_cluster_presets(struct presets_builder *f)
         return false;
     self = &f->v[id - 1];
     f->out->place = id;
-    if (f->from->port == self->port) {
+    if (f->from->port == self->port && !is_given(f, C_listeners)) {
         set_error(f,
                   "clients and controllers can't share port %u: in cluster.nodes, a port is the controller's",
                   self->port);

@@ -46,6 +46,16 @@ def lab(tmp_path):
     return Lab(tmp_path / "lab", 3, "--nodes", 3, "--set", "quorum.election.ms=2000")
 
 
+@pytest.mark.parametrize("nodes", [1, pytest.param(4, marks=pytest.mark.soak)])
+def test_a_secure_lab_serves_the_user_admin_and_can_be_rolled(tmp_path, nodes):
+    """The fourth node joins as a broker."""
+    lab = Lab(tmp_path / "lab", nodes, "--nodes", nodes, "--secure", "--set", "quorum.election.ms=2000")
+    as_admin = ["--command-config", lab.dir / "client.properties"]
+    assert lab.weir("topics --list", code=1).stderr
+    lab.run("roll", "--nodes", nodes)
+    assert lab.weir("status", *as_admin).stdout.startswith(f"OK: {nodes} of {nodes} broker")
+
+
 def test_lab_starts_kills_pauses_and_stops_nodes(lab):
     lab.create_topic("t", replicas=3)
     assert lab.status("state") == {1: "running", 2: "running", 3: "running"}

@@ -104,12 +104,13 @@ static int64_t timeout_ns(const char *value)
     return slice_int(SLICE(value), 0, INT64_MAX / NS_PER_MS, &ms) ? ms * NS_PER_MS : 0;
 }
 
-/* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool are ignored. */
+/* Applies a property of --command-config, except for TLS and SASL. Properties that have no meaning for a tool are ignored.
+ * servers: the flag that overrides the file's addresses; NULL: they are ignored. */
 static bool apply_client_property(struct tool *t, const char *servers, const char *name, const char *value)
 {
-    bool controllers = strcmp(servers, "bootstrap-controller") == 0;
+    bool controllers = servers && strcmp(servers, "bootstrap-controller") == 0;
 
-    if (strcmp(name, controllers ? "bootstrap.controllers" : "bootstrap.servers") == 0 &&
+    if (servers && strcmp(name, controllers ? "bootstrap.controllers" : "bootstrap.servers") == 0 &&
         !flag_given(&t->flags, servers))
         t->options.bootstrap = value;
     else if (strcmp(name, "client.id") == 0)
@@ -195,6 +196,11 @@ bool tool_read_client_options(struct tool *t, const char *servers)
 
     tool_init_client_options(t, flag_text(&t->flags, servers));
     return !path || properties_apply(t, servers, path);
+}
+
+bool tool_read_client_file(struct tool *t, const char *path)
+{
+    return properties_apply(t, NULL, path);
 }
 
 void tool_start_net_loop(struct tool *t)

@@ -102,6 +102,8 @@ const char *tool_connection_flags(struct tool *t, struct arena *a);
 bool tool_read_client_options(struct tool *t, const char *servers);
 /* Sets t->options for a command that knows the addresses itself. */
 void tool_init_client_options(struct tool *t, const char *bootstrap);
+/* Then adds the settings of a file, except its addresses. Returns false if it has reported an error. */
+bool tool_read_client_file(struct tool *t, const char *path);
 void tool_start_net_loop(struct tool *t); /* starts the loops that the client needs */
 /* Returns the response of a finished call. If the call failed, reports the error by tool_fail() and returns NULL. */
 const void *tool_response_or_fail(struct tool *t, const struct client_call *call);

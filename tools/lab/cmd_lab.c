@@ -1,5 +1,6 @@
 /* `weir lab`: a cluster on this machine to test applications, failures and upgrades with. Each command prints the list of
  * nodes at its end. */
+#include "broker/server/secured.h"
 #include "tools/cli/commands.h"
 #include "tools/lab/lab.h"
 #include "tools/roll/roll_run.h"
@@ -11,6 +12,7 @@ const struct flag flags_lab_start[] = {
     {"nodes", 0, FLAG_NUMBER, "N", "3", NULL, "the number of nodes of a new cluster"},
     {"port", 0, FLAG_NUMBER, "PORT", "9092", NULL, "the port of node 1 in a new cluster; each node uses two ports"},
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting for all nodes of a new cluster"},
+    {"secure", 0, FLAG_BOOL, NULL, NULL, NULL, "a new cluster lets in only clients that log in over TLS, as with `weir server --secure`"},
     {"metadata", 0, FLAG_TEXT, "COPY", NULL, NULL, "start a copy of another cluster from its metadata directory: with the same nodes, topics and settings, but without records"},
     FLAG_PROGRAM, FLAG_LAB_DIR, FLAGS_TOOL, {0}};
 const struct flag flags_lab_stop[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
@@ -58,6 +60,8 @@ static bool create_lab_from_flags(struct lab *lab)
 
     if (copy && flag_given(&t->flags, "nodes"))
         tool_usage(t, "--nodes can't be combined with --metadata: the copy says which nodes there are");
+    else if (copy && flag_given(&t->flags, "secure"))
+        tool_usage(t, "--secure can't be combined with --metadata: the copy has another cluster's passwords");
     else if (n < 1 || n > LAB_NODES_MAX)
         tool_usage(t, "--nodes must be from 1 to %d", LAB_NODES_MAX);
     else if (port < 1 || port > UINT16_MAX - 2 * LAB_NODES_MAX)
@@ -66,6 +70,8 @@ static bool create_lab_from_flags(struct lab *lab)
         tool_usage(t, "%s has no cluster yet: `weir lab start --nodes 3` creates one", lab->dir);
     if (t->ended)
         return false;
+    if (flag_given(&t->flags, "secure"))
+        return lab_create_secure(lab, (int)n, (uint16_t)port, flag_list(&t->flags, "set"));
     return copy ? lab_create_from(lab, copy, (uint16_t)port, flag_list(&t->flags, "set"))
                 : lab_create(lab, (int)n, (uint16_t)port, flag_list(&t->flags, "set"));
 }
@@ -81,6 +87,14 @@ static void print_getting_started(const struct lab *lab)
                 "  weir lab kill 2%s     kills node 2, as in a crash; `weir lab start 2%s` starts it again\n"
                 "  weir lab stop%s       stops the cluster; its data stays in %s\n",
                 at, where, where, where, dir);
+    if (lab->client)
+        rows_printf(&lab->t->rows,
+                    "\nOnly clients that log in over TLS are let in. This makes weir's commands connect as "
+                    "the user " SECURED_ADMIN ":\n"
+                    "  export WEIR_BOOTSTRAP_SERVERS=%s WEIR_COMMAND_CONFIG=%s\n"
+                    "For kcat and librdkafka, " SECURED_LIBRDKAFKA_FILE " and " SECURED_CA_FILE
+                    " are in the same directory.\n",
+                    at, lab->client);
 }
 
 void cmd_lab_start(struct tool *t)
@@ -93,8 +107,9 @@ void cmd_lab_start(struct tool *t)
     if ((given && !program) || !lab_open(&lab, t))
         return;
     bool is_new = lab.n == 0;
-    if (!is_new && (flag_given(&t->flags, "nodes") || flag_given(&t->flags, "port") ||
-                    flag_given(&t->flags, "set") || flag_given(&t->flags, "metadata"))) {
+    if (!is_new &&
+        (flag_given(&t->flags, "nodes") || flag_given(&t->flags, "port") || flag_given(&t->flags, "set") ||
+         flag_given(&t->flags, "secure") || flag_given(&t->flags, "metadata"))) {
         tool_usage(
             t,
             "%s has a cluster already. For a new one, run `weir lab stop` and delete the directory, or use "
@@ -181,8 +196,8 @@ void cmd_lab_roll(struct tool *t)
     o.again =
         arena_printf(&t->arena, "weir lab roll --dir %s%s%s%s", r.lab.dir, r.program ? " --binary " : "",
                      r.program ? r.program : "", o.allow_unavailable ? " --allow-unavailable" : "");
-    tool_init_client_options(t, lab_bootstrap(&r.lab));
-    roll_run(t, &o);
+    if (lab_init_client_options(&r.lab))
+        roll_run(t, &o);
 }
 
 /* ---- failures ---- */

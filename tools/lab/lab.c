@@ -1,12 +1,20 @@
 #include "tools/lab/lab.h"
+#include "broker/server/secured.h"
 #include "log/dir.h"
 #include "log/whole_file.h"
 #include "tools/node/storage.h"
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <unistd.h>
 
-enum { READY_MS = 60000, STOP_MS = 60000, POLL_MS = 50, LOG_BYTES_MAX = 1 << 30 };
+enum {
+    READY_MS = 60000,
+    STOP_MS = 60000,
+    POLL_MS = 50,
+    LOG_BYTES_MAX = 1 << 30,
+    AUTHORITY_BYTES_MAX = 1 << 16
+};
 #define STATE "lab.properties"
 
 /* ---- read an existing cluster ---- */
@@ -97,6 +105,8 @@ bool lab_open(struct lab *lab, struct tool *t)
     for (int i = 0; i < found.n; i++)
         if (!read_node_state_file(lab, found.v[i]))
             return false;
+    const char *client = arena_printf(&t->arena, "%s/" SECURED_CLIENT_FILE, lab->dir);
+    lab->client = lab->n > 0 && access(client, F_OK) == 0 ? client : NULL;
     return true;
 }
 
@@ -118,6 +128,12 @@ const char *lab_bootstrap(const struct lab *lab)
     return text;
 }
 
+bool lab_init_client_options(const struct lab *lab)
+{
+    tool_init_client_options(lab->t, lab_bootstrap(lab));
+    return !lab->client || tool_read_client_file(lab->t, lab->client);
+}
+
 const char *lab_resolve_program(struct tool *t, const char *path)
 {
     char *whole = realpath(path ? path : "/proc/self/exe", NULL);
@@ -131,6 +147,15 @@ const char *lab_resolve_program(struct tool *t, const char *path)
 
 /* ---- new nodes ---- */
 
+static bool write_node_files(struct lab *lab, const struct lab_node *n, const char *settings)
+{
+    enum err err = whole_file_replace(lab->t->io, n->dir, "server.properties", SLICE(settings));
+
+    if (err)
+        tool_fail(lab->t, "%s can't be written: %s", n->settings, err_text(err));
+    return !err && write_node_state_file(lab, n);
+}
+
 /* Formats the node's storage, which creates its directory, and then writes its settings files. */
 bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan *plan)
 {
@@ -140,7 +165,6 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
     struct properties p;
     const char **sets;
     struct config *c;
-    enum err err;
 
     properties_parse(&t->arena, SLICE(plan->settings), &p);
     sets = arena_alloc(&t->arena, (size_t)p.n * sizeof(*sets));
@@ -153,12 +177,7 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
     bool formatted = storage_format(t, c, &format);
     t->out.len = printed; /* drop the output of the formatting: the table of nodes follows */
     config_drop(c);
-    if (!formatted)
-        return false;
-    err = whole_file_replace(t->io, n->dir, "server.properties", SLICE(plan->settings));
-    if (err)
-        tool_fail(t, "%s can't be written: %s", n->settings, err_text(err));
-    return !err && write_node_state_file(lab, n);
+    return formatted && write_node_files(lab, n, plan->settings);
 }
 
 void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes)
@@ -180,13 +199,14 @@ const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nod
         more = arena_printf(a, "%s%s\n", more, sets->list[i]);
     return arena_printf(a,
                         "# Written by `weir lab start`. A change takes effect when the node restarts.\n"
-                        "process.roles=broker%s\nnode.id=%d\nlisteners=PLAINTEXT://127.0.0.1:%u%s\n"
+                        "process.roles=broker%s\nnode.id=%d\nlisteners=%s://127.0.0.1:%u%s\n"
                         "controller.listener.names=CONTROLLER\n%s\nlog.dirs=%s/data\n"
                         "default.replication.factor=%d\nmin.insync.replicas=%d\n"
                         "offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%d\n"
                         "transaction.state.log.min.isr=%d\ngroup.initial.rebalance.delay.ms=0\n%s",
-                        n->votes ? ",controller" : "", n->id, n->port, controller, quorum, n->dir, copies,
-                        copies > 2 ? 2 : 1, copies, copies, copies > 2 ? 2 : 1, more);
+                        n->votes ? ",controller" : "", n->id, lab->client ? "SASL_SSL" : "PLAINTEXT", n->port,
+                        controller, quorum, n->dir, copies, copies > 2 ? 2 : 1, copies, copies,
+                        copies > 2 ? 2 : 1, more);
 }
 
 bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *sets)
@@ -206,6 +226,60 @@ bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *
         const struct lab_plan plan = {.cluster_id = cluster_id,
                                       .settings = lab_settings_text(lab, v, n, quorum, sets)};
         if (!lab_node_create(lab, v, &plan))
+            return false;
+        lab->n = i + 1;
+    }
+    return true;
+}
+
+/* Copies the cluster's authority to a node, as an operator does on a real machine. */
+static bool copy_authority(struct lab *lab, const struct lab_node *n)
+{
+    struct tool *t = lab->t;
+    const char *from = arena_printf(&t->arena, "%s/" SECURED_AUTHORITY_FILE, lab->dir);
+    const char *data = arena_printf(&t->arena, "%s/data", n->dir);
+    struct bytes text;
+
+    bytes_init(&text, t->heap);
+    enum err err = whole_file_read(t->io, from, AUTHORITY_BYTES_MAX, &text);
+    if (!err)
+        err = log_dir_make(t->io, data);
+    if (!err)
+        err = whole_file_replace_private(t->io, data, SECURED_AUTHORITY_FILE, bytes_slice(&text));
+    if (err)
+        tool_fail(t, "%s can't be copied to %s: %s", from, data, err_text(err));
+    bytes_drop(&text);
+    return !err;
+}
+
+/* The nodes format their directories themselves, as all nodes with cluster.nodes or cluster.join do. */
+bool lab_create_secure(struct lab *lab, int n, uint16_t port, const struct flag_value *sets)
+{
+    struct arena *a = &lab->t->arena;
+    struct presets_error error = {0};
+    const struct secured_node shared = {.io = lab->t->io,
+                                        .arena = a,
+                                        .error = &error,
+                                        .dir = lab->dir,
+                                        .hosts = "IP:127.0.0.1",
+                                        .writes = true};
+    struct secured secured;
+    const char *voters = "";
+
+    if (!secured_prepare(&shared, &secured)) {
+        tool_fail(lab->t, "%s", error.text);
+        return false;
+    }
+    lab->client = secured.client;
+    for (int i = 0; i < n && i < LAB_VOTERS; i++)
+        voters = arena_printf(a, "%s%s127.0.0.1:%d", voters, i ? "," : "", port + 2 * i + 1);
+    for (int i = 0; i < n; i++) {
+        struct lab_node *v = &lab->v[i];
+
+        lab_node_init(lab, v, i + 1, (uint16_t)(port + 2 * i), i < LAB_VOTERS);
+        const char *quorum =
+            arena_printf(a, "cluster.%s=%s\nsecure=true", v->votes ? "nodes" : "join", voters);
+        if (!copy_authority(lab, v) || !write_node_files(lab, v, lab_settings_text(lab, v, n, quorum, sets)))
             return false;
         lab->n = i + 1;
     }
@@ -331,7 +405,8 @@ bool lab_wait_until_ready(struct lab *lab)
     int running, voters, voters_running;
 
     t->timeout_ms = 1000;
-    tool_init_client_options(t, lab_bootstrap(lab));
+    if (!lab_init_client_options(lab))
+        return false;
     (void)session_open(t); /* can't fail: the addresses are well-formed */
     for (int64_t end = io_wall_ms(t->io) + READY_MS; io_wall_ms(t->io) < end; session_pause(t, POLL_MS)) {
         if (!nodes_check_alive(lab, &running, &voters, &voters_running))

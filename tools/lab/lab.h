@@ -4,6 +4,7 @@
  *           lab.properties      its port, its program and its process id
  *           data/               its records and metadata
  *           log                 its log
+ *     DIR/client.properties     only in a secure cluster, with the other files of broker/server/secured.h
  *
  * Each node is a separate process, which keeps running when the command has ended.
  *
@@ -32,7 +33,8 @@ struct lab {
     struct tool *t;
     const char *dir;
     struct lab_node v[LAB_NODES_MAX];
-    int n; /* 0: there is no cluster yet */
+    int n;              /* 0: there is no cluster yet */
+    const char *client; /* the path of client.properties; NULL: the cluster isn't secure */
 };
 
 #define FLAG_LAB_DIR                                                                                         \
@@ -46,6 +48,8 @@ struct lab_node *lab_node_named(struct lab *lab, const char *word);
 
 /* Makes directories and settings for the nodes 1 to n. */
 bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *sets);
+/* Like lab_create(), with secure=true. */
+bool lab_create_secure(struct lab *lab, int n, uint16_t port, const struct flag_value *sets);
 /* Makes a cluster with the nodes, topics and settings of another one, without its records. `copy` is a copy of the other
  * cluster's metadata directory. */
 bool lab_create_from(struct lab *lab, const char *copy, uint16_t port, const struct flag_value *sets);
@@ -65,6 +69,8 @@ bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan 
 bool lab_node_start(struct lab *lab, struct lab_node *node, const char *program);
 /* Shuts down these nodes, all at the same time. */
 bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n);
+/* Sets t->options for a session with the cluster. */
+bool lab_init_client_options(const struct lab *lab);
 /* Waits until every running node serves clients. */
 bool lab_wait_until_ready(struct lab *lab);
 

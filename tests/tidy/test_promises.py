@@ -1,4 +1,4 @@
-"""docs/compatibility.md agrees with the tests that it rests on."""
+"""docs/guarantees.md and docs/compatibility.md agree with the tests that they rest on."""
 import re
 
 from harness import ROOT
@@ -7,6 +7,18 @@ from harness import ROOT
 def plain(text):
     """The text in one line, without Markdown's backquotes and links."""
     return " ".join(re.sub(r"\[([^]]*)\]\([^)]*\)", r"\1", text).replace("`", "").split())
+
+
+def defines(path, test):
+    """`test` is the name of a function, or GROUP/NAME of a unit test."""
+    definition = rf"(?m)^(def|void|TEST|TEST_EACH)[ (]{test.replace('/', ', ')}[(),]"
+    return path.is_file() and re.search(definition, path.read_text())
+
+
+def test_each_test_that_the_guarantees_name_exists():
+    named = re.findall(r"\[`([\w/]+)`\]\(\.\./(tests/[^)]+)\)", (ROOT / "docs/guarantees.md").read_text())
+    assert named
+    assert not [(test, path) for test, path in named if not defines(ROOT / path, test)]
 
 
 def test_each_recorded_difference_from_kafka_is_documented():

@@ -216,7 +216,7 @@ def test_damage_is_shown_until_it_is_given_up(tmp_path):
     prometheus.wait_for_alerts("WeirRecordsLost")
     assert f"weir {skip}" in http_get(prometheus.port, "/api/v1/alerts")
 
-    first.weir(skip)
+    first.weir(skip, "--yes")
     browser.wait_for_texts("Everything works")
     until("the alerts have ended", lambda: not prometheus.query('ALERTS{alertname=~"WeirRecordsLost|WeirRepairWaits"}'))
     cluster.stop()

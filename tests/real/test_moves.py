@@ -131,12 +131,12 @@ def test_a_broker_is_drained_while_another_is_killed(cluster):
     cluster.reassign(plan(LOADED, range(PARTITIONS), 1), "--execute")  # with three replicas, no broker could be drained
     for node in cluster.nodes:
         until("two replicas each", lambda: all(len(p.replicas) == 2 for p in clients.partitions(node, LOADED).values()))
-    drain = Process(cluster.dir / "drain", [WEIR, "drain", 3, "--bootstrap-server", cluster.bootstrap, "--throttle", cluster.bytes // 6])
+    drain = Process(cluster.dir / "drain", [WEIR, "drain", 3, "--yes", "-b", cluster.bootstrap, "--throttle", cluster.bytes // 6])
     drain.start()
     cluster.wait_move_begun()
     cluster.kill_and_restart(cluster.node(2))
     until("the first call ends", lambda: not drain.alive(), cluster.limit)
-    cluster.weir("drain", 3, timeout=cluster.limit)
+    cluster.weir("drain", 3, "--yes", timeout=cluster.limit)
 
     until("broker 3 has deleted its replicas", lambda: all(
         path.name.endswith("-delete") for topic in (FILLED, LOADED) for path in cluster.node(3).data.glob(f"{topic}-*")))

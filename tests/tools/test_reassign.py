@@ -113,6 +113,7 @@ def test_balance_needs_confirmation_and_writes_a_file_that_reverts_its_moves(clu
     assert cluster.json(balance, "--dry-run")["bytes"] > 1000000
     shown = on_terminal(cluster, balance, typed="n\n", code=1)
     assert "Go on? [y/N]" in shown and "nothing was changed" in shown and not rollback.exists()
+    assert "add --yes" in cluster.weir(balance, code=1).stderr and not rollback.exists()
 
     assert "All replicas are in place" in on_terminal(cluster, balance, typed="y\n")
     assert replicas(cluster, "heavy") != [[1]] * 6
@@ -135,7 +136,9 @@ def test_replication_factor_adds_and_removes_replicas_and_spreads_the_leaders(cl
     assert replicas(cluster, "other") == [[1]]
     assert "nothing has to change" in cluster.weir(to_three).stdout
 
-    cluster.weir(f"reassign-partitions --replication-factor 1 --topic changed --rollback-file {tmp_path}/to-three.json")
+    to_one = f"reassign-partitions --replication-factor 1 --topic changed --rollback-file {tmp_path}/to-three.json"
+    assert "add --yes" in cluster.weir(to_one, "--json", code=1).stderr
+    cluster.weir(to_one, "--yes")
     until("each partition has one replica", lambda: [len(brokers) for brokers in replicas(cluster, "changed")] == [1] * 3)
     assert "only 3 brokers can take one" in cluster.weir("reassign-partitions --replication-factor 4", code=1).stderr
     assert "there is no topic unknown" in cluster.weir("reassign-partitions --replication-factor 3 --topic unknown", code=1).stderr
@@ -162,7 +165,8 @@ def test_a_drained_broker_has_no_replicas_and_gets_no_new_ones(cluster):
     create_topic(cluster, "drained", "--replica-assignment", "3:1,2:3,3:2")
     assert "3 partitions have a replica on broker 3" in cluster.weir("drain 3 --dry-run").stdout
     assert "Go on? [y/N]" in on_terminal(cluster, "drain 3", typed="n\n", code=1)
-    output = cluster.weir("drain 3").stdout
+    assert "add --yes" in cluster.weir("drain 3", code=1).stderr
+    output = cluster.weir("drain 3 --yes").stdout
     assert "Broker 3 has no replicas any more" in output and "weir cluster unregister --id 3" in output and "votes" in output
     assert [sorted(brokers) for brokers in replicas(cluster, "drained")] == [[1, 2]] * 3
     until("broker 3 is cordoned", lambda: "cordoned.log.dirs=*" in settings_of_broker())

@@ -87,6 +87,7 @@ def test_lost_records_are_reported_and_passed_over_after_skip(cluster, kafka_too
     damage(cluster.node(1))
     assert cluster.json("scrub", code=1)["findings"] == [finding(1, "lost")]
     assert "Nothing was changed" in cluster.weir(SKIP, "--dry-run").stdout
+    assert "add --yes" in cluster.weir(SKIP, code=1).stderr
     assert f"    weir {SKIP} --bootstrap-server {cluster.bootstrap}\n" in cluster.weir("scrub --topic t", code=1).stdout
 
     assert "now pass over the lost records at offsets 4-4 of t-0" in on_terminal(cluster, SKIP, typed="y\n")
@@ -108,7 +109,7 @@ def test_the_command_that_status_prints_works_as_printed(cluster):
     for node in cluster.nodes:
         damage(node)
     assert cluster.json("scrub", code=1)["findings"] == [finding(broker, "lost") for broker in (1, 2, 3)]
-    weir(*re.search(r"`weir (scrub .*)`", on_terminal(cluster, "status", columns=60, code=2))[1].split())
+    weir(*re.search(r"`weir (scrub .*)`", on_terminal(cluster, "status", columns=60, code=2))[1].split(), "--yes")
     assert consume(cluster, RECORDS - 1) == [value(offset) for offset in range(RECORDS) if offset != DAMAGED]
 
 

@@ -101,6 +101,7 @@ def test_apply_makes_the_topics_match_a_file(cluster, tmp_path):
     assert "(INVALID_CONFIG)" in broker.weir("apply", file, code=1).stderr
     write_json(file, [{"topic": "made"}])
     assert "- kept\n" in on_terminal(broker, "apply", file, "--prune", typed="n\n", code=1)
+    assert "add --yes" in broker.weir("apply", file, "--prune", code=1).stderr
     assert topics() == {"kept": 3, "made": 2}
-    broker.weir("apply", file, "--prune")
+    broker.weir("apply", file, "--prune", "--yes")
     assert topics() == {"made": 2}

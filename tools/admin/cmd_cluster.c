@@ -89,7 +89,7 @@ static void unregister_broker(struct tool *t)
     int id = (int)flag_number(&t->flags, "id");
 
     if (!screen_confirm(
-            t,
+            t, CONFIRM_AT_TERMINAL,
             "Broker %d will be unregistered. Replicas that are still assigned to it stay offline until a "
             "broker %d starts again or they are reassigned.",
             id, id))

@@ -216,7 +216,8 @@ void cmd_leader_election(struct tool *t)
     if (flag_given(&t->flags, "dry-run"))
         elections_preview(t, s);
     else if (s->type == PREFERRED ||
-             screen_confirm(t, "If no replica in sync is alive, another one will lead, and the records that "
-                               "it lacks are lost for good."))
+             screen_confirm(t, CONFIRM_AT_TERMINAL,
+                            "If no replica in sync is alive, another one will lead, and the records that "
+                            "it lacks are lost for good."))
         leaders_elect(t, s);
 }

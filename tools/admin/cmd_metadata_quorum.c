@@ -316,7 +316,7 @@ static void remove_controller(struct tool *t)
     if (!dry) {
         struct RemoveRaftVoterRequest *in = session_request(t, API_RemoveRaftVoter);
 
-        if (!screen_confirm(t, "Controller %d will be removed from the quorum.", id))
+        if (!screen_confirm(t, CONFIRM_AT_TERMINAL, "Controller %d will be removed from the quorum.", id))
             return;
         in->cluster_id = SLICE_NULL;
         in->voter_id = id;

@@ -92,7 +92,7 @@ void cmd_delete_records(struct tool *t)
     if (!path)
         tool_usage(t, "--offset-json-file FILE is missing; it says which records to delete");
     if (t->ended || !partitions_file_read(t, path, true, &partitions) ||
-        !screen_confirm(t, "Records of %d partition%s will be deleted.", partitions.n,
+        !screen_confirm(t, CONFIRM_AT_TERMINAL, "Records of %d partition%s will be deleted.", partitions.n,
                         partitions.n == 1 ? "" : "s") ||
         !session_begin(t))
         return;

@@ -285,8 +285,8 @@ static bool confirm_and_delete(struct tool *t, const struct topics *topics)
 {
     struct DeleteTopicsRequest *in = session_request(t, API_DeleteTopics);
 
-    if (!screen_confirm(t, "%d topic%s will be deleted with all records: %.*s%s", topics->n,
-                        topics->n == 1 ? "" : "s", (int)topics->names[0].len, topics->names[0].p,
+    if (!screen_confirm(t, CONFIRM_AT_TERMINAL, "%d topic%s will be deleted with all records: %.*s%s",
+                        topics->n, topics->n == 1 ? "" : "s", (int)topics->names[0].len, topics->names[0].p,
                         topics->n > 1 ? " …" : ""))
         return false;
     in->timeout_ms = TIMEOUT_MS;

@@ -42,19 +42,35 @@ void screen_print_wrapped(struct tool *t, const char *text)
     text_print_wrapped(text, 0, screen_width(t), rows_text_buffer(&t->rows));
 }
 
-bool screen_confirm(struct tool *t, const char *fmt, ...)
+/* Shows the text, and asks whether to go on. Returns false if nobody can answer. */
+static bool ask_at_terminal(struct tool *t, const char *text, bool *agreed)
 {
-    char line[64] = "", text[1024];
-    bool dry_run = flag_is_defined(&t->flags, "dry-run") && flag_given(&t->flags, "dry-run");
+    char line[64] = "";
+
+    if (!screen_is_terminal(t)) {
+        tool_warn(t, "%s", text);
+        return false;
+    }
+    bytes_printf(&t->out, "%s\nGo on? [y/N] ", text);
+    tool_flush(t);
+    if (!t->world->read_line(t->world->arg, line, sizeof(line))) {
+        bytes_printf(&t->out, "\n");
+        return false;
+    }
+    *agreed = line[0] == 'y' || line[0] == 'Y';
+    return true;
+}
+
+bool screen_confirm(struct tool *t, enum confirm confirm, const char *fmt, ...)
+{
+    char text[1024];
+    bool agreed = false;
     va_list args;
 
-    if (!dry_run &&
-        (!screen_is_terminal(t) || (flag_is_defined(&t->flags, "yes") && flag_given(&t->flags, "yes"))))
-        return true;
     va_start(args, fmt);
     vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
-    if (dry_run) {
+    if (flag_is_defined(&t->flags, "dry-run") && flag_given(&t->flags, "dry-run")) {
         row_begin(&t->rows, NULL);
         row_bool(&t->rows, "dryRun", true);
         row_end(&t->rows);
@@ -62,18 +78,14 @@ bool screen_confirm(struct tool *t, const char *fmt, ...)
         t->ended = true;
         return false;
     }
-    bytes_printf(&t->out, "%s\nGo on? [y/N] ", text);
-    tool_flush(t);
-    if (!t->world->read_line(t->world->arg, line, sizeof(line))) {
-        bytes_printf(&t->out, "\n");
-        tool_fail(t, "nothing was changed, because stdin isn't a terminal, so weir can't ask for "
-                     "confirmation; use --yes");
-        return false;
-    }
-    if (line[0] == 'y' || line[0] == 'Y')
+    if (flag_given(&t->flags, "yes") || (confirm == CONFIRM_AT_TERMINAL && !screen_is_terminal(t)))
         return true;
-    tool_fail(t, "nothing was changed");
-    return false;
+    if (!ask_at_terminal(t, text, &agreed))
+        tool_fail(t,
+                  "nothing was changed, because weir can't ask for confirmation here; add --yes to confirm");
+    else if (!agreed)
+        tool_fail(t, "nothing was changed");
+    return agreed;
 }
 
 void screen_progress(struct tool *t, const char *fmt, ...)

@@ -1,6 +1,6 @@
 /* Output for a person at a terminal: tables that fit the screen, a confirmation prompt before destructive actions, and progress.
- * With --json, under the name of one of Kafka's scripts, or if stdout isn't a terminal, the output is plain, and there
- * are no prompts.
+ * With --json, under the name of one of Kafka's scripts, or if stdout isn't a terminal, the output is plain, and
+ * weir can't ask.
  *
  * Loop: the main thread. Memory: text comes from t->arena. */
 #pragma once
@@ -13,9 +13,17 @@ bool screen_is_terminal(const struct tool *t);   /* true if a person reads the o
 /* Prints a table that has no JSON form: fitted to the terminal, or by table_print() if the output is plain. */
 void screen_print_table(struct tool *t, const struct table *table);
 void screen_print_wrapped(struct tool *t, const char *text); /* wraps the text on a narrow terminal */
-/* Prints a warning about a destructive action and asks for confirmation. Returns true if the user confirms, with --yes, or if the
- * output is plain. Returns false if it has reported an error, and with --dry-run, which only prints the warning. */
-bool screen_confirm(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+/* What happens to an action that needs confirmation if the output is plain. */
+enum confirm {
+    CONFIRM_REQUIRED,    /* it needs --yes: for the commands and flags that weir adds to Kafka's */
+    CONFIRM_AT_TERMINAL, /* it is carried out: for Kafka's, because people's scripts run them without --yes */
+};
+/* The only way to confirm an action that loses or moves data. The text says what will happen. Returns true if the user agrees, or has
+ * given --yes. Returns false if it has reported an error, and with --dry-run, which only prints the text. */
+bool screen_confirm(struct tool *t, enum confirm confirm, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+
 /* Shows a line that the next call replaces. After screen_progress_end(), the last line stays. */
 void screen_progress(struct tool *t, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void screen_progress_end(struct tool *t);

@@ -92,7 +92,7 @@ void tool_write_terminal_codes(struct tool *t, struct slice sequences);
 #define FLAG_CONTROLLERS                                                                                       \
     {"bootstrap-controller", 'C', FLAG_TEXT, "HOST:PORT,...", NULL, NULL, "connect to these controllers instead of brokers"}
 /* Commands that change something have one or both of these flags. */
-#define FLAG_YES {"yes", 'y', FLAG_BOOL, NULL, NULL, NULL, "don't ask for confirmation"}
+#define FLAG_YES {"yes", 'y', FLAG_BOOL, NULL, NULL, NULL, "confirm in advance, so that weir doesn't ask"}
 #define FLAG_DRY_RUN {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "show what would change, but change nothing"}
 /* clang-format on */
 

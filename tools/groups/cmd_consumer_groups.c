@@ -62,7 +62,7 @@ static void delete_groups(struct tool *t)
     struct bytes done;
 
     if (!groups_find_coordinators(t, &g) ||
-        !screen_confirm(t, "The groups will be deleted with their committed offsets."))
+        !screen_confirm(t, CONFIRM_AT_TERMINAL, "The groups will be deleted with their committed offsets."))
         return;
     for (int i = 0; i < g.coordinators.n; i++) {
         const struct coordinator *c = &g.coordinators.v[i];

@@ -395,7 +395,8 @@ static bool confirm_skip(struct run *run, const char *what)
             tool_warn(t, "broker %d may still have these records, and would repair the others, but %s", b->id,
                       b->failure);
     return screen_confirm(
-        t, "The damaged records at %s will be given up for good. Consumers will pass over them.", what);
+        t, CONFIRM_REQUIRED,
+        "The damaged records at %s will be given up for good. Consumers will pass over them.", what);
 }
 
 /* Returns true if the leader still has damage there. It forgets the request if it loses the leadership, so the caller repeats it. */

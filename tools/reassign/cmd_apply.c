@@ -275,8 +275,8 @@ static void differences_apply(struct tool *t, const struct differences *d, bool 
         alter_topic_settings(t, d, true);
     if (t->ended || dry)
         return;
-    if (deleted &&
-        !screen_confirm(t, "%d topic%s will be deleted, with all records.", deleted, deleted == 1 ? "" : "s"))
+    if (deleted && !screen_confirm(t, CONFIRM_REQUIRED, "%d topic%s will be deleted, with all records.",
+                                   deleted, deleted == 1 ? "" : "s"))
         return;
     create_topics(t, d, false);
     if (!t->ended)

@@ -142,7 +142,8 @@ static void drain_broker(struct tool *t, struct view *v, struct view_broker b)
     if (!plan.why && flag_given(&t->flags, "dry-run"))
         return;
     if (plan.moves.n &&
-        !screen_confirm(t, "All replicas will be moved off broker %d, and it will get no new ones.", b.id))
+        !screen_confirm(t, CONFIRM_REQUIRED,
+                        "All replicas will be moved off broker %d, and it will get no new ones.", b.id))
         return;
     const char *why = plan.why ? NULL : b.fenced ? "it isn't running" : set_cordoned(t, b.id, true);
     if (why)

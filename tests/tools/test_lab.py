@@ -5,6 +5,7 @@ import shutil
 import socket
 import struct
 from types import SimpleNamespace
+from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
@@ -13,7 +14,7 @@ from harness.cleanup import at_end
 from harness.load import PARTITIONS, Load, end_and_check
 from harness.node import Brokers, weir
 from harness.ports import free_port_range
-from harness.wait import until
+from harness.wait import LIMIT, until
 
 pytestmark = pytest.mark.asan
 
@@ -22,10 +23,10 @@ class Lab(Brokers):
     """A cluster of `weir lab`. It is stopped at the end of the test."""
 
     def __init__(self, directory, nodes, *flags):
-        self.dir, port = directory, free_port_range(2 * nodes)
+        self.dir, port = directory, free_port_range(3 * nodes)
         self.bootstrap = ",".join(f"127.0.0.1:{port + 2 * i}" for i in range(nodes))
         at_end(lambda: self.run("stop"))
-        self.run("start", "--port", port, *flags)
+        self.started = self.run("start", "--port", port, "--status-port", port + 2 * nodes, *flags).stdout
 
     def run(self, *words, code=0):
         return weir("lab", *words, "--dir", self.dir, code=code)
@@ -72,11 +73,19 @@ def test_lab_starts_kills_pauses_and_stops_nodes(lab):
     assert lab.status("state") == {1: "stopped", 2: "stopped", 3: "stopped"}
 
 
+def test_each_node_of_a_lab_serves_the_status_page(lab):
+    pages = lab.status("statusPage")
+    assert f"The status page is at {pages[1]}\n" in lab.started and len(set(pages.values())) == 3
+    for page in pages.values():
+        with build_opener(ProxyHandler({})).open(page, timeout=LIMIT) as response:
+            assert response.headers.get_content_type() == "text/html"
+
+
 @pytest.mark.basic
 def test_lab_names_a_node_that_cannot_start_and_the_reason(tmp_path):
-    port = free_port_range(2)
+    port = free_port_range(3)
     with socket.create_server(("127.0.0.1", port)):
-        error = weir("lab", "start", "--nodes", 1, "--port", port, "--dir", tmp_path, code=1).stderr
+        error = weir("lab", "start", "--nodes", 1, "--port", port, "--status-port", port + 2, "--dir", tmp_path, code=1).stderr
     assert error.startswith("weir: node 1 has ended: ") and "in use" in error
 
 

@@ -11,6 +11,7 @@
 const struct flag flags_lab_start[] = {
     {"nodes", 0, FLAG_NUMBER, "N", "3", NULL, "the number of nodes of a new cluster"},
     {"port", 0, FLAG_NUMBER, "PORT", "9092", NULL, "the port of node 1 in a new cluster; each node uses two ports"},
+    {"status-port", 0, FLAG_NUMBER, "PORT", NULL, NULL, "the port of node 1's status page in a new cluster; the other nodes take the next ones; the default is 9404, and moves with --port"},
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting for all nodes of a new cluster"},
     {"secure", 0, FLAG_BOOL, NULL, NULL, NULL, "a new cluster lets in only clients that log in over TLS, as with `weir server --secure`"},
     {"metadata", 0, FLAG_TEXT, "COPY", NULL, NULL, "start a copy of another cluster from its metadata directory: with the same nodes, topics and settings, but without records"},
@@ -23,14 +24,26 @@ const struct flag flags_lab_roll[] = {FLAG_PROGRAM, FLAGS_ROLL, FLAG_LAB_DIR, FL
 const struct flag flags_lab_status[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
 /* clang-format on */
 
+enum {
+    PAGE_PORT_DISTANCE =
+        9404 - 9092,  /* as for `weir server`; labs with distant --port values don't share pages */
+    PORT_MAX = 65000, /* leaves room for the ports of all nodes */
+};
+
 static const char *const states[] = {
     [PROCESS_GONE] = "stopped", [PROCESS_PAUSED] = "paused", [PROCESS_RUNS] = "running"};
 
 static void status_print(const struct lab *lab)
 {
-    static const struct column columns[] = {COLUMN("NODE", "{node}"),       COLUMN("STATE", "{state}"),
-                                            COLUMN("ADDRESS", "{address}"), COLUMN("PID", "{pid}"),
-                                            COLUMN("PROGRAM", "{program}"), {0}};
+    static const struct column columns[] = {
+        COLUMN("NODE", "{node}"),
+        COLUMN("STATE", "{state}"),
+        COLUMN("ADDRESS", "{address}"),
+        COLUMN("STATUS PAGE", "{statusPage|-}"),
+        COLUMN("PID", "{pid}"),
+        COLUMN("PROGRAM", "{program}"),
+        {0},
+    };
     static const struct layout layout = {.columns = columns};
     struct rows *r = &lab->t->rows;
 
@@ -40,6 +53,7 @@ static void status_print(const struct lab *lab)
         row_int(r, "node", n->id);
         row_str(r, "state", states[n->state]);
         row_str(r, "address", arena_printf(&lab->t->arena, "127.0.0.1:%u", n->port));
+        row_str(r, "statusPage", lab_status_page(lab, n));
         if (n->state == PROCESS_GONE)
             row_label(r, "pid", "-");
         else
@@ -56,6 +70,7 @@ static bool create_lab_from_flags(struct lab *lab)
 {
     struct tool *t = lab->t;
     int64_t n = flag_number(&t->flags, "nodes"), port = flag_number(&t->flags, "port");
+    int64_t page_port = flag_number(&t->flags, "status-port");
     const char *copy = flag_text(&t->flags, "metadata");
 
     if (copy && flag_given(&t->flags, "nodes"))
@@ -64,12 +79,15 @@ static bool create_lab_from_flags(struct lab *lab)
         tool_usage(t, "--secure can't be combined with --metadata: the copy has another cluster's passwords");
     else if (n < 1 || n > LAB_NODES_MAX)
         tool_usage(t, "--nodes must be from 1 to %d", LAB_NODES_MAX);
-    else if (port < 1 || port > UINT16_MAX - 2 * LAB_NODES_MAX)
-        tool_usage(t, "--port must be from 1 to %d", UINT16_MAX - 2 * LAB_NODES_MAX);
+    else if (port < 1 || port > PORT_MAX)
+        tool_usage(t, "--port must be from 1 to %d", PORT_MAX);
+    else if (flag_given(&t->flags, "status-port") && (page_port < 1 || page_port > PORT_MAX))
+        tool_usage(t, "--status-port must be from 1 to %d", PORT_MAX);
     else if (t->flags.n_rest > 0)
         tool_usage(t, "%s has no cluster yet: `weir lab start --nodes 3` creates one", lab->dir);
     if (t->ended)
         return false;
+    lab->first_page_port = (uint16_t)(page_port ? page_port : port + PAGE_PORT_DISTANCE);
     if (flag_given(&t->flags, "secure"))
         return lab_create_secure(lab, (int)n, (uint16_t)port, flag_list(&t->flags, "set"));
     return copy ? lab_create_from(lab, copy, (uint16_t)port, flag_list(&t->flags, "set"))
@@ -81,12 +99,17 @@ static void print_getting_started(const struct lab *lab)
     const char *at = lab_bootstrap(lab), *dir = flag_text(&lab->t->flags, "dir");
     const char *where =
         flag_given(&lab->t->flags, "dir") ? arena_printf(&lab->t->arena, " --dir %s", dir) : "";
+    const char *page = lab_status_page(lab, &lab->v[0]);
+    int last = lab->v[lab->n - 1].id;
 
-    rows_printf(&lab->t->rows,
-                "\nClients connect to %s\n"
-                "  weir lab kill 2%s     kills node 2, as in a crash; `weir lab start 2%s` starts it again\n"
-                "  weir lab stop%s       stops the cluster; its data stays in %s\n",
-                at, where, where, where, dir);
+    rows_printf(&lab->t->rows, "\nClients connect to %s\n", at);
+    if (page)
+        rows_printf(&lab->t->rows, "The status page is at %s\n", page);
+    rows_printf(
+        &lab->t->rows,
+        "  weir lab kill %d%s     kills node %d, as in a crash; `weir lab start %d%s` starts it again\n"
+        "  weir lab stop%s       stops the cluster; its data stays in %s\n",
+        last, where, last, last, where, where, dir);
     if (lab->client)
         rows_printf(&lab->t->rows,
                     "\nOnly clients that log in over TLS are let in. This makes weir's commands connect as "
@@ -107,9 +130,9 @@ void cmd_lab_start(struct tool *t)
     if ((given && !program) || !lab_open(&lab, t))
         return;
     bool is_new = lab.n == 0;
-    if (!is_new &&
-        (flag_given(&t->flags, "nodes") || flag_given(&t->flags, "port") || flag_given(&t->flags, "set") ||
-         flag_given(&t->flags, "secure") || flag_given(&t->flags, "metadata"))) {
+    if (!is_new && (flag_given(&t->flags, "nodes") || flag_given(&t->flags, "port") ||
+                    flag_given(&t->flags, "status-port") || flag_given(&t->flags, "set") ||
+                    flag_given(&t->flags, "secure") || flag_given(&t->flags, "metadata"))) {
         tool_usage(
             t,
             "%s has a cluster already. For a new one, run `weir lab stop` and delete the directory, or use "

@@ -134,6 +134,15 @@ bool lab_init_client_options(const struct lab *lab)
     return !lab->client || tool_read_client_file(lab->t, lab->client);
 }
 
+const char *lab_status_page(const struct lab *lab, const struct lab_node *n)
+{
+    struct properties p;
+    const char *at =
+        tool_read_properties(lab->t, n->settings, &p) ? properties_get(&p, "metrics.listener") : NULL;
+
+    return at && *at ? arena_printf(&lab->t->arena, "http://%s%s", *at == ':' ? "127.0.0.1" : "", at) : NULL;
+}
+
 const char *lab_resolve_program(struct tool *t, const char *path)
 {
     char *whole = realpath(path ? path : "/proc/self/exe", NULL);
@@ -201,12 +210,13 @@ const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nod
                         "# Written by `weir lab start`. A change takes effect when the node restarts.\n"
                         "process.roles=broker%s\nnode.id=%d\nlisteners=%s://127.0.0.1:%u%s\n"
                         "controller.listener.names=CONTROLLER\n%s\nlog.dirs=%s/data\n"
+                        "metrics.listener=127.0.0.1:%d\n"
                         "default.replication.factor=%d\nmin.insync.replicas=%d\n"
                         "offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%d\n"
                         "transaction.state.log.min.isr=%d\ngroup.initial.rebalance.delay.ms=0\n%s",
                         n->votes ? ",controller" : "", n->id, lab->client ? "SASL_SSL" : "PLAINTEXT", n->port,
-                        controller, quorum, n->dir, copies, copies > 2 ? 2 : 1, copies, copies,
-                        copies > 2 ? 2 : 1, more);
+                        controller, quorum, n->dir, lab->first_page_port + (int)(n - lab->v), copies,
+                        copies > 2 ? 2 : 1, copies, copies, copies > 2 ? 2 : 1, more);
 }
 
 bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *sets)

@@ -35,6 +35,8 @@ struct lab {
     struct lab_node v[LAB_NODES_MAX];
     int n;              /* 0: there is no cluster yet */
     const char *client; /* the path of client.properties; NULL: the cluster isn't secure */
+    /* Only while a cluster is created: the port of the first node's status page. The other nodes take the next ones. */
+    uint16_t first_page_port;
 };
 
 #define FLAG_LAB_DIR                                                                                         \
@@ -75,5 +77,7 @@ bool lab_init_client_options(const struct lab *lab);
 bool lab_wait_until_ready(struct lab *lab);
 
 const char *lab_bootstrap(const struct lab *lab); /* HOST:PORT,… of all nodes */
+/* The URL of the node's status page, by its settings. NULL: it has none. */
+const char *lab_status_page(const struct lab *lab, const struct lab_node *n);
 const char *lab_resolve_program(struct tool *t,
                                 const char *path); /* its absolute path; path NULL: this program */

@@ -146,7 +146,7 @@ def read_commands(weir):
             continue
         name, summary = re.split(r"  +", line.strip(), maxsplit=1)
         first, *lines = output_of(weir, *name.split(), "--help").splitlines()
-        flags = [tuple(re.split(r"  +", flag.strip(), maxsplit=1)) for flag in lines if flag.startswith("  -")]
+        flags = [tuple(re.split(r"  +", flag.strip(), maxsplit=1)) for flag in lines if re.match(r"  \S", flag)]
         yield Command(family, name, summary, first.split(": ", 1)[1], flags)
 
 
@@ -178,7 +178,8 @@ def link(text, heading):
 
 
 def flags_table(flags):
-    return markdown_table(["flag", "what it does"], [(f"`{flag}`", markdown(what)) for flag, what in flags])
+    heading = "flag" if all(flag.startswith("-") for flag, _ in flags) else "action or flag"
+    return markdown_table([heading, "what it does"], [(f"`{flag}`", markdown(what)) for flag, what in flags])
 
 
 def commands_page(commands):

@@ -35,24 +35,27 @@ static const struct command *find_command_by_script(const char *word)
     return NULL;
 }
 
-static const struct command *find_command_by_arguments(int argc, char **argv, int *used)
+/* `second` may be any word, or "". */
+static const struct command *find_command_by_words(const char *first, const char *second)
 {
-    for (int i = 0; i < commands_n; i++) {
-        const struct command *c = &commands[i];
-
-        if (argc < 2 || strcmp(argv[1], c->name) != 0)
-            continue;
-        if (c->second && (argc < 3 || strcmp(argv[2], c->second) != 0))
-            continue;
-        *used = c->second ? 3 : 2;
-        return c;
-    }
+    for (const struct command *c = commands; c < commands + commands_n; c++)
+        if (strcmp(first, c->name) == 0 && (!c->second || strcmp(second, c->second) == 0))
+            return c;
     return NULL;
+}
+
+/* ---- help ---- */
+
+enum { SUMMARY_COLUMN = 23 };
+
+static void print_summary(struct tool *t, const char *name, const char *second, const char *summary)
+{
+    bytes_printf(&t->out, "  %-*s", SUMMARY_COLUMN - 2, full_name(t, name, second));
+    text_print_wrapped(summary, SUMMARY_COLUMN, screen_width(t), &t->out);
 }
 
 static void print_command_overview(struct tool *t)
 {
-    enum { SUMMARY_COLUMN = 23 };
     static const struct {
         const char *heading, *name, *second, *summary;
     } lines[] = {
@@ -65,14 +68,21 @@ static void print_command_overview(struct tool *t)
 
     bytes_printf(&t->out, "Usage: weir COMMAND [FLAGS]\n");
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
-        if (lines[i].heading) {
+        if (lines[i].heading)
             bytes_printf(&t->out, "\n%s\n", lines[i].heading);
-            continue;
-        }
-        bytes_printf(&t->out, "  %-*s", SUMMARY_COLUMN - 2, full_name(t, lines[i].name, lines[i].second));
-        text_print_wrapped(lines[i].summary, SUMMARY_COLUMN, screen_width(t), &t->out);
+        else
+            print_summary(t, lines[i].name, lines[i].second, lines[i].summary);
     }
-    bytes_printf(&t->out, "\n`weir COMMAND --help` lists its flags.\n");
+    bytes_printf(&t->out, "\n`weir help COMMAND` lists its flags.\n");
+}
+
+static void print_subcommands(struct tool *t, const char *name)
+{
+    bytes_printf(&t->out, "Usage: weir %s COMMAND [FLAGS]\n\n", name);
+    for (const struct command *c = commands; c < commands + commands_n; c++)
+        if (strcmp(c->name, name) == 0)
+            print_summary(t, c->name, c->second, c->summary);
+    bytes_printf(&t->out, "\n`weir help %s COMMAND` lists its flags.\n", name);
 }
 
 /* Lists the subcommands of a command. "": it has none, or doesn't exist. */
@@ -86,34 +96,24 @@ static const char *subcommands_text(struct tool *t, const char *name)
     return text;
 }
 
-static void print_help_or_unknown_command(struct tool *t, int argc, char **argv)
+static void report_unknown_command(struct tool *t, const char *word)
 {
     const char **names = arena_alloc(&t->arena, (size_t)commands_n * sizeof(*names));
     const char *near;
 
     for (int i = 0; i < commands_n; i++)
         names[i] = commands[i].name;
-    if (argc < 2 || strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help") == 0 ||
-        strcmp(argv[1], "-h") == 0) {
-        screen_choose_format(t, false);
-        print_command_overview(t);
-        t->exit = argc < 2 ? EXIT_USAGE : EXIT_OK;
-    } else if (strcmp(argv[1], "version") == 0 || strcmp(argv[1], "--version") == 0) {
-        bytes_printf(&t->out, "weir %s (as Kafka %s)\n", WEIR_VERSION_TEXT, KAFKA_VERSION_TEXT);
-    } else if (subcommands_text(t, argv[1])[0]) {
-        tool_usage(t, "weir %s needs one of %s; `weir help` describes them", argv[1],
-                   subcommands_text(t, argv[1]));
-    } else if ((near = closest_spelling(argv[1], names, commands_n))) {
-        tool_usage(t, "there is no command \"%s\"; did you mean \"%s\"? `weir help` lists them", argv[1],
-                   near);
-    } else {
-        tool_usage(t, "there is no command \"%s\"; `weir help` lists them", argv[1]);
-    }
+    if (subcommands_text(t, word)[0])
+        tool_usage(t, "%s needs one of %s; `weir help %s` describes them", word, subcommands_text(t, word),
+                   word);
+    else if ((near = closest_spelling(word, names, commands_n)))
+        tool_usage(t, "there is no command \"%s\"; did you mean \"%s\"? `weir help` lists them", word, near);
+    else
+        tool_usage(t, "there is no command \"%s\"; `weir help` lists them", word);
 }
 
-static void print_command_help(struct tool *t)
+static void print_command_help(struct tool *t, const struct command *c)
 {
-    const struct command *c = t->command;
     struct table table;
 
     bytes_printf(&t->out, "weir %s: %s", full_name(t, c->name, c->second), c->summary);
@@ -126,6 +126,53 @@ static void print_command_help(struct tool *t)
     table_print_list(&table, screen_width(t), &t->out);
     table_drop(&table);
 }
+
+static bool is_help(const char *word)
+{
+    return strcmp(word, "help") == 0 || strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
+}
+
+/* Prints the help for the words after `weir help`. Missing words are "". */
+static void print_help(struct tool *t, const char *first, const char *second)
+{
+    const struct command *c = find_command_by_words(first, second);
+
+    if (c || (c = find_command_by_script(first)))
+        print_command_help(t, c);
+    else if (!*first || is_help(first))
+        print_command_overview(t);
+    else if (subcommands_text(t, first)[0] && (!*second || is_help(second)))
+        print_subcommands(t, first);
+    else
+        report_unknown_command(t, first);
+}
+
+static const char *word_at(int argc, char **argv, int i)
+{
+    return i < argc ? argv[i] : "";
+}
+
+/* Handles arguments that name no command: they ask for help or the version, or are wrong. */
+static void run_without_command(struct tool *t, int argc, char **argv)
+{
+    const char *first = word_at(argc, argv, 1), *second = word_at(argc, argv, 2);
+
+    screen_choose_format(t, false);
+    if (argc < 2) {
+        print_command_overview(t);
+        t->exit = EXIT_USAGE;
+    } else if (is_help(first)) {
+        print_help(t, second, word_at(argc, argv, 3));
+    } else if (strcmp(first, "version") == 0 || strcmp(first, "--version") == 0) {
+        bytes_printf(&t->out, "weir %s (as Kafka %s)\n", WEIR_VERSION_TEXT, KAFKA_VERSION_TEXT);
+    } else if (is_help(argv[argc - 1])) {
+        print_help(t, first, "");
+    } else {
+        report_unknown_command(t, first);
+    }
+}
+
+/* ---- running a command ---- */
 
 static void set_default_from_env(struct tool *t, const char *flag, const char *variable)
 {
@@ -172,10 +219,10 @@ void command_run(struct tool *t, int argc, char **argv)
     int used = 1;
 
     bytes_init(&why, t->heap);
-    if (!c)
-        c = find_command_by_arguments(argc, argv, &used);
+    if (!c && (c = find_command_by_words(word_at(argc, argv, 1), word_at(argc, argv, 2))))
+        used = c->second ? 3 : 2;
     if (!c) {
-        print_help_or_unknown_command(t, argc, argv);
+        run_without_command(t, argc, argv);
         return;
     }
     t->command = c;
@@ -194,7 +241,7 @@ void command_run(struct tool *t, int argc, char **argv)
     screen_choose_format(t, flag_given(&t->flags, "json"));
     set_defaults_from_env(t);
     if (flag_given(&t->flags, "help"))
-        print_command_help(t);
+        print_command_help(t, c);
     else if (flag_given(&t->flags, "version"))
         bytes_printf(&t->out, "%s\n", WEIR_VERSION_TEXT);
     else

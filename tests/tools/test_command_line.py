@@ -81,6 +81,25 @@ def test_settings_explains_the_settings_that_match_a_word():
     assert "no setting has" in weir("settings", "nobody", code=1).stderr
 
 
+@pytest.mark.parametrize("line, same, text", [
+    ("help topics", "topics --help", "--create"),
+    ("help kafka-topics.sh", "topics -h", "--create"),
+    ("help lab start", "lab start --help", "--nodes"),
+    ("help lab", "lab --help", "  lab kill  "),
+    ("help metadata", "metadata -h", "  metadata blame  "),
+    ("perf help", "perf --help", "  perf consume  "),
+    ("help cluster unregister", "cluster unregister --help", "\n  unregister  "),
+])
+def test_help_comes_before_or_after_a_command(line, same, text):
+    shown = weir(*line.split()).stdout
+    assert text in shown and "Everyday commands" not in shown and shown == weir(*same.split()).stdout
+
+
+def test_help_for_an_unknown_command_is_an_error():
+    assert 'did you mean "topics"' in weir("help", "topcs", code=2).stderr
+    assert "lab needs one of start" in weir("help", "lab", "begin", code=2).stderr
+
+
 def test_help_groups_the_commands_under_headings_within_100_columns():
     lines = weir("--help").stdout.splitlines()
     assert max(map(len, lines)) <= 100

@@ -5,6 +5,9 @@
 
 /* clang-format off */
 const struct flag flags_cluster[] = {
+    ACTION("cluster-id", "print the id of the cluster"),
+    ACTION("list-endpoints", "list the nodes and their addresses"),
+    ACTION("unregister", "remove the registration of a broker that won't come back"),
     {"id", 'i', FLAG_NUMBER, "ID", NULL, NULL, "unregister: the id of the broker"},
     {"include-fenced-brokers", 0, FLAG_BOOL, NULL, NULL, NULL, "list-endpoints: also list brokers that are registered but don't run"},
     {"config", 0, FLAG_TEXT, "FILE", NULL, NULL, "the older name of --command-config"},

@@ -9,6 +9,12 @@
 
 /* clang-format off */
 const struct flag flags_features[] = {
+    ACTION("describe", "show the present and the supported levels of each feature"),
+    ACTION("upgrade", "raise feature levels"),
+    ACTION("downgrade", "lower feature levels"),
+    ACTION("disable", "set features to level 0"),
+    ACTION("version-mapping", "show the feature levels that belong to a release"),
+    ACTION("feature-dependencies", "show the levels of other features that a feature level needs"),
     {"release-version", 0, FLAG_TEXT, "VERSION", NULL, NULL, "upgrade, downgrade: set all features to the levels of this release, such as 4.3-IV0"},
     {"feature", 0, FLAG_LIST, "NAME=LEVEL", NULL, NULL, "upgrade, downgrade: the feature and its new level; disable: only its name; may be repeated"},
     {"metadata", 0, FLAG_TEXT, "VERSION", NULL, NULL, "the older way to set the level of metadata.version"},

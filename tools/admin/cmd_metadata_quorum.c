@@ -8,6 +8,9 @@
 
 /* clang-format off */
 const struct flag flags_metadata_quorum[] = {
+    ACTION("describe", "show the controllers, and how far each node has copied the metadata"),
+    ACTION("add-controller", "make a controller a voter; --command-config names its server.properties"),
+    ACTION("remove-controller", "remove a voter from the quorum"),
     {"status", 0, FLAG_BOOL, NULL, NULL, NULL, "describe: the active controller, and the lag of the slowest voter"},
     {"replication", 0, FLAG_BOOL, NULL, NULL, NULL, "describe: the offset and the lag of each node"},
     {"human-readable", 0, FLAG_BOOL, NULL, NULL, NULL, "with --replication: show how long ago something happened instead of timestamps"},

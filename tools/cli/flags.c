@@ -72,7 +72,7 @@ static const struct flag *find_flag_by_name(const struct flag *rows, const char 
     bool several = false;
 
     for (; rows->name; rows++) {
-        if (strncmp(rows->name, name, len) != 0)
+        if (rows->kind == FLAG_ACTION || strncmp(rows->name, name, len) != 0)
             continue;
         if (strlen(rows->name) == len)
             return rows;
@@ -85,12 +85,13 @@ static const struct flag *find_flag_by_name(const struct flag *rows, const char 
 /* Writes the reason to `why`, with the most similar flag if there is one, and returns false. */
 static bool reject_unknown_flag(const struct flag *rows, const char *word, struct arena *a, struct bytes *why)
 {
-    int n = count_flags(rows);
-    const char **names = arena_alloc(a, (size_t)(n + 1) * sizeof(*names));
+    const char **names = arena_alloc(a, (size_t)(count_flags(rows) + 1) * sizeof(*names));
     char *name = arena_str(a, slice_of(word + 2, strcspn(word + 2, "=")));
+    int n = 0;
 
-    for (int i = 0; i < n; i++)
-        names[i] = rows[i].name;
+    for (; rows->name; rows++)
+        if (rows->kind != FLAG_ACTION)
+            names[n++] = rows->name;
     const char *near = word[1] == '-' ? closest_spelling(name, names, n) : NULL;
     bytes_printf(why, "there is no flag %.*s", (int)strcspn(word, "="), word);
     if (near)
@@ -269,8 +270,8 @@ void flags_build_help_table(const struct flag *rows, struct table *out, struct h
             continue;
         if (rows->letter)
             snprintf(letter, sizeof(letter), "-%c, ", rows->letter);
-        snprintf(left, sizeof(left), "  %s--%s%s%s", letter, rows->name, rows->value ? " " : "",
-                 rows->value ? rows->value : "");
+        snprintf(left, sizeof(left), "  %s%s%s%s%s", letter, rows->kind == FLAG_ACTION ? "" : "--",
+                 rows->name, rows->value ? " " : "", rows->value ? rows->value : "");
         table_cell(out, "%s", left);
         if (rows->preset && *rows->preset)
             table_cell(out, "%s (default: %s)", rows->help, rows->preset);

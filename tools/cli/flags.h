@@ -16,6 +16,7 @@ enum flag_kind {
     FLAG_NUMBER,
     FLAG_LIST,  /* may be repeated, or take several values: --producer-props a=b c=d */
     FLAG_MAYBE, /* the value is optional; without one, it is `preset` */
+    FLAG_ACTION, /* no flag, but a word that says what the command does, as in `cluster unregister`; only the help uses it */
 };
 
 struct flag {
@@ -28,6 +29,10 @@ struct flag {
         *advice;      /* the flag isn't supported, and this sentence says what to do; NULL: it is supported */
     const char *help; /* NULL: left out of the help */
 };
+
+/* clang-format off */
+#define ACTION(word, help) {word, 0, FLAG_ACTION, NULL, NULL, NULL, help}
+/* clang-format on */
 
 struct flag_value {
     bool given;
@@ -64,6 +69,6 @@ void flag_apply_alias(struct flags *f, const char *older, const char *name);
 /* Returns the candidate with the most similar spelling, or NULL if none is similar. */
 const char *closest_spelling(const char *word, const char *const *candidates, int n);
 
-/* Lists the flags of a command with their help, one row each, without headings. The caller drops the table. */
+/* Lists the actions and flags of a command with their help, one row each, without headings. The caller drops the table. */
 struct table;
 void flags_build_help_table(const struct flag *rows, struct table *out, struct heap *heap);

@@ -8,6 +8,12 @@
 
 /* clang-format off */
 const struct flag flags_transactions[] = {
+    ACTION("list", "list the transactional ids and their states"),
+    ACTION("describe", "show the state and the partitions of one transactional id"),
+    ACTION("describe-producers", "show the producers that a partition knows, and their open transactions"),
+    ACTION("find-hanging", "find open transactions that their coordinator doesn't know any more"),
+    ACTION("abort", "abort a hanging transaction in one partition"),
+    ACTION("forceTerminateTransaction", "abort the open transaction of a transactional id, and fence its producer"),
     {"transactional-id", 0, FLAG_TEXT, "ID", NULL, NULL, "describe, forceTerminateTransaction: the transactional id"},
     {"transactionalId", 0, FLAG_TEXT, "ID", NULL, NULL, "another name of --transactional-id"},
     {"duration-filter", 0, FLAG_NUMBER, "MS", "-1", NULL, "list: only transactions that have been open for longer than this"},

@@ -22,7 +22,13 @@
     {"standalone", 's', FLAG_BOOL, NULL, NULL, NULL, "this controller is the first one of a new quorum; others can join later"},                                                         \
     {"no-initial-controllers", 'N', FLAG_BOOL, NULL, NULL, NULL, "this controller will join an existing quorum"},                                             \
     {"initial-controllers", 'I', FLAG_TEXT, "LIST", NULL, NULL, "the controllers of a new quorum: ID@HOST:PORT:DIRECTORY,..."}
-const struct flag flags_storage[] = {FLAGS_FORMAT, FLAGS_TOOL, {0}};
+const struct flag flags_storage[] = {
+    ACTION("format", "prepare the directories of a node for its first start"),
+    ACTION("info", "show the cluster id and the node id in each directory"),
+    ACTION("version-mapping", "show the feature levels that belong to a release"),
+    ACTION("feature-dependencies", "show the levels of other features that a feature level needs"),
+    ACTION("random-uuid", "print a random id, such as that of a new cluster"),
+    FLAGS_FORMAT, FLAGS_TOOL, {0}};
 const struct flag flags_format[] = {FLAGS_FORMAT, FLAGS_TOOL, {0}};
 const struct flag flags_random_uuid[] = {FLAGS_TOOL, {0}};
 /* clang-format on */

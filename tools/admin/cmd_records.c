@@ -16,6 +16,14 @@ const struct flag flags_delete_records[] = {
 
 enum { TIMEOUT_MS = 30000 };
 
+struct deletion {
+    const struct named_partition *of;
+    struct client_call *call;
+    bool settled; /* it isn't sent again: the offset -1 would delete the records that have arrived since */
+    int64_t low;  /* the first remaining offset */
+    const char *error; /* NULL: the records were deleted */
+};
+
 static struct client_call *queue_delete_records(struct tool *t, const struct named_partition *p)
 {
     struct DeleteRecordsRequest *in = session_request(t, API_DeleteRecords);
@@ -30,58 +38,76 @@ static struct client_call *queue_delete_records(struct tool *t, const struct nam
     return session_queue_call(t, client_leader(p->topic, p->partition), API_DeleteRecords, in);
 }
 
-static bool retry_if_leader_moved(struct tool *t, const struct client_call *call)
-{
-    const struct DeleteRecordsResponse *out = call->out;
-
-    return !call->err && out->topics.n == 1 && out->topics.v[0].partitions.n == 1 &&
-           session_retry_if_leader_moved(t, out->topics.v[0].partitions.v[0].error_code);
-}
-
-/* Returns NULL and the first remaining offset, or why no records were deleted. */
-static const char *deletion_result(struct tool *t, const struct client_call *call, int64_t *low)
+static void read_result(struct tool *t, struct deletion *d)
 {
     const struct DeleteRecordsResponse *out;
 
-    if (call->err == E_UNKNOWN_TOPIC_OR_PARTITION)
-        return tool_error_text(t, err_wire(call->err), SLICE_NULL);
-    out = tool_response_or_fail(t, call);
-    if (!out || out->topics.n != 1 || out->topics.v[0].partitions.n != 1)
-        return "no response";
-    *low = out->topics.v[0].partitions.v[0].low_watermark;
+    d->settled = true;
+    if (d->call->err == E_UNKNOWN_TOPIC_OR_PARTITION) {
+        d->error = tool_error_text(t, err_wire(d->call->err), SLICE_NULL);
+        return;
+    }
+    out = tool_response_or_fail(t, d->call);
+    if (!out || out->topics.n != 1 || out->topics.v[0].partitions.n != 1) {
+        d->error = "no response";
+        return;
+    }
     int16_t code = out->topics.v[0].partitions.v[0].error_code;
-    return code ? tool_error_text(t, code, SLICE_NULL) : NULL;
+    d->low = out->topics.v[0].partitions.v[0].low_watermark;
+    d->error = code ? tool_error_text(t, code, SLICE_NULL) : NULL;
+    d->settled = code != err_wire(E_NOT_LEADER_OR_FOLLOWER);
 }
 
-static void records_delete(struct tool *t, const struct named_partitions *partitions)
+/* Sends the deletions that aren't settled, and schedules a retry if the leader of one has changed. */
+static void send_deletions(struct tool *t, struct deletion *v, int n)
 {
-    struct client_call **calls = arena_alloc(session_arena(t), ((size_t)partitions->n + 1) * sizeof(*calls));
+    bool all_settled = true;
+
+    for (struct deletion *d = v; d < v + n; d++)
+        if (!d->settled)
+            d->call = queue_delete_records(t, d->of);
+    session_wait(t);
+    for (struct deletion *d = v; d < v + n; d++) {
+        if (!d->settled)
+            read_result(t, d);
+        all_settled &= d->settled;
+    }
+    if (!all_settled && !t->ended)
+        (void)session_schedule_retry(t); /* when the time is over, the last errors are printed */
+}
+
+static void print_results(struct tool *t, const struct deletion *v, int n)
+{
     struct rows *r = &t->rows;
 
-    for (int i = 0; i < partitions->n; i++)
-        calls[i] = queue_delete_records(t, &partitions->v[i]);
-    session_wait(t);
-    for (int i = 0; i < partitions->n; i++)
-        if (retry_if_leader_moved(t, calls[i]))
-            return;
     rows_printf(r, "Records delete operation completed:\n");
     rows_begin(r, NULL, NULL);
-    for (int i = 0; i < partitions->n; i++) {
-        int64_t low = -1;
-        const char *why = deletion_result(t, calls[i], &low);
-
-        if (why)
+    for (const struct deletion *d = v; d < v + n; d++) {
+        if (d->error)
             t->exit = EXIT_FAILED;
         row_begin(r, NULL);
-        row_text(r, "topic", partitions->v[i].topic);
-        row_int(r, "partition", partitions->v[i].partition);
-        row_int(r, "lowWatermark", low);
-        row_str(r, "error", why);
+        row_text(r, "topic", d->of->topic);
+        row_int(r, "partition", d->of->partition);
+        row_int(r, "lowWatermark", d->low);
+        row_str(r, "error", d->error);
         row_print(r, "partition: {topic}-{partition}\t");
-        row_print(r, why ? "error: {error}\n" : "low_watermark: {lowWatermark}\n");
+        row_print(r, d->error ? "error: {error}\n" : "low_watermark: {lowWatermark}\n");
         row_end(r);
     }
     rows_end(r);
+}
+
+static void delete_records(struct tool *t, const struct named_partitions *partitions)
+{
+    struct deletion *v = arena_alloc(&t->arena, ((size_t)partitions->n + 1) * sizeof(*v));
+
+    for (int i = 0; i < partitions->n; i++)
+        v[i] = (struct deletion){.of = &partitions->v[i], .low = -1};
+    rows_printf(&t->rows, "Executing records delete operation\n");
+    do
+        send_deletions(t, v, partitions->n);
+    while (session_should_repeat(t));
+    print_results(t, v, partitions->n);
 }
 
 void cmd_delete_records(struct tool *t)
@@ -96,8 +122,5 @@ void cmd_delete_records(struct tool *t)
                         partitions.n == 1 ? "" : "s") ||
         !session_begin(t))
         return;
-    rows_printf(&t->rows, "Executing records delete operation\n");
-    do
-        records_delete(t, &partitions);
-    while (session_should_repeat(t));
+    delete_records(t, &partitions);
 }

@@ -13,6 +13,8 @@ static const struct {
                "\"log_dirs\":[\"any\",\"/d\"]}]}"},
     {"/names", "{\"version\":1,\"topics\":[{\"topic\":\"t\"}]}"},
     {"/offsets", "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"offset\":5}]}"},
+    {"/ends", "{\"version\":1,\"partitions\":[{\"topic\":\"t\",\"partition\":0,\"offset\":-1},"
+              "{\"topic\":\"t\",\"partition\":1,\"offset\":-1}]}"},
     {"/topics", "[{\"topic\":\"t\",\"configs\":{\"retention.ms\":\"5\"},\"partitions\":[{\"partition\":0,"
                 "\"replicas\":[0,1]},{\"partition\":1,\"replicas\":[0,1]}]}]"},
 };
@@ -269,6 +271,17 @@ TEST_EACH(hostile_broker, commands_retry_after_a_leader_change, ASK_LEADERS)
     refusals_left = 2;
     CHECK_EQ(run_command(&run, &broker, row->line), EXIT_OK);
     CHECK_EQ(refusals_left, -1);
+}
+
+/* The offset -1 means the end. If it were sent again for a partition that has succeeded, it would delete newer records too. */
+TEST(hostile_broker, delete_records_repeats_only_the_partitions_that_failed)
+{
+    struct hostile_broker broker = {.edit = refuse_as_former_leader};
+    struct run run = {0};
+
+    refusals_left = 1;
+    CHECK_EQ(run_command(&run, &broker, "delete-records --offset-json-file /ends" BROKER), EXIT_OK);
+    CHECK_EQ(1 - refusals_left, 3); /* requests: one for each partition, and one retry */
 }
 
 static void without_scrub(int16_t key, void *response, struct arena *a)

@@ -10,24 +10,17 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-/* EPIPE isn't an error of weir: a reader such as head(1) may have seen enough. */
-static void write_error_print(int error)
-{
-    if (error == EPIPE)
-        fprintf(stderr, "weir: the output is incomplete, because the reader closed the pipe\n");
-    else
-        fprintf(stderr, "weir: the output can't be written: %s\n", strerror(error));
-}
-
 static void terminal_write(void *arg, int fd, struct slice bytes)
 {
     (void)arg;
     while (bytes.len) {
         ssize_t n = write(fd, bytes.p, bytes.len);
 
+        if (n < 0 && errno == EPIPE)
+            _exit(EXIT_PIPE_CLOSED);
         if (n <= 0) {
             if (fd != STDERR_FILENO)
-                write_error_print(errno);
+                fprintf(stderr, "weir: the output can't be written: %s\n", strerror(errno));
             _exit(EXIT_FAILED);
         }
         bytes = slice_of(bytes.p + n, bytes.len - (size_t)n);

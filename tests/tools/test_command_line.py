@@ -42,12 +42,25 @@ def test_the_environment_gives_the_default_of_bootstrap_server(node):
         weir(*command.split(), env={**os.environ, "WEIR_BOOTSTRAP_SERVERS": node.bootstrap})
 
 
-def test_a_closed_pipe_is_reported(node):
+def test_a_closed_pipe_ends_a_command_silently(node):
+    """A consumer ends even if no record arrives."""
+    node.weir("topics --create --topic t")
+    node.weir("produce --topic t", input="a record\n")
     read, write = os.pipe()
     os.close(read)
     with open(write) as pipe:
-        done = subprocess.run([WEIR, "api-versions", "-b", node.bootstrap], stdout=pipe, stderr=subprocess.PIPE, text=True, timeout=LIMIT)
-    assert (done.returncode, done.stderr) == (1, "weir: the output is incomplete, because the reader closed the pipe\n")
+        for command in ("api-versions", "consume --topic t", "consume --topic t --from-beginning --json",
+                        "perf produce --topic t --num-records 1 --record-size 1"):
+            done = subprocess.run([WEIR, *command.split(), "-b", node.bootstrap], stdout=pipe, stderr=subprocess.PIPE, timeout=LIMIT)
+            assert (done.returncode, done.stderr) == (128 + signal.SIGPIPE, b""), command
+
+
+def test_a_consumer_whose_pipe_is_closed_leaves_its_group(node):
+    node.weir("topics --create --topic t")
+    node.weir("produce --topic t", input="first\nsecond\n")
+    done = run("sh", "-c", f"{WEIR} consume -b {node.bootstrap} --topic t --group g --from-beginning | head -1")
+    assert (done.stdout, done.stderr) == ("first\n", "")
+    assert "Empty" in node.weir("consumer-groups --describe --group g --state").stdout
 
 
 @pytest.mark.parametrize("command", ["topics --list", "consume --topic x"])

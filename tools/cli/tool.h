@@ -2,19 +2,16 @@
  *
  * Loop:   the main thread. Only `weir server` prints from a loop, while the main thread waits.
  * Memory: all from t->arena, until tool_end().
- * Ends:   with an exit code. 0: success. 1: the command failed, and a sentence on stderr says why. 2: the arguments are
- *         wrong. 75: a server can't resolve a host name yet, and may start later. 78: the settings of a server are wrong,
- *         and trying again doesn't help. */
+ * Ends:   with one of exit_codes.h. */
 #pragma once
 #include "base/io.h"
 #include "broker/peer/client.h"
 #include "proto_gen.h"
+#include "tools/cli/exit_codes.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/lists.h"
 #include "tools/cli/rows.h"
 #include <stdio.h>
-
-enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_AGAIN = 75, EXIT_CONFIG = 78 };
 
 /* Callbacks for access to the terminal, the environment and exec(). main() provides them, and tests replace them. */
 struct tool_world {

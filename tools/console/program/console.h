@@ -1,14 +1,13 @@
 /* Shared by the commands of weir-console: librdkafka configured with Kafka's setting names, and error messages.
  * Loop:   one thread; librdkafka has its own.
  * Memory: from c->arena, until the process ends.
- * Ends:   a command returns its exit code: 0, 1 or 2, as in tool.h. */
+ * Ends:   a command returns its exit code. */
 #pragma once
+#include "tools/cli/exit_codes.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/lists.h"
 #include "tools/cli/rows.h"
 #include <librdkafka/rdkafka.h>
-
-enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 struct console_setting {
     const char *name, *value;
@@ -28,6 +27,7 @@ struct console {
     bool transactional;               /* transactional.id was given */
     struct console_setting *security; /* settings of TLS and SASL with Kafka's names, the latest first */
     void *user;                       /* the command's state, for librdkafka's callbacks */
+    bool pipe_closed;                 /* nobody reads stdout any more */
     bool failed;                      /* an error was printed */
     int exit;                         /* the exit code for that error */
 };
@@ -43,9 +43,11 @@ void console_fail(struct console *c, const char *fmt, ...) __attribute__((format
 void console_usage(struct console *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Prints a line to stderr. Control characters are escaped, because the text may come from a broker. Any thread. */
 void console_warn(const char *from, const char *text);
+/* Writes c->out. If the reader has closed the pipe, the command ends as after Ctrl-C, so that a consumer leaves its group. */
 void console_flush(struct console *c);
-bool console_is_interrupted(void); /* true after Ctrl-C or SIGTERM */
-int64_t console_now_us(void);      /* monotonic */
+void console_check_reader(struct console *c); /* notices a closed pipe even if there is nothing to write */
+bool console_is_interrupted(void);            /* true after Ctrl-C, SIGTERM or a closed pipe */
+int64_t console_now_us(void);                 /* monotonic */
 int64_t console_wall_ms(void);
 
 /* Stores a TLS or SASL setting that needs translation for librdkafka. Returns false for any other setting. */

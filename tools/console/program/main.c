@@ -6,6 +6,7 @@
 #include "tools/console/program/console.h"
 #include "tools/console/program/shell.h"
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <time.h>
@@ -84,18 +85,35 @@ void console_usage(struct console *c, const char *fmt, ...)
     c->exit = EXIT_USAGE;
 }
 
+static void on_pipe_closed(struct console *c)
+{
+    c->pipe_closed = true;
+    stopped = 1;
+}
+
 void console_flush(struct console *c)
 {
-    for (size_t at = 0; at < c->out.len;) {
-        ssize_t n = write(1, c->out.p + at, c->out.len - at);
+    for (size_t at = 0; at < c->out.len && !c->pipe_closed;) {
+        ssize_t n = write(STDOUT_FILENO, c->out.p + at, c->out.len - at);
 
-        if (n <= 0) {
+        if (n > 0) {
+            at += (size_t)n;
+        } else if (errno == EPIPE) {
+            on_pipe_closed(c);
+        } else if (errno != EINTR) {
             fprintf(stderr, "weir: the output can't be written: %s\n", strerror(errno));
             _exit(EXIT_FAILED);
         }
-        at += (size_t)n;
     }
     c->out.len = 0;
+}
+
+void console_check_reader(struct console *c)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO};
+
+    if (poll(&output, 1, 0) == 1 && (output.revents & POLLERR))
+        on_pipe_closed(c);
 }
 
 static const struct {
@@ -149,5 +167,5 @@ int main(int argc, char **argv)
     bytes_drop(&c.out);
     arena_drop(&c.arena);
     heap_drop(heap);
-    return code;
+    return c.pipe_closed ? EXIT_PIPE_CLOSED : code;
 }

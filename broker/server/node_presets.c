@@ -145,7 +145,7 @@ static bool host_names_match(const char *a, const char *b)
     return len == strcspn(b, ".") && strncasecmp(a, b, len) == 0 && (!a[len] || !b[len]);
 }
 
-static bool is_own_address(struct io *io, const struct addr *at)
+bool is_own_address(struct io *io, const struct addr *at)
 {
     struct addr from;
 

@@ -34,3 +34,5 @@ struct node_presets {
 /* `world` resolves ${env:…} and ${file:…}. false: out->error says why. */
 bool node_presets_find(struct io *io, const struct config_world *world, struct arena *arena,
                        const struct node_source *from, struct node_presets *out);
+
+bool is_own_address(struct io *io, const struct addr *at); /* true if it is an address of this machine */

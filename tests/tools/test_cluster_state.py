@@ -5,7 +5,7 @@ import tarfile
 
 import pytest
 
-from harness.node import weir
+from harness.node import Node, weir
 from harness.wait import until
 from tools.support import create_topic, on_terminal, start_cluster
 
@@ -92,3 +92,20 @@ def test_report_writes_an_archive_although_a_broker_is_down(tmp_path):
     assert not [name for name, content in files.items() if b"TOP-SECRET" in content]
     assert "can't be written" in cluster.weir("report", "--output", path, code=1).stderr
     cluster.stop()
+
+
+def test_report_has_only_the_logs_of_the_named_cluster(node, tmp_path):
+    """That holds for a node that doesn't respond, too."""
+    def local_logs(name, *flags):
+        node.weir("report", "--output", tmp_path / name, *flags)
+        with tarfile.open(tmp_path / name) as tar:
+            return [name for name in tar.getnames() if "log-of-node" in name]
+
+    other, impatient = Node(tmp_path / "other").start(), tmp_path / "client.properties"
+    impatient.write_text("request.timeout.ms=100\n")
+    assert local_logs("running.tar.gz") == [f"report/log-of-node-1-{node.pid}.txt"]
+    node.pause()
+    assert local_logs("paused.tar.gz", "--command-config", impatient) == [f"report/log-of-node-1-{node.pid}.txt"]
+    node.resume()
+    assert "nothing to report" in weir("report", "-b", "127.0.0.1:1", "--output", tmp_path / "none.tar.gz", code=1).stderr
+    other.stop()

@@ -1,6 +1,6 @@
 /* `weir report`: writes an archive for a bug report. It contains the state of the cluster and the last log lines of each node that
- * responds. A node sends those since its start. For nodes on this machine, the archive also has what their log file or the journal
- * holds, so it works for a node that doesn't respond and has the lines before a restart. */
+ * responds. A node sends those since its start. For the cluster's nodes on this machine, the archive also has what their log file or the
+ * journal holds, so it works for a node that doesn't respond and has the lines before a restart. */
 #include "broker/config/config.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -27,6 +27,7 @@ struct report {
     struct tool *t;
     struct archive archive;
     struct bytes text;
+    const char *cluster_id; /* NULL: unknown */
     int responses;
     int logs; /* nodes whose log lines are in the archive */
     bool brokers, metrics;
@@ -188,11 +189,12 @@ static void add_controller_logs(struct report *r, const struct view *v,
 
 static void add_cluster_files(struct report *r)
 {
+    enum { METADATA = 1 };
     static const struct {
         int16_t api;
         const char *name;
     } requests[] = {{API_DescribeCluster, "report/cluster.json"},
-                    {API_Metadata, "report/topics.json"},
+                    [METADATA] = {API_Metadata, "report/topics.json"},
                     {API_ListPartitionReassignments, "report/reassignments.json"},
                     {API_ListGroups, "report/groups.json"},
                     {API_ListTransactions, "report/transactions.json"}};
@@ -212,6 +214,9 @@ static void add_cluster_files(struct report *r)
     session_wait(t);
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
         response_add(r, calls[i], requests[i].name);
+    const struct MetadataResponse *metadata = calls[METADATA]->err ? NULL : calls[METADATA]->out;
+    if (metadata && metadata->cluster_id.len)
+        r->cluster_id = arena_str(&t->arena, metadata->cluster_id);
     if (r->responses == 0 || !survey_cluster(t, &v))
         return;
     const struct DescribeQuorumResponse *q = view_describe_quorum(t, NULL);
@@ -228,12 +233,31 @@ static void add_cluster_files(struct report *r)
         add_controller_logs(r, &v, q);
 }
 
-static void local_logs_add(struct report *r)
+static bool belongs_to_cluster(const struct report *r, const struct local_node *node)
 {
-    for (const struct local_node *node = local_nodes_find(r->t); node; node = node->next, r->logs++) {
-        local_node_read_log(r->t, node, LOG_BYTES, &r->text);
-        archive_text_as_file(
-            r, arena_printf(&r->t->arena, "report/log-of-node-%.20s-%d.txt", node->id, node->pid));
+    const char *id = local_node_cluster_id(r->t, node);
+
+    if (!id) /* it still waits for its cluster to form */
+        return local_node_listens_at(r->t, node, r->t->options.bootstrap);
+    return r->cluster_id && strcmp(id, r->cluster_id) == 0;
+}
+
+/* If no broker has responded, the cluster is that of the node which listens at a bootstrap address. */
+static void add_local_logs(struct report *r)
+{
+    struct tool *t = r->t;
+    const struct local_node *first = local_nodes_find(t), *node;
+
+    for (node = first; node && !r->cluster_id; node = node->next)
+        if (local_node_listens_at(t, node, t->options.bootstrap))
+            r->cluster_id = local_node_cluster_id(t, node);
+    for (node = first; node; node = node->next) {
+        if (!belongs_to_cluster(r, node))
+            continue;
+        local_node_read_log(t, node, LOG_BYTES, &r->text);
+        archive_text_as_file(r,
+                             arena_printf(&t->arena, "report/log-of-node-%.20s-%d.txt", node->id, node->pid));
+        r->logs++;
     }
 }
 
@@ -308,9 +332,11 @@ void cmd_report(struct tool *t)
                  t->options.bootstrap);
     archive_text_as_file(&r, "report/tool.txt");
     add_cluster_files(&r);
-    local_logs_add(&r);
+    add_local_logs(&r);
     if (r.responses == 0 && r.logs == 0)
-        tool_fail(t, "there is nothing to report: no broker responds at %s, and no node runs on this machine",
+        tool_fail(t,
+                  "there is nothing to report: no broker responds at %s, and no node on this machine listens "
+                  "there; if one does, run this as its user",
                   t->options.bootstrap);
     else
         write_archive_file(&r);

@@ -1,7 +1,11 @@
 #include "tools/node/local_nodes.h"
 #include "base/text.h"
 #include "broker/config/config.h"
+#include "broker/config/rows.h"
+#include "broker/server/node_presets.h"
+#include "log/dir.h"
 #include <dirent.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -119,6 +123,79 @@ struct local_node *local_nodes_find(struct tool *t)
         closedir(dir);
     return first;
 }
+
+/* ---- which cluster a node belongs to ---- */
+
+/* Finds an open file of the process whose path ends in `suffix`, and returns the path without it. NULL: there is none. */
+static const char *find_open_file(struct tool *t, int pid, const char *suffix)
+{
+    DIR *dir = opendir(arena_printf(&t->arena, "/proc/%d/fd", pid));
+    const ssize_t len = (ssize_t)strlen(suffix);
+    const char *found = NULL;
+    char path[PATH_MAX];
+
+    for (struct dirent *e; dir && !found && (e = readdir(dir));) {
+        ssize_t n = readlinkat(dirfd(dir), e->d_name, path, sizeof(path));
+
+        if (n >= len && memcmp(path + n - len, suffix, (size_t)len) == 0)
+            found = arena_str(&t->arena, slice_of(path, (size_t)(n - len)));
+    }
+    if (dir)
+        closedir(dir);
+    return found;
+}
+
+const char *local_node_cluster_id(struct tool *t, const struct local_node *node)
+{
+    const char *dir = find_open_file(t, node->pid, "/.lock");
+    struct log_meta meta;
+
+    if (!dir || log_meta_read(t->io, arena_printf(&t->arena, "/proc/%d/root%s", node->pid, dir), &meta))
+        return NULL;
+    return arena_str(&t->arena, SLICE(meta.cluster_id));
+}
+
+/* `table` is one of the kernel's lists of TCP sockets. */
+static bool listens_on_port(struct tool *t, int pid, const char *table, uint16_t port)
+{
+    enum { LISTENING = 0x0a };
+    FILE *f = fopen(table, "re");
+    char line[256];
+    bool listens = false;
+
+    while (f && !listens && fgets(line, sizeof(line), f)) {
+        unsigned its_port, state;
+        unsigned long inode;
+
+        if (sscanf(line, "%*s %*[^:]:%x %*s %x %*s %*s %*s %*s %*s %lu", &its_port, &state, &inode) == 3 &&
+            state == LISTENING && its_port == port)
+            listens = find_open_file(t, pid, arena_printf(&t->arena, "socket:[%lu]", inode)) != NULL;
+    }
+    if (f)
+        fclose(f);
+    return listens;
+}
+
+bool local_node_listens_at(struct tool *t, const struct local_node *node, const char *addresses)
+{
+    for (char *rest = arena_str(&t->arena, SLICE(addresses)); rest;) {
+        const char *address = strsep(&rest, ",");
+        struct slice host;
+        struct addr at;
+        uint16_t port;
+        int n;
+
+        if (config_parse_host_port(slice_trim(SLICE(address)), &host, &port) &&
+            (listens_on_port(t, node->pid, "/proc/net/tcp", port) ||
+             listens_on_port(t, node->pid, "/proc/net/tcp6", port)) &&
+            addr_resolve(t->io, arena_str(&t->arena, host), port, &at, 1, &n) == E_OK && n == 1 &&
+            is_own_address(t->io, &at))
+            return true;
+    }
+    return false;
+}
+
+/* ---- its log ---- */
 
 void local_node_read_log(struct tool *t, const struct local_node *node, size_t max, struct bytes *out)
 {

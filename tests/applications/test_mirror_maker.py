@@ -1,4 +1,4 @@
-"""MirrorMaker 2 moves a topic and a group from Apache Kafka to weir, with the settings that README.md gives."""
+"""MirrorMaker 2 moves a topic and a group from Apache Kafka to weir, with the settings that docs/from-kafka.md gives."""
 import re
 import textwrap
 
@@ -24,8 +24,8 @@ sync.group.offsets.interval.seconds=1
 pytestmark = [pytest.mark.soak, pytest.mark.kafka]
 
 
-def readme_settings(source, target):
-    lines = textwrap.dedent(re.search(r"`mm2.properties`:\n\n((?:    .*\n)+)", (ROOT / "README.md").read_text())[1])
+def documented_settings(source, target):
+    lines = textwrap.dedent(re.search(r"`mm2.properties`:\n\n((?:    .*\n)+)", (ROOT / "docs/from-kafka.md").read_text())[1])
     return lines.replace("kafka.example:9092", source.bootstrap).replace("weir.example:9092", target.bootstrap)
 
 
@@ -57,7 +57,7 @@ def test_records_settings_and_offsets_arrive(cluster, tmp_path, rounds):
         until(f"{query.__name__} are Kafka's", lambda: query(cluster) == query(source), state=lambda: (query(cluster), query(source)))
 
     config = tmp_path / "mm2.properties"
-    config.write_text(readme_settings(source, cluster) + SHORT_INTERVALS)
+    config.write_text(documented_settings(source, cluster) + SHORT_INTERVALS)
     command = kafka.java(kafka.class_path(f"connect-{kafka.VERSION}"), "org.apache.kafka.connect.mirror.MirrorMaker", config)
     mirror_maker = Process(tmp_path / "mirror-maker", command, {"LOG4J_LEVEL": "INFO"}).start()
     mirror_maker.stop_code = kafka.program.stop_code

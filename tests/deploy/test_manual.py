@@ -1,107 +1,155 @@
-"""Runs the commands of deploy/README.md exactly as they are written there, on three machines with systemd.
+"""Runs the commands of the pages in docs/ exactly as they are written there, on three machines with systemd.
 
-A line `MACHINE$ COMMAND` runs on that machine, and `desk$ COMMAND` on the operator's computer. BEFORE has the functions that cause the
-situation which a section is about. The sections build on each other."""
+A line `MACHINE$ COMMAND` runs on that machine, and `desk$ COMMAND` on the operator's computer. The sections of a page build on each other,
+and the other pages use the manual's cluster. BEFORE has the functions that cause the situation which a section is about."""
 import json
 import re
+import shlex
 import shutil
 
 import pytest
 
-from deploy.machines import RUN, SETTINGS
-from harness import ROOT
+from deploy.machines import RUN, SETTINGS, Machines
+from harness import ROOT, documents
+from harness.cleanup import at_end
 from harness.wait import until
 
-pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn")]
+pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn", "kcat", "script")]
 
-SINGLE_NODE = ("The package", "Let in only whom you know")
-CLUSTER_NODES = "cluster.nodes=a.example,b.example,c.example"
-RECORDS = 100
-
-
-def sections():
-    """Heading -> [(where, command)], for the sections that have commands."""
-    _, *parts = re.split(r"(?m)^#+ (.*)\n", (ROOT / "deploy/README.md").read_text())
-    commands = [re.findall(r"(?m)^    (desk|[abc]\.example)\$ (.+)", text) for text in parts[1::2]]
-    return {heading: found for heading, found in zip(parts[::2], commands) if found}
+MANUAL = documents.sections((ROOT / "docs/manual.md").read_text())
+# The sections of the manual that a reader with one machine follows, and those that need no cluster of three to begin with.
+ONE_MACHINE = ("On one machine", "Connect an application", "Kill a node of the lab", "Upgrade the lab")
+SINGLE_NODE = ("Run a single node", "Grow from one node to three")
+THREE_MACHINES = [heading for heading in MANUAL if heading == "Connect an application" or heading not in ONE_MACHINE + SINGLE_NODE]
+OTHER_PAGES = sorted(set((ROOT / "docs").glob("*.md")) - {ROOT / "docs/manual.md"})
+ORDERS = ["first order", "second order"]
 
 
-def three_new_machines(machines, package):
-    machines[0].sh("dpkg -P weir && rm -rf /var/lib/weir/*")
-    machines.install(package)
+class Operator:
+    """Types commands into a shell at the desk, which remembers its variables, and waits where a person would."""
+
+    def __init__(self, machines, package):
+        self.machines, self.package, self.exports = machines, package, []
+        machines.desk("dpkg-deb", "-x", package, RUN / "new")
+        for machine in machines:
+            shutil.copy(package, machine.root / "root/weir.deb")
+
+    def shell(self, line, **options):
+        return self.machines.desk("bash", "-o", "pipefail", "-ec", "\n".join([*self.exports, line]), **options)
+
+    def type(self, where, command):
+        print(f"{where}$ {command}")
+        if "-c authority.pem" in command:
+            until("the first node has created the authority", (self.machines[0].root / "var/lib/weir/authority.pem").exists)
+        elif re.search(r"(^|\| )weir |systemctl status|client\.properties", command):
+            until("no node is starting", lambda: all(machine.service("ActiveState") != "activating" for machine in self.machines))
+        if where != "desk":
+            self.machines.desk("ssh", where, command)
+        elif command.startswith("export "):
+            self.exports.append(command)
+        elif command == "weir status":
+            self.shell("weir status || [ $? = 1 ]")  # a warning, as after a kill
+        elif command.startswith("weir reassign-partitions"):
+            self.shell(f"script -qec {shlex.quote(command)} /dev/null", input="y\n")  # it asks, on a terminal
+        else:
+            self.shell(command)
+
+    def follow(self, lines):
+        for where, command in documents.prompted(lines):
+            self.type(where, command)
+
+    def wait_healthy(self):
+        """Waits until every partition has three replicas in sync, and all three nodes vote."""
+        def replicas_in_sync():
+            topics = json.loads(self.shell("weir topics --describe --json"))
+            return all(len(partition["isr"]) == 3 for topic in topics for partition in topic["partitions"])
+
+        def voters():
+            return sum(node["role"] != "observer" for node in json.loads(self.shell("weir metadata-quorum describe --json"))["nodes"])
+
+        self.machines.wait_serving()
+        until("three replicas are in sync", replicas_in_sync)
+        until("three nodes vote", lambda: voters() == 3)
+
+    def check_orders(self):
+        self.wait_healthy()
+        assert sorted(self.shell(f"weir consume --topic orders --from-beginning --max-messages {len(ORDERS)}").splitlines()) == ORDERS
+
+
+def add_settings(machines, heading):
+    """Adds the lines NAME=VALUE of a section to the settings of each machine."""
     for machine in machines:
-        machine.add_settings(CLUSTER_NODES)
+        machine.add_settings(*(line for line in MANUAL[heading] if re.match(r"[a-z.]+=", line)))
 
 
-def one_node_and_two_new_machines(machines, package):
-    """a.example is a single node whose topics have one replica."""
-    for machine in machines:
-        machine.sh("systemctl disable --now weir && rm -rf /var/lib/weir/*")
-    machines[0].sh(f"""sed -i '/^{CLUSTER_NODES}/d' {SETTINGS} && systemctl enable --now weir &&
-        weir topics --create --topic orders --partitions 6 && seq {RECORDS} | weir produce --topic orders &&
-        weir consume --topic orders --group billing --from-beginning --max-messages {RECORDS}""")
-    machines[0].add_settings(CLUSTER_NODES)
+def prepare_three_machines(operator):
+    for machine in operator.machines[1:]:
+        machine.install(operator.package)
+    add_settings(operator.machines, "On three machines")
 
 
-def lose_all_metadata(machines, package):
-    for machine in machines:
+def lose_all_metadata(operator):
+    for machine in operator.machines:
         machine.sh("systemctl kill --kill-who=main --signal=STOP weir")
-    for machine in machines:
+    for machine in operator.machines:
         machine.sh(f"rm -rf /var/lib/weir/__cluster_metadata-0; kill -9 {machine.service('MainPID')}")
 
 
-def lose_a_machine(machines, package):
+def lose_a_machine(operator):
     """The new c.example has the settings of the old one, but no package and no data."""
-    machines[2].sh("systemctl disable --now weir && dpkg -r weir && rm -rf /var/lib/weir/*")
+    operator.machines[2].sh("systemctl disable --now weir && dpkg -r weir && rm -rf /var/lib/weir/*")
 
 
-def lose_a_disk(machines, package):
+def lose_a_disk(operator):
     """c.example gets a second disk, which is then replaced by an empty one."""
-    disk = "/var/lib/weir/disk2"
-    machines[2].add_settings(f"log.dirs=/var/lib/weir,{disk}")
-    machines[2].sh(f"""install -d -o weir -g weir {disk} && runuser -u weir -- weir format --ignore-formatted --config {SETTINGS} &&
+    machine, disk = operator.machines[2], "/var/lib/weir/disk2"
+    machine.add_settings(f"log.dirs=/var/lib/weir,{disk}")
+    machine.sh(f"""install -d -o weir -g weir {disk} && runuser -u weir -- weir format --ignore-formatted --config {SETTINGS} &&
         systemctl restart weir""")
-    wait_healthy(machines)
-    machines[2].sh(f"systemctl stop weir && rm -rf {disk} && mkdir {disk}")
+    operator.wait_healthy()
+    machine.sh(f"systemctl stop weir && rm -rf {disk} && mkdir {disk}")
 
 
-BEFORE = {"Let in only whom you know": lambda machines, package: machines[0].add_settings("secure=true"),
-          "A cluster": three_new_machines, "From one node to three": one_node_and_two_new_machines,
-          "Restore the metadata": lose_all_metadata, "Replace a machine": lose_a_machine, "Replace one of several disks": lose_a_disk}
+BEFORE = {"On three machines": prepare_three_machines, "Restore the metadata": lose_all_metadata, "Replace a machine": lose_a_machine,
+          "Replace one of several disks": lose_a_disk}
 
 
-def wait_healthy(machines):
-    """Waits until every partition has three replicas in sync, and all three nodes vote."""
-    def replicas_in_sync():
-        topics = json.loads(machines.weir("topics", "--describe", "--json"))
-        return all(len(partition["isr"]) == 3 for topic in topics for partition in topic["partitions"])
-
-    def voters():
-        return sum(node["role"] != "observer" for node in json.loads(machines.weir("metadata-quorum", "describe", "--json"))["nodes"])
-
-    machines.wait_serving()
-    until("three replicas are in sync", replicas_in_sync)
-    until("three nodes vote", lambda: voters() == 3)
-
-
-def test_commands_of_the_manual_succeed_and_lose_no_record(machines, package):
-    assert set(BEFORE) | set(SINGLE_NODE) <= set(sections())
-    machines.desk("dpkg-deb", "-x", package, RUN / "new")
-    for machine in machines:
-        shutil.copy(package, machine.root / "root/weir.deb")
-    for heading, commands in sections().items():
-        print(f"section: {heading}")
+def test_a_reader_with_three_machines_is_stuck_nowhere_and_loses_no_record(machines, package):
+    operator = Operator(machines, package)
+    has_orders = False
+    assert set(BEFORE) <= set(THREE_MACHINES)
+    for heading in filter(lambda heading: documents.prompted(MANUAL[heading]), THREE_MACHINES):
         if heading in BEFORE:
-            BEFORE[heading](machines, package)
-        for where, command in commands:
-            if where == "desk" and command.startswith("weir "):
-                machines.wait_serving()
-            machines.desk(*(["bash", "-o", "pipefail", "-c"] if where == "desk" else ["ssh", where]), command)
-        if heading == "A cluster":
-            machines.wait_serving()
-            machines.weir("topics", "--create", "--topic", "orders", "--partitions", "6")
-            machines.weir("produce", "--topic", "orders", input="".join(f"{n}\n" for n in range(1, RECORDS + 1)))
-        if heading not in SINGLE_NODE:
-            wait_healthy(machines)
-            stored = machines.weir("consume", "--topic", "orders", "--from-beginning", "--max-messages", RECORDS)
-            assert sorted(map(int, stored.split())) == list(range(1, RECORDS + 1))
+            BEFORE[heading](operator)
+        operator.follow(MANUAL[heading])
+        has_orders |= any(ORDERS[-1] in line for line in MANUAL[heading])
+        if has_orders:
+            operator.check_orders()
+    for page in OTHER_PAGES:
+        for lines in documents.sections(page.read_text()).values():
+            operator.follow(lines)
+            if documents.prompted(lines):
+                operator.wait_healthy()
+    operator.check_orders()
+
+
+def test_a_reader_with_one_machine_is_stuck_nowhere_and_loses_no_record(package):
+    operator = Operator(Machines(0, None, package), package)
+    at_end(lambda: operator.shell("weir lab stop"))
+    for heading in ONE_MACHINE:
+        operator.follow(MANUAL[heading])
+    operator.shell("weir lab start")
+    operator.check_orders()
+
+
+def test_a_single_node_keeps_its_records_when_it_grows_into_a_cluster(machines, package):
+    operator = Operator(machines, package)
+    single, grow = SINGLE_NODE
+    machines.install(package)
+    operator.follow(MANUAL[single])
+    machines[0].sh(f"""printf '%s\\n' {shlex.join(ORDERS)} | weir produce --topic orders &&
+        weir consume --topic orders --group billing --from-beginning --max-messages {len(ORDERS)}""")
+    add_settings(machines, grow)
+    operator.follow(MANUAL[grow])
+    operator.type("desk", f"export WEIR_BOOTSTRAP_SERVERS={machines.bootstrap}")
+    operator.check_orders()

@@ -322,7 +322,7 @@ bool config_is_default_value(const struct config_row *row, const struct config_v
     if (strcmp(mine, preset) == 0)
         return true;
     while (row->builtin && slice_cut(&rest, ',', &one))
-        if (slice_is(one, mine))
+        if (row->rules & CASELESS ? slice_is_caseless(one, mine) : slice_is(one, mine))
             return true;
     return false;
 }

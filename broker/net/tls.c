@@ -140,7 +140,7 @@ static enum err keys_load(const struct loading *l, bool needed)
             err = install_keystore(l, "ssl.keystore.location", bytes_slice(&store));
     } else if (needed) {
         err = reject_setting(l, "ssl.keystore.location",
-                             "TLS needs a certificate and its private key, in PEM or PKCS#12");
+                             "TLS needs a certificate and its private key, in JKS, PKCS#12 or PEM");
     }
     bytes_drop(&store);
     return err;

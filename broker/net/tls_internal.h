@@ -9,7 +9,7 @@ struct tls_keys {
     STACK_OF(X509) * chain; /* the certificates between it and the authority; may be NULL */
 };
 
-/* Reads a key store in PEM or PKCS#12. If it returns false, `why` has the reason. */
+/* Reads a key store in JKS, PKCS#12 or PEM. If it returns false, `why` has the reason. */
 bool tls_keys_parse(struct slice store, const char *store_password, const char *key_password,
                     struct tls_keys *out, char *why, size_t why_size);
 void tls_keys_drop(struct tls_keys *k);

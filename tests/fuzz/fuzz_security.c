@@ -10,6 +10,7 @@
 #include "broker/security/name_rules.h"
 #include "broker/security/sasl.h"
 #include "fuzz.h"
+#include "tests/unit/broker/support/stores.h"
 
 enum {
     SCRAM_USER,
@@ -124,10 +125,12 @@ static void stores(int parser, struct slice in)
     STACK_OF(X509) *v = sk_X509_new_null();
     struct tls_keys k;
     char why[300];
+    /* Without the store's password its checksum isn't checked, which would reject every mutation. */
+    const char *password = in.len && in.p[in.len - 1] % 2 ? NULL : "store-secret";
 
     if (parser == TRUST)
-        (void)tls_trust_parse(in, "secret", v, why, sizeof(why));
-    else if (tls_keys_parse(in, "secret", "secret", &k, why, sizeof(why)))
+        (void)tls_trust_parse(in, password, v, why, sizeof(why));
+    else if (tls_keys_parse(in, password, "key-secret", &k, why, sizeof(why)))
         tls_keys_drop(&k);
     sk_X509_pop_free(v, X509_free);
 }
@@ -223,15 +226,26 @@ static const char *const valid[PARSER_COUNT] = {
     [KEY_SET] = ONE_KEY,
 };
 
+static struct slice valid_input(unsigned parser, unsigned choice)
+{
+    const struct slice files[] = {server_jks(), trust_jks(), server_p12(), legacy_p12(), open_p12()};
+    size_t i = choice % 32;
+
+    if ((parser == KEYS || parser == TRUST) && i < sizeof(files) / sizeof(files[0]))
+        return files[i];
+    return SLICE(valid[parser]);
+}
+
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t len, size_t max, unsigned seed)
 {
     unsigned parser = seed / 8 % PARSER_COUNT;
-    size_t n = valid[parser] ? strlen(valid[parser]) : 0;
+    struct slice input = valid_input(parser, seed / 8 / PARSER_COUNT);
+    size_t n = input.len;
 
-    if (seed % 8 || n == 0 || max <= n)
+    if (seed % 8 || max <= n)
         return LLVMFuzzerMutate(data, len, max);
     data[0] = (uint8_t)parser;
-    memcpy(data + 1, valid[parser], n);
+    memcpy(data + 1, input.p, n);
     for (size_t i = 1; i <= n && parser == PLAIN; i++)
         data[i] = data[i] == '|' ? 0 : data[i];
     return n + 1;

@@ -764,14 +764,3 @@ TEST(tls, unusual_names_are_written_as_java_does)
     X509_NAME_free(name);
     heap_drop(h);
 }
-
-/* If a key store has Java's own format (JKS), the error message has the command that converts it. */
-TEST(tls, the_jks_error_explains_the_conversion)
-{
-    struct tls_keys k;
-    char why[300];
-
-    CHECK(!tls_keys_parse(slice_of("\xfe\xed\xfe\xed\0\0\0\2", 8), "x", NULL, &k, why, sizeof(why)));
-    CHECK(strstr(why, "keytool -importkeystore") != NULL);
-    CHECK(!tls_keys_parse(SLICE("nonsense"), "x", NULL, &k, why, sizeof(why)));
-}

@@ -149,6 +149,7 @@ struct config *config_with_dynamic(const struct config *c, const struct config_e
         config_put(w, LAYER_CLUSTER, cluster[i].name, cluster[i].value);
     for (int i = 0; i < n_broker; i++)
         config_put(w, LAYER_BROKER, broker[i].name, broker[i].value);
+    w->java_options = c->java_options ? arena_str(&w->arena, SLICE(c->java_options)) : NULL;
     config_resolve(w);
     if (!config_listeners_resolve(w, why, sizeof(why)))
         w->n_listeners = 0; /* only if c had none either: listeners come from the file alone */
@@ -248,6 +249,11 @@ const char *config_listener_value(const struct config *c, const char *listener, 
     enum config_id id = config_find(CONFIG_BROKER, SLICE(setting));
 
     return own || id == CONFIG_COUNT ? own : c->shown[id];
+}
+
+const char *config_java_options(const struct config *c)
+{
+    return config_bool(c, C_secure) ? NULL : c->java_options;
 }
 
 static bool has_role(const struct config *c, const char *role)

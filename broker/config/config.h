@@ -103,6 +103,8 @@ const struct config_listener *config_listeners(const struct config *c, int *n);
  * its default. For one SASL mechanism, `setting` is "<mechanism>.<setting>". NULL if the value is null.
  * The value has been parsed: it has no blanks around it or its elements, and a boolean is "true" or "false". */
 const char *config_listener_value(const struct config *c, const char *listener, const char *setting);
+/* KAFKA_OPTS, which may name a JAAS file. NULL: it isn't set, or secure=true has chosen the logins. */
+const char *config_java_options(const struct config *c);
 /* How this node connects to brokers or to controllers. */
 struct config_peers {
     const char *listener;  /* their listener, whose security settings apply here, too; NULL: the first one */

@@ -155,10 +155,12 @@ enum err config_load(struct heap *h, const struct config_load *from, struct byte
 {
     struct loading l = {.from = from, .c = config_new(h), .why = why};
     const char *name = from->path ? from->path : "settings";
+    const char *java_options = from->world->env(from->world->arg, "KAFKA_OPTS");
     enum err err = E_OK;
     char reason[512];
 
     *out = NULL;
+    l.c->java_options = java_options ? arena_str(&l.c->arena, SLICE(java_options)) : NULL;
     read_set_arguments(&l, from->presets, from->n_presets);
     if (from->path)
         err = read_file(&l);

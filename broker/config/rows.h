@@ -50,6 +50,7 @@ struct config {
     struct config_peers brokers, controllers;
     struct config_voter *voters;
     int n_voters;
+    const char *java_options; /* KAFKA_OPTS; NULL: not set */
 };
 
 struct config_synonym_row {

@@ -25,7 +25,7 @@ struct token_keys {
     struct heap *heap;
     _Atomic int refs;
     const char *text;
-    const char *login; /* its login module, which says how to verify an https: server */
+    const char *login; /* the options of its login module, which say how to verify an https: server */
     struct http_url url;
     struct tls_context *tls; /* NULL: plain text */
     int64_t refresh_ns;
@@ -60,12 +60,22 @@ static const char *module_option(const void *arg, const char *name)
     return jaas_option(arg, name);
 }
 
+static const char *options_text(struct heap *h, const struct jaas *module)
+{
+    struct bytes text;
+
+    bytes_init(&text, h);
+    for (int i = 0; i < module->n; i++)
+        bytes_printf(&text, "%s=%s\n", module->v[i].name, module->v[i].value);
+    bytes_add(&text, "", 1);
+    return (const char *)text.p;
+}
+
 enum err token_keys_new(struct io *io, const struct security_settings *settings, const char *url, char *why,
                         size_t why_size, struct token_keys **out)
 {
     const char *refresh =
         sasl_setting(settings, SASL_OAUTHBEARER, "sasl.oauthbearer.jwks.endpoint.refresh.ms");
-    const char *login = sasl_setting(settings, SASL_OAUTHBEARER, "sasl.jaas.config");
     struct token_keys *k = heap_alloc(io_heap(io), sizeof(*k));
     struct jaas module = {0};
     struct arena a;
@@ -77,14 +87,14 @@ enum err token_keys_new(struct io *io, const struct security_settings *settings,
     k->heap = io_heap(io);
     k->refs = 1;
     k->text = heap_str(k->heap, SLICE(url));
-    k->login = heap_str(k->heap, login ? SLICE(login) : SLICE(""));
     k->refresh_ns = (refresh ? strtoll(refresh, NULL, 10) : 3600000) * (NS_PER_S / 1000);
     if (!http_url_parse(k->text, &k->url) ||
-        (login && !jaas_parse(login, &a, &module, reason, sizeof(reason))))
+        sasl_module_read(settings, SASL_OAUTHBEARER, &a, &module, reason, sizeof(reason)))
         err = E_INVALID_CONFIG;
     else if (k->url.tls)
         err = tls_context_new(io, &(struct security_settings){.get = module_option, .arg = &module}, false,
                               reason, sizeof(reason), &k->tls);
+    k->login = options_text(k->heap, &module);
     arena_drop(&a);
     if (err) {
         (void)snprintf(why, why_size, "sasl.oauthbearer.jwks.endpoint.url: %s", reason);

@@ -1,4 +1,5 @@
 #include "broker/net/listener_security.h"
+#include "broker/net/jaas_file.h"
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,10 @@ static const char *get_listener_setting(const void *arg, const char *name)
 
 struct security_settings listener_settings(const struct listener_settings *s)
 {
-    return (struct security_settings){.get = get_listener_setting, .arg = s};
+    return (struct security_settings){.get = get_listener_setting,
+                                      .arg = s,
+                                      .listener = s->listener,
+                                      .java_options = config_java_options(s->config)};
 }
 
 static int64_t setting_as_number(const struct security_settings *s, const char *name)
@@ -58,16 +62,19 @@ static enum err check_keytab(struct io *io, const struct sasl_rules *rules, char
     return err ? E_INVALID_CONFIG : E_OK;
 }
 
-static enum err sasl_read(struct io *io, struct listener_security *s,
-                          const struct security_settings *settings, char *why, size_t why_size)
+static enum err sasl_read(struct io *io, struct listener_security *s, struct security_settings *settings,
+                          char *why, size_t why_size)
 {
     const char *url = sasl_setting(settings, SASL_OAUTHBEARER, "sasl.oauthbearer.jwks.endpoint.url");
     uint8_t secret[SASL_SECRET];
     struct bytes keys;
+    struct arena a;
     enum err err = E_OK;
 
     io_random(io, secret, sizeof(secret));
     bytes_init(&keys, s->heap);
+    arena_init(&a, s->heap, SIZE_MAX);
+    settings->jaas = jaas_file_read(io, settings->java_options, &a);
     if (url && !file_url_path(url)) {
         err = token_keys_new(io, settings, url, why, why_size, &s->keys);
     } else if (url) {
@@ -78,6 +85,7 @@ static enum err sasl_read(struct io *io, struct listener_security *s,
         err = sasl_rules_new(s->heap, settings, secret, bytes_slice(&keys), why, why_size, &s->sasl);
     if (!err && sasl_is_enabled(s->sasl, SASL_GSSAPI))
         err = check_keytab(io, s->sasl, why, why_size);
+    arena_drop(&a);
     bytes_drop(&keys);
     return err;
 }
@@ -86,7 +94,7 @@ enum err listener_security_new(struct io *io, const struct config *c, const stru
                                char *why, size_t why_size, struct listener_security **out)
 {
     const struct listener_settings own = {.config = c, .listener = l->name};
-    const struct security_settings settings = listener_settings(&own);
+    struct security_settings settings = listener_settings(&own);
     struct listener_security *s;
     enum err err = E_OK;
 
@@ -155,8 +163,15 @@ void listener_security_digest(struct io *io, const struct config *c, const char 
                                  "OAUTHBEARER.sasl.oauthbearer.jwks.endpoint.url",
                                  more};
     struct bytes all;
+    struct arena a;
+    const char *jaas;
 
     bytes_init(&all, io_heap(io));
+    arena_init(&a, io_heap(io), SIZE_MAX);
+    jaas = jaas_file_path(config_java_options(c), &a);
+    if (jaas)
+        (void)!config_read_file(io, jaas, &all);
+    arena_drop(&a);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && names[i]; i++) {
         const char *value = config_listener_value(c, listener, names[i]);
 

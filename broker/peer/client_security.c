@@ -1,6 +1,7 @@
 #include "broker/peer/client_security.h"
 #include "base/check.h"
 #include "broker/config/config.h"
+#include "broker/net/jaas_file.h"
 #include <stdatomic.h>
 #include <stdio.h>
 
@@ -39,9 +40,11 @@ static enum err login_read(struct io *io, const struct security_settings *settin
                            struct credentials *c, char *why, size_t why_size)
 {
     const char *url = security_setting(settings, "sasl.oauthbearer.token.endpoint.url");
+    struct security_settings with_file = *settings;
     struct bytes token;
     enum err err = E_OK;
 
+    with_file.jaas = jaas_file_read(io, settings->java_options, &c->arena);
     bytes_init(&token, c->arena.heap);
     if (url && strncmp(url, "file:", 5) == 0)
         err = config_read_file(io, url + (strncmp(url + 5, "//", 2) == 0 ? 7 : 5), &token);
@@ -50,7 +53,8 @@ static enum err login_read(struct io *io, const struct security_settings *settin
     if (err)
         (void)snprintf(why, why_size, "sasl.oauthbearer.token.endpoint.url: %s", err_text(err));
     else
-        err = sasl_login_read(settings, mechanism, bytes_slice(&token), &c->arena, why, why_size, &c->login);
+        err =
+            sasl_login_read(&with_file, mechanism, bytes_slice(&token), &c->arena, why, why_size, &c->login);
     bytes_drop(&token);
     return err;
 }

@@ -8,7 +8,7 @@
 struct client_security;
 
 /* protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL. mechanism: for the latter two. Settings: ssl.* and
- * sasl.jaas.config. *out is NULL for PLAINTEXT. E_INVALID_CONFIG, or the error of a file. */
+ * sasl.jaas.config, or a JAAS file. *out is NULL for PLAINTEXT. E_INVALID_CONFIG, or the error of a file. */
 enum err client_security_new(struct io *io, const struct security_settings *settings, const char *protocol,
                              const char *mechanism, char *why, size_t why_size, struct client_security **out);
 struct client_security *client_security_ref(struct client_security *s); /* NULL is fine */

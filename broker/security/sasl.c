@@ -44,13 +44,19 @@ bool sasl_find(struct slice name, enum sasl_mechanism *to)
 
 /* ---- Settings ---- */
 
-const char *sasl_setting(const struct security_settings *settings, enum sasl_mechanism m, const char *name)
+static const char *mechanism_setting(const struct security_settings *settings, enum sasl_mechanism m,
+                                     const char *name)
 {
     char own[160];
-    const char *value;
 
     (void)snprintf(own, sizeof(own), "%s.%s", mechanisms[m].name, name);
-    value = security_setting(settings, own);
+    return security_setting(settings, own);
+}
+
+const char *sasl_setting(const struct security_settings *settings, enum sasl_mechanism m, const char *name)
+{
+    const char *value = mechanism_setting(settings, m, name);
+
     return value ? value : security_setting(settings, name);
 }
 
@@ -59,24 +65,38 @@ static const char *get_oauth_setting(const void *arg, const char *name)
     return sasl_setting(arg, SASL_OAUTHBEARER, name);
 }
 
-/* Reads the login module of a mechanism. *given is false if sasl.jaas.config isn't set. */
-static enum err module_read(const struct security_settings *settings, enum sasl_mechanism m, struct arena *a,
-                            struct jaas *out, bool *given, char *why, size_t why_size)
+enum err sasl_module_read(const struct security_settings *settings, enum sasl_mechanism m, struct arena *a,
+                          struct jaas *out, char *why, size_t why_size)
 {
-    char reason[200];
     const char *text = sasl_setting(settings, m, "sasl.jaas.config");
+    char reason[200];
 
-    *given = text != NULL;
-    if (!text)
-        return E_OK;
+    if (!text || (settings->listener && !mechanism_setting(settings, m, "sasl.jaas.config"))) {
+        if (!jaas_file_find(&settings->jaas, settings->listener, mechanisms[m].module, a, out, why, why_size))
+            return E_INVALID_CONFIG;
+        if (out->module || !text)
+            return E_OK;
+    }
     if (!jaas_parse(text, a, out, reason, sizeof(reason))) {
         (void)snprintf(why, why_size, "sasl.jaas.config for %s: %s", mechanisms[m].name, reason);
         return E_INVALID_CONFIG;
     }
-    if (jaas_is_module(out, mechanisms[m].module))
+    if (jaas_is_module(out, mechanisms[m].module) ||
+        m == SASL_OAUTHBEARER) /* which needs only options of TLS */
         return E_OK;
     (void)snprintf(why, why_size, "sasl.jaas.config for %s names %s, not %s", mechanisms[m].name, out->module,
                    mechanisms[m].module);
+    return E_INVALID_CONFIG;
+}
+
+/* Adds to the message about a missing login module that the JAAS file doesn't have it either. */
+static enum err report_missing_module(const struct security_settings *settings, char *why, size_t why_size)
+{
+    size_t len = strlen(why);
+
+    if (settings->jaas.path)
+        (void)snprintf(why + len, why_size - len, " Or add this login module to the section %s of %s",
+                       settings->listener ? "KafkaServer" : "KafkaClient", settings->jaas.path);
     return E_INVALID_CONFIG;
 }
 
@@ -111,14 +131,13 @@ static enum err kerberos_read(const struct security_settings *settings, struct a
 {
     struct jaas module;
     const char *use_tickets;
-    bool given;
-    enum err err = module_read(settings, SASL_GSSAPI, a, &module, &given, why, why_size);
+    enum err err = sasl_module_read(settings, SASL_GSSAPI, a, &module, why, why_size);
 
     if (err)
         return err;
-    if (!given) {
+    if (!module.module) {
         (void)snprintf(why, why_size, "GSSAPI needs its login: sasl.jaas.config=%s", kerberos_form);
-        return E_INVALID_CONFIG;
+        return report_missing_module(settings, why, why_size);
     }
     use_tickets = jaas_option(&module, "useTicketCache");
     *out = (struct kerberos_login){.principal = jaas_option(&module, "principal"),
@@ -153,8 +172,6 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
                                  size_t why_size)
 {
     enum sasl_mechanism m;
-    struct jaas module;
-    bool given;
     enum err err;
 
     if (!sasl_find(name, &m)) {
@@ -170,15 +187,14 @@ static enum err mechanism_enable(struct sasl_rules *r, struct slice name,
         return kerberos_enable(r, settings, why, why_size);
     if (m != SASL_PLAIN) /* SCRAM's users are in the metadata */
         return E_OK;
-    err = module_read(settings, m, &r->arena, &module, &given, why, why_size);
-    r->plain = module;
-    if (err || given)
+    err = sasl_module_read(settings, m, &r->arena, &r->plain, why, why_size);
+    if (err || r->plain.module)
         return err;
     (void)snprintf(
         why, why_size,
         "PLAIN needs its users: listener.name.NAME.plain.sasl.jaas.config="
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_NAME=\"PASSWORD\";");
-    return E_INVALID_CONFIG;
+    return report_missing_module(settings, why, why_size);
 }
 
 enum err sasl_rules_new(struct heap *h, const struct security_settings *settings, const uint8_t *secret,
@@ -232,7 +248,6 @@ enum err sasl_login_read(const struct security_settings *settings, const char *m
                          struct arena *a, char *why, size_t why_size, struct sasl_login *out)
 {
     struct jaas module;
-    bool given;
     enum err err;
 
     *out = (struct sasl_login){0};
@@ -256,17 +271,17 @@ enum err sasl_login_read(const struct security_settings *settings, const char *m
                        kerberos_form);
         return E_INVALID_CONFIG;
     }
-    err = module_read(settings, out->mechanism, a, &module, &given, why, why_size);
+    err = sasl_module_read(settings, out->mechanism, a, &module, why, why_size);
     if (err)
         return err;
-    out->user = given ? jaas_option(&module, "username") : NULL;
-    out->password = given ? jaas_option(&module, "password") : NULL;
+    out->user = jaas_option(&module, "username");
+    out->password = jaas_option(&module, "password");
     if (out->user && out->password)
         return E_OK;
     (void)snprintf(why, why_size,
                    "sasl.jaas.config must name a user: ...%s required username=\"NAME\" password=\"...\";",
                    mechanisms[out->mechanism].module);
-    return E_INVALID_CONFIG;
+    return report_missing_module(settings, why, why_size);
 }
 
 /* ---- PLAIN (RFC 4616): authorization id, user and password, separated by zero bytes ---- */
@@ -287,11 +302,10 @@ static enum err verify_plain_login(struct sasl_server *s, struct slice token, st
     user = slice_of(one + 1, (size_t)(two - one - 1));
     password = slice_of(two + 1, token.len - (size_t)(two + 1 - token.p));
     for (int i = 0; i < s->rules->plain.n && user.len && password.len; i++) {
-        const struct jaas_option *o = &s->rules->plain.options[i];
+        const struct jaas_option *o = &s->rules->plain.v[i];
 
-        if (strncmp(o->name, "user_", 5) == 0 && slice_eq(user, SLICE(o->name + 5)) &&
-            secret_eq(password, SLICE(o->value)))
-            err = E_OK;
+        if (strncmp(o->name, "user_", 5) == 0 && slice_eq(user, SLICE(o->name + 5))) /* the last one counts */
+            err = secret_eq(password, SLICE(o->value)) ? E_OK : E_SASL_AUTHENTICATION_FAILED;
     }
     if (!err && as.len && !slice_eq(as, user)) {
         out->why =

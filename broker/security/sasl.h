@@ -40,6 +40,10 @@ enum err sasl_rules_new(struct heap *h, const struct security_settings *settings
                         struct slice key_set, char *why, size_t why_size, struct sasl_rules **out);
 /* A setting for one mechanism: "<mechanism>.<name>", else <name>. NULL: not set. */
 const char *sasl_setting(const struct security_settings *settings, enum sasl_mechanism m, const char *name);
+/* The login module of a mechanism. A listener takes the first of "<mechanism>.sasl.jaas.config", the JAAS file and sasl.jaas.config;
+ * a client prefers the setting to the file. out->module is NULL if there is none. Memory: from the arena. E_INVALID_CONFIG. */
+enum err sasl_module_read(const struct security_settings *settings, enum sasl_mechanism m, struct arena *a,
+                          struct jaas *out, char *why, size_t why_size);
 void sasl_rules_drop(struct sasl_rules *r);
 bool sasl_is_enabled(const struct sasl_rules *r, enum sasl_mechanism m);
 const struct kerberos_login *sasl_kerberos(const struct sasl_rules *r); /* the listener's, for GSSAPI */

@@ -159,7 +159,11 @@ static void settings(int parser, struct slice in, struct arena *a)
     char why[300];
 
     if (parser == LOGIN) {
+        const struct jaas_file file = {.path = "jaas.conf", .text = text, .java_options = "-Dp=b"};
+
         (void)jaas_parse(text, a, &j, why, sizeof(why));
+        (void)jaas_file_find(&file, "A", "PlainLoginModule", a, &j, why, sizeof(why));
+        (void)jaas_file_path(text, a);
         return;
     }
     bytes_init(&to, a->heap);
@@ -233,6 +237,8 @@ static struct slice valid_input(unsigned parser, unsigned choice)
 
     if ((parser == KEYS || parser == TRUST) && i < sizeof(files) / sizeof(files[0]))
         return files[i];
+    if (parser == LOGIN && i % 2)
+        return SLICE("/* */ a.KafkaServer { PlainLoginModule required a=\"${p}\"; // \n };");
     return SLICE(valid[parser]);
 }
 

@@ -148,7 +148,8 @@ static const char *property_find(const void *properties, const char *name)
 
 static bool security_apply(struct tool *t, const struct properties *p)
 {
-    const struct security_settings settings = {.get = property_find, .arg = p};
+    const struct security_settings settings = {
+        .get = property_find, .arg = p, .java_options = t->world->env(t->world->arg, "KAFKA_OPTS")};
     const char *protocol = properties_get(p, "security.protocol"),
                *mechanism = properties_get(p, "sasl.mechanism");
     char why[512];

@@ -2,7 +2,7 @@
  * modules. librdkafka gets certificates and keys as PEM text, whatever the format of the store. */
 #include "base/text.h"
 #include "broker/net/tls.h"
-#include "broker/security/jaas.h"
+#include "broker/security/sasl.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
 
@@ -103,19 +103,46 @@ static bool kerberos_set(struct console *c, const struct jaas *module)
            (!principal || console_conf_set(c, "sasl.kerberos.principal", principal));
 }
 
-static bool apply_jaas_config(struct console *c)
+static const char *get_security_setting(const void *console, const char *name)
 {
-    const char *text = find_security_setting(c, "sasl.jaas.config"), *user, *password;
-    struct jaas module;
-    char why[300];
+    return find_security_setting(console, name);
+}
 
-    if (!text)
+/* The mechanism with which the client logs in. False: it doesn't, or only librdkafka knows the mechanism. */
+static bool find_mechanism(const struct console *c, enum sasl_mechanism *out)
+{
+    char protocol[32] = "", name[32] = "";
+
+    (void)rd_kafka_conf_get(c->conf, "security.protocol", protocol, &(size_t){sizeof(protocol)});
+    (void)rd_kafka_conf_get(c->conf, "sasl.mechanisms", name, &(size_t){sizeof(name)});
+    return strncmp(protocol, "sasl", 4) == 0 && sasl_find(SLICE(name), out);
+}
+
+/* Applies the login module of sasl.jaas.config, or else that of the JAAS file. */
+static bool apply_login_module(struct console *c)
+{
+    struct security_settings settings = {
+        .get = get_security_setting, .arg = c, .jaas.java_options = getenv("KAFKA_OPTS")};
+    const char *user, *password;
+    enum sasl_mechanism mechanism;
+    struct jaas module;
+    struct slice text;
+    char why[512];
+
+    if (!find_mechanism(c, &mechanism))
         return true;
-    if (!jaas_parse(text, &c->arena, &module, why, sizeof(why))) {
-        console_usage(c, "sasl.jaas.config: %s", why);
+    if (!find_security_setting(c, "sasl.jaas.config"))
+        settings.jaas.path = jaas_file_path(settings.jaas.java_options, &c->arena);
+    if (settings.jaas.path) {
+        if (!console_read_file(c, settings.jaas.path, &text))
+            return false;
+        settings.jaas.text = arena_str(&c->arena, text);
+    }
+    if (sasl_module_read(&settings, mechanism, &c->arena, &module, why, sizeof(why))) {
+        console_usage(c, "%s", why);
         return false;
     }
-    if (jaas_is_module(&module, "Krb5LoginModule"))
+    if (mechanism == SASL_GSSAPI)
         return kerberos_set(c, &module);
     user = jaas_option(&module, "username");
     password = jaas_option(&module, "password");
@@ -132,5 +159,5 @@ bool console_security_apply(struct console *c)
            copy_setting_if_given(c, "ssl.keystore.key", "ssl.key.pem") &&
            (!find_security_setting(c, "ssl.keystore.key") ||
             copy_setting_if_given(c, "ssl.key.password", "ssl.key.password")) &&
-           apply_jaas_config(c);
+           apply_login_module(c);
 }

@@ -34,6 +34,7 @@ struct store {
 };
 
 static const char DAMAGED[] = "it is damaged";
+static const char NO_PASSWORD[] = "it is encrypted, and its password isn't set";
 static const char WRONG_PASSWORD[] = "its password is wrong, or it is damaged";
 static const char WRONG_KEY_PASSWORD[] = "its private key needs another password: set ssl.key.password";
 
@@ -125,7 +126,7 @@ static EVP_PKEY *open_key(struct store *s, const X509_SIG *encrypted,
     if (!key)
         key = decrypt(s, encrypted, s->password ? s->password : "");
     if (!key)
-        reject(s, WRONG_KEY_PASSWORD);
+        reject(s, s->password || s->key_password ? WRONG_KEY_PASSWORD : NO_PASSWORD);
     return key;
 }
 
@@ -477,7 +478,7 @@ static STACK_OF(PKCS12_SAFEBAG) * pkcs12_open_safe(struct store *s, PKCS7 *safe)
             bags = (void *)ASN1_item_d2i(NULL, &(const unsigned char *){plain.p}, (long)plain.len,
                                          ASN1_ITEM_rptr(PKCS12_SAFEBAGS));
         if (!bags)
-            reject(s, s->password ? WRONG_PASSWORD : "it is encrypted, and its password isn't set");
+            reject(s, s->password ? WRONG_PASSWORD : NO_PASSWORD);
         OPENSSL_clear_free(plain.p, plain.len);
     }
     if (!bags)

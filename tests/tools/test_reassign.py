@@ -88,6 +88,7 @@ def test_the_throttle_of_a_cancelled_move_is_removed_or_reported(tmp_path):
 
     cluster.weir(execute, *plan)
     wait_for_move()
+    assert cluster.json("apply --export") == [{"topic": "slow", "partitions": 1, "replicationFactor": 1, "configs": {}}]
     assert "the throttle of a move" not in status()
     cancel_and_keep_throttle()
     until("status reports the throttle", lambda: "the throttle of a move is still set on brokers 1, 2" in status(), state=status)

@@ -1,4 +1,5 @@
 """`weir topics`, `configs` and `apply`, and --dry-run."""
+import json
 import re
 
 import pytest
@@ -87,10 +88,12 @@ def test_apply_makes_the_topics_match_a_file(cluster, tmp_path):
     write_json(file, [{"topic": "kept", "partitions": 3, "configs": {"segment.ms": "7000"}},
                       {"topic": "made", "partitions": 2, "replicationFactor": 2}])
     plan = broker.weir("apply", file, "--dry-run").stdout
-    for line in ("+ made  2 partitions  2 replicas\n", "~ kept  partitions: 2 -> 3\n", "~ kept  retention.ms: 5000 -> (the default)\n"):
+    for line in ("+ made  2 partitions  2 replicas\n", "~ kept  partitions: 2 -> 3\n",
+                 "~ kept  retention.ms: 5000 -> (the default)  (may delete records)\n"):
         assert line in plan
+    assert "1 changed setting may delete records" in broker.weir("apply", file, code=1).stderr
     assert topics() == {"kept": 2}
-    assert broker.weir("apply", file).stdout.endswith("Done.\n")
+    assert broker.weir("apply", file, "--yes").stdout.endswith("Done.\n")
     assert broker.weir("apply", file).stdout == unchanged
     assert topics() == {"kept": 3, "made": 2}
 
@@ -105,3 +108,18 @@ def test_apply_makes_the_topics_match_a_file(cluster, tmp_path):
     assert topics() == {"kept": 3, "made": 2}
     broker.weir("apply", file, "--prune", "--yes")
     assert topics() == {"made": 2}
+
+
+def test_apply_exports_only_what_a_file_can_declare(node, tmp_path):
+    """Internal topics, inherited settings and the throttles of a move are left out. Applying the file changes nothing."""
+    node.weir("configs --alter --entity-type brokers --entity-default --add-config log.retention.ms=99999999")
+    node.weir("topics --create --topic b --partitions 2 --config segment.ms=7000 --config cleanup.policy=compact")
+    node.weir("topics --create --topic a --config leader.replication.throttled.replicas=0:1")
+    node.weir("topics --create --topic __consumer_offsets")
+    exported, file = node.weir("apply --export").stdout, tmp_path / "topics.json"
+    assert exported == json.dumps([
+        {"topic": "a", "partitions": 1, "replicationFactor": 1, "configs": {}},
+        {"topic": "b", "partitions": 2, "replicationFactor": 1, "configs": {"cleanup.policy": "compact", "segment.ms": "7000"}},
+    ], indent=2) + "\n"
+    file.write_text(exported)
+    assert node.weir("apply", file, "--prune").stdout == "The cluster is already as the file says.\n"

@@ -192,7 +192,7 @@ static const char *add_config_overrides(struct tool *t, const described_configs 
     return text;
 }
 
-/* `weir apply` reads the JSON of this row. */
+/* `weir apply` accepts the JSON of this row, and refuses keys that it doesn't know. */
 static void print_topic_row(struct tool *t, const struct describe *d, const described_topic *topic,
                             const described_configs *c)
 {

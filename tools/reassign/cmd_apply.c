@@ -1,13 +1,15 @@
 /* `weir apply`: changes the topics of a cluster so that they match a file. It shows all changes and lets the cluster validate
- * them before it makes the first one. */
+ * them before it makes the first one. With --export it prints the file that matches the cluster. */
 #include "broker/config/config.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/reassign/declared.h"
 #include "tools/reassign/moves.h"
+#include <stdlib.h>
 
 /* clang-format off */
 const struct flag flags_apply[] = {
+    {"export", 0, FLAG_BOOL, NULL, NULL, NULL, "change nothing, but print the file that declares the cluster's present topics and their own settings"},
     {"prune", 0, FLAG_BOOL, NULL, NULL, NULL, "delete the topics that the file doesn't name, with all their records"},
     FLAG_DRY_RUN,
     FLAG_YES,
@@ -20,73 +22,114 @@ enum { OF_TOPIC = 2, TIMEOUT_MS = 30000, SET_FOR_TOPIC = 1 };
 
 struct apply {
     struct declared want;
-    struct present_topic *have;
-    int n_have;
-    struct differences d;
+    VECTOR(struct present_topic) have; /* sorted by name */
 };
 
 /* ---- read the cluster ---- */
 
-/* Requests the metadata of the file's topics by name. A request for all topics would omit those that this user may not describe,
- * so they would look new. With --prune, also requests all other topics. */
-static bool topics_read(struct tool *t, struct apply *s)
+static int topic_order(const void *a, const void *b)
 {
-    struct MetadataRequest *named = session_request(t, API_Metadata), *all = session_request(t, API_Metadata);
-    struct client_call *calls[2] = {0};
+    return strcmp(((const struct present_topic *)a)->name, ((const struct present_topic *)b)->name);
+}
 
-    PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, named->topics, s->want.n);
+static int setting_order(const void *a, const void *b)
+{
+    return strcmp(((const struct present_setting *)a)->name, ((const struct present_setting *)b)->name);
+}
+
+static struct present_topic *find_topic(struct tool *t, struct apply *s, struct slice name)
+{
+    return present_topic_find(s->have.v, s->have.n, arena_str(&t->arena, name));
+}
+
+/* As for `weir topics --describe`, the replication factor of a topic is that of its partition 0. */
+static int replication_factor(const struct MetadataResponse_MetadataResponseTopic *topic)
+{
+    for (int i = 0; i < topic->partitions.n; i++)
+        if (topic->partitions.v[i].partition_index == 0)
+            return topic->partitions.v[i].replica_nodes.n;
+    return 0;
+}
+
+/* Adds the topics that the request names and that exist. If it asks for all topics, leaves out the internal ones. */
+static bool topics_add(struct tool *t, struct apply *s, struct MetadataRequest *in)
+{
+    const int known = s->have.n;
+
+    in->allow_auto_topic_creation = false;
+    const struct MetadataResponse *m = session_send(t, client_any(), API_Metadata, in);
+    for (int i = 0; m && i < m->topics.n; i++) {
+        const struct MetadataResponse_MetadataResponseTopic *topic = &m->topics.v[i];
+        const char *name = arena_str(&t->arena, topic->name);
+
+        if (topic->error_code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) ||
+            (in->topics.n < 0 && topic->is_internal) || present_topic_find(s->have.v, known, name))
+            continue;
+        if (topic->error_code && topic->error_code != err_wire(E_LEADER_NOT_AVAILABLE)) {
+            tool_fail(t, "topic %s can't be described: %s; nothing was changed", name,
+                      tool_error_text(t, topic->error_code, SLICE_NULL));
+            return false;
+        }
+        *vector_add(&t->arena, &s->have) = (struct present_topic){
+            .name = name, .partitions = topic->partitions.n, .replicas = replication_factor(topic)};
+    }
+    if (s->have.n)
+        qsort(s->have.v, (size_t)s->have.n, sizeof(*s->have.v), topic_order);
+    return m != NULL;
+}
+
+/* Asks for the file's topics by name. A request for all topics would omit those that this user may not describe, so they would look new. */
+static bool read_declared_topics(struct tool *t, struct apply *s)
+{
+    struct MetadataRequest *in = session_request(t, API_Metadata);
+
+    PROTO_ARRAY_NEW(session_arena(t), MetadataRequest_MetadataRequestTopic, in->topics, s->want.n);
     for (int i = 0; i < s->want.n; i++)
-        named->topics.v[i].name = SLICE(s->want.v[i].name);
-    named->allow_auto_topic_creation = all->allow_auto_topic_creation = false;
-    all->topics.n = -1;
-    if (s->want.n)
-        calls[0] = session_queue_call(t, client_any(), API_Metadata, named);
-    if (flag_given(&t->flags, "prune"))
-        calls[1] = session_queue_call(t, client_any(), API_Metadata, all);
+        in->topics.v[i].name = SLICE(s->want.v[i].name);
+    return s->want.n == 0 || topics_add(t, s, in);
+}
+
+static bool read_all_topics(struct tool *t, struct apply *s)
+{
+    struct MetadataRequest *in = session_request(t, API_Metadata);
+
+    in->topics.n = -1;
+    return topics_add(t, s, in);
+}
+
+/* While a partition moves, it has its old and its new replicas; only the new ones count. A user who may not list the moves sees both. */
+static void discount_leaving_replicas(struct tool *t, struct apply *s)
+{
+    struct ListPartitionReassignmentsRequest *in = session_request(t, API_ListPartitionReassignments);
+
+    in->topics.n = -1;
+    struct client_call *call = session_queue_call(t, client_any(), API_ListPartitionReassignments, in);
     session_wait(t);
-    for (int c = 0; c < 2; c++) {
-        const struct MetadataResponse *m = calls[c] ? tool_response_or_fail(t, calls[c]) : NULL;
-        struct present_topic *v =
-            arena_alloc(&t->arena, ((size_t)s->n_have + (size_t)(m ? m->topics.n : 0) + 1) * sizeof(*v));
+    const struct ListPartitionReassignmentsResponse *out = call->err ? NULL : call->out;
+    for (int i = 0; out && i < out->topics.n; i++) {
+        struct present_topic *topic = find_topic(t, s, out->topics.v[i].name);
 
-        if (s->n_have)
-            memcpy(v, s->have, (size_t)s->n_have * sizeof(*v));
-        s->have = v;
-        for (int i = 0; m && i < m->topics.n; i++) {
-            const struct MetadataResponse_MetadataResponseTopic *topic = &m->topics.v[i];
-            const char *name = arena_str(&t->arena, topic->name);
-            bool known =
-                topic->error_code == err_wire(E_UNKNOWN_TOPIC_OR_PARTITION) || (c == 1 && topic->is_internal);
+        for (int k = 0; topic && k < out->topics.v[i].partitions.n; k++) {
+            const struct ListPartitionReassignmentsResponse_OngoingPartitionReassignment *move =
+                &out->topics.v[i].partitions.v[k];
 
-            for (int k = 0; k < s->n_have; k++)
-                known = known || strcmp(s->have[k].name, name) == 0;
-            if (known)
-                continue;
-            if (topic->error_code && topic->error_code != err_wire(E_LEADER_NOT_AVAILABLE)) {
-                tool_fail(t, "topic %s can't be described: %s; nothing was changed", name,
-                          tool_error_text(t, topic->error_code, SLICE_NULL));
-                return false;
-            }
-            s->have[s->n_have++] = (struct present_topic){
-                .name = name,
-                .partitions = topic->partitions.n,
-                .replicas = topic->partitions.n ? topic->partitions.v[0].replica_nodes.n : 0};
+            if (move->partition_index == 0)
+                topic->replicas = move->replicas.n - move->removing_replicas.n;
         }
     }
-    return !t->ended;
 }
 
 static bool settings_read(struct tool *t, struct apply *s)
 {
     struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
 
-    if (s->n_have == 0)
+    if (s->have.n == 0)
         return true;
     PROTO_ARRAY_NEW(session_arena(t), DescribeConfigsRequest_DescribeConfigsResource, in->resources,
-                    s->n_have);
-    for (int i = 0; i < s->n_have; i++) {
+                    s->have.n);
+    for (int i = 0; i < s->have.n; i++) {
         in->resources.v[i].resource_type = OF_TOPIC;
-        in->resources.v[i].resource_name = SLICE(s->have[i].name);
+        in->resources.v[i].resource_name = SLICE(s->have.v[i].name);
         in->resources.v[i].configuration_keys.n = -1;
     }
     const struct DescribeConfigsResponse *out = session_send(t, client_any(), API_DescribeConfigs, in);
@@ -99,21 +142,28 @@ static bool settings_read(struct tool *t, struct apply *s)
                       tool_error_text(t, r->error_code, r->error_message));
             return false;
         }
-        for (int k = 0; k < s->n_have; k++) {
-            struct present_topic *topic = &s->have[k];
-
-            if (!slice_eq(SLICE(topic->name), r->resource_name))
-                continue;
-            topic->n_settings = 0; /* the response may name the topic twice */
-            topic->settings = arena_alloc(&t->arena, ((size_t)r->configs.n + 1) * sizeof(*topic->settings));
-            for (int c = 0; c < r->configs.n; c++)
-                topic->settings[topic->n_settings++] = (struct present_setting){
-                    .name = arena_str(&t->arena, r->configs.v[c].name),
-                    .value = r->configs.v[c].value.p ? arena_str(&t->arena, r->configs.v[c].value) : NULL,
-                    .own = r->configs.v[c].config_source == SET_FOR_TOPIC};
-        }
+        struct present_topic *topic = find_topic(t, s, r->resource_name);
+        if (!topic)
+            continue;
+        topic->n_settings = 0; /* the response may name the topic twice */
+        topic->settings = arena_alloc(&t->arena, ((size_t)r->configs.n + 1) * sizeof(*topic->settings));
+        for (int c = 0; c < r->configs.n; c++)
+            topic->settings[topic->n_settings++] = (struct present_setting){
+                .name = arena_str(&t->arena, r->configs.v[c].name),
+                .value = r->configs.v[c].value.p ? arena_str(&t->arena, r->configs.v[c].value) : NULL,
+                .own = r->configs.v[c].config_source == SET_FOR_TOPIC};
+        qsort(topic->settings, (size_t)topic->n_settings, sizeof(*topic->settings), setting_order);
     }
     return out != NULL;
+}
+
+/* all: also read the topics that the file doesn't name. */
+static bool cluster_read(struct tool *t, struct apply *s, bool all)
+{
+    if (!session_begin(t) || !read_declared_topics(t, s) || (all && !read_all_topics(t, s)))
+        return false;
+    discount_leaving_replicas(t, s);
+    return settings_read(t, s);
 }
 
 /* ---- show the changes ---- */
@@ -138,6 +188,10 @@ static void difference_print(struct rows *r, const struct difference *d)
         row_str(r, "to", d->to);
     }
     row_print(r, kinds[d->kind].text);
+    if (d->may_delete_records) {
+        row_bool(r, "mayDeleteRecords", true);
+        row_print(r, "  (may delete records)");
+    }
     if (d->kind == TOPIC_CREATE) {
         if (d->declared->partitions)
             rows_printf(r, "  %d partitions", d->declared->partitions);
@@ -149,19 +203,14 @@ static void difference_print(struct rows *r, const struct difference *d)
     row_end(r);
 }
 
-/* Returns the number of topics to delete. */
-static int differences_print(struct tool *t, const struct differences *d)
+static void differences_print(struct tool *t, const struct differences *d)
 {
     static const struct layout layout = {.line = "\n", .empty = "The cluster is already as the file says.\n"};
-    int deleted = 0;
 
     rows_begin(&t->rows, NULL, &layout);
-    for (int i = 0; i < d->n; i++) {
+    for (int i = 0; i < d->n; i++)
         difference_print(&t->rows, &d->v[i]);
-        deleted += d->v[i].kind == TOPIC_DELETE;
-    }
     rows_end(&t->rows);
-    return deleted;
 }
 
 /* ---- make the changes ---- */
@@ -265,18 +314,31 @@ static void delete_pruned_topics(struct tool *t, const struct differences *d)
                             out->responses.v[i].error_message);
 }
 
+static bool confirm_losses(struct tool *t, const struct differences *d)
+{
+    int topics = count_differences(d, TOPIC_DELETE), settings = 0;
+    const char *text = "";
+
+    for (int i = 0; i < d->n; i++)
+        settings += d->v[i].may_delete_records;
+    if (topics)
+        text = arena_printf(&t->arena, "%d topic%s will be deleted, with all records.", topics,
+                            topics == 1 ? "" : "s");
+    if (settings)
+        text = arena_printf(&t->arena, "%s%s%d changed setting%s may delete records.", text,
+                            topics ? " " : "", settings, settings == 1 ? "" : "s");
+    return !*text || screen_confirm(t, CONFIRM_REQUIRED, "%s", text);
+}
+
 /* The cluster validates all changes before it makes the first one. */
-static void differences_apply(struct tool *t, const struct differences *d, bool dry, int deleted)
+static void differences_apply(struct tool *t, const struct differences *d)
 {
     create_topics(t, d, true);
     if (!t->ended)
         add_partitions(t, d, true);
     if (!t->ended)
         alter_topic_settings(t, d, true);
-    if (t->ended || dry)
-        return;
-    if (deleted && !screen_confirm(t, CONFIRM_REQUIRED, "%d topic%s will be deleted, with all records.",
-                                   deleted, deleted == 1 ? "" : "s"))
+    if (t->ended || flag_given(&t->flags, "dry-run") || !confirm_losses(t, d))
         return;
     create_topics(t, d, false);
     if (!t->ended)
@@ -289,16 +351,13 @@ static void differences_apply(struct tool *t, const struct differences *d, bool 
         rows_printf(&t->rows, "Done.\n");
 }
 
-void cmd_apply(struct tool *t)
+static void apply_file(struct tool *t, const char *path)
 {
+    bool prune = flag_given(&t->flags, "prune");
     struct apply s = {0};
     struct bytes text;
-    const char *path = tool_first_argument(t), *why;
+    const char *why;
 
-    if (!*path) {
-        tool_usage(t, "apply needs a file; `weir topics --describe --json` prints one");
-        return;
-    }
     bytes_init(&text, t->heap);
     enum err err = config_read_file(t->io, path, &text);
     if (err)
@@ -306,13 +365,36 @@ void cmd_apply(struct tool *t)
     else if (!declared_parse(&t->arena, bytes_slice(&text), &s.want, &why))
         tool_fail(t, "%s: %s", path, why);
     bytes_drop(&text);
-    if (t->ended || !session_begin(t) || !topics_read(t, &s) || !settings_read(t, &s))
+    if (t->ended || !cluster_read(t, &s, prune))
         return;
-    s.d = differences_find(&t->arena, &s.want, s.have, s.n_have, flag_given(&t->flags, "prune"));
-    if (s.d.why) {
-        tool_fail(t, "%s: %s; nothing was changed", path, s.d.why);
+    const struct differences d = differences_find(&t->arena, &s.want, s.have.v, s.have.n, prune);
+    if (d.why) {
+        tool_fail(t, "%s: %s; nothing was changed", path, d.why);
         return;
     }
-    int deleted = differences_print(t, &s.d);
-    differences_apply(t, &s.d, flag_given(&t->flags, "dry-run"), deleted);
+    differences_print(t, &d);
+    differences_apply(t, &d);
+}
+
+static void export_topics(struct tool *t)
+{
+    struct apply s = {0};
+
+    if (cluster_read(t, &s, true))
+        declared_write(s.have.v, s.have.n, &t->out);
+}
+
+void cmd_apply(struct tool *t)
+{
+    const char *path = tool_first_argument(t);
+    bool exports = flag_given(&t->flags, "export");
+
+    if (exports && (*path || flag_given(&t->flags, "prune")))
+        tool_usage(t, "--export takes no file and no --prune: `weir apply --export > topics.json`");
+    else if (exports)
+        export_topics(t);
+    else if (*path)
+        apply_file(t, path);
+    else
+        tool_usage(t, "apply needs a file; `weir apply --export > topics.json` writes one");
 }

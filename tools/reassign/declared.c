@@ -1,4 +1,6 @@
 #include "tools/reassign/declared.h"
+#include "base/json.h"
+#include "base/text.h"
 #include <jansson.h>
 #include <stdlib.h>
 
@@ -26,6 +28,8 @@ static const char *settings_parse(struct arena *a, struct declared_topic *topic,
             p->value = arena_str(a, SLICE(json_string_value(value)));
         else if (json_is_integer(value))
             p->value = arena_printf(a, "%lld", (long long)json_integer_value(value));
+        else if (json_is_real(value))
+            p->value = arena_printf(a, "%.15g", json_real_value(value));
         else if (json_is_boolean(value))
             p->value = json_is_true(value) ? "true" : "false";
         else
@@ -34,15 +38,38 @@ static const char *settings_parse(struct arena *a, struct declared_topic *topic,
     return NULL;
 }
 
+/* A misspelled "configs" would reset all settings of the topic, so no key is ignored. */
+static const char *find_unknown_key(json_t *row)
+{
+    static const char *const known[] = {"topic", "topicId", "partitions", "replicationFactor", "configs"};
+    const char *key;
+    json_t *value;
+
+    json_object_foreach(row, key, value)
+    {
+        bool is_known = false;
+
+        for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+            is_known |= strcmp(key, known[i]) == 0;
+        if (!is_known)
+            return key;
+    }
+    return NULL;
+}
+
 static const char *topic_parse(struct arena *a, struct declared_topic *topic, json_t *row)
 {
-    const char *name = json_string_value(json_object_get(row, "topic"));
+    const char *name = json_string_value(json_object_get(row, "topic")), *unknown = find_unknown_key(row);
     json_t *partitions = json_object_get(row, "partitions"),
            *replicas = json_object_get(row, "replicationFactor");
 
     if (!name)
         return "each topic must look like {\"topic\": \"name\", \"partitions\": 6, \"replicationFactor\": 3, "
                "\"configs\": {}}";
+    if (unknown)
+        return arena_printf(
+            a, "%s: \"%s\" is unknown; a topic has \"partitions\", \"replicationFactor\" and \"configs\"",
+            name, unknown);
     topic->name = arena_str(a, SLICE(name));
     if (json_is_array(partitions)) {
         topic->partitions = (int)json_array_size(partitions);
@@ -62,7 +89,7 @@ static const char *list_parse(struct arena *a, json_t *list, struct declared *ou
     const char *why = NULL;
 
     if (!json_is_array(list))
-        return "a list of topics is expected, as `weir topics --describe --json` prints it";
+        return "a list of topics is expected, as `weir apply --export` prints it";
     out->v = arena_alloc(a, (json_array_size(list) + 1) * sizeof(*out->v));
     for (size_t i = 0; !why && i < json_array_size(list); i++)
         why = topic_parse(a, &out->v[out->n++], json_array_get(list, i));
@@ -90,10 +117,71 @@ bool declared_parse(struct arena *a, struct slice json, struct declared *out, co
     return !*why;
 }
 
+/* True if the setting belongs into a file. A throttle belongs to a move in progress, and a secret has no value that could be read. */
+static bool is_declarable(const struct present_setting *s)
+{
+    return s->own && s->value && !strstr(s->name, ".replication.throttled.replicas");
+}
+
+static void settings_write(const struct present_topic *topic, struct bytes *out)
+{
+    int written = 0;
+
+    for (int i = 0; i < topic->n_settings; i++) {
+        const struct present_setting *s = &topic->settings[i];
+
+        if (!is_declarable(s))
+            continue;
+        bytes_printf(out, "%s\n      ", written++ ? "," : "");
+        json_quote(out, SLICE(s->name));
+        bytes_printf(out, ": ");
+        json_quote(out, SLICE(s->value));
+    }
+    if (written)
+        bytes_printf(out, "\n    ");
+}
+
+void declared_write(const struct present_topic *have, int n, struct bytes *out)
+{
+    bytes_printf(out, "[");
+    for (int i = 0; i < n; i++) {
+        bytes_printf(out, "%s\n  {\n    \"topic\": ", i ? "," : "");
+        json_quote(out, SLICE(have[i].name));
+        bytes_printf(out, ",\n    \"partitions\": %d,\n    \"replicationFactor\": %d,\n    \"configs\": {",
+                     have[i].partitions, have[i].replicas);
+        settings_write(&have[i], out);
+        bytes_printf(out, "}\n  }");
+    }
+    bytes_printf(out, "%s]\n", n ? "\n" : "");
+}
+
 /* ---- the differences ---- */
+
+/* Parses retention.ms or retention.bytes. Whatever isn't a limit keeps everything. */
+static int64_t retention_limit(const char *value)
+{
+    int64_t limit;
+
+    return value && slice_int(slice_trim(SLICE(value)), 0, INT64_MAX, &limit) ? limit : INT64_MAX;
+}
+
+static bool adds_policy(const struct difference *d, const char *policy)
+{
+    return strstr(d->to, policy) && !(d->from && strstr(d->from, policy));
+}
+
+static bool may_delete_records(const struct difference *d)
+{
+    if (strcmp(d->name, "retention.ms") == 0 || strcmp(d->name, "retention.bytes") == 0)
+        return !d->to || retention_limit(d->to) < retention_limit(d->from);
+    if (strcmp(d->name, "cleanup.policy") == 0)
+        return !d->to || adds_policy(d, "delete") || adds_policy(d, "compact");
+    return false;
+}
 
 static void add_difference(struct differences *d, struct difference one)
 {
+    one.may_delete_records = one.name && may_delete_records(&one);
     d->v[d->n++] = one;
 }
 
@@ -124,7 +212,7 @@ static void settings_compare(const struct declared_topic *want, const struct pre
 
         for (int k = 0; k < want->settings.n; k++)
             wanted = wanted || strcmp(want->settings.v[k].name, have->settings[i].name) == 0;
-        if (have->settings[i].own && !wanted)
+        if (is_declarable(&have->settings[i]) && !wanted)
             add_difference(d, (struct difference){.kind = SETTING_UNSET,
                                                   .topic = want->name,
                                                   .name = have->settings[i].name,
@@ -153,13 +241,14 @@ static void topic_compare(struct arena *a, const struct declared_topic *want,
     settings_compare(want, have, d);
 }
 
-static const struct present_topic *find_present_topic(const struct present_topic *have, int n,
-                                                      const char *name)
+static int compare_name_with_topic(const void *name, const void *topic)
 {
-    for (int i = 0; i < n; i++)
-        if (strcmp(have[i].name, name) == 0)
-            return &have[i];
-    return NULL;
+    return strcmp(name, ((const struct present_topic *)topic)->name);
+}
+
+struct present_topic *present_topic_find(const struct present_topic *have, int n, const char *name)
+{
+    return n ? bsearch(name, have, (size_t)n, sizeof(*have), compare_name_with_topic) : NULL;
 }
 
 struct differences differences_find(struct arena *a, const struct declared *want,
@@ -174,11 +263,11 @@ struct differences differences_find(struct arena *a, const struct declared *want
         capacity += (size_t)have[i].n_settings + 1;
     d.v = arena_alloc(a, capacity * sizeof(*d.v));
     for (int i = 0; i < want->n; i++)
-        if (!find_present_topic(have, n, want->v[i].name))
+        if (!present_topic_find(have, n, want->v[i].name))
             add_difference(&d, (struct difference){
                                    .kind = TOPIC_CREATE, .topic = want->v[i].name, .declared = &want->v[i]});
     for (int i = 0; i < want->n && !d.why; i++) {
-        const struct present_topic *there = find_present_topic(have, n, want->v[i].name);
+        const struct present_topic *there = present_topic_find(have, n, want->v[i].name);
 
         if (there)
             topic_compare(a, &want->v[i], there, &d);

@@ -2,7 +2,8 @@
  *
  *     [{"topic": "orders", "partitions": 6, "replicationFactor": 3, "configs": {"retention.ms": "86400000"}}]
  *
- * The output of `weir topics --describe --json` is accepted, too. It has a list of partitions instead of their number.
+ * `weir apply --export` writes such a file. The output of `weir topics --describe --json` is accepted, too.
+ * It has a list of partitions instead of their number.
  *
  * Loop:   any: functions of their arguments.
  * Memory: from the arena that is given. */
@@ -29,7 +30,7 @@ struct present_setting {
 struct present_topic {
     const char *name;
     int partitions, replicas;
-    struct present_setting *settings;
+    struct present_setting *settings; /* sorted by name */
     int n_settings;
 };
 
@@ -39,6 +40,7 @@ struct difference {
     const struct declared_topic *declared; /* for TOPIC_CREATE and TOPIC_GROW */
     const char *name;                      /* the setting, for SETTING_SET and SETTING_UNSET */
     const char *from, *to;                 /* the old and the new value as text; NULL: none */
+    bool may_delete_records;               /* the new value of the setting keeps less, or isn't known */
 };
 
 struct differences {
@@ -48,6 +50,10 @@ struct differences {
 };
 
 bool declared_parse(struct arena *a, struct slice json, struct declared *out, const char **why);
-/* prune: delete the topics that the file doesn't name. */
+/* Writes the file that declares these topics, with one setting on a line. It has nothing that changes by itself, such as leaders. */
+void declared_write(const struct present_topic *have, int n, struct bytes *out);
+/* `have` is sorted by name. NULL: it has no such topic. */
+struct present_topic *present_topic_find(const struct present_topic *have, int n, const char *name);
+/* `have` is sorted by name. prune: delete the topics that the file doesn't name. */
 struct differences differences_find(struct arena *a, const struct declared *want,
                                     const struct present_topic *have, int n, bool prune);

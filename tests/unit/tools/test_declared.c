@@ -26,6 +26,9 @@ static const struct {
     {"[{\"partitions\":2}]", false, "each topic must look like"},
     {"[{\"topic\":\"a\",\"partitions\":0}]", false, "must be at least 1"},
     {"[{\"topic\":\"a\",\"configs\":{\"x\":[]}}]", false, "neither text nor a number"},
+    {"[{\"topic\":\"a\",\"config\":{}}]", false, "\"config\" is unknown"},
+    {"[{\"topic\":\"z\",\"configs\":{\"min.cleanable.dirty.ratio\":0.1}}]", false,
+     "2 z min.cleanable.dirty.ratio;"},
     {"{}", false, "a list of topics is expected"},
     {"[", false, "invalid JSON"},
 };
@@ -53,5 +56,39 @@ TEST_EACH(declared, lists_the_needed_changes, CASES)
         CHECK(*row->expected && strstr(why, row->expected));
     else
         CHECK_STR(text, row->expected);
+    heap_drop(h);
+}
+
+static const struct {
+    const char *name, *from, *to; /* to NULL: the file doesn't name the setting */
+    bool may_delete;
+} CHANGES[] = {
+    {"retention.ms", "5", "4", true},
+    {"retention.ms", "5", "6", false},
+    {"retention.ms", "5", "-1", false},
+    {"retention.ms", "-1", "9000000", true},
+    {"retention.ms", "-1", NULL, true},
+    {"retention.bytes", "-1", "1000", true},
+    {"cleanup.policy", "compact", "compact,delete", true},
+    {"cleanup.policy", "delete", "compact", true},
+    {"cleanup.policy", "compact,delete", "compact", false},
+    {"cleanup.policy", "compact", NULL, true},
+    {"segment.ms", "5", "4", false},
+};
+
+/* `weir apply` needs confirmation for a setting that may delete records, also if the file only leaves it out. */
+TEST_EACH(declared, marks_settings_that_may_delete_records, CHANGES)
+{
+    struct heap *h = heap_new(true);
+    struct present_setting now = {row->name, row->from, true};
+    struct property wanted = {.name = row->name, .value = row->to};
+    struct declared_topic topic = {.name = "a", .settings = {.v = &wanted, .n = row->to != NULL}};
+    struct arena a;
+
+    arena_init(&a, h, SIZE_MAX);
+    struct differences d = differences_find(&a, &(struct declared){&topic, 1},
+                                            &(struct present_topic){"a", 1, 1, &now, 1}, 1, false);
+    CHECK_EQ(d.n, 1);
+    CHECK_EQ(d.v[0].may_delete_records, row->may_delete);
     heap_drop(h);
 }

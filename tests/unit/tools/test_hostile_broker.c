@@ -171,6 +171,7 @@ static const struct {
     {"scrub --topic t --partition 0 --skip 0-5 --yes" BROKER},
     {"drain 1 --dry-run" BROKER},
     {"drain 1 --cancel --yes" BROKER},
+    {"apply --export" BROKER},
     {"apply /topics --prune --yes" BROKER},
     {"check --num-records 3 --timeout 2" BROKER},
     {"e2e-latency --topic t --num-records 2 --producer-acks all --record-size 5" BROKER},

@@ -1,9 +1,12 @@
 """The commands that write, read and delete records: `weir produce`, `consume`, `get-offsets`, `delete-records`, `perf`, `e2e-latency`."""
+import json
 import re
 
 import pytest
 
+from harness import clients
 from harness.node import weir
+from harness.wait import LIMIT
 from tools.support import write_json
 
 pytestmark = [pytest.mark.basic, pytest.mark.asan]
@@ -39,6 +42,42 @@ def test_lines_become_records_and_keys_go_to_the_partitions_that_java_chooses(no
     assert node.weir(f"consume --topic p --partition {partitions['key0']} --offset 0 --max-messages 1").stdout == "vkey0\n"
     assert "--group can't be combined with --partition" in node.weir("consume --topic p --group g --partition 0", code=2).stderr
     assert "no key.separator" in node.weir("produce --topic p --property parse.key=true", input="bad\n", code=1).stderr
+
+
+def test_last_and_since_choose_records_by_their_time_across_partitions(node):
+    """Partition 1 has most of the newest records, and partition 2 has none."""
+    def consume(flags):
+        return node.weir(f"consume --topic t {flags}").stdout.split()
+
+    node.weir("topics --create --topic t --partitions 3 --config retention.ms=-1")
+    assert consume("--last 5") == []
+    producer = clients.producer(node)
+    for second in range(1, 31):
+        producer.produce("t", str(second), partition=int(second > 10 and second != 28), timestamp=second * 1000)
+    assert producer.flush(LIMIT) == 0
+    assert consume("--last 12") == [str(second) for second in range(19, 31)]
+    assert consume("--last 100") == [str(second) for second in range(1, 31)]
+    assert consume("--last 2 --partition 0") == ["10", "28"]
+    assert consume("--last 100 --since 28000ms") == ["28", "29", "30"]
+    assert sorted(consume("--since 1970-01-01T00:00:27 --max-messages 4")) == ["27", "28", "29", "30"]
+    assert consume("--last 1 --since 15m") == []
+    assert json.loads(node.weir("consume --topic t --last 1 --json").stdout)["value"] == "30"
+    for flags, error in ("--last 1 --group g", "committed offsets"), ("--since soon", "takes a time"), ("--last 0", "from 1 to"):
+        assert error in node.weir(f"consume --topic t {flags}", code=2).stderr
+
+
+def test_last_counts_neither_transaction_markers_nor_aborted_records(node):
+    node.weir("topics --create --topic t")
+    producer = clients.producer(node, {"transactional.id": "x"})
+    producer.init_transactions(LIMIT)
+    for value in ["a", "b", "c", "aborted", "aborted", "aborted", "open"]:
+        producer.begin_transaction()
+        producer.produce("t", value)
+        assert producer.flush(LIMIT) == 0
+        if value != "open":
+            (producer.abort_transaction if value == "aborted" else producer.commit_transaction)(LIMIT)
+    assert node.weir("consume --topic t --last 2 --isolation-level read_committed").stdout == "b\nc\n"
+    assert node.weir("consume --topic t --last 2").stdout == "aborted\nopen\n"
 
 
 def test_offsets_are_listed_and_records_are_deleted(node, tmp_path):

@@ -89,3 +89,27 @@ bool duration_parse(const char *text, int64_t *ms)
     *ms = (int64_t)(sign * sum);
     return any && sum < 1e15 && sum > -1e15;
 }
+
+bool moment_parse(const char *text, int64_t now_ms, int64_t *ms)
+{
+    static const struct {
+        const char *unit;
+        int64_t ms;
+    } units[] = {{"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
+    const char *digits = text + (*text == '-');
+    char *unit;
+
+    if (*digits < '0' || *digits > '9')
+        return false;
+    long long n = strtoll(digits, &unit, 10);
+    if (digits == text && strcmp(unit, "ms") == 0) {
+        *ms = n;
+        return true;
+    }
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+        if (strcmp(unit, units[i].unit) == 0 && n <= now_ms / units[i].ms) {
+            *ms = now_ms - n * units[i].ms;
+            return true;
+        }
+    return date_parse(text, ms);
+}

@@ -37,6 +37,8 @@ const struct flag flags_consume[] = {
     {"include", 0, FLAG_TEXT, "REGEX", NULL, NULL, "read all topics whose names match"},
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", "localhost:9092", NULL, "the brokers to connect to first"},
     {"from-beginning", 0, FLAG_BOOL, NULL, NULL, NULL, "start at the first record, not only with new ones"},
+    {"since", 0, FLAG_TEXT, "TIME", NULL, NULL, "start at the first record of this time or later: 15m ago (also s, h, d), or 2026-11-21T10:15, which is UTC unless +02:00 or the like follows"},
+    {"last", 0, FLAG_NUMBER, "N", NULL, NULL, "print the N newest records of all partitions together, the oldest first, and stop"},
     {"partition", 0, FLAG_NUMBER, "N", NULL, NULL, "read only this partition"},
     {"offset", 0, FLAG_TEXT, "OFFSET", NULL, NULL, "with --partition: the first offset to read: a number, earliest or latest"},
     {"max-messages", 0, FLAG_NUMBER, "N", NULL, NULL, "stop after this number of records"},

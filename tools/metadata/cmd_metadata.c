@@ -1,6 +1,7 @@
 /* What the subcommands of `weir metadata` share: opening the metadata that the arguments name, and parsing
  * and printing a position in its log. */
 #include "tools/metadata/cmd_metadata.h"
+#include "tools/cli/moment.h"
 #include "tools/metadata/live.h"
 #include <inttypes.h>
 
@@ -34,10 +35,7 @@ bool meta_point(struct tool *t, const char *text, struct meta_point *out)
 {
     if (meta_point_parse(text, io_wall_ms(t->io), out))
         return true;
-    tool_usage(t,
-               "\"%s\" is neither an offset nor a time. Examples: 123, end, 2026-11-21T10:15:02.123Z (UTC), "
-               "2026-11-21, 1795272593869ms, -15m (s m h d)",
-               text);
+    tool_usage(t, "\"%s\" is neither an offset nor a time. Examples: 123, end, " MOMENT_EXAMPLES, text);
     return false;
 }
 

@@ -11,8 +11,7 @@ struct meta_point {
 };
 #define META_END ((struct meta_point){META_OFFSET, INT64_MAX})
 
-/* Accepts an offset (123), `end`, a UTC date (2026-11-21T10:15:02.123Z, 2026-11-21T10:15, 2026-11-21), a timestamp
- * (1795272593869ms), or a time ago (-15m; also s, h, d). Returns false for anything else. */
+/* Accepts an offset (123), `end`, or a time as moment_parse() does. Returns false for anything else. */
 bool meta_point_parse(const char *text, int64_t now_ms, struct meta_point *out);
 
 enum { META_TIME_LEN = 24 };

@@ -87,11 +87,20 @@ struct feed {
     struct feed_part {
         rd_kafka_topic_t *topic;
         int32_t partition;
+        bool started;
     } * parts;
     int n_parts;
 };
 bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
                int64_t offset); /* partition -1: all; offset: as in librdkafka; groups ignore it */
+/* As feed_open(), but without a group no partition is read until feed_start(). */
+bool feed_select(struct console *c, struct feed *f, const char *topic, const char *include,
+                 int32_t partition);
+bool feed_start(struct console *c, struct feed *f, struct feed_part *part, int64_t offset);
+void feed_stop(struct feed_part *part);
+/* Returns, for each of f->parts, the offset of its first record with that timestamp or a later one; -1: it has none. The time may also be
+ * RD_KAFKA_OFFSET_BEGINNING or RD_KAFKA_OFFSET_END. NULL after console_fail(). */
+int64_t *feed_find_offsets(struct console *c, const struct feed *f, int64_t time_ms);
 /* Returns the number of messages. From time to time a member of a group also looks for new topics that match --include. */
 ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t capacity);
 /* False: the message is the end of a partition, or an error, which is reported by console_fail(). */

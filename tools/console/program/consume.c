@@ -1,9 +1,13 @@
 /* `weir consume`: prints records, one for each line, as Kafka's formatter properties say. */
 #include "base/text.h"
+#include "tools/cli/moment.h"
+#include "tools/console/newest.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
 
 enum { TURN_MS = 100, BATCH = 500, FLUSH_BYTES = 1 << 16 };
+/* For --last. It holds its records in memory, and doesn't wait for new ones. */
+enum { LAST_MAX = 1000000, LAST_TURN_MS = 5, LAST_TIMEOUT_MS = 60000 };
 
 struct format {
     bool timestamp, key, offset, epoch, partition, headers, value;
@@ -151,24 +155,35 @@ static void print_message_json(struct rows *r, const rd_kafka_message_t *m)
     row_end(r);
 }
 
+static void record_print(struct console *c, const struct format *format, const rd_kafka_message_t *m)
+{
+    if (rows_are_text(&c->rows)) /* the text needs no row, and building one would slow it down */
+        message_print(&c->out, format, m);
+    else
+        print_message_json(&c->rows, m);
+}
+
+static int64_t number_or(const struct console *c, const char *flag, int64_t otherwise)
+{
+    return flag_given(&c->flags, flag) ? flag_number(&c->flags, flag) : otherwise;
+}
+
+/* ---- from a start on ---- */
+
 /* Prints records until --max-messages, --timeout-ms or Ctrl-C. Returns their number. */
 static int64_t consume_and_print(struct console *c, struct feed *f, const struct format *format)
 {
-    int64_t max = flag_given(&c->flags, "max-messages") ? flag_number(&c->flags, "max-messages") : INT64_MAX;
-    int64_t timeout_us =
-        flag_given(&c->flags, "timeout-ms") ? flag_number(&c->flags, "timeout-ms") * 1000 : INT64_MAX;
+    int64_t max = number_or(c, "max-messages", INT64_MAX), timeout_ms = number_or(c, "timeout-ms", INT64_MAX);
     int64_t n = 0, last = console_now_us();
     rd_kafka_message_t *v[BATCH];
 
-    while (n < max && !console_is_interrupted() && !c->failed && console_now_us() - last < timeout_us) {
+    while (n < max && !console_is_interrupted() && !c->failed &&
+           (console_now_us() - last) / 1000 < timeout_ms) {
         ssize_t got = feed_read(c, f, TURN_MS, v, (size_t)(max - n < BATCH ? max - n : BATCH));
 
         for (ssize_t i = 0; i < got; i++) {
             if (feed_is_record(c, v[i])) {
-                if (!rows_are_text(&c->rows)) /* the text needs no row, and building one would slow it down */
-                    print_message_json(&c->rows, v[i]);
-                else
-                    message_print(&c->out, format, v[i]);
+                record_print(c, format, v[i]);
                 n++;
                 last = console_now_us();
             }
@@ -182,6 +197,166 @@ static int64_t consume_and_print(struct console *c, struct feed *f, const struct
         rd_kafka_poll(c->rk, 0);
     }
     return n;
+}
+
+/* The offsets of the partitions that matter: from the first record of a time to before the present end. */
+struct range {
+    int64_t *begins, *ends;
+};
+
+/* The ends are read first. A partition without a record of that time begins there, so it misses none that arrives meanwhile. */
+static bool range_find(struct console *c, const struct feed *f, int64_t since_ms, struct range *r)
+{
+    if (!(r->ends = feed_find_offsets(c, f, RD_KAFKA_OFFSET_END)) ||
+        !(r->begins = feed_find_offsets(c, f, since_ms)))
+        return false;
+    for (int i = 0; i < f->n_parts; i++) {
+        if (r->ends[i] < 0) {
+            console_fail(c, "the broker doesn't tell where %s-%d ends",
+                         rd_kafka_topic_name(f->parts[i].topic), f->parts[i].partition);
+            return false;
+        }
+        if (r->begins[i] < 0)
+            r->begins[i] = r->ends[i];
+    }
+    return true;
+}
+
+static int64_t print_since(struct console *c, struct feed *f, const struct format *format,
+                           const struct range *r)
+{
+    for (int i = 0; i < f->n_parts; i++)
+        if (!feed_start(c, f, &f->parts[i], r->begins[i]))
+            return 0;
+    return consume_and_print(c, f, format);
+}
+
+/* ---- --last ---- */
+
+struct last {
+    struct console *c;
+    struct feed *feed;
+    const struct format *format;
+    struct newest newest;
+    int part;    /* that of the previous message, where the search for the next one's begins */
+    int reading; /* the number of windows that aren't complete */
+};
+
+/* Sets l->part. Returns false if the message belongs to no window that is being read. */
+static bool find_part(struct last *l, const rd_kafka_message_t *m)
+{
+    const struct feed *f = l->feed;
+
+    for (int i = 0; i < f->n_parts; i++, l->part = (l->part + 1) % f->n_parts)
+        if (f->parts[l->part].topic == m->rkt && f->parts[l->part].partition == m->partition)
+            return f->parts[l->part].started;
+    return false;
+}
+
+/* A window's last offset needn't have a record. Then a later record, or the end of the partition, shows that the window is complete. */
+static void add_to_window(struct last *l, const rd_kafka_message_t *m)
+{
+    struct console *c = l->c;
+    bool is_record = feed_is_record(c, m);
+
+    if (c->failed || !find_part(l, m))
+        return;
+    const int64_t to = l->newest.parts.v[l->part].to;
+    if (is_record && m->offset < to) {
+        record_print(c, l->format, m);
+        newest_add(&l->newest, (struct newest_record){l->part, m->offset, rd_kafka_message_timestamp(m, NULL),
+                                                      bytes_slice(&c->out)});
+        c->out.len = 0;
+    }
+    if (!is_record || m->offset >= to - 1) {
+        feed_stop(&l->feed->parts[l->part]);
+        l->reading--;
+    }
+}
+
+static bool read_windows(struct last *l)
+{
+    struct console *c = l->c;
+    int64_t timeout_ms = number_or(c, "timeout-ms", LAST_TIMEOUT_MS), heard = console_now_us();
+    rd_kafka_message_t *v[BATCH];
+
+    for (int i = 0; i < l->feed->n_parts && !c->failed; i++)
+        if (l->newest.parts.v[i].from < l->newest.parts.v[i].to)
+            l->reading += feed_start(c, l->feed, &l->feed->parts[i], l->newest.parts.v[i].from);
+    while (l->reading > 0 && !c->failed && !console_is_interrupted()) {
+        ssize_t got = feed_read(c, l->feed, LAST_TURN_MS, v, BATCH);
+
+        for (ssize_t i = 0; i < got; i++) {
+            add_to_window(l, v[i]);
+            rd_kafka_message_destroy(v[i]);
+        }
+        if (got > 0)
+            heard = console_now_us();
+        else if ((console_now_us() - heard) / 1000 > timeout_ms)
+            console_fail(c, "a partition has sent nothing for %lld ms; `weir status` shows what is down",
+                         (long long)timeout_ms);
+        rd_kafka_poll(c->rk, 0);
+    }
+    return l->reading == 0 && !c->failed;
+}
+
+static int64_t print_last(struct console *c, struct feed *f, const struct format *format,
+                          const struct range *r)
+{
+    struct last l = {.c = c, .feed = f, .format = format};
+    int64_t max = number_or(c, "max-messages", INT64_MAX), n = 0;
+    bool ok = true;
+
+    newest_init(&l.newest, c->heap, (int)flag_number(&c->flags, "last"));
+    for (int i = 0; i < f->n_parts; i++)
+        newest_add_partition(&l.newest, r->begins[i], r->ends[i]);
+    while (ok && newest_next_round(&l.newest))
+        ok = read_windows(&l);
+    for (; ok && n < l.newest.records.n && n < max; n++) {
+        bytes_add(&c->out, l.newest.records.v[n].text.p, l.newest.records.v[n].text.len);
+        if (c->out.len > FLUSH_BYTES)
+            console_flush(c);
+    }
+    console_flush(c);
+    newest_drop(&l.newest);
+    return n;
+}
+
+/* ---- flags ---- */
+
+/* Returns the flag that makes the command search for its start, or NULL. */
+static const char *search_flag(const struct console *c)
+{
+    return flag_given(&c->flags, "last") ? "last" : flag_given(&c->flags, "since") ? "since" : NULL;
+}
+
+/* Checks --last and --since, once the group is known. Without --since, *since_ms is RD_KAFKA_OFFSET_BEGINNING. */
+static bool search_prepare(struct console *c, int64_t *since_ms)
+{
+    const char *flag = search_flag(c), *since = flag_text(&c->flags, "since");
+    int64_t last = number_or(c, "last", 1);
+
+    *since_ms = RD_KAFKA_OFFSET_BEGINNING;
+    if (flag_given(&c->flags, "from-beginning") || flag_given(&c->flags, "offset"))
+        console_usage(c, "--%s can't be combined with --from-beginning or --offset", flag);
+    else if (c->group)
+        console_usage(c,
+                      "--%s can't be combined with --group or group.id, because a group continues at its "
+                      "committed offsets; "
+                      "`weir consumer-groups --reset-offsets` moves them",
+                      flag);
+    else if (last < 1 || last > LAST_MAX)
+        console_usage(c, "--last must be from 1 to %d; --since TIME prints more", LAST_MAX);
+    else if (since && !moment_parse(since, console_wall_ms(), since_ms))
+        console_usage(c, "--since takes a time, not \"%s\". Examples: " MOMENT_EXAMPLES, since);
+    if (c->failed)
+        return false;
+    if (*since_ms < 0) /* no --since, or a date whose zone puts it before 1970 */
+        *since_ms = RD_KAFKA_OFFSET_BEGINNING;
+    /* Retention may delete the first record at any time. A fetch that waits for new records would delay the next round of --last. */
+    return console_conf_set(c, "auto.offset.reset", "earliest") &&
+           (!flag_given(&c->flags, "last") || (console_conf_set(c, "enable.partition.eof", "true") &&
+                                               console_conf_set(c, "fetch.max.wait.ms", "5")));
 }
 
 static bool offset_parse(struct console *c, int64_t *out)
@@ -239,8 +414,9 @@ int console_consume(struct console *c)
     const char *topic = flag_text(&c->flags, "topic"), *include = flag_text(&c->flags, "include");
     int32_t partition =
         flag_given(&c->flags, "partition") ? (int32_t)flag_number(&c->flags, "partition") : -1;
-    int64_t offset, n = 0;
+    int64_t offset, since_ms = 0, n = 0;
     struct format format;
+    struct range range;
     struct feed f;
 
     if (!topic == !include || (include && partition >= 0)) {
@@ -258,10 +434,14 @@ int console_consume(struct console *c)
         !console_conf_set(c, "auto.offset.reset",
                           offset == RD_KAFKA_OFFSET_BEGINNING ? "earliest" : "latest") ||
         !console_conf_end(c, "command-config", "consumer.config", "command-property", "consumer-property") ||
-        !console_conf_set_from_flag(c, "group.id", "group") || !console_create_client(c, RD_KAFKA_CONSUMER))
+        !console_conf_set_from_flag(c, "group.id", "group") ||
+        (search_flag(c) && !search_prepare(c, &since_ms)) || !console_create_client(c, RD_KAFKA_CONSUMER))
         return c->exit;
-    if (feed_open(c, &f, topic, include, partition, offset))
-        n = consume_and_print(c, &f, &format);
+    if (!search_flag(c))
+        n = feed_open(c, &f, topic, include, partition, offset) ? consume_and_print(c, &f, &format) : 0;
+    else if (feed_select(c, &f, topic, include, partition) && range_find(c, &f, since_ms, &range))
+        n = flag_given(&c->flags, "last") ? print_last(c, &f, &format, &range)
+                                          : print_since(c, &f, &format, &range);
     feed_close(c, &f);
     rd_kafka_destroy(c->rk);
     if (rows_are_text(&c->rows) && !c->failed && !c->pipe_closed)

@@ -5,27 +5,19 @@
 #include "tools/console/program/console.h"
 #include <stdlib.h>
 
-enum { REFRESH_US = 30000000, REFRESH_WAIT_MS = 1000 };
+enum { REFRESH_US = 30000000, REFRESH_WAIT_MS = 1000, OFFSETS_WAIT_MS = 30000 };
 
-static bool start_consuming_topic(struct console *c, struct feed *f, const struct rd_kafka_metadata_topic *t,
-                                  int32_t partition, int64_t offset)
+static void select_partitions(struct console *c, struct feed *f, const struct rd_kafka_metadata_topic *t,
+                              int32_t partition)
 {
     rd_kafka_topic_t *topic = rd_kafka_topic_new(c->rk, t->topic, NULL);
 
     f->topics[f->n_topics++] = topic;
-    for (int i = 0; i < t->partition_cnt; i++) {
-        if (partition >= 0 && t->partitions[i].id != partition)
-            continue;
-        if (rd_kafka_consume_start_queue(topic, t->partitions[i].id, offset, f->queue)) {
-            console_fail(c, "%s-%d can't be read: %s", t->topic, t->partitions[i].id,
-                         rd_kafka_err2str(rd_kafka_last_error()));
-            return false;
-        }
-        f->parts[f->n_parts++] = (struct feed_part){.topic = topic, .partition = t->partitions[i].id};
-    }
+    for (int i = 0; i < t->partition_cnt; i++)
+        if (partition < 0 || t->partitions[i].id == partition)
+            f->parts[f->n_parts++] = (struct feed_part){.topic = topic, .partition = t->partitions[i].id};
     if (partition >= 0 && f->n_parts == 0)
         console_fail(c, "%s has no partition %d", t->topic, partition);
-    return !c->failed;
 }
 
 static void feed_allocate(struct console *c, struct feed *f, const struct rd_kafka_metadata *m)
@@ -75,8 +67,7 @@ static void feed_subscribe(struct console *c, struct feed *f, const struct rd_ka
     f->subscribed_us = console_now_us();
 }
 
-bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
-               int64_t offset)
+bool feed_select(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition)
 {
     const struct rd_kafka_metadata *m;
 
@@ -96,12 +87,62 @@ bool feed_open(struct console *c, struct feed *f, const char *topic, const char 
         feed_allocate(c, f, m);
         for (int i = 0; i < m->topic_cnt && !c->failed; i++)
             if (is_included(c, f, m->topics[i].topic))
-                (void)start_consuming_topic(c, f, &m->topics[i], partition, offset);
+                select_partitions(c, f, &m->topics[i], partition);
         if (!c->failed && f->n_parts == 0)
             console_fail(c, "no topic matches \"%s\"", include ? include : topic);
     }
     rd_kafka_metadata_destroy(m);
     return !c->failed;
+}
+
+bool feed_start(struct console *c, struct feed *f, struct feed_part *part, int64_t offset)
+{
+    part->started = rd_kafka_consume_start_queue(part->topic, part->partition, offset, f->queue) == 0;
+    if (!part->started)
+        console_fail(c, "%s-%d can't be read: %s", rd_kafka_topic_name(part->topic), part->partition,
+                     rd_kafka_err2str(rd_kafka_last_error()));
+    return part->started;
+}
+
+void feed_stop(struct feed_part *part)
+{
+    if (part->started)
+        rd_kafka_consume_stop(part->topic, part->partition);
+    part->started = false;
+}
+
+bool feed_open(struct console *c, struct feed *f, const char *topic, const char *include, int32_t partition,
+               int64_t offset)
+{
+    bool ok = feed_select(c, f, topic, include, partition);
+
+    for (int i = 0; ok && i < f->n_parts; i++)
+        ok = feed_start(c, f, &f->parts[i], offset);
+    return ok;
+}
+
+int64_t *feed_find_offsets(struct console *c, const struct feed *f, int64_t time_ms)
+{
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(f->n_parts);
+    int64_t *offsets = arena_alloc(&c->arena, (size_t)f->n_parts * sizeof(*offsets));
+
+    for (const struct feed_part *p = f->parts; p < f->parts + f->n_parts; p++)
+        rd_kafka_topic_partition_list_add(list, rd_kafka_topic_name(p->topic), p->partition)->offset =
+            time_ms;
+    rd_kafka_resp_err_t err = rd_kafka_offsets_for_times(c->rk, list, OFFSETS_WAIT_MS);
+    for (int i = 0; i < f->n_parts && !c->failed; i++) {
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+
+        if (p->err)
+            console_fail(c, "the offsets of %s-%d can't be read: %s; `weir status` shows what is down",
+                         p->topic, p->partition, rd_kafka_err2str(p->err));
+        offsets[i] = p->offset < 0 ? -1 : p->offset;
+    }
+    if (err && !c->failed)
+        console_fail(c, "the offsets can't be read: %s; `weir status` shows what is down",
+                     rd_kafka_err2str(err));
+    rd_kafka_topic_partition_list_destroy(list);
+    return c->failed ? NULL : offsets;
 }
 
 ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_message_t **v, size_t capacity)
@@ -134,7 +175,7 @@ void feed_close(struct console *c, struct feed *f)
     if (err && !c->failed)
         console_fail(c, "group %s couldn't be left cleanly: %s", c->group, rd_kafka_err2str(err));
     for (int i = 0; i < f->n_parts; i++)
-        rd_kafka_consume_stop(f->parts[i].topic, f->parts[i].partition);
+        feed_stop(&f->parts[i]);
     for (int i = 0; i < f->n_topics; i++)
         rd_kafka_topic_destroy(f->topics[i]);
     if (f->queue)

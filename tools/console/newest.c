@@ -1,0 +1,107 @@
+#include "tools/console/newest.h"
+#include <stdlib.h>
+
+enum { WIDENING = 4 };
+
+void newest_init(struct newest *n, struct heap *heap, int wanted)
+{
+    *n = (struct newest){.heap = heap, .wanted = wanted};
+}
+
+static void free_texts(struct newest *n, const struct newest_record *v, int count)
+{
+    for (int i = 0; i < count; i++)
+        heap_free(n->heap, (void *)v[i].text.p);
+}
+
+void newest_drop(struct newest *n)
+{
+    for (int i = 0; i < n->parts.n; i++) {
+        free_texts(n, n->parts.v[i].window.v, n->parts.v[i].window.n);
+        vector_drop(n->heap, &n->parts.v[i].window);
+    }
+    free_texts(n, n->records.v, n->records.n);
+    vector_drop(n->heap, &n->records);
+    vector_drop(n->heap, &n->parts);
+}
+
+void newest_add_partition(struct newest *n, int64_t begin, int64_t end)
+{
+    *vector_add(n->heap, &n->parts) = (struct newest_part){
+        .from = end, .to = end, .begin = begin < end ? begin : end, .oldest_ms = INT64_MAX};
+}
+
+void newest_add(struct newest *n, struct newest_record record)
+{
+    struct newest_part *p = &n->parts.v[record.part];
+
+    if (p->window.n ==
+        2 * n->wanted) { /* a wide window may be full of records, and only its last ones matter */
+        free_texts(n, p->window.v, n->wanted);
+        vector_remove(&p->window, 0, n->wanted);
+    }
+    record.text = heap_copy(n->heap, record.text);
+    *vector_add(n->heap, &p->window) = record;
+}
+
+static int record_order(const void *left, const void *right)
+{
+    const struct newest_record *a = left, *b = right;
+
+    if (a->time_ms != b->time_ms)
+        return a->time_ms < b->time_ms ? -1 : 1;
+    if (a->part != b->part)
+        return a->part - b->part;
+    return (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+static void merge_window(struct newest *n, struct newest_part *p)
+{
+    while (p->window.n > 0) {
+        struct newest_record record = p->window.v[--p->window.n];
+
+        if (record.time_ms < p->oldest_ms)
+            p->oldest_ms = record.time_ms;
+        record.time_ms = p->oldest_ms;
+        *vector_add(n->heap, &n->records) = record;
+    }
+}
+
+/* A partition is finished if one of its records is dropped or is the oldest that stays, because its unread ones are older still. */
+static void keep_newest(struct newest *n)
+{
+    const int excess = n->records.n - n->wanted;
+
+    if (n->records.n > 0)
+        qsort(n->records.v, (size_t)n->records.n, sizeof(*n->records.v), record_order);
+    for (int i = 0; i <= excess; i++) {
+        struct newest_part *p = &n->parts.v[n->records.v[i].part];
+
+        p->begin = p->from;
+    }
+    if (excess > 0) {
+        free_texts(n, n->records.v, excess);
+        vector_remove(&n->records, 0, excess);
+    }
+}
+
+bool newest_next_round(struct newest *n)
+{
+    bool more = false;
+
+    for (int i = 0; i < n->parts.n; i++)
+        merge_window(n, &n->parts.v[i]);
+    keep_newest(n);
+    if (n->width == 0 && n->parts.n > 0)
+        n->width = n->wanted / n->parts.n + 2; /* an equal share, rounded up, and a transaction marker */
+    else if (n->width < INT64_MAX / WIDENING)
+        n->width *= WIDENING;
+    for (int i = 0; i < n->parts.n; i++) {
+        struct newest_part *p = &n->parts.v[i];
+
+        p->to = p->from;
+        p->from = p->to - p->begin > n->width ? p->to - n->width : p->begin;
+        more |= p->from < p->to;
+    }
+    return more;
+}

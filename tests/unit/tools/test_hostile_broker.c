@@ -274,10 +274,22 @@ TEST_EACH(hostile_broker, commands_retry_after_a_leader_change, ASK_LEADERS)
     CHECK_EQ(refusals_left, -1);
 }
 
+static void refuse_with_two_partitions(int16_t key, void *response, struct arena *a)
+{
+    refuse_as_former_leader(key, response, a);
+    if (key != API_Metadata)
+        return;
+    struct MetadataResponse_MetadataResponseTopic *topic = ((struct MetadataResponse *)response)->topics.v;
+    const struct MetadataResponse_MetadataResponsePartition first = topic->partitions.v[0];
+    PROTO_ARRAY_NEW(a, MetadataResponse_MetadataResponsePartition, topic->partitions, 2);
+    topic->partitions.v[0] = topic->partitions.v[1] = first;
+    topic->partitions.v[1].partition_index = 1;
+}
+
 /* The offset -1 means the end. If it were sent again for a partition that has succeeded, it would delete newer records too. */
 TEST(hostile_broker, delete_records_repeats_only_the_partitions_that_failed)
 {
-    struct hostile_broker broker = {.edit = refuse_as_former_leader};
+    struct hostile_broker broker = {.edit = refuse_with_two_partitions};
     struct run run = {0};
 
     refusals_left = 1;
@@ -309,6 +321,8 @@ static void settings_twice(int16_t key, void *response, struct arena *a)
     struct DescribeConfigsResponse *out = response;
     struct DescribeConfigsResponse_DescribeConfigsResult first;
 
+    if (key == API_ListPartitionReassignments)
+        ((struct ListPartitionReassignmentsResponse *)response)->topics.n = 0;
     if (key != API_DescribeConfigs)
         return;
     first = out->results.v[0];

@@ -40,7 +40,8 @@ Every command takes these flags:
 EXIT_CODES = """\
 A command exits with 0 if it has succeeded, with 1 if it has failed, and with 2 if its arguments are wrong.
 `weir server` also exits with 75 if a later start may succeed, as when a host name can't be resolved yet, and
-with 78 if its settings are wrong. `weir status` exits with 0, 1, 2 or 3 for OK, warning, critical and unknown."""
+with 78 if its settings are wrong. `weir status` exits with 0, 1, 2 or 3 for OK, warning, critical and unknown.
+If the reader of a pipe has seen enough, as `head` has, a command ends silently with 141."""
 
 SETTINGS_HEAD = """# Settings
 

@@ -139,7 +139,7 @@ static void print_help(struct tool *t, const char *first, const char *second)
 
     if (c || (c = find_command_by_script(first)))
         print_command_help(t, c);
-    else if (!*first || is_help(first))
+    else if (!*first || is_help(first) || strcmp(first, "version") == 0)
         print_command_overview(t);
     else if (subcommands_text(t, first)[0] && (!*second || is_help(second)))
         print_subcommands(t, first);

@@ -62,6 +62,7 @@ def test_last_and_since_choose_records_by_their_time_across_partitions(node):
     assert sorted(consume("--since 1970-01-01T00:00:27 --max-messages 4")) == ["27", "28", "29", "30"]
     assert consume("--last 1 --since 15m") == []
     assert json.loads(node.weir("consume --topic t --last 1 --json").stdout)["value"] == "30"
+    assert "there is no topic typo" in node.weir("consume --topic typo --last 1", code=1).stderr
     for flags, error in ("--last 1 --group g", "committed offsets"), ("--since soon", "takes a time"), ("--last 0", "from 1 to"):
         assert error in node.weir(f"consume --topic t {flags}", code=2).stderr
 

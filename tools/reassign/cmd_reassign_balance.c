@@ -180,7 +180,9 @@ void reassign_plan_and_execute(struct tool *t)
     }
     plan_print(t, &v, &plan);
     if (plan.moves.n == 0 || flag_given(&t->flags, "dry-run") ||
-        !screen_confirm(t, CONFIRM_REQUIRED, "\nThe cluster will copy these replicas now."))
+        !screen_confirm(
+            t, CONFIRM_REQUIRED,
+            "\nThe cluster will now copy the new replicas, and delete those that it no longer needs."))
         return;
     execute_plan(t, &v, &plan);
 }

@@ -203,6 +203,9 @@ static const struct rd_kafka_metadata *try_fetch_metadata(struct console *c, rd_
     if (m->topic_cnt == 1 && (m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
                               m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED))
         console_fail(c, "%s: %s", rd_kafka_topic_name(topic), rd_kafka_err2str(m->topics[0].err));
+    if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART &&
+        c->topic_must_exist)
+        console_fail(c, "there is no topic %s; `weir topics --list` lists them", rd_kafka_topic_name(topic));
     rd_kafka_metadata_destroy(m);
     return NULL;
 }

@@ -27,6 +27,7 @@ struct console {
     bool transactional;               /* transactional.id was given */
     struct console_setting *security; /* settings of TLS and SASL with Kafka's names, the latest first */
     void *user;                       /* the command's state, for librdkafka's callbacks */
+    bool topic_must_exist;            /* a missing topic isn't created, so nothing waits for it */
     bool pipe_closed;                 /* nobody reads stdout any more */
     bool failed;                      /* an error was printed */
     int exit;                         /* the exit code for that error */

@@ -33,12 +33,15 @@ static const char *get_env_variable(void *arg, const char *name)
     return getenv(name);
 }
 
+/* Zero if stdout isn't a terminal. Some terminals, such as a serial console, don't know their size. */
 static struct winsize terminal_size(void)
 {
-    struct winsize size = {0};
+    struct winsize size;
 
-    if (!isatty(STDOUT_FILENO) || ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0)
+    if (!isatty(STDOUT_FILENO))
         return (struct winsize){0};
+    if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col == 0 || size.ws_row == 0)
+        return (struct winsize){.ws_row = 24, .ws_col = 80};
     return size;
 }
 

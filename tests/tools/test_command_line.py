@@ -12,6 +12,7 @@ from harness.node import WEIR, weir
 from harness.process import Process, run
 from harness.wait import LIMIT
 from tools.hostile_broker import HostileBroker
+from tools.support import on_terminal
 
 pytestmark = [pytest.mark.basic, pytest.mark.asan]
 
@@ -40,6 +41,11 @@ def test_the_environment_gives_the_default_of_bootstrap_server(node):
     node.weir("topics --create --topic t")
     for command in ("cluster cluster-id", "topics --list", "get-offsets"):
         weir(*command.split(), env={**os.environ, "WEIR_BOOTSTRAP_SERVERS": node.bootstrap})
+
+
+def test_a_terminal_that_does_not_know_its_size_is_asked_for_confirmation(node):
+    node.weir("topics --create --topic t")
+    assert "Go on? [y/N]" in on_terminal(node, "topics --delete --topic t", columns=0, typed="n\n", code=1)
 
 
 def test_a_closed_pipe_ends_a_command_silently(node):

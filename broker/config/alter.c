@@ -74,21 +74,26 @@ static const char *thread_count_error(const struct config *c, enum config_id id,
     return NULL;
 }
 
+static bool is_accepted(struct config_verdict verdict)
+{
+    return verdict.outcome == SETTING_USED || verdict.outcome == SETTING_IGNORED;
+}
+
 /* Checks a change of listener.name.<listener>.<setting>. */
 static enum err check_listener_setting(const struct config *c, struct slice name, struct slice value,
                                        struct arena *a, char *why, size_t why_size)
 {
     struct slice listener;
-    enum config_own what = config_classify_override(name, &listener);
-    char reason[256];
+    struct config_verdict verdict = config_judge_override(name, value, a);
 
-    if (!config_check_override(what, name, value, a, reason, sizeof(reason)))
-        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", (int)name.len, name.p, reason);
-    for (int i = 0; i < c->n_listeners; i++)
-        if (slice_is_caseless(listener, c->listeners[i].name))
-            return E_OK;
-    return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener",
-                            (int)name.len, name.p);
+    (void)config_classify_override(name, &listener);
+    if (!is_accepted(verdict))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: %s", (int)name.len, name.p,
+                                verdict.why);
+    if (!config_uses_listener(c, listener))
+        return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%.*s: there is no such listener",
+                                (int)name.len, name.p);
+    return E_OK;
 }
 
 static enum err check_broker_setting(const struct config *c, struct slice resource, struct slice name,
@@ -96,11 +101,17 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
 {
     enum config_id id = config_find(CONFIG_BROKER, name);
     const struct config_row *row;
-    struct config_value v;
+    struct config_verdict verdict;
     const char *fault = NULL;
     struct slice listener;
-    char reason[512];
+    int64_t n;
 
+    if (id == C_config_providers || config_has_reference(value))
+        return fail_with_reason(
+            E_INVALID_REQUEST, why, why_size,
+            "%.*s: config providers and ${…} work only in the settings file, so that clients "
+            "can't read the broker's files or environment",
+            (int)name.len, name.p);
     if (config_classify_override(name, &listener) != OWN_NONE)
         return check_listener_setting(c, name, value, a, why, why_size);
     if (id == CONFIG_COUNT)
@@ -112,12 +123,11 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
     if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_throttle_rate(id))
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
                                 row->name);
-    if (!config_parse(row, value, a, &v, reason, sizeof(reason)))
-        fault = reason;
-    else if (row->later && !config_is_default_value(row, &v, a))
-        fault = "it belongs to a feature that isn't supported yet";
-    else if (row->type == CONFIG_INT)
-        fault = thread_count_error(c, id, v.i);
+    verdict = config_judge(row, value, a);
+    if (!is_accepted(verdict))
+        fault = verdict.why;
+    else if (row->type == CONFIG_INT && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n))
+        fault = thread_count_error(c, id, n);
     if (!fault)
         return E_OK;
     return fail_with_reason(E_INVALID_REQUEST, why, why_size, "Invalid value %s for %s: %s",
@@ -133,8 +143,8 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
 {
     enum config_id id = config_find(type, name);
     enum err bad = type == CONFIG_CLIENT_METRICS ? E_INVALID_REQUEST : E_INVALID_CONFIG;
-    struct config_value v;
-    char reason[512];
+    struct config_verdict verdict;
+    int64_t n;
 
     if (id == CONFIG_COUNT)
         return fail_with_reason(bad, why, why_size, "There is no %s setting %s", resource_type_name(type),
@@ -144,15 +154,28 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
     if (type != CONFIG_CLIENT_METRICS && !(config_row(id)->rules & THROTTLED) && value.len > SHORT_VALUE_MAX)
         return fail_with_reason(bad, why, why_size, "The value of %s is longer than %d bytes",
                                 config_row(id)->name, SHORT_VALUE_MAX);
-    if (!config_parse(config_row(id), value, a, &v, reason, sizeof(reason)))
-        return fail_with_reason(
-            id == M_interval_ms && slice_int(slice_trim(value), INT_MIN, INT_MAX, &v.i) ? bad
-                                                                                        : E_INVALID_CONFIG,
-            why, why_size, "Invalid value %s for %s: %s", arena_str(a, value), config_row(id)->name, reason);
-    if (id == T_remote_storage_enable && v.i)
-        return fail_with_reason(E_INVALID_CONFIG, why, why_size,
-                                "Tiered storage is not enabled on this cluster");
-    return E_OK;
+    verdict = config_judge(config_row(id), value, a);
+    if (is_accepted(verdict))
+        return E_OK;
+    return fail_with_reason(
+        id == M_interval_ms && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n) ? bad : E_INVALID_CONFIG,
+        why, why_size, "Invalid value %s for %s: %s", arena_str(a, value), config_row(id)->name, verdict.why);
+}
+
+const char *config_why_ignored(enum config_resource type, struct slice name, struct slice value,
+                               struct arena *a)
+{
+    enum config_id id = config_find(type, name);
+    struct config_verdict verdict = {SETTING_USED, NULL};
+    struct slice listener;
+
+    if (id != CONFIG_COUNT && config_row(id)->idle)
+        verdict = config_judge(config_row(id), value, a);
+    else if (type == CONFIG_BROKER && config_classify_override(name, &listener) != OWN_NONE)
+        verdict = config_judge_override(name, value, a);
+    else if (type == CONFIG_BROKER && id == CONFIG_COUNT)
+        return "there is no such setting";
+    return verdict.outcome == SETTING_IGNORED ? verdict.why : NULL;
 }
 
 enum err config_check(const struct config *c, enum config_resource type, struct slice resource,

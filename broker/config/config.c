@@ -133,6 +133,14 @@ void config_resolve(struct config *c)
         c->shown[id] = config_print(config_row((enum config_id)id), &c->value[id], &c->arena);
 }
 
+/* Metadata that Kafka wrote may have a ${…}. It is skipped, because as plain text it would be a password that anybody can guess. */
+static void put_dynamic(struct config *c, enum config_layer layer, const struct config_entry *v, int n)
+{
+    for (int i = 0; i < n; i++)
+        if (!config_has_reference(v[i].value))
+            config_put(c, layer, v[i].name, v[i].value);
+}
+
 struct config *config_with_dynamic(const struct config *c, const struct config_entry *cluster, int n_cluster,
                                    const struct config_entry *broker, int n_broker)
 {
@@ -145,10 +153,8 @@ struct config *config_with_dynamic(const struct config *c, const struct config_e
     for (int i = 0; i < c->unknown.n; i++)
         if (c->unknown.v[i].layer == LAYER_FILE)
             config_put(w, LAYER_FILE, SLICE(c->unknown.v[i].name), SLICE(c->unknown.v[i].value));
-    for (int i = 0; i < n_cluster; i++)
-        config_put(w, LAYER_CLUSTER, cluster[i].name, cluster[i].value);
-    for (int i = 0; i < n_broker; i++)
-        config_put(w, LAYER_BROKER, broker[i].name, broker[i].value);
+    put_dynamic(w, LAYER_CLUSTER, cluster, n_cluster);
+    put_dynamic(w, LAYER_BROKER, broker, n_broker);
     w->java_options = c->java_options ? arena_str(&w->arena, SLICE(c->java_options)) : NULL;
     config_resolve(w);
     if (!config_listeners_resolve(w, why, sizeof(why)))

@@ -146,13 +146,15 @@ struct config_load {
     const char *const *sets;    /* "name=value": --set, later than the file */
     const char *const *presets; /* "name=value": defaults for settings that neither `path` nor `sets` has */
     int n_sets, n_presets;
+    bool strict; /* an unknown name is a fault, not a warning */
 };
 /* E_INVALID_CONFIG or the file's error. `why` lists each fault with file, line, name, value and reason. */
 enum err config_load(struct heap *h, const struct config_load *from, struct bytes *why, struct config **out);
 enum err config_read_file(struct io *io, const char *path, struct bytes *to); /* DISK loop */
 void config_drop(struct config *c);
 
-/* Returns a new config: the static settings of `c` with the image's dynamic ones. */
+/* Returns a new config: the static settings of `c` with the image's dynamic ones. Config providers don't apply to these, so a client
+ * can't read the broker's files or environment. */
 struct config *config_with_dynamic(const struct config *c, const struct config_entry *cluster, int n_cluster,
                                    const struct config_entry *broker, int n_broker);
 
@@ -175,6 +177,9 @@ enum err config_check(const struct config *c, enum config_resource type, struct 
 enum err config_check_all(const struct config *c, enum config_resource type, struct slice resource,
                           const struct slice *names, const struct slice *values, int n, char *why,
                           size_t why_size);
+/* Why a valid entry, or a part of its value, has no effect in weir. NULL: it has one, or its value is the default. */
+const char *config_why_ignored(enum config_resource type, struct slice name, struct slice value,
+                               struct arena *a);
 bool config_is_list(enum config_resource resource, struct slice name); /* APPEND and SUBTRACT need it */
 /* NULL: the default is null, or there is no such setting */
 const char *config_default(enum config_resource resource, struct slice name);
@@ -229,13 +234,13 @@ struct config_row {
     double max;
     const char *words;   /* the values, or elements of a list, that are allowed; NULL: any */
     unsigned rules;      /* enum config_rule in rows.h */
-    const char *later;   /* the feature that is missing; NULL: it works */
-    const char *idle;    /* why the setting has no effect; NULL: it has one */
-    const char *builtin; /* values other than the default that are built in: comma-separated */
+    const char *idle;    /* why other values than the default have no effect; NULL: they have one */
+    const char *refused; /* why other values than the default aren't accepted; NULL: they are */
+    const char *builtin; /* the exceptions from `idle` or `refused`: comma-separated */
     const char *doc;     /* NULL if the text that config_doc() generates is enough */
 };
 const struct config_row *config_row(enum config_id id);
-/* What the setting does, and whether it is supported. */
+/* What the setting does, and which values weir ignores or refuses. */
 const char *config_doc(const struct config_row *row, struct arena *a);
 /* CONFIG_COUNT: there is no such setting */
 enum config_id config_find(enum config_resource resource, struct slice name);

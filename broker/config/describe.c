@@ -7,16 +7,16 @@ enum { SYNONYMS_MAX = 3 * (LAYER_COUNT + 1) + 1 };
 
 const char *config_doc(const struct config_row *row, struct arena *a)
 {
-    const char *doc = row->doc ? row->doc : "";
+    const char *doc = row->doc ? row->doc : "", *blank = *doc ? " " : "";
 
-    if (row->later && row->builtin)
-        return arena_printf(a, "%s%sOther values aren't supported yet: %s.", doc, *doc ? " " : "",
-                            row->later);
-    if (row->later)
-        return arena_printf(a, "Only the default is accepted, because this isn't supported yet: %s.",
-                            row->later);
-    if (row->idle && !*doc)
-        return arena_printf(a, "Accepted for compatibility; %s.", row->idle);
+    if (row->refused)
+        return arena_printf(a, "%s%sOnly the default is accepted%s%s. The reason: %s.", doc, blank,
+                            row->builtin ? ", or one of " : "", row->builtin ? row->builtin : "",
+                            row->refused);
+    if (row->idle && row->builtin)
+        return arena_printf(a, "%s%sOther values have no effect: %s.", doc, blank, row->idle);
+    if (row->idle)
+        return arena_printf(a, "Accepted for compatibility, but it has no effect: %s.", row->idle);
     return doc;
 }
 

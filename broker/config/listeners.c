@@ -131,7 +131,8 @@ static bool add_advertised_address(struct config *c, const char *text, char *why
 /* Extracts SETTING from LISTENER.SETTING or LISTENER.MECHANISM.SETTING. Null if it isn't a security setting. */
 static struct slice security_name(struct slice name)
 {
-    static const char *const begins[] = {".ssl.", ".sasl.", ".connections.max.reauth.ms"};
+    static const char *const begins[] = {".ssl.", ".sasl.", ".connections.max.reauth.ms",
+                                         ".principal.builder.class", ".security.providers"};
 
     for (size_t i = 0; i < sizeof(begins) / sizeof(begins[0]); i++) {
         uint8_t *at = memmem(name.p, name.len, begins[i], strlen(begins[i]));
@@ -155,7 +156,9 @@ enum config_own config_classify_override(struct slice name, struct slice *listen
     static const struct {
         const char *end;
         enum config_own what;
-    } known[] = {{".max.connections", OWN_CONNECTIONS}, {".max.connection.creation.rate", OWN_RATE}};
+    } known[] = {{".max.connections", OWN_CONNECTIONS},
+                 {".max.connection.creation.rate", OWN_RATE},
+                 {".num.network.threads", OWN_THREADS}};
     size_t prefix = strlen(OWN_PREFIX);
 
     if (name.len <= prefix || memcmp(name.p, OWN_PREFIX, prefix) != 0)
@@ -170,19 +173,41 @@ enum config_own config_classify_override(struct slice name, struct slice *listen
         listener->len -= security_name(*listener).len + 1;
         return OWN_SECURITY;
     }
-    return ends_with(*listener, ".num.network.threads") ? OWN_THREADS : OWN_OTHER;
+    return OWN_OTHER;
+}
+
+static struct slice overridden_security_name(struct slice name)
+{
+    return security_name(slice_of(name.p + strlen(OWN_PREFIX), name.len - strlen(OWN_PREFIX)));
+}
+
+const struct config_row *config_override_row(struct slice name)
+{
+    struct slice listener;
+    enum config_id id;
+
+    switch (config_classify_override(name, &listener)) {
+    case OWN_CONNECTIONS:
+        return config_row(C_max_connections);
+    case OWN_RATE:
+        return config_row(C_max_connection_creation_rate);
+    case OWN_THREADS:
+        return config_row(C_num_network_threads);
+    case OWN_SECURITY:
+        id = config_find(CONFIG_BROKER, overridden_security_name(name));
+        return id == CONFIG_COUNT ? NULL : config_row(id);
+    default:
+        return NULL;
+    }
 }
 
 const char *config_normalize_security_override(struct slice name, struct slice value, struct arena *a)
 {
-    struct slice listener;
-    enum config_id id;
+    const struct config_row *row = config_override_row(name);
     char why[256];
 
-    if (config_classify_override(name, &listener) != OWN_SECURITY)
-        return NULL;
-    id = config_find(CONFIG_BROKER, security_name(slice_of(listener.p, name.len - strlen(OWN_PREFIX))));
-    return id == CONFIG_COUNT ? NULL : config_normalize(config_row(id), value, a, why, sizeof(why));
+    return row && config_is_security(SLICE(row->name)) ? config_normalize(row, value, a, why, sizeof(why))
+                                                       : NULL;
 }
 
 bool config_is_security(struct slice name)
@@ -200,42 +225,19 @@ bool config_is_security(struct slice name)
     return false;
 }
 
-static bool security_check(struct slice setting, struct slice value, struct arena *a, char *why,
-                           size_t why_size)
+struct config_verdict config_judge_override(struct slice name, struct slice value, struct arena *a)
 {
-    enum config_id id = config_find(CONFIG_BROKER, setting);
-    struct config_value v;
+    const struct config_row *row = config_override_row(name);
+    struct slice listener;
 
-    if (id == CONFIG_COUNT)
-        return fail_with_reason(why, why_size, "there is no setting %.*s", (int)setting.len, setting.p);
-    if (!config_parse(config_row(id), value, a, &v, why, why_size))
-        return false;
-    if (config_row(id)->later && !config_is_default_value(config_row(id), &v, a))
-        return fail_with_reason(why, why_size, "weir doesn't support %s yet", config_row(id)->later);
-    return true;
-}
-
-bool config_check_override(enum config_own what, struct slice name, struct slice value, struct arena *a,
-                           char *why, size_t why_size)
-{
-    size_t prefix = strlen(OWN_PREFIX);
-    int64_t n;
-
-    if (what == OWN_SECURITY)
-        return security_check(security_name(slice_of(name.p + prefix, name.len - prefix)), value, a, why,
-                              why_size);
-
-    if (what == OWN_THREADS)
-        return fail_with_reason(
-            why, why_size, "the same threads serve every listener; num.serving.threads sets their number");
-    if (what == OWN_OTHER)
-        return fail_with_reason(
-            why, why_size,
-            "only max.connections, max.connection.creation.rate, ssl.* and sasl.* can be set for "
-            "a single listener");
-    if (!slice_int(slice_trim(value), 0, INT32_MAX, &n))
-        return fail_with_reason(why, why_size, "it must be a number from 0 to 2147483647");
-    return true;
+    if (row)
+        return config_judge(row, value, a);
+    if (config_classify_override(name, &listener) ==
+        OWN_SECURITY) /* it may be misspelt, and was to protect the listener */
+        return (struct config_verdict){SETTING_REFUSED,
+                                       config_no_such_setting(overridden_security_name(name), a)};
+    return (struct config_verdict){SETTING_UNKNOWN, "only max.connections, max.connection.creation.rate, "
+                                                    "ssl.* and sasl.* can be set for a single listener"};
 }
 
 /* `who` is the listener's name, or the name followed by a SASL mechanism. */
@@ -247,20 +249,35 @@ static bool names_listener(struct slice who, const char *name)
            (who.len > len && who.p[len] == '.' && slice_is_caseless(slice_of(who.p, len), name));
 }
 
-/* A broker may have security settings for the controllers' listener, because it connects there. */
-static bool names_controller_listener(const struct config *c, struct slice who)
+bool config_uses_listener(const struct config *c, struct slice who)
 {
     struct config_list names = config_list(c, C_controller_listener_names);
 
+    for (int i = 0; i < c->n_listeners; i++)
+        if (names_listener(who, c->listeners[i].name))
+            return true;
     for (int i = 0; i < names.n; i++)
         if (names_listener(who, names.v[i]))
             return true;
     return false;
 }
 
-/* Reads the settings of single listeners. Dynamic ones replace those of the file. False: there is no such
- * listener. */
-static bool read_listener_overrides(struct config *c, char *why, size_t why_size)
+bool config_maps_listener(const struct config *c, struct slice who)
+{
+    struct slice rest = SLICE(config_str(c, C_listener_security_protocol_map)), one, name;
+    char text[256];
+
+    while (slice_cut(&rest, ',', &one) && slice_cut(&one, ':', &name)) {
+        name = slice_trim(name);
+        snprintf(text, sizeof(text), "%.*s", (int)name.len, name.p);
+        if (names_listener(who, text))
+            return true;
+    }
+    return false;
+}
+
+/* Reads the connection limits of single listeners. Dynamic ones replace those of the file. */
+static void read_listener_limits(struct config *c)
 {
     for (int i = 0; i < c->n_listeners; i++)
         c->listeners[i].connections_max = c->listeners[i].creation_rate = INT32_MAX;
@@ -271,22 +288,17 @@ static bool read_listener_overrides(struct config *c, char *why, size_t why_size
             enum config_own what = config_classify_override(SLICE(u->name), &who);
             int64_t n;
             int at = 0;
-            if ((int)u->layer != layer ||
-                (what != OWN_CONNECTIONS && what != OWN_RATE && what != OWN_SECURITY))
+            if ((int)u->layer != layer || (what != OWN_CONNECTIONS && what != OWN_RATE))
                 continue;
             while (at < c->n_listeners && !names_listener(who, c->listeners[at].name))
                 at++;
-            if (at == c->n_listeners && layer == LAYER_FILE && !names_controller_listener(c, who))
-                return fail_with_reason(why, why_size, "%s: there is no such listener", u->name);
-            if (at == c->n_listeners || what == OWN_SECURITY ||
-                !slice_int(slice_trim(SLICE(u->value)), 0, INT32_MAX, &n))
+            if (at == c->n_listeners || !slice_int(slice_trim(SLICE(u->value)), 0, INT32_MAX, &n))
                 continue;
             if (what == OWN_CONNECTIONS)
                 c->listeners[at].connections_max = (int32_t)n;
             else
                 c->listeners[at].creation_rate = (int32_t)n;
         }
-    return true;
 }
 
 /* Parses controller.quorum.voters. Each element has been checked to be id@host:port. */
@@ -375,9 +387,9 @@ bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
     struct config_list advertised = config_list(c, C_advertised_listeners);
     int n_advertised = 0;
 
-    if (!read_listeners(c, why, why_size) || !read_listener_overrides(c, why, why_size) ||
-        !read_voters(c, why, why_size))
+    if (!read_listeners(c, why, why_size) || !read_voters(c, why, why_size))
         return false;
+    read_listener_limits(c);
     for (int i = 0; i < advertised.n; i++)
         if (!add_advertised_address(c, advertised.v[i], why, why_size))
             return false;

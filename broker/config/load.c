@@ -1,5 +1,5 @@
-/* Turns server.properties and --set into a config, or lists their errors. */
-#include "base/properties.h"
+/* Turns server.properties and --set into a config, or lists their errors. A setting that weir doesn't use gets one warning. It stops
+ * the start only if ignoring it could lose data or weaken security. */
 #include "broker/config/rows.h"
 #include <stdio.h>
 
@@ -7,75 +7,44 @@ struct loading {
     const struct config_load *from;
     struct config *c;
     struct bytes *why;
-    const char *path; /* NULL while --set is read */
-    const char *where[CONFIG_COUNT];
+    struct properties given; /* the presets, the file and --set, in this order */
     int faults;
 };
 
-static void report_invalid_setting(struct loading *l, const char *where, const char *name, const char *value,
-                                   const char *reason)
+static const char *place_of(struct loading *l, const struct property *p)
 {
-    bool hidden = config_is_sensitive(CONFIG_BROKER, SLICE(name));
-
-    bytes_printf(l->why, "%s: %s=%s: %s\n", where, name, hidden ? "[hidden]" : value, reason);
-    l->faults++;
+    return p->line ? arena_printf(&l->c->arena, "%s:%d", l->from->path, p->line) : "--set";
 }
 
-static void warn_unknown(struct loading *l, const char *where, const char *name)
+/* A value is shown as it was written, so a message never has what a provider has read. */
+static const char *shown_entry(struct loading *l, const struct property *p)
 {
-    const char *near = config_nearest_name(SLICE(name));
-    const char *line = arena_printf(&l->c->arena, "%s: there is no setting %s%s%s%s", where, name,
-                                    near ? "; did you mean " : "", near ? near : "", near ? "?" : "");
+    bool hidden = config_is_sensitive(CONFIG_BROKER, SLICE(p->name));
 
-    l->from->world->warn(l->from->world->arg, line);
+    return arena_printf(&l->c->arena, "%s=%s", p->name, hidden ? "[hidden]" : p->value);
 }
 
-static bool starts_with(const char *s, const char *prefix)
+static void report(struct loading *l, const struct property *p, bool is_fault, const char *text)
 {
-    return strncmp(s, prefix, strlen(prefix)) == 0;
-}
+    const char *line = arena_printf(&l->c->arena, "%s: %s", place_of(l, p), text);
 
-/* Checks a setting that has no row in config.def: a listener's own setting, a config provider, or an unknown name. */
-static void check_unknown_setting(struct loading *l, const char *where, const char *name, const char *value)
-{
-    size_t len = strlen(name);
-
-    struct slice listener;
-    enum config_own own = config_classify_override(SLICE(name), &listener);
-    char why[256];
-
-    if (own != OWN_NONE) {
-        if (!config_check_override(own, SLICE(name), SLICE(value), &l->c->arena, why, sizeof(why)))
-            report_invalid_setting(l, where, name, value, why);
-    } else if (starts_with(name, "config.providers.") && len > 6 && strcmp(name + len - 6, ".class") == 0 &&
-               strcmp(value, "org.apache.kafka.common.config.provider.EnvVarConfigProvider") != 0 &&
-               strcmp(value, "org.apache.kafka.common.config.provider.FileConfigProvider") != 0)
-        report_invalid_setting(
-            l, where, name, value,
-            "Java classes aren't supported; ${env:…} and ${file:…} work without this setting");
-    else if (!starts_with(name, "config.providers."))
-        warn_unknown(l, where, name);
-}
-
-static void property_add(struct loading *l, const struct property *p)
-{
-    struct slice name = SLICE(p->name), value = SLICE(p->value);
-    struct arena *a = &l->c->arena;
-    const char *where = l->path ? arena_printf(a, "%s:%d", l->path, p->line) : "--set";
-    const char *text = p->name;
-    enum config_id id = config_find(CONFIG_BROKER, name);
-    struct slice expanded;
-    char why[512];
-
-    if (!config_expand(l->from->world, value, a, &expanded, why, sizeof(why))) {
-        report_invalid_setting(l, where, text, arena_str(a, value), why);
-        return;
-    }
-    config_put(l->c, LAYER_FILE, name, expanded);
-    if (id == CONFIG_COUNT)
-        check_unknown_setting(l, where, text, arena_str(a, expanded));
+    if (is_fault)
+        bytes_printf(l->why, "%s\n", line);
     else
-        l->where[id] = where;
+        l->from->world->warn(l->from->world->arg, line);
+    l->faults += is_fault;
+}
+
+static void report_verdict(struct loading *l, const struct property *p, struct config_verdict v)
+{
+    struct arena *a = &l->c->arena;
+
+    if (v.outcome == SETTING_IGNORED)
+        report(l, p, false, arena_printf(a, "%s has no effect: %s", p->name, v.why));
+    else if (v.outcome == SETTING_UNKNOWN)
+        report(l, p, l->from->strict, arena_printf(a, "%s: %s", p->name, v.why));
+    else if (v.outcome != SETTING_USED)
+        report(l, p, true, arena_printf(a, "%s: %s", shown_entry(l, p), v.why));
 }
 
 static enum err read_file(struct loading *l)
@@ -87,15 +56,13 @@ static enum err read_file(struct loading *l)
     enum err err;
 
     bytes_init(&text, l->c->heap);
-    l->path = l->from->path;
-    err = w->read(w->arg, l->path, &text);
+    err = w->read(w->arg, l->from->path, &text);
     wrong = err ? err_text(err) : properties_parse(&l->c->arena, bytes_slice(&text), &file);
     for (int i = 0; i < file.n; i++)
-        property_add(l, &file.v[i]);
+        *vector_add(&l->c->arena, &l->given) = file.v[i];
     if (wrong)
-        bytes_printf(l->why, "%s: %s\n", l->path, wrong);
+        bytes_printf(l->why, "%s: %s\n", l->from->path, wrong);
     l->faults += wrong && !err;
-    l->path = NULL;
     bytes_drop(&text);
     return err;
 }
@@ -103,41 +70,83 @@ static enum err read_file(struct loading *l)
 static void read_set_arguments(struct loading *l, const char *const *sets, int n)
 {
     for (int i = 0; i < n; i++) {
-        struct property p;
+        struct property p = {0};
 
         if (!property_split(&l->c->arena, sets[i], &p) || !*p.name) {
             bytes_printf(l->why, "--set %s: it must be name=value\n", sets[i]);
             l->faults++;
         } else {
-            property_add(l, &p);
+            *vector_add(&l->c->arena, &l->given) = p;
         }
     }
 }
 
-/* Checks the last value of each setting against its row. */
-static void check_rows(struct loading *l)
+/* Of several entries with one name, only the last counts. */
+static bool is_replaced(const struct loading *l, const struct property *p)
+{
+    for (const struct property *later = p + 1; later < l->given.v + l->given.n; later++)
+        if (strcmp(later->name, p->name) == 0)
+            return true;
+    return false;
+}
+
+/* Returns true if weir uses the setting with this value. */
+static bool add_known_setting(struct loading *l, const struct property *p, const struct config_row *row)
 {
     struct arena *a = &l->c->arena;
-    struct config_value v;
-    char why[512];
+    const bool is_unused = row->idle && !row->builtin; /* then no value can stop the start */
+    struct config_verdict verdict = {.outcome = SETTING_INVALID};
+    const char *value = config_expand(l->from->world, &l->given, p->value, a, &verdict.why);
 
-    for (int i = 0; i < CONFIG_COUNT; i++) {
-        enum config_id id = (enum config_id)i;
-        const struct config_row *row = config_row(id);
-        const char *text = l->c->text[LAYER_FILE][id];
-        if (!text)
-            continue;
-        if (!config_parse(row, SLICE(text), a, &v, why, sizeof(why)))
-            report_invalid_setting(l, l->where[id], row->name, text, why);
-        else if (row->later && !config_is_default_value(row, &v, a))
-            report_invalid_setting(
-                l, l->where[id], row->name, text,
-                arena_printf(a, "weir doesn't support %s yet; only the default (%s) is allowed", row->later,
-                             row->preset ? row->preset : "nothing"));
-        else if (row->idle && !config_is_default_value(row, &v, a))
-            l->from->world->warn(l->from->world->arg, arena_printf(a, "%s: %s=%s has no effect: %s",
-                                                                   l->where[id], row->name, text, row->idle));
+    if (value) {
+        config_put(l->c, LAYER_FILE, SLICE(p->name), SLICE(value));
+        verdict = config_judge(row, SLICE(value), a);
     }
+    if (is_unused && verdict.outcome == SETTING_INVALID)
+        verdict = (struct config_verdict){SETTING_IGNORED, row->idle};
+    if (verdict.outcome == SETTING_IGNORED && row->builtin)
+        report(l, p, false,
+               arena_printf(a, "%s: values other than %s have no effect: %s", p->name, row->builtin,
+                            verdict.why));
+    else
+        report_verdict(l, p, verdict);
+    return verdict.outcome == SETTING_USED;
+}
+
+/* Returns true if the setting has a row, and weir uses it with this value. */
+static bool add_setting(struct loading *l, const struct property *p)
+{
+    struct arena *a = &l->c->arena;
+    struct slice name = SLICE(p->name), listener;
+    const enum config_id id = config_find(CONFIG_BROKER, name);
+    const struct config_row *row = id == CONFIG_COUNT ? config_override_row(name) : config_row(id);
+
+    if (row)
+        return add_known_setting(l, p, row);
+    config_put(l->c, LAYER_FILE, name, SLICE(p->value));
+    if (config_classify_override(name, &listener) != OWN_NONE)
+        report_verdict(l, p, config_judge_override(name, SLICE(p->value), a));
+    else if (strncmp(p->name, PROVIDERS_PREFIX, strlen(PROVIDERS_PREFIX)) == 0)
+        report_verdict(l, p, config_judge_provider(&l->given, p, a));
+    else
+        report(l, p, l->from->strict, config_no_such_setting(name, a));
+    return false;
+}
+
+/* Checks that the listener of a listener.name.* setting exists. One file often serves nodes with different listeners. */
+static void check_listener_exists(struct loading *l, const struct property *p)
+{
+    struct slice who;
+    const enum config_own what = config_classify_override(SLICE(p->name), &who);
+
+    if (what == OWN_NONE || config_uses_listener(l->c, who))
+        return;
+    if (config_maps_listener(l->c, who))
+        report_verdict(l, p,
+                       (struct config_verdict){SETTING_IGNORED, "this node doesn't have that listener"});
+    else /* after a misspelt name, the listener that was meant would lack its protection */
+        report(l, p, what == OWN_SECURITY || l->from->strict,
+               arena_printf(&l->c->arena, "%s: there is no such listener", p->name));
 }
 
 /* broker.id and node.id mean the same setting. */
@@ -151,41 +160,53 @@ static void unify_node_and_broker_id(struct config *c)
         file[C_node_id] = file[C_broker_id];
 }
 
+static void resolve_and_check_together(struct loading *l)
+{
+    const char *cordoned = l->c->text[LAYER_FILE][C_cordoned_log_dirs];
+    char reason[512];
+
+    unify_node_and_broker_id(l->c);
+    config_resolve(l->c);
+    if (config_listeners_resolve(l->c, reason, sizeof(reason)) &&
+        config_check_consistency(l->c, reason, sizeof(reason)) &&
+        (!cordoned || config_check_cordoned_dirs(l->c, SLICE(cordoned), reason, sizeof(reason))))
+        return;
+    bytes_printf(l->why, "%s: %s\n", l->from->path ? l->from->path : "settings", reason);
+    l->faults++;
+}
+
+static void add_settings(struct loading *l)
+{
+    bool *used = arena_alloc(&l->c->arena, (size_t)l->given.n + 1);
+
+    for (int i = 0; i < l->given.n; i++)
+        used[i] = !is_replaced(l, &l->given.v[i]) && add_setting(l, &l->given.v[i]);
+    if (l->faults == 0)
+        resolve_and_check_together(l);
+    if (l->faults > 0)
+        return;
+    for (int i = 0; i < l->given.n; i++)
+        if (used[i])
+            check_listener_exists(l, &l->given.v[i]);
+}
+
 enum err config_load(struct heap *h, const struct config_load *from, struct bytes *why, struct config **out)
 {
     struct loading l = {.from = from, .c = config_new(h), .why = why};
-    const char *name = from->path ? from->path : "settings";
     const char *java_options = from->world->env(from->world->arg, "KAFKA_OPTS");
-    enum err err = E_OK;
-    char reason[512];
+    enum err err;
 
-    *out = NULL;
     l.c->java_options = java_options ? arena_str(&l.c->arena, SLICE(java_options)) : NULL;
     read_set_arguments(&l, from->presets, from->n_presets);
-    if (from->path)
-        err = read_file(&l);
-    if (err)
-        goto out;
-    read_set_arguments(&l, from->sets, from->n_sets);
-    check_rows(&l);
-    unify_node_and_broker_id(l.c);
-    if (l.faults == 0) {
-        const char *cordoned = l.c->text[LAYER_FILE][C_cordoned_log_dirs];
-
-        config_resolve(l.c);
-        if (!config_listeners_resolve(l.c, reason, sizeof(reason)) ||
-            !config_check_consistency(l.c, reason, sizeof(reason)) ||
-            (cordoned && !config_check_cordoned_dirs(l.c, SLICE(cordoned), reason, sizeof(reason)))) {
-            bytes_printf(why, "%s: %s\n", name, reason);
-            l.faults++;
-        }
+    err = from->path ? read_file(&l) : E_OK;
+    if (!err) {
+        read_set_arguments(&l, from->sets, from->n_sets);
+        add_settings(&l);
+        err = l.faults ? E_INVALID_CONFIG : E_OK;
     }
-    err = l.faults ? E_INVALID_CONFIG : E_OK;
-out:
     if (err)
         config_drop(l.c);
-    else
-        *out = l.c;
+    *out = err ? NULL : l.c;
     return err;
 }
 

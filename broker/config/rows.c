@@ -4,17 +4,18 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define ANY                      .min = -INFINITY, .max = INFINITY
-#define AT_LEAST(n)              .min = (n), .max = INFINITY
-#define BETWEEN(a, b)            .min = (double)(a), .max = (double)(b)
-#define RULE(r)                  ANY, .rules = (r)
-#define ONE_OF(w)                ANY, .words = (w)
-#define ONE_OF_CASELESS(w)       ANY, .words = (w), .rules = CASELESS
-#define LIST_OF(w, r)            ANY, .words = (w), .rules = (r)
-#define WORKS                    .later = NULL
-#define LATER(feature)           .later = (feature)
-#define IDLE(why)                .idle = (why)
-#define BUILTIN(values, feature) .builtin = (values), .later = (feature)
+#define ANY                         .min = -INFINITY, .max = INFINITY
+#define AT_LEAST(n)                 .min = (n), .max = INFINITY
+#define BETWEEN(a, b)               .min = (double)(a), .max = (double)(b)
+#define RULE(r)                     ANY, .rules = (r)
+#define ONE_OF(w)                   ANY, .words = (w)
+#define ONE_OF_CASELESS(w)          ANY, .words = (w), .rules = CASELESS
+#define LIST_OF(w, r)               ANY, .words = (w), .rules = (r)
+#define WORKS                       .idle = NULL
+#define IDLE(why)                   .idle = (why)
+#define IDLE_EXCEPT(values, why)    .builtin = (values), .idle = (why)
+#define REFUSED(why)                .refused = (why)
+#define REFUSED_EXCEPT(values, why) .builtin = (values), .refused = (why)
 #define FIELDS_(n, t, p, i, u, d)                                                                            \
     .name = (n), .type = CONFIG_##t, .preset = (p), .importance = CONFIG_##i, .update = CONFIG_##u, .doc = (d)
 #define BROKER(id, n, t, p, i, u, check, state, d)                                                           \
@@ -126,7 +127,8 @@ static int edit_distance(struct slice a, const char *b)
     return row[len];
 }
 
-const char *config_nearest_name(struct slice name)
+/* NULL: no name is similar. */
+static const char *nearest_name(struct slice name)
 {
     const char *best = NULL;
     int best_at = (int)name.len / 3 + 1;
@@ -141,6 +143,18 @@ const char *config_nearest_name(struct slice name)
         }
     }
     return best;
+}
+
+const char *config_no_such_setting(struct slice name, struct arena *a)
+{
+    const char *near = nearest_name(name), *text = arena_str(a, name);
+
+    if (near)
+        return arena_printf(a, "there is no setting %s; did you mean %s?", text, near);
+    /* The line may be a part of a key or a password, so it isn't shown. */
+    if (text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789._-")])
+        return "this isn't a setting; if it continues the line above, that line must end with \\";
+    return arena_printf(a, "there is no setting %s", text);
 }
 
 static enum config_id find_or_none(enum config_resource resource, struct slice name)

@@ -1,6 +1,7 @@
 /* What the files of config/ share: the checks that a row of config.def can name, the fields of struct config, and
  * common functions. */
 #pragma once
+#include "base/properties.h"
 #include "base/text.h"
 #include "base/vector.h"
 #include "broker/config/config.h"
@@ -65,19 +66,31 @@ extern const int config_synonyms_count;
  * there are, at most 3. */
 int config_family(enum config_id id, enum config_id to[3]);
 
-/* The broker setting with the most similar name; NULL: none is similar. */
-const char *config_nearest_name(struct slice name);
+/* Says that there is no broker setting with this name, and suggests a similar one. */
+const char *config_no_such_setting(struct slice name, struct arena *a);
 
 /* Parses a value, with memory from the arena. False: it is invalid, and `why` has the reason as a clause for a longer message. */
 bool config_parse(const struct config_row *row, struct slice text, struct arena *a, struct config_value *out,
                   char *why, size_t why_size);
-/* true for the default and for values that are built in */
-bool config_is_default_value(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* The text of a value as Kafka writes it, from the arena; NULL for null. */
 const char *config_print(const struct config_row *row, const struct config_value *v, struct arena *a);
 /* config_parse() and then config_print(). NULL: the value is invalid, and `why` has the reason. */
 const char *config_normalize(const struct config_row *row, struct slice text, struct arena *a, char *why,
                              size_t why_size);
+
+/* What becomes of a setting with a given value. */
+enum config_outcome {
+    SETTING_USED,
+    SETTING_IGNORED, /* the value, or a part of it, has no effect */
+    SETTING_UNKNOWN, /* there is no such setting */
+    SETTING_INVALID,
+    SETTING_REFUSED, /* ignoring it could lose data or weaken security */
+};
+struct config_verdict {
+    enum config_outcome outcome;
+    const char *why; /* a clause for a longer message, without the value; NULL if the setting is used */
+};
+struct config_verdict config_judge(const struct config_row *row, struct slice text, struct arena *a);
 
 /* True for settings that Kafka can change while a broker runs. Here only the file can change them, for the
  * next start. */
@@ -89,11 +102,16 @@ bool config_is_throttle_rate(enum config_id id);
 /* listener.name.<listener>.<setting>: a setting of one listener alone. */
 enum config_own { OWN_NONE, OWN_CONNECTIONS, OWN_RATE, OWN_THREADS, OWN_SECURITY, OWN_OTHER };
 enum config_own config_classify_override(struct slice name, struct slice *listener);
+const struct config_row *config_override_row(
+    struct slice name); /* the row of <setting>; NULL: a listener can't have it */
 /* The parsed value of a listener's security setting, as text. NULL: it is invalid, or `name` is another setting. */
 const char *config_normalize_security_override(struct slice name, struct slice value, struct arena *a);
-/* Checks the value of a listener's own setting. False: `why` has the reason. */
-bool config_check_override(enum config_own what, struct slice name, struct slice value, struct arena *a,
-                           char *why, size_t why_size);
+/* Judges a name that config_classify_override() knows. It doesn't ask whether the listener exists. */
+struct config_verdict config_judge_override(struct slice name, struct slice value, struct arena *a);
+/* `who` is the `listener` of config_classify_override(). True if this node has that listener, or connects to it on controllers. */
+bool config_uses_listener(const struct config *c, struct slice who);
+bool config_maps_listener(const struct config *c,
+                          struct slice who); /* listener.security.protocol.map has it */
 
 /* config_new() makes an empty config. When config_put() has added all texts, config_resolve() computes the
  * values. */
@@ -118,6 +136,12 @@ bool config_parse_host_port(struct slice text, struct slice *host, uint16_t *por
 /* Checks only the resource's name. Callers with an image look up topics. */
 enum err config_check_resource(enum config_resource type, struct slice resource, char *why, size_t why_size);
 
-/* Replaces ${env:NAME} and ${file:path:key}. False: `why` has the reason. */
-bool config_expand(const struct config_world *w, struct slice in, struct arena *a, struct slice *out,
-                   char *why, size_t why_size);
+/* Config providers (providers.c). `settings` has the config.providers* entries that define them. */
+/* Replaces each ${PROVIDER:KEY} and ${PROVIDER:PATH:KEY}. NULL: *why has the reason, which shows nothing that a provider has read. */
+const char *config_expand(const struct config_world *w, const struct properties *settings, const char *text,
+                          struct arena *a, const char **why);
+/* Judges a setting whose name begins with PROVIDERS_PREFIX. */
+#define PROVIDERS_PREFIX "config.providers."
+struct config_verdict config_judge_provider(const struct properties *settings, const struct property *p,
+                                            struct arena *a);
+bool config_has_reference(struct slice value); /* it has a ${PROVIDER:KEY}, whatever the provider */

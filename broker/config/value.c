@@ -8,15 +8,14 @@
 #include <stdlib.h>
 #include <strings.h>
 
-static bool is_allowed_word(const struct config_row *row, struct slice s)
+static bool is_among(const char *words, bool caseless, struct slice s)
 {
-    struct slice rest = SLICE(row->words), word;
+    struct slice rest = SLICE(words), word;
 
     while (slice_cut(&rest, ',', &word)) {
         if (slice_eq(word, s))
             return true;
-        if ((row->rules & CASELESS) && word.len == s.len &&
-            strncasecmp((const char *)word.p, (const char *)s.p, s.len) == 0)
+        if (caseless && word.len == s.len && strncasecmp((const char *)word.p, (const char *)s.p, s.len) == 0)
             return true;
     }
     return false;
@@ -127,7 +126,7 @@ static const char *element_fault(const struct config_row *row, struct slice s, i
     struct slice host;
     uint16_t port;
 
-    if (row->words && !is_allowed_word(row, s))
+    if (row->words && !is_among(row->words, row->rules & CASELESS, s))
         return row->rules & OR_EMPTY ? "it must be empty or" : "it must be one of";
     if ((row->rules & THROTTLED) && !is_pair_of_numbers(s) && !(n == 1 && slice_is(s, "*")))
         return "it must be a list of partition:broker, or * alone";
@@ -274,8 +273,8 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
     return false;
 }
 
-bool config_parse(const struct config_row *row, struct slice text, struct arena *a, struct config_value *out,
-                  char *why, size_t why_size)
+static bool parse_value(const struct config_row *row, struct slice text, struct arena *a,
+                        struct config_value *out, char *why, size_t why_size)
 {
     struct slice s = slice_trim(text);
     const char *fault = NULL;
@@ -308,23 +307,72 @@ bool config_parse(const struct config_row *row, struct slice text, struct arena 
     return !fault;
 }
 
-bool config_is_default_value(const struct config_row *row, const struct config_value *v, struct arena *a)
+/* The elements of `text` that are among the row's built-in values. *all: that is true of each. */
+static const char *builtin_part(const struct config_row *row, struct slice text, struct arena *a, bool *all)
 {
-    const char *mine = config_print(row, v, a), *preset = NULL;
-    struct slice rest = SLICE(row->builtin ? row->builtin : ""), one;
-    struct config_value std;
-    char why[128];
+    struct slice one;
+    struct bytes part;
 
-    if (row->preset && config_parse(row, SLICE(row->preset), a, &std, why, sizeof(why)))
-        preset = config_print(row, &std, a);
-    if (!mine || !preset)
-        return mine == preset;
-    if (strcmp(mine, preset) == 0)
+    *all = true;
+    bytes_init(&part, a->heap);
+    while (slice_cut(&text, ',', &one)) {
+        one = slice_trim(one);
+        if (is_among(row->builtin, row->rules & CASELESS, one))
+            bytes_printf(&part, "%s%.*s", part.len ? "," : "", (int)one.len, one.p);
+        else
+            *all = false;
+    }
+    const char *result = arena_str(a, part.len ? bytes_slice(&part) : SLICE(""));
+    bytes_drop(&part);
+    return result;
+}
+
+bool config_parse(const struct config_row *row, struct slice text, struct arena *a, struct config_value *out,
+                  char *why, size_t why_size)
+{
+    const char *part;
+    bool all;
+
+    if (!parse_value(row, text, a, out, why, why_size))
+        return false;
+    if (!row->idle || !row->builtin)
         return true;
-    while (row->builtin && slice_cut(&rest, ',', &one))
-        if (row->rules & CASELESS ? slice_is_caseless(one, mine) : slice_is(one, mine))
-            return true;
-    return false;
+    /* The code that reads an IDLE_EXCEPT setting sees only values that work. If none is left, the default counts. */
+    part = builtin_part(row, text, a, &all);
+    return parse_value(row, SLICE(*part || !row->preset ? part : row->preset), a, out, why, why_size);
+}
+
+/* True if the value is empty, built in or the default. `v` is the parsed `text`. */
+static bool asks_for_nothing_more(const struct config_row *row, struct slice text,
+                                  const struct config_value *v, struct arena *a)
+{
+    struct config_value preset;
+    char why[128];
+    bool all = false;
+
+    if (row->builtin)
+        (void)builtin_part(row, text, a, &all);
+    if (all || slice_trim(text).len == 0)
+        return true;
+    return row->preset && parse_value(row, SLICE(row->preset), a, &preset, why, sizeof(why)) &&
+           strcmp(config_print(row, v, a), config_print(row, &preset, a)) == 0;
+}
+
+struct config_verdict config_judge(const struct config_row *row, struct slice text, struct arena *a)
+{
+    struct config_value v;
+    char why[512];
+
+    if (!parse_value(row, text, a, &v, why, sizeof(why)))
+        return (struct config_verdict){SETTING_INVALID, arena_str(a, SLICE(why))};
+    if ((!row->idle && !row->refused) || asks_for_nothing_more(row, text, &v, a))
+        return (struct config_verdict){SETTING_USED, NULL};
+    if (row->idle)
+        return (struct config_verdict){SETTING_IGNORED, row->idle};
+    return (struct config_verdict){SETTING_REFUSED,
+                                   arena_printf(a, "%s. Leave the setting out%s%s", row->refused,
+                                                row->builtin ? ", or choose from " : "",
+                                                row->builtin ? row->builtin : "")};
 }
 
 /* Java prints a double with the fewest digits that read back the same, and uses 1.0E10 from ten million on. */

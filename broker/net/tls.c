@@ -1,6 +1,7 @@
 /* One TLS connection between two byte buffers, and the certificates and rules that connections share. OpenSSL reads
  * from and writes to our buffers through a BIO of our own, so it never sees a socket. */
 #include "base/check.h"
+#include "base/trace.h"
 #include "broker/config/config.h"
 #include "broker/net/tls_internal.h"
 #include <openssl/err.h>
@@ -223,7 +224,8 @@ static const SSL_CIPHER *cipher_find(SSL_CTX *ctx, struct slice name)
     return NULL;
 }
 
-static enum err ciphers_set(const struct loading *l)
+/* A suite that can't be used is left out, because that allows less and never more. */
+static enum err ciphers_set(const struct loading *l, bool server)
 {
     const char *at = nonempty_setting(l, "ssl.cipher.suites");
     struct bytes old, new;
@@ -234,16 +236,18 @@ static enum err ciphers_set(const struct loading *l)
         return E_OK;
     bytes_init(&old, io_heap(l->io));
     bytes_init(&new, io_heap(l->io));
-    while (next_word(&at, &word) && !err) {
+    while (next_word(&at, &word)) {
         const SSL_CIPHER *c = cipher_find(l->ctx, word);
         struct bytes *to = c && SSL_CIPHER_get_protocol_id(c) >> 8 == 0x13 ? &new : &old;
 
         if (c)
             bytes_printf(to, "%s%s", to->len ? ":" : "", SSL_CIPHER_get_name(c));
-        else
-            err = reject_setting(l, "ssl.cipher.suites",
-                                 "it names a cipher suite that isn't supported or isn't safe");
+        else if (server)
+            TRACE(l->io, cipher_suite_ignored, (int)word.len, (const char *)word.p);
     }
+    if (old.len + new.len == 0)
+        err = reject_setting(l, "ssl.cipher.suites",
+                             "it names no cipher suite that OpenSSL has and that is safe");
     bytes_add(&old, "", 1);
     bytes_add(&new, "", 1);
     if (!err) {
@@ -307,7 +311,7 @@ enum err tls_context_new(struct io *io, const struct security_settings *settings
     options_set(c->ctx);
     err = protocols_set(&l);
     if (!err)
-        err = ciphers_set(&l);
+        err = ciphers_set(&l, server);
     if (!err)
         err = peer_check_set(&l, server);
     if (!err)

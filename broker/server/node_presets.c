@@ -21,7 +21,7 @@ struct presets_builder {
     const struct config_world *world;
     struct arena *arena;
     const struct node_source *from;
-    struct properties file;
+    struct properties given; /* the file, and then --set */
     struct node_presets *out;
     struct entry v[MACHINES_MAX];
     int n;
@@ -51,34 +51,31 @@ static bool settings_file_read(struct presets_builder *f, const char *path)
     enum err err = config_read_file(f->io, path, &text);
     if (err)
         set_error(f, "%s can't be read: %s", path, err_text(err));
-    else if ((wrong = properties_parse(f->arena, bytes_slice(&text), &f->file)))
+    else if ((wrong = properties_parse(f->arena, bytes_slice(&text), &f->given)))
         set_error(f, "%s: %s", path, wrong);
     bytes_drop(&text);
     return !f->out->error.text;
 }
 
-static const char *given_text(const struct presets_builder *f, enum config_id id)
+static void set_arguments_read(struct presets_builder *f)
 {
-    const char *name = config_row(id)->name;
     struct property p;
 
-    for (int i = f->from->n_sets - 1; i >= 0; i--)
-        if (property_split(f->arena, f->from->sets[i], &p) && strcmp(p.name, name) == 0)
-            return p.value;
-    return properties_get(&f->file, name);
+    for (int i = 0; i < f->from->n_sets; i++)
+        if (property_split(f->arena, f->from->sets[i], &p))
+            *vector_add(f->arena, &f->given) = p;
 }
 
 /* The value of a setting in the arguments or the file, parsed as the node will parse it. NULL: neither has it, or it is invalid,
  * which config_load() reports. */
 static const char *given_value(const struct presets_builder *f, enum config_id id)
 {
-    const char *text = given_text(f, id);
-    struct slice value;
+    const char *text = properties_get(&f->given, config_row(id)->name), *fault;
     char why[512];
 
-    if (!text || !config_expand(f->world, SLICE(text), f->arena, &value, why, sizeof(why)))
-        return NULL;
-    return config_normalize(config_row(id), value, f->arena, why, sizeof(why));
+    if (text)
+        text = config_expand(f->world, &f->given, text, f->arena, &fault);
+    return text ? config_normalize(config_row(id), SLICE(text), f->arena, why, sizeof(why)) : NULL;
 }
 
 static bool is_given(const struct presets_builder *f, enum config_id id)
@@ -487,6 +484,7 @@ bool node_presets_find(struct io *io, const struct config_world *world, struct a
     *out = (struct node_presets){.kind = NODE_GIVEN};
     if (from->path && !settings_file_read(&f, from->path))
         return false;
+    set_arguments_read(&f);
     if (is_given(&f, C_cluster_nodes))
         out->kind = NODE_CLUSTER;
     else if (is_given(&f, C_cluster_join))

@@ -21,6 +21,7 @@ struct node_source {
     const char *data; /* log.dirs if neither the file nor `sets` has it; NULL: Kafka's default */
     int64_t port;     /* for clients; 0: any free one */
     bool starts;      /* the node is about to start: with secure=true, files that are missing are written */
+    bool strict;      /* an unknown name is a fault, not a warning */
 };
 struct node_presets {
     enum node_kind kind;
@@ -31,7 +32,7 @@ struct node_presets {
     struct secured secured; /* with secure=true; else empty */
     struct presets_error error;
 };
-/* `world` resolves ${env:…} and ${file:…}. false: out->error says why. */
+/* `world` serves the config providers. false: out->error says why. */
 bool node_presets_find(struct io *io, const struct config_world *world, struct arena *arena,
                        const struct node_source *from, struct node_presets *out);
 

@@ -106,7 +106,7 @@ def test_upgrade_leaves_a_node_of_a_cluster_running_and_says_how_to_restart_it(m
 
 
 def test_invalid_setting_stops_the_service_without_a_restart(installed):
-    installed.add_settings("num.io.threads=many")
+    installed.add_settings("num.partitions=many")
     installed.sh("systemctl start weir", code=1)
     assert (installed.service("ExecMainStatus"), installed.service("ActiveState")) == ("78", "failed")
 

@@ -325,24 +325,16 @@ def check_ignored(root, files):
                 yield from [s for s in done.stderr.splitlines() if "error:" in s] or [done.stderr]
 
 
-# Settings that work though no code reads them by their number: why.
-UNREAD = {
-    "config.providers": "env and file are built in, and nothing else can be named",
-    "remote.log.copy.disable": "nothing is tiered", "remote.log.delete.on.disable": "nothing is tiered",
-    "local.retention.ms": "nothing is tiered", "local.retention.bytes": "nothing is tiered",
-}
-
-
 def check_settings(root, files):
     """A row of config.def that says WORKS is read: by its number, or as the topic's setting that it stands in for."""
     table = read(root, "broker/config/config.def")
     code = "".join(read(root, p) for p in files if re.match(r"(broker|log|metadata|quorum|tools)/.*\.[ch]$", p))
     code = re.sub(r"\bTOPIC_INT\((\w+)\)", r"T_\1", code)
-    used = set(re.findall(r"\b[CT]_[a-z0-9_]+", code))
+    used = set(re.findall(r"\b[CTG]_[a-z0-9_]+", code))
     used |= {by for of, by in re.findall(r"^SYNONYM\((\w+), (\w+),", table, re.M) if of in used}
-    for kind, name, text, rest in re.findall(r'^(BROKER|TOPIC)\((\w+), "([^"]+)"(.*?)(?=^[A-Z]+\(|^/\*|\Z)', table, re.M | re.S):
-        read_here = f"{'C' if kind == 'BROKER' else 'T'}_{name}" in used or f'"{text}"' in code
-        if "WORKS" in rest and not read_here and text not in UNREAD:
+    for kind, name, text, rest in re.findall(r'^(BROKER|TOPIC|GROUP)\((\w+), "([^"]+)"(.*?)(?=^[A-Z]+\(|^/\*|\Z)', table, re.M | re.S):
+        read_here = f"{'C' if kind == 'BROKER' else kind[0]}_{name}" in used or f'"{text}"' in code
+        if "WORKS" in rest and not read_here:
             yield f"{text} is said to work, and no code reads it"
 
 

@@ -11,7 +11,7 @@ LONG = "int f(void)\n{\n" + "    g();\n" * 70 + "}\n"
 CASES = [
     (rules.check_settings, {"broker/config/config.def": 'BROKER(a, "a", INT, "1", LOW, READ_ONLY, ANY, WORKS, "A.")\n'
                                                  'BROKER(b, "b", INT, "1", LOW, READ_ONLY, ANY, WORKS, "B.")\n'
-                                                 'BROKER(c, "c", INT, "1", LOW, READ_ONLY, ANY, LATER("x"), NULL)\n'
+                                                 'BROKER(c, "c", INT, "1", LOW, READ_ONLY, ANY, IDLE("x"), NULL)\n'
                                                  'BROKER(d, "d", INT, "1", LOW, READ_ONLY, ANY, WORKS, "D.")\n'
                                                  'TOPIC(d, "d", INT, "1", LOW, DYNAMIC, ANY, WORKS, "D.")\n'
                                                  'SYNONYM(T_d, C_d, 1)\n',

@@ -65,7 +65,7 @@ void cmd_settings(struct tool *t)
         row_str(r, "type", TYPES[setting->type]);
         row_str(r, "values", valid_values(setting, &t->arena));
         row_str(r, "update", UPDATE_MODES[update_mode((enum config_id)i)]);
-        row_bool(r, "used", !setting->idle && (!setting->later || setting->builtin));
+        row_bool(r, "used", setting->builtin || (!setting->idle && !setting->refused));
         row_str(r, "what", config_doc(setting, &t->arena));
         row_end(r);
     }

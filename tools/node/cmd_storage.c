@@ -31,8 +31,11 @@ struct config *storage_load_node_config(struct tool *t, const struct node_source
 {
     struct config_world world = {
         .env = getenv_for_config, .read = read_file_for_config, .warn = print_config_warning, .arg = t};
-    struct config_load from = {
-        .world = &world, .path = node->path, .sets = node->sets, .n_sets = node->n_sets};
+    struct config_load from = {.world = &world,
+                               .path = node->path,
+                               .sets = node->sets,
+                               .n_sets = node->n_sets,
+                               .strict = node->strict};
     struct config *c = NULL;
     struct bytes why;
 

@@ -373,6 +373,26 @@ static void respond_with_results(struct altering *x)
     request_respond(x->r);
 }
 
+/* Warns of the first change that was made but has no effect. One line is enough for a request, which may have thousands. */
+static void warn_of_ignored_change(const struct altering *x)
+{
+    if (x->validate_only || request_is_embedded(x->r))
+        return;
+    for (const struct alter *a = x->v; a < x->v + x->n; a++)
+        for (int i = 0; i < a->n && a->forwarded >= 0 && !a->err && !a->code; i++) {
+            const struct change *c = &a->changes[i];
+            const char *why =
+                c->op == DELETE_ || c->op == SUBTRACT_ || !c->value.p
+                    ? NULL
+                    : config_why_ignored((enum config_resource)a->type, c->name, c->value, &x->r->arena);
+
+            if (why) {
+                TRACE(x->r->net->node->io, setting_ignored, (int)c->name.len, (const char *)c->name.p, why);
+                return;
+            }
+        }
+}
+
 /* The controller's results are in the order of the forwarded request. */
 static void on_controller_response(struct control_call *call)
 {
@@ -399,6 +419,7 @@ static void on_controller_response(struct control_call *call)
             COPY_RESULT(AlterConfigs);
     }
 #undef COPY_RESULT
+    warn_of_ignored_change(x);
     respond_with_results(x);
 }
 

@@ -120,14 +120,13 @@ TEST(config, bad_values_are_reported_with_their_line)
     struct small_world w;
 
     small_world_init(&w);
-    CHECK(!small_load(&w, "# one\nnum.io.threads=many\nlog.dirs=/a\nlog.cleanup.policy=compact,melt\n"));
-    CHECK(text_contains(&w.why, "server.properties:2: num.io.threads=many: it must be a whole number"));
+    CHECK(!small_load(&w, "# one\nnum.partitions=many\nlog.dirs=/a\nlog.cleanup.policy=compact,melt\n"));
+    CHECK(text_contains(&w.why, "server.properties:2: num.partitions=many: it must be a whole number"));
     CHECK(text_contains(&w.why, "server.properties:4: log.cleanup.policy=compact,melt: it must be one of"));
     CHECK(!small_load(&w, "num.partitions=0\n"));
     CHECK(text_contains(&w.why, "it must be at least 1"));
-    CHECK(!small_load(&w, "num.io.threads=1001\nnum.network.threads=100000\n"));
-    CHECK(text_contains(&w.why, "num.io.threads=1001: it must be between 1 and 1000") &&
-          text_contains(&w.why, "num.network.threads=100000: it must be between 1 and 1000"));
+    CHECK(!small_load(&w, "num.serving.threads=1001\n"));
+    CHECK(text_contains(&w.why, "num.serving.threads=1001: it must be between 0 and 1000"));
     heap_drop(w.heap);
 }
 
@@ -151,8 +150,7 @@ TEST(config, settings_without_effect_warn)
 
     small_world_init(&w);
     CHECK(small_load(&w, "queued.max.requests=500\nbackground.threads=20\n"));
-    CHECK(text_contains(&w.warned,
-                        "server.properties:2: background.threads=20 has no effect: disk threads do"));
+    CHECK(text_contains(&w.warned, "server.properties:2: background.threads has no effect: disk threads do"));
     CHECK(!text_contains(&w.warned, "queued.max.requests"));
     heap_drop(w.heap);
 }
@@ -176,11 +174,7 @@ TEST(config, listeners_have_limits_of_their_own)
     CHECK_EQ(config_listeners(with, &n)[0].connections_max, 4);
     config_drop(with);
     CHECK(!small_load(&w, "listener.name.plaintext.max.connections=-1\n"));
-    CHECK(text_contains(&w.why, "it must be a number from 0"));
-    CHECK(!small_load(&w, "listener.name.other.max.connections=1\n"));
-    CHECK(text_contains(&w.why, "listener.name.other.max.connections: there is no such listener"));
-    CHECK(!small_load(&w, "listener.name.plaintext.num.network.threads=1\n"));
-    CHECK(text_contains(&w.why, "the same threads serve every listener"));
+    CHECK(text_contains(&w.why, "it must be at least 0"));
     heap_drop(w.heap);
 }
 
@@ -282,43 +276,88 @@ TEST(config, node_and_broker_id_are_one)
     heap_drop(w.heap);
 }
 
-/* The node refuses to start if a setting requests a feature that weir lacks, such as a custom Java class. Such a setting is accepted if it
- * has its default value or names one of Kafka's built-in classes that weir replaces. */
-TEST(config, settings_for_unsupported_features_stop_the_start)
+#define SECURITY "org.apache.kafka.common.security."
+
+enum fate { STARTS, WARNS, STOPS };
+
+static const struct {
+    const char *file;
+    enum fate fate;
+    const char *reason;
+} fates[] = {
+    {"authorizer.class.name=com.example.Authorizer", STOPS, "clients could do what it forbids"},
+    {"create.topic.policy.class.name=com.example.Policy", STOPS, "Leave the setting out"},
+    {"principal.builder.class=com.example.Builder", STOPS, "names and rights of others"},
+    {"remote.log.storage.system.enable=true", STOPS, "would be lost"},
+    {"ssl.engine.factory.class=x", STOPS, "could accept connections"},
+    {"ssl.trustmanager.algorithm=Spiffe", STOPS, "could accept some"},
+    {"ssl.enabled.protocols=TLSv13", STOPS, "it must be one of"},
+    {"listener.name.plaintext.principal.builder.class=x", STOPS, "names and rights of others"},
+    {"listener.name.plaintext.plain.sasl.server.callback.handler.class=x", STOPS, "could log in"},
+    {"listener.name.plaintext.ssl.client.auht=required", STOPS, "did you mean ssl.client.auth?"},
+    {"listener.name.plaintxt.ssl.client.auth=required", STOPS, "there is no such listener"},
+    {"metric.reporters=com.example.Reporter", WARNS, "metrics.listener serves the metrics"},
+    {"group.share.max.size=5", WARNS, "weir has no share groups"},
+    {"log.local.retention.ms=1000", WARNS, "weir has no tiered storage"},
+    {"delegation.token.secret.key=x", WARNS, "weir has no delegation tokens"},
+    {"sasl.login.connect.timeout.ms=5", WARNS, "fetches no tokens"},
+    {"num.io.threads=many\nnum.io.threads=2000", WARNS, "num.serving.threads"},
+    {"replica.selector.class=com.example.Selector", WARNS, "consumers read from the leader"},
+    {"ssl.enabled.protocols=TLSv1.2,TLSv1.1,TLSv1", WARNS,
+     "values other than TLSv1.2,TLSv1.3 have no effect"},
+    {"listener.name.plaintext.num.network.threads=1", WARNS, "num.serving.threads"},
+    {"listener.name.plaintext.sasl.login.callback.handler.class=x", WARNS, "can't run Java classes"},
+    {"listener.name.plaintext.num.partitions=1", WARNS, "can be set for a single listener"},
+    {"listener.name.other.max.connections=1", WARNS, "there is no such listener"},
+    {"listener.name.sasl_ssl.ssl.client.auth=required", WARNS, "this node doesn't have that listener"},
+    {"group.share.max.size=200\nmetric.reporters=\ncreate.topic.policy.class.name=", STARTS, NULL},
+    {"principal.builder.class=" SECURITY "authenticator.DefaultKafkaPrincipalBuilder", STARTS, NULL},
+    {"listener.name.plaintext.oauthbearer.sasl.server.callback.handler.class=" SECURITY
+     "oauthbearer.OAuthBearerValidatorCallbackHandler",
+     STARTS, NULL},
+};
+
+/* A setting stops the start only if ignoring it could lose data or weaken security. Any other that weir doesn't use gets one warning. */
+TEST_EACH(config, a_setting_stops_the_start_only_if_ignoring_it_is_dangerous, fates)
 {
-    static const char *const bad[] = {
-        "authorizer.class.name=com.example.Authorizer",
-        "group.share.max.size=5",
-        "remote.log.storage.system.enable=true",
-        "ssl.engine.factory.class=x",
-        "metric.reporters=com.example.Reporter",
-        "listener.name.plaintext.ssl.nope=x",
-        "config.providers.x.class=org.apache.kafka.common.config.provider.DirectoryConfigProvider",
-    };
     struct small_world w;
+    int warnings = 0;
 
     small_world_init(&w);
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-        if (small_load(&w, bad[i]))
-            test_fail(__FILE__, __LINE__, "loaded: %s", bad[i]);
-    CHECK(small_load(
-        &w, "group.share.max.size=200\n"
-            "metric.reporters=org.apache.kafka.common.metrics.JmxReporter\n"
-            "principal.builder.class=org.apache.kafka.common.security.authenticator."
-            "DefaultKafkaPrincipalBuilder\nsocket.receive.buffer.bytes=-1\n"
-            "config.providers=env\n"
-            "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider\n"));
+    CHECK_EQ(small_load(&w, row->file) == NULL, row->fate == STOPS);
+    for (size_t i = 0; i < w.warned.len; i++)
+        warnings += w.warned.p[i] == '\n';
+    CHECK_EQ(warnings, row->fate == WARNS);
+    CHECK(!row->reason || text_contains(row->fate == STOPS ? &w.why : &w.warned, row->reason));
     heap_drop(w.heap);
 }
 
-/* An error message about a setting never shows a password. */
+/* The part of a value that has no effect never reaches the code that reads the setting. If nothing is left, the default counts. */
+TEST(config, the_ignored_part_of_a_value_is_left_out)
+{
+    struct small_world w;
+    const struct config *c =
+        small_config(&w, "ssl.enabled.protocols=TLSv1, TLSv1.2\nreplica.selector.class=x\n"
+                         "listener.name.plaintext.ssl.enabled.protocols=TLSv1.1\n"
+                         "group.consumer.assignors=com.example.Assignor,range\n");
+
+    CHECK_STR(config_listener_value(c, "CONTROLLER", "ssl.enabled.protocols"), "TLSv1.2");
+    CHECK_STR(config_listener_value(c, "PLAINTEXT", "ssl.enabled.protocols"), "TLSv1.2,TLSv1.3");
+    CHECK_STR(config_str(c, C_replica_selector_class), "");
+    CHECK_STR(config_list(c, C_group_consumer_assignors).v[0], "range");
+    heap_drop(w.heap);
+}
+
+/* An error or a warning never shows a password, nor a stray line of a key. */
 TEST(config, errors_hide_passwords)
 {
     struct small_world w;
 
     small_world_init(&w);
-    CHECK(!small_load(&w, "sasl.oauthbearer.client.credentials.client.secret=geheim\n"));
+    CHECK(!small_load(&w, "sasl.jaas.config=geheim ${env:NOPE}\ndelegation.token.secret.key=geheim\n"
+                          "ssl.keystore.key=-----BEGIN\nMIIEvgeheim+IBADAN\n"));
     CHECK(text_contains(&w.why, "[hidden]") && !text_contains(&w.why, "geheim"));
+    CHECK(text_contains(&w.warned, "server.properties:4: ") && !text_contains(&w.warned, "geheim"));
     heap_drop(w.heap);
 }
 
@@ -349,29 +388,6 @@ TEST(config, a_byte_order_mark_is_skipped)
     struct small_world w;
 
     CHECK_EQ(config_int(small_config(&w, "\xef\xbb\xbfnum.partitions=9\n"), C_num_partitions), 9);
-    heap_drop(w.heap);
-}
-
-/* ${env:NAME} and ${file:path:key} in a value are replaced from the environment and from other files. */
-TEST(config, values_from_environment_and_files)
-{
-    struct small_world w;
-    struct config *c;
-
-    small_world_init(&w);
-    w.env[0][0] = "RACK";
-    w.env[0][1] = "r1";
-    w.files[1][0] = "/run/secret";
-    w.files[1][1] = "x=1\nparts = 12\n";
-    c = small_load(&w, "broker.rack=a-${env:RACK}-$b\nnum.partitions=${file:/run/secret:parts}\n");
-    CHECK(c);
-    CHECK_STR(config_str(c, C_broker_rack), "a-r1-$b");
-    CHECK_EQ(config_int(c, C_num_partitions), 12);
-    CHECK(!small_load(&w, "broker.rack=${env:NOPE}\n"));
-    CHECK(text_contains(&w.why, "the environment has no NOPE"));
-    CHECK(!small_load(&w, "broker.rack=${file:/run/secret:y}\n"));
-    CHECK(text_contains(&w.why, "/run/secret has no key y"));
-    CHECK(!small_load(&w, "broker.rack=${file:/none:y}\n"));
     heap_drop(w.heap);
 }
 

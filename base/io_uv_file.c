@@ -553,6 +553,12 @@ enum err path_space(struct io *io, const char *path, int64_t *bytes_free, int64_
     return E_OK;
 }
 
+enum err path_check_writable(struct io *io, const char *path)
+{
+    assert_may_block();
+    return err_of_syscall(access(path, R_OK | W_OK));
+}
+
 /* Takes an open file description lock. It also excludes our own process and Java's locks, and is released when the file is closed. */
 enum err path_lock(struct io *io, const char *path, struct file **out)
 {

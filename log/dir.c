@@ -114,6 +114,100 @@ enum err log_dir_lock(struct io *io, const char *dir, struct file **out)
     return err;
 }
 
+/* ---- checks of permissions ---- */
+
+/* The dot makes it fail for a file, and for a directory that can't be entered. */
+static enum err check_dir_writable(struct io *io, const char *dir)
+{
+    char *inside = path_join(io_heap(io), dir, ".");
+    enum err err = path_check_writable(io, inside);
+
+    heap_free(io_heap(io), inside);
+    return err;
+}
+
+enum err log_dir_check_make(struct io *io, const char *dir, struct arena *a, const char **obstacle)
+{
+    char *path = arena_str(a, SLICE(dir)), *slash;
+    enum err err;
+
+    *obstacle = path;
+    while ((err = check_dir_writable(io, path)) == E_NOENT) {
+        if (path_check_writable(io, path) != E_NOENT)
+            return E_EXISTS;
+        slash = strrchr(path, '/');
+        if (!slash || slash == path) {
+            *obstacle = slash ? "/" : ".";
+            return check_dir_writable(io, *obstacle);
+        }
+        *slash = 0;
+    }
+    return err;
+}
+
+struct write_check {
+    struct io *io;
+    struct arena *arena;
+    const char *dir; /* the one that is being listed */
+    const char *obstacle;
+    enum err err;
+};
+
+/* Records the first obstacle. What is gone doesn't count, because a running node deletes files. */
+static void note_obstacle(struct write_check *c, const char *path, enum err err)
+{
+    if (c->err || !err || err == E_NOENT)
+        return;
+    c->err = err;
+    c->obstacle = arena_str(c->arena, SLICE(path));
+}
+
+static void check_file_writable(struct write_check *c, const char *name)
+{
+    char *path = path_join(io_heap(c->io), c->dir, name);
+
+    note_obstacle(c, path, path_check_writable(c->io, path));
+    heap_free(io_heap(c->io), path);
+}
+
+/* Other files may be read-only: Kafka leaves its snapshots so. */
+static void check_if_segment(void *arg, const char *name, bool is_dir)
+{
+    const char *ending = strrchr(name, '.');
+
+    if (ending && strcmp(ending, ".log") == 0)
+        check_file_writable(arg, name);
+}
+
+static void check_partition(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,
+                            int32_t index)
+{
+    struct write_check *c = arg;
+    const char *dir = c->dir;
+    char *path;
+
+    if (kind != LOG_DIR_LIVE || c->err)
+        return;
+    c->dir = path = path_join(io_heap(c->io), dir, name);
+    note_obstacle(c, path, check_dir_writable(c->io, path));
+    note_obstacle(c, path, dir_list(c->io, path, check_if_segment, c));
+    c->dir = dir;
+    heap_free(io_heap(c->io), path);
+}
+
+enum err log_dir_check_writable(struct io *io, const char *dir, struct arena *a, const char **obstacle)
+{
+    struct write_check c = {
+        .io = io, .arena = a, .dir = dir, .obstacle = dir, .err = check_dir_writable(io, dir)};
+
+    if (!c.err) {
+        check_file_writable(&c, LOCK_FILE);
+        note_obstacle(&c, dir, log_dir_list(io, dir, check_partition, &c));
+    }
+    *obstacle = c.obstacle;
+    return c.err;
+}
+
 /* ---- clean-shutdown marker and boot id ---- */
 
 static void format_boot_id(struct io *io, char out[33])

@@ -52,6 +52,12 @@ enum err log_dir_make(struct io *io, const char *dir);
 
 enum err log_dir_lock(struct io *io, const char *dir, struct file **out); /* E_BUSY: another process has it */
 
+/* These two change nothing. After an error, *obstacle is the path that this process can't write to, from the arena. */
+/* Whether log_dir_make() would succeed, and the directory could be written. E_EXISTS: the obstacle isn't a directory. */
+enum err log_dir_check_make(struct io *io, const char *dir, struct arena *a, const char **obstacle);
+/* Whether the directory, its lock, its partitions and their segments can be written. */
+enum err log_dir_check_writable(struct io *io, const char *dir, struct arena *a, const char **obstacle);
+
 /* How the last process left this directory. Read once at the start, before anything is written. */
 struct log_dir_last_run {
     bool clean;     /* it shut down cleanly, so no recovery is needed */

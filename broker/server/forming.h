@@ -20,6 +20,16 @@
 #pragma once
 #include "broker/config/config.h"
 
+/* How a node whose directories are all empty gets its cluster id. */
+enum forming_way {
+    FORMING_ALONE,     /* it begins a cluster without asking anybody */
+    FORMING_BY_ASKING, /* forming_start() */
+    FORMING_BY_OPERATOR /* it could ask only itself, but other machines may have a cluster with it: `weir format` must decide */
+};
+/* A pure function. A node begins alone if it is the only voter, or if its only bootstrap server is itself, on loopback.
+ * single: the settings are the presets of a single node, whose controller may listen on any port. */
+enum forming_way forming_choose_way(const struct config *c, bool single);
+
 enum machine_state {
     MACHINE_SILENT,       /* no response yet */
     MACHINE_INCOMPATIBLE, /* it can't be part of this cluster: see `problem` */

@@ -1,4 +1,6 @@
 #include "base/check.h"
+#include "base/ip.h"
+#include "broker/config/rows.h"
 #include "broker/server/forming.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -78,4 +80,50 @@ void forming_decide(const struct machine *v, int n, int self, struct forming_dec
         out->action = FORMING_BEGIN;
     else
         set_decision(out, FORMING_WAIT, "waits for %s to begin the cluster", v[0].name);
+}
+
+/* ---- whether to ask at all ---- */
+
+/* No name is resolved: many machines resolve their own name to a loopback address, although others reach them by that name. */
+static bool loopback_address(struct slice host, uint8_t ip[IP_BYTES])
+{
+    return ip_parse(slice_is_caseless(host, "localhost") ? SLICE("127.0.0.1") : host, ip) &&
+           ip_is_loopback(ip);
+}
+
+static bool listens_on(const struct config_listener *l, const uint8_t loopback[IP_BYTES])
+{
+    uint8_t ip[IP_BYTES];
+
+    if (!*l->host || strcmp(l->host, "0.0.0.0") == 0 || strcmp(l->host, "::") == 0)
+        return true;
+    return loopback_address(SLICE(l->host), ip) && memcmp(ip, loopback, IP_BYTES) == 0;
+}
+
+enum forming_way forming_choose_way(const struct config *c, bool single)
+{
+    const struct config_list servers = config_list(c, C_controller_quorum_bootstrap_servers);
+    int n, n_voters;
+    const struct config_listener *l = config_listeners(c, &n);
+    struct slice host;
+    uint8_t ip[IP_BYTES];
+    uint16_t port;
+
+    (void)config_voters(c, &n_voters);
+    if (!config_is_controller(c) || n_voters > 1)
+        return FORMING_BY_ASKING;
+    if (n_voters == 1) /* a controller is always among the voters */
+        return FORMING_ALONE;
+    if (servers.n != 1 || !config_parse_host_port(SLICE(servers.v[0]), &host, &port))
+        return FORMING_BY_ASKING;
+    for (int i = 0; i < n; i++) {
+        if (!l[i].controller)
+            continue;
+        if (loopback_address(host, ip) && (single || (port == l[i].port && listens_on(&l[i], ip))))
+            return FORMING_ALONE;
+        if ((port == l[i].port && slice_is_caseless(host, l[i].host)) ||
+            (port == l[i].advertised_port && slice_is_caseless(host, l[i].advertised_host)))
+            return FORMING_BY_OPERATOR;
+    }
+    return FORMING_BY_ASKING;
 }

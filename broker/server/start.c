@@ -9,6 +9,7 @@
 #include "base/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/node/lost_brokers.h"
+#include "broker/peer/client_security.h"
 #include "broker/peer/dial.h"
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
@@ -150,7 +151,12 @@ static enum err listeners_resolve(struct server *s)
     int n;
     const struct config_listener *v = config_listeners(s->node.config, &n);
 
-    for (int i = 0; i < n && s->n_listeners < LISTENERS_MAX; i++) {
+    if (n > LISTENERS_MAX) {
+        snprintf(s->log_dirs.why, sizeof(s->log_dirs.why), "listeners: a node can have at most %d",
+                 LISTENERS_MAX);
+        return E_INVALID_CONFIG;
+    }
+    for (int i = 0; i < n; i++) {
         enum err err = listener_prepare(s->node.io, s->node.config, &v[i], s->log_dirs.why,
                                         sizeof(s->log_dirs.why), &s->listeners[s->n_listeners]);
 
@@ -237,17 +243,30 @@ static void on_restart(void *arg, const char *why)
 
 /* ---- the stages ---- */
 
-static enum err directories_read(struct server *s)
+static enum err initial_state_load(struct server *s)
 {
     struct log_dirs *dirs = &s->log_dirs;
-    enum err err = log_dirs_open(dirs, s->node.io, s->node.config);
 
-    return err ? err
-               : initial_state_read(s->node.io, dirs->metadata.path, &s->arena, &s->initial, dirs->why,
-                                    sizeof(dirs->why));
+    return initial_state_read(s->node.io, dirs->metadata.path, &s->arena, &s->initial, dirs->why,
+                              sizeof(dirs->why));
 }
 
-/* Returns true if the start may go on. */
+static enum err directories_read(struct server *s)
+{
+    enum err err = log_dirs_open(&s->log_dirs, s->node.io, s->node.config);
+
+    return err ? err : initial_state_load(s);
+}
+
+/* Reads the certificates, passwords and keytabs of the listeners and of this node's connections to others. */
+static enum err credentials_read(struct server *s)
+{
+    enum err err = listeners_resolve(s);
+
+    return err ? err : dial_load_credentials(&s->node, s->log_dirs.why, sizeof(s->log_dirs.why));
+}
+
+/* Returns true if the start may go on. Whatever can stop it here, server_check() must find as well. */
 static bool prepare_start(struct server *s)
 {
     enum err err = check_file_limit(s) ? E_OK : E_FILES;
@@ -257,12 +276,35 @@ static bool prepare_start(struct server *s)
         return false;
     }
     if (!err)
-        err = listeners_resolve(s);
-    if (!err)
-        err = dial_load_credentials(&s->node, s->log_dirs.why, sizeof(s->log_dirs.why));
+        err = credentials_read(s);
     if (err)
         server_fail(s, err, s->log_dirs.why, NULL);
     return !err;
+}
+
+const char *server_check(struct io *io, const struct config *config, bool formats, struct arena *a)
+{
+    struct server *s = heap_alloc(io_heap(io), sizeof(*s));
+    const char *why;
+    enum err err;
+
+    s->node.io = io;
+    s->node.heap = io_heap(io);
+    s->node.config = config;
+    arena_init(&s->arena, s->node.heap, SIZE_MAX);
+    err = check_file_limit(s) ? log_dirs_check(&s->log_dirs, io, config, formats) : E_FILES;
+    if (!err && s->log_dirs.metadata.path)
+        err = initial_state_load(s);
+    if (!err)
+        err = credentials_read(s);
+    why = err ? arena_str(a, SLICE(s->log_dirs.why)) : NULL;
+    for (int i = 0; i < s->n_listeners; i++)
+        listener_security_unref(s->listeners[i].security);
+    client_security_unref(s->node.to_brokers);
+    client_security_unref(s->node.to_controllers);
+    arena_drop(&s->arena);
+    heap_free(io_heap(io), s);
+    return why;
 }
 
 static void read_directories_and_certificates(struct server *s, struct msg *call)

@@ -13,10 +13,9 @@ static enum err refuse(struct log_dirs *all, enum err err, const char *path, con
     return err;
 }
 
-static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
+/* err: the result of locking the directory, or of checking that it could be locked. */
+static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err err)
 {
-    enum err err = log_dir_lock(all->io, d->path, &d->lock);
-
     if (err == E_BUSY)
         return refuse(all, err, d->path, "another process uses this directory");
     if (err == E_NOENT)
@@ -29,6 +28,11 @@ static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
     if (err == E_MALFORMED)
         return refuse(all, err, d->path, "meta.properties is damaged: a line is missing or wrong");
     return err ? err : log_dir_last_run_read(all->io, d->path, &d->past);
+}
+
+static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
+{
+    return read_dir(all, d, log_dir_lock(all->io, d->path, &d->lock));
 }
 
 static enum err check_dir_identity(struct log_dirs *all, const struct locked_dir *d, int32_t node_id)
@@ -97,6 +101,57 @@ enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config 
             err = check_dir_identity(all, &all->dirs[i], (int32_t)config_int(config, C_node_id));
     if (err)
         log_dirs_drop(all);
+    return err;
+}
+
+static enum err refuse_unwritable(struct log_dirs *all, enum err err, const char *path, const char *obstacle)
+{
+    snprintf(all->why, sizeof(all->why), "%s: this user can't write to %s: %s", path,
+             strcmp(path, obstacle) == 0 ? "it" : obstacle,
+             err == E_EXISTS ? "it isn't a directory" : err_text(err));
+    return err;
+}
+
+/* The first directory that is formatted stands in for the metadata directory, because formatting would take its cluster id. */
+static enum err check_dir(struct log_dirs *all, const char *path, int32_t node_id, bool formats,
+                          struct arena *a)
+{
+    struct locked_dir d = {.path = path};
+    const bool is_new = formats && log_meta_read(all->io, path, &d.meta) == E_NOENT;
+    const char *obstacle;
+    enum err err = is_new ? log_dir_check_make(all->io, path, a, &obstacle)
+                          : log_dir_check_writable(all->io, path, a, &obstacle);
+
+    if (err && (is_new || err != E_NOENT))
+        return refuse_unwritable(all, err, path, obstacle);
+    if (is_new)
+        return E_OK;
+    err = read_dir(all, &d, err);
+    if (err)
+        return all->why[0] ? err
+                           : refuse(all, err, path, arena_printf(a, "can't be read: %s", err_text(err)));
+    if (!all->metadata.path)
+        all->metadata = d;
+    return check_dir_identity(all, &d, node_id);
+}
+
+enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config *config, bool formats)
+{
+    const struct config_list dirs = config_log_dirs(config);
+    const int32_t node_id = (int32_t)config_int(config, C_node_id);
+    const char *metadata = config_metadata_dir(config);
+    struct arena a;
+    enum err err;
+
+    *all = (struct log_dirs){.io = io, .heap = io_heap(io)};
+    arena_init(&a, all->heap, SIZE_MAX);
+    err = check_dir(all, metadata, node_id, formats, &a);
+    for (int i = 0; i < dirs.n && !err; i++)
+        if (strcmp(dirs.v[i], metadata) != 0)
+            err = check_dir(all, dirs.v[i], node_id, formats, &a);
+    if (all->metadata.path != metadata)
+        all->metadata.path = NULL;
+    arena_drop(&a);
     return err;
 }
 

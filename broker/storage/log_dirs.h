@@ -30,6 +30,9 @@ struct log_dirs {
 /* Locks all directories, reads their meta.properties, and how the last process left them. Writes nothing. After an error,
  * `why` has the reason, and no directory is locked. */
 enum err log_dirs_open(struct log_dirs *all, struct io *io, const struct config *config);
+/* Finds what would stop log_dirs_open() or take a directory offline, but locks and writes nothing. formats: a directory may be new,
+ * if it can be created. It sets only `why`, and `metadata` if that directory is formatted. There is nothing to drop. */
+enum err log_dirs_check(struct log_dirs *all, struct io *io, const struct config *config, bool formats);
 /* Reserves space for metadata in each directory, or releases it if the disk is full (log/reserve.h). */
 void log_dirs_update_reserves(struct log_dirs *all);
 void log_dirs_update_reserve(const struct log_dirs *all, const char *path); /* each checkpoint, in the pool */

@@ -1,9 +1,9 @@
 /* `weir server`: runs a node. Its settings come from a file, or follow from --cluster or --join. Without any of these, it is a
  * single node on 127.0.0.1. Empty log directories are formatted first, but with a file only if --format is given. */
-#include "broker/controller/initial_state.h"
+#include "broker/controller/initial_features.h"
 #include "broker/server/forming.h"
 #include "broker/server/server.h"
-#include "broker/storage/log_dirs.h"
+#include "log/dir.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"
 #include "tools/node/storage.h"
@@ -18,7 +18,7 @@ const struct flag flags_server[] = {
     {"node-id", 0, FLAG_NUMBER, "N", NULL, NULL, "the id of this node; with --cluster only needed if the machine isn't found in the list by its name or addresses"},
     {"secure", 0, FLAG_BOOL, NULL, NULL, NULL, "let in only clients that log in over TLS; the first start makes the certificates and the user admin"},
     {"format", 0, FLAG_BOOL, NULL, NULL, NULL, "with --config: first format log directories that are new; the cluster id comes from the other controllers"},
-    {"check", 0, FLAG_BOOL, NULL, NULL, NULL, "check the settings and the log directories, and start nothing"},
+    {"check", 0, FLAG_BOOL, NULL, NULL, NULL, "check the settings, keys and log directories, but start and change nothing; run it as the node's user"},
     {"data", 0, FLAG_TEXT, "DIR", "./data", NULL, "without --config: the directory for all data"},
     {"port", 0, FLAG_NUMBER, "N", "9092", NULL, "without --config: the port for clients; 0: any free port"},
     {"ready-line", 0, FLAG_TEXT, "TEXT", NULL, NULL, "print this line when the node serves clients, for programs that wait for it"},
@@ -116,25 +116,9 @@ static void on_restart_requested(void *arg)
     config_drop(s->config);
 }
 
-/* True if the settings name no other controller from which this node could learn a cluster id. */
-static bool is_standalone(struct tool *t, const struct config *c, enum node_kind kind)
+static enum forming_way forming_way_of(const struct server *s)
 {
-    struct config_list others = config_list(c, C_controller_quorum_bootstrap_servers);
-    int n, n_voters;
-    const struct config_listener *l = config_listeners(c, &n);
-    const struct config_voter *voter = config_voters(c, &n_voters);
-
-    if (kind == NODE_ALONE)
-        return true;
-    if (!config_is_controller(c) || others.n > 1 || n_voters > 1)
-        return false;
-    if (n_voters && voter->id != config_int(c, C_node_id))
-        return false;
-    for (int i = 0; i < n && others.n; i++)
-        if (l[i].controller &&
-            strcmp(others.v[0], arena_printf(&t->arena, "%s:%u", l[i].host, l[i].port)) == 0)
-            return true;
-    return others.n == 0;
+    return forming_choose_way(s->config, s->presets.kind == NODE_ALONE);
 }
 
 /* With --secure, creates the first user, admin, who can then add other users. */
@@ -158,8 +142,7 @@ static bool format_log_dirs(struct server *s, const char *cluster_id)
 
     if (s->presets.kind == NODE_CLUSTER)
         plan.features.kraft = KRAFT_VERSION; /* so that voters can be replaced and added */
-    if (is_standalone(s->tool, s->config, s->presets.kind) && config_is_controller(s->config) &&
-        config_list(s->config, C_controller_quorum_voters).n == 0)
+    if (forming_way_of(s) == FORMING_ALONE && config_list(s->config, C_controller_quorum_voters).n == 0)
         storage_make_standalone_voter(s->tool, s->config, &plan.first);
     return admin_make(s, &plan.users) && storage_format(s->tool, s->config, &plan);
 }
@@ -200,11 +183,27 @@ static bool has_cluster(struct tool *t, const struct config *c)
     return false;
 }
 
+/* Fails if the node would wait for itself forever. */
+static bool check_can_form(struct server *s)
+{
+    if (forming_way_of(s) != FORMING_BY_OPERATOR || has_cluster(s->tool, s->config))
+        return true;
+    tool_fail(s->tool,
+              "this node has no data, and controller.quorum.bootstrap.servers names only itself (%s). To "
+              "begin a new "
+              "cluster, run `weir format --standalone` once with the same settings. If the cluster exists, "
+              "name one of "
+              "its other controllers there",
+              config_list(s->config, C_controller_quorum_bootstrap_servers).v[0]);
+    s->tool->exit = EXIT_CONFIG;
+    return false;
+}
+
 static void format_and_start(struct server *s)
 {
     const struct forming_options forming = {.config = s->config, .done = on_cluster_formed, .arg = s};
 
-    if (is_standalone(s->tool, s->config, s->presets.kind) || has_cluster(s->tool, s->config)) {
+    if (forming_way_of(s) == FORMING_ALONE || has_cluster(s->tool, s->config)) {
         on_cluster_formed(s, E_OK, "");
         return;
     }
@@ -212,32 +211,23 @@ static void format_and_start(struct server *s)
     forming_start(s->tool->io, &forming);
 }
 
-/* Implements --check. If the directories are locked (E_BUSY), a running node has already checked them. */
-static void check_settings_and_dirs(struct tool *t, const struct config *c, bool formats)
+/* Implements --check. */
+static void check_start(struct tool *t, const struct config *c, bool formats)
 {
-    struct log_dirs log_dirs;
-    struct initial_state initial;
-    enum err err = E_OK;
+    const char *why = server_check(t->io, c, formats, &t->arena);
 
-    if (!formats || storage_is_formatted(t, c)) {
-        err = log_dirs_open(&log_dirs, t->io, c);
-        if (!err) {
-            err = initial_state_read(t->io, log_dirs.metadata.path, &t->arena, &initial, log_dirs.why,
-                                     sizeof(log_dirs.why));
-            log_dirs_drop(&log_dirs);
-        }
-    }
-    if (err && err != E_BUSY) {
-        tool_fail(t, "%s (%s)", log_dirs.why, err_text(err));
+    if (why) {
+        tool_fail(t, "%s", why);
         t->exit = EXIT_CONFIG;
         return;
     }
     row_begin(&t->rows, NULL);
     row_bool(&t->rows, "valid", true);
-    row_bool(&t->rows, "running", err == E_BUSY);
     row_end(&t->rows);
-    rows_printf(&t->rows, "The settings are valid%s.\n",
-                err == E_BUSY ? "; the directories are those of a running node" : "");
+    rows_printf(
+        &t->rows,
+        "The settings are valid. With the permissions of this user, a node can read its keys and write "
+        "to its log directories.\n");
 }
 
 /* Translates --cluster, --join, --node-id and --secure into the settings that they stand for. */
@@ -265,6 +255,7 @@ void cmd_server(struct tool *t)
 {
     struct server *s = arena_alloc(&t->arena, sizeof(*s));
     const char *path = flag_text(&t->flags, "config");
+    const bool checks = flag_given(&t->flags, "check");
     struct node_source from;
     int n;
     const char **sets = settings_from_flags(t, &n);
@@ -287,7 +278,8 @@ void cmd_server(struct tool *t)
                                 .n_sets = n,
                                 .data = path ? NULL : flag_text(&t->flags, "data"),
                                 .port = path ? NODE_PORT : flag_number(&t->flags, "port"),
-                                .starts = !flag_given(&t->flags, "check")};
+                                .starts = !checks,
+                                .strict = checks};
     s->config = storage_load_node_config(t, &from, &s->presets);
     if (!s->config) {
         if (t->exit == EXIT_FAILED)
@@ -296,8 +288,10 @@ void cmd_server(struct tool *t)
     }
     bool formats = s->embedded || flag_given(&t->flags, "format") || s->presets.kind == NODE_CLUSTER ||
                    s->presets.kind == NODE_JOINS;
-    if (flag_given(&t->flags, "check")) {
-        check_settings_and_dirs(t, s->config, formats);
+    if (formats && !check_can_form(s)) {
+        config_drop(s->config);
+    } else if (checks) {
+        check_start(t, s->config, formats);
         config_drop(s->config);
     } else if (formats && !storage_is_formatted(t, s->config)) {
         format_and_start(s);

@@ -507,6 +507,15 @@ enum err path_space(struct io *io, const char *path, int64_t *bytes_free, int64_
     return call_end(io, outcome, outcome.err);
 }
 
+enum err path_check_writable(struct io *io, const char *path)
+{
+    struct outcome outcome = blocking_call_on(io, path, "access", COST_FILE);
+
+    if (!outcome.err && !disk_find(disk_of(io), path))
+        outcome.err = E_NOENT;
+    return call_end(io, outcome, outcome.err);
+}
+
 /* ---- direct access for tests ---- */
 
 static struct disk *disk_at(struct sim *s, int node)

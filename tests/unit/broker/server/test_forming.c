@@ -24,6 +24,38 @@ static struct forming_decision decide(const struct machine *v, int n, int self)
     return d;
 }
 
+static const struct {
+    const char *listener, *quorum;
+    enum forming_way way;
+} ways[] = {
+    {":9093", "bootstrap.servers=localhost:9093", FORMING_ALONE},
+    {"0.0.0.0:9093", "bootstrap.servers=127.0.0.1:9093", FORMING_ALONE},
+    {"[::1]:9093", "bootstrap.servers=[::1]:9093", FORMING_ALONE},
+    {":9093", "voters=1@a.example:9093", FORMING_ALONE},
+    {":9094", "bootstrap.servers=localhost:9093", FORMING_BY_ASKING},
+    {"127.0.0.2:9093", "bootstrap.servers=localhost:9093", FORMING_BY_ASKING},
+    {":9093", "bootstrap.servers=localhost:9093,localhost:9094", FORMING_BY_ASKING},
+    {":9093", "bootstrap.servers=b.example:9093", FORMING_BY_ASKING},
+    {"a.example:9093", "bootstrap.servers=a.example:9093", FORMING_BY_OPERATOR},
+    {":9093\nadvertised.listeners=CONTROLLER://a.example:9093", "bootstrap.servers=a.example:9093",
+     FORMING_BY_OPERATOR},
+};
+
+/* A controller without data begins a cluster alone only if it is the only voter, or its only bootstrap server is itself, on loopback. */
+TEST_EACH(forming, a_node_begins_alone_only_if_no_other_machine_can_have_its_cluster, ways)
+{
+    struct small_world w;
+    char file[300];
+
+    small_world_init(&w);
+    snprintf(file, sizeof(file),
+             "process.roles=controller\nnode.id=1\ncontroller.listener.names=CONTROLLER\n"
+             "listeners=CONTROLLER://%s\ncontroller.quorum.%s\n",
+             row->listener, row->quorum);
+    CHECK_EQ(forming_choose_way(small_load_bare(&w, file, NULL, 0), false), row->way);
+    heap_drop(w.heap);
+}
+
 /* A new cluster is formed once all machines in cluster.nodes have responded that they have no data. Only the machine that is listed
  * first forms it. */
 TEST(forming, first_node_forms_the_cluster_when_all_are_empty)

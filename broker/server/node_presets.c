@@ -341,6 +341,8 @@ static bool add_cluster_presets(struct presets_builder *f)
         add_preset(f, "advertised.listeners=%s://%s,CONTROLLER://%s", f->protocol,
                    host_port(f, self->host, (unsigned)f->from->port), host_port(f, self->host, self->port));
     add_preset(f, "default.replication.factor=%d", f->n < 3 ? f->n : 3);
+    if (f->n >= 3)
+        add_preset(f, "min.insync.replicas=2");
     add_replication_presets(f, f->n);
     return true;
 }

@@ -79,6 +79,13 @@ def test_nodes_log_which_peers_they_wait_for(machines):
     first.stop()
 
 
+def test_cluster_of_three_stores_a_record_twice_before_it_acknowledges_it(machines):
+    machines.start()
+    machines.create_topic("orders")
+    until("the topic is described", lambda: "ReplicationFactor: 3" in machines.weir("topics", "--describe").stdout)
+    assert "min.insync.replicas=2" in machines.weir("topics", "--describe").stdout
+
+
 @pytest.mark.parametrize("node_id, step", [(2, "waits for"), (1, "begins a new cluster"), (1, "Formatting metadata directory"),
                                            (3, "joins it"), (3, "Formatting metadata directory")])
 def test_machine_is_killed_while_the_cluster_forms(machines, node_id, step):

@@ -16,7 +16,7 @@ static const char *place_of(struct loading *l, const struct property *p)
     return p->line ? arena_printf(&l->c->arena, "%s:%d", l->from->path, p->line) : "--set";
 }
 
-/* A value is shown as it was written, so a message never has what a provider has read. */
+/* A value is shown as it was written, because what a provider has read may be a secret. */
 static const char *shown_entry(struct loading *l, const struct property *p)
 {
     bool hidden = config_is_sensitive(CONFIG_BROKER, SLICE(p->name));

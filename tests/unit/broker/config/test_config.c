@@ -182,10 +182,6 @@ TEST(config, alterations_are_checked_as_kafka_does)
         {CONFIG_BROKER, "1", "listener.name.plaintext.max.connections", "-1", 42},
         {CONFIG_BROKER, "1", "listener.name.other.max.connections", "5", 42},
         {CONFIG_BROKER, "1", "listener.name.plaintext.num.network.threads", "5", 0},
-        {CONFIG_BROKER, "1", "listener.name.plaintext.plain.sasl.jaas.config", "x", 0},
-        {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.engine.factory.class", "x", 42},
-        {CONFIG_BROKER, "1", "ssl.engine.factory.class", "x", 42},
-        {CONFIG_BROKER, "", "metric.reporters", "com.example.Reporter", 0},
         {CONFIG_BROKER, "", "leader.replication.throttled.rate", "5", 0},
         {CONFIG_CLIENT_METRICS, "s", "match", "client_id=a.*,client_software_name=librdkafka", 0},
         {CONFIG_CLIENT_METRICS, "s", "match", "client_id=(", 40},
@@ -352,5 +348,27 @@ TEST(config, the_controller_gets_defaults_and_validation_of_settings)
         }
     }
     CHECK_EQ(n, 34);
+    heap_drop(w.heap);
+}
+
+static const struct {
+    const char *name;
+    enum err err;
+} changes_to_x[] = {
+    {"metric.reporters", E_OK},
+    {"listener.name.plaintext.plain.sasl.jaas.config", E_OK},
+    {"ssl.engine.factory.class", E_INVALID_REQUEST},
+    {"listener.name.plaintext.ssl.engine.factory.class", E_INVALID_REQUEST},
+};
+
+/* As at the start, a valid change is refused only if ignoring it could lose data or weaken security. */
+TEST_EACH(config, a_change_is_refused_only_if_ignoring_it_is_dangerous, changes_to_x)
+{
+    struct small_world w;
+    const struct config *c = small_config(&w, "");
+    char why[512];
+
+    CHECK_EQ(config_check(c, CONFIG_BROKER, SLICE("1"), SLICE(row->name), SLICE("x"), why, sizeof(why)),
+             row->err);
     heap_drop(w.heap);
 }

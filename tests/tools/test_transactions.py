@@ -1,6 +1,7 @@
 """`weir transactions`, with transactions of `weir perf produce`."""
 import pytest
 
+from harness.wait import until
 from tools.support import in_background
 
 pytestmark = [pytest.mark.basic, pytest.mark.asan]
@@ -48,3 +49,14 @@ def test_an_open_transaction_is_aborted_by_its_offset(node):
     assert "needs --topic or --broker-id" in node.weir("transactions find-hanging", code=2).stderr
     node.weir(abort)
     assert "no open transaction begins" in node.weir(abort, code=1).stderr
+
+
+def test_a_follower_describes_its_producers(cluster):
+    """As in Kafka, --broker-id may name any replica, so `find-hanging` can search all partitions of a broker."""
+    cluster.weir("topics --create --topic replicated --replica-assignment 1:2")
+    until("each broker knows the topic", lambda: all("replicated" in node.weir("topics --list").stdout for node in cluster.nodes))
+    cluster.weir("produce --topic replicated", input="a record\n")
+    describe = "transactions describe-producers --topic replicated --partition 0 --broker-id"
+    assert len(cluster.json(f"{describe} 1")) == 1 and cluster.json(f"{describe} 2") == cluster.json(f"{describe} 1")
+    assert "(NOT_LEADER_OR_FOLLOWER)" in cluster.weir(f"{describe} 3", code=1).stderr
+    cluster.weir("transactions find-hanging --broker-id 2")

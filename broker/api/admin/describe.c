@@ -23,7 +23,7 @@ static void describe_partition_producers(struct shard *shard, struct scatter_ite
         container_of(it, struct producers_part, item)->out;
     const struct producers *all;
     struct partition *p;
-    enum err err = partition_find(shard->owner->partitions, &it->id, &p);
+    enum err err = partition_find_replica(shard->owner->partitions, &it->id, &p);
 
     to->error_code = err_wire(err);
     if (err)
@@ -72,6 +72,9 @@ void describe_producers(struct request *r)
             p->out = &out->topics.v[i].partitions.v[j];
             p->item.id.index = p->out->partition_index = t->partition_indexes.v[j];
             err = valid ? partition_resolve(r, topic, &p->item) : E_INVALID_TOPIC_EXCEPTION;
+            /* A follower answers too. The partition's loop refuses if this broker has no replica. */
+            if (err == E_NOT_LEADER_OR_FOLLOWER)
+                err = E_OK;
             p->out->error_code = err_wire(err);
             if (err)
                 p->out->error_message = SLICE(err_text(err));

@@ -703,21 +703,26 @@ struct quorum *quorum_start(struct io *io, struct loop *control, struct free_lis
 
     ASSERT(free_list->heap == io_heap(io) && settings->n_voters <= QUORUM_VOTERS_MAX);
     ASSERT(settings->heartbeat_ms > 0 && settings->heartbeat_ms < settings->election_ms);
-    *q = (struct quorum){.env = {io, io_heap(io), control, free_list, *settings, *ops},
-                         .storage = {.env = env,
-                                     .opened = on_storage_opened,
-                                     .failed = on_storage_failed,
-                                     .written = on_snapshot_written},
-                         .peers = {env, &q->core},
-                         .messages = {env, &q->core, &q->storage, &q->delivery, &q->peers},
-                         .membership = {env, &q->core, &q->peers, &q->delivery},
-                         .initial_voters = {env, &q->messages},
-                         .snapshots = {env, &q->core, &q->delivery, &q->storage, on_snapshot_fetched},
-                         .observer = {env, &q->delivery, &q->core.log, &q->snapshots},
-                         .view.leader = -1,
-                         .core_timer.fire = on_raft_timeout,
-                         .ticker.fire = on_periodic_tick,
-                         .commit_timer.fire = send_commit_heartbeats};
+    *q = (struct quorum){
+        .env = {io, io_heap(io), control, free_list, *settings, *ops},
+        .storage = {.env = env,
+                    .opened = on_storage_opened,
+                    .failed = on_storage_failed,
+                    .written = on_snapshot_written},
+        .peers = {.env = env, .core = &q->core},
+        .messages = {env, &q->core, &q->storage, &q->delivery, &q->peers},
+        .membership = {.env = env, .core = &q->core, .peers = &q->peers, .delivery = &q->delivery},
+        .initial_voters = {.env = env, .messages = &q->messages},
+        .snapshots = {.env = env,
+                      .core = &q->core,
+                      .delivery = &q->delivery,
+                      .storage = &q->storage,
+                      .fetched = on_snapshot_fetched},
+        .observer = {.env = env, .delivery = &q->delivery, .log = &q->core.log, .snapshots = &q->snapshots},
+        .view.leader = -1,
+        .core_timer.fire = on_raft_timeout,
+        .ticker.fire = on_periodic_tick,
+        .commit_timer.fire = send_commit_heartbeats};
     q->env.settings.dir = heap_str(env->heap, SLICE(settings->dir));
     if (settings->n_voters == 0) {
         q->env.settings.voters[0] = settings->node_id;

@@ -242,14 +242,11 @@ static void up_to_is_kept(struct run *r)
     append_n(w, 30);
     for (int i = 1; i < 30; i++) {
         struct log_limits limits = {.up_to = w->base[i], .max_bytes = 1 << 20, .min_one = true};
-        int64_t size = 0;
 
         for (int64_t at = 0; at < w->base[i];) {
             CHECK_OK(log_read(w->log, at, &limits, &range));
             CHECK(range.len > 0);
-            size += (int64_t)range.len;
-            int k = 0;
-            for (int64_t left = (int64_t)range.len; left > 0; k++) {
+            for (int64_t left = (int64_t)range.len; left > 0;) {
                 struct bytes b;
                 int n = 0;
 

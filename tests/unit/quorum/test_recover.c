@@ -147,7 +147,7 @@ TEST(recover, refuses_a_damaged_log)
     size = sim_file_size(w.sim, 1, FIRST);
     CHECK_OK(sim_file_flip(w.sim, 1, FIRST, size / 2, 1));
     x = run(&w, 1, true);
-    CHECK(x.err && x.r.what);
+    CHECK(x.err && x.r.what[0]);
     CHECK_EQ(sim_file_size(w.sim, 1, FIRST), size);
     vworld_drop(&w);
 }

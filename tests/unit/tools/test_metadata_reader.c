@@ -57,7 +57,7 @@ static int feed(struct world *w, struct slice batches, int *taken)
     int n = 0;
 
     *taken = 0;
-    w->memory = (struct memory){.source = {memory_next, memory_close}, .rest = batches};
+    w->memory = (struct memory){.source = {.next = memory_next, .close = memory_close}, .rest = batches};
     meta_reader_open(&w->reader, &w->t, &w->memory.source);
     for (; meta_reader_next(&w->reader, &i); n++) {
         struct bytes json;

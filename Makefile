@@ -99,9 +99,9 @@ $(B)/build/gen/%.o: $(GEN)/%.c $(GEN_STAMP)
 $(LIB): $(call obj,$(LIB_SRC) $(GEN_SRC)) $(RAFT_OBJ)
 	@rm -f $@
 	@$(AR) rcs $@ $^
-$(B)/weir: $(B)/tools/weir.o $(call obj,$(UV_SRC)) $(LIB)
+$(B)/weir $(B)/relocatable/weir: $(B)/tools/weir.o $(call obj,$(UV_SRC)) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
-$(B)/weir-console: $(call obj,$(CONSOLE_SRC) $(UV_SRC)) $(LIB)
+$(B)/weir-console $(B)/relocatable/weir-console: $(call obj,$(CONSOLE_SRC) $(UV_SRC)) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(CONSOLE_LIBS) $(LIBS)
 $(B)/unit: $(call obj,$(UNIT_SRC) $(SIM_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)

@@ -28,16 +28,22 @@ install: $(B)/weir $(B)/weir-console ## both programs, and Kafka's script names 
 	@install -d $(DESTDIR)$(SCRIPT_DIR)
 	@for name in $(SCRIPTS); do ln -sfr $(DESTDIR)$(PREFIX)/bin/weir $(DESTDIR)$(SCRIPT_DIR)/$$name; done
 
+# The texts of the licences, for everything that is shipped. libraft's LGPL builds on the GPL.
+build/licenses: $(RAFT_DIR)/include/raft.h
+	install -D -m 644 -t $@ $(addprefix /usr/share/common-licenses/,Apache-2.0 LGPL-3 GPL-3)
+	install -m 644 $(RAFT_DIR)/LICENSE $@/libraft
+
+VERSION := $(shell sed -n 's/.*WEIR_VERSION_TEXT "\(.*\)"/\1/p' base/version.h)
 DEB_PACKAGES := debhelper dpkg-dev lintian
 deb: ## a package for this Debian, in build/package (deploy/debian)
 	@$(INSTALL) $(BUILD_PACKAGES) $(DEB_PACKAGES)
-	@grep -q "^## $$(sed -n 's/#define WEIR_VERSION_TEXT "\(.*\)"/\1/p' base/version.h)\b" CHANGELOG.md || \
+	@grep -q "^## $(VERSION)\b" CHANGELOG.md || \
 		{ echo "CHANGELOG.md has no heading for the version of base/version.h"; exit 1; }
 	rm -rf build/package
 	mkdir -p build/package/weir
 	cp -r deploy/debian CHANGELOG.md build/package/weir
 	printf 'weir (%s) unstable; urgency=medium\n\n  * /usr/share/doc/weir/changelog.gz says what changed.\n\n -- %s  %s\n' \
-		"$$(sed -n 's/#define WEIR_VERSION_TEXT "\(.*\)"/\1/p' base/version.h)" \
+		"$(VERSION)" \
 		"$$(sed -n 's/^Maintainer: //p' deploy/debian/control)" "$$(date -R -r base/version.h)" \
 		>build/package/weir/debian/changelog
 	cd build/package/weir && dpkg-buildpackage -b -us -uc -d
@@ -47,4 +53,27 @@ image: deb ## a container image for docker and podman, build/weir-image.tar (nee
 	@$(INSTALL) buildah mmdebstrap
 	deploy/image/build.sh
 
-.PHONY: build-packages run demo docs install deb image
+# The package's objects, linked so that they find their libraries in ../lib. Unlike the newer RUNPATH, RPATH also
+# counts for what those libraries need.
+RELOCATABLE := relocatable/weir relocatable/weir-console
+$(addprefix $(B)/,$(RELOCATABLE)): $(B)/deploy/dist/relocate.o | $(B)/relocatable
+$(addprefix $(B)/,$(RELOCATABLE)): private ALL_LDFLAGS += \
+	-Wl,--disable-new-dtags,-rpath,'$$ORIGIN/../lib',--wrap=OSSL_PROVIDER_load,--strip-debug
+$(B)/relocatable:
+	@mkdir -p $@
+
+DIST := build/dist/weir-$(VERSION)
+ARCH = $(shell dpkg --print-architecture)
+dist: image ## a release in build/dist: source, package, image, programs for any Linux, checksums (needs root)
+	@$(INSTALL) git libsasl2-modules-gssapi-mit
+	@$(BUILD) V=deb SYSTEM_RAFT= $(addprefix build/deb/,$(RELOCATABLE))
+	rm -rf build/dist
+	mkdir build/dist
+	deploy/dist/source.sh $(DIST).tar.gz $(RAFT_DIR)
+	deploy/dist/programs.sh $(DIST)-linux-$(ARCH).tar.gz $(addprefix build/deb/,$(RELOCATABLE))
+	cp build/package/weir_*.deb build/dist
+	cp build/weir-image.tar $(DIST)-image-$(ARCH).tar
+	cd build/dist && sha256sum weir* | tee SHA256SUMS
+	@[ -z "$$(git status --porcelain)" ] || echo "warning: built from changes that aren't committed" >&2
+
+.PHONY: build-packages run demo docs install build/licenses deb image dist

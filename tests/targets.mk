@@ -7,7 +7,8 @@ CI_PACKAGES = git clang clang-format iproute2 e2fsprogs mount krb5-kdc krb5-admi
 	python3-venv openssl $(DEB_PACKAGES) mmdebstrap systemd-container $(call unless_found,prometheus,prometheus) \
 	$(call unless_found,javac,default-jdk-headless) $(call unless_found,mvn,maven) \
 	$(call unless_found,go,golang-go) $(call unless_found,node,nodejs) $(call unless_found,npm,npm)
-SOAK_PACKAGES = libclang-rt-dev chromium chromium-driver $(call unless_found,dockerd,docker.io)
+SOAK_PACKAGES = libclang-rt-dev chromium chromium-driver gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user \
+	$(call unless_found,dockerd,docker.io)
 
 # $(call pytest,PROCESSES,MARKERS) PATHS. Of these tests, ONLY=word selects some by name, and EXCEPT=marker leaves some out.
 PYTEST := /usr/bin/python3 -m pytest
@@ -56,7 +57,8 @@ deploy-test: packages deb ## the package, the manual and an upgrade, on machines
 # One file of tests/deploy, with its long tests.
 package-test manual-test upgrade-test: packages deb
 image-test: packages image
-package-test manual-test upgrade-test image-test:
+dist-test: packages dist
+package-test manual-test upgrade-test image-test dist-test:
 	$(call pytest,0,root) tests/deploy/test_$(@:-test=).py
 
 packages: ## install what .ci/run needs
@@ -90,5 +92,5 @@ $(B)/fuzz_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 $(B)/canary_%: tests/fuzz/fuzz_%.c $(wildcard tests/fuzz/*.h) $(FUZZ_WITH)
 	$(CC) $(ALL_CFLAGS) -DFUZZ_CANARY $(ALL_LDFLAGS) -fsanitize=fuzzer,address,undefined -fno-sanitize=pointer-overflow $< $(FUZZ_WITH) -o $@ $(LIBS)
 
-.PHONY: test soak unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test packages fmt \
-	test-build integration-build asan-build tsan-build fuzz-build
+.PHONY: test soak unit sim tidy integration asan quiet deploy-test package-test manual-test upgrade-test image-test dist-test \
+	packages fmt test-build integration-build asan-build tsan-build fuzz-build

@@ -12,18 +12,21 @@ trap 'buildah umount --all >/dev/null; rm -rf "$work"' EXIT
 container=$(buildah from scratch)
 root=$(buildah mount "$container")
 
-# Debian's essential packages without documentation, the libraries that weir needs, the one for Kerberos, and netcat, which many health
-# checks use.
+# Debian's essential packages with their licences but no other documents, the libraries that weir needs, the one
+# for Kerberos, and netcat, which many health checks use.
 uri=$(apt-get download --print-uris base-files 2>/dev/null) # 'MIRROR/pool/main/...
 mirror=${uri%%/pool/*}
 . /etc/os-release
 needs=$(dpkg-deb -f "$deb" Depends | tr , '\n' | sed 's/ *[(|].*//; s/ //g' | grep -v systemd | paste -sd,)
 unshare --mount mmdebstrap --quiet --variant=essential --include="$needs,libgssapi-krb5-2,netcat-openbsd" \
-    --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*' \
+    --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-include=/usr/share/doc/*/copyright' \
+    --dpkgopt='path-exclude=/usr/share/man/*' \
     --dpkgopt='path-exclude=/usr/share/locale/*' --dpkgopt='path-exclude=/usr/share/info/*' \
     "$VERSION_CODENAME" "$root" ${mirror:+"${mirror#\'}"}
 
 dpkg-deb -x "$deb" "$work/package"
+install -d "$root/usr/share/doc/weir"
+cp -r "$work"/package/usr/share/doc/weir/{copyright,NOTICE,licenses} "$root/usr/share/doc/weir"
 cp -a "$work/package/usr/bin/." "$root/usr/bin/"
 mkdir -p "$root"/{usr/lib/weir,opt/kafka/config,etc/kafka/{docker,secrets},etc/confluent,var/lib/kafka/data,mnt/shared/config}
 cp -a "$work/package/usr/lib/weir/bin" "$root/usr/lib/weir/bin"

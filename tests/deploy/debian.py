@@ -28,11 +28,11 @@ def overlay(system, directory):
     return directory / "root"
 
 
-def bootstrap(directory, release, variant, packages):
+def bootstrap(directory, release, variant, packages, *options):
     """Installs a Debian into the directory, from the mirror that this computer uses."""
     mirror = re.findall(r"'(.*)/pool/", run("apt-get", "download", "--print-uris", "base-files", code=None).stdout)
     run("unshare", "--mount", "mmdebstrap", "--format=directory", f"--variant={variant}", f"--include={','.join(packages)}",
-        "--dpkgopt=force-unsafe-io", release, directory, *mirror, timeout=BUILD_S)
+        "--dpkgopt=force-unsafe-io", *options, release, directory, *mirror, timeout=BUILD_S)
     directory.chmod(0o755)
 
 
@@ -41,6 +41,14 @@ def package_in(sources):
     packages = list((sources / "build/package").glob("weir_*.deb"))
     assert len(packages) == 1, "run `make deb` first"
     return packages[0]
+
+
+def check_licences(directory):
+    """The directory has NOTICE, and the full texts of weir's licence and of libraft's."""
+    assert (directory / "NOTICE").read_text() == (ROOT / "NOTICE").read_text()
+    for name in "Apache-2.0", "LGPL-3", "GPL-3":
+        assert (directory / "licenses" / name).read_text() == Path("/usr/share/common-licenses", name).read_text()
+    assert "As a special exception" in (directory / "licenses/libraft").read_text()
 
 
 def system_for(package):

@@ -58,6 +58,12 @@ def test_image_is_smaller_than_60_mb():
     assert IMAGE.stat().st_size < 60_000_000
 
 
+def test_image_has_the_licences_of_weir_and_of_every_package(root):
+    debian.check_licences(root / "usr/share/doc/weir")
+    packages = run("chroot", root, "dpkg-query", "--show", "--showformat=${Package} ").stdout.split()
+    assert packages and [name for name in packages if not (root / "usr/share/doc" / name / "copyright").exists()] == []
+
+
 def test_image_starts_as_testcontainers_starts_it(root, tmp_path):
     """Testcontainers sets Kafka's environment variables and starts its own script. The node doesn't run as root, and logs once that Java's
     variables have no effect."""

@@ -7,6 +7,7 @@ import pytest
 from deploy import debian
 from deploy.machines import SETTINGS, Machines
 from harness import ROOT
+from harness.process import run
 from harness.wait import until
 
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn")]
@@ -47,6 +48,11 @@ def wait_restarted_after(machine, signal_name):
 
 def wait_in_journal(machine, pattern, options=""):
     until(f"the journal has {pattern}", lambda: re.search(pattern, machine.sh(f"journalctl {options} -u weir")))
+
+
+def test_package_has_the_full_texts_of_the_licences(package, tmp_path):
+    run("dpkg-deb", "--extract", package, tmp_path)
+    debian.check_licences(tmp_path / "usr/share/doc/weir")
 
 
 def test_installing_neither_enables_nor_starts_the_service(installed):

@@ -29,10 +29,13 @@ PARTS = {
     "asan": Part(10, "asan", ["asan-build"], 3, ["tests/real", "-m", "not soak and not quiet"]),
     "kafka": Part(15, "opt", ["integration-build"], 2, ["tests", "-m", "kafka"]),
     "applications": Part(5, "opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
-    "deploy": Part(25, "opt", ["image"], 1, ["tests/deploy", "-m", "soak"]),
+    "deploy": Part(25, "opt", ["dist"], 1, ["tests/deploy", "-m", "soak"]),
+    "clang": Part(5, "opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),  # these two build for themselves
+    "arm64": Part(15, "opt", ["requirements"], 0, ["tests/toolchain/test_arm64.py"]),
     "faults": Part(30, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
     "long": Part(20, "opt", ["integration-build"], 1, ["tests", "-m", "soak and not kafka", "--ignore=tests/sim", "--ignore=tests/fuzz",
-                                                       "--ignore=tests/applications", "--ignore=tests/deploy", f"--ignore={RANDOM_FAULTS}"]),
+                                                       "--ignore=tests/applications", "--ignore=tests/deploy",
+                                                       "--ignore=tests/toolchain", f"--ignore={RANDOM_FAULTS}"]),
 }
 
 

@@ -4,24 +4,35 @@ import re
 import pytest
 
 from deploy import debian
-from harness import network
 from harness.process import Process
+from harness.wait import until
 
-pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap"), pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap"), pytest.mark.timeout(3600)]
 
 
-def test_make_run_prints_commands_that_work_on_debian_13(tmp_path):
-    """On a fresh Debian 13, the commands that `make run` prints work. V=deb reuses the program that was built for the package."""
-    system = debian.debian13().root
-    network.isolate(own_network=False)
-    newcomer = debian.Newcomer(debian.overlay(system, tmp_path / "debian"))
-    node = Process(tmp_path, newcomer.command("user", "make run V=deb PORT=0")).start().wait_for_output("Ctrl-C")
+def make_run(newcomer, account, directory):
+    """The node starts, the compiler doesn't warn, and the commands that `make run` prints work."""
+    node = Process(directory, newcomer.command(account, "make run PORT=0")).start()
+    until("make has ended, or the node runs", lambda: not node.alive() or "Ctrl-C" in node.output(), debian.BUILD_S)
+    assert node.alive() and not re.search(r":\d+: warning: ", node.output())
     create, produce, consume = re.findall(r"(?m)^  (.*\./weir .*)$", node.output())
-    assert newcomer.run("user", f"{create} && {produce} && {consume} --max-messages 1").endswith("\na first record\n")
+    assert newcomer.run(account, f"{create} && {produce} && {consume} --max-messages 1").endswith("\na first record\n")
+    node.kill()
 
 
-def test_make_test_passes_on_debian_12_as_root_and_then_without_sudo(tmp_path):
+def make_test(newcomer, account):
+    print(newcomer.run(account, "(time make test) 2>&1"))
+
+
+def test_both_commands_work_on_debian_12_as_root_and_then_without_sudo(tmp_path):
     newcomer = debian.Newcomer(tmp_path / "debian").install("bookworm")
-    print(newcomer.run("root", "(time make test) 2>&1"))
+    make_test(newcomer, "root")
     newcomer.run("root", "rm /etc/sudoers.d/user && chown -R user: .")
-    print(newcomer.run("user", "(time make test) 2>&1"))
+    make_run(newcomer, "user", tmp_path)
+    make_test(newcomer, "user")
+
+
+def test_both_commands_work_on_debian_13_with_sudo(tmp_path):
+    newcomer = debian.Newcomer(tmp_path / "debian").install("trixie")
+    make_run(newcomer, "user", tmp_path)
+    make_test(newcomer, "user")

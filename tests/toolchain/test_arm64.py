@@ -1,0 +1,46 @@
+"""weir built for arm64 by a cross compiler, in build/arm64, and run by qemu."""
+import os
+import platform
+import re
+
+import pytest
+
+from deploy import debian
+from harness import BUILD, ROOT
+from harness.cache import cached
+from harness.process import run
+
+BIN = BUILD / "arm64"
+TARGET = "aarch64-linux-gnu"
+
+pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.timeout(3600),
+              pytest.mark.needs("mmdebstrap", f"{TARGET}-gcc", "qemu-aarch64")]
+
+
+@pytest.fixture(scope="module")
+def sysroot():
+    """A directory with the arm64 packages of the libraries that the Makefile names."""
+    release = platform.freedesktop_os_release()["VERSION_CODENAME"]
+    packages = re.findall(r"\S+-dev\b", (ROOT / "Makefile").read_text())
+
+    def unpack(directory):
+        debian.bootstrap(directory, release, "extract", packages, "--architectures=arm64")
+        for link in [path for path in directory.rglob("*") if path.is_symlink()]:
+            if (target := os.readlink(link)).startswith("/"):
+                link.unlink()
+                link.symlink_to(os.path.relpath(f"{directory}{target}", link.parent))
+    return cached("arm64", [release, packages], unpack)
+
+
+@pytest.fixture(scope="module")
+def qemu(sysroot):
+    """Builds everything without a warning, and returns the command that runs a program for arm64."""
+    env = {**os.environ, "PKG_CONFIG_SYSROOT_DIR": str(sysroot),
+           "PKG_CONFIG_LIBDIR": f"{sysroot}/usr/lib/{TARGET}/pkgconfig:{sysroot}/usr/share/pkgconfig"}
+    run("make", "V=arm64", f"CC={TARGET}-gcc --sysroot={sysroot}", f"AR={TARGET}-ar", "WERROR=-Werror",
+        "test-build", cwd=ROOT, env=env, timeout=None)
+    return ["qemu-aarch64", "-cpu", "cortex-a72", "-L", sysroot]
+
+
+def test_unit_tests_pass(qemu):
+    run(*qemu, BIN / "unit", "-j", cwd=ROOT, timeout=None)

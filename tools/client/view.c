@@ -406,11 +406,10 @@ bool view_read(struct tool *t, struct view *v)
     *v = (struct view){.controller = -1};
     if (session_is_controller(t))
         return read_view_from_controllers(t, v);
-    if (!view_read_replicas(t, v))
-        return false;
+    /* The moves come first. Otherwise one that ends between the two requests would leave its partition with too many replicas. */
     const struct ListPartitionReassignmentsResponse *moves =
         tool_response_or_fail(t, list_reassignments(t, client_any()));
-    if (!check_reassignments_response(t, moves))
+    if (!check_reassignments_response(t, moves) || !view_read_replicas(t, v))
         return false;
     moves_fill(v, moves);
     dirs_read(t, v);

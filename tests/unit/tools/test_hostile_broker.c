@@ -297,6 +297,42 @@ TEST(hostile_broker, delete_records_repeats_only_the_partitions_that_failed)
     CHECK_EQ(1 - refusals_left, 3); /* requests: one for each partition, and one retry */
 }
 
+static bool has_move_ended;
+
+/* t-0 moves from broker 0 to broker 1. The move ends just when the command asks for the list of moves. */
+static void end_the_move(int16_t key, void *response, struct arena *a)
+{
+    static const int32_t both[] = {1, 0};
+    struct MetadataResponse *metadata = response;
+
+    if (key == API_ListPartitionReassignments) {
+        ((struct ListPartitionReassignmentsResponse *)response)->topics.n = 0;
+        has_move_ended = true;
+    } else if (key == API_Metadata && metadata->topics.n > 0) {
+        struct MetadataResponse_MetadataResponsePartition *p = metadata->topics.v[0].partitions.v;
+
+        metadata->topics.n = metadata->topics.v[0].partitions.n = 1;
+        p->replica_nodes.v = p->isr_nodes.v = (int32_t *)both;
+        p->replica_nodes.n = p->isr_nodes.n = has_move_ended ? 1 : 2;
+        p->leader_id = 1;
+    } else if (key == API_DescribeLogDirs) {
+        struct DescribeLogDirsResponse *dirs = response;
+
+        for (int i = 0; i < dirs->results.n; i++)
+            dirs->results.v[i].usable_bytes = dirs->results.v[i].total_bytes = INT32_MAX;
+    }
+}
+
+/* During a move, a partition has its old and its new replicas. A plan doesn't take them all for lasting ones if the move has just ended. */
+TEST(hostile_broker, a_plan_counts_the_replicas_of_a_move_that_has_just_ended)
+{
+    struct hostile_broker broker = {.edit = end_the_move};
+    struct run run = {0};
+
+    has_move_ended = false;
+    CHECK_EQ(run_command(&run, &broker, "drain 1 --dry-run" BROKER), EXIT_OK);
+}
+
 static void without_scrub(int16_t key, void *response, struct arena *a)
 {
     struct ApiVersionsResponse *out = response;

@@ -44,3 +44,12 @@ def qemu(sysroot):
 
 def test_unit_tests_pass(qemu):
     run(*qemu, BIN / "unit", "-j", cwd=ROOT, timeout=None)
+
+
+def test_unit_tests_of_real_files_and_sockets_pass(qemu):
+    """All but those that install a seccomp filter, which qemu doesn't allow."""
+    need_seccomp = {"file/warming_reads_what_a_peek_has_missed", "file/peek_never_waits"}
+    names = set(run(*qemu, BIN / "unit_uv", "-l").stdout.split())
+    assert names > need_seccomp
+    for name in sorted(names - need_seccomp):
+        run(*qemu, BIN / "unit_uv", name, cwd=ROOT)

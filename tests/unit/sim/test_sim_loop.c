@@ -280,7 +280,8 @@ TEST_EACH(sim, forbidden_io_calls_fail_an_assertion, misuses)
 
 static void use_more_stack_than_a_loop_has(struct loop *loop, void *arg)
 {
-    volatile char *deep = __builtin_alloca(LOOP_STACK_BYTES);
+    volatile size_t size = LOOP_STACK_BYTES; /* of a constant size, clang keeps only the byte that is used */
+    volatile char *deep = __builtin_alloca(size);
 
     deep[0] = 1;
 }

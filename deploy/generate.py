@@ -108,7 +108,9 @@ the manual for operators, and the other documents
 https://kafka.apache.org/documentation/
 """
 
+# Left-aligned: a line with the long name of a Java class cannot be justified.
 MAN_SETTINGS = r""".TH WEIR.PROPERTIES 5 "" "weir {version}" "File Formats"
+.ad l
 .SH NAME
 weir.properties \- settings of a node of weir, of topics, groups and metrics subscriptions
 .SH DESCRIPTION

@@ -104,10 +104,12 @@ int main(int argc, char **argv)
 
     tool_init(&t, io, &world);
     command_run(&t, argc, argv);
-    if (t.running)
+    if (t.running && !t.lookup_hangs)
         io_uv_run(io);
     command_set_exit_code(&t);
     tool_flush(&t);
+    if (t.lookup_hangs)
+        _exit(t.exit);
     tool_end(&t);
     io_uv_drop(io);
     if (t.restart) { /* signals stay blocked, so a pending one reaches the new program */

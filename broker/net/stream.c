@@ -551,6 +551,11 @@ const char *stream_error_text(const struct stream *s)
     return s->tls ? tls_error_text(s->tls->tls) : "";
 }
 
+enum tls_fault stream_tls_fault(const struct stream *s)
+{
+    return s->tls ? tls_fault(s->tls->tls) : TLS_FAULT_OTHER;
+}
+
 bool stream_peer_name(const struct stream *s, struct bytes *to)
 {
     return s->tls && tls_peer_name(s->tls->tls, to);

@@ -51,6 +51,7 @@ void stream_send(struct stream *s, struct out *out);
 void stream_resume_reading(struct stream *s);
 void stream_close(struct stream *s);
 
-const char *stream_error_text(const struct stream *s); /* in ops->closed() after E_TLS: what was wrong */
+const char *stream_error_text(const struct stream *s);   /* in ops->closed() after E_TLS: what was wrong */
+enum tls_fault stream_tls_fault(const struct stream *s); /* likewise */
 /* In ops->open() and later: the subject of the peer's certificate. False: there is none. */
 bool stream_peer_name(const struct stream *s, struct bytes *to);

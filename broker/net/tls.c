@@ -26,6 +26,7 @@ struct tls {
     struct slice in;  /* received, and not yet read by OpenSSL */
     struct bytes out; /* for the peer */
     char why[256];
+    enum tls_fault fault;
 };
 
 /* ---- The BIO ---- */
@@ -415,17 +416,40 @@ void tls_receive_end(struct tls *t)
     t->in = SLICE_NULL;
 }
 
+enum tls_fault tls_fault_of_verdict(long verdict, char *why, size_t why_size)
+{
+    (void)snprintf(why, why_size, "the peer's certificate isn't accepted: %s",
+                   X509_verify_cert_error_string(verdict));
+    switch (verdict) {
+    case X509_V_ERR_HOSTNAME_MISMATCH:
+    case X509_V_ERR_IP_ADDRESS_MISMATCH:
+        return TLS_FAULT_HOST;
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT:
+    case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY:
+    case X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
+    case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+    case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE: /* another authority with the same name */
+        return TLS_FAULT_AUTHORITY;
+    default:
+        return TLS_FAULT_OTHER;
+    }
+}
+
 static enum tls_result record_tls_failure(struct tls *t)
 {
     long verdict = SSL_get_verify_result(t->ssl);
 
     if (t->why[0])
         return TLS_FAILED;
-    if (verdict != X509_V_OK)
-        (void)snprintf(t->why, sizeof(t->why), "the peer's certificate isn't accepted: %s",
-                       X509_verify_cert_error_string(verdict));
-    else
+    if (verdict != X509_V_OK) {
+        t->fault = tls_fault_of_verdict(verdict, t->why, sizeof(t->why));
+    } else {
+        bool is_tls = ERR_GET_REASON(ERR_peek_error()) != SSL_R_WRONG_VERSION_NUMBER;
+
+        t->fault = is_tls ? TLS_FAULT_OTHER : TLS_FAULT_NO_HANDSHAKE;
         tls_error_take(t->why, sizeof(t->why));
+    }
     ERR_clear_error();
     return TLS_FAILED;
 }
@@ -497,6 +521,11 @@ struct bytes *tls_output_buffer(struct tls *t)
 const char *tls_error_text(const struct tls *t)
 {
     return t->why[0] ? t->why : "the connection ended during the handshake";
+}
+
+enum tls_fault tls_fault(const struct tls *t)
+{
+    return t->fault;
 }
 
 bool tls_peer_name(const struct tls *t, struct bytes *to)

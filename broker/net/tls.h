@@ -50,6 +50,16 @@ void tls_send_close_notify(struct tls *t);      /* adds the end of the connectio
 struct bytes *tls_output_buffer(struct tls *t); /* for the peer; the caller empties it */
 const char *tls_error_text(const struct tls *t);
 
+enum tls_fault {
+    TLS_FAULT_NO_HANDSHAKE, /* the peer has closed the connection, or sent something that isn't TLS */
+    TLS_FAULT_AUTHORITY,    /* no trusted authority has issued its certificate */
+    TLS_FAULT_HOST,         /* its certificate is for another host */
+    TLS_FAULT_OTHER,
+};
+enum tls_fault tls_fault(const struct tls *t); /* the kind of tls_error_text() */
+/* Explains why OpenSSL hasn't accepted a certificate. verdict: one of its X509_V_ERR_*. */
+enum tls_fault tls_fault_of_verdict(long verdict, char *why, size_t why_size);
+
 /* The subject of the peer's certificate as Java's X500Principal.getName() writes it: "CN=client,O=Example". False: the peer sent no
  * certificate. */
 bool tls_peer_name(const struct tls *t, struct bytes *to);

@@ -33,9 +33,14 @@ static void call_expire(struct client_call *call)
 
     if (call->stage == CALL_SENT) {
         peer_fail(p, E_TIMEOUT); /* ends this call too */
+    } else if (call->stage == CALL_BOOTSTRAP) {
+        bootstrap_expire_call(call->client, call);
     } else if (call->stage != CALL_FINISHED) {
-        if (call->stage == CALL_WAITING && p->state != PEER_READY)
+        if (call->stage == CALL_WAITING && p->state != PEER_READY) {
+            peer_record_error(p, E_TIMEOUT, SLICE_NULL);
+            call->connect_error = &p->error;
             peer_fail(p, E_TIMEOUT);
+        }
         call_end(call, E_TIMEOUT);
     }
 }
@@ -79,12 +84,10 @@ void client_set_address(struct client *c, int32_t node, struct slice host, uint1
 
     if (node < 0)
         return;
-    if (!p) {
-        p = peer_new(c, node);
-        peer_host_add(p, host, port);
-    } else if (p->state == PEER_IDLE) {
+    if (!p)
+        (void)peer_new(c, node, host, port);
+    else if (p->state == PEER_IDLE)
         peer_set_address(p, host, port);
-    }
 }
 
 /* Connections by address have no node id. An idle one is reused for another address, so that they don't pile up. */
@@ -95,9 +98,9 @@ static struct peer *get_peer_for_address(struct client *c, struct slice host, ui
     list_each (it, &c->peers) {
         struct peer *p = container_of(it, struct peer, link);
 
-        if (p->node >= 0 || it == c->peers.next) /* the first is the bootstrap connection */
+        if (p->node >= 0 || p->is_bootstrap)
             continue;
-        if (p->hosts.v[0].port == port && slice_eq(SLICE(p->hosts.v[0].name), host))
+        if (p->port == port && slice_eq(SLICE(p->host), host))
             return p;
         if (p->state == PEER_IDLE)
             idle = p;
@@ -106,9 +109,7 @@ static struct peer *get_peer_for_address(struct client *c, struct slice host, ui
         peer_set_address(idle, host, port);
         return idle;
     }
-    idle = peer_new(c, -1);
-    peer_host_add(idle, host, port);
-    return idle;
+    return peer_new(c, -1, host, port);
 }
 
 static bool is_local(const struct client *c, int32_t node)
@@ -121,6 +122,14 @@ bool client_has_connection(struct client *c, int32_t node)
     const struct peer *p = find_peer_by_node(c, node);
 
     return is_local(c, node) || (p && p->state != PEER_IDLE);
+}
+
+bool client_is_resolving(struct client *c)
+{
+    list_each (it, &c->peers)
+        if (container_of(it, struct peer, link)->state == PEER_LOOKUP)
+            return true;
+    return false;
 }
 
 uint64_t client_bytes_received(struct client *c, int32_t node)
@@ -205,11 +214,10 @@ static enum err find_target_peer(struct client *c, const struct client_call *cal
     const struct client_route *r = &call->route;
     int32_t node = r->node;
 
-    *out = container_of(c->peers.next, struct peer, link);
-    if (r->target == CLIENT_ADDRESS)
+    if (r->target == CLIENT_ADDRESS) {
         *out = get_peer_for_address(c, r->host, r->port);
-    if (r->target == CLIENT_ANY || r->target == CLIENT_ADDRESS)
         return E_OK;
+    }
     if (r->target == CLIENT_CONTROLLER)
         node = c->controller;
     if (r->target == CLIENT_LEADER) {
@@ -234,6 +242,10 @@ static void call_route(struct client *c, struct client_call *call)
 
     if (call->route.target == CLIENT_NODE && is_local(c, call->route.node)) {
         local_send(c, call);
+        return;
+    }
+    if (call->route.target == CLIENT_ANY) {
+        bootstrap_add_call(c, call);
         return;
     }
     err = find_target_peer(c, call, &p);
@@ -273,6 +285,7 @@ static void metadata_done(struct client_call *metadata_call)
         struct client_call *call = container_of(again.next, struct client_call, link);
 
         if (!m) {
+            call->connect_error = metadata_call->connect_error;
             call_end(call, metadata_call->err);
         } else if (call->metadata_request == c->metadata_requests) {
             call->has_metadata = true;
@@ -360,6 +373,7 @@ void client_send(struct client *c, struct client_call *call)
     ASSERT(call->done);
     call->client = c;
     call->stage = CALL_FRESH;
+    call->connect_error = NULL;
     call->deadline = loop_now(c->o.net) + (call->timeout_ns ? call->timeout_ns : c->o.timeout_ns);
     bytes_init(&call->frame, c->heap);
     list_add(&c->fresh, &call->link);
@@ -407,6 +421,8 @@ static void client_free(struct client *c)
     map_drop(&c->by_node);
     arena_drop(&c->metadata_arena);
     timer_stop(&c->timer);
+    timer_stop(&c->bootstrap.timer);
+    vector_drop(c->heap, &c->bootstrap.servers);
     stream_buffers_drop(&c->tls_buffers);
     client_security_unref(c->o.security);
     heap_free(c->heap, c->bootstrap_text);
@@ -485,7 +501,7 @@ bool client_parse_address(struct slice text, struct slice *host, uint16_t *port)
     return number > 0 && number <= UINT16_MAX && host->len > 0;
 }
 
-static bool bootstrap_parse(struct peer *p, const char *text)
+static bool bootstrap_parse(struct client *c, const char *text)
 {
     while (*text) {
         size_t len = strcspn(text, ",");
@@ -498,11 +514,15 @@ static bool bootstrap_parse(struct peer *p, const char *text)
             one.len--;
         if (one.len && !client_parse_address(one, &host, &port))
             return false;
-        if (one.len)
-            peer_host_add(p, host, port);
+        if (one.len) {
+            struct peer *p = peer_new(c, -1, host, port);
+
+            p->is_bootstrap = true;
+            *vector_add(c->heap, &c->bootstrap.servers) = p;
+        }
         text += len + (text[len] == ',');
     }
-    return p->hosts.n > 0;
+    return c->bootstrap.servers.n > 0;
 }
 
 static void ignore_closed(void *arg)
@@ -525,6 +545,8 @@ enum err client_new(const struct client_options *options, struct client **out)
     c->bootstrap_text = heap_str(h, SLICE(options->bootstrap ? options->bootstrap : ""));
     c->client_id = heap_str(h, SLICE(options->client_id));
     c->software_version = heap_str(h, SLICE(options->software_version));
+    c->why = "";
+    list_init(&c->bootstrap.waiting);
     list_init(&c->peers);
     list_init(&c->all);
     list_init(&c->fresh);
@@ -537,7 +559,7 @@ enum err client_new(const struct client_options *options, struct client **out)
     arena_init(&c->metadata_arena, h, SIZE_MAX);
     map_init(&c->topics, h, seed);
     map_init(&c->by_node, h, seed);
-    if (!bootstrap_parse(peer_new(c, -1), c->bootstrap_text) && options->bootstrap) {
+    if (!bootstrap_parse(c, c->bootstrap_text) && options->bootstrap) {
         client_free(c);
         return E_INVALID_REQUEST;
     }

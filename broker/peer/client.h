@@ -16,6 +16,7 @@
 #pragma once
 #include "base/io.h"
 #include "broker/node/host_lookup.h"
+#include "broker/peer/connect_error.h"
 #include "proto/wire.h"
 
 struct ApiVersionsResponse;
@@ -31,7 +32,7 @@ struct client_options {
     struct io *io;
     struct loop *net;           /* of the client */
     struct pool_queue *dialing; /* that loop's queue for lookups, TLS handshakes and logins */
-    /* host:port, separated by commas; [v6]:port. NULL: client_set_address() gives all addresses */
+    /* host:port, separated by commas; [v6]:port. The first that responds is used. NULL: client_set_address() gives all addresses */
     const char *bootstrap;
     const char *client_id;
     const char *software_version; /* sent in ApiVersions with the name weir */
@@ -83,7 +84,15 @@ static inline struct client_route client_leader(struct slice topic, int32_t part
     return (struct client_route){.target = CLIENT_LEADER, .topic = topic, .partition = partition};
 }
 
-enum client_stage { CALL_FRESH, CALL_UNROUTED, CALL_WAITING, CALL_SENT, CALL_LOCAL, CALL_FINISHED };
+enum client_stage {
+    CALL_FRESH,
+    CALL_UNROUTED,
+    CALL_BOOTSTRAP,
+    CALL_WAITING,
+    CALL_SENT,
+    CALL_LOCAL,
+    CALL_FINISHED
+};
 
 struct client_call {
     /* filled by client_call_init(); the caller may narrow the versions afterwards */
@@ -100,6 +109,8 @@ struct client_call {
     void *arg;
     /* the response */
     enum err err;
+    /* If `err` is that of a connection, this says more; else NULL. It is lent until the client's next call. */
+    const struct connect_error *connect_error;
     void *out;
     int16_t version;
     /* private */
@@ -143,6 +154,8 @@ void client_disconnect(struct client *c, int32_t node);
 void client_disconnect_all(struct client *c);
 /* True if a call to that node needs no address: a connection is open or being opened, or it is this node. */
 bool client_has_connection(struct client *c, int32_t node);
+/* True while a host name is being looked up. That can't be interrupted, so client_close() waits for it. */
+bool client_is_resolving(struct client *c);
 /* The bytes of all responses from that node, without those of the connection setup. Shows whether a long response makes progress. */
 uint64_t client_bytes_received(struct client *c, int32_t node);
 /* Parses host:port or [v6]:port. `host` points into the text. */

@@ -1,12 +1,12 @@
 /* One connection of the client that brokers and tools use (client.h): host lookup, connection setup,
- * ApiVersions, then pipelined calls. If the connection fails before it is ready, the next address is tried,
- * and then the next host. If the last one fails too, the waiting calls end with its error. */
+ * ApiVersions, then pipelined calls. If the connection fails before it is ready, the host's next address is tried.
+ * If the last one fails too, the waiting calls end with the error. */
 #include "broker/peer/client_connection.h"
 #include "broker/peer/backoff.h"
 #include "proto/bigend.h"
 #include <stdio.h>
 
-static void peer_start(struct peer *p);
+enum { TLS_ALERT = 0x1503 }; /* the first two bytes of one */
 
 /* ---- Sending ---- */
 
@@ -80,14 +80,45 @@ void peer_add_call(struct peer *p, struct client_call *call)
         peer_start(p);
 }
 
-static void fail_calls(struct list *calls, enum err why)
+void calls_fail(struct list *calls, enum err why, const struct connect_error *error)
 {
     struct list ended;
 
     list_init(&ended);
     list_take(&ended, calls); /* calls that `done` starts aren't among them */
-    while (!list_empty(&ended))
-        call_finish(container_of(ended.next, struct client_call, link), why);
+    while (!list_empty(&ended)) {
+        struct client_call *call = container_of(ended.next, struct client_call, link);
+
+        call->connect_error = why == E_CANCELED ? NULL : error;
+        call_finish(call, why);
+    }
+}
+
+void peer_record_error(struct peer *p, enum err err, struct slice detail)
+{
+    const struct client_security *security = p->client->o.security;
+    const struct connect_facts facts = {.err = err,
+                                        .tls_fault =
+                                            err == E_TLS ? stream_tls_fault(&p->stream) : TLS_FAULT_OTHER,
+                                        .resolving = p->state == PEER_LOOKUP,
+                                        .uses_tls = client_security_tls(security) != NULL,
+                                        .logs_in = client_security_login(security) != NULL,
+                                        .first_contact = p->is_bootstrap && p->received == 0,
+                                        .has_versions = p->versions != NULL,
+                                        .got_tls_alert = !p->versions && get_be16(p->head) == TLS_ALERT};
+    const enum connect_problem problem = connect_problem_of(&facts);
+    struct connect_error *e = &p->error;
+
+    if (p->has_error && connect_problem_is_lasting(e->problem) && e->problem >= problem)
+        return;
+    p->has_error = true;
+    *e = (struct connect_error){.problem = problem, .err = err, .node = p->node};
+    (void)snprintf(e->address, sizeof(e->address), strchr(p->host, ':') ? "[%s]:%u" : "%s:%u", p->host,
+                   p->port);
+    if (detail.len) {
+        (void)snprintf(e->detail, sizeof(e->detail), "%.*s", (int)detail.len, detail.p);
+        p->client->why = e->detail;
+    }
 }
 
 /* ---- ApiVersions ---- */
@@ -146,6 +177,9 @@ void peer_set_ready(struct peer *p)
     if (!p->was_ready && p->client->o.ready)
         p->client->o.ready(p->client->o.ready_arg, p->node, p->versions);
     p->was_ready = true;
+    p->has_error = false;
+    if (p->racing)
+        bootstrap_on_ready(p);
     while (p->state == PEER_READY && !list_empty(&p->waiting))
         peer_transmit(p, container_of(p->waiting.next, struct client_call, link));
 }
@@ -337,7 +371,7 @@ static void peer_dial(struct peer *p)
     if (timeout_ns > 0)
         timer_set(o->net, &p->setup, loop_now(o->net) + timeout_ns);
     tls = (struct stream_tls){.context = client_security_tls(o->security),
-                              .host = p->hosts.v[p->host - 1].name,
+                              .host = p->host,
                               .io = o->io,
                               .buffers = &p->client->tls_buffers,
                               .handshakes = o->dialing};
@@ -349,19 +383,24 @@ static void lookup_done(struct lookup *l);
 static void peer_lookup(struct peer *p)
 {
     const struct client_options *o = &p->client->o;
-    const struct peer_host *h = &p->hosts.v[p->host];
 
     p->lookup = (struct lookup){.io = o->io,
-                                .host = h->name,
-                                .port = h->port,
+                                .host = p->host,
+                                .port = p->port,
                                 .v = p->addrs,
                                 .max = PEER_ADDRS_MAX,
                                 .done = lookup_done};
     host_lookup_start(o->net, o->dialing, &p->lookup);
 }
 
-/* Tries the next address, looks up the next host, or gives up. */
-static void try_next_address(struct peer *p, enum err why)
+static void forget_attempt(struct peer *p)
+{
+    p->resolved = p->has_error = false;
+    p->addr = p->n_addrs = 0;
+}
+
+/* Looks up the host, tries its next address, or gives up. */
+static void try_next_address(struct peer *p)
 {
     struct client *c = p->client;
 
@@ -372,18 +411,20 @@ static void try_next_address(struct peer *p, enum err why)
     p->got = 0;
     p->skip = 0;
     p->why = E_OK;
-    if (c->closing || list_empty(&p->waiting)) {
+    if (c->closing || (list_empty(&p->waiting) && !p->racing)) {
         p->state = PEER_IDLE;
     } else if (p->addr < p->n_addrs) {
         peer_dial(p);
         return;
-    } else if (p->host < p->hosts.n) {
+    } else if (!p->resolved) {
         p->state = PEER_LOOKUP;
         peer_lookup(p);
         return;
     } else {
         p->state = PEER_IDLE;
-        fail_calls(&p->waiting, why);
+        if (p->racing)
+            bootstrap_on_failed(p);
+        calls_fail(&p->waiting, p->error.err, &p->error);
     }
     client_on_peer_idle(c);
 }
@@ -395,11 +436,12 @@ void peer_end(struct peer *p)
     bool was_ready = p->was_ready;
     enum err why = p->why;
 
-    fail_calls(&p->pending, why);
-    if (was_ready) /* calls that arrived while it was closing need a new connection */
-        p->host = p->addr = p->n_addrs = 0;
+    calls_fail(&p->pending, why, &p->error);
+    /* Calls that arrived while it was closing need a new connection. */
+    if (was_ready || !p->has_error || (p->racing && why == E_CANCELED))
+        forget_attempt(p);
     arena_reset(&p->arena);
-    try_next_address(p, why);
+    try_next_address(p);
     if (was_ready && !c->closing && c->o.ended)
         c->o.ended(c->o.ended_arg, p->node);
 }
@@ -407,11 +449,10 @@ void peer_end(struct peer *p)
 static void on_socket_closed(struct sock *s, enum err why)
 {
     struct peer *p = container_of(s, struct peer, stream.sock);
-    struct client *c = p->client;
 
-    if (why == E_TLS)
-        (void)snprintf(c->why, sizeof(c->why), "%s", stream_error_text(&p->stream));
     p->why = p->why ? p->why : why;
+    if (p->racing || !list_empty(&p->waiting) || !list_empty(&p->pending))
+        peer_record_error(p, p->why, p->why == E_TLS ? SLICE(stream_error_text(&p->stream)) : SLICE_NULL);
     p->state = PEER_CLOSING;
     timer_stop(&p->setup);
     if (peer_login_stop(p))
@@ -435,58 +476,47 @@ static void lookup_done(struct lookup *l)
 {
     struct peer *p = container_of(l, struct peer, lookup);
 
-    p->host++;
+    p->resolved = true;
     p->addr = 0;
     p->n_addrs = l->n;
-    try_next_address(p, l->err ? l->err : E_NOENT);
+    if (l->n == 0 && (p->racing || !list_empty(&p->waiting)))
+        peer_record_error(p, l->err ? l->err : E_NOENT, SLICE_NULL);
+    try_next_address(p);
 }
 
-static void peer_start(struct peer *p)
+void peer_start(struct peer *p)
 {
-    p->host = p->addr = p->n_addrs = 0;
-    try_next_address(p, E_BROKER_NOT_AVAILABLE);
+    forget_attempt(p);
+    try_next_address(p);
 }
 
-struct peer *peer_new(struct client *c, int32_t node)
+struct peer *peer_new(struct client *c, int32_t node, struct slice host, uint16_t port)
 {
     struct peer *p = heap_alloc(c->heap, sizeof(*p));
 
     p->client = c;
     p->node = node;
+    p->host = heap_str(c->heap, host);
+    p->port = port;
     p->setup.fire = on_setup_timeout;
     list_init(&p->waiting);
     list_init(&p->pending);
     arena_init(&p->arena, c->heap, SIZE_MAX);
     arena_init(&p->login_arena, c->heap, SIZE_MAX);
     list_add(&c->peers, &p->link);
-    if (node >= 0 || c->by_node.count == 0)
+    if (node >= 0)
         (void)map_put(&c->by_node, slice_of(&p->node, sizeof(p->node)), p);
     return p;
 }
 
-void peer_host_add(struct peer *p, struct slice host, uint16_t port)
-{
-    struct heap *h = p->client->heap;
-
-    *vector_add(h, &p->hosts) = (struct peer_host){.name = heap_str(h, host), .port = port};
-}
-
-static void hosts_drop(struct peer *p)
-{
-    struct heap *h = p->client->heap;
-
-    for (int i = 0; i < p->hosts.n; i++)
-        heap_free(h, p->hosts.v[i].name);
-    vector_drop(h, &p->hosts);
-}
-
 void peer_set_address(struct peer *p, struct slice host, uint16_t port)
 {
-    ASSERT(p->state == PEER_IDLE && p->hosts.n == 1);
-    if (p->hosts.v[0].port == port && slice_eq(SLICE(p->hosts.v[0].name), host))
+    ASSERT(p->state == PEER_IDLE);
+    if (p->port == port && slice_eq(SLICE(p->host), host))
         return;
-    hosts_drop(p);
-    peer_host_add(p, host, port);
+    heap_free(p->client->heap, p->host);
+    p->host = heap_str(p->client->heap, host);
+    p->port = port;
     p->silent = 0;
 }
 
@@ -496,7 +526,7 @@ void peer_free(struct peer *p)
 
     ASSERT(p->state == PEER_IDLE && list_empty(&p->waiting) && list_empty(&p->pending));
     list_remove(&p->link);
-    hosts_drop(p);
+    heap_free(h, p->host);
     arena_drop(&p->arena);
     arena_drop(&p->login_arena);
     heap_free(h, p);

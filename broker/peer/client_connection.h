@@ -1,4 +1,4 @@
-/* The client's connections: one to a bootstrap server and one to each node with calls. Only the files
+/* The client's connections: one for each bootstrap server and one to each node with calls. Only the files
  * client*.c include this header. */
 #pragma once
 #include "base/check.h"
@@ -19,27 +19,27 @@ enum {
 
 enum peer_state { PEER_IDLE, PEER_LOOKUP, PEER_DIALING, PEER_VERSIONS, PEER_LOGIN, PEER_READY, PEER_CLOSING };
 
-struct peer_host {
-    char *name;
-    uint16_t port;
-};
-
 struct peer {
     struct client *client;
     struct list link;
     int32_t node; /* -1: bootstrap, or called by its address */
-    VECTOR(struct peer_host) hosts;
-    int host; /* the next one to try */
+    char *host;
+    uint16_t port;
+    bool is_bootstrap;
+    bool racing;   /* it connects for the calls that wait for any bootstrap server */
+    bool resolved; /* this attempt has looked up the host */
     enum peer_state state;
     struct stream stream;
     struct lookup lookup;
     struct addr addrs[PEER_ADDRS_MAX];
-    int n_addrs, addr;   /* tried in order */
-    struct timer setup;  /* for the connection setup */
-    int silent;          /* addresses in a row that didn't respond in time */
-    enum err why;        /* why this side closes the connection */
-    struct list waiting; /* calls, until the connection is ready */
-    struct list pending; /* calls that were sent, in order */
+    int n_addrs, addr;          /* tried in order */
+    struct timer setup;         /* for the connection setup */
+    int silent;                 /* addresses in a row that didn't respond in time */
+    enum err why;               /* why this side closes the connection */
+    struct connect_error error; /* the last one; calls point to it */
+    bool has_error;             /* `error` is of this attempt */
+    struct list waiting;        /* calls, until the connection is ready */
+    struct list pending;        /* calls that were sent, in order */
     int32_t next_correlation;
     struct client_call versions_call; /* ApiVersions */
     struct ApiVersionsRequest versions_request;
@@ -66,14 +66,24 @@ struct peer {
     uint64_t received; /* client_bytes_received() */
 };
 
+struct bootstrap { /* client_bootstrap.c */
+    VECTOR(struct peer *) servers;
+    struct list waiting; /* calls, during a race */
+    int started;         /* servers that have begun this race; 0: there is none */
+    bool in_grace;
+    struct timer timer;  /* ends the head start, or the grace */
+    struct peer *winner; /* of the last race; may be NULL */
+};
+
 struct client {
     struct heap *heap;
     struct client_options o;
     char *bootstrap_text;
     char *client_id;
     char *software_version;
-    struct list peers;       /* the bootstrap connection is the first */
-    struct map by_node;      /* node id -> peer; -1: the bootstrap connection */
+    struct bootstrap bootstrap;
+    struct list peers;
+    struct map by_node;      /* node id -> peer */
     struct list all;         /* all calls */
     struct list fresh;       /* not yet routed */
     struct list unrouted;    /* wait for metadata */
@@ -94,12 +104,14 @@ struct client {
     void (*closed)(void *arg);
     void *closed_arg;
     struct stream_buffers tls_buffers;
-    char why[256]; /* client_error_text() */
+    const char *why; /* client_error_text() */
     uint8_t scratch[CLIENT_SCRATCH];
 };
 
-struct peer *peer_new(struct client *c, int32_t node);
-void peer_host_add(struct peer *p, struct slice host, uint16_t port);
+struct peer *peer_new(struct client *c, int32_t node, struct slice host, uint16_t port);
+void peer_start(struct peer *p); /* connects; it must be idle */
+/* Sets p->error, unless an earlier address of the host has told more. */
+void peer_record_error(struct peer *p, enum err err, struct slice detail);
 /* Sets a new address; the connection must be idle. */
 void peer_set_address(struct peer *p, struct slice host, uint16_t port);
 void peer_add_call(struct peer *p, struct client_call *call); /* sends it now or once it is connected */
@@ -112,10 +124,16 @@ void peer_end(struct peer *p); /* the connection has closed: tries the next addr
 void peer_set_ready(struct peer *p); /* the connection can carry calls, after a first or a repeated login */
 void peer_free(struct peer *p);      /* it must be idle */
 
+void bootstrap_add_call(struct client *c, struct client_call *call); /* a call to any node */
+void bootstrap_expire_call(struct client *c, struct client_call *call);
+void bootstrap_on_ready(struct peer *p);  /* of a peer that is racing */
+void bootstrap_on_failed(struct peer *p); /* likewise */
+
 void local_send(struct client *c, struct client_call *call); /* to this node itself */
 void local_abandon(struct client_call *call);                /* the call ends; a later response is dropped */
 
 size_t call_response_max(const struct client_call *call, size_t request_bytes);
 void call_end(struct client_call *call, enum err err);
+void calls_fail(struct list *calls, enum err why, const struct connect_error *error);
 void client_on_peer_idle(
     struct client *c); /* A connection has ended; client_close() may be waiting for it. */

@@ -1,18 +1,12 @@
 /* Logs in on a connection of the client: SaslHandshake, then SaslAuthenticate until the mechanism is done. If the server
  * ends the session after a time, the client logs in again on the same connection before it sends the next call. */
 #include "broker/peer/client_connection.h"
-#include <stdio.h>
 
 static void process_server_token(struct peer *p, struct slice token);
 
 static void fail_login(struct peer *p, enum err err, struct slice message)
 {
-    struct client *c = p->client;
-
-    if (message.len)
-        (void)snprintf(c->why, sizeof(c->why), "%.*s", (int)message.len, message.p);
-    else
-        (void)snprintf(c->why, sizeof(c->why), "%s", err_text(err));
+    peer_record_error(p, err, message.len ? message : SLICE(err_text(err)));
     peer_fail(p, err);
 }
 
@@ -145,9 +139,8 @@ void peer_login(struct peer *p)
     arena_reset(&p->login_arena);
     p->login = (struct sasl_client){.login = login, .arena = &p->login_arena, .io = p->client->o.io};
     if (login->mechanism == SASL_GSSAPI)
-        p->login.gssapi =
-            gssapi_new(p->client->heap, &login->kerberos,
-                       arena_printf(&p->login_arena, "%s@%s", login->service, p->hosts.v[p->host - 1].name));
+        p->login.gssapi = gssapi_new(p->client->heap, &login->kerberos,
+                                     arena_printf(&p->login_arena, "%s@%s", login->service, p->host));
     in = proto_new(&SaslHandshakeRequest_type, &p->login_arena, 1);
     in->mechanism = SLICE(sasl_name(login->mechanism));
     send_login_request(p, API_SaslHandshake, in, handshake_done);

@@ -105,7 +105,7 @@ def test_a_gap_in_the_log_is_never_skipped(tmp_path):
     ("dump --bootstrap-controller a:1 kafka", 2, "replaces the path"),
     ("shell --bootstrap-controller a:1 -d kafka ls", 2, "replaces the path"),
     ("at --bootstrap-controller 127.0.0.1:1", 1, "no controller listens at"),
-    ("at --bootstrap-controller unknown.invalid:9093", 1, "no host with this name"),
+    ("at --bootstrap-controller unknown.invalid:9093", 1, "can't be resolved"),
     ("at --bootstrap-controller unknown", 2, "takes host:port"),
     ("at --bootstrap-controller a:1 --command-config nowhere", 1, "can't be read")])
 def test_a_wrong_command_is_explained(command, code, message):

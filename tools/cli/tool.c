@@ -7,6 +7,7 @@
 #include "broker/config/config.h"
 #include "broker/peer/client_security.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/connect_advice.h"
 #include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -108,9 +109,7 @@ static int64_t timeout_ns(const char *value)
  * servers: the flag that overrides the file's addresses; NULL: they are ignored. */
 static bool apply_client_property(struct tool *t, const char *servers, const char *name, const char *value)
 {
-    bool controllers = servers && strcmp(servers, "bootstrap-controller") == 0;
-
-    if (servers && strcmp(name, controllers ? "bootstrap.controllers" : "bootstrap.servers") == 0 &&
+    if (servers && strcmp(name, t->to_controllers ? "bootstrap.controllers" : "bootstrap.servers") == 0 &&
         !flag_given(&t->flags, servers))
         t->options.bootstrap = value;
     else if (strcmp(name, "client.id") == 0)
@@ -196,6 +195,7 @@ bool tool_read_client_options(struct tool *t, const char *servers)
     const char *path = flag_text(&t->flags, "command-config");
 
     tool_init_client_options(t, flag_text(&t->flags, servers));
+    t->to_controllers = strcmp(servers, "bootstrap-controller") == 0;
     return !path || properties_apply(t, servers, path);
 }
 
@@ -214,53 +214,37 @@ void tool_start_net_loop(struct tool *t)
     t->running = true;
 }
 
+const char *tool_call_error_text(struct tool *t, const struct client_call *call)
+{
+    const char *at = client_bootstrap(t->client), *api = call->api->name;
+    struct arena *a = &t->arena;
+
+    if (call->connect_error)
+        return connect_advice(a, call->connect_error, t->to_controllers);
+    switch (call->err) {
+    case E_TIMEOUT:
+        return arena_printf(a, "%s didn't respond in time (%s); `weir status` shows what is down", at, api);
+    case E_UNSUPPORTED_VERSION:
+        return t->to_controllers
+                   ? arena_printf(
+                         a, "the controller doesn't support %s; ask a broker with --bootstrap-server", api)
+                   : arena_printf(
+                         a, "%s doesn't support %s; is that the port of a controller, or of an old version?",
+                         at, api);
+    case E_BROKER_NOT_AVAILABLE:
+        return arena_printf(
+            a, "%s needs a broker that isn't running or doesn't exist; `weir status` shows what is down",
+            api);
+    default:
+        return arena_printf(a, "%s failed: %s", api, err_text(call->err));
+    }
+}
+
 const void *tool_response_or_fail(struct tool *t, const struct client_call *call)
 {
-    const char *at = client_bootstrap(t->client);
-
-    if (!call->err)
-        return call->out;
-    if (t->ended)
-        return NULL;
-    switch (call->err) {
-    case E_REFUSED:
-        tool_fail(t, "no broker listens at %s; `weir server` starts one, --bootstrap-server names another",
-                  at);
-        break;
-    case E_TLS:
-    case E_SASL_AUTHENTICATION_FAILED:
-    case E_UNSUPPORTED_SASL_MECHANISM:
-    case E_ILLEGAL_SASL_STATE:
-        tool_fail(t, "a secure connection to %s failed: %s", at, client_error_text(t->client));
-        break;
-    case E_NOENT:
-        tool_fail(t, "there is no host with this name: %s", at);
-        break;
-    case E_TIMEOUT:
-        tool_fail(t, "%s didn't respond in time (%s); is it up, and is that the port of a broker?", at,
-                  call->api->name);
-        break;
-    case E_RESET:
-    case E_EOF:
-        tool_fail(t, "%s closed the connection (%s); is that the port of a broker?", at, call->api->name);
-        break;
-    case E_MALFORMED:
-        tool_fail(t, "%s doesn't speak Kafka's protocol (%s); is that the port of a broker?", at,
-                  call->api->name);
-        break;
-    case E_UNSUPPORTED_VERSION:
-        tool_fail(t, "%s doesn't support %s; is that the port of a controller, or of an old version?", at,
-                  call->api->name);
-        break;
-    case E_BROKER_NOT_AVAILABLE:
-        tool_fail(t,
-                  "%s needs a broker that isn't running or doesn't exist; `weir status` shows what is down",
-                  call->api->name);
-        break;
-    default:
-        tool_fail(t, "%s failed: %s", call->api->name, err_text(call->err));
-    }
-    return NULL;
+    if (call->err && !t->ended)
+        tool_fail(t, "%s", tool_call_error_text(t, call));
+    return call->err ? NULL : call->out;
 }
 
 bool tool_response_check(struct tool *t, const struct client_call *call, bool matches)

@@ -48,6 +48,9 @@ struct tool {
     bool raw;         /* stdout carries record data to a file or pipe: don't escape it */
     /* Used only by commands that send requests. */
     bool running; /* loops have started: main() waits for them */
+    bool
+        lookup_hangs; /* a name server hasn't answered yet, so the loops can't stop: main() exits without them */
+    bool to_controllers; /* the client's bootstrap servers are controllers */
     struct loop *net;
     struct pool *pool;
     struct pool_queue dialing;
@@ -102,6 +105,8 @@ void tool_init_client_options(struct tool *t, const char *bootstrap);
 /* Then adds the settings of a file, except its addresses. Returns false if it has reported an error. */
 bool tool_read_client_file(struct tool *t, const char *path);
 void tool_start_net_loop(struct tool *t); /* starts the loops that the client needs */
+/* Says why a call has failed, and what to do. */
+const char *tool_call_error_text(struct tool *t, const struct client_call *call);
 /* Returns the response of a finished call. If the call failed, reports the error by tool_fail() and returns NULL. */
 const void *tool_response_or_fail(struct tool *t, const struct client_call *call);
 /* Calls tool_fail() unless `matches` is true, and returns it. The caller passes whether the response has the results that the

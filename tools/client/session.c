@@ -13,7 +13,6 @@ struct queued_call {
 struct session {
     struct tool *t;
     struct arena arena;
-    bool controllers;
     bool retry;                       /* session_schedule_retry() has ended the action */
     int64_t retry_until;              /* 0: no retry yet */
     struct queued_call *first, **end; /* calls that were added and not sent yet */
@@ -22,6 +21,8 @@ struct session {
     struct timer timer;
     struct client_call *call;
     int pending;
+    int closing; /* clients that are being closed */
+    bool ending; /* the loops stop when they have closed */
     int pause_ms;
     int64_t now;
     int32_t node;
@@ -54,18 +55,16 @@ static void create_client_on_loop(struct msg *msg)
     wake_main_thread(s);
 }
 
-static void on_old_client_closed(void *arg)
-{
-    struct session *s = arg;
+static void on_client_closed(void *arg);
 
-    create_client_on_loop(&s->msg);
-}
-
+/* The old client closes meanwhile, because it may wait long for a name server. */
 static void reconnect_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
-    client_close(s->t->client, on_old_client_closed, s);
+    s->closing++;
+    client_close(s->t->client, on_client_closed, s);
+    create_client_on_loop(msg);
 }
 
 static void send_queued_calls_on_loop(struct msg *msg)
@@ -94,14 +93,6 @@ static void set_address_on_loop(struct msg *msg)
     struct session *s = container_of(msg, struct session, msg);
 
     client_set_address(s->t->client, s->node, s->host, s->port);
-    wake_main_thread(s);
-}
-
-static void disconnect_on_loop(struct msg *msg)
-{
-    struct session *s = container_of(msg, struct session, msg);
-
-    client_disconnect(s->t->client, s->node);
     wake_main_thread(s);
 }
 
@@ -143,13 +134,24 @@ static void on_client_closed(void *arg)
 {
     struct session *s = arg;
 
-    pool_stop(s->t->pool, s->t->net, call_begin(s->t->net, &s->msg, on_pool_stopped));
+    if (--s->closing == 0 && s->ending)
+        pool_stop(s->t->pool, s->t->net, call_begin(s->t->net, &s->msg, on_pool_stopped));
+}
+
+static void check_lookups_on_loop(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    s->t->lookup_hangs = s->closing > 0 || (s->t->client && client_is_resolving(s->t->client));
+    wake_main_thread(s);
 }
 
 static void close_client_on_loop(struct msg *msg)
 {
     struct session *s = container_of(msg, struct session, msg);
 
+    s->ending = true;
+    s->closing++;
     if (s->t->client)
         client_close(s->t->client, on_client_closed, s);
     else
@@ -173,6 +175,7 @@ static void close_session(struct tool *t, void *arg)
 {
     struct session *s = arg;
 
+    run_on_loop(s, check_lookups_on_loop);
     arena_take(&t->arena, &s->arena);
     loop_post(t->net, &s->msg, close_client_on_loop);
 }
@@ -207,13 +210,12 @@ bool session_begin(struct tool *t)
     if (!session_open(t))
         tool_usage(t, "--%s takes host:port, or several of them separated by commas, not \"%s\"", flag,
                    t->options.bootstrap);
-    t->session->controllers = controllers;
     return !t->ended;
 }
 
 bool session_is_controller(const struct tool *t)
 {
-    return t->session->controllers;
+    return t->to_controllers;
 }
 
 struct arena *session_arena(struct tool *t)
@@ -235,25 +237,30 @@ void session_reset_arena(struct tool *t)
     arena_reset(&t->session->arena);
 }
 
-struct client_route session_controller_route(struct tool *t)
+const struct client_call *session_list_controllers(struct tool *t)
 {
     struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
 
-    if (!t->session->controllers)
-        return client_any();
     in->endpoint_type = CONTROLLER_ENDPOINTS;
     struct client_call *call = session_queue_call(t, client_any(), API_DescribeCluster, in);
     session_wait(t);
-    const struct DescribeClusterResponse *out = call->err ? NULL : call->out;
+    const struct DescribeClusterResponse *out = call->out;
     for (int i = 0; out && i < out->brokers.n; i++) {
         const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
 
-        if (b->broker_id == out->controller_id) {
-            session_set_node_address(t, b->broker_id, b->host, (uint16_t)b->port);
-            return client_node(b->broker_id);
-        }
+        session_set_node_address(t, b->broker_id, b->host, (uint16_t)b->port);
     }
-    return client_any(); /* no active controller: the request's response will report the error */
+    return call;
+}
+
+struct client_route session_controller_route(struct tool *t)
+{
+    const struct DescribeClusterResponse *out = t->to_controllers ? session_list_controllers(t)->out : NULL;
+
+    for (int i = 0; out && i < out->brokers.n; i++)
+        if (out->brokers.v[i].broker_id == out->controller_id)
+            return client_node(out->controller_id);
+    return client_any(); /* if no controller is active, the request's response will report that */
 }
 
 struct client_call *session_queue_call(struct tool *t, struct client_route route, int16_t api_key,
@@ -344,12 +351,6 @@ void session_set_node_address(struct tool *t, int32_t node, struct slice host, u
     s->host = host;
     s->port = port;
     run_on_loop(s, set_address_on_loop);
-}
-
-void session_disconnect(struct tool *t, int32_t node)
-{
-    t->session->node = node;
-    run_on_loop(t->session, disconnect_on_loop);
 }
 
 void session_forget_leaders(struct tool *t)

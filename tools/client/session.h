@@ -25,6 +25,8 @@ bool session_is_controller(const struct tool *t); /* true if connected to contro
 /* Returns the route for a request that changes metadata. Any broker forwards such a request, but of the controllers only the
  * active one accepts it. */
 struct client_route session_controller_route(struct tool *t);
+/* With --bootstrap-controller: sends DescribeCluster, so that client_node() reaches each controller. Returns the finished call. */
+const struct client_call *session_list_controllers(struct tool *t);
 
 struct arena *session_arena(struct tool *t);
 void *session_request(struct tool *t, int16_t api_key); /* a new request with default values */
@@ -57,8 +59,7 @@ bool session_retry_if_leader_moved(struct tool *t, int16_t code);
 void session_restart(struct tool *t, int ms);
 
 void session_set_node_address(struct tool *t, int32_t node, struct slice host,
-                              uint16_t port);          /* see client_set_address() */
-void session_disconnect(struct tool *t, int32_t node); /* see client_disconnect() */
-void session_forget_leaders(struct tool *t);           /* forgets the cached partition leaders */
+                              uint16_t port); /* see client_set_address() */
+void session_forget_leaders(struct tool *t);  /* forgets the cached partition leaders */
 void session_pause(struct tool *t, int ms);
 int64_t session_now(struct tool *t); /* monotonic, in ns */

@@ -81,11 +81,6 @@ static struct client_call *send_and_wait(struct tool *t, struct client_route to,
     return call;
 }
 
-static const char *no_response_text(struct tool *t, const struct client_call *call)
-{
-    return arena_printf(session_arena(t), "no response to %s: %s", call->api->name, err_text(call->err));
-}
-
 static void brokers_fill(struct tool *t, struct view *v, const struct DescribeClusterResponse *out)
 {
     v->cluster_id = out->cluster_id;
@@ -185,7 +180,7 @@ static const char *min_isr_read(struct tool *t, struct client_route from, struct
     }
     const struct client_call *call = send_and_wait(t, from, API_DescribeConfigs, in);
     if (call->err)
-        return no_response_text(t, call);
+        return tool_call_error_text(t, call);
     const struct DescribeConfigsResponse *out = call->out;
     for (int i = 0; i < out->results.n; i++) {
         const struct DescribeConfigsResponse_DescribeConfigsResult *r = &out->results.v[i];
@@ -357,7 +352,7 @@ static const struct DescribeQuorumResponse *quorum_read(struct tool *t, struct c
         *why =
             out ? tool_error_text(
                       t, code, complete ? out->topics.v[0].partitions.v[0].error_message : out->error_message)
-                : err_text(call->err);
+                : tool_call_error_text(t, call);
     return NULL;
 }
 
@@ -437,6 +432,6 @@ const char *view_poll(struct tool *t, struct client_route from, struct view *v)
         return why;
     const struct client_call *failed = cluster_read(t, from, v);
     if (failed)
-        return no_response_text(t, failed);
+        return tool_call_error_text(t, failed);
     return v->n_brokers ? min_isr_read(t, from, v) : "the response lists no brokers";
 }

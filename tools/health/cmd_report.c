@@ -214,6 +214,8 @@ static void add_cluster_files(struct report *r)
     session_wait(t);
     for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++)
         response_add(r, calls[i], requests[i].name);
+    if (r->responses == 0)
+        tool_warn(t, "weir: %s", tool_call_error_text(t, calls[METADATA]));
     const struct MetadataResponse *metadata = calls[METADATA]->err ? NULL : calls[METADATA]->out;
     if (metadata && metadata->cluster_id.len)
         r->cluster_id = arena_str(&t->arena, metadata->cluster_id);

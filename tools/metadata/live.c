@@ -6,8 +6,8 @@
 /* ---- one request ---- */
 
 /* Sends a request to the controller. The response is allocated from `a`, not from the session, because several sources may be open
- * at once. */
-static enum err controller_call(const struct meta_live *l, int16_t api_key, const void *in, struct arena *a,
+ * at once. If there is no response, l->why says why. */
+static enum err controller_call(struct meta_live *l, int16_t api_key, const void *in, struct arena *a,
                                 const void **out)
 {
     struct client_call call;
@@ -17,31 +17,13 @@ static enum err controller_call(const struct meta_live *l, int16_t api_key, cons
         call.version_min = 13; /* older versions don't name topics by id */
     session_call(l->t, &call);
     *out = call.out;
+    if (call.err == E_UNSUPPORTED_VERSION)
+        l->why = arena_printf(&l->t->arena,
+                              "%s can't fetch by topic id: it isn't a controller, or is older than Kafka 3.1",
+                              l->at);
+    else if (call.err)
+        l->why = tool_call_error_text(l->t, &call);
     return call.err;
-}
-
-/* Explains why a request got no response. */
-static const char *no_response_text(const struct meta_live *l, enum err err)
-{
-    struct arena *a = &l->t->arena;
-
-    switch (err) {
-    case E_REFUSED:
-        return arena_printf(a, "no controller listens at %s", l->at);
-    case E_NOENT:
-        return arena_printf(a, "there is no host with this name: %s", l->at);
-    case E_TIMEOUT:
-        return arena_printf(a, "%s didn't respond in time; is it up, and is that a controller's port?",
-                            l->at);
-    case E_RESET:
-    case E_EOF:
-        return arena_printf(a, "%s closed the connection; is that a controller's port?", l->at);
-    case E_UNSUPPORTED_VERSION:
-        return arena_printf(
-            a, "%s can't fetch by topic id: it isn't a controller, or is older than Kafka 3.1", l->at);
-    default:
-        return arena_printf(a, "the request to %s failed: %s", l->at, err_text(err));
-    }
 }
 
 /* Explains an error in a response. */
@@ -123,10 +105,8 @@ static const struct FetchResponse_PartitionData *fetch_from_leader(struct meta_l
 
         arena_reset(a);
         err = controller_call(l, API_Fetch, build_fetch_request(l, offset, epoch, max, a), a, &out);
-        if (err && (l->node < 0 || !is_temporary(err))) {
-            l->why = no_response_text(l, err);
+        if (err && (l->node < 0 || !is_temporary(err)))
             return NULL;
-        }
         p = NULL;
         if (err)
             l->node = -1;
@@ -143,7 +123,8 @@ static const struct FetchResponse_PartitionData *fetch_from_leader(struct meta_l
         if (!changed || i > 3)
             session_pause(l->t, LIVE_PAUSE_MS);
     }
-    l->why = refusal ? error_explain(l, refusal) : no_response_text(l, err);
+    if (refusal)
+        l->why = error_explain(l, refusal);
     return NULL;
 }
 
@@ -355,7 +336,7 @@ static enum err fetch_snapshot_piece(struct live *s)
         arena_reset(&s->arena);
         err = controller_call(l, API_FetchSnapshot, build_snapshot_request(s, id, at), &s->arena, &out);
         if (err)
-            return live_fail(s, no_response_text(l, err));
+            return live_fail(s, l->why);
         err = append_snapshot_piece(s, out, id, at);
         if (!is_temporary(err))
             break;

@@ -258,7 +258,7 @@ static bool wait_for_first_view(struct run *r)
 {
     for (int64_t end = io_wall_ms(r->t->io) + REQUEST_TIMEOUT_MS; !view_update(r);) {
         if (io_wall_ms(r->t->io) > end) {
-            tool_fail(r->t, "%s at %s", r->why, r->t->options.bootstrap);
+            tool_fail(r->t, "%s", r->why);
             return false;
         }
         session_pause(r->t, POLL_MS);
@@ -283,6 +283,9 @@ void roll_run(struct tool *t, const struct roll_options *o)
                    t->options.bootstrap);
         return;
     }
+    /* Only a cluster that can be reached is waited for. */
+    if (!session_send(t, client_any(), API_DescribeCluster, session_request(t, API_DescribeCluster)))
+        return;
     if (!wait_for_first_view(&r) || !nodes_choose(&r))
         return;
     if (o->dry_run) {

@@ -204,6 +204,7 @@ static void cluster_start_at(struct cluster *c, const char *bootstrap)
     tool_init(&c->t, sim_node(c->sim, TOOL_NODE), &c->tool_world);
     c->t.timeout_ms = TIMEOUT_MS;
     tool_init_client_options(&c->t, bootstrap);
+    c->t.to_controllers = true;
     CHECK(session_open(&c->t));
     bytes_init(&c->log, c->t.heap);
     bytes_init(&c->snapshot, c->t.heap);
@@ -347,10 +348,10 @@ static const struct {
     {.leader = 1, .refuses = E_UNKNOWN_TOPIC_OR_PARTITION, .words = "here isn't a controller's listener"},
     {.leader = 1, .refuses = E_CLUSTER_AUTHORIZATION_FAILED, .words = "refuses to show its metadata"},
     {.leader = 1, .refuses = E_INVALID_REQUEST, .words = "here refuses: "},
-    {.leader = 1, .bootstrap = "10.0.0.1:1", .words = "no controller listens at here"},
-    {.leader = 1, .bootstrap = "nowhere:9092", .words = "there is no host with this name: here"},
-    {.leader = 1, .drops = E_EOF, .words = "here closed the connection"},
-    {.leader = 1, .drops = E_TIMEOUT, .words = "here didn't respond in time"},
+    {.leader = 1, .bootstrap = "10.0.0.1:1", .words = "no controller listens at 10.0.0.1:1"},
+    {.leader = 1, .bootstrap = "nowhere:9092", .words = "the host name in nowhere:9092 can't be resolved"},
+    {.leader = 1, .drops = E_EOF, .words = HOSTILE_ADDRESS " closed the connection"},
+    {.leader = 1, .drops = E_TIMEOUT, .words = HOSTILE_ADDRESS " didn't respond in time"},
 };
 
 /* If `weir metadata` can't read from the controllers, its error message explains why. It retries only temporary errors. */

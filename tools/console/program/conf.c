@@ -3,7 +3,7 @@
 #include "tools/console/program/console.h"
 #include <stdlib.h>
 
-enum { SLICE_MS = 250, METADATA_MS = 30000, FILE_MAX = 1 << 20 };
+enum { FILE_MAX = 1 << 20 };
 
 /* Kafka's name, librdkafka's name, and a divisor for the value. If librdkafka's name is NULL, the setting is accepted but ignored. */
 static const struct {
@@ -64,30 +64,9 @@ bool console_conf_set_from_flag(struct console *c, const char *name, const char 
     return !flag_given(&c->flags, flag) || console_conf_set(c, name, flag_text(&c->flags, flag));
 }
 
-/* Suppresses librdkafka's log, except for critical errors, because weir prints its own messages. */
-static void log_critical_only(const rd_kafka_t *rk, int level, const char *facility, const char *text)
-{
-    (void)rk;
-    if (level <= 2)
-        console_warn(facility, text);
-}
-
-static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
-{
-    struct console *c = opaque;
-
-    (void)rk;
-    (void)reason;
-    if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
-        c->exit = EXIT_FAILED; /* console_fetch_metadata() checks this */
-}
-
 bool console_conf_begin(struct console *c)
 {
     c->conf = rd_kafka_conf_new();
-    rd_kafka_conf_set_log_cb(c->conf, log_critical_only);
-    rd_kafka_conf_set_error_cb(c->conf, on_error);
-    rd_kafka_conf_set_opaque(c->conf, c);
     return console_conf_set(c, "bootstrap.servers", flag_text(&c->flags, "bootstrap-server")) &&
            console_conf_set(c, "client.id", "weir-console");
 }
@@ -178,59 +157,4 @@ bool console_conf_prefer_idempotence(struct console *c)
             return true;
     }
     return console_conf_set(c, "enable.idempotence", "true");
-}
-
-bool console_create_client(struct console *c, rd_kafka_type_t type)
-{
-    char why[512];
-
-    c->rk = rd_kafka_new(type, c->conf, why, sizeof(why));
-    if (!c->rk)
-        console_usage(c, "%s", why);
-    return c->rk != NULL;
-}
-
-/* Requests the metadata once. Returns NULL if it isn't available yet, or after console_fail(). */
-static const struct rd_kafka_metadata *try_fetch_metadata(struct console *c, rd_kafka_topic_t *topic)
-{
-    const struct rd_kafka_metadata *m;
-
-    if (rd_kafka_metadata(c->rk, topic == NULL, topic, &m, SLICE_MS))
-        return NULL;
-    /* A topic that is being created appears a little later. */
-    if (!topic || (m->topic_cnt == 1 && !m->topics[0].err))
-        return m;
-    if (m->topic_cnt == 1 && (m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
-                              m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED))
-        console_fail(c, "%s: %s", rd_kafka_topic_name(topic), rd_kafka_err2str(m->topics[0].err));
-    if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART &&
-        c->topic_must_exist)
-        console_fail(c, "there is no topic %s; `weir topics --list` lists them", rd_kafka_topic_name(topic));
-    rd_kafka_metadata_destroy(m);
-    return NULL;
-}
-
-const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const char *name)
-{
-    rd_kafka_topic_t *topic = name ? rd_kafka_topic_new(c->rk, name, NULL) : NULL;
-    const struct rd_kafka_metadata *m = NULL;
-    int64_t end = console_now_us() + METADATA_MS * 1000ll;
-    const char *at = flag_text(&c->flags, "bootstrap-server");
-
-    c->exit = EXIT_OK;
-    if (name && !topic)
-        console_fail(c, "%s isn't a valid topic name", name);
-    while (!c->failed && !console_is_interrupted() && !(m = try_fetch_metadata(c, topic))) {
-        rd_kafka_poll(c->rk, 10);
-        if (c->exit == EXIT_FAILED && !c->failed)
-            console_fail(
-                c, "no broker listens at %s; `weir server` starts one, --bootstrap-server names another", at);
-        else if (console_now_us() > end && name)
-            console_fail(c, "%s: there is no such topic at %s, and it can't be created", name, at);
-        else if (console_now_us() > end)
-            console_fail(c, "%s doesn't respond", at);
-    }
-    if (topic)
-        rd_kafka_topic_destroy(topic);
-    return m;
 }

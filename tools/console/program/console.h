@@ -3,6 +3,7 @@
  * Memory: from c->arena, until the process ends.
  * Ends:   a command returns its exit code. */
 #pragma once
+#include "broker/peer/connect_error.h"
 #include "tools/cli/exit_codes.h"
 #include "tools/cli/flags.h"
 #include "tools/cli/lists.h"
@@ -22,6 +23,9 @@ struct console {
     struct rows rows; /* prints to `out` */
     rd_kafka_conf_t *conf;
     rd_kafka_t *rk;
+    bool connected;     /* a broker has responded */
+    int64_t give_up_us; /* when the command fails unless it has connected; 0: not known yet */
+    VECTOR(struct connect_error) connect_errors;
     bool idempotence;                 /* enable.idempotence was given */
     const char *group;                /* group.id; NULL: it wasn't given */
     bool transactional;               /* transactional.id was given */
@@ -69,6 +73,8 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
 /* Turns on idempotence, as Java's producer does, unless a flag or setting excludes it. After console_conf_end(). */
 bool console_conf_prefer_idempotence(struct console *c);
 bool console_create_client(struct console *c, rd_kafka_type_t type);
+/* Frees c->rk. If that takes long, the process ends with `exit_code` instead. */
+void console_destroy_client(struct console *c, int exit_code);
 /* Reads the properties that say how lines are read or written: from a file flag, then from two list flags. */
 bool console_read_properties(struct console *c, const char *file_flag, const char *list_flag,
                              const char *older_list_flag, struct properties *out);

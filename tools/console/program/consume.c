@@ -194,7 +194,6 @@ static int64_t consume_and_print(struct console *c, struct feed *f, const struct
         console_flush(c);
         if (got == 0)
             console_check_reader(c);
-        rd_kafka_poll(c->rk, 0);
     }
     return n;
 }
@@ -445,7 +444,6 @@ int console_consume(struct console *c)
         n = flag_given(&c->flags, "last") ? print_last(c, &f, &format, &range)
                                           : print_since(c, &f, &format, &range);
     feed_close(c, &f);
-    rd_kafka_destroy(c->rk);
     if (rows_are_text(&c->rows) && !c->failed && !c->pipe_closed)
         fprintf(stderr, "Processed a total of %lld messages\n", (long long)n);
     return c->failed ? c->exit : EXIT_OK;

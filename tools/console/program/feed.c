@@ -154,7 +154,9 @@ ssize_t feed_read(struct console *c, struct feed *f, int wait_ms, rd_kafka_messa
         feed_subscribe(c, f, m);
         rd_kafka_metadata_destroy(m);
     }
-    return rd_kafka_consume_batch_queue(f->queue, wait_ms, v, capacity);
+    ssize_t n = rd_kafka_consume_batch_queue(f->queue, wait_ms, v, capacity);
+    rd_kafka_poll(c->rk, 0); /* reports failed connections, before the errors that follow from them */
+    return n;
 }
 
 bool feed_is_record(struct console *c, const rd_kafka_message_t *m)

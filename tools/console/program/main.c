@@ -164,6 +164,8 @@ int main(int argc, char **argv)
     bytes_init(&c.out, heap);
     int code = command_run(&c, argc, argv);
     console_flush(&c);
+    if (c.rk)
+        console_destroy_client(&c, code);
     bytes_drop(&c.out);
     arena_drop(&c.arena);
     heap_drop(heap);

@@ -172,6 +172,5 @@ int console_perf_consume(struct console *c)
         total_print(&p);
     }
     feed_close(c, &f);
-    rd_kafka_destroy(c->rk);
     return c->failed ? c->exit : EXIT_OK;
 }

@@ -303,6 +303,5 @@ int console_perf_produce(struct console *c)
     }
     if (m)
         rd_kafka_metadata_destroy(m);
-    rd_kafka_destroy(c->rk);
     return c->failed ? c->exit : EXIT_OK;
 }

@@ -181,6 +181,5 @@ int console_produce(struct console *c)
     } else {
         code = c->exit;
     }
-    rd_kafka_destroy(c->rk);
     return code;
 }

@@ -151,21 +151,69 @@ TEST(client, tries_every_bootstrap_address)
     net_world_drop(w);
 }
 
-/* If a bootstrap address is silent, the client tries the next one after the setup timeout. That timeout doubles with each failure, up to
- * a maximum. */
-TEST(client, a_silent_bootstrap_address_is_skipped_after_a_timeout)
+static const struct {
+    const char *bootstrap;
+} hanging_servers[] = {
+    {"10.0.0.3:1, 10.0.0.1:9092"}, /* its packets are dropped */
+    {"node3:9092, 10.0.0.1:9092"}, /* the name server doesn't answer */
+    {"node3:1, 10.0.0.3:1, 10.0.0.3:2, 10.0.0.3:5, 10.0.0.1:1, 10.0.0.3:3, 10.0.0.1:9092, 10.0.0.3:4"},
+};
+
+static void send_again(struct loop *loop, void *arg)
+{
+    send_api_versions_thrice(arg);
+}
+
+/* However many bootstrap servers hang, calls get their response soon if one server responds. */
+TEST_EACH(client, hanging_bootstrap_servers_delay_calls_only_briefly, hanging_servers)
 {
     struct net_world *w = net_world_new(3);
     struct tool t;
 
     sim_node(w->sim, 3);
     sim_partition(w->sim, 2, 3, true);
-    tool_start(&t, w, "10.0.0.3:1, 10.0.0.3:2, 10.0.0.3:3, 10.0.0.1:9092", send_api_versions_thrice);
-    net_world_run(w, 450);
-    CHECK_EQ(t.completed, 0);
-    net_world_run(w, 150);
+    sim_name(w->sim, 3, E_TIMEOUT, NS_PER_S);
+    tool_start(&t, w, row->bootstrap, send_api_versions_thrice);
+    net_world_run(w, 400);
     CHECK_EQ(t.completed, 1);
     CHECK_OK(t.calls[2]->err);
+    net_world_run(w, 1000);
+    tool_stop(&t);
+    net_world_drop(w);
+}
+
+/* If an address is silent, the client gives it up after the setup timeout. That timeout doubles with each failure, up to a maximum. */
+TEST(client, the_setup_timeout_doubles)
+{
+    static const int timeouts_ms[] = {100, 200, 200};
+    struct net_world *w = net_world_new(3);
+    struct tool t;
+
+    sim_node(w->sim, 3);
+    sim_partition(w->sim, 2, 3, true);
+    tool_start(&t, w, "10.0.0.3:1", send_api_versions_thrice);
+    for (int i = 0; i < 3; i++) {
+        net_world_run(w, timeouts_ms[i] - 20);
+        CHECK_EQ(t.completed, i);
+        net_world_run(w, 40);
+        CHECK(t.completed == i + 1 && t.calls[0]->err == E_TIMEOUT);
+        CHECK(sim_call(w->sim, t.io, LOOP_NET, send_again, &t));
+    }
+    tool_stop(&t);
+    net_world_drop(w);
+}
+
+/* If all bootstrap servers fail, the calls get the error that tells the most, with the address that it belongs to. */
+TEST(client, the_most_telling_error_is_reported)
+{
+    struct net_world *w = net_world_new(3);
+    struct tool t;
+
+    tool_start(&t, w, "10.0.0.1:1,nowhere:2,10.0.0.1:3", send_api_versions_thrice);
+    net_world_run(w, 500);
+    CHECK_EQ(t.completed, 1);
+    CHECK_EQ(t.calls[0]->connect_error->problem, CONNECT_NO_HOST);
+    CHECK_STR(t.calls[0]->connect_error->address, "nowhere:2");
     tool_stop(&t);
     net_world_drop(w);
 }

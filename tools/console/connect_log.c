@@ -1,0 +1,121 @@
+#include "tools/console/connect_log.h"
+#include "base/text.h"
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The first row whose words are in the text counts. The words are those that librdkafka's versions have in common. */
+static const struct {
+    const char *words;
+    enum err err;
+} causes[] = {
+    {"Failed to resolve", E_NOENT},
+    {"Unsupported SASL mechanism", E_UNSUPPORTED_SASL_MECHANISM},
+    {"not valid in current SASL state", E_ILLEGAL_SASL_STATE},
+    {"SASL authentication error", E_SASL_AUTHENTICATION_FAILED},
+    {"Connection refused", E_REFUSED},
+    {"timed out", E_TIMEOUT},
+    {"Invalid response size", E_MALFORMED},
+    {"wrong version number", E_MALFORMED},
+    {"SSL alert", E_TLS},
+    {"Disconnected", E_EOF},
+    {"unexpected eof", E_EOF},
+    {"Connection reset", E_RESET},
+    {"in state SSL_HANDSHAKE", E_TLS},
+};
+
+static enum err find_cause(const char *text)
+{
+    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
+        if (strcasestr(text, causes[i].words))
+            return causes[i].err;
+    return E_IO;
+}
+
+static const char *text_after(const char *text, const char *words)
+{
+    const char *found = strstr(text, words);
+
+    return found ? found + strlen(words) : NULL;
+}
+
+static bool starts_with(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* Reads "PROTOCOL://HOST:PORT/ID: ", which lacks the protocol if that is PLAINTEXT. Returns the rest of the line, or NULL. */
+static const char *parse_broker_name(const char *line, struct connect_error *out)
+{
+    const char *rest = text_after(line, ": "), *host = text_after(line, "://"), *slash;
+    int64_t id;
+
+    if (!rest)
+        return NULL;
+    host = host && host < rest ? host : line;
+    slash = memchr(host, '/', (size_t)(rest - host));
+    if (!slash)
+        return NULL; /* a coordinator's connection; the broker's own reports the same */
+    (void)snprintf(out->address, sizeof(out->address), "%.*s", (int)(slash - host), host);
+    out->node =
+        slice_int(slice_of(slash + 1, (size_t)(rest - slash - 3)), 0, INT32_MAX, &id) ? (int32_t)id : -1;
+    return rest;
+}
+
+/* Copies the reason without librdkafka's words before and after it. */
+static void set_detail(struct connect_error *out, const char *text)
+{
+    const char *from = text_after(text, "SASL authentication error: "), *end;
+
+    if (!from)
+        from = text_after(text, "Unsupported SASL mechanism: ");
+    if (!from)
+        from = text;
+    end = strstr(from, " (after ");
+    (void)snprintf(out->detail, sizeof(out->detail), "%.*s", (int)(end ? (size_t)(end - from) : strlen(from)),
+                   from);
+}
+
+static struct connect_facts read_facts(const char *line, const char *text, bool first_contact)
+{
+    const enum err err = find_cause(text);
+    struct connect_facts f = {
+        .err = err,
+        .tls_fault = TLS_FAULT_OTHER,
+        .resolving = err == E_NOENT,
+        .uses_tls = starts_with(line, "ssl://") || starts_with(line, "sasl_ssl://"),
+        .logs_in = starts_with(line, "sasl_ssl://") || starts_with(line, "sasl_plaintext://"),
+        .first_contact = first_contact,
+        .has_versions = !strstr(text, "in state APIVERSION_QUERY"),
+        .got_tls_alert = strstr(text, "Invalid response size 3525") != NULL, /* an alert begins with 0x1503 */
+    };
+
+    if (strstr(text, "in state SSL_HANDSHAKE") && (err == E_EOF || err == E_RESET || err == E_MALFORMED)) {
+        f.err = E_TLS;
+        f.tls_fault = TLS_FAULT_NO_HANDSHAKE;
+    }
+    return f;
+}
+
+bool connect_log_parse(const char *facility, const char *line, bool first_contact, struct connect_error *out)
+{
+    const char *text, *verdict;
+
+    *out = (struct connect_error){.err = E_TLS};
+    text = parse_broker_name(line, out);
+    if (!text)
+        return false;
+    verdict = strcmp(facility, "SSLCERTVRFY") == 0 ? text_after(text, CONNECT_LOG_VERDICT) : NULL;
+    if (verdict) {
+        out->problem = connect_problem_of_tls(
+            tls_fault_of_verdict(strtol(verdict, NULL, 10), out->detail, sizeof(out->detail)));
+        return true;
+    }
+    if (strcmp(facility, "FAIL") != 0 ||
+        strstr(text, "certificate verify failed")) /* its verdict came first */
+        return false;
+    const struct connect_facts facts = read_facts(line, text, first_contact);
+    out->err = facts.err;
+    out->problem = connect_problem_of(&facts);
+    set_detail(out, text);
+    return true;
+}

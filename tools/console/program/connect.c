@@ -1,0 +1,180 @@
+/* Creates librdkafka's client, waits for its first response, and says why it can't connect.
+ *
+ * librdkafka retries for ever, and tells only its log why a connection has failed. So this file reads that log, and gives its lines
+ * the sentences of weir's other commands. Until the first response, a failure of all bootstrap servers ends the command. After that,
+ * a wrong address or setting is a warning, because the operator may correct it while the command runs. */
+#include "base/text.h"
+#include "tools/cli/connect_advice.h"
+#include "tools/console/connect_log.h"
+#include "tools/console/program/console.h"
+#include <signal.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+enum { SLICE_MS = 250, METADATA_MS = 30000, DESTROY_MS = 300, LOG_CRITICAL = 2 };
+
+/* ---- failures ---- */
+
+static bool was_reported(struct console *c, const struct connect_error *e)
+{
+    for (int i = 0; i < c->connect_errors.n; i++)
+        if (c->connect_errors.v[i].problem == e->problem &&
+            strcmp(c->connect_errors.v[i].address, e->address) == 0)
+            return true;
+    return false;
+}
+
+/* The problems before CONNECT_TLS_FAILED may only mean that a broker restarts. */
+static bool deserves_warning(const struct connect_error *e)
+{
+    return e->node >= 0 && (e->problem == CONNECT_NO_HOST || e->problem >= CONNECT_TLS_FAILED);
+}
+
+/* Runs in rd_kafka_poll(). */
+static void on_log_line(const rd_kafka_t *rk, int level, const char *facility, const char *text)
+{
+    struct console *c = rd_kafka_opaque(rk);
+    struct connect_error e;
+
+    if (level <= LOG_CRITICAL)
+        console_warn(facility, text);
+    if (!connect_log_parse(facility, text, !c->connected, &e) || was_reported(c, &e))
+        return;
+    if (c->connected && !deserves_warning(&e))
+        return;
+    *vector_add(&c->arena, &c->connect_errors) = e;
+    if (c->connected)
+        console_warn("weir", connect_advice(&c->arena, &e, false));
+    else if (connect_problem_is_lasting(e.problem) && !c->give_up_us)
+        c->give_up_us = console_now_us() + CONNECT_GRACE_MS * 1000;
+}
+
+static void on_error(rd_kafka_t *rk, int err, const char *reason, void *opaque)
+{
+    struct console *c = opaque;
+
+    if (err == RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN)
+        c->give_up_us = console_now_us();
+}
+
+/* Keeps OpenSSL's verdict. It is here only to put the reason into the log. Any thread. */
+static int on_certificate(rd_kafka_t *rk, const char *broker, int32_t id, int *verdict, int depth,
+                          const char *der, size_t der_size, char *why, size_t why_size, void *opaque)
+{
+    (void)snprintf(why, why_size, CONNECT_LOG_VERDICT "%d", *verdict);
+    return *verdict == 0;
+}
+
+/* Fails with the error that tells the most. */
+static void fail_to_connect(struct console *c)
+{
+    struct connect_error best = {.problem = CONNECT_TIMEOUT, .node = -1};
+    size_t size = sizeof(best.address);
+
+    (void)rd_kafka_conf_get(rd_kafka_conf(c->rk), "bootstrap.servers", best.address, &size);
+    const bool is_list = strchr(best.address, ',') != NULL;
+    for (int i = 0; i < c->connect_errors.n; i++)
+        if (i == 0 || c->connect_errors.v[i].problem > best.problem)
+            best = c->connect_errors.v[i];
+    best.has_others = is_list && c->connect_errors.n > 0;
+    console_fail(c, "%s", connect_advice(&c->arena, &best, false));
+}
+
+/* ---- the client ---- */
+
+static bool verifies_certificates(const struct console *c)
+{
+    char value[8] = "";
+    size_t size = sizeof(value);
+
+    (void)rd_kafka_conf_get(c->conf, "enable.ssl.certificate.verification", value, &size);
+    return strcmp(value, "true") == 0;
+}
+
+bool console_create_client(struct console *c, rd_kafka_type_t type)
+{
+    char why[512];
+
+    if (!console_conf_set(c, "log.queue", "true") || !console_conf_set(c, "log.thread.name", "false"))
+        return false;
+    rd_kafka_conf_set_log_cb(c->conf, on_log_line);
+    rd_kafka_conf_set_error_cb(c->conf, on_error);
+    if (verifies_certificates(c))
+        (void)rd_kafka_conf_set_ssl_cert_verify_cb(c->conf, on_certificate);
+    rd_kafka_conf_set_opaque(c->conf, c);
+    c->rk = rd_kafka_new(type, c->conf, why, sizeof(why));
+    if (!c->rk) {
+        console_usage(c, "%s", why);
+        return false;
+    }
+    (void)rd_kafka_set_log_queue(c->rk, NULL);
+    return true;
+}
+
+static volatile sig_atomic_t final_exit_code;
+
+static void exit_at_once(int signal)
+{
+    _exit(final_exit_code);
+}
+
+/* rd_kafka_destroy() waits for the lookups of host names, which can't be interrupted and may hang. */
+void console_destroy_client(struct console *c, int exit_code)
+{
+    const struct itimerval limit = {.it_value.tv_usec = DESTROY_MS * 1000}, never = {0};
+
+    final_exit_code = exit_code;
+    (void)signal(SIGALRM, exit_at_once);
+    (void)setitimer(ITIMER_REAL, &limit, NULL);
+    rd_kafka_destroy(c->rk);
+    (void)setitimer(ITIMER_REAL, &never, NULL);
+}
+
+/* ---- the first response ---- */
+
+/* Requests the metadata once. Returns NULL if it isn't available yet, or after console_fail(). */
+static const struct rd_kafka_metadata *try_fetch_metadata(struct console *c, rd_kafka_topic_t *topic)
+{
+    const struct rd_kafka_metadata *m;
+
+    if (rd_kafka_metadata(c->rk, topic == NULL, topic, &m, SLICE_MS))
+        return NULL;
+    c->connected = true;
+    /* A topic that is being created appears a little later. */
+    if (!topic || (m->topic_cnt == 1 && !m->topics[0].err))
+        return m;
+    if (m->topic_cnt == 1 && (m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
+                              m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED))
+        console_fail(c, "%s: %s", rd_kafka_topic_name(topic), rd_kafka_err2str(m->topics[0].err));
+    if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART &&
+        c->topic_must_exist)
+        console_fail(c, "there is no topic %s; `weir topics --list` lists them", rd_kafka_topic_name(topic));
+    rd_kafka_metadata_destroy(m);
+    return NULL;
+}
+
+const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const char *name)
+{
+    rd_kafka_topic_t *topic = name ? rd_kafka_topic_new(c->rk, name, NULL) : NULL;
+    const struct rd_kafka_metadata *m = NULL;
+    int64_t end = console_now_us() + METADATA_MS * 1000ll;
+    const char *at = flag_text(&c->flags, "bootstrap-server");
+
+    if (name && !topic)
+        console_fail(c, "%s isn't a valid topic name", name);
+    while (!c->failed && !console_is_interrupted() && !(m = try_fetch_metadata(c, topic))) {
+        rd_kafka_poll(c->rk, 10);
+        const int64_t now = console_now_us();
+        if (c->failed)
+            break;
+        if (!c->connected && (now > end || (c->give_up_us && now >= c->give_up_us)))
+            fail_to_connect(c);
+        else if (now > end && name)
+            console_fail(c, "%s: there is no such topic at %s, and it can't be created", name, at);
+        else if (now > end)
+            console_fail(c, "%s doesn't respond", at);
+    }
+    if (topic)
+        rd_kafka_topic_destroy(topic);
+    return m;
+}

@@ -4,6 +4,8 @@ import re
 
 import pytest
 
+from harness.cluster import Cluster
+from harness.node import weir
 from tools.support import create_topic, on_terminal, write_json
 
 pytestmark = [pytest.mark.basic, pytest.mark.asan]
@@ -123,3 +125,28 @@ def test_apply_exports_only_what_a_file_can_declare(node, tmp_path):
     ], indent=2) + "\n"
     file.write_text(exported)
     assert node.weir("apply", file, "--prune").stdout == "The cluster is already as the file says.\n"
+
+
+def test_configs_and_acls_work_through_any_controller(tmp_path):
+    """Changes go to the active controller, and questions about a node to that node."""
+    cluster = Cluster(tmp_path, settings=["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                                          "super.users=User:ANONYMOUS"]).start()
+    cluster.weir("topics --create --topic t")
+    for member in cluster.nodes:
+        def ask(command, code=0):
+            return weir(*command.split(), "--bootstrap-controller", member.controller_address, code=code)
+
+        ask(f"configs --alter --topic t --add-config retention.ms={member.id}")
+        assert f"retention.ms={member.id} " in ask("configs --describe --topic t").stdout
+        ask(f"configs --alter --broker 2 --add-config log.cleaner.threads={member.id}")
+        ask("configs --alter --broker-logger 2 --add-config root=WARN")
+        assert "root=WARN" in ask("configs --describe --broker-logger 2").stdout
+        assert ask("configs --describe --entity-type brokers").stdout.count("Dynamic configs for broker") == 3
+        ask("configs --alter --user alice --add-config producer_byte_rate=1000")
+        ask("configs --alter --user alice --add-config SCRAM-SHA-256=[password=SECRET]")
+        ask("acls --add --allow-principal User:alice --operation Read --topic t")
+        assert "User:alice" in ask("acls --list").stdout
+        ask("acls --remove --force --topic t")
+        assert "User:alice" not in ask("acls --list").stdout
+    assert "node 9 isn't a controller" in ask("configs --describe --broker 9", code=1).stderr
+    assert "ask a broker with --bootstrap-server" in ask("configs --describe --entity-type topics", code=1).stderr

@@ -25,7 +25,7 @@ const struct flag flags_acls[] = {
     {"consumer", 0, FLAG_BOOL, NULL, NULL, NULL, "all operations that a consumer needs on --topic and --group"},
     {"principal", 0, FLAG_LIST, "USER", NULL, NULL, "with --list: only the ACLs of these users"},
     {"force", 0, FLAG_BOOL, NULL, NULL, NULL, "has no effect: ACLs are removed without confirmation"},
-    {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT", NULL, "Use --bootstrap-server", NULL},
+    FLAG_CONTROLLERS,
     FLAGS_CLIENT,
     {0},
 };
@@ -233,7 +233,7 @@ static void acls_add(struct tool *t, const struct acls *s)
                                                                     .operation = a->operation,
                                                                     .permission_type = a->permission_type};
     }
-    const struct CreateAclsResponse *out = session_send(t, client_any(), API_CreateAcls, in);
+    const struct CreateAclsResponse *out = session_send(t, session_controller_route(t), API_CreateAcls, in);
     for (int i = 0; !t->ended && i < out->results.n; i++)
         if (out->results.v[i].error_code)
             tool_fail(t, "the ACLs can't be added: %s",
@@ -285,7 +285,7 @@ static struct DeleteAclsRequest *build_delete_acls_request(struct tool *t, const
 static void acls_remove(struct tool *t, const struct acls *s)
 {
     const struct DeleteAclsResponse *out =
-        session_send(t, client_any(), API_DeleteAcls, build_delete_acls_request(t, s));
+        session_send(t, session_controller_route(t), API_DeleteAcls, build_delete_acls_request(t, s));
 
     for (int i = 0; !t->ended && i < out->filter_results.n; i++)
         if (out->filter_results.v[i].error_code)
@@ -346,6 +346,7 @@ static void acls_list(struct tool *t, struct acls *s)
 
     if (s->resources.n == 0)
         resource_add(t, s, RES_ANY, SLICE_NULL);
+    const struct client_route route = session_controller_route(t);
     struct client_call **calls = arena_alloc(&t->arena, (size_t)s->resources.n * sizeof(*calls));
     for (int i = 0; i < s->resources.n; i++) {
         struct DescribeAclsRequest *in = session_request(t, API_DescribeAcls);
@@ -356,7 +357,7 @@ static void acls_list(struct tool *t, struct acls *s)
         in->principal_filter = in->host_filter = SLICE_NULL;
         in->operation = OP_ANY;
         in->permission_type = ACL_ANY_PERMISSION;
-        calls[i] = session_queue_call(t, client_any(), API_DescribeAcls, in);
+        calls[i] = session_queue_call(t, route, API_DescribeAcls, in);
     }
     session_wait(t);
     for (int i = 0; i < s->resources.n; i++) {

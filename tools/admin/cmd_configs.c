@@ -24,7 +24,6 @@ const struct flag flags_configs[] = {
     {"add-config", 0, FLAG_TEXT, "K=V,K=[V,V]", NULL, NULL, "settings to add or change; lists in brackets"},
     {"add-config-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "a file with settings to add or change, as properties"},
     {"delete-config", 0, FLAG_TEXT, "K,K", NULL, NULL, "settings to reset to their defaults"},
-    {"bootstrap-controller", 0, FLAG_TEXT, "HOST:PORT", NULL, "Use --bootstrap-server", NULL},
     {"user", 0, FLAG_TEXT, "NAME", NULL, NULL, "short for --entity-type users --entity-name NAME"},
     {"user-defaults", 0, FLAG_BOOL, NULL, NULL, NULL, "short for --entity-type users --entity-default"},
     {"client", 0, FLAG_TEXT, "NAME", NULL, NULL, "short for --entity-type clients --entity-name NAME"},
@@ -32,6 +31,7 @@ const struct flag flags_configs[] = {
     {"ip", 0, FLAG_TEXT, "ADDRESS", NULL, NULL, "short for --entity-type ips --entity-name ADDRESS"},
     {"ip-defaults", 0, FLAG_BOOL, NULL, NULL, NULL, "short for --entity-type ips --entity-default"},
     FLAG_DRY_RUN,
+    FLAG_CONTROLLERS,
     FLAGS_CLIENT,
     {0},
 };
@@ -74,6 +74,7 @@ struct configs {
     const char *name; /* NULL: all entities of the type; "": the defaults */
     VECTOR(struct entity) entities;
     struct properties add, remove;
+    struct client_route shared; /* to a node that knows the settings in the metadata */
 };
 
 static const char *source_name(int8_t source)
@@ -81,12 +82,15 @@ static const char *source_name(int8_t source)
     return source >= 0 && source < (int)(sizeof(sources) / sizeof(sources[0])) ? sources[source] : sources[0];
 }
 
-/* Only the broker itself knows its settings and the levels of its loggers. */
+static bool is_node_entity(const struct configs *s, struct slice name)
+{
+    return name.len && (s->type->resource == CONFIG_BROKER || s->type->resource == CONFIG_BROKER_LOGGER);
+}
+
+/* Only a node itself knows its settings and the levels of its loggers. */
 static struct client_route route_for_entity(const struct configs *s, struct slice name)
 {
-    if (name.len && (s->type->resource == CONFIG_BROKER || s->type->resource == CONFIG_BROKER_LOGGER))
-        return client_node(atoi((const char *)name.p));
-    return client_any();
+    return is_node_entity(s, name) ? client_node(atoi((const char *)name.p)) : s->shared;
 }
 
 /* ---- Selecting entities ---- */
@@ -128,12 +132,32 @@ static void add_entities_from_metadata(struct tool *t, struct configs *s)
         entity_add(t, s, SLICE(""));
 }
 
+/* With --bootstrap-controller, the nodes that can be asked are the controllers. */
+static void add_controller_entities(struct tool *t, struct configs *s)
+{
+    const struct DescribeClusterResponse *out = tool_response_or_fail(t, session_list_controllers(t));
+
+    if (out && out->error_code)
+        tool_fail(t, "the controllers can't be listed: %s",
+                  tool_error_text(t, out->error_code, out->error_message));
+    for (int i = 0; out && i < out->brokers.n; i++)
+        if (!s->name || atoi(s->name) == out->brokers.v[i].broker_id)
+            entity_add(t, s, SLICE(arena_printf(&t->arena, "%d", out->brokers.v[i].broker_id)));
+    if (!s->name)
+        entity_add(t, s, SLICE(""));
+    else if (s->entities.n == 0 && !t->ended)
+        tool_fail(t, "node %s isn't a controller; ask it with --bootstrap-server", s->name);
+}
+
 /* ---- --describe ---- */
 
 /* Finds the entities and requests their settings. Returns false if it has reported an error. */
 static bool entities_describe(struct tool *t, struct configs *s)
 {
-    if (s->name)
+    if (session_is_controller(t) &&
+        (s->name ? is_node_entity(s, SLICE(s->name)) : s->type->resource == CONFIG_BROKER))
+        add_controller_entities(t, s);
+    else if (s->name)
         entity_add(t, s, SLICE(s->name));
     else if (s->type->resource == CONFIG_CLIENT_METRICS || s->type->resource == CONFIG_GROUP)
         add_entities_from_config_resources(t, s);
@@ -320,8 +344,10 @@ static void configs_alter(struct tool *t, struct configs *s)
     enum { OPERATION_DELETE = 1 };
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
     struct IncrementalAlterConfigsRequest_AlterConfigsResource *resource;
+    /* The active controller changes the settings of any broker, but can't describe them first. */
+    const bool by_controller = session_is_controller(t) && s->type->resource == CONFIG_BROKER && *s->name;
 
-    if (s->remove.n && !removals_check(t, s))
+    if (s->remove.n && !by_controller && !removals_check(t, s))
         return;
     in->validate_only = flag_given(&t->flags, "dry-run");
     PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
@@ -339,8 +365,8 @@ static void configs_alter(struct tool *t, struct configs *s)
         resource->configs.v[s->add.n + i].config_operation = OPERATION_DELETE;
         resource->configs.v[s->add.n + i].value = SLICE_NULL;
     }
-    const struct IncrementalAlterConfigsResponse *out =
-        session_send(t, route_for_entity(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
+    const struct IncrementalAlterConfigsResponse *out = session_send(
+        t, by_controller ? s->shared : route_for_entity(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
     if (out && out->responses.n && out->responses.v[0].error_code)
         tool_fail(t, "nothing was changed: %s",
                   tool_error_text(t, out->responses.v[0].error_code, out->responses.v[0].error_message));
@@ -427,6 +453,7 @@ void cmd_configs(struct tool *t)
         configs_parse_changes(t, &s->add, &s->remove);
     if (t->ended || !session_begin(t))
         return;
+    s->shared = session_controller_route(t);
     if (altering)
         configs_alter(t, s);
     else

@@ -211,10 +211,10 @@ static bool is_quota_set(const struct DescribeClientQuotasResponse *now, const c
 
 static void quotas_alter(struct tool *t, const struct client_configs *s)
 {
-    const struct DescribeClientQuotasResponse *now;
+    const struct DescribeClientQuotasResponse *now = NULL; /* controllers don't describe quotas */
     struct AlterClientQuotasRequest_EntryData *e;
 
-    if (!session_begin(t) || !(now = quotas_read(t, s)))
+    if (!session_begin(t) || (!session_is_controller(t) && !(now = quotas_read(t, s))))
         return;
     struct AlterClientQuotasRequest *in = session_request(t, API_AlterClientQuotas);
     in->validate_only = flag_given(&t->flags, "dry-run");
@@ -239,12 +239,13 @@ static void quotas_alter(struct tool *t, const struct client_configs *s)
     for (int i = 0; i < s->remove.n; i++) {
         e->ops.v[s->add.n + i].key = SLICE(s->remove.v[i].name);
         e->ops.v[s->add.n + i].remove = true;
-        if (!is_quota_set(now, s->remove.v[i].name)) {
+        if (now && !is_quota_set(now, s->remove.v[i].name)) {
             tool_fail(t, "%s isn't set here, so it can't be deleted", s->remove.v[i].name);
             return;
         }
     }
-    const struct AlterClientQuotasResponse *out = session_send(t, client_any(), API_AlterClientQuotas, in);
+    const struct AlterClientQuotasResponse *out =
+        session_send(t, session_controller_route(t), API_AlterClientQuotas, in);
     if (out && out->entries.n && out->entries.v[0].error_code)
         tool_fail(t, "nothing was changed: %s",
                   tool_error_text(t, out->entries.v[0].error_code, out->entries.v[0].error_message));

@@ -140,7 +140,7 @@ void scram_users_alter(struct tool *t, const char *user, const struct properties
     }
     if (t->ended)
         return;
-    out = session_send(t, client_any(), API_AlterUserScramCredentials, in);
+    out = session_send(t, session_controller_route(t), API_AlterUserScramCredentials, in);
     for (int i = 0; out && i < out->results.n && !t->ended; i++)
         if (out->results.v[i].error_code)
             tool_fail(t, "nothing was changed: %s",

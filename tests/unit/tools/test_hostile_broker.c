@@ -144,6 +144,8 @@ static const struct {
     {"configs --alter --broker-logger 0 --add-config retention.ms=INFO" BROKER},
     {"configs --alter --user t --add-config producer_byte_rate=5 --delete-config t" BROKER},
     {"configs --alter --user t --delete-config SCRAM-SHA-256" BROKER},
+    {"configs --describe --entity-type brokers" CONTROLLER},
+    {"configs --alter --broker-logger 0 --delete-config t" CONTROLLER},
     {"acls --list" BROKER},
     {"acls --add --topic t --producer --allow-principal User:t" BROKER},
     {"acls --remove --force --topic t" BROKER},

@@ -28,14 +28,9 @@ dpkg-deb -x "$deb" "$work/package"
 install -d "$root/usr/share/doc/weir"
 cp -r "$work"/package/usr/share/doc/weir/{copyright,NOTICE,licenses} "$root/usr/share/doc/weir"
 cp -a "$work/package/usr/bin/." "$root/usr/bin/"
-mkdir -p "$root"/{usr/lib/weir,opt/kafka/config,etc/kafka/{docker,secrets},etc/confluent,var/lib/kafka/data,mnt/shared/config}
+mkdir -p "$root/usr/lib/weir"
 cp -a "$work/package/usr/lib/weir/bin" "$root/usr/lib/weir/bin"
-ln -s /usr/lib/weir/bin "$root/opt/kafka/bin"
-ln -s /etc/kafka/docker "$root/etc/confluent/docker" # where Confluent's image has it
-install -m 755 deploy/image/run "$root/etc/kafka/docker/run"
-echo 'appuser:x:1000:1000::/opt/kafka:/bin/bash' >>"$root/etc/passwd"
-echo 'appuser:x:1000:' >>"$root/etc/group"
-chown -R 1000:1000 "$root"/{opt/kafka/config,var/lib/kafka,mnt/shared/config,etc/kafka/secrets}
+deploy/image/layout.sh "$root"
 rm -rf "$root"/var/{lib/apt,cache,log}/* "$root"/dev/*
 
 buildah config --user appuser --workingdir / --cmd /etc/kafka/docker/run --port 9092 \

@@ -1,19 +1,15 @@
 """The container image that `make image` builds."""
-import json
-import tarfile
-
 import pytest
 
 from deploy import debian
-from harness import BUILD, network
+from deploy.containers import IMAGE, READY, unpack_image
+from harness import network
 from harness.cleanup import at_end
 from harness.process import Process, run
 from harness.wait import until
 
 pytestmark = [pytest.mark.soak, pytest.mark.root, pytest.mark.no_sanitizer]
 
-IMAGE = BUILD / "weir-image.tar"
-READY = "Transitioning from RECOVERY to RUNNING"  # Testcontainers waits for this line
 TALK = """/opt/kafka/bin/kafka-topics.sh --bootstrap-server localhost:9092 --create --topic t &&
 echo 'a record' | kafka-console-producer.sh --bootstrap-server localhost:9092 --topic t &&
 kafka-console-consumer.sh --bootstrap-server localhost:9092 --topic t --group g --from-beginning --max-messages 1"""
@@ -28,17 +24,9 @@ KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9094 KAFKA_HEAP_OPTS=-Xmx1g""".split(
 @pytest.fixture
 def root(tmp_path):
     """The files of the image, unpacked as a container engine would do it."""
-    root = tmp_path / "root"
     network.isolate()
     debian.mount_cgroups()
-    with tarfile.open(IMAGE) as archive:
-        archive.extractall(tmp_path / "archive")
-    manifest = json.loads((tmp_path / "archive/manifest.json").read_text())[0]
-    config = json.loads((tmp_path / "archive" / manifest["Config"]).read_text())["config"]
-    assert (config["User"], config["Cmd"]) == ("appuser", ["/etc/kafka/docker/run"])
-    root.mkdir(0o755)
-    for layer in manifest["Layers"]:
-        run("tar", "-xpf", tmp_path / "archive" / layer, "-C", root)
+    root = unpack_image(tmp_path)
     run("hostname", "testbox")
     (root / "etc/hosts").write_text("127.0.0.1 localhost testbox\n")
     run("mount", "-t", "proc", "proc", root / "proc")

@@ -64,3 +64,15 @@ def test_the_node_and_its_tools_read_the_jaas_file_of_kafka_opts(tmp_path, jaas_
     client = client_file(tmp_path, "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN")
     check_serves(jaas_node.start(), client, env=as_user("alice"))
     assert "password" in jaas_node.weir("topics --list", *client, env=as_user("bob"), code=1).stderr
+
+
+def test_check_reads_the_jaas_file_as_the_start_does(tmp_path, jaas_node):
+    """--check passes with the file, and fails with the line of a mistake or with the name of a missing file."""
+    def check(code):
+        return weir(*jaas_node.prepare()[1:], "--check", env={**os.environ, **jaas_node.env}, code=code).stderr
+
+    check(0)
+    (tmp_path / "jaas.conf").write_text(JAAS.replace('"alice-secret";', '"alice-secret"'))
+    assert "jaas.conf:8: the semicolon at the end of a login module is missing" in check(78)
+    (tmp_path / "jaas.conf").unlink()
+    assert "jaas.conf, which KAFKA_OPTS names, can't be read" in check(78)

@@ -9,10 +9,10 @@ struct fetch_body {
     int32_t epoch, number;
 };
 
+/* Sent as it lies in memory, so it must have no padding: its arbitrary bytes would change the trace. */
 struct fetched_body {
-    int64_t offset, committed;
-    struct snapshot_id snapshot;
-    int32_t number, leader, epoch, err;
+    int64_t offset, committed, snapshot_offset;
+    int32_t snapshot_epoch, number, leader, epoch, err;
     uint32_t diverges, votes,
         has_result; /* says: the response has batches, a snapshot, a divergence or an error */
 };
@@ -94,7 +94,7 @@ void qobserver_handle_response(struct qnode *n, int from, struct slice body)
                                       .leader = b.leader,
                                       .epoch = b.epoch,
                                       .committed = b.committed,
-                                      .snapshot = b.snapshot,
+                                      .snapshot = {b.snapshot_offset, b.snapshot_epoch},
                                       .batches = slice_of(body.p + sizeof(b), body.len - sizeof(b))};
     quorum_fetched(n->quorum, &fetched);
 }
@@ -125,7 +125,8 @@ static void check(const struct fetch_read *x, struct fetched_body *b)
     b->has_result = true;
     if ((outside && r->offset < r->log_start) || empty) {
         b->err = r->newest.offset > r->offset ? E_OK : E_OFFSET_OUT_OF_RANGE;
-        b->snapshot = r->newest;
+        b->snapshot_offset = r->newest.offset;
+        b->snapshot_epoch = r->newest.epoch;
     } else if (outside && quorum_view(x->n->quorum).leader != x->n->node) {
         b->has_result = false;
     } else {
@@ -142,7 +143,8 @@ static void fetch_read_done(struct msg *call)
     struct quorum_view view = quorum_view(n->quorum);
     struct fetched_body b = {.offset = r->offset,
                              .committed = r->committed,
-                             .snapshot = {-1, -1},
+                             .snapshot_offset = -1,
+                             .snapshot_epoch = -1,
                              .number = x->number,
                              .leader = view.leader,
                              .epoch = view.epoch,
@@ -154,7 +156,7 @@ static void fetch_read_done(struct msg *call)
     check(x, &b);
     if (b.err == E_KAFKA_STORAGE_ERROR)
         b.votes = false;
-    if (!r->err && r->range.len > 0 && b.snapshot.offset < 0 &&
+    if (!r->err && r->range.len > 0 && b.snapshot_offset < 0 &&
         file_read(r->range.file, r->range.at, bytes, r->range.len, &got))
         b.votes = false;
     if (!r->err)

@@ -89,8 +89,8 @@ def test_each_library_in_the_archive_has_its_licence(tmp_path):
 
 def test_source_archive_builds_without_a_network_and_without_git(tmp_path):
     network.isolate()
-    run("make", f"-j{os.cpu_count()}", "SYSTEM_RAFT=", "CFLAGS=-O0 -U_FORTIFY_SOURCE", cwd=unpack(SOURCE, tmp_path),
-        timeout=debian.BUILD_S)
+    run("make", f"-j{os.cpu_count()}", "SYSTEM_RAFT=", "WERROR=", "CFLAGS=-O0 -U_FORTIFY_SOURCE",
+        cwd=unpack(SOURCE, tmp_path), timeout=debian.BUILD_S)
     run(tmp_path / "weir", "--version")
 
 

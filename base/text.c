@@ -27,6 +27,16 @@ bool slice_is(struct slice s, const char *text)
     return s.len == strlen(text) && memcmp(s.p, text, s.len) == 0;
 }
 
+bool slice_is_shell_word(struct slice s)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:,@+";
+
+    for (size_t i = 0; i < s.len; i++)
+        if (!memchr(plain, s.p[i], sizeof(plain) - 1))
+            return false;
+    return s.len > 0 && s.p[0] != '-';
+}
+
 bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out)
 {
     bool minus = s.len > 0 && s.p[0] == '-';

@@ -8,5 +8,7 @@ bool slice_cut(struct slice *rest, uint8_t at, struct slice *head);
 bool slice_is(struct slice s, const char *text);
 bool slice_is_caseless(struct slice s, const char *text);
 bool slice_is_true(struct slice s); /* "true" in any case, with or without blanks around it */
+/* True if a shell takes the text as one word without quotes, and a command doesn't take it as a flag. */
+bool slice_is_shell_word(struct slice s);
 /* Decimal digits, with or without a sign. */
 bool slice_int(struct slice s, int64_t min, int64_t max, int64_t *out);

@@ -1,7 +1,7 @@
 /* Finds the command that the arguments name, and prints the help texts. */
 #include "tools/cli/commands.h"
+#include "broker/monitor/findings.h"
 #include "tools/cli/screen.h"
-#include "tools/health/diagnosis.h"
 
 static const struct command commands[] = {
 #define HEADING(text)

@@ -31,6 +31,15 @@ void topic_log_config(const struct config *config, const struct image *image, st
     config_fill_log_config(config, own, collect_dynamic_settings(image, CONFIG_TOPIC, topic, own), out);
 }
 
+struct config_described *topic_describe_settings(const struct config *config, const struct image *image,
+                                                 struct slice topic, struct arena *a, int *n)
+{
+    struct config_entry own[ENTRIES_MAX];
+
+    return config_describe(config, CONFIG_TOPIC, false, own,
+                           collect_dynamic_settings(image, CONFIG_TOPIC, topic, own), a, n);
+}
+
 static int64_t setting_int(const struct config *config, const struct image *image, enum config_resource type,
                            struct slice name, enum config_id id, struct heap *heap)
 {

@@ -15,6 +15,9 @@ int64_t group_setting(const struct config *config, const struct image *image, st
  * follower.replication.throttled.replicas. */
 bool topic_is_replica_throttled(const struct image *image, struct slice topic, const char *setting,
                                 int32_t partition, int32_t broker);
+/* All settings of a topic, as DescribeConfigs shows them. */
+struct config_described *topic_describe_settings(const struct config *config, const struct image *image,
+                                                 struct slice topic, struct arena *a, int *n);
 /* min.insync.replicas in force. */
 int64_t topic_min_isr(const struct config *config, const struct image *image, struct slice topic,
                       struct heap *heap);

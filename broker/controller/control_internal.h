@@ -44,8 +44,10 @@ struct control {
     /* nodes whose processes have ended, as reported by raft_transport or, without one, by liveness_client */
     int32_t dead[RAFT_PEERS_MAX];
     int n_dead;
-    bool quorum_lost;              /* as reported last */
-    int n_voters;                  /* in the newest configuration */
+    bool quorum_lost;       /* as reported last */
+    bool knows_leader;      /* as reported last */
+    int64_t leader_seen_ns; /* when this node lost its leader; for an observer, when a voter last named one */
+    int n_voters;           /* in the newest configuration */
     _Atomic int16_t kraft_version; /* of that configuration */
     struct publisher *publisher;
     struct image_trace image_trace;

@@ -88,6 +88,9 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
 {
     struct control *c = arg;
 
+    if (c->knows_leader)
+        c->leader_seen_ns = loop_now(c->loop);
+    c->knows_leader = leader >= 0;
     if (self)
         TRACE(c->node->io, quorum_leads, epoch, next_offset);
     else if (leader >= 0)
@@ -255,8 +258,10 @@ static bool on_message(void *arg, int32_t node, struct slice bytes)
 static void on_snapshot_piece(void *arg, struct snapshot_id id, int64_t at, int64_t size, struct slice bytes,
                               enum err err)
 {
-    const struct control *c = arg;
+    struct control *c = arg;
 
+    if (!err)
+        c->leader_seen_ns = loop_now(c->loop);
     quorum_snapshot_piece(c->quorum, id, at, size, bytes, err);
 }
 
@@ -269,9 +274,18 @@ static bool send_raft_message(void *arg, int32_t node, struct slice bytes)
 
 static void on_fetched(void *arg, const struct quorum_fetched *f)
 {
-    const struct control *c = arg;
+    struct control *c = arg;
 
+    if (f->leader >= 0)
+        c->leader_seen_ns = loop_now(c->loop);
     quorum_fetched(c->quorum, f);
+}
+
+/* An observer keeps its leader while no voter responds, so only the time of the last response counts there. */
+bool control_lacks_quorum(const struct control *c)
+{
+    return (!c->knows_leader || quorum_view(c->quorum).observes) &&
+           loop_now(c->loop) - c->leader_seen_ns >= QUORUM_MISSING_MS * NS_PER_MS;
 }
 
 /* Starts the fetch client on first use. */

@@ -42,6 +42,7 @@ struct share {
     struct net_loop **nets;
     int n_nets;
     struct quorum_view quorum;
+    bool lacks_quorum;
     struct ailment_summary ailments;
 
     /* filled in by a loop with connections */
@@ -110,6 +111,7 @@ static void collect_on_control_loop(struct msg *msg)
     s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
     s->quorum = control_quorum_view(n->control);
+    s->lacks_quorum = control_lacks_quorum(n->control);
     s->ailments = ailment_reports_summary(n->ailments, &s->arena);
     loop_return(&s->msg);
 }
@@ -447,7 +449,7 @@ static void merge_system_numbers(struct numbers *n, const struct system_numbers 
 
 static void merge_ailments(struct numbers *n, const struct ailment_summary *a)
 {
-    n->unreachable_leaders = a->unreachable_leaders;
+    n->ailments = *a;
     for (struct dir_numbers *d = n->dirs; d < n->dirs + n->n_dirs; d++)
         for (int i = 0; i < a->n_dirs; i++)
             if (strcmp(a->dirs[i].path, d->path) == 0) {
@@ -501,9 +503,11 @@ static void merge_shares(struct collection *c)
         owner = s->owner ? s : owner;
         control = s->n_nets ? s : control;
     }
-    if (control)
+    if (control) {
         n->quorum = control->quorum;
-    if (atomic_load(&c->of->quorum_lost))
+        n->lacks_quorum = control->lacks_quorum;
+    }
+    if (n->lacks_quorum || atomic_load(&c->of->quorum_lost))
         n->quorum.leader = -1;
     topics_merge(c, partitions);
     if (c->of->system)
@@ -686,6 +690,7 @@ static struct collection *collection_new(struct collector *of)
     c->numbers = (struct numbers){.node_id = node->id,
                                   .cluster_id = node->cluster_id,
                                   .image = c->held ? c->held->image : NULL,
+                                  .config = c->held ? c->held->config : NULL,
                                   .serves = config_is_broker(node->config),
                                   .controls = config_is_controller(node->config)};
     s = share_new(c, control_loop(node->control), "control");

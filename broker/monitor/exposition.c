@@ -53,7 +53,7 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [EVENT] = n->n_events,
                           [VOTER] = n->quorum.leader == n->node_id ? n->quorum.n_voters : 0,
                           [FOLLOWER] = n->n_followers,
-                          [LEADER] = n->unreachable_leaders.n,
+                          [LEADER] = n->ailments.unreachable_leaders.n,
                           [LOST] = n->damage.n_lost,
                           [TOPIC] = n->n_topics,
                           [GROUP] = n->n_groups,
@@ -165,7 +165,7 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
         write_number_label(to, "broker", n->followers[i].broker);
         break;
     case LEADER:
-        write_number_label(to, "broker", n->unreachable_leaders.v[i]);
+        write_number_label(to, "broker", n->ailments.unreachable_leaders.v[i]);
         break;
     case LOST:
         write_lost_labels(to, &n->damage.lost[i]);

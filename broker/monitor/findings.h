@@ -28,3 +28,21 @@ static inline bool is_under_replicated(int in_sync, int replicas, int adding)
 {
     return in_sync < replicas - adding;
 }
+
+/* Rounds up. 0: the sizes are unknown. */
+static inline int disk_percent_used(int64_t total, int64_t usable)
+{
+    return total > 0 && usable >= 0 && usable <= total ? 100 - (int)(100.0 * (double)usable / (double)total)
+                                                       : 0;
+}
+
+/* The bits of NodeStatus's LimitsReached: limits that a node has reached in the last LIMITS_RECENT_MINUTES. */
+enum { LIMITS_RECENT_MINUTES = 5 };
+
+enum node_limit {
+    LIMIT_REQUEST_MEMORY = 1, /* a request had to wait for memory */
+    LIMIT_REQUEST_SIZE = 2,   /* a request was too large */
+    LIMIT_GROUPS = 4,         /* this and the next two: broker/node/state_memory.h */
+    LIMIT_TRANSACTIONS = 8,
+    LIMIT_METADATA = 16
+};

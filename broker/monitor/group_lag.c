@@ -80,10 +80,22 @@ static void add_piece_lag(const struct piece *p, struct group_numbers *g)
         if (!has_partition(p->ends, c->partition) || p->ends->state[c->partition] != END_KNOWN)
             continue;
         g->partitions++;
+        g->end += (uint64_t)p->ends->end[c->partition];
         if (p->ends->end[c->partition] > c->offset &&
             __builtin_add_overflow(g->lag, p->ends->end[c->partition] - c->offset, &g->lag))
             g->lag = INT64_MAX;
     }
+}
+
+static void list_piece_partitions(struct group_lag *l, const struct piece *p)
+{
+    for (const struct partition_offset *c = p->v; c < p->v + p->n; c++)
+        if (has_partition(p->ends, c->partition))
+            *vector_add(l->arena, &l->partitions) = (struct partition_lag){
+                .topic = p->ends->topic->name,
+                .partition = c->partition,
+                .committed = c->offset,
+                .end = p->ends->state[c->partition] == END_KNOWN ? p->ends->end[c->partition] : -1};
 }
 
 static void sum_group_lags(struct group_lag *l, const struct offsets_copy *c)
@@ -92,8 +104,11 @@ static void sum_group_lags(struct group_lag *l, const struct offsets_copy *c)
         struct group_numbers g = {.state = p->state};
         const struct group_numbers *before = l->n ? &l->groups[l->n - 1] : NULL;
 
-        for (next = p; next == p || (next && next->continues); next = next->next)
+        for (next = p; next == p || (next && next->continues); next = next->next) {
             add_piece_lag(next, &g);
+            if (l->only.p)
+                list_piece_partitions(l, next);
+        }
         if (g.partitions == 0 || !p->ends)
             continue;
         g.group =
@@ -304,6 +319,11 @@ static bool piece_add(struct offsets_copy *c, const struct walked_offsets *from)
     return true;
 }
 
+static bool is_group_wanted(const struct group_lag *l, struct slice group)
+{
+    return group.len <= GROUP_LAG_ID_MAX && (!l->only.p || slice_eq(group, l->only));
+}
+
 /* On the serving loop. */
 static void copy_committed_offsets(struct msg *msg)
 {
@@ -317,7 +337,7 @@ static void copy_committed_offsets(struct msg *msg)
         struct walked_offsets got = {.v = buffer, .capacity = PIECE_OFFSETS};
 
         c->complete = !gs || !groups_walk_offsets(gs, &c->walk, &got);
-        if (got.n > 0 && got.group.len <= GROUP_LAG_ID_MAX && !piece_add(c, &got))
+        if (got.n > 0 && is_group_wanted(c->lag, got.group) && !piece_add(c, &got))
             c->complete = true;
         cost += PIECE_COST + got.seen;
     }
@@ -329,6 +349,8 @@ void group_lag_start(struct group_lag *l)
     struct node *node = l->net->node;
     const struct image_topic *offsets = image_topic_by_name(l->image, SLICE("__consumer_offsets"));
     const int32_t n = offsets ? (int32_t)offsets->partitions.count : 0;
+    const struct image_partition *only =
+        l->only.p ? coordinator_partition(l->image, &group_coordinator, l->only) : NULL;
     const struct channel_options o = {
         .home = l->net->loop, .net = l->net, .to = DIAL_BROKERS, .timeout_ms = GROUP_LAG_MS};
 
@@ -339,7 +361,7 @@ void group_lag_start(struct group_lag *l)
     for (int32_t i = 0; i < n; i++) {
         const struct image_partition *p = image_partition(offsets, i);
 
-        if (p && p->leader == node->id)
+        if (p && p->leader == node->id && (!only || p == only))
             l->copies[l->n_copies++] = (struct offsets_copy){
                 .lag = l, .owner = partition_loop(node, offsets->name, i), .partition = i};
     }

@@ -8,6 +8,7 @@
  * Memory: the result is in the arena, and has the names of topics from the image.
  * Always: if a broker doesn't respond within GROUP_LAG_MS, only the lag of its partitions is missing. */
 #pragma once
+#include "base/vector.h"
 #include "broker/monitor/numbers.h"
 #include "broker/peer/channel.h"
 
@@ -18,14 +19,23 @@ enum { GROUP_LAG_SERIES_MAX = 500000 };
 /* Groups with a longer id are left out, because the metrics repeat the id for each topic. */
 enum { GROUP_LAG_ID_MAX = 512 };
 
+struct partition_lag {
+    struct slice topic;
+    int32_t partition;
+    int64_t committed;
+    int64_t end; /* -1: its leader didn't respond */
+};
+
 struct group_lag {
     struct net_loop *net; /* the monitor's; the node's serving loops must have started */
     const struct image *image;
     struct arena *arena;
+    struct slice only;                 /* the one group to look at; null: all */
     void (*done)(struct group_lag *l); /* never inside group_lag_start() */
     /* the result */
     struct group_numbers *groups;
     int n;
+    VECTOR(struct partition_lag) partitions; /* of the group `only` */
     /* private */
     struct channel *channel;
     struct arena scratch;        /* for all but the result */

@@ -2,6 +2,7 @@
 #include "base/call.h"
 #include "base/check.h"
 #include "base/list.h"
+#include "base/text.h"
 #include <strings.h>
 
 enum { CHUNK_HEAD = 10 /* eight digits and the end of the line */ };
@@ -237,6 +238,41 @@ static void headers_read(struct conn *c, const char *end)
                               header_find(c, end, "\r\nAccept-Language:").p;
 }
 
+static int hex_digit(uint8_t c)
+{
+    return c >= '0' && c <= '9'                     ? c - '0'
+           : (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10
+                                                    : -1;
+}
+
+/* As in browsers, a '%' without two hexadecimal digits stands for itself. */
+static struct slice query_decode(struct slice text, struct arena *a)
+{
+    uint8_t *out = arena_alloc(a, text.len + 1);
+    size_t n = 0;
+
+    for (size_t i = 0; i < text.len; i++) {
+        if (text.p[i] == '%' && i + 2 < text.len && hex_digit(text.p[i + 1]) >= 0 &&
+            hex_digit(text.p[i + 2]) >= 0) {
+            out[n++] = (uint8_t)(hex_digit(text.p[i + 1]) * 16 + hex_digit(text.p[i + 2]));
+            i += 2;
+        } else {
+            out[n++] = text.p[i] == '+' ? ' ' : text.p[i];
+        }
+    }
+    return slice_of(out, n);
+}
+
+struct slice http_parameter(const struct http_request *r, const char *name, struct arena *a)
+{
+    struct slice rest = r->query, value, key;
+
+    while (slice_cut(&rest, '&', &value))
+        if (slice_cut(&value, '=', &key) && slice_is(key, name))
+            return query_decode(value, a);
+    return SLICE_NULL;
+}
+
 /* Reads "GET /path?query HTTP/1.1" and the header lines. */
 static void request_read(struct conn *c)
 {
@@ -265,6 +301,8 @@ static void request_read(struct conn *c)
     for (n = 0; path + 1 + n < version && path[1 + n] != '?'; n++)
         ;
     c->request.path = slice_of(path + 1, n);
+    if (path + 1 + n < version)
+        c->request.query = slice_of(path + 2 + n, (size_t)(version - path) - 2 - n);
     headers_read(c, end);
     c->http->handler(c->http->arg, &c->request);
 }

@@ -24,10 +24,14 @@ struct http_body {
 };
 
 struct http_request {
-    struct slice path; /* without what follows a '?' */
-    struct slice host; /* of the header Host, without the port and without brackets; null: there is none */
-    bool from_browser; /* it has a header that browsers send and monitoring programs don't */
+    struct slice path;  /* without what follows a '?' */
+    struct slice query; /* what follows the '?' */
+    struct slice host;  /* of the header Host, without the port and without brackets; null: there is none */
+    bool from_browser;  /* it has a header that browsers send and monitoring programs don't */
 };
+
+/* Returns the decoded value of a parameter in the query, allocated from `a`. Null: there is no such parameter. */
+struct slice http_parameter(const struct http_request *r, const char *name, struct arena *a);
 
 struct http;
 /* Calls http_respond() once for each request, at once or later. */

@@ -6,11 +6,11 @@
 #include "broker/controller/control.h"
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
-#include "broker/monitor/group_lag.h"
 #include "broker/monitor/http.h"
+#include "broker/monitor/lag_watch.h"
+#include "broker/monitor/node_report.h"
 #include "broker/monitor/page.h"
 #include "broker/monitor/status.h"
-#include "broker/net/request.h"
 #include <proto_gen.h>
 #include <strings.h>
 
@@ -37,11 +37,15 @@ struct monitor {
     bool stopping;
     struct http *http;
     struct collector *collector; /* for /metrics and the status page */
-    struct collector *pulse;     /* for /health/live: checks that the loops respond */
+    struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
+    struct lag_watch *lag_watch;
+    int reports; /* in progress for other nodes */
+    struct msg
+        *reports_done; /* returned when there are none any more; NULL: the monitor isn't waiting for that */
     enum err listen_err;
     void (*failed)(void *arg, enum err err);
     void *failed_arg;
-    struct msg open, stop;
+    struct msg open, serve, stop;
     struct msg *stopped;
 };
 
@@ -106,7 +110,7 @@ static void serve_metrics(struct monitor *m, struct http_request *r)
 
 /* ---- /health ---- */
 
-struct live_response {
+struct health_check {
     struct collect_wait wait;
     struct monitor *monitor;
     struct http_request *request;
@@ -115,7 +119,7 @@ struct live_response {
 /* Serving loops aren't checked: a slow disk can hold up their writes for seconds, and a restart doesn't help against that. */
 static void on_liveness_collected(struct collect_wait *w, struct collection *c)
 {
-    struct live_response *a = container_of(w, struct live_response, wait);
+    struct health_check *a = container_of(w, struct health_check, wait);
     bool late = false;
 
     for (int i = 0; i < c->numbers.n_loops; i++)
@@ -129,14 +133,20 @@ static void on_liveness_collected(struct collect_wait *w, struct collection *c)
     heap_free(a->monitor->node->heap, a);
 }
 
-static void serve_liveness(struct monitor *m, struct http_request *r)
+static void check_health(struct monitor *m, struct http_request *r,
+                         void (*done)(struct collect_wait *w, struct collection *c))
 {
-    struct live_response *a = heap_alloc(m->node->heap, sizeof(*a));
+    struct health_check *a = heap_alloc(m->node->heap, sizeof(*a));
 
     a->monitor = m;
     a->request = r;
-    a->wait.done = on_liveness_collected;
+    a->wait.done = done;
     collect(m->pulse, &a->wait);
+}
+
+static void serve_liveness(struct monitor *m, struct http_request *r)
+{
+    check_health(m, r, on_liveness_collected);
 }
 
 /* Returns the reason why this node can't serve clients now; NULL: it can. */
@@ -160,15 +170,37 @@ static const char *not_ready_reason(const struct monitor *m)
     return NULL;
 }
 
+static void on_readiness_collected(struct collect_wait *w, struct collection *c)
+{
+    struct health_check *a = container_of(w, struct health_check, wait);
+
+    if (c->numbers.lacks_quorum)
+        http_respond_static(a->request, 503, TEXT_PLAIN,
+                            SLICE("This node has no quorum: more than half of the controllers are down, or "
+                                  "it can't reach them.\n"));
+    else
+        http_respond_static(a->request, 200, TEXT_PLAIN, SLICE("This node is ready for clients.\n"));
+    collection_release(c);
+    heap_free(a->monitor->node->heap, a);
+}
+
 static void serve_readiness(struct monitor *m, struct http_request *r)
 {
     const char *why = not_ready_reason(m);
 
-    http_respond_static(r, why ? 503 : 200, TEXT_PLAIN,
-                        SLICE(why ? why : "This node is ready for clients.\n"));
+    if (why)
+        http_respond_static(r, 503, TEXT_PLAIN, SLICE(why));
+    else
+        check_health(m, r, on_readiness_collected);
 }
 
 /* ---- the status page ---- */
+
+static void report_numbers(struct monitor *m, struct node_report *report, const struct collection *c)
+{
+    lag_watch_report(m->lag_watch, &report->arena, &report->out);
+    node_report_add_numbers(report, &m->net, &c->numbers);
+}
 
 /* The request for another node's part of the page. */
 struct node_query {
@@ -186,6 +218,8 @@ struct status_get {
     struct collection *collection;
     struct channel *channels[2]; /* by enum dial_to */
     struct arena arena;
+    struct NodeStatusRequest wanted;
+    struct node_report own;
     struct node_query *queries;
     int n_queries, n_pending;
     struct msg stop;
@@ -208,53 +242,34 @@ static void free_status_response(struct http_body *body)
     heap_free(g->monitor->node->heap, g);
 }
 
-static void status_send(struct status_get *g)
+static void send_combined_status(struct msg *call)
 {
+    struct status_get *g = container_of(call, struct status_get, stop);
+    struct node_response *nodes = arena_alloc(&g->arena, ((size_t)g->n_queries + 1) * sizeof(*nodes));
+    struct json j = {.out = &g->text};
+
+    nodes[0] = (struct node_response){.node = g->monitor->node->id, .status = &g->own.out};
+    for (int i = 0; i < g->n_queries; i++) {
+        const struct node_call *c = &g->queries[i].call;
+
+        nodes[i + 1] = (struct node_response){.node = c->to.node, .err = c->err, .status = c->out};
+    }
+    status_write(&j, &g->collection->numbers, &g->monitor->health, &g->wanted, nodes, g->n_queries + 1);
+    arena_drop(&g->own.arena);
+    arena_drop(&g->arena);
     collection_release(g->collection);
     g->body = (struct http_body){.more = write_status_body, .end = free_status_response};
     http_respond(g->request, 200, TEXT_JSON, &g->body);
 }
 
-static void write_node_error(struct json *j, int32_t node, const char *why)
-{
-    json_open(j, NULL, '{');
-    json_int(j, "id", node);
-    json_str(j, "error", why);
-    json_close(j, '}');
-}
-
-static void send_combined_status(struct msg *call)
-{
-    struct status_get *g = container_of(call, struct status_get, stop);
-    struct json j = {.out = &g->text};
-
-    json_open(&j, NULL, '{');
-    status_write_cluster(&j, &g->collection->numbers, &g->monitor->health);
-    json_open(&j, "nodes", '[');
-    status_write_node(&j, &g->collection->numbers);
-    for (int i = 0; i < g->n_queries; i++) {
-        const struct node_call *c = &g->queries[i].call;
-        const struct NodeStatusResponse *out = c->out;
-
-        if (c->err)
-            write_node_error(&j, c->to.node, err_text(c->err));
-        else if (out->error_code)
-            write_node_error(&j, c->to.node, "metrics.listener isn't set on this node");
-        else
-            bytes_printf(j.out, ",%.*s", (int)out->status.len, (const char *)out->status.p);
-    }
-    json_close(&j, ']');
-    json_close(&j, '}');
-    arena_drop(&g->arena);
-    status_send(g);
-}
-
-static void stop_query_channels(struct status_get *g)
+static void count_node_response(struct status_get *g)
 {
     struct monitor *m = g->monitor;
+
+    if (--g->n_pending > 0)
+        return;
     struct call_group *stops =
         call_group_new(m->node->heap, m->loop, call_begin(m->loop, &g->stop, send_combined_status));
-
     channel_stop(g->channels[DIAL_BROKERS], call_group_add(stops, NULL));
     channel_stop(g->channels[DIAL_CONTROLLERS], call_group_add(stops, NULL));
     call_group_close(stops);
@@ -262,10 +277,12 @@ static void stop_query_channels(struct status_get *g)
 
 static void on_node_status_response(struct node_call *call)
 {
-    struct status_get *g = container_of(call, struct node_query, call)->get;
+    count_node_response(container_of(call, struct node_query, call)->get);
+}
 
-    if (--g->n_pending == 0)
-        stop_query_channels(g);
+static void on_own_report(struct node_report *report)
+{
+    count_node_response(container_of(report, struct status_get, own));
 }
 
 static void request_node_status(struct status_get *g, enum dial_to to, int32_t node)
@@ -277,7 +294,7 @@ static void request_node_status(struct status_get *g, enum dial_to to, int32_t n
 
     if (!g->channels[to])
         g->channels[to] = channel_new(&o, "monitor");
-    proto_defaults(&NodeStatusRequest_type, &q->in);
+    q->in = g->wanted;
     q->in.node_id = node;
     q->get = g;
     q->call = (struct node_call){.to = to_node(node),
@@ -290,43 +307,41 @@ static void request_node_status(struct status_get *g, enum dial_to to, int32_t n
     channel_send(g->channels[to], &q->call);
 }
 
-static void on_own_status_collected(struct collect_wait *w, struct collection *c)
+static void request_other_nodes(struct status_get *g, const struct image *image)
 {
-    struct status_get *g = container_of(w, struct status_get, wait);
-    const struct image *image = c->numbers.image;
-    const int32_t self = c->numbers.node_id;
-    struct image_brokers brokers;
-    struct image_controllers controllers;
+    const int32_t self = g->monitor->node->id;
+    struct image_brokers brokers = image_brokers_all(image);
+    struct image_controllers controllers = image_controllers_all(image);
     const struct image_broker *b;
     const struct image_controller *k;
 
-    g->collection = c;
-    if (!image) { /* this node is starting and knows no other nodes yet */
-        struct json j = {.out = &g->text};
-        json_open(&j, NULL, '{');
-        status_write_cluster(&j, &c->numbers, &g->monitor->health);
-        json_close(&j, '}');
-        status_send(g);
-        return;
-    }
-    arena_init(&g->arena, g->monitor->node->heap, SIZE_MAX);
     g->queries =
         arena_alloc(&g->arena, (image->brokers.count + image->controllers.count) * sizeof(*g->queries));
-    brokers = image_brokers_all(image);
     while ((b = image_brokers_next(&brokers)))
         if (b->reg.id != self)
             request_node_status(g, DIAL_BROKERS, b->reg.id);
-    controllers = image_controllers_all(image);
     while ((k = image_controllers_next(&controllers)))
         if (k->reg.id != self && !image_broker(image, k->reg.id))
             request_node_status(g, DIAL_CONTROLLERS, k->reg.id);
-    if (g->n_pending == 0)
-        stop_query_channels(g);
+}
+
+static void on_own_status_collected(struct collect_wait *w, struct collection *c)
+{
+    struct status_get *g = container_of(w, struct status_get, wait);
+
+    g->collection = c;
+    g->n_pending = 1;
+    if (c->numbers.image) /* a node that is starting knows no other nodes yet */
+        request_other_nodes(g, c->numbers.image);
+    node_report_init(&g->own, g->monitor->node->heap, &g->wanted);
+    g->own.done = on_own_report;
+    report_numbers(g->monitor, &g->own, c);
 }
 
 static void serve_status_json(struct monitor *m, struct http_request *r)
 {
     struct status_get *g;
+    int64_t from;
 
     if (refuse_if_busy(m, r))
         return;
@@ -335,61 +350,80 @@ static void serve_status_json(struct monitor *m, struct http_request *r)
     g->request = r;
     g->wait.done = on_own_status_collected;
     bytes_init(&g->text, m->node->heap);
+    arena_init(&g->arena, m->node->heap, SIZE_MAX);
+    proto_defaults(&NodeStatusRequest_type, &g->wanted);
+    g->wanted.topic = http_parameter(r, "topic", &g->arena);
+    g->wanted.group = http_parameter(r, "group", &g->arena);
+    if (slice_int(http_parameter(r, "from", &g->arena), 0, INT32_MAX, &from))
+        g->wanted.first_partition = (int32_t)from;
     collect(m->collector, &g->wait);
 }
 
-/* ---- NodeStatus: serves the status page of another node ---- */
+/* ---- NodeStatus: serves `weir status`, and the status page of another node ---- */
 
-struct status_call {
+struct report_call {
     struct msg msg;
+    struct monitor *monitor;
+    struct node_report *report;
     struct collect_wait wait;
-    struct request *request;
-    struct bytes text;
+    struct collection *collection;
+    struct msg *call;
 };
 
-static void status_respond(struct msg *msg)
+static void return_report(struct report_call *c)
 {
-    struct status_call *c = container_of(msg, struct status_call, msg);
-    struct request *r = c->request;
-    struct NodeStatusResponse *out = r->out;
+    struct msg *call = c->call;
 
-    if (c->text.len)
-        out->status = arena_copy(&r->arena, bytes_slice(&c->text));
-    else
-        out->error_code = err_wire(E_BROKER_NOT_AVAILABLE);
-    bytes_drop(&c->text);
-    request_respond(r);
+    heap_free(c->monitor->node->heap, c);
+    loop_return(call);
 }
 
-static void on_node_status_collected(struct collect_wait *w, struct collection *collection)
+static void on_report_complete(struct node_report *report)
 {
-    struct status_call *c = container_of(w, struct status_call, wait);
-    struct json j = {.out = &c->text};
+    struct report_call *c = report->arg;
+    struct monitor *m = c->monitor;
 
-    status_write_node(&j, &collection->numbers);
-    collection_release(collection);
-    loop_return(&c->msg);
+    collection_release(c->collection);
+    return_report(c);
+    if (--m->reports == 0 && m->reports_done)
+        loop_return(m->reports_done);
 }
 
-static void collect_node_status(struct msg *msg)
+static void on_report_collected(struct collect_wait *w, struct collection *collection)
 {
-    struct status_call *c = container_of(msg, struct status_call, msg);
-    struct monitor *m = c->request->net->node->monitor;
+    struct report_call *c = container_of(w, struct report_call, wait);
 
-    c->wait.done = on_node_status_collected;
-    if (m->stopping)
-        loop_return(&c->msg);
-    else
+    c->collection = collection;
+    c->report->done = on_report_complete;
+    c->report->arg = c;
+    report_numbers(c->monitor, c->report, collection);
+}
+
+static void begin_report(struct msg *msg)
+{
+    struct report_call *c = container_of(msg, struct report_call, msg);
+    struct monitor *m = c->monitor;
+    struct node_report *report = c->report;
+
+    if (m->stopping) {
+        report->out.error_code = report->in->brief ? 0 : err_wire(E_BROKER_NOT_AVAILABLE);
+        return_report(c);
+    } else if (report->in->brief) {
+        lag_watch_report(m->lag_watch, &report->arena, &report->out);
+        return_report(c);
+    } else {
+        m->reports++;
+        c->wait.done = on_report_collected;
         collect(m->collector, &c->wait);
+    }
 }
 
-void monitor_respond_status(struct monitor *m, struct request *r)
+void monitor_add_to_report(struct monitor *m, struct node_report *report, struct msg *call)
 {
-    struct status_call *c = arena_alloc(&r->arena, sizeof(*c));
+    struct report_call *c = heap_alloc(m->node->heap, sizeof(*c));
 
-    c->request = r;
-    bytes_init(&c->text, r->arena.heap);
-    loop_call(r->net->loop, m->loop, &c->msg, collect_node_status, status_respond);
+    *c = (struct report_call){.monitor = m, .report = report, .call = call};
+    loop_post(m->loop, &c->msg, begin_report);
 }
 
 /* ---- the page itself ---- */
@@ -517,6 +551,7 @@ struct monitor *monitor_start(struct node *node, struct loop *control, const cha
     m->http = http_new(node->io, m->loop, route_http_request, m);
     m->collector = collector_new(&m->net, &m->slot);
     m->pulse = collector_new(&m->net, NULL);
+    m->lag_watch = lag_watch_new(&m->net, &m->slot);
     loop_call(control, m->loop, &m->open, start_listening, on_listen_result);
     return m;
 }
@@ -544,11 +579,12 @@ static void on_collectors_stopped(struct msg *call)
 
     collector_drop(m->collector);
     collector_drop(m->pulse);
+    lag_watch_drop(m->lag_watch);
     http_drop(m->http);
     loop_return(m->stopped);
 }
 
-static void on_http_stopped(struct msg *call)
+static void on_requests_ended(struct msg *call)
 {
     struct monitor *m = container_of(call, struct monitor, stop);
     struct call_group *g =
@@ -562,16 +598,33 @@ static void on_http_stopped(struct msg *call)
 static void monitor_close(struct msg *msg)
 {
     struct monitor *m = container_of(msg, struct monitor, stop);
+    struct call_group *g =
+        call_group_new(m->node->heap, m->loop, call_begin(m->loop, msg, on_requests_ended));
 
     m->stopping = true;
     timer_stop(&m->recount);
-    http_stop(m->http, call_begin(m->loop, msg, on_http_stopped));
+    http_stop(m->http, call_group_add(g, NULL));
+    lag_watch_stop(m->lag_watch, call_group_add(g, NULL));
+    if (m->reports > 0)
+        m->reports_done = call_group_add(g, NULL);
+    call_group_close(g);
+}
+
+static void start_watching_lag(struct msg *msg)
+{
+    struct monitor *m = container_of(msg, struct monitor, serve);
+
+    if (!m->stopping)
+        lag_watch_start(m->lag_watch);
 }
 
 void monitor_set_stage(struct monitor *m, enum node_stage stage)
 {
-    if (m)
-        atomic_store(&m->stage, stage);
+    if (!m)
+        return;
+    atomic_store(&m->stage, stage);
+    if (stage == NODE_SERVES && config_is_broker(m->node->config))
+        loop_post(m->loop, &m->serve, start_watching_lag);
 }
 
 void monitor_set_quorum_lost(struct monitor *m, bool is)

@@ -20,14 +20,14 @@ enum node_stage {
 };
 
 struct monitor;
-struct request;
+struct node_report;
 /* `failed` runs on the control loop if the port can't be opened. The other functions may still be called then. */
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
                               const struct addr *at, void (*failed)(void *arg, enum err err), void *arg);
 void monitor_subscribe_to_images(struct monitor *m);
-void monitor_set_stage(struct monitor *m, enum node_stage stage); /* m may be NULL */
-/* Responds to NodeStatus with this node's part of the status page. Called on the request's loop. */
-void monitor_respond_status(struct monitor *m, struct request *r);
+void monitor_set_stage(struct monitor *m, enum node_stage stage); /* each at most once; m may be NULL */
+/* Adds the lagging groups to a report, and all the rest unless it is brief. Then it returns `call`. Any loop. */
+void monitor_add_to_report(struct monitor *m, struct node_report *report, struct msg *call);
 /* Call it with true when too many controllers are dead to elect a leader, and with false when that has ended. */
 void monitor_set_quorum_lost(struct monitor *m, bool is);
 /* Closes all connections, and returns `call` when no other loop works for the monitor any more. */

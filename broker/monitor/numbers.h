@@ -3,6 +3,7 @@
 #pragma once
 #include "broker/metrics/net_counts.h"
 #include "broker/monitor/damage.h"
+#include "broker/registration/ailment_reports.h"
 #include "metadata/image.h"
 #include "quorum/quorum.h"
 
@@ -85,6 +86,7 @@ struct group_numbers {
     struct slice state; /* of the group: Stable, Empty … */
     int32_t partitions; /* with committed offsets */
     int64_t lag;
+    uint64_t end; /* the sum of the end offsets of these partitions; it may wrap */
 };
 
 enum { LOOPS_MAX = 256, FOLLOWERS_MAX = 128, DIRS_MAX = 65, EVENTS_MAX = 256 };
@@ -92,10 +94,12 @@ enum { LOOPS_MAX = 256, FOLLOWERS_MAX = 128, DIRS_MAX = 65, EVENTS_MAX = 256 };
 struct numbers {
     int32_t node_id;
     const char *cluster_id;
-    const struct image *image; /* NULL: the metadata isn't loaded yet */
-    bool serves;               /* it is a broker */
-    bool controls;             /* it is a controller */
+    const struct image *image;   /* NULL: the metadata isn't loaded yet */
+    bool serves;                 /* it is a broker */
+    bool controls;               /* it is a controller */
+    const struct config *config; /* the settings under that image */
     struct quorum_view quorum;
+    bool lacks_quorum; /* see control_lacks_quorum() */
     int64_t wall_ms;
     struct process_numbers process;
     size_t heap_bytes;
@@ -131,7 +135,7 @@ struct numbers {
     int64_t scrub_completed_ms; /* of the loop whose last pass is oldest; 0: one has completed none */
     int led, under_replicated, under_min_isr, at_min_isr;
     struct damage_numbers damage;
-    struct ids unreachable_leaders;
+    struct ailment_summary ailments;
 
     struct group_numbers *groups;
     int n_groups;

@@ -1,5 +1,5 @@
-// Reads /status.json (broker/monitor/status.h) every two seconds and draws it. Names come from the cluster and are never taken as
-// HTML: everything is built of text nodes.
+// Reads /status.json (broker/monitor/status.h) every two seconds and draws it. The address chooses the page: #topic=NAME, #group=NAME,
+// or else the overview. Names come from the cluster and are never taken as HTML: everything is built of text nodes.
 'use strict';
 
 const EVERY_MS = 2000, TOPICS_SHOWN = 100;
@@ -8,13 +8,46 @@ const $ = id => document.getElementById(id);
 
 // ---- elements ----
 
+const present = children => children.flat().filter(c => c !== null && c !== undefined && c !== false);
+
 function el(tag, props, ...children) {
   const e = Object.assign(document.createElement(tag), props);
-  e.append(...children.filter(c => c !== null && c !== undefined && c !== false));
+  e.append(...present(children));
   return e;
 }
 
-function graph(values) {
+// Changes only what differs, so that a selection, the focus and a click survive each update.
+function patch(parent, children) {
+  children.forEach((wanted, i) => {
+    const old = parent.childNodes[i];
+    if (!old) return parent.append(wanted);
+    if (old.nodeName !== wanted.nodeName) return old.replaceWith(wanted);
+    if (old.nodeType === Node.TEXT_NODE) return old.data === wanted.data || (old.data = wanted.data);
+    for (const name of old.getAttributeNames())
+      if (name !== 'open' && !wanted.hasAttribute(name)) old.removeAttribute(name);
+    for (const {name, value} of wanted.attributes)
+      if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+    patch(old, [...wanted.childNodes]);
+  });
+  while (parent.childNodes.length > children.length) parent.lastChild.remove();
+}
+
+const show = (id, ...children) => patch($(id), present(children));
+const link = (parameters, ...children) => el('a', {href: `#${new URLSearchParams(parameters)}`}, ...children);
+const topicLink = name => link({topic: name}, name);
+const groupLink = name => link({group: name}, name || '(no name)');
+const tag = (kind, words) => el('span', {className: `tag ${kind}`}, words);
+const section = (title, note, ...children) => el('section', {}, el('h2', {}, title, el('span', {}, note)), ...children);
+
+// A column is [heading, class, function from a row to its cell]. The class `wide` hides it on a phone.
+function table(columns, rows, empty) {
+  return el('div', {className: 'scroll'}, el('table', {},
+    el('tr', {}, columns.map(([heading, className]) => el('th', {className}, heading))),
+    rows.map(row => el('tr', {}, columns.map(([, className, cell]) => el('td', {className}, cell(row))))),
+    !rows.length && el('tr', {}, el('td', {className: 'none', colSpan: columns.length}, empty))));
+}
+
+function graph(values = []) {
   const svg = document.createElementNS('http://www.w3.org/2000/svg', 'svg');
   const v = values.map(x => x ?? 0), top = Math.max(...v, 1e-9) * 1.15, wide = Math.max(POINTS_WIDE, v.length);
   const at = v.map((y, i) => `${(100 * (i + wide - v.length) / (wide - 1)).toFixed(2)},${(30 - 29 * y / top).toFixed(2)}`);
@@ -61,254 +94,301 @@ function span(ms) {
   return `${Math.floor(s / 86400)} days`;
 }
 
+const capital = words => words[0].toUpperCase() + words.slice(1);
+const sum = v => v.some(x => x !== null) ? v.reduce((a, b) => a + (b ?? 0), 0) : null;
+const byName = (a, b) => a.name < b.name ? -1 : 1;
+const firstOf = (shown, all) => shown < all ? `${whole(shown)} of ${whole(all)} are shown` : whole(all);
+
 // ---- what was seen since the page was opened ----
 
-const history = new Map(); // name -> values, the newest last
-let before = null;         // the last status
-const seen = new Map();    // problem -> when it was first seen
+let latest = null;       // the last status, with what digest() has added
+let series = new Map();  // name -> values, the newest last
+let seen = new Map();    // finding -> when it was first seen
 
-function remember(name, value) {
-  const v = history.get(name) ?? [];
-  if (value !== null || v.length) v.push(value);
-  if (v.length > POINTS) v.shift();
-  history.set(name, v);
-  return value;
+// Adds the growth per second of these counters as `speed`. null: it isn't known yet, or the node has just started.
+// Right after a link was followed, too little time has passed to measure it.
+function addSpeeds(now, old, seconds, counters) {
+  if (old && seconds < 1) now.speed = old.speed;
+  else now.speed = Object.fromEntries(counters.map(k => [k, old && now[k] >= old[k] ? (now[k] - old[k]) / seconds : null]));
 }
 
-// The growth of a node's counter per second; null: it isn't known yet, or the node has just started.
-function speed(node, name, get) {
-  const old = before?.nodes?.find(n => n.id === node.id && !n.error);
-  const from = old && get(old), to = get(node), s = old && (node.now - old.now) / 1000;
-  if (from === undefined || from === null || to === undefined || to < from || !(s > 0)) return null;
-  return (to - from) / s;
-}
+const TRAFFIC = ['in', 'out', 'records'];
+const addUp = (parts, counters) => Object.fromEntries(counters.map(k => [k, sum(parts.map(part => part.speed[k]))]));
 
-const sum = v => v.some(x => x !== null) ? v.reduce((a, b) => a + (b ?? 0), 0) : null;
+// Turns counters into rates, joins the numbers that are spread over the nodes, and extends the graphs.
+function digest(s) {
+  const parts = new Map(), next = new Map(); // parts: topic -> its numbers on each node
+  const remember = (name, value) => {
+    const v = series.get(name) ?? [];
+    next.set(name, value !== null || v.length ? [...v, value].slice(-POINTS) : v);
+  };
+
+  s.up = s.nodes.filter(n => !n.error);
+  for (const n of s.up) {
+    const old = latest?.up.find(x => x.id === n.id), seconds = (n.now - old?.now) / 1000;
+    addSpeeds(n, old, seconds, [...TRAFFIC, 'requests', 'cpu']);
+    n.byTopic = new Map([...n.topics, ...(n.topic?.name ? [n.topic] : [])].map(t => [t.name, t]));
+    for (const [name, t] of n.byTopic) {
+      addSpeeds(t, old?.byTopic.get(name), seconds, TRAFFIC);
+      parts.set(name, [...parts.get(name) ?? [], t]);
+    }
+  }
+  s.speed = addUp(s.up, [...TRAFFIC, 'requests']);
+  for (const k in s.speed) remember(k, s.speed[k]);
+  for (const t of present([s.topics, s.topic])) {
+    const all = parts.get(t.name) ?? [];
+    t.speed = addUp(all, TRAFFIC);
+    t.size = sum(all.map(part => part.size)) ?? 0;
+    for (const k of TRAFFIC) remember(`${k} ${t.name}`, t.speed[k]);
+  }
+  s.groups = s.up.flatMap(n => n.groups).sort((a, b) => b.lag - a.lag || byName(a, b));
+  s.group = s.up.find(n => n.group)?.group;
+  for (const g of s.groups) remember(`lag ${g.name}`, g.lag);
+  if (s.group?.state) remember(`lag ${s.wanted.get('group')}`, s.group.lag);
+  series = next;
+  seen = new Map(s.findings.map(f => [f.id, f.since || (seen.get(f.id) ?? s.now)]));
+  latest = s;
+}
 
 // ---- health ----
 
-const percentUsed = d => d.size ? 100 - Math.floor(100 * d.free / d.size) : 0;
+const KINDS = {CRITICAL: 'bad', WARNING: 'warn', OK: 'note'};
 
-// The name of the finding for a disk; undefined: it has enough space.
-const diskFinding = (s, d) => ['DISK_FULL', 'DISK_ALMOST_FULL'].find(name => percentUsed(d) >= s.findings[name].limit);
-
-// Expands a template of findings.def, and makes it begin with a capital letter.
-function sentence(template, {n = 1, names = '', detail = ''}) {
-  const values = {n: whole(n), names, detail};
-  const out = template.replace(/\{([^}]*)\}/g, (_, key) => key.includes('|') ? key.split('|')[n === 1 ? 0 : 1] : values[key]);
-  return out[0].toUpperCase() + out.slice(1);
-}
-
-// Severities, limits and texts come from the node (findings.def).
-function problems(s) {
-  const out = [], up = s.nodes.filter(n => !n.error);
-  const down = s.brokers.filter(b => b.fenced && !b.leaving);
-  const add = (name, id, values, since) => {
-    const f = s.findings[name];
-    const advice = `${sentence(f.advice, values)}.`.split('`').map((part, i) => i % 2 ? el('code', {}, part) : part);
-    out.push({bad: f.severity === 'CRITICAL', key: `${name} ${id}`, title: sentence(f.text, values), advice, since});
-  };
-
-  if (s.quorum.leader < 0)
-    add('NO_CONTROLLER', '', {});
-  for (const b of down)
-    add('BROKER_DOWN', b.id, {names: b.host ? `${b.id} on ${b.host}` : b.id}, b.since);
-  if (s.offline)
-    add('PARTITIONS_OFFLINE', '', {n: s.offline, names: names(s, t => t.offline)}, s.offlineSince);
-  const refusing = up.filter(n => n.underMinIsr);
-  if (refusing.length)
-    add('UNDER_MIN_ISR', '', {n: sum(refusing.map(n => n.underMinIsr)), names: `led by ${list(refusing.map(n => `node ${n.id}`))}`});
-  if (s.behind && !s.offline)
-    add('UNDER_REPLICATED', '', {n: s.behind, names: names(s, t => t.behind)}, s.behindSince);
-  for (const n of s.nodes) {
-    if (n.error && !down.some(b => b.id === n.id))
-      add('NODE_SILENT', n.id, {names: n.id, detail: n.error});
-    for (const d of n.dirs ?? []) {
-      const disk = `${d.path} of node ${n.id}`, full = diskFinding(s, d);
-      if (d.offline)
-        add('DISK_FAILED', disk, {names: disk});
-      else if (d.hanging || d.full)
-        add(d.hanging ? 'DIRECTORY_HANGS' : 'DIRECTORY_FULL', disk, {names: disk});
-      else if (full)
-        add(full, disk, {names: `${disk}, ${percentUsed(d)} %`});
-    }
-    for (const {topic, partition, offsets} of n.lost ?? []) {
-      const range = `offsets ${offsets} of ${topic}-${partition}`;
-      add('RECORDS_LOST', range, {names: range, detail: `--topic ${topic} --partition ${partition} --skip ${offsets}`});
-    }
-    if (n.inRepair)
-      add('REPLICAS_IN_REPAIR', n.id, {n: n.inRepair, names: `on broker ${n.id}`});
-    if (n.unreachable?.length)
-      add('LEADER_UNREACHABLE', n.id, {names: `broker ${n.id} from ${list(n.unreachable.map(id => `broker ${id}`))}`});
-    if (n.late?.length)
-      add('THREAD_LATE', n.id, {names: n.id, detail: n.late.join(', ')});
+// The topics and groups that a finding names become links. Topics follow its last "(", groups its first two words.
+function sentence(f) {
+  const out = [];
+  let rest = capital(f.what), from = f.topics.length ? rest.lastIndexOf('(topic') + '(topics'.length : 'Consumer groups'.length;
+  for (const name of [...f.topics, ...f.groups].slice(0, 5)) {
+    const at = rest.indexOf(name, from);
+    if (at < 0) break;
+    out.push(rest.slice(0, at), f.topics.length ? topicLink(name) : groupLink(name));
+    rest = rest.slice(at + name.length);
+    from = 1;
   }
-  return out;
+  return [...out, rest];
 }
 
-function names(s, has) {
-  const v = s.topics.filter(has).map(t => t.name);
-  return v.length > 4 ? `${v.slice(0, 3).join(', ')} and ${v.length - 3} more` : list(v);
+function notice(kind, title, time, ...details) {
+  return el('div', {className: `problem ${kind}`}, el('span', {className: 'mark'}, kind === 'note' ? 'i' : '!'), el('b', {}, title),
+    el('time', {}, time), ...details);
 }
 
-function drawHealth(s, found) {
-  const keys = new Set(found.map(p => p.key));
-  for (const k of seen.keys()) if (!keys.has(k)) seen.delete(k);
-  if (!found.length) {
-    $('health').replaceChildren(el('div', {className: 'well'}, el('span', {className: 'mark'}),
+function findingNotice(s, f) {
+  const advice = `${capital(f.next)}.`.split('`').map((part, i) => i % 2 ? el('code', {}, part) : part);
+  return notice(KINDS[f.level], sentence(f), f.level === 'OK' ? '' : `for ${span(s.now - seen.get(f.id))}`,
+    f.effects.length > 0 && el('ul', {}, f.effects.map(e => el('li', {className: KINDS[e.level]}, sentence(e)))), el('p', {}, advice));
+}
+
+// The page of a topic or a group shows only the problems; the overview also says that there are none.
+function drawHealth(s, isOverview) {
+  const problems = s.findings.filter(f => f.level !== 'OK');
+  show('health',
+    isOverview && !problems.length && el('div', {className: 'well'}, el('span', {className: 'mark'}),
       el('div', {}, el('b', {}, 'Everything works'), ' ',
-        el('span', {}, `${many(s.brokers.length, 'broker')}, ${many(s.topicCount, 'topic')}, ${many(s.partitionCount, 'partition')}`))));
-    return;
-  }
-  $('health').replaceChildren(...found.sort((a, b) => b.bad - a.bad).map(p => {
-    if (!seen.has(p.key)) seen.set(p.key, s.now);
-    const since = p.since || seen.get(p.key);
-    return el('div', {className: p.bad ? 'problem bad' : 'problem'}, el('span', {className: 'mark'}, '!'), el('b', {}, p.title),
-      el('time', {title: new Date(since).toLocaleString()}, `for ${span(s.now - since)}`), el('p', {}, ...[p.advice].flat()));
-  }));
+        el('span', {}, `${many(s.brokers.length, 'broker')}, ${many(s.topicCount, 'topic')}, ${many(s.partitionCount, 'partition')}`))),
+    (isOverview ? s.findings : problems).map(f => findingNotice(s, f)));
+  return problems.length;
 }
 
-// ---- the sections below ----
+// ---- what the pages share ----
 
-function drawTraffic(up) {
-  const tile = (title, name, get, kind) => {
-    const x = remember(name, sum(up.map(n => speed(n, name, get))));
-    const [n, unit] = x === null ? ['–', ''] : kind(x);
-    return el('div', {}, el('small', {}, title), el('strong', {}, n, el('i', {}, `${unit}/s`)), graph(history.get(name)));
-  };
-  $('traffic').replaceChildren(
-    tile('Records written', 'records', n => n.records, count), tile('Written', 'in', n => n.in, bytes),
-    tile('Read by consumers', 'out', n => n.out, bytes), tile('Requests', 'requests', n => n.requests, count));
+function tile(title, [n, unit], values) {
+  return el('div', {}, el('small', {}, title), el('strong', {}, n, el('i', {}, unit)), graph(values));
 }
 
-function drawDisk(s, d) {
+function rateTile(title, x, kind, name) {
+  const [n, unit] = x === null ? ['–', ''] : kind(x);
+  return tile(title, [n, `${unit}/s`], series.get(name));
+}
+
+const trafficTiles = (speed, suffix) => [rateTile('Records written', speed.records, count, `records${suffix}`),
+  rateTile('Written', speed.in, bytes, `in${suffix}`), rateTile('Read by consumers', speed.out, bytes, `out${suffix}`)];
+
+const TROUBLES = {offline: ['bad', 'offline'], refusing: ['bad', 'refuses writes'], behind: ['warn', 'under-replicated']};
+const troubleOf = t => Object.keys(TROUBLES).find(k => t[k] > 0);
+const troubleTag = trouble => tag(...TROUBLES[trouble] ?? ['good', 'in sync']);
+
+function topicTag(t) {
+  const trouble = troubleOf(t);
+  if (trouble === 'offline' && t.offline < t.partitions) return tag('bad', `${whole(t.offline)} offline`);
+  return troubleTag(trouble);
+}
+
+function groupTag(s, name, state) {
+  if (s.findings.some(f => f.groups.includes(name))) return tag('warn', 'falls behind');
+  return tag({Stable: 'good', Empty: 'plain'}[state] ?? 'warn', state || 'unknown');
+}
+
+const heading = (kind, name, ...rest) => el('div', {className: 'heading'},
+  el('nav', {}, el('a', {href: '#'}, 'Overview'), ` / ${kind}`), el('h2', {}, el('b', {}, name), ...rest));
+const message = words => el('p', {className: 'card message'}, words);
+
+// ---- the overview ----
+
+function disk(d) {
+  const state = d.offline ? 'failed' : d.hanging ? 'hangs' : d.full ? 'full' : '';
   return el('div', {className: 'disk'},
-    el('div', {}, el('span', {title: d.path}, d.path), el('span', {}, d.offline ? 'failed' : d.hanging ? 'hangs' : `${text(bytes(d.free))} free`)),
-    el('progress', {className: diskFinding(s, d) ? 'warn' : '', max: 100, value: percentUsed(d)}));
+    el('div', {}, el('span', {title: d.path}, d.path), el('span', {}, state || `${text(bytes(d.free))} free`)),
+    el('progress', {className: state || d.short ? 'warn' : '', max: 100, value: d.size > 0 ? Math.round(100 - 100 * d.free / d.size) : 0}));
 }
 
-function drawBrokers(s) {
-  const brokers = s.brokers.concat(s.quorum.voters.filter(v => !s.brokers.some(b => b.id === v.id)).map(v => ({id: v.id, only: true})));
-  $('brokers-note').textContent = s.quorum.leader < 0 ? '' : `node ${s.quorum.leader} is the active controller of ${many(s.quorum.voters.length, 'voter')}`;
-  $('brokers').replaceChildren(...brokers.sort((a, b) => a.id - b.id).map(b => {
-    const n = s.nodes.find(x => x.id === b.id), voter = s.quorum.voters.find(v => v.id === b.id);
-    const cpu = n && !n.error ? speed(n, 'cpu', x => x.cpu) : null;
-    const row = (name, value) => el('div', {}, el('dt', {}, name), el('dd', {}, value));
-    const state = b.fenced ? ['bad', 'down'] : b.leaving ? ['warn', 'shutting down'] : !n || n.error ? ['warn', 'no response']
-      : s.quorum.leader === b.id ? ['', 'active controller'] : ['good', 'up'];
-    return el('div', {className: 'card broker'},
-      el('h3', {}, `${b.only ? 'Controller' : 'Broker'} ${b.id}`, el('span', {title: b.host ?? ''}, b.host ? `${b.host}:${b.port}` : '', b.rack ? `, rack ${b.rack}` : ''),
-        el('em', {className: `tag ${state[0]}`}, state[1])),
-      n && !n.error ? el('dl', {},
-        row('Leads', `${whole(n.led)} of ${whole(n.replicas)}`), row('Written', rate(speed(n, 'in', x => x.in), bytes)),
-        row('Read', rate(speed(n, 'out', x => x.out), bytes)),
-        row('Processor', cpu === null ? '–' : `${(100 * cpu).toFixed(cpu < .1 ? 1 : 0)} %`), row('Memory', text(bytes(n.memory))),
-        row('Up for', n.started ? span(n.now - n.started) : '–'))
-        : el('p', {className: 'why'}, b.fenced ? 'Other brokers lead its partitions.' : n?.error ?? ''),
-      !b.fenced && voter?.lag > 100 && el('p', {className: 'why'}, `Its metadata is ${whole(voter.lag)} records behind.`),
-      ...(n?.dirs ?? []).map(d => drawDisk(s, d)));
-  }));
+function brokerCard(s, b) {
+  const n = s.nodes.find(x => x.id === b.id), voter = s.quorum.voters.find(v => v.id === b.id), responds = n && !n.error;
+  const row = (name, value) => el('div', {}, el('dt', {}, name), el('dd', {}, value));
+  const state = b.down ? ['bad', 'down'] : b.leaving ? ['warn', 'shutting down'] : !responds ? ['warn', 'no response']
+    : s.quorum.leader === b.id ? ['', 'active controller'] : ['good', 'up'];
+  return el('div', {className: 'card broker'},
+    el('h3', {}, `${b.only ? 'Controller' : 'Broker'} ${b.id}`,
+      el('span', {className: 'address', title: b.host ?? ''}, b.host ? `${b.host}:${b.port}` : '', b.rack ? `, rack ${b.rack}` : ''), tag(...state)),
+    responds ? el('dl', {},
+      row('Leads', `${whole(n.led)} of ${whole(n.replicas)}`), row('Written', rate(n.speed.in, bytes)), row('Read', rate(n.speed.out, bytes)),
+      row('Processor', n.speed.cpu === null ? '–' : `${(100 * n.speed.cpu).toFixed(n.speed.cpu < .1 ? 1 : 0)} %`),
+      row('Memory', text(bytes(n.memory))), row('Up for', n.started ? span(n.now - n.started) : '–'))
+      : el('p', {className: 'why'}, n ? `${capital(n.error)}.` : ''),
+    !b.down && voter?.lag > 100 && el('p', {className: 'why'}, `Its metadata is ${whole(voter.lag)} records behind.`),
+    (n?.dirs ?? []).map(disk));
 }
 
-function drawMoves(s) {
-  $('moves').hidden = !s.moveCount;
-  if (!s.moveCount) return;
+function brokersSection(s) {
+  const controllers = s.quorum.voters.filter(v => !s.brokers.some(b => b.id === v.id)).map(v => ({id: v.id, only: true}));
+  return section('Brokers', s.quorum.leader < 0 ? '' : `node ${s.quorum.leader} is the active controller of ${many(s.quorum.voters.length, 'voter')}`,
+    el('div', {className: 'cards'}, [...s.brokers, ...controllers].sort((a, b) => a.id - b.id).map(b => brokerCard(s, b))));
+}
+
+function movesSection(s) {
   const ids = v => v.length ? list(v.map(String)) : '–';
-  $('moves').replaceChildren(el('h2', {}, 'Moves ', el('span', {}, `${many(s.moveCount, 'partition')} on the way to other brokers`)),
-    el('div', {className: 'scroll'}, el('table', {}, el('tr', {}, ...['Partition', 'From broker', 'To broker'].map(h => el('th', {}, h))),
-      ...s.moves.map(m => el('tr', {}, el('td', {}, `${m.topic}-${m.partition}`), el('td', {}, ids(m.from)), el('td', {}, ids(m.to)))))));
+  return el('div', {}, s.moveCount > 0 && section('Moves', `${many(s.moveCount, 'partition')} on the way to other brokers`, table([
+    ['Partition', '', m => link({topic: m.topic}, `${m.topic}-${m.partition}`)], ['From broker', '', m => ids(m.from)],
+    ['To broker', '', m => ids(m.to)]], s.moves)));
 }
 
-// A topic's numbers are spread over the nodes that lead its partitions.
-function topicNumbers(up) {
-  const all = new Map();
-  for (const n of up) {
-    const old = new Map((before?.nodes?.find(x => x.id === n.id && !x.error)?.topics ?? []).map(t => [t.name, t]));
-    const s = (n.now - (before?.nodes?.find(x => x.id === n.id)?.now ?? n.now)) / 1000;
-    for (const t of n.topics) {
-      const sums = all.get(t.name) ?? {size: 0, in: 0, out: 0, records: 0}, o = old.get(t.name) ?? t;
-      sums.size += t.size;
-      for (const k of ['in', 'out', 'records']) sums[k] += s > 0 && t[k] >= o[k] ? (t[k] - o[k]) / s : 0;
-      all.set(t.name, sums);
-    }
-  }
-  return all;
+// The node lists only some topics of a large cluster, so the search also offers the page of the name that was typed.
+function topicsSection(s) {
+  const typed = $('filter')?.value.trim() ?? '', rank = t => [...Object.keys(TROUBLES), undefined].indexOf(troubleOf(t));
+  const rows = s.topics.filter(t => t.name.toLowerCase().includes(typed.toLowerCase()))
+    .sort((a, b) => rank(a) - rank(b) || a.name.startsWith('__') - b.name.startsWith('__') || b.size - a.size || byName(a, b))
+    .slice(0, TOPICS_SHOWN);
+  const none = !typed ? 'There are no topics yet.' : s.topics.length === s.topicCount ? 'No topic has this name.'
+    : [`None of the first ${s.topics.length} topics has this name. Open `, topicLink(typed), '.'];
+  return el('section', {},
+    el('h2', {}, 'Topics', el('span', {}, firstOf(rows.length, s.topicCount)),
+      el('input', {id: 'filter', type: 'search', placeholder: 'Find a topic', ariaLabel: 'Find a topic', autocomplete: 'off'})),
+    table([['Name', '', t => topicLink(t.name)], ['Partitions', 'wide', t => whole(t.partitions)], ['Replicas', 'wide', t => t.replicas],
+      ['Records', 'wide', t => rate(t.speed.records, count)], ['Written', '', t => rate(t.speed.in, bytes)],
+      ['', 'wide drawn', t => graph(series.get(`in ${t.name}`))], ['Read', 'wide', t => rate(t.speed.out, bytes)],
+      ['Size', 'wide', t => text(bytes(t.size))], ['State', '', topicTag]], rows, none));
 }
 
-let topics = []; // with their numbers, in the order in which they are shown
-function joinTopics(s, up) {
-  const numbers = topicNumbers(up);
-  topics = s.topics.map(t => ({...t, ...(numbers.get(t.name) ?? {size: 0, in: 0, out: 0, records: 0})}))
-    .sort((a, b) => (b.offline > 0) - (a.offline > 0) || (b.behind > 0) - (a.behind > 0) ||
-      a.name.startsWith('__') - b.name.startsWith('__') || b.size - a.size || (a.name < b.name ? -1 : 1));
-  for (const t of topics) remember(`topic ${t.name}`, t.in);
+function overview(s) {
+  return [el('section', {className: 'tiles'}, trafficTiles(s.speed, ''), rateTile('Requests', s.speed.requests, count, 'requests')),
+    brokersSection(s), movesSection(s), topicsSection(s),
+    section('Consumer groups', s.groups.length ? whole(s.groups.length) : '', table([['Name', '', g => groupLink(g.name)],
+      ['Reads', 'wide quiet name', g => g.topics.slice(0, 3).join(', ') + (g.topics.length > 3 ? ' …' : '')], ['Lag', '', g => whole(g.lag)],
+      ['', 'wide drawn', g => graph(series.get(`lag ${g.name}`))], ['State', '', g => groupTag(s, g.name, g.state)]],
+    s.groups, 'No group has committed offsets yet.'))];
 }
 
-function drawTopics() {
-  const wanted = $('filter').value.trim().toLowerCase(), rows = topics.filter(t => t.name.toLowerCase().includes(wanted));
-  $('topics-note').textContent = `${whole(before?.topicCount ?? topics.length)}${rows.length > TOPICS_SHOWN ? `, the first ${TOPICS_SHOWN} are shown` : ''}`;
-  const head = [['Name'], ['Partitions', 'wide'], ['Replicas', 'wide'], ['Records', 'wide'], ['Written'], ['', 'wide drawn'], ['Read', 'wide'], ['Size'], ['State', 'wide']];
-  $('topics').replaceChildren(el('tr', {}, ...head.map(([h, c]) => el('th', {className: c ?? ''}, h))),
-    ...rows.slice(0, TOPICS_SHOWN).map(t => el('tr', {}, el('td', {title: t.name}, t.name), el('td', {className: 'wide'}, whole(t.partitions)),
-      el('td', {className: 'wide'}, t.replicas), el('td', {className: 'wide'}, rate(t.records, count)), el('td', {}, rate(t.in, bytes)),
-      el('td', {className: 'wide drawn'}, graph(history.get(`topic ${t.name}`))), el('td', {className: 'wide'}, rate(t.out, bytes)),
-      el('td', {}, text(bytes(t.size))),
-      el('td', {className: 'wide'}, el('span', {className: `tag ${t.offline ? 'bad' : t.behind ? 'warn' : 'good'}`},
-        t.offline ? `${t.offline} offline` : t.behind ? `${t.behind} lack${t.behind === 1 ? 's' : ''} copies` : 'in sync')))),
-    ...(rows.length ? [] : [el('tr', {}, el('td', {className: 'none', colSpan: head.length}, wanted ? 'No topic has this name.' : 'There are no topics yet.'))]));
+// ---- a topic ----
+
+function partitionsSection(s, t) {
+  const led = new Map(s.up.flatMap(n => (n.topic?.led ?? []).map(p => [`${n.id} ${p.partition}`, p])));
+  const ofLeader = cell => p => led.has(`${p.leader} ${p.partition}`) ? cell(led.get(`${p.leader} ${p.partition}`)) : '–';
+  const isUp = id => s.brokers.some(b => b.id === id && !b.down);
+  const replica = (p, id) => {
+    const [kind, title] = p.isr.includes(id) && isUp(id) ? ['plain', 'in sync'] : isUp(id) ? ['warn', 'not in sync']
+      : ['bad', p.eligible.includes(id) ? 'down; it has all records' : 'down'];
+    return el('span', {className: `replica ${kind}`, title}, id);
+  };
+  const page = (from, words) => link({topic: t.name, from}, words);
+  return section('Partitions', t.rows.length < t.partitions && t.rows.length ? `${whole(t.from)} to ${whole(t.rows.at(-1).partition)} of ${whole(t.partitions)}` : '',
+    table([['Partition', '', p => p.partition], ['Leader', '', p => p.leader < 0 ? 'none' : p.leader],
+      ['Replicas', '', p => p.replicas.map(id => replica(p, id))], ['ISR', 'wide', p => p.isr.join(', ') || 'empty'],
+      ['First offset', 'wide', ofLeader(p => whole(p.start))], ['End offset', 'wide', ofLeader(p => whole(p.end))],
+      ['Size', 'wide', ofLeader(p => text(bytes(p.size)))], ['State', '', p => troubleTag(p.problem)]], t.rows, 'The topic has no such partitions.'),
+    el('nav', {className: 'pages'}, t.from > 0 && page(Math.max(0, t.from - t.step), '← Previous'),
+      t.from + t.step < t.partitions && page(t.from + t.step, 'Next →')));
 }
 
-function drawGroups(up) {
-  const rows = up.flatMap(n => n.groups ?? []).sort((a, b) => b.lag - a.lag || (a.name < b.name ? -1 : 1));
-  for (const g of rows) remember(`group ${g.name}`, g.lag);
-  $('groups-note').textContent = rows.length ? whole(rows.length) : '';
-  $('groups').replaceChildren(el('tr', {}, el('th', {}, 'Name'), el('th', {className: 'wide'}, 'Reads'), el('th', {className: 'wide'}, 'State'),
-      el('th', {}, 'Records behind'), el('th', {className: 'drawn'}, '')),
-    ...rows.map(g => el('tr', {}, el('td', {title: g.name}, g.name), el('td', {className: 'wide quiet'}, list(g.topics.slice(0, 3)) + (g.topics.length > 3 ? ' …' : '')),
-      el('td', {className: 'wide'}, el('span', {className: `tag ${g.state === 'Stable' ? 'good' : 'warn'}`}, g.state || 'unknown')),
-      el('td', {}, whole(g.lag)), el('td', {className: 'drawn'}, graph(history.get(`group ${g.name}`))))),
-    ...(rows.length ? [] : [el('tr', {}, el('td', {className: 'none', colSpan: 5}, 'No group has committed offsets yet.'))]));
+function settingsSection(t) {
+  const own = t.settings.filter(x => x.own), others = t.settings.filter(x => !x.own);
+  const columns = [['Name', 'wraps', x => x.name], ['Value', 'wraps', x => x.value ?? '–']];
+  return section('Settings', 'set on this topic', table(columns, own, 'None: it has the settings of the brokers.'),
+    el('details', {}, el('summary', {}, `${many(others.length, 'setting')} from the brokers`), table(columns, others)));
+}
+
+function topicPage(s, name) {
+  const t = s.topic, groups = s.up.flatMap(n => n.topic?.groups ?? []).sort((a, b) => b.lag - a.lag || byName(a, b));
+  if (!t) return [heading('Topic', name), message('There is no such topic.')];
+  return [heading('Topic', name, topicTag(t), el('span', {}, `${many(t.partitions, 'partition')} with ${many(t.replicas, 'replica')}`)),
+    el('section', {className: 'tiles'}, trafficTiles(t.speed, ` ${name}`), tile('Size of all replicas', bytes(t.size))),
+    partitionsSection(s, t),
+    el('div', {className: 'columns'},
+      section('Consumer groups', '', table([['Name', '', g => groupLink(g.name)], ['Lag', '', g => whole(g.lag)],
+        ['State', '', g => groupTag(s, g.name, g.state)]], groups, 'No group has committed offsets for this topic.')),
+      settingsSection(t))];
+}
+
+// ---- a consumer group ----
+
+function whyNoGroup(s) {
+  if (s.group) return `${capital(s.group.error)}.`;
+  if (s.coordinator >= 0) return `Its coordinator, broker ${s.coordinator}, doesn't report it: ${s.nodes.find(n => n.id === s.coordinator)?.error ?? 'it has just taken over'}.`;
+  return s.topics.some(t => t.name === '__consumer_offsets') ? 'Its partition of __consumer_offsets has no leader.' : 'There is no such group.';
+}
+
+function groupPage(s, name) {
+  const g = s.group, known = (p, x) => p.end < 0 ? '–' : whole(x);
+  if (!g?.state) return [heading('Consumer group', name), message(whyNoGroup(s))];
+  return [heading('Consumer group', name, groupTag(s, name, g.state),
+      el('span', {}, present([`${g.protocol} protocol`, g.assignor ? `assignor ${g.assignor}` : null, `coordinated by broker ${s.coordinator}`]).join(', '))),
+    el('section', {className: 'tiles three'}, tile('Lag', [whole(g.lag), g.lag === 1 ? 'record' : 'records'], series.get(`lag ${name}`)),
+      tile('Members', [whole(g.memberCount), '']), tile('Partitions', [whole(g.partitionCount), ''])),
+    section('Members', firstOf(g.members.length, g.memberCount), table([['Client', '', m => m.client], ['Host', 'wide quiet', m => m.host.replace(/^\//, '')],
+      ['Member id', 'wide quiet name', m => m.instance ?? m.id], ['Partitions', '', m => whole(m.partitions)], ['Lag', '', m => whole(m.lag)]],
+    g.members, 'The group has no members.')),
+    section('Partitions', `${firstOf(g.partitions.length, g.partitionCount)}, the largest lag first`, table([['Topic', '', p => topicLink(p.topic)],
+      ['Partition', '', p => p.partition], ['Client', 'wide quiet name', p => el('span', {title: p.member ?? ''}, p.client ?? '–')],
+      ['Committed offset', 'wide', p => whole(p.committed)], ['End offset', 'wide', p => known(p, p.end)], ['Lag', '', p => known(p, p.lag)]],
+    g.partitions, 'The group has committed no offsets.'))];
 }
 
 // ---- the loop ----
 
 function draw(s) {
-  const up = (s.nodes ?? []).filter(n => !n.error);
-  $('cluster').textContent = `cluster ${s.cluster}, seen from node ${s.node}`;
-  document.title = 'weir';
-  if (!s.brokers) {
-    $('health').replaceChildren(el('div', {className: 'problem'}, el('span', {className: 'mark'}, '…'), el('b', {}, 'This node is starting'),
-      el('time', {}), el('p', {}, 'It loads the metadata, or waits for other controllers.')));
-    return;
-  }
-  const found = problems(s);
-  if (found.length) document.title = `(${found.length}) weir`;
-  drawHealth(s, found);
-  drawTraffic(up);
-  drawBrokers(s);
-  drawMoves(s);
-  joinTopics(s, up);
-  before = s;
-  drawTopics();
-  drawGroups(up);
+  const topic = s.wanted.get('topic'), group = s.wanted.get('group'), problems = drawHealth(s, topic === null && group === null);
+  document.title = `${problems ? `(${problems}) ` : ''}${present([topic ?? group, 'weir']).join(' – ')}`;
+  show('page', topic !== null ? topicPage(s, topic) : group !== null ? groupPage(s, group) : overview(s));
 }
 
-let lost = 0;
+async function fetchStatus(wanted) {
+  const response = await fetch(`/status.json?${wanted}`, {signal: AbortSignal.timeout(10000)});
+  if (!response.ok) throw new Error(response.statusText);
+  return {...await response.json(), wanted};
+}
+
+let timer, round = 0, lostSince = 0;
+
 async function update() {
-  try {
-    const response = await fetch('/status.json', {signal: AbortSignal.timeout(10000)});
-    if (!response.ok) throw new Error(response.statusText);
-    draw(await response.json());
-    lost = 0;
-    $('pulse').className = '';
-    $('pulse').textContent = 'live';
-  } catch (e) {
-    lost ||= Date.now();
-    $('pulse').className = 'lost';
-    $('pulse').textContent = `no response for ${span(Date.now() - lost)}`;
+  const mine = ++round;
+  clearTimeout(timer);
+  const s = await fetchStatus(new URLSearchParams(location.hash.slice(1))).catch(() => null);
+  if (mine !== round) return; // a link was followed meanwhile
+  timer = setTimeout(update, document.hidden ? 5 * EVERY_MS : EVERY_MS);
+  lostSince = s ? 0 : lostSince || Date.now();
+  document.body.className = s?.brokers ? '' : 'stale';
+  $('pulse').textContent = s ? 'live' : 'no response';
+  if (s) $('cluster').textContent = `cluster ${s.cluster}, seen from node ${s.node}`;
+  if (!s) {
+    show('health', notice('bad', "This node doesn't respond", `for ${span(Date.now() - lostSince)}`,
+      el('p', {}, 'The numbers below are old. Open the page of another node to see the cluster.')));
+  } else if (!s.brokers) {
+    show('health', notice('warn', 'This node is starting', '', el('p', {}, 'It loads the metadata, or waits for other controllers.')));
+  } else {
+    digest(s);
+    draw(s);
   }
-  setTimeout(update, document.hidden ? 5 * EVERY_MS : EVERY_MS);
 }
 
-$('filter').addEventListener('input', drawTopics);
+addEventListener('input', () => draw(latest));
+addEventListener('hashchange', () => update().then(() => scrollTo(0, 0)));
 update();

@@ -1,24 +1,72 @@
 #include "broker/monitor/status.h"
 #include "base/version.h"
-#include "broker/monitor/findings.h"
-#include <stdio.h>
+#include "broker/config/topic_config.h"
+#include "broker/coordinator/coordinator.h"
+#include "broker/monitor/diagnosis.h"
+#include <proto_gen.h>
 #include <stdlib.h>
 
-/* ---- the cluster ---- */
-
-static void findings_write(struct json *j)
+void status_write_short(struct json *j, const char *name, struct slice text)
 {
-    json_open(j, "findings", '{');
-    for (const struct finding_kind *k = finding_kinds; k < finding_kinds + FINDING_KINDS; k++) {
-        json_open(j, k->name, '{');
-        json_str(j, "severity", verdict_name(k->severity));
-        json_int(j, "limit", k->limit);
-        json_str(j, "text", k->text);
-        json_str(j, "advice", k->advice);
+    json_text(j, name, text.len > STATUS_TEXT_MAX ? slice_of(text.p, STATUS_TEXT_MAX) : text);
+}
+
+static void ids_write(struct json *j, const char *name, const int32_t *v, int n)
+{
+    json_open(j, name, '[');
+    for (int i = 0; i < n; i++)
+        json_int(j, NULL, v[i]);
+    json_close(j, ']');
+}
+
+/* ---- findings ---- */
+
+static int64_t finding_since(const struct finding *f, const struct health *health)
+{
+    int64_t since = 0;
+
+    if (f->id == FINDING_PARTITIONS_OFFLINE || f->id == FINDING_LEADER_AWAITED)
+        return health->offline_since;
+    if (f->id == FINDING_UNDER_REPLICATED)
+        return health->behind_since;
+    for (int i = 0; i < health->n_fenced && f->id == FINDING_BROKER_DOWN; i++)
+        if (!since || health->fenced[i].since < since)
+            since = health->fenced[i].since;
+    return since;
+}
+
+static void names_write(struct json *j, const char *key, struct view_names names)
+{
+    json_open(j, key, '[');
+    for (int i = 0; i < names.n; i++)
+        json_text(j, NULL, names.v[i]);
+    json_close(j, ']');
+}
+
+static void findings_write(struct json *j, const char *key, const struct diagnosis *d,
+                           const struct health *health)
+{
+    json_open(j, key, '[');
+    for (int i = 0; i < d->n; i++) {
+        const struct finding *f = &d->v[i];
+
+        json_open(j, NULL, '{');
+        json_str(j, "id", finding_kinds[f->id].name);
+        json_str(j, "level", verdict_name(f->level));
+        json_str(j, "what", f->what);
+        names_write(j, "topics", f->topics);
+        names_write(j, "groups", f->groups);
+        if (f->next) {
+            json_str(j, "next", f->next);
+            json_int(j, "since", finding_since(f, health));
+            findings_write(j, "effects", &f->effects, health);
+        }
         json_close(j, '}');
     }
-    json_close(j, '}');
+    json_close(j, ']');
 }
+
+/* ---- the cluster ---- */
 
 static void quorum_write(struct json *j, const struct numbers *n)
 {
@@ -38,7 +86,7 @@ static void quorum_write(struct json *j, const struct numbers *n)
     json_close(j, '}');
 }
 
-static void brokers_write(struct json *j, const struct image *image, const struct health *health)
+static void brokers_write(struct json *j, const struct image *image, const struct view *v)
 {
     struct image_brokers brokers = image_brokers_all(image);
     const struct image_broker *b;
@@ -52,60 +100,85 @@ static void brokers_write(struct json *j, const struct image *image, const struc
             json_int(j, "port", b->reg.endpoints[0].port);
         }
         json_text(j, "rack", b->reg.rack);
-        json_bool(j, "fenced", b->reg.fenced);
+        json_bool(j, "down", is_broker_down(v, view_broker(v, b->reg.id)));
         json_bool(j, "leaving", b->reg.in_controlled_shutdown);
-        json_int(j, "since", health_fenced_since(health, b->reg.id));
         json_close(j, '}');
     }
     json_close(j, ']');
 }
 
-static void topic_write(struct json *j, const struct image_topic *t, int offline, int behind)
+/* What a partition's problem means to clients. */
+enum trouble { OFFLINE, REFUSING, BEHIND, HEALTHY };
+static const char *const trouble_names[HEALTHY] = {"offline", "refusing", "behind"};
+
+static enum trouble partition_trouble(const struct view *v, const struct image_topic *t, int32_t index)
+{
+    const struct view_partition *p = view_partition(v, t->name, index);
+
+    switch (p ? partition_problem(v, p) : FINDING_KINDS) {
+    case FINDING_PARTITIONS_OFFLINE:
+    case FINDING_LEADER_AWAITED:
+        return OFFLINE;
+    case FINDING_UNDER_MIN_ISR:
+    case FINDING_ISR_STUCK:
+        return REFUSING;
+    case FINDING_UNDER_REPLICATED:
+        return BEHIND;
+    default:
+        return HEALTHY;
+    }
+}
+
+struct troubles {
+    int partitions[HEALTHY + 1];
+    enum trouble worst;
+};
+
+static struct troubles topic_troubles(const struct view *v, const struct image_topic *t)
+{
+    struct troubles all = {.worst = HEALTHY};
+
+    for (uint32_t i = 0; i < t->partitions.count; i++) {
+        const enum trouble trouble = partition_trouble(v, t, (int32_t)i);
+
+        all.partitions[trouble]++;
+        all.worst = trouble < all.worst ? trouble : all.worst;
+    }
+    return all;
+}
+
+static void topic_summary_write(struct json *j, const struct image_topic *t, const struct troubles *troubles)
 {
     const struct image_partition *first = image_partition(t, 0);
 
-    json_open(j, NULL, '{');
     json_text(j, "name", t->name);
     json_int(j, "partitions", t->partitions.count);
     json_int(j, "replicas", first ? first->n_replicas : 0);
-    json_int(j, "offline", offline);
-    json_int(j, "behind", behind);
-    json_close(j, '}');
+    for (int i = 0; i < HEALTHY; i++)
+        json_int(j, trouble_names[i], troubles->partitions[i]);
 }
 
-/* Writes topics with a problem first, because a long list is truncated. */
-static void topics_write(struct json *j, const struct image *image)
+/* Writes the topics with the worst problems first, because a long list is truncated. */
+static void topics_write(struct json *j, const struct image *image, const struct view *v)
 {
     int n = 0;
 
     json_open(j, "topics", '[');
-    for (int pass = 0; pass < 2; pass++) {
+    for (enum trouble pass = v->n_partitions ? OFFLINE : HEALTHY; pass <= HEALTHY; pass++) {
         struct image_topics topics = image_topics_from(image, SLICE_NULL);
         const struct image_topic *t;
 
         while (n < STATUS_TOPICS_MAX && (t = image_topics_next(&topics))) {
-            struct image_partitions all = image_partitions_from(t, 0);
-            const struct image_partition *p;
-            int offline = 0, behind = 0;
+            const struct troubles troubles = topic_troubles(v, t);
 
-            while ((p = image_partitions_next(&all))) {
-                offline += p->leader < 0;
-                behind += partition_is_under_replicated(p);
-            }
-            if ((offline + behind > 0) == (pass == 0)) {
-                topic_write(j, t, offline, behind);
-                n++;
-            }
+            if (troubles.worst != pass)
+                continue;
+            json_open(j, NULL, '{');
+            topic_summary_write(j, t, &troubles);
+            json_close(j, '}');
+            n++;
         }
     }
-    json_close(j, ']');
-}
-
-static void ids_write(struct json *j, const char *name, const int32_t *v, int n)
-{
-    json_open(j, name, '[');
-    for (int i = 0; i < n; i++)
-        json_int(j, NULL, v[i]);
     json_close(j, ']');
 }
 
@@ -136,27 +209,125 @@ static void moves_write(struct json *j, const struct image *image)
     json_close(j, ']');
 }
 
-void status_write_cluster(struct json *j, const struct numbers *n, const struct health *health)
+/* ---- one topic ---- */
+
+static void settings_write(struct json *j, struct arena *a, const struct numbers *n, struct slice topic)
 {
+    int count;
+    const struct config_described *v = topic_describe_settings(n->config, n->image, topic, a, &count);
+
+    json_open(j, "settings", '[');
+    for (const struct config_described *s = v; s < v + count; s++) {
+        json_open(j, NULL, '{');
+        json_str(j, "name", s->name);
+        status_write_short(j, "value",
+                           s->value ? config_value_for_log(CONFIG_TOPIC, SLICE(s->name), SLICE(s->value))
+                                    : SLICE_NULL);
+        json_bool(j, "own", s->source == CONFIG_FROM_TOPIC);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void partitions_write(struct json *j, const struct view *v, const struct image_topic *t, int32_t first)
+{
+    struct image_partitions all = image_partitions_from(t, first);
+    const struct image_partition *p;
+
+    json_int(j, "from", first);
+    json_int(j, "step", STATUS_PARTITIONS_MAX);
+    json_open(j, "rows", '[');
+    for (int i = 0; i < STATUS_PARTITIONS_MAX && (p = image_partitions_next(&all)); i++) {
+        const enum trouble trouble = partition_trouble(v, t, partition_index(p));
+
+        json_open(j, NULL, '{');
+        json_int(j, "partition", partition_index(p));
+        json_int(j, "leader", p->leader);
+        ids_write(j, "replicas", partition_replicas(p).v, p->n_replicas);
+        ids_write(j, "isr", partition_isr(p).v, p->n_isr);
+        ids_write(j, "eligible", partition_elr(p).v, p->n_elr);
+        if (trouble != HEALTHY)
+            json_str(j, "problem", trouble_names[trouble]);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void topic_write(struct json *j, struct arena *a, const struct numbers *n, const struct view *v,
+                        const struct NodeStatusRequest *wanted)
+{
+    const struct image_topic *t = image_topic_by_name(n->image, wanted->topic);
+
+    if (!t)
+        return;
+    const struct troubles troubles = topic_troubles(v, t);
+    json_open(j, "topic", '{');
+    topic_summary_write(j, t, &troubles);
+    settings_write(j, a, n, t->name);
+    partitions_write(j, v, t, wanted->first_partition);
+    json_close(j, '}');
+}
+
+/* ---- the whole document ---- */
+
+static void nodes_write(struct json *j, const struct node_response *nodes, int n_nodes)
+{
+    json_open(j, "nodes", '[');
+    for (const struct node_response *r = nodes; r < nodes + n_nodes; r++) {
+        const char *error = node_response_error(r);
+
+        if (!error) {
+            json_raw(j, NULL, r->status->status);
+            continue;
+        }
+        json_open(j, NULL, '{');
+        json_int(j, "id", r->node);
+        json_str(j, "error", error);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void cluster_write(struct json *j, const struct numbers *n, const struct health *health,
+                          const struct NodeStatusRequest *wanted, const struct node_response *nodes,
+                          int n_nodes)
+{
+    struct arena a;
+
+    arena_init(&a, j->out->heap, SIZE_MAX);
+    const struct view v = page_view(&a, n, nodes, n_nodes);
+    const struct diagnosis d = diagnose(&a, &v, page_connection_flags(&a, n, &v));
+    findings_write(j, "findings", &d, health);
+    json_int(j, "topicCount", n->image->topics.count);
+    json_int(j, "partitionCount", n->image->n_partitions);
+    json_int(j, "moveCount", v.moving);
+    brokers_write(j, n->image, &v);
+    topics_write(j, n->image, &v);
+    if (v.moving)
+        moves_write(j, n->image);
+    if (wanted->topic.p)
+        topic_write(j, &a, n, &v, wanted);
+    if (wanted->group.p) {
+        const struct image_partition *p = coordinator_partition(n->image, &group_coordinator, wanted->group);
+
+        json_int(j, "coordinator", p ? p->leader : -1);
+    }
+    nodes_write(j, nodes, n_nodes);
+    arena_drop(&a);
+}
+
+void status_write(struct json *j, const struct numbers *n, const struct health *health,
+                  const struct NodeStatusRequest *wanted, const struct node_response *nodes, int n_nodes)
+{
+    json_open(j, NULL, '{');
     json_int(j, "now", n->wall_ms);
     json_int(j, "node", n->node_id);
     json_str(j, "cluster", n->cluster_id);
     json_str(j, "version", WEIR_VERSION_TEXT);
-    findings_write(j);
     quorum_write(j, n);
-    if (!n->image)
-        return;
-    json_int(j, "offlineSince", health->offline_since);
-    json_int(j, "behindSince", health->behind_since);
-    json_int(j, "topicCount", health->counts.topics);
-    json_int(j, "partitionCount", health->counts.partitions);
-    json_int(j, "offline", health->counts.offline);
-    json_int(j, "behind", health->counts.under_replicated);
-    json_int(j, "moveCount", health->counts.moving);
-    brokers_write(j, n->image, health);
-    topics_write(j, n->image);
-    if (health->counts.moving)
-        moves_write(j, n->image);
+    if (n->image)
+        cluster_write(j, n, health, wanted, nodes, n_nodes);
+    json_close(j, '}');
 }
 
 /* ---- a node ---- */
@@ -172,25 +343,9 @@ static void dirs_write(struct json *j, const struct numbers *n)
         json_bool(j, "hanging", n->dirs[i].hanging);
         json_int(j, "size", n->dirs[i].bytes);
         json_int(j, "free", n->dirs[i].free);
-        json_close(j, '}');
-    }
-    json_close(j, ']');
-}
-
-/* The offsets are a text, because JavaScript would round large numbers. */
-static void damage_write(struct json *j, const struct damage_numbers *d)
-{
-    json_int(j, "inRepair", d->replicas_in_repair);
-    json_open(j, "lost", '[');
-    for (const struct lost_range *r = d->lost; r < d->lost + d->n_lost; r++) {
-        char offsets[48];
-
-        snprintf(offsets, sizeof(offsets), "%lld-%lld", (long long)r->offsets.first,
-                 (long long)r->offsets.end - 1);
-        json_open(j, NULL, '{');
-        json_text(j, "topic", r->topic);
-        json_int(j, "partition", r->index);
-        json_str(j, "offsets", offsets);
+        json_bool(j, "short",
+                  disk_percent_used(n->dirs[i].bytes, n->dirs[i].free) >=
+                      finding_kinds[FINDING_DISK_ALMOST_FULL].limit);
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -206,6 +361,15 @@ static int by_traffic(const void *a, const void *b)
     return n != m ? (n < m) - (n > m) : slice_cmp(x->name, y->name);
 }
 
+static void topic_traffic_write(struct json *j, const struct topic_numbers *t)
+{
+    json_text(j, "name", t->name);
+    json_int(j, "size", t->size);
+    json_int(j, "in", (int64_t)t->received_bytes);
+    json_int(j, "records", (int64_t)t->received_records);
+    json_int(j, "out", (int64_t)t->read_bytes);
+}
+
 static void traffic_write(struct json *j, const struct numbers *n)
 {
     struct heap *heap = j->out->heap;
@@ -217,11 +381,7 @@ static void traffic_write(struct json *j, const struct numbers *n)
     json_open(j, "topics", '[');
     for (int i = 0; i < n->n_topics && i < STATUS_TOPICS_MAX; i++) {
         json_open(j, NULL, '{');
-        json_text(j, "name", v[i]->name);
-        json_int(j, "size", v[i]->size);
-        json_int(j, "in", (int64_t)v[i]->received_bytes);
-        json_int(j, "records", (int64_t)v[i]->received_records);
-        json_int(j, "out", (int64_t)v[i]->read_bytes);
+        topic_traffic_write(j, v[i]);
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -265,7 +425,6 @@ void status_write_node(struct json *j, const struct numbers *n)
         out += n->topics[i].read_bytes;
         records += n->topics[i].received_records;
     }
-    json_open(j, NULL, '{');
     json_int(j, "id", n->node_id);
     json_str(j, "version", WEIR_VERSION_TEXT);
     json_int(j, "now", n->wall_ms);
@@ -280,16 +439,50 @@ void status_write_node(struct json *j, const struct numbers *n)
     json_int(j, "records", (int64_t)records);
     json_int(j, "replicas", n->n_partitions);
     json_int(j, "led", n->led);
-    json_int(j, "underMinIsr", n->under_min_isr);
-    json_open(j, "late", '[');
-    for (int i = 0; i < n->n_loops; i++)
-        if (n->loops[i].late)
-            json_str(j, NULL, n->loops[i].name);
-    json_close(j, ']');
-    ids_write(j, "unreachable", n->unreachable_leaders.v, n->unreachable_leaders.n);
-    damage_write(j, &n->damage);
     dirs_write(j, n);
     traffic_write(j, n);
     groups_write(j, n);
+}
+
+static void led_partitions_write(struct json *j, const struct numbers *n, const struct topic_numbers *t,
+                                 int32_t first)
+{
+    json_open(j, "led", '[');
+    for (int i = t->first; i >= 0; i = n->partitions[i].next) {
+        const struct partition_numbers *p = &n->partitions[i];
+
+        if (!p->leads || p->index < first || (int64_t)p->index - first >= STATUS_PARTITIONS_MAX)
+            continue;
+        json_open(j, NULL, '{');
+        json_int(j, "partition", p->index);
+        json_int(j, "start", p->start);
+        json_int(j, "end", p->hw);
+        json_int(j, "size", p->size);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+void status_write_replicas(struct json *j, const struct numbers *n, struct slice topic,
+                           int32_t first_partition)
+{
+    json_open(j, "topic", '{');
+    for (int i = 0; i < n->n_topics; i++)
+        if (slice_eq(n->topics[i].name, topic)) {
+            topic_traffic_write(j, &n->topics[i]);
+            led_partitions_write(j, n, &n->topics[i], first_partition);
+        }
+    json_open(j, "groups", '[');
+    for (int i = 0, written = 0; i < n->n_groups && written < STATUS_GROUPS_MAX; i++) {
+        if (!slice_eq(n->groups[i].topic, topic))
+            continue;
+        json_open(j, NULL, '{');
+        json_text(j, "name", n->groups[i].group);
+        json_text(j, "state", n->groups[i].state);
+        json_int(j, "lag", n->groups[i].lag);
+        json_close(j, '}');
+        written++;
+    }
+    json_close(j, ']');
     json_close(j, '}');
 }

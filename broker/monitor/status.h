@@ -1,25 +1,44 @@
 /* Writes the data of the status page as JSON. page.js reads it.
  *
- *   {"now":MS, "node":1, "cluster":"ID", "version":"…",
- *    "findings":{"DISK_FULL":{"severity":"CRITICAL", "limit":95, "text":"…", "advice":"…"}},      findings.def
- *    "offlineSince":MS, "behindSince":MS,    since when partitions are offline, or under-replicated; 0: there are none
- *    "quorum":{"leader":1, "epoch":5, "voters":[{"id":1, "lag":0}]},      lag -1: only the active controller knows
- *    "brokers":[{"id":1, "host":"a", "port":9092, "rack":null, "fenced":false, "since":MS}],
- *    "topics":[{"name":"a", "partitions":3, "replicas":3, "offline":0, "behind":0}], "topicCount":1, "partitionCount":3,
+ *   {"now":MS, "node":1, "cluster":"ID", "version":"…", "quorum":{"leader":1, "epoch":5, "voters":[{"id":1, "lag":0}]},
+ *    "findings":[{"id":"BROKER_DOWN", "level":"CRITICAL", "what":"…", "next":"…", "since":MS,      diagnosis.h; since 0: unknown
+ *                 "topics":["a"], "groups":["g"], "effects":[{"id":…}]}],
+ *    "brokers":[{"id":1, "host":"a", "port":9092, "rack":null, "down":false, "leaving":false}],
+ *    "topics":[{"name":"a", "partitions":3, "replicas":3, "offline":0, "refusing":0, "behind":0}], "topicCount":1, "partitionCount":3,
  *    "moves":[{"topic":"a", "partition":0, "to":[4], "from":[1]}], "moveCount":1,
  *    "nodes":[{"id":1, …}]}                  from status_write_node(); {"id":2, "error":"…"}: the node doesn't respond
+ *
+ * A voter's lag is -1 except on the active controller. A node that hasn't loaded the metadata writes only the first line.
+ * /status.json?topic=a&from=0 adds STATUS_PARTITIONS_MAX partitions, and status_write_replicas() for each node:
+ *
+ *    "topic":{"name":"a", …, "from":0, "step":100, "settings":[{"name":"retention.ms", "value":"5", "own":true}],
+ *             "rows":[{"partition":0, "leader":1, "replicas":[1,2], "isr":[1], "eligible":[], "problem":"behind"}]}
+ *
+ * /status.json?group=g adds "coordinator":1 (-1: there is none), and group_details_write() for that node.
  *
  * Loop:   the monitor's.
  * Memory: long lists are truncated at the limits below; topics with a problem come first. */
 #pragma once
 #include "base/json.h"
 #include "broker/monitor/cluster_health.h"
-#include "broker/monitor/numbers.h"
+#include "broker/monitor/findings.h"
+#include "broker/monitor/page_view.h"
 
 enum { STATUS_TOPICS_MAX = 500, STATUS_MOVES_MAX = 50, STATUS_GROUPS_MAX = 500, STATUS_GROUP_TOPICS_MAX = 4 };
+enum { STATUS_PARTITIONS_MAX = 100, STATUS_TEXT_MAX = 256 };
 enum { STATUS_BYTES_MAX = 16 << 20 }; /* of another node's status */
 
-/* Writes the cluster's state from its metadata. The array `nodes` is left open for status_write_node(). */
-void status_write_cluster(struct json *j, const struct numbers *n, const struct health *health);
-/* Writes the numbers of this node. */
+struct NodeStatusRequest;
+
+/* Writes the whole document. `wanted` may name a topic or a group. */
+void status_write(struct json *j, const struct numbers *n, const struct health *health,
+                  const struct NodeStatusRequest *wanted, const struct node_response *nodes, int n_nodes);
+/* Writes the numbers of this node into an open object. */
 void status_write_node(struct json *j, const struct numbers *n);
+/* Adds this node's part of a topic's page:
+ *   "topic":{"size":9, "in":9, "records":1, "out":0, "led":[{"partition":0, "start":0, "end":1, "size":9}],
+ *            "groups":[{"name":"g", "state":"Stable", "lag":1}]} */
+void status_write_replicas(struct json *j, const struct numbers *n, struct slice topic,
+                           int32_t first_partition);
+/* Writes a text that a client has chosen, truncated at STATUS_TEXT_MAX bytes. */
+void status_write_short(struct json *j, const char *name, struct slice text);

@@ -21,8 +21,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No controller leads: topics, settings and leaders of partitions can't change"
-          action: "Start the controllers that are down: more than half of controller.quorum.voters must run."
+          summary: "No controller is active: topics, settings and leaders of partitions can't change"
+          action: "Start the controllers that are down: more than half of controller.quorum.voters must run and reach each other."
 
       - alert: WeirPartitionsOffline
         expr: max(weir_cluster_partitions_offline) > 0
@@ -30,14 +30,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions have no leader: nobody can write or read them (the status page has more)"
-          action: "Start the brokers that have them, or look into the logs of these brokers; if every replica in sync is lost for good, `weir leader-election --election-type unclean` elects another one, and loses the records that it lacks."
+          action: "Start the brokers that have them, or look into the logs of these brokers."
 
       - alert: WeirWritesRefused
         expr: sum(weir_partitions_under_min_isr) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions have fewer replicas in sync than min.insync.replicas: producers with acks=all are refused (the status page has more)"
+          summary: "{{ $value }} partitions refuse writes with acks=all: fewer replicas than min.insync.replicas are in sync (the status page has more)"
           action: "Start the brokers that have them, or look into the logs of these brokers: they say why a replica doesn't catch up."
 
       - alert: WeirUnderReplicated
@@ -131,15 +131,15 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} found damage in its metadata log"
-          action: "If other controllers work, stop the node, set metadata.log.dir to a new directory, run `weir format --ignore-formatted` and start it: the metadata is copied from them; otherwise restore the metadata from a backup."
+          action: "If other controllers work, give the node a new metadata.log.dir as its log describes: it then copies the metadata from them; otherwise restore the metadata from a backup."
 
       - alert: WeirConsumersFallBehind
         expr: sum by (group) (weir_group_lag_records) > 10000 and sum by (group) (deriv(weir_group_lag_records[15m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "The lag of the consumer group {{ $labels.group }} is {{ $value }} records and grows"
-          action: "Add consumers to the group, up to the number of partitions, or find out why they are slow."
+          summary: "Consumer group {{ $labels.group }} falls further behind, and has {{ $value }} records to read"
+          action: "Start or add consumers, up to the number of partitions, or find out why they are slow; delete a group that nobody uses."
 
       - alert: WeirConnectionsRefused
         expr: increase(weir_events_total{event="net_refused"}[5m]) > 0

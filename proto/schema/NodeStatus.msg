@@ -1,16 +1,38 @@
-# The status page of one node asks the other nodes for their numbers. Status is JSON: see status_write_node() in
-# broker/monitor/status.h. `weir status` asks with LimitsOnly for the tagged fields instead: LimitsReached (see
-# broker/api/admin/node_status.h), and what ails the broker. The directories are given by their paths.
+# What a node knows about itself (broker/monitor/node_report.h). The status page of one node requests it from the others.
+# `weir status` sets Brief, which needs fewer permissions and leaves out Status and the fields from tag 8 on.
+# Status is JSON: see status_write_node() in broker/monitor/status.h. It has the details of the Topic or Group that is named.
+# LimitsReached has the bits of enum node_limit. The directories are given by their paths.
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request
-    NodeId     int32  0+  entity=brokerId
-    LimitsOnly bool   0+  tag=0
+    NodeId          int32    0+  entity=brokerId
+    Brief           bool     0+  tag=0
+    Topic           string?  0+  tag=1 default=null entity=topicName
+    FirstPartition  int32    0+  tag=2
+    Group           string?  0+  tag=3 default=null entity=groupId
 
 response
-    ErrorCode  int16  0+
-    Status     bytes  0+
-    LimitsReached  int32  0+  tag=0
-    FullLogDirs         []string  0+  tag=1
-    HangingLogDirs      []string  0+  tag=2
-    UnreachableLeaders  []int32   0+  tag=3 entity=brokerId
+    ErrorCode           int16           0+
+    Status              bytes           0+
+    LimitsReached       int32           0+  tag=0
+    FullLogDirs         []string        0+  tag=1
+    HangingLogDirs      []string        0+  tag=2
+    UnreachableLeaders  []int32         0+  tag=3 entity=brokerId
+    MetadataDamaged     bool            0+  tag=4
+    LacksQuorum         bool            0+  tag=5
+    Voters              []int32         0+  tag=6 entity=brokerId
+    LaggingGroups       []LaggingGroup  0+  tag=7
+        Group           string          0+  entity=groupId
+        Lag             int64           0+
+    Dirs                []Dir           0+  tag=8
+        Path            string          0+
+        Offline         bool            0+
+        TotalBytes      int64           0+
+        UsableBytes     int64           0+
+    LostRecords         []LostRange     0+  tag=9
+        Topic           string          0+  entity=topicName
+        Partition       int32           0+
+        FirstOffset     int64           0+
+        LastOffset      int64           0+
+    ReplicasInRepair    int32           0+  tag=10
+    LateThreads         []string        0+  tag=11

@@ -182,11 +182,11 @@ def test_ailments_are_shown_while_they_last(tmp_path):
         with full(disk):
             prometheus.wait_for_alerts("WeirDirectoryFull")
             assert f"1 log directory is full: {disk.path}/data of broker 3" in status()
-            browser.wait_for_texts(f"1 log directory is full: {disk.path}/data of node 3")
+            browser.wait_for_texts(f"1 log directory is full: {disk.path}/data of broker 3")
         wait_until_over("WeirDirectoryFull")
         with frozen(disk):
             prometheus.wait_for_alerts("WeirDirectoryHangs")
-            browser.wait_for_texts(f"1 log directory hangs: {disk.path}/data of node 3")
+            browser.wait_for_texts(f"1 log directory hangs: {disk.path}/data of broker 3")
         wait_until_over("WeirDirectoryHangs")
         cluster.traffic.end()
         cluster.stop()
@@ -240,6 +240,7 @@ def test_damage_in_the_old_metadata_log_fires_an_alert(tmp_path):
         flip_bit(segment, 16)  # the magic byte of the first batch
     third.start()
     prometheus.wait_for_alerts("WeirMetadataDamaged")
+    assert "broker 3 found damage in its metadata log" in cluster.weir("status", code=2).stdout
     cluster.stop()
 
 

@@ -1,12 +1,16 @@
-"""The status page of a node, as JSON and in a browser."""
+"""The status page of a node, as JSON and in a browser, its advice beside that of `weir status`, and readiness."""
 import base64
 import json
+import os
+import re
+import urllib.error
 
 import pytest
 
 from harness import BUILD, clients
 from harness.cluster import Cluster
-from harness.node import BROKER, CONTROLLER
+from harness.node import BROKER, COMBINED, CONTROLLER, WEIR
+from harness.process import run
 from harness.wait import until
 from real.monitored import GROUP, TOPIC, Browser, MonitoredCluster, http_get, serve_metrics
 
@@ -26,26 +30,117 @@ def test_the_page_shows_controllers_that_require_a_login(tmp_path):
     cluster.stop()
 
 
-@pytest.mark.soak
-@pytest.mark.needs("chromium", "chromedriver")
-def test_the_page_says_what_is_wrong(tmp_path):
-    """The page says when everything works. When a broker dies, it names the broker and its partitions. It fits the screen of a phone,
-    and shows HTML in names as text. The test leaves pictures in build/results."""
-    cluster, browser = MonitoredCluster(tmp_path).start_with_traffic(), Browser(tmp_path / "browser")
-    cluster.weir("consume", "--topic", TOPIC, "--group", "<img src=x onerror=alert(1)>", "--max-messages", 5, "--from-beginning")
-    browser.show_page(cluster.node(1))
-    browser.wait_for_texts("Everything works", "Broker 3", GROUP, "<img src=x")
-    assert browser.evaluate("document.images.length") == 0
+def findings(node):
+    return json.loads(http_get(node.metrics_port, "/status.json"))["findings"]
 
-    clients.create_topic(cluster, "alone", 6)
-    cluster.node(3).kill()
-    browser.wait_for_texts("Broker 3 on", "is registered and not running", "nobody can write or read them", "alone")
+
+def run_advice(finding):
+    """Gives the finding's command to a shell as it is printed. --yes stands for the answer that an operator would type."""
+    command, = re.findall(r"`(weir .*?)`", finding["next"])
+    run("sh", "-c", f"{command} --yes", env={"PATH": f"{os.path.dirname(WEIR)}:{os.environ['PATH']}"})
+
+
+def test_the_advice_of_the_page_and_of_status_works_as_printed(tmp_path):
+    """Both name the broker that a partition waits for. The page's command elects another replica, and the next one, from `weir status`,
+    moves the replicas off the dead broker."""
+    def status():
+        return cluster.json("status", "--command-config", settings, code=None)["findings"]
+
+    def advises(found, command):
+        return found[0] if found and command in found[0]["next"] else None
+
+    cluster, settings = MonitoredCluster(tmp_path).start(), tmp_path / "an operator's file"
+    first, second, third = cluster.nodes
+    settings.write_text("client.id=operator\n")
+    clients.create_topic(cluster, "t", assignment=[[3, 2]])
+    second.stop()
+    until("only broker 3 is in sync", lambda: clients.partitions(first, "t")[0].isrs == [3])
+    # Broker 2 must not catch up, so it starts only when broker 3 is gone.
+    third.kill()
+    second.start()
+
+    on_page = until("the page advises an election", lambda: advises(findings(first), "unclean"), state=lambda: findings(first))
+    printed = until("`weir status` does too", lambda: advises(status(), "unclean"), state=status)
+    assert printed["what"] == on_page["what"] == f"broker 3 ({third.bootstrap}) is down"
+    assert printed["effects"][0] == on_page["effects"][0]["what"]
+    assert printed["effects"][0].endswith("(topic t); only broker 3 had all its records")
+    run_advice(on_page)
+    run_advice(until("`weir status` advises a drain", lambda: advises(status(), "drain"), state=status))
+    until("the replicas have moved", lambda: sorted(clients.partitions(first, "t")[0].replicas) == [1, 2])
+
+
+def readiness(node):
+    try:
+        return http_get(node.metrics_port, "/health/ready")
+    except urllib.error.HTTPError as response:
+        return f"{response.code} {response.read().decode()}"
+
+
+def test_a_node_without_a_quorum_is_not_ready(tmp_path):
+    """Neither a voter nor another broker is ready once most controllers hang, but both stay alive. An election changes nothing."""
+    def all_say(text):
+        return all(text in readiness(node) for node in (voter, broker))
+
+    def has_new_controller():
+        assert not any("no quorum" in readiness(node) for node in (voter, broker))
+        return {json.loads(http_get(voter.metrics_port, "/status.json"))["quorum"]["leader"]} <= {voter.id, other.id}
+
+    cluster = Cluster(tmp_path, (COMBINED, COMBINED, COMBINED, BROKER))
+    for node in cluster.nodes:
+        serve_metrics(node)
+    leader = cluster.start().active_controller()
+    voter, other, broker = (node for node in cluster.nodes if node is not leader)
+    leader.kill()
+    until("another controller is elected", has_new_controller)
+    other.pause()
+    until("no node is ready", lambda: all_say("503 This node has no quorum"), state=lambda: (readiness(voter), readiness(broker)))
+    assert "works" in http_get(voter.metrics_port, "/health/live")
+    other.resume()
+    until("they are ready again", lambda: all_say("is ready"))
+
+
+def check_screens(browser, name):
+    """The page fits a desktop and a phone, and both show each row's state. The pictures go to build/results."""
     pictures = BUILD / "results"
     pictures.mkdir(exist_ok=True)
     for width, scheme in ((1200, "light"), (1200, "dark"), (375, "light"), (375, "dark")):
         browser.devtools("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
         browser.devtools("Emulation.setDeviceMetricsOverride", width=width, height=900, deviceScaleFactor=1, mobile=width < 600)
         assert browser.evaluate("document.documentElement.scrollWidth") <= width
+        edges = browser.evaluate("[...document.querySelectorAll('.tag')].map(tag => tag.getBoundingClientRect().right)")
+        assert edges and all(0 < edge <= width for edge in edges)
         picture = browser.devtools("Page.captureScreenshot", format="png", captureBeyondViewport=True)["data"]
-        (pictures / f"page-{width}-{scheme}.png").write_bytes(base64.b64decode(picture))
+        (pictures / f"{name}-{width}-{scheme}.png").write_bytes(base64.b64decode(picture))
+    browser.devtools("Emulation.setDeviceMetricsOverride", width=1200, height=900, deviceScaleFactor=1, mobile=False)
+
+
+@pytest.mark.soak
+@pytest.mark.needs("chromium", "chromedriver")
+def test_the_page_says_what_is_wrong(tmp_path):
+    """The page says when everything works, and links to the pages of topics and groups. When a broker dies, it names the broker and the
+    topics that suffer. It shows HTML in names as text."""
+    def follow(text):
+        browser.evaluate(f"[...document.links].find(link => link.textContent === {json.dumps(text)}).click()")
+
+    hostile = "<img src=x onerror=alert(1)>&topic=#%"
+    cluster, browser = MonitoredCluster(tmp_path).start_with_traffic(), Browser(tmp_path / "browser")
+    cluster.weir("consume", "--topic", TOPIC, "--group", hostile, "--max-messages", 5, "--from-beginning")
+    browser.show_page(cluster.node(1))
+    browser.wait_for_texts("Everything works", "Broker 3", GROUP, hostile)
+    follow(hostile)
+    browser.wait_for_texts("The group has no members", hostile)
+    assert browser.evaluate("document.images.length") == 0
+    follow(TOPIC)
+    browser.wait_for_texts("6 partitions with 3 replicas", "End offset", GROUP)
+    check_screens(browser, "topic")
+    follow(GROUP)
+    browser.wait_for_texts("classic protocol", "rdkafka", "Committed offset")
+    check_screens(browser, "group")
+
+    follow("Overview")
+    clients.create_topic(cluster, "alone", 6)
+    clients.create_topic(cluster, "strict", 3, replicas=3, config={"min.insync.replicas": "3"})
+    cluster.node(3).kill()
+    browser.wait_for_texts("is down", "nobody can write or read them (topic alone)", "are in sync (topic strict)", "refuses writes")
+    check_screens(browser, "page")
     assert [line["message"] for line in browser.call("/se/log", {"type": "browser"})] == []

@@ -46,7 +46,7 @@ def test_tables_fit_the_terminal(cluster):
     assert re.search(r"^\d +narrow-0 +0 B +0 +/.*/[ab]$", on_terminal(cluster, "log-dirs --describe", columns=300), re.M)
 
 
-def test_status_lists_the_worst_problem_first(cluster):
+def test_status_names_the_cause_before_its_effects(cluster):
     """`weir status` suggests a next step for each problem, and uses the exit codes of monitoring plugins."""
     def is_critical():
         return cluster.json("status", code=None)["status"] == "CRITICAL"
@@ -59,9 +59,9 @@ def test_status_lists_the_worst_problem_first(cluster):
     cluster.wait_voters_caught_up()
     until("the status is critical", is_critical)
     output = cluster.weir("status", code=2).stdout
-    assert re.match(r"CRITICAL: 1 partition has no leader: .* \(single-0\)\n", output)
-    for text in ("start broker 3", "fewer replicas in sync than min.insync.replicas", "broker 3 is registered and not running"):
-        assert text in output
+    assert output.startswith(f"CRITICAL: broker 3 ({cluster.node(3).bootstrap}) is down\n") and output.count("CRITICAL") == 1
+    for text in ("nobody can write or read it (topic single)", "min.insync.replicas are in sync (topic guarded)", "-> start broker 3"):
+        assert output.count(text) == 1
     for line in on_terminal(cluster, "status", columns=40, code=2).splitlines():
         assert len(line) <= 40 or re.fullmatch(r" *`weir [^`]*`", line), "only a command may be wider, so that it can be copied"
 
@@ -79,7 +79,7 @@ def test_report_writes_an_archive_although_a_broker_is_down(tmp_path):
     cluster, path = start_cluster(tmp_path, "ssl.key.password=TOP-SECRET"), tmp_path / "report.tar.gz"
     cluster.node(2).stop()
     cluster.wait_voters_caught_up()
-    until("broker 2 is fenced", lambda: "broker 2 is registered and not running" in cluster.weir("status", code=None).stdout)
+    until("broker 2 is fenced", lambda: "is down" in cluster.weir("status", code=None).stdout)
     assert str(path) in cluster.weir("report", "--output", path).stdout
     with tarfile.open(path) as tar:
         files = {member.name.removeprefix("report/"): tar.extractfile(member).read() for member in tar if member.isfile()}

@@ -91,7 +91,7 @@ def test_the_throttle_of_a_cancelled_move_is_removed_or_reported(tmp_path):
     assert cluster.json("apply --export") == [{"topic": "slow", "partitions": 1, "replicationFactor": 1, "configs": {}}]
     assert "the throttle of a move" not in status()
     cancel_and_keep_throttle()
-    until("status reports the throttle", lambda: "the throttle of a move is still set on brokers 1, 2" in status(), state=status)
+    until("status reports the throttle", lambda: "the throttle of a move is still set on brokers 1 and 2" in status(), state=status)
     cluster.weir("reassign-partitions --verify", *plan)
     until("the throttle is removed", lambda: not any(throttles()))
 

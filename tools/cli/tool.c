@@ -276,13 +276,25 @@ FILE *tool_file_create(const char *path)
 /* The flags that say how to reach the cluster. The environment may give their defaults. */
 static const char *const CONNECTION_FLAGS[] = {"bootstrap-server", "command-config", NULL};
 
+/* Returns the text as one word for a shell. */
+static const char *shell_word(struct arena *a, const char *text)
+{
+    if (slice_is_shell_word(SLICE(text)))
+        return text;
+    char *rest = arena_str(a, SLICE(text));
+    const char *inside = strsep(&rest, "'");
+    while (rest)
+        inside = arena_printf(a, "%s'\\''%s", inside, strsep(&rest, "'"));
+    return arena_printf(a, "'%s'", inside);
+}
+
 const char *tool_connection_flags(struct tool *t, struct arena *a)
 {
     const char *text = "";
 
     for (const char *const *name = CONNECTION_FLAGS; *name; name++)
         if (flag_given(&t->flags, *name))
-            text = arena_printf(a, "%s --%s %s", text, *name, flag_text(&t->flags, *name));
+            text = arena_printf(a, "%s --%s %s", text, *name, shell_word(a, flag_text(&t->flags, *name)));
     return text;
 }
 

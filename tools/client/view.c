@@ -2,73 +2,6 @@
 #include "base/text.h"
 #include "metadata/image.h"
 #include "metadata/topic_name.h"
-#include <stdlib.h>
-
-static int broker_order(const void *a, const void *b)
-{
-    int32_t x = ((const struct view_broker *)a)->id, y = ((const struct view_broker *)b)->id;
-
-    return (x > y) - (x < y);
-}
-
-static int partition_order(const void *a, const void *b)
-{
-    const struct view_partition *x = a, *y = b;
-    int by_topic = slice_cmp(x->topic, y->topic);
-
-    return by_topic ? by_topic : (x->id > y->id) - (x->id < y->id);
-}
-
-const struct view_broker *view_broker(const struct view *v, int32_t id)
-{
-    const struct view_broker key = {.id = id};
-
-    return v->n_brokers ? bsearch(&key, v->brokers, (size_t)v->n_brokers, sizeof(key), broker_order) : NULL;
-}
-
-const struct view_voter *view_voter(const struct view *v, int32_t id)
-{
-    for (int i = 0; i < v->n_voters; i++)
-        if (v->voters[i].id == id)
-            return &v->voters[i];
-    return NULL;
-}
-
-struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id)
-{
-    const struct view_partition key = {.topic = topic, .id = id};
-
-    return v->n_partitions
-               ? bsearch(&key, v->partitions, (size_t)v->n_partitions, sizeof(key), partition_order)
-               : NULL;
-}
-
-const struct view_replica *view_replica(const struct view_partition *p, int32_t broker)
-{
-    for (int i = 0; i < p->n; i++)
-        if (p->v[i].broker == broker)
-            return &p->v[i];
-    return NULL;
-}
-
-int64_t view_partition_size(const struct view_partition *p)
-{
-    int64_t size = 0;
-
-    for (int i = 0; i < p->n; i++)
-        if (p->v[i].size > size)
-            size = p->v[i].size;
-    return size;
-}
-
-int view_count_in_sync(const struct view_partition *p)
-{
-    int n = 0;
-
-    for (int i = 0; i < p->n; i++)
-        n += p->v[i].in_sync;
-    return n;
-}
 
 /* ---- brokers and partitions ---- */
 
@@ -95,7 +28,7 @@ static void brokers_fill(struct tool *t, struct view *v, const struct DescribeCl
                                                           .rack = b->rack,
                                                           .fenced = b->is_fenced};
     }
-    qsort(v->brokers, (size_t)v->n_brokers, sizeof(*v->brokers), broker_order);
+    view_sort(v);
 }
 
 static bool contains(const int32_t *v, int n, int32_t id)
@@ -129,7 +62,7 @@ static void partitions_fill(struct tool *t, struct view *v, const struct Metadat
                     .in_sync = contains(from->isr_nodes.v, from->isr_nodes.n, from->replica_nodes.v[r]),
                     .size = -1};
         }
-    qsort(v->partitions, (size_t)v->n_partitions, sizeof(*v->partitions), partition_order);
+    view_sort(v);
 }
 
 /* Returns NULL, or the call that got no response. */
@@ -198,6 +131,49 @@ static const char *min_isr_read(struct tool *t, struct client_route from, struct
     return why;
 }
 
+/* ---- the replicas that leaderless partitions wait for ---- */
+
+enum { ELIGIBLE_PAGES_MAX = 100 }; /* of 2,000 partitions each */
+
+static void eligible_fill(
+    struct view *v, const struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponseTopic *topic)
+{
+    for (int i = 0; i < topic->partitions.n; i++) {
+        const struct DescribeTopicPartitionsResponse_DescribeTopicPartitionsResponsePartition *from =
+            &topic->partitions.v[i];
+        const struct ids elr = {from->eligible_leader_replicas.v, from->eligible_leader_replicas.n};
+        const struct ids last_elr = {from->last_known_elr.v, from->last_known_elr.n};
+        struct view_partition *p = view_partition(v, topic->name, from->partition_index);
+
+        for (int r = 0; p && p->leader < 0 && r < p->n; r++)
+            p->v[r].eligible = ids_has(elr.n > 0 ? elr : last_elr, p->v[r].broker);
+    }
+}
+
+static void eligible_read(struct tool *t, struct view *v)
+{
+    struct DescribeTopicPartitionsRequest *in = session_request(t, API_DescribeTopicPartitions);
+    VECTOR(struct DescribeTopicPartitionsRequest_TopicRequest) topics = {0};
+
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        if (p->leader < 0 && (topics.n == 0 || !slice_eq(topics.v[topics.n - 1].name, p->topic)))
+            vector_add(session_arena(t), &topics)->name = p->topic;
+    in->topics.v = topics.v;
+    in->topics.n = topics.n;
+    for (int page = 0; topics.n > 0 && page < ELIGIBLE_PAGES_MAX; page++) {
+        const struct client_call *call = send_and_wait(t, client_any(), API_DescribeTopicPartitions, in);
+        const struct DescribeTopicPartitionsResponse *out = call->err ? NULL : call->out;
+
+        for (int i = 0; out && i < out->topics.n; i++)
+            eligible_fill(v, &out->topics.v[i]);
+        if (!out || !out->next_cursor)
+            return;
+        in->cursor = arena_alloc(session_arena(t), sizeof(*in->cursor));
+        in->cursor->topic_name = out->next_cursor->topic_name;
+        in->cursor->partition_index = out->next_cursor->partition_index;
+    }
+}
+
 /* ---- directories and moves ---- */
 
 static struct client_call *list_reassignments(struct tool *t, struct client_route to)
@@ -263,6 +239,7 @@ static void dirs_read(struct tool *t, struct view *v)
         b->silent = !out || out->error_code;
         if (!out)
             continue;
+        v->forbidden |= out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED);
         b->dirs = arena_alloc(session_arena(t), ((size_t)out->results.n + 1) * sizeof(*b->dirs));
         for (int k = 0; k < out->results.n; k++) {
             const struct DescribeLogDirsResponse_DescribeLogDirsResult *d = &out->results.v[k];
@@ -326,7 +303,7 @@ static bool read_view_from_controllers(struct tool *t, struct view *v)
                 broker_add(v, m->replicas.v[r]);
             }
         }
-    qsort(v->partitions, (size_t)v->n_partitions, sizeof(*v->partitions), partition_order);
+    view_sort(v);
     moves_fill(v, out);
     return true;
 }
@@ -387,6 +364,29 @@ static const char *voters_read(struct tool *t, struct client_route from, struct 
     return v->now_ms > 0 ? NULL : "the quorum has no leader";
 }
 
+/* Reads the voters and the moves, which only the active controller knows. A broker holds such requests back until they time out if
+ * there is none, so a broker of weir's is first asked whether it has one. */
+static void controller_read(struct tool *t, struct view *v)
+{
+    struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
+
+    in->brief = true;
+    const struct client_call *call = send_and_wait(t, client_any(), API_NodeStatus, in);
+    const struct NodeStatusResponse *status = call->err ? NULL : call->out;
+    if (!status || !status->lacks_quorum)
+        (void)voters_read(t, client_any(), v);
+    if (v->controller >= 0) {
+        call = list_reassignments(t, client_any());
+        if (!call->err)
+            moves_fill(v, call->out);
+    } else if (status && status->voters.n > 0) {
+        v->n_voters = status->voters.n;
+        v->voters = arena_alloc(session_arena(t), (size_t)v->n_voters * sizeof(*v->voters));
+        for (int i = 0; i < v->n_voters; i++)
+            v->voters[i] = (struct view_voter){.id = status->voters.v[i], .caught_up_ms = -1};
+    }
+}
+
 /* ---- reading a view ---- */
 
 bool view_read_replicas(struct tool *t, struct view *v)
@@ -415,12 +415,10 @@ bool view_read_all(struct tool *t, struct view *v)
 {
     if (!view_read_replicas(t, v))
         return false;
-    const struct client_call *moves = list_reassignments(t, client_any());
-    if (!moves->err)
-        moves_fill(v, moves->out);
-    dirs_read(t, v);
     (void)min_isr_read(t, client_any(), v);
-    (void)voters_read(t, client_any(), v);
+    eligible_read(t, v);
+    controller_read(t, v);
+    dirs_read(t, v);
     return true;
 }
 

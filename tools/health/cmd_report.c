@@ -2,11 +2,11 @@
  * responds. A node sends those since its start. For the cluster's nodes on this machine, the archive also has what their log file or the
  * journal holds, so it works for a node that doesn't respond and has the lines before a restart. */
 #include "broker/config/config.h"
+#include "broker/monitor/diagnosis.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/http_get.h"
 #include "tools/health/archive.h"
-#include "tools/health/diagnosis.h"
 #include "tools/health/survey.h"
 #include "tools/node/local_nodes.h"
 #include <errno.h>
@@ -222,9 +222,12 @@ static void add_cluster_files(struct report *r)
     if (r->responses == 0 || !survey_cluster(t, &v))
         return;
     const struct DescribeQuorumResponse *q = view_describe_quorum(t, NULL);
-    const struct diagnosis d = diagnose(session_arena(t), &v);
-    for (int i = 0; i < d.n; i++)
-        bytes_printf(&r->text, "%s: %s\n", verdict_name(d.v[i].level), d.v[i].what);
+    const struct diagnosis d = diagnose(session_arena(t), &v, "");
+    for (const struct finding *f = d.v; f < d.v + d.n; f++) {
+        bytes_printf(&r->text, "%s: %s\n", verdict_name(f->level), f->what);
+        for (int i = 0; i < f->effects.n; i++)
+            bytes_printf(&r->text, "  - %s\n", f->effects.v[i].what);
+    }
     archive_text_as_file(r, "report/status.txt");
     if (q)
         proto_json(proto_api(API_DescribeQuorum)->response, 2, q, &r->text);

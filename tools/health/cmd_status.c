@@ -1,7 +1,8 @@
-/* `weir status`: shows the problems of a cluster on one screen, the worst first. */
+/* `weir status`: shows the problems of a cluster on one screen: the worst cause first, with its effects and what to do. */
+#include "base/utf8.h"
+#include "broker/monitor/diagnosis.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
-#include "tools/health/diagnosis.h"
 #include "tools/health/survey.h"
 
 /* clang-format off */
@@ -12,7 +13,7 @@ const struct flag flags_status[] = {
 };
 /* clang-format on */
 
-enum { WATCH_MS = 2000, TIMEOUT_MS = 5000 };
+enum { WATCH_MS = 2000, TIMEOUT_MS = 5000, LABEL_WIDTH = 10 };
 
 static const char *cluster_summary_text(struct tool *t, const struct view *v)
 {
@@ -20,7 +21,7 @@ static const char *cluster_summary_text(struct tool *t, const struct view *v)
     int64_t bytes = 0;
 
     for (int i = 0; i < v->n_brokers; i++)
-        up += !v->brokers[i].fenced;
+        up += !is_broker_down(v, &v->brokers[i]);
     for (int i = 0; i < v->n_partitions; i++) {
         topics += i == 0 || !slice_eq(v->partitions[i].topic, v->partitions[i - 1].topic);
         for (int k = 0; k < v->partitions[i].n; k++)
@@ -31,51 +32,65 @@ static const char *cluster_summary_text(struct tool *t, const struct view *v)
                         v->n_partitions == 1 ? "" : "s", text_of_bytes(session_arena(t), bytes));
 }
 
-/* Adds this command's connection flags to the command that the advice names, so that it works as printed. */
-static const char *advice_text(struct tool *t, const char *advice)
+/* Prints the label, and the text beside it. Names in the text may have line ends, which must not look like further findings. */
+static void print_labeled(struct tool *t, const char *label, int width, const char *text)
 {
-    const char *command = strstr(advice, "`weir "), *end = command ? strchr(command + 1, '`') : NULL;
+    struct bytes *out = rows_text_buffer(&t->rows), safe;
 
-    return end ? arena_printf(session_arena(t), "%.*s%s%s", (int)(end - advice), advice,
-                              tool_connection_flags(t, session_arena(t)), end)
-               : advice;
+    bytes_init(&safe, t->heap);
+    utf8_escape(&safe, SLICE(text), "");
+    bytes_add(&safe, "", 1);
+    bytes_printf(out, "%-*s", width, label);
+    text_print_wrapped((const char *)safe.p, width, screen_width(t), out);
+    bytes_drop(&safe);
 }
 
-/* The first line is a summary, because a monitoring system shows only that. */
-static void findings_print(struct tool *t, const struct view *v, const struct diagnosis *f)
+static void print_indented(struct tool *t, const char *mark, const char *text)
 {
-    enum verdict worst = diagnosis_worst(f);
+    const char *label = arena_printf(session_arena(t), "%*s%s ", LABEL_WIDTH, "", mark);
+
+    print_labeled(t, label, (int)strlen(label), text);
+}
+
+static void finding_print(struct tool *t, const struct finding *f)
+{
+    const char *level = f->level == VERDICT_OK ? "NOTE" : verdict_name(f->level);
     struct rows *r = &t->rows;
-    struct table table; /* two lines for each finding */
+
+    row_begin(r, NULL);
+    row_str(r, "level", verdict_name(f->level));
+    row_str(r, "what", f->what);
+    print_labeled(t, arena_printf(session_arena(t), "%s:", level), LABEL_WIDTH, f->what);
+    rows_begin(r, "effects", NULL);
+    for (int i = 0; i < f->effects.n; i++) {
+        row_str(r, NULL, f->effects.v[i].what);
+        print_indented(t, "-", f->effects.v[i].what);
+    }
+    rows_end(r);
+    row_str(r, "next", f->next);
+    print_indented(t, "->", f->next);
+    row_end(r);
+}
+
+/* The first line begins with the verdict and says the most important thing, because a monitoring system shows only that line. */
+static void findings_print(struct tool *t, const struct view *v, const struct diagnosis *d)
+{
+    enum verdict worst = diagnosis_worst(d);
+    const char *summary = cluster_summary_text(t, v);
+    struct rows *r = &t->rows;
 
     row_begin(r, NULL);
     row_str(r, "status", verdict_name(worst));
     row_text(r, "clusterId", v->cluster_id);
-    row_str(r, "summary", cluster_summary_text(t, v));
+    row_str(r, "summary", summary);
     if (worst == VERDICT_OK)
-        screen_print_wrapped(t, arena_printf(session_arena(t), "OK: %s", cluster_summary_text(t, v)));
-    else if (!screen_is_terminal(t))
-        rows_printf(r, "%s: %s\n", verdict_name(worst), f->v[0].what);
-    table_init(&table, t->heap, 2);
+        screen_print_wrapped(t, arena_printf(session_arena(t), "OK: %s", summary));
     rows_begin(r, "findings", NULL);
-    for (int i = 0; i < f->n; i++) {
-        const char *advice = advice_text(t, f->v[i].next);
-
-        row_begin(r, NULL);
-        row_str(r, "level", verdict_name(f->v[i].level));
-        row_str(r, "what", f->v[i].what);
-        row_str(r, "next", advice);
-        row_end(r);
-        table_cell(&table, "%s", verdict_name(f->v[i].level));
-        table_cell(&table, "%s", f->v[i].what);
-        table_cell(&table, "%s", "");
-        table_cell(&table, "-> %s", advice);
-    }
+    for (int i = 0; i < d->n; i++)
+        finding_print(t, &d->v[i]);
     rows_end(r);
-    screen_print_table(t, &table);
-    table_drop(&table);
-    if (worst != VERDICT_OK)
-        screen_print_wrapped(t, cluster_summary_text(t, v));
+    if (worst == VERDICT_WARNING || worst == VERDICT_CRITICAL)
+        screen_print_wrapped(t, summary);
     row_end(r);
 }
 
@@ -85,7 +100,7 @@ static void status_show(struct tool *t)
 
     if (!survey_cluster(t, &v))
         return;
-    struct diagnosis f = diagnose(session_arena(t), &v);
+    struct diagnosis f = diagnose(session_arena(t), &v, tool_connection_flags(t, session_arena(t)));
     if (flag_given(&t->flags, "watch"))
         screen_clear(t);
     findings_print(t, &v, &f);

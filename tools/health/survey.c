@@ -36,7 +36,7 @@ static struct client_call *request_status(struct tool *t, const struct view_brok
     struct client_call *call;
 
     in->node_id = b->id;
-    in->limits_only = true;
+    in->brief = true;
     call = session_queue_call(t, client_node(b->id), API_NodeStatus, in);
     if (b->silent)
         call->timeout_ns = SILENT_TIMEOUT_MS * NS_PER_MS;
@@ -68,14 +68,6 @@ static const char *throttles_text(struct tool *t, const struct DescribeConfigsRe
     return text;
 }
 
-static void status_fill(struct view_broker *b, const struct NodeStatusResponse *out)
-{
-    b->limits_reached = out->limits_reached;
-    b->full_dirs = (struct view_paths){out->full_log_dirs.v, out->full_log_dirs.n};
-    b->hanging_dirs = (struct view_paths){out->hanging_log_dirs.v, out->hanging_log_dirs.n};
-    b->unreachable_leaders = (struct ids){out->unreachable_leaders.v, out->unreachable_leaders.n};
-}
-
 static void damage_fill(struct tool *t, struct view *v, int32_t broker, const struct ScrubResponse *out)
 {
     for (int i = 0; i < out->findings.n; i++) {
@@ -84,7 +76,8 @@ static void damage_fill(struct tool *t, struct view *v, int32_t broker, const st
         struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
 
         if (r && f->outcome == SCRUB_LOST && p->leader == broker)
-            *vector_add(session_arena(t), &v->lost) = (struct view_loss){p, f->first_offset, f->last_offset};
+            *vector_add(session_arena(t), &v->lost) =
+                (struct view_loss){p->topic, p->id, f->first_offset, f->last_offset};
         else if (r && (f->outcome == SCRUB_LOST || f->outcome == SCRUB_REPAIRING ||
                        f->outcome == SCRUB_REPAIR_WAITS))
             r->in_repair = true;
@@ -111,7 +104,7 @@ bool survey_cluster(struct tool *t, struct view *v)
     session_wait(t);
     for (int i = 0; i < v->n_brokers; i++) {
         if (calls[i].status && !calls[i].status->err)
-            status_fill(&v->brokers[i], calls[i].status->out);
+            view_add_status(session_arena(t), v, &v->brokers[i], calls[i].status->out);
         if (calls[i].throttles && !calls[i].throttles->err)
             v->brokers[i].throttles = throttles_text(t, calls[i].throttles->out);
         if (calls[i].damage && !calls[i].damage->err)

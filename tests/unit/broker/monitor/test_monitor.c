@@ -1,7 +1,10 @@
 /* The HTTP server for metrics, health checks and the status page, in a complete node. It responds correctly and never blocks the node. */
 #include "broker/monitor/collect.h"
 #include "broker/monitor/exposition.h"
+#include "broker/monitor/group_details.h"
 #include "broker/monitor/http.h"
+#include "broker/monitor/lag_watch.h"
+#include "broker/monitor/status.h"
 #include "broker/monitor/system.h"
 #include "broker/node/ailment.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -187,7 +190,7 @@ TEST(monitor, names_lost_records)
     check_response(w, GET("/metrics"), "HTTP/1.1 200 ",
                    "\nweir_lost_offsets{topic=\"a\",partition=\"3\",offsets=\"0-6\"} 7\n");
     check_response(w, GET("/status.json"), "HTTP/1.1 200 ",
-                   "{\"topic\":\"a\",\"partition\":3,\"offsets\":\"0-6\"}");
+                   "`weir scrub --topic a --partition 3 --skip 0-6 --bootstrap-server ");
     for (int i = 0; i < PARTITIONS; i++)
         CHECK_EQ(node_offset(w, "a", i, -1), 7);
     node_run(w, 1000);
@@ -317,9 +320,9 @@ TEST(monitor, keeps_connections_for_health_checks)
     node_world_drop(w);
 }
 
-/* Commits offset 2 for n partitions, and waits for the coordinator if necessary. */
+/* Commits the offset for n partitions, and waits for the coordinator if necessary. */
 static void commit(struct node_world *w, const char *group, const char *topic, int first, int n,
-                   struct slice metadata)
+                   int64_t offset, struct slice metadata)
 {
     struct FindCoordinatorRequest *find = node_in(w, 0, API_FindCoordinator);
 
@@ -334,7 +337,7 @@ static void commit(struct node_world *w, const char *group, const char *topic, i
                         n);
         for (int i = 0; i < n; i++) {
             t.partitions.v[i].partition_index = first + i;
-            t.partitions.v[i].committed_offset = 2;
+            t.partitions.v[i].committed_offset = offset;
             t.partitions.v[i].committed_metadata = metadata;
         }
         in->group_id = SLICE(group);
@@ -365,14 +368,124 @@ TEST(monitor, a_large_group_hides_no_lag)
     CHECK_EQ(node_produce(w, "a", 0, &seven)->error_code, 0);
     CHECK_EQ(node_produce(w, "a", PARTITIONS - 1, &seven)->error_code, 0);
     for (int i = 0; i < PARTITIONS; i += AT_ONCE)
-        commit(w, "large", "a", i, AT_ONCE, slice_of(metadata, sizeof(metadata)));
-    commit(w, "small", "a", 0, 1, SLICE(""));
-    commit(w, "small", "b", 0, 1, SLICE(""));
+        commit(w, "large", "a", i, AT_ONCE, 2, slice_of(metadata, sizeof(metadata)));
+    commit(w, "small", "a", 0, 1, 2, SLICE(""));
+    commit(w, "small", "b", 0, 1, 2, SLICE(""));
     g = get(w, GET("/metrics"));
     CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"small\",topic=\"a\"} 5\n"));
     CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"small\",topic=\"b\"} 0\n"));
     CHECK(strstr((const char *)g->got.p, "\nweir_group_lag_records{group=\"large\",topic=\"a\"} 10\n"));
     get_end(g);
+    node_world_drop(w);
+}
+
+static const char *const with_groups[] = {"metrics.listener=:9404", "offsets.topic.num.partitions=2",
+                                          "offsets.topic.replication.factor=1"};
+
+/* `weir status` and the page warn of a group that is stuck or too slow. They don't warn of one that catches up, nor of one whose lag
+ * grows only because the topic's traffic does. */
+TEST(monitor, warns_of_groups_that_fall_further_behind)
+{
+    struct node_world *w = node_world_new(7, 1, with_groups, 3);
+    int64_t end = 0;
+
+    CHECK_EQ(node_topic(w, "a", 1, NULL, 0), 0);
+    for (int round = 0; round <= LAG_SAMPLES; round++) {
+        const struct node_batch batch = {.producer_id = -1, .n = round ? 10000 + round : 30000};
+
+        commit(w, "healthy", "a", 0, 1, end, SLICE(""));
+        CHECK_EQ(node_produce(w, "a", 0, &batch)->error_code, 0);
+        end += batch.n;
+        commit(w, "stuck", "a", 0, 1, 0, SLICE(""));
+        commit(w, "slow", "a", 0, 1, round * 2000, SLICE(""));
+        commit(w, "catches-up", "a", 0, 1, round * 11000, SLICE(""));
+        node_run(w, LAG_SAMPLE_MS);
+    }
+    struct NodeStatusRequest *in = node_in(w, 0, API_NodeStatus);
+    in->brief = true;
+    const struct NodeStatusResponse *out = node_request(w, 0, -1, in);
+    CHECK_EQ(out->lagging_groups.n, 2);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(out->lagging_groups.v[i].lag,
+                 slice_eq(out->lagging_groups.v[i].group, SLICE("stuck")) ? end : end - LAG_SAMPLES * 2000);
+    check_response(w, GET("/status.json"), "HTTP/1.1 200 ", "fall further behind");
+    node_world_drop(w);
+}
+
+static int count_in_response(struct node_world *w, const char *request, const char *part)
+{
+    struct getter *g = get(w, request);
+    int n = 0;
+
+    for (const char *at = (const char *)g->got.p; (at = strstr(at, part)); at++)
+        n++;
+    get_end(g);
+    return n;
+}
+
+/* A topic's page has its settings, its groups, and its partitions with their ISR and offsets, a limited number at a time. */
+TEST(monitor, a_topic_has_a_page)
+{
+    struct node_world *w = node_world_new(8, 1, with_groups, 3);
+
+    CHECK_EQ(node_topic(w, "a", 250, &(struct node_setting){"retention.ms", "7777777"}, 1), 0);
+    CHECK_EQ(node_produce(w, "a", 249, &(struct node_batch){.producer_id = -1, .n = 7})->error_code, 0);
+    commit(w, "g", "a", 249, 1, 2, SLICE(""));
+    check_response(w, GET("/status.json?topic=a"), "HTTP/1.1 200 ",
+                   "{\"name\":\"retention.ms\",\"value\":\"7777777\",\"own\":true}");
+    check_response(w, GET("/status.json?topic=a"), "HTTP/1.1 200 ",
+                   "{\"name\":\"g\",\"state\":\"Empty\",\"lag\":5}");
+    check_response(w, GET("/status.json?from=200&topic=a"), "HTTP/1.1 200 ",
+                   "{\"partition\":249,\"start\":0,\"end\":7,");
+    CHECK_EQ(count_in_response(w, GET("/status.json?topic=a&from=-1"), "\"isr\":[1]"), STATUS_PARTITIONS_MAX);
+    CHECK_EQ(count_in_response(w, GET("/status.json?topic=a&from=200"), "\"isr\":[1]"), 50);
+    CHECK_EQ(count_in_response(w, GET("/status.json?topic=a&from=2147483647"), "\"isr\""), 0);
+    CHECK_EQ(count_in_response(w, GET("/status.json?topic=%00%&&=&group"), "\"settings\""), 0);
+    node_world_drop(w);
+}
+
+/* A group's page is found by any name. It has a limited number of partitions, those with the most lag first. */
+TEST(monitor, a_group_has_a_page)
+{
+#define PAGE GET("/status.json?group=%3Cb%3e+%26%22%0A")
+    struct node_world *w = node_world_new(9, 1, with_groups, 3);
+
+    CHECK_EQ(node_topic(w, "a", 250, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "a", 249, &(struct node_batch){.producer_id = -1, .n = 7})->error_code, 0);
+    commit(w, "<b> &\"\n", "a", 0, 250, 2, SLICE(""));
+    commit(w, "other", "a", 249, 1, 1, SLICE(""));
+    check_response(w, PAGE, "HTTP/1.1 200 ",
+                   "\"lag\":5,\"partitionCount\":250,\"partitions\":[{\"topic\":\"a\",\"partition\":249,"
+                   "\"committed\":2,\"end\":7,");
+    CHECK_EQ(count_in_response(w, PAGE, "\"committed\""), GROUP_PARTITIONS_SHOWN);
+    check_response(w, GET("/status.json?group=none"), "HTTP/1.1 200 ", "there is no such group");
+    node_world_drop(w);
+#undef PAGE
+}
+
+/* A group's page shows each member with the lag of its partitions, and only the beginning of a long name. */
+TEST(monitor, a_groups_page_has_its_members)
+{
+    struct node_world *w = node_world_new(10, 1, with_groups, 3);
+    struct slice topic = SLICE("a");
+    char instance[4 * STATUS_TEXT_MAX] = {0};
+
+    CHECK_EQ(node_topic(w, "a", 2, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "a", 1, &(struct node_batch){.producer_id = -1, .n = 7})->error_code, 0);
+    commit(w, "g", "a", 0, 2, 2, SLICE(""));
+    struct ConsumerGroupHeartbeatRequest *in = node_in(w, 0, API_ConsumerGroupHeartbeat);
+    in->group_id = SLICE("g");
+    in->member_id = SLICE("m");
+    in->instance_id = SLICE(memset(instance, 'i', sizeof(instance) - 1));
+    in->rebalance_timeout_ms = 10000;
+    in->subscribed_topic_names.v = &topic;
+    in->subscribed_topic_names.n = 1;
+    in->topic_partitions.n = 0;
+    CHECK_EQ(((struct ConsumerGroupHeartbeatResponse *)node_request(w, 0, -1, in))->error_code, 0);
+    check_response(w, GET("/status.json?group=g"), "HTTP/1.1 200 ", "\"partitions\":2,\"lag\":5}");
+    check_response(w, GET("/status.json?group=g"), "HTTP/1.1 200 ", "\"end\":7,\"lag\":5,\"member\":\"m\"");
+    instance[STATUS_TEXT_MAX + 1] = 0;
+    CHECK_EQ(count_in_response(w, GET("/status.json?group=g"), instance), 0);
     node_world_drop(w);
 }
 

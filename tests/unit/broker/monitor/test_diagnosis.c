@@ -1,6 +1,5 @@
-#include "broker/api/admin/node_status.h"
+#include "broker/monitor/diagnosis.h"
 #include "tests/check.h"
-#include "tools/health/diagnosis.h"
 
 /* Three brokers and one partition, which has a replica on each of them and min.insync.replicas=2. */
 struct world {
@@ -45,7 +44,6 @@ static void healthy(struct world *w)
 static void no_leader(struct world *w)
 {
     w->partition.leader = -1;
-    w->brokers[1].fenced = true;
 }
 static void under_min_isr(struct world *w)
 {
@@ -106,12 +104,12 @@ static void short_of_memory(struct world *w)
 static void directory_full(struct world *w)
 {
     w->dirs[1].usable = 0;
-    w->brokers[1].full_dirs = (struct view_paths){&w->dirs[1].path, 1};
+    w->brokers[1].full_dirs = (struct view_names){&w->dirs[1].path, 1};
 }
 static void directory_hangs(struct world *w)
 {
     w->brokers[1].silent = true;
-    w->brokers[1].hanging_dirs = (struct view_paths){&w->dirs[1].path, 1};
+    w->brokers[1].hanging_dirs = (struct view_names){&w->dirs[1].path, 1};
 }
 static void leader_unreachable(struct world *w)
 {
@@ -123,7 +121,24 @@ static void replica_in_repair(struct world *w)
 }
 static void records_lost(struct world *w)
 {
-    *vector_add(&w->arena, &w->view.lost) = (struct view_loss){&w->partition, 1470, 1499};
+    *vector_add(&w->arena, &w->view.lost) = (struct view_loss){w->partition.topic, 0, 1470, 1499};
+}
+static void metadata_damaged(struct world *w)
+{
+    w->brokers[1].metadata_damaged = true;
+}
+static void group_lags(struct world *w)
+{
+    *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("billing"), 20000};
+}
+static void hostile_group_lags(struct world *w)
+{
+    *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("x; rm -r ~"), 20000};
+}
+static void forbidden(struct world *w)
+{
+    w->view.forbidden = true;
+    w->view.controller = -1;
 }
 
 static const struct {
@@ -132,18 +147,21 @@ static const struct {
     const char *first, *next;
 } CASES[] = {
     {healthy, VERDICT_OK, NULL, NULL},
-    {no_leader, VERDICT_CRITICAL, "1 partition has no leader", "start broker 2"},
-    {under_min_isr, VERDICT_CRITICAL, "fewer replicas in sync than min.insync.replicas",
+    {no_leader, VERDICT_CRITICAL, "1 partition has no leader: nobody can write or read it (topic t)",
+     "look into the logs"},
+    {under_min_isr, VERDICT_CRITICAL,
+     "refuses writes with acks=all: fewer replicas than min.insync.replicas are in sync (topic t)",
      "look into the logs"},
     {lone_replica, VERDICT_OK, NULL, NULL},
-    {replica_out_of_sync, VERDICT_WARNING, "1 partition has a replica that isn't in sync (t-0)", "wait"},
-    {replica_being_added, VERDICT_OK, "1 partition is being moved", "--list"},
+    {replica_out_of_sync, VERDICT_WARNING, "1 partition has a replica that isn't in sync (topic t)", "wait"},
+    {replica_being_added, VERDICT_OK, "1 partition is being moved",
+     "`weir reassign-partitions --list -b h:1`"},
     {disk_failed, VERDICT_CRITICAL, "1 directory is offline: /d of broker 2", "replace the disk"},
-    {disk_full, VERDICT_WARNING, "/d of broker 2, 90 %", "retention"},
-    {disk_very_full, VERDICT_CRITICAL, "/d of broker 2, 99 %", "retention"},
-    {no_controller, VERDICT_CRITICAL, "no controller leads", "controller.quorum.voters"},
-    {voter_down, VERDICT_WARNING, "controller 3 is behind or down; if one more fails", "start it"},
-    {unreachable, VERDICT_WARNING, "broker 3 at h:0 can't be reached from here", "advertised.listeners"},
+    {disk_full, VERDICT_WARNING, "/d of broker 2 (90 %)", "retention"},
+    {disk_very_full, VERDICT_CRITICAL, "/d of broker 2 (99 %)", "retention"},
+    {no_controller, VERDICT_CRITICAL, "no controller is active", "controller.quorum.voters"},
+    {voter_down, VERDICT_WARNING, "controller 3 is behind or down", "start controller 3"},
+    {unreachable, VERDICT_WARNING, "broker 3 (h:0) can't be reached from here", "advertised.listeners"},
     {throttle_left, VERDICT_WARNING, "is still set on broker 2",
      "--broker 2 --delete-config leader.replication.throttled.rate"},
     {throttled_move, VERDICT_OK, NULL, NULL},
@@ -154,7 +172,13 @@ static const struct {
     {replica_in_repair, VERDICT_WARNING, "is being repaired or waits for another replica (t-0 on broker 3)",
      "ends by itself"},
     {records_lost, VERDICT_CRITICAL, "offsets 1470-1499 of t-0",
-     "`weir scrub --topic t --partition 0 --skip 1470-1499`"},
+     "`weir scrub --topic t --partition 0 --skip 1470-1499 -b h:1`"},
+    {metadata_damaged, VERDICT_CRITICAL, "broker 2 found damage in its metadata log", "metadata.log.dir"},
+    {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
+     "`weir consumer-groups --describe --group billing -b h:1`"},
+    {hostile_group_lags, VERDICT_WARNING, "group x; rm -r ~ falls",
+     "`weir consumer-groups --describe --all-groups -b h:1`"},
+    {forbidden, VERDICT_UNKNOWN, "may not describe the cluster", "Describe"},
 };
 
 /* `weir status` reports each problem of a cluster with its severity, a description and advice for the operator. */
@@ -163,7 +187,7 @@ TEST_EACH(diagnosis, reports_each_problem_with_advice, CASES)
     struct world *w = world_new();
 
     row->what(w);
-    struct diagnosis d = diagnose(&w->arena, &w->view);
+    struct diagnosis d = diagnose(&w->arena, &w->view, " -b h:1");
     CHECK_EQ(diagnosis_worst(&d), row->level);
     CHECK_EQ(d.n > 0, row->first != NULL);
     CHECK(!row->first || strstr(d.v[0].what, row->first));
@@ -179,23 +203,107 @@ TEST(diagnosis, worst_problem_is_first)
     replica_out_of_sync(w);
     unreachable(w);
     disk_failed(w);
-    struct diagnosis d = diagnose(&w->arena, &w->view);
+    struct diagnosis d = diagnose(&w->arena, &w->view, "");
     CHECK_EQ(d.n, 3);
     CHECK(strstr(d.v[0].what, "offline"));
     heap_drop(w->heap);
 }
 
-/* If a broker is unreachable while there is no active controller, `weir status` advises starting it rather than checking the network. The
- * broker may be dead although unfenced, because only a controller can fence it. */
-TEST(diagnosis, without_a_controller_a_silent_broker_may_be_down)
+static void broker_down(struct world *w)
+{
+    w->brokers[2].fenced = true;
+    w->voters[2].caught_up_ms = 1;
+    replica_out_of_sync(w);
+}
+static void spare_broker_down(struct world *w)
+{
+    w->brokers[1].fenced = true;
+    w->replicas[1].in_sync = false;
+    w->partition.n = 2;
+}
+/* Broker 2 can't be fenced any more, and stays in the ISR. */
+static void two_brokers_down(struct world *w)
+{
+    broker_down(w);
+    no_controller(w);
+    w->brokers[1].silent = true;
+    w->brokers[0].unreachable_leaders = (struct ids){&w->brokers[1].id, 1};
+    w->partition.min_isr = 1;
+}
+static void eligible_replica_down(struct world *w)
+{
+    broker_down(w);
+    under_min_isr(w);
+    no_leader(w);
+    w->replicas[2].eligible = true;
+}
+static void disk_takes_a_replica(struct world *w)
+{
+    disk_failed(w);
+    w->replicas[1].in_sync = false;
+}
+static void cut_refuses_writes(struct world *w)
+{
+    leader_unreachable(w);
+    w->replicas[1].in_sync = false;
+    w->partition.min_isr = 3;
+}
+
+static const struct {
+    void (*what)(struct world *w);
+    enum verdict level;
+    const char *cause, *effects[3];
+    const char *advice_end;
+} CAUSES[] = {
+    {broker_down,
+     VERDICT_WARNING,
+     "broker 3 (h:0) is down",
+     {"if one more controller fails", "isn't in sync (topic t)"},
+     "if it runs"},
+    {spare_broker_down,
+     VERDICT_CRITICAL,
+     "broker 2 (h:0) is down",
+     {"refuses writes", "if one more controller fails"},
+     "`weir drain 2` moves its replicas to other brokers"},
+    {two_brokers_down,
+     VERDICT_CRITICAL,
+     "brokers 2 (h:0) and 3 (h:0) are down",
+     {"no controller is active", "takes no writes"},
+     "if they run"},
+    {eligible_replica_down,
+     VERDICT_CRITICAL,
+     "broker 3 (h:0) is down",
+     {"only broker 3 had all its records", "if one more controller fails"},
+     "loses the records that they lack"},
+    {disk_takes_a_replica,
+     VERDICT_CRITICAL,
+     "1 directory is offline: /d of broker 2",
+     {"isn't in sync"},
+     "from other brokers"},
+    {cut_refuses_writes,
+     VERDICT_CRITICAL,
+     "a follower can't fetch records: broker 2 from broker 1",
+     {"refuses writes"},
+     "where they can"},
+};
+
+/* One fault gives one finding, which is as severe as its worst effect and lists each effect once. It advises a drain or an unclean
+ * election only where that can work. */
+TEST_EACH(diagnosis, a_cause_comes_once_and_before_its_effects, CAUSES)
 {
     struct world *w = world_new();
+    int n = 0;
 
-    no_controller(w);
-    unreachable(w);
-    struct diagnosis d = diagnose(&w->arena, &w->view);
-    CHECK_EQ(d.n, 2);
-    CHECK(!strstr(d.v[1].what, "the cluster can reach it") && strstr(d.v[1].next, "start it"));
+    row->what(w);
+    struct diagnosis d = diagnose(&w->arena, &w->view, "");
+    CHECK_EQ(d.n, 1);
+    CHECK_EQ(d.v[0].level, row->level);
+    CHECK(strcmp(d.v[0].what, row->cause) == 0);
+    for (; row->effects[n]; n++)
+        CHECK(n < d.v[0].effects.n && strstr(d.v[0].effects.v[n].what, row->effects[n]));
+    CHECK_EQ(d.v[0].effects.n, n);
+    const char *advice = strstr(d.v[0].next, row->advice_end);
+    CHECK(advice && strcmp(advice, row->advice_end) == 0);
     heap_drop(w->heap);
 }
 
@@ -206,7 +314,7 @@ TEST(diagnosis, disk_severity_follows_the_thresholds)
 
     for (int used = 0; used <= 100; used++) {
         w->dirs[1].usable = 100 - used;
-        struct diagnosis d = diagnose(&w->arena, &w->view);
+        struct diagnosis d = diagnose(&w->arena, &w->view, " -b h:1");
         CHECK_EQ(diagnosis_worst(&d), used >= finding_kinds[FINDING_DISK_FULL].limit ? VERDICT_CRITICAL
                                       : used >= finding_kinds[FINDING_DISK_ALMOST_FULL].limit
                                           ? VERDICT_WARNING

@@ -1,0 +1,110 @@
+#include "broker/monitor/cluster_view.h"
+#include <proto_gen.h>
+#include <stdlib.h>
+
+static int broker_order(const void *a, const void *b)
+{
+    int32_t x = ((const struct view_broker *)a)->id, y = ((const struct view_broker *)b)->id;
+
+    return (x > y) - (x < y);
+}
+
+static int partition_order(const void *a, const void *b)
+{
+    const struct view_partition *x = a, *y = b;
+    int by_topic = slice_cmp(x->topic, y->topic);
+
+    return by_topic ? by_topic : (x->id > y->id) - (x->id < y->id);
+}
+
+void view_sort(struct view *v)
+{
+    if (v->n_brokers)
+        qsort(v->brokers, (size_t)v->n_brokers, sizeof(*v->brokers), broker_order);
+    if (v->n_partitions)
+        qsort(v->partitions, (size_t)v->n_partitions, sizeof(*v->partitions), partition_order);
+}
+
+const struct view_broker *view_broker(const struct view *v, int32_t id)
+{
+    const struct view_broker key = {.id = id};
+
+    return v->n_brokers ? bsearch(&key, v->brokers, (size_t)v->n_brokers, sizeof(key), broker_order) : NULL;
+}
+
+const struct view_voter *view_voter(const struct view *v, int32_t id)
+{
+    for (int i = 0; i < v->n_voters; i++)
+        if (v->voters[i].id == id)
+            return &v->voters[i];
+    return NULL;
+}
+
+struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id)
+{
+    const struct view_partition key = {.topic = topic, .id = id};
+
+    return v->n_partitions
+               ? bsearch(&key, v->partitions, (size_t)v->n_partitions, sizeof(key), partition_order)
+               : NULL;
+}
+
+const struct view_replica *view_replica(const struct view_partition *p, int32_t broker)
+{
+    for (int i = 0; i < p->n; i++)
+        if (p->v[i].broker == broker)
+            return &p->v[i];
+    return NULL;
+}
+
+int64_t view_partition_size(const struct view_partition *p)
+{
+    int64_t size = 0;
+
+    for (int i = 0; i < p->n; i++)
+        if (p->v[i].size > size)
+            size = p->v[i].size;
+    return size;
+}
+
+int view_count_in_sync(const struct view_partition *p)
+{
+    int n = 0;
+
+    for (int i = 0; i < p->n; i++)
+        n += p->v[i].in_sync;
+    return n;
+}
+
+void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
+                     const struct NodeStatusResponse *status)
+{
+    b->limits_reached = status->limits_reached;
+    b->full_dirs = (struct view_names){status->full_log_dirs.v, status->full_log_dirs.n};
+    b->hanging_dirs = (struct view_names){status->hanging_log_dirs.v, status->hanging_log_dirs.n};
+    b->late_threads = (struct view_names){status->late_threads.v, status->late_threads.n};
+    b->unreachable_leaders = (struct ids){status->unreachable_leaders.v, status->unreachable_leaders.n};
+    b->metadata_damaged = status->metadata_damaged;
+    b->replicas_in_repair = status->replicas_in_repair;
+    if (status->dirs.n > 0) {
+        b->n_dirs = status->dirs.n;
+        b->dirs = arena_alloc(a, (size_t)b->n_dirs * sizeof(*b->dirs));
+    }
+    for (int i = 0; i < status->dirs.n; i++) {
+        const struct NodeStatusResponse_Dir *d = &status->dirs.v[i];
+
+        b->dirs[i] = (struct view_dir){.path = d->path,
+                                       .error = d->offline ? err_wire(E_KAFKA_STORAGE_ERROR) : 0,
+                                       .total = d->total_bytes,
+                                       .usable = d->usable_bytes};
+    }
+    for (int i = 0; i < status->lost_records.n; i++) {
+        const struct NodeStatusResponse_LostRange *r = &status->lost_records.v[i];
+
+        *vector_add(a, &v->lost) =
+            (struct view_loss){r->topic, r->partition, r->first_offset, r->last_offset};
+    }
+    for (int i = 0; i < status->lagging_groups.n; i++)
+        *vector_add(a, &v->lagging) =
+            (struct view_lagging_group){status->lagging_groups.v[i].group, status->lagging_groups.v[i].lag};
+}

@@ -1,0 +1,111 @@
+/* The state of a cluster at one moment: controllers, brokers with their log directories, partitions with their replicas, and moves
+ * in progress. Tools read it by requests (tools/client/view.h); the status page builds it from the metadata (page_view.h).
+ *
+ * Loop:   any.
+ * Memory: from the arena of the reader.
+ * Always: brokers are sorted by id, partitions by topic and number. */
+#pragma once
+#include "base/vector.h"
+#include "metadata/record.h"
+
+struct NodeStatusResponse;
+
+struct view_dir {
+    struct slice path;
+    int16_t error;
+    int64_t total, usable; /* bytes of the disk; -1: unknown */
+    bool cordoned;
+};
+
+struct view_names {
+    const struct slice *v;
+    int n;
+};
+
+struct view_broker {
+    int32_t id;
+    struct slice host;
+    int32_t port;
+    int64_t epoch;        /* of its registration; -1: unknown, because only weir reports it */
+    struct slice rack;    /* null: none */
+    bool fenced;          /* registered, but not serving clients */
+    bool silent;          /* it didn't respond to the request for its log directories */
+    bool controller_only; /* it is no broker; only the status page lists such nodes */
+    /* The replication throttles set on this broker, as names for --delete-config. NULL: there are none, or they weren't read. */
+    const char *throttles;
+    struct view_dir *dirs;
+    int n_dirs;
+    /* The rest is from view_add_status(). */
+    int32_t limits_reached; /* bits of enum node_limit */
+    struct view_names full_dirs, hanging_dirs, late_threads;
+    struct ids unreachable_leaders;
+    bool metadata_damaged;
+    int replicas_in_repair;   /* those that aren't marked in their partitions */
+    const char *status_error; /* why it has refused to report; NULL: it hasn't */
+};
+
+struct view_replica {
+    int32_t broker;
+    bool in_sync, adding, removing;
+    bool eligible;  /* its partition has no leader, and it has all records; only view_read_all() reads this */
+    bool in_repair; /* it is damaged, and is being repaired or waits for another replica */
+    int64_t size;   /* bytes on its disk; -1: unknown */
+    struct slice dir;  /* null: unknown */
+    struct slice next; /* the directory that it is moving to; null: none */
+};
+
+struct view_partition {
+    struct slice topic;
+    int32_t id;
+    int32_t leader; /* -1: none */
+    struct view_replica *v;
+    int n;
+    int min_isr; /* min.insync.replicas; 0: not read */
+};
+
+/* Records that no replica has. */
+struct view_loss {
+    struct slice topic;
+    int32_t partition;
+    int64_t first, last;
+};
+
+/* A consumer group that falls further behind (lag_watch.h). */
+struct view_lagging_group {
+    struct slice id;
+    int64_t lag;
+};
+
+struct view_voter {
+    int32_t id;
+    struct slice host;    /* null: unknown */
+    int64_t caught_up_ms; /* when it was last caught up, by the active controller's clock; -1: never */
+};
+
+struct view {
+    struct slice cluster_id;
+    int32_t controller; /* the id of the active controller; -1: none, or not read */
+    int64_t now_ms;     /* the current time by the active controller's clock */
+    struct view_voter *voters;
+    int n_voters;
+    struct view_broker *brokers;
+    int n_brokers;
+    struct view_partition *partitions;
+    int n_partitions;
+    int moving;                    /* partitions that are being reassigned */
+    bool forbidden;                /* the user may not describe the cluster, so most of the view is missing */
+    VECTOR(struct view_loss) lost; /* these two are empty if not requested */
+    VECTOR(struct view_lagging_group) lagging;
+};
+
+void view_sort(struct view *v);                                          /* its brokers and partitions */
+const struct view_broker *view_broker(const struct view *v, int32_t id); /* NULL: there is none */
+const struct view_voter *view_voter(const struct view *v, int32_t id);
+struct view_partition *view_partition(const struct view *v, struct slice topic, int32_t id);
+int64_t view_partition_size(
+    const struct view_partition *p); /* the bytes of its largest replica; 0: unknown */
+const struct view_replica *view_replica(const struct view_partition *p, int32_t broker);
+int view_count_in_sync(const struct view_partition *p); /* the size of its ISR */
+/* Adds what a node has reported about itself. The view points into `status` afterwards. */
+void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
+                     const struct NodeStatusResponse *status);

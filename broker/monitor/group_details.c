@@ -1,0 +1,278 @@
+#include "broker/monitor/group_details.h"
+#include "base/call.h"
+#include "base/text.h"
+#include "broker/monitor/status.h"
+#include <proto_gen.h>
+#include <stdlib.h>
+
+enum { DESCRIBE_MS = 1000 };
+
+/* ---- reading ---- */
+
+static void on_channel_stopped(struct msg *call)
+{
+    struct group_details *d = container_of(call, struct group_details, stop);
+
+    d->done(d);
+}
+
+static void count_response(struct group_details *d)
+{
+    if (--d->pending == 0)
+        channel_stop(d->channel, call_begin(d->net->loop, &d->stop, on_channel_stopped));
+}
+
+static void on_described(struct node_call *call)
+{
+    count_response(container_of(call, struct details_call, call)->of);
+}
+
+static void on_lag_found(struct group_lag *lag)
+{
+    count_response(container_of(lag, struct group_details, lag));
+}
+
+static void describe(struct group_details *d, struct details_call *c, int16_t api_key, const void *in)
+{
+    c->of = d;
+    c->call = (struct node_call){.to = to_node(d->net->node->id),
+                                 .api_key = api_key,
+                                 .in = in,
+                                 .arena = d->arena,
+                                 .response_more = STATUS_BYTES_MAX,
+                                 .done = on_described};
+    channel_send(d->channel, &c->call);
+}
+
+void group_details_read(struct group_details *d)
+{
+    const struct channel_options o = {
+        .home = d->net->loop, .net = d->net, .to = DIAL_BROKERS, .timeout_ms = DESCRIBE_MS};
+    struct ConsumerGroupDescribeRequest *consumer =
+        proto_new(&ConsumerGroupDescribeRequest_type, d->arena, 1);
+    struct DescribeGroupsRequest *classic = proto_new(&DescribeGroupsRequest_type, d->arena, 1);
+
+    consumer->group_ids.v = classic->groups.v = &d->id;
+    consumer->group_ids.n = classic->groups.n = 1;
+    d->channel = channel_new(&o, "monitor");
+    d->lag = (struct group_lag){
+        .net = d->net, .image = d->image, .arena = d->arena, .only = d->id, .done = on_lag_found};
+    d->pending = 3;
+    describe(d, &d->consumer, API_ConsumerGroupDescribe, consumer);
+    describe(d, &d->classic, API_DescribeGroups, classic);
+    group_lag_start(&d->lag);
+}
+
+/* ---- joining members and partitions ---- */
+
+struct member {
+    struct slice id, instance, client, host;
+    int partitions;
+    int64_t lag;
+};
+
+struct row {
+    struct partition_lag offsets;
+    int64_t lag;
+    struct slice member, client; /* null: it isn't assigned */
+};
+
+struct group {
+    struct arena *arena;
+    struct slice state, protocol, assignor;
+    VECTOR(struct member) members;
+    VECTOR(struct row) rows;
+};
+
+static int64_t lag_add(int64_t a, int64_t b)
+{
+    return __builtin_add_overflow(a, b, &a) ? INT64_MAX : a;
+}
+
+static int by_partition(const void *a, const void *b)
+{
+    const struct partition_lag *x = &((const struct row *)a)->offsets, *y = &((const struct row *)b)->offsets;
+    int by_topic = slice_cmp(x->topic, y->topic);
+
+    return by_topic ? by_topic : (x->partition > y->partition) - (x->partition < y->partition);
+}
+
+static int rows_by_lag(const void *a, const void *b)
+{
+    const struct row *x = a, *y = b;
+
+    return x->lag != y->lag ? (x->lag < y->lag) - (x->lag > y->lag) : by_partition(a, b);
+}
+
+static int members_by_lag(const void *a, const void *b)
+{
+    const struct member *x = a, *y = b;
+
+    return x->lag != y->lag ? (x->lag < y->lag) - (x->lag > y->lag) : slice_cmp(x->id, y->id);
+}
+
+static void sort(void *v, int n, size_t size, int (*order)(const void *, const void *))
+{
+    if (n > 0)
+        qsort(v, (size_t)n, size, order);
+}
+
+/* The rows must be sorted by partition. */
+static void assign(struct group *g, struct member *m, struct slice topic, const int32_t *partitions, int n)
+{
+    m->partitions += n;
+    for (int i = 0; i < n && g->rows.n > 0; i++) {
+        const struct row key = {.offsets = {.topic = topic, .partition = partitions[i]}};
+        struct row *r = bsearch(&key, g->rows.v, (size_t)g->rows.n, sizeof(key), by_partition);
+
+        if (!r)
+            continue;
+        r->member = m->id;
+        r->client = m->client;
+        m->lag = lag_add(m->lag, r->lag);
+    }
+}
+
+static void add_consumer_members(struct group *g,
+                                 const struct ConsumerGroupDescribeResponse_DescribedGroup *from)
+{
+    g->state = from->group_state;
+    g->protocol = SLICE("consumer");
+    g->assignor = from->assignor_name;
+    for (int i = 0; i < from->members.n; i++) {
+        const struct ConsumerGroupDescribeResponse_Member *in = &from->members.v[i];
+        struct member *m = vector_add(g->arena, &g->members);
+
+        *m = (struct member){.id = in->member_id,
+                             .instance = in->instance_id,
+                             .client = in->client_id,
+                             .host = in->client_host};
+        for (int k = 0; k < in->assignment.topic_partitions.n; k++) {
+            const struct ConsumerGroupDescribeResponse_TopicPartitions *t =
+                &in->assignment.topic_partitions.v[k];
+
+            assign(g, m, t->topic_name, t->partitions.v, t->partitions.n);
+        }
+    }
+}
+
+/* An assignment is two bytes of version, then partitions. Its bytes are a client's, so its memory is limited. */
+static void add_classic_assignment(struct group *g, struct member *m, struct slice bytes)
+{
+    struct ConsumerProtocolAssignment in;
+    struct arena scratch;
+    size_t used;
+
+    arena_init(&scratch, g->arena->heap, STATUS_BYTES_MAX);
+    if (bytes.len >= 2 && !proto_decode_prefix(&ConsumerProtocolAssignment_type, 0,
+                                               slice_of(bytes.p + 2, bytes.len - 2), &scratch, &in, &used))
+        for (int i = 0; i < in.assigned_partitions.n; i++)
+            assign(g, m, in.assigned_partitions.v[i].topic, in.assigned_partitions.v[i].partitions.v,
+                   in.assigned_partitions.v[i].partitions.n);
+    arena_drop(&scratch);
+}
+
+static void add_classic_members(struct group *g, const struct DescribeGroupsResponse_DescribedGroup *from)
+{
+    g->state = from->group_state;
+    g->protocol = SLICE("classic");
+    g->assignor = from->protocol_data;
+    for (int i = 0; i < from->members.n; i++) {
+        const struct DescribeGroupsResponse_DescribedGroupMember *in = &from->members.v[i];
+        struct member *m = vector_add(g->arena, &g->members);
+
+        *m = (struct member){.id = in->member_id,
+                             .instance = in->group_instance_id,
+                             .client = in->client_id,
+                             .host = in->client_host};
+        if (slice_is(from->protocol_type, "consumer"))
+            add_classic_assignment(g, m, in->member_assignment);
+    }
+}
+
+static enum err group_join_responses(struct group *g, const struct group_details *d)
+{
+    const struct ConsumerGroupDescribeResponse *consumer = d->consumer.call.out;
+    const struct DescribeGroupsResponse *classic = d->classic.call.out;
+
+    for (const struct partition_lag *p = d->lag.partitions.v; p < d->lag.partitions.v + d->lag.partitions.n;
+         p++)
+        *vector_add(g->arena, &g->rows) =
+            (struct row){.offsets = *p, .lag = p->end > p->committed ? p->end - p->committed : 0};
+    sort(g->rows.v, g->rows.n, sizeof(struct row), by_partition);
+    if (d->consumer.call.err || d->classic.call.err)
+        return d->consumer.call.err ? d->consumer.call.err : d->classic.call.err;
+    if (!consumer->groups.v[0].error_code)
+        add_consumer_members(g, &consumer->groups.v[0]);
+    else if (!classic->groups.v[0].error_code)
+        add_classic_members(g, &classic->groups.v[0]);
+    else
+        return err_of_wire(classic->groups.v[0].error_code);
+    sort(g->rows.v, g->rows.n, sizeof(struct row), rows_by_lag);
+    sort(g->members.v, g->members.n, sizeof(struct member), members_by_lag);
+    return E_OK;
+}
+
+/* ---- writing ---- */
+
+static void members_write(struct json *j, const struct group *g)
+{
+    json_int(j, "memberCount", g->members.n);
+    json_open(j, "members", '[');
+    for (int i = 0; i < g->members.n && i < GROUP_MEMBERS_SHOWN; i++) {
+        const struct member *m = &g->members.v[i];
+
+        json_open(j, NULL, '{');
+        status_write_short(j, "id", m->id);
+        status_write_short(j, "instance", m->instance);
+        status_write_short(j, "client", m->client);
+        status_write_short(j, "host", m->host);
+        json_int(j, "partitions", m->partitions);
+        json_int(j, "lag", m->lag);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void rows_write(struct json *j, const struct group *g)
+{
+    int64_t lag = 0;
+
+    for (int i = 0; i < g->rows.n; i++)
+        lag = lag_add(lag, g->rows.v[i].lag);
+    json_int(j, "lag", lag);
+    json_int(j, "partitionCount", g->rows.n);
+    json_open(j, "partitions", '[');
+    for (int i = 0; i < g->rows.n && i < GROUP_PARTITIONS_SHOWN; i++) {
+        const struct row *r = &g->rows.v[i];
+
+        json_open(j, NULL, '{');
+        json_text(j, "topic", r->offsets.topic);
+        json_int(j, "partition", r->offsets.partition);
+        json_int(j, "committed", r->offsets.committed);
+        json_int(j, "end", r->offsets.end);
+        json_int(j, "lag", r->lag);
+        status_write_short(j, "member", r->member);
+        status_write_short(j, "client", r->client);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+void group_details_write(struct json *j, struct group_details *d)
+{
+    struct group g = {.arena = d->arena};
+    const enum err err = group_join_responses(&g, d);
+
+    json_open(j, "group", '{');
+    if (err) {
+        json_str(j, "error", err == E_GROUP_ID_NOT_FOUND ? "there is no such group" : err_text(err));
+    } else {
+        json_text(j, "state", g.state);
+        json_text(j, "protocol", g.protocol);
+        status_write_short(j, "assignor", g.assignor);
+        members_write(j, &g);
+        rows_write(j, &g);
+    }
+    json_close(j, '}');
+}

@@ -1,0 +1,145 @@
+#include "broker/monitor/lag_watch.h"
+#include "base/call.h"
+#include "broker/monitor/findings.h"
+#include <proto_gen.h>
+
+/* Of one group in one topic. */
+struct lag_history {
+    struct slice group, topic;
+    int32_t partitions;
+    int n;
+    struct lag_sample {
+        int64_t lag;
+        uint64_t end;
+    } samples[LAG_SAMPLES]; /* the newest first */
+};
+
+struct lag_histories {
+    VECTOR(struct lag_history); /* those of one group are adjacent */
+    struct arena arena;
+};
+
+struct lag_watch {
+    struct net_loop *net;
+    struct image_slot *slot;
+    struct lag_histories histories;
+    struct timer timer;
+    struct published *held; /* NULL: no measurement is in progress */
+    struct group_lag measurement;
+    struct arena arena; /* of the measurement */
+    struct msg *stopped;
+};
+
+/* ---- the histories ---- */
+
+/* If other partitions were measured, perhaps because a leader didn't respond, the sums can't be compared and the history begins anew. */
+static const struct lag_history *history_find(const struct lag_histories *all, const struct group_numbers *g)
+{
+    for (const struct lag_history *h = all->v; h < all->v + all->n; h++)
+        if (h->partitions == g->partitions && slice_eq(h->group, g->group) && slice_eq(h->topic, g->topic))
+            return h;
+    return NULL;
+}
+
+static void histories_advance(struct lag_histories *all, const struct group_numbers *v, int n)
+{
+    struct lag_histories next = {0};
+
+    arena_init(&next.arena, all->arena.heap, SIZE_MAX);
+    for (const struct group_numbers *g = v; g < v + n && next.n < LAG_HISTORIES_MAX; g++) {
+        if (g->lag < finding_kinds[FINDING_CONSUMERS_BEHIND].limit)
+            continue;
+        const struct lag_history *before = history_find(all, g);
+        struct lag_history *h = vector_add(&next.arena, &next);
+
+        *h = (struct lag_history){.group = arena_copy(&next.arena, g->group),
+                                  .topic = arena_copy(&next.arena, g->topic),
+                                  .partitions = g->partitions,
+                                  .n = 1,
+                                  .samples[0] = {g->lag, g->end}};
+        for (; before && h->n <= before->n && h->n < LAG_SAMPLES; h->n++)
+            h->samples[h->n] = before->samples[h->n - 1];
+    }
+    arena_drop(&all->arena);
+    *all = next;
+}
+
+static bool falls_behind(const struct lag_history *h)
+{
+    const struct lag_sample *now = &h->samples[0], *first = &h->samples[LAG_SAMPLES - 1];
+
+    return h->n == LAG_SAMPLES && now->lag > first->lag && (uint64_t)now->lag > now->end - first->end;
+}
+
+void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out)
+{
+    struct NodeStatusResponse_LaggingGroup *g = NULL;
+
+    out->lagging_groups.v = proto_new(&NodeStatusResponse_LaggingGroup_type, a, w->histories.n);
+    for (const struct lag_history *h = w->histories.v; h < w->histories.v + w->histories.n; h++) {
+        if (!falls_behind(h))
+            continue;
+        if (!g || !slice_eq(g->group, h->group)) {
+            g = &out->lagging_groups.v[out->lagging_groups.n++];
+            g->group = arena_copy(a, h->group);
+        }
+        if (__builtin_add_overflow(g->lag, h->samples[0].lag, &g->lag))
+            g->lag = INT64_MAX;
+    }
+}
+
+/* ---- measuring ---- */
+
+void lag_watch_start(struct lag_watch *w)
+{
+    timer_set(w->net->loop, &w->timer, loop_now(w->net->loop) + LAG_SAMPLE_MS * NS_PER_MS);
+}
+
+static void on_lag_measured(struct group_lag *measurement)
+{
+    struct lag_watch *w = container_of(measurement, struct lag_watch, measurement);
+
+    histories_advance(&w->histories, measurement->groups, measurement->n);
+    arena_drop(&w->arena);
+    slot_release(w->slot, w->held);
+    w->held = NULL;
+    if (w->stopped)
+        loop_return(w->stopped);
+    else
+        lag_watch_start(w);
+}
+
+static void measure_lag(struct timer *timer)
+{
+    struct lag_watch *w = container_of(timer, struct lag_watch, timer);
+
+    w->held = slot_hold(w->slot);
+    arena_init(&w->arena, w->net->node->heap, SIZE_MAX);
+    w->measurement = (struct group_lag){
+        .net = w->net, .image = w->held->image, .arena = &w->arena, .done = on_lag_measured};
+    group_lag_start(&w->measurement);
+}
+
+struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot)
+{
+    struct lag_watch *w = heap_alloc(net->node->heap, sizeof(*w));
+
+    *w = (struct lag_watch){.net = net, .slot = slot, .timer.fire = measure_lag};
+    list_init(&w->timer.link);
+    arena_init(&w->histories.arena, net->node->heap, SIZE_MAX);
+    return w;
+}
+
+void lag_watch_stop(struct lag_watch *w, struct msg *call)
+{
+    timer_stop(&w->timer);
+    w->stopped = call;
+    if (!w->held)
+        loop_return(call);
+}
+
+void lag_watch_drop(struct lag_watch *w)
+{
+    arena_drop(&w->histories.arena);
+    heap_free(w->net->node->heap, w);
+}

@@ -1,0 +1,26 @@
+/* Finds the consumer groups of this broker that fall further behind. It measures their lag every LAG_SAMPLE_MS, so that one look at
+ * `weir status` or the page is enough.
+ *
+ * A group falls behind in a topic if, over the last LAG_SAMPLES measurements, all of this holds:
+ *   1. Its lag was never below the limit of the finding CONSUMERS_BEHIND.
+ *   2. Its lag has grown.
+ *   3. It still hasn't read what the topic had at the first of them. The lag of a healthy group also grows, between two commits.
+ *
+ * Loop:   the monitor's.
+ * Memory: the history of at most LAG_HISTORIES_MAX pairs of a group and a topic; the oldest groups come first. */
+#pragma once
+#include "broker/monitor/group_lag.h"
+
+enum { LAG_SAMPLE_MS = 15000, LAG_SAMPLES = 5, LAG_HISTORIES_MAX = 1000 };
+
+struct NodeStatusResponse;
+struct lag_watch;
+
+/* net: the monitor's loop. slot: has the newest image. */
+struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot);
+void lag_watch_start(struct lag_watch *w); /* when the node's serving loops run, and `slot` has an image */
+/* Sets out->lagging_groups, allocated from `a`. */
+void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out);
+void lag_watch_stop(struct lag_watch *w,
+                    struct msg *call); /* returns `call` when no measurement is in progress */
+void lag_watch_drop(struct lag_watch *w);

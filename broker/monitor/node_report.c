@@ -1,0 +1,152 @@
+#include "broker/monitor/node_report.h"
+#include "base/trace.h"
+#include "broker/controller/control.h"
+#include "broker/coordinator/coordinator.h"
+#include "broker/monitor/status.h"
+#include "broker/net/net.h"
+
+void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in)
+{
+    r->in = in;
+    proto_defaults(&NodeStatusResponse_type, &r->out);
+    r->out.status = SLICE("");
+    arena_init(&r->arena, heap, SIZE_MAX);
+}
+
+/* ---- the brief part ---- */
+
+static int32_t limits_reached(const struct node *node, int64_t now)
+{
+    const struct state_memory *state = &node->state_memory;
+    struct net_memory requests = net_memory(node->net_shared);
+    const struct {
+        enum node_limit limit;
+        int64_t at; /* 0: never */
+    } last[] = {{LIMIT_REQUEST_MEMORY, requests.waited_at},
+                {LIMIT_REQUEST_SIZE, requests.exceeded_at},
+                {LIMIT_GROUPS, state->refused_at[STATE_GROUPS]},
+                {LIMIT_TRANSACTIONS, state->refused_at[STATE_TRANSACTIONS]},
+                {LIMIT_METADATA, state->refused_at[STATE_METADATA]}};
+    int32_t reached = 0;
+
+    for (size_t i = 0; i < sizeof(last) / sizeof(last[0]); i++)
+        if (last[i].at && now - last[i].at < LIMITS_RECENT_MINUTES * 60 * NS_PER_S)
+            reached |= (int32_t)last[i].limit;
+    return reached;
+}
+
+static int32_t *ids_copy(struct arena *a, const int32_t *v, int n)
+{
+    int32_t *copy = arena_alloc(a, (size_t)n * sizeof(*copy));
+
+    for (int i = 0; i < n; i++)
+        copy[i] = v[i];
+    return copy;
+}
+
+static void add_ailments(struct node_report *r, const struct node *node, int64_t now,
+                         const struct ailment_summary *s)
+{
+    struct NodeStatusResponse *out = &r->out;
+
+    out->limits_reached = limits_reached(node, now);
+    out->metadata_damaged = trace_count(io_trace(node->io), TR_metadata_log_damaged) > 0;
+    out->full_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
+    out->hanging_log_dirs.v = arena_alloc(&r->arena, (size_t)s->n_dirs * sizeof(struct slice));
+    for (int i = 0; i < s->n_dirs; i++) {
+        if (s->dirs[i].full)
+            out->full_log_dirs.v[out->full_log_dirs.n++] = SLICE(s->dirs[i].path);
+        if (s->dirs[i].hanging)
+            out->hanging_log_dirs.v[out->hanging_log_dirs.n++] = SLICE(s->dirs[i].path);
+    }
+    out->unreachable_leaders.v = ids_copy(&r->arena, s->unreachable_leaders.v, s->unreachable_leaders.n);
+    out->unreachable_leaders.n = s->unreachable_leaders.n;
+}
+
+static void add_quorum(struct node_report *r, const struct quorum_view *q, bool lacks_quorum)
+{
+    r->out.lacks_quorum = lacks_quorum;
+    r->out.voters.v = ids_copy(&r->arena, q->voters, q->n_voters);
+    r->out.voters.n = q->n_voters;
+}
+
+void node_report_add_ailments(struct node_report *r, const struct node *node)
+{
+    const struct ailment_summary ailments = ailment_reports_summary(node->ailments, &r->arena);
+    const struct quorum_view quorum = control_quorum_view(node->control);
+
+    add_ailments(r, node, loop_now(control_loop(node->control)), &ailments);
+    add_quorum(r, &quorum, control_lacks_quorum(node->control));
+}
+
+/* ---- the rest ---- */
+
+static void add_disks_and_threads(struct node_report *r, const struct numbers *n)
+{
+    struct NodeStatusResponse *out = &r->out;
+    struct arena *a = &r->arena;
+
+    PROTO_ARRAY_NEW(a, NodeStatusResponse_Dir, out->dirs, n->n_dirs);
+    for (int i = 0; i < n->n_dirs; i++)
+        out->dirs.v[i] = (struct NodeStatusResponse_Dir){.path = arena_copy(a, SLICE(n->dirs[i].path)),
+                                                         .offline = n->dirs[i].offline,
+                                                         .total_bytes = n->dirs[i].bytes,
+                                                         .usable_bytes = n->dirs[i].free};
+    PROTO_ARRAY_NEW(a, NodeStatusResponse_LostRange, out->lost_records, n->damage.n_lost);
+    for (int i = 0; i < n->damage.n_lost; i++) {
+        const struct lost_range *lost = &n->damage.lost[i];
+
+        out->lost_records.v[i] = (struct NodeStatusResponse_LostRange){.topic = arena_copy(a, lost->topic),
+                                                                       .partition = lost->index,
+                                                                       .first_offset = lost->offsets.first,
+                                                                       .last_offset = lost->offsets.end - 1};
+    }
+    out->replicas_in_repair = n->damage.replicas_in_repair;
+    out->late_threads.v = arena_alloc(a, (size_t)n->n_loops * sizeof(struct slice));
+    for (int i = 0; i < n->n_loops; i++)
+        if (n->loops[i].late)
+            out->late_threads.v[out->late_threads.n++] = arena_copy(a, SLICE(n->loops[i].name));
+}
+
+static void add_json_and_finish(struct node_report *r, struct group_details *group)
+{
+    struct bytes text;
+    struct json j = {.out = &text};
+
+    bytes_init(&text, r->arena.heap);
+    json_open(&j, NULL, '{');
+    status_write_node(&j, r->numbers);
+    if (r->in->topic.p)
+        status_write_replicas(&j, r->numbers, r->in->topic, r->in->first_partition);
+    if (group)
+        group_details_write(&j, group);
+    json_close(&j, '}');
+    r->out.status = arena_copy(&r->arena, bytes_slice(&text));
+    bytes_drop(&text);
+    r->done(r);
+}
+
+static void on_group_read(struct group_details *d)
+{
+    add_json_and_finish(container_of(d, struct node_report, group), d);
+}
+
+void node_report_add_numbers(struct node_report *r, struct net_loop *net, const struct numbers *n)
+{
+    const struct image_partition *offsets =
+        n->serves && n->image && r->in->group.p
+            ? coordinator_partition(n->image, &group_coordinator, r->in->group)
+            : NULL;
+
+    r->numbers = n;
+    add_ailments(r, net->node, loop_now(net->loop), &n->ailments);
+    add_quorum(r, &n->quorum, n->lacks_quorum);
+    add_disks_and_threads(r, n);
+    if (!offsets || offsets->leader != n->node_id) {
+        add_json_and_finish(r, NULL);
+        return;
+    }
+    r->group = (struct group_details){
+        .net = net, .image = n->image, .id = r->in->group, .arena = &r->arena, .done = on_group_read};
+    group_details_read(&r->group);
+}

@@ -1,0 +1,24 @@
+/* What a node reports about itself, as the response to NodeStatus: to `weir status`, and to the status pages of all nodes, its own
+ * included. cluster_view.h reads it. */
+#pragma once
+#include "broker/monitor/collect.h"
+#include "broker/monitor/group_details.h"
+#include <proto_gen.h>
+
+struct node_report {
+    const struct NodeStatusRequest *in;
+    struct NodeStatusResponse out;
+    struct arena arena; /* has all that `out` points to. One loop at a time uses it */
+    /* for node_report_add_numbers() */
+    void (*done)(struct node_report *r);
+    void *arg;
+    const struct numbers *numbers;
+    struct group_details group;
+};
+
+void node_report_init(struct node_report *r, struct heap *heap, const struct NodeStatusRequest *in);
+/* Adds the brief part, but for the lagging groups (lag_watch.h). On the control loop. */
+void node_report_add_ailments(struct node_report *r, const struct node *node);
+/* Adds everything but the lagging groups, and calls r->done, perhaps inside this call. On the monitor's loop `net`.
+ * `n` is lent until then. */
+void node_report_add_numbers(struct node_report *r, struct net_loop *net, const struct numbers *n);

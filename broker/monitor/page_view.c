@@ -1,0 +1,159 @@
+#include "broker/monitor/page_view.h"
+#include "base/text.h"
+#include "broker/config/topic_config.h"
+#include "broker/monitor/cluster_health.h"
+#include "broker/monitor/diagnosis.h"
+#include "broker/peer/dial.h"
+#include <proto_gen.h>
+
+enum { PROTOCOL_PLAINTEXT = 0 }; /* of struct endpoint */
+
+const char *node_response_error(const struct node_response *r)
+{
+    if (r->err)
+        return err_text(r->err);
+    if (r->status->error_code == err_wire(E_UNSUPPORTED_VERSION))
+        return "metrics.listener isn't set on this node";
+    return r->status->error_code ? err_text(err_of_wire(r->status->error_code)) : NULL;
+}
+
+static void nodes_fill(struct arena *a, struct view *v, const struct image *image,
+                       const struct node_response *nodes, int n_nodes)
+{
+    v->brokers = arena_alloc(a, (size_t)n_nodes * sizeof(*v->brokers));
+    for (const struct node_response *r = nodes; r < nodes + n_nodes; r++) {
+        const struct image_broker *registered = image_broker(image, r->node);
+        struct view_broker *b = &v->brokers[v->n_brokers++];
+
+        *b = (struct view_broker){.id = r->node,
+                                  .host = SLICE(""),
+                                  .epoch = -1,
+                                  .fenced = registered && registered->reg.fenced,
+                                  .silent = r->err != E_OK,
+                                  .controller_only = !registered};
+        if (registered && registered->reg.n_endpoints > 0) {
+            b->host = registered->reg.endpoints[0].host;
+            b->port = registered->reg.endpoints[0].port;
+        }
+        if (r->err)
+            continue;
+        b->status_error = node_response_error(r);
+        view_add_status(a, v, b, r->status);
+    }
+    view_sort(v);
+}
+
+/* Only the active controller knows how far the voters are. Elsewhere, a voter counts as caught up if it responds. */
+static void voters_fill(struct arena *a, struct view *v, const struct numbers *n)
+{
+    const struct quorum_view *q = &n->quorum;
+
+    v->voters = arena_alloc(a, (size_t)q->n_voters * sizeof(*v->voters));
+    for (int i = 0; i < q->n_voters; i++) {
+        const struct view_broker *node = view_broker(v, q->voters[i]);
+        int64_t caught_up_ms = node && node->controller_only && node->silent ? -1 : n->wall_ms;
+
+        if (q->leader == n->node_id && voter_lag(n, i) > 0)
+            caught_up_ms = q->progress[i].caught_up_ms;
+        v->voters[v->n_voters++] = (struct view_voter){.id = q->voters[i], .caught_up_ms = caught_up_ms};
+    }
+}
+
+static bool is_as_it_should_be(const struct view *v, const struct image_partition *p)
+{
+    for (int i = 0; i < p->n_replicas; i++) {
+        const struct view_broker *b = view_broker(v, p->ids[i]);
+
+        if (!b || is_broker_down(v, b))
+            return false;
+    }
+    return p->leader == p->ids[0] && p->n_isr == p->n_replicas;
+}
+
+static struct view_replica *replicas_of(struct arena *a, const struct image_topic *t,
+                                        const struct image_partition *p)
+{
+    struct view_replica *v = arena_alloc(a, p->n_replicas * sizeof(*v));
+    struct meta_record record;
+    const struct record_partition *r = &record.partition;
+
+    partition_record(t, p, &record);
+    for (int i = 0; i < p->n_replicas; i++)
+        v[i] = (struct view_replica){.broker = p->ids[i],
+                                     .in_sync = ids_has(r->isr, p->ids[i]),
+                                     .adding = ids_has(r->adding, p->ids[i]),
+                                     .eligible = p->leader < 0 &&
+                                                 ids_has(r->elr.n > 0 ? r->elr : r->last_elr, p->ids[i]),
+                                     .size = -1};
+    return v;
+}
+
+static void partitions_fill(struct arena *a, struct view *v, const struct numbers *n)
+{
+    struct image_topics topics = image_topics_from(n->image, SLICE_NULL);
+    const struct image_topic *t;
+    VECTOR(struct view_partition) all = {0};
+
+    while ((t = image_topics_next(&topics))) {
+        struct image_partitions partitions = image_partitions_from(t, 0);
+        const struct image_partition *p;
+        int min_isr = 0;
+
+        while ((p = image_partitions_next(&partitions))) {
+            v->moving += partition_is_moving(p);
+            if (is_as_it_should_be(v, p))
+                continue;
+            if (!min_isr)
+                min_isr = (int)topic_min_isr(n->config, n->image, t->name, a->heap);
+            *vector_add(a, &all) = (struct view_partition){.topic = t->name,
+                                                           .id = partition_index(p),
+                                                           .leader = p->leader,
+                                                           .v = replicas_of(a, t, p),
+                                                           .n = p->n_replicas,
+                                                           .min_isr = min_isr};
+        }
+    }
+    v->partitions = all.v;
+    v->n_partitions = all.n;
+}
+
+struct view page_view(struct arena *a, const struct numbers *n, const struct node_response *nodes,
+                      int n_nodes)
+{
+    struct view v = {.controller = n->quorum.leader, .now_ms = n->wall_ms};
+
+    nodes_fill(a, &v, n->image, nodes, n_nodes);
+    voters_fill(a, &v, n);
+    partitions_fill(a, &v, n);
+    return v;
+}
+
+/* The first listener of a broker that runs; this node's if possible. NULL: there is none. */
+static const struct endpoint *bootstrap_endpoint(const struct numbers *n, const struct view *v)
+{
+    const struct endpoint *found = NULL;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
+        const struct image_broker *registered = image_broker(n->image, b->id);
+
+        if (registered && registered->reg.n_endpoints > 0 && !is_broker_down(v, b) &&
+            (!found || b->id == n->node_id))
+            found = &registered->reg.endpoints[0];
+    }
+    return found;
+}
+
+const char *page_connection_flags(struct arena *a, const struct numbers *n, const struct view *v)
+{
+    const struct endpoint *e = bootstrap_endpoint(n, v);
+    char address[DIAL_TEXT_MAX];
+
+    if (!e || e->host.len > DIAL_HOST_MAX || !slice_is_shell_word(e->host))
+        return "";
+    dial_format_address(address, e->host, e->port);
+    const char *quote =
+        slice_is_shell_word(SLICE(address)) ? "" : "'"; /* for the brackets of an IPv6 address */
+    return arena_printf(a, " --bootstrap-server %s%s%s%s", quote, address, quote,
+                        e->security_protocol == PROTOCOL_PLAINTEXT ? ""
+                                                                   : " --command-config client.properties");
+}

@@ -76,6 +76,12 @@ enum err aborted_add(struct segment *s, const struct aborted *a)
     return E_OK;
 }
 
+enum err aborted_undo_add(struct segment *s)
+{
+    ASSERT(s->aborted_n != INDEX_UNKNOWN && s->aborted_n > 0);
+    return rows_truncate(s, s->aborted_n - 1);
+}
+
 /* The rows that one read returns. */
 struct rows {
     uint32_t n;

@@ -416,7 +416,7 @@ static enum err write_batch_group(struct log *log, struct group *g)
     if (!err)
         err = segment_append(log_active(log), g->slices, 2 * g->n, g->index_info, g->n);
     if (err && aborted) {
-        enum err undo_err = aborted_truncate(log_active(log), g->views[0].base_offset);
+        enum err undo_err = aborted_undo_add(log_active(log));
 
         err = undo_err ? log_handle_error(log, undo_err, "appending") : err;
     }

@@ -1,5 +1,6 @@
 /* Tests of the aborted-transaction index (.txnindex), and of the last stable offset across restarts. */
 #include "log/aborted.h"
+#include "log/log_internal.h"
 #include "log/marker.h"
 #include "tests/unit/log/log_world.h"
 #include <stdio.h>
@@ -22,19 +23,36 @@ static void run_one(struct loop *loop, void *arg)
     r->fn(r);
 }
 
-/* Runs `fn` with a fixture that writes transactions. `fn` must open the log. */
-static void run(void (*fn)(struct run *r))
+/* Makes a fixture that writes transactions. Its log isn't open yet. */
+static struct run *run_new(void)
 {
     struct run *r = calloc(1, sizeof *r);
 
-    r->fn = fn;
     r->sim = sim_new(1);
     r->io = sim_node(r->sim, 1);
     world_config(&r->w);
     r->w.transactions = true;
-    CHECK(sim_call(r->sim, r->io, LOOP_DISK, run_one, r));
+    return r;
+}
+
+static void run_on(struct run *r, enum loop_kind kind, void (*fn)(struct run *r))
+{
+    r->fn = fn;
+    CHECK(sim_call(r->sim, r->io, kind, run_one, r));
+}
+
+static void run_drop(struct run *r)
+{
     sim_drop(r->sim);
     free(r);
+}
+
+static void run(void (*fn)(struct run *r))
+{
+    struct run *r = run_new();
+
+    run_on(r, LOOP_DISK, fn);
+    run_drop(r);
 }
 
 static void start_and_fill(struct run *r, int batches)
@@ -108,6 +126,49 @@ static void damaged_later(struct run *r)
 TEST(aborted, corrupt_index_is_rebuilt_on_read)
 {
     run(damaged_later);
+}
+
+static void start_for_a_serving_loop(struct run *r)
+{
+    r->w.never_wait = true;
+    start_and_fill(r, 1);
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL)); /* from now on it may roll */
+}
+
+/* Each append is repeated, and each time a later file call finds the disk full. */
+static void append_to_a_full_disk(struct run *r)
+{
+    while (r->w.n < 150) {
+        enum err err = E_FULL;
+
+        for (int nth = 1; err == E_FULL; nth++) {
+            sim_fail_at(r->sim, 1, nth, SIM_FULL);
+            err = world_append(&r->w);
+            r->w.dir->full = false;
+        }
+        CHECK_OK(err);
+    }
+    sim_fail_at(r->sim, 1, 0, SIM_FULL);
+}
+
+static void verify_and_stop(struct run *r)
+{
+    CHECK(sim_file_size(r->sim, 1, FIRST_SEGMENT ".txnindex") > ABORTED_ROW);
+    CHECK(r->w.log->segments_n > 1);
+    CHECK_OK(aborted_check(r->w.log->segments[0], r->w.log->segments[1]->base));
+    world_verify(&r->w);
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* A serving loop undoes a failed append without waiting for the disk, also the row of an abort marker. */
+TEST(aborted, failed_append_is_undone_without_a_read)
+{
+    struct run *r = run_new();
+
+    run_on(r, LOOP_DISK, start_for_a_serving_loop);
+    run_on(r, LOOP_SERVING, append_to_a_full_disk);
+    run_on(r, LOOP_DISK, verify_and_stop);
+    run_drop(r);
 }
 
 /* Two transactions begin with batches 0 and 1. Their markers are batches 8 and 5. */

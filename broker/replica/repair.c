@@ -212,10 +212,11 @@ static void on_log_finished(struct log_job *job, enum err err)
 
 static void log_obstacle(struct repairer *rr, enum repair_obstacle obstacle)
 {
-    static const char *const why[] = {[OBSTACLE_NO_SPACE] = "the disk has no room for a copy of the segment",
-                                      [OBSTACLE_TOO_LARGE] = "that replica has to be compacted first",
-                                      [OBSTACLE_DELETED_KEY] =
-                                          "that replica is damaged too, and a deleted key could come back"};
+    static const char *const why[] = {
+        [OBSTACLE_NO_SPACE] = "the disk has no room for a copy of the segment",
+        [OBSTACLE_TOO_LARGE] = "that replica has to be compacted first",
+        [OBSTACLE_SOURCE_BEHIND] = "that replica has to catch up first",
+        [OBSTACLE_DELETED_KEY] = "that replica lacks records too, and a deleted key could come back"};
 
     if (obstacle && rr->replica && obstacle != rr->replica->logged) {
         rr->replica->logged = obstacle;

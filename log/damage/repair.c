@@ -13,7 +13,7 @@
  *     the tombstone of a trusted value        unless the trusted replica has compacted that part too, and so has no such value
  *     the marker of a trusted transaction     unless that transaction has ended before that part
  *
- * The pass then ends with OBSTACLE_DELETED_KEY, and changes nothing. */
+ * The pass then ends with OBSTACLE_DELETED_KEY, and changes nothing. If the source only has to catch up, it is OBSTACLE_SOURCE_BEHIND. */
 #include "log/damage/repair.h"
 #include "base/check.h"
 #include "log/aborted.h"
@@ -42,6 +42,7 @@ struct repair {
     int64_t offset;              /* all below it is decided */
     struct repair_piece piece;
     bool needs_piece;
+    bool is_source_behind; /* its log ends before `piece`, and our damage doesn't keep it from catching up */
 
     /* The segment that is being read, and its replacement. */
     struct segment *old; /* NULL: `fresh` continues one that was full */
@@ -199,7 +200,9 @@ static enum err check_removal(struct repair *r, const struct trust *t, int64_t e
 {
     bool may_revive_key = end > t->sure_below && !r->options.may_revive_keys;
 
-    return may_revive_key || t->open.n > 0 ? give_up(r, OBSTACLE_DELETED_KEY) : E_OK;
+    if (!may_revive_key && t->open.n == 0)
+        return E_OK;
+    return give_up(r, r->is_source_behind ? OBSTACLE_SOURCE_BEHIND : OBSTACLE_DELETED_KEY);
 }
 
 /* ---- the new segment ---- */
@@ -706,6 +709,7 @@ void repair_supply(struct repair *r, const struct repair_piece *piece)
     ASSERT(r->needs_piece && piece->end > r->offset);
     r->piece = *piece;
     r->needs_piece = false;
+    r->is_source_behind = piece->kind == PIECE_LACKING && piece->end == INT64_MAX && !is_damage_ahead(r);
 }
 
 enum repair_obstacle repair_obstacle(const struct repair *r)

@@ -26,7 +26,7 @@
 struct repair_piece {
     enum piece_kind {
         PIECE_BATCHES, /* these are all the batches that it has there */
-        PIECE_LACKING, /* nothing: they are damaged, deleted, or beyond its end */
+        PIECE_LACKING, /* nothing: they are damaged, deleted, or beyond its end (then `end` is INT64_MAX) */
         PIECE_GIVEN_UP /* the operator has accepted their loss: empty batches take their place */
     } kind;
     int64_t end;
@@ -39,7 +39,8 @@ enum repair_obstacle {
     OBSTACLE_NONE,
     OBSTACLE_NO_SPACE,  /* for the new segment */
     OBSTACLE_TOO_LARGE, /* the source is so much less compacted that its batches don't fit into the segment */
-    OBSTACLE_DELETED_KEY /* both replicas are damaged and compacted, and a tombstone or a marker may be lost on both */
+    OBSTACLE_SOURCE_BEHIND, /* the source has yet to fetch offsets that may have had a tombstone or a marker */
+    OBSTACLE_DELETED_KEY    /* in a compacted log, a tombstone or a marker may be lost on both replicas */
 };
 
 struct repair_options {

@@ -486,6 +486,51 @@ TEST(repair, refuses_if_a_tombstone_may_be_lost_on_both)
     run(lose_a_tombstone_twice, 11, true);
 }
 
+/* The source's log ends after the first batch of write_and_delete(). */
+static void end_before_the_tombstone(struct repair_piece *piece)
+{
+    if (piece->end > 2)
+        *piece = (struct repair_piece){.kind = PIECE_LACKING, .end = INT64_MAX};
+}
+
+static void ask_a_short_source(struct repair_world *w)
+{
+    write_and_delete(w);
+    remove_tombstones(w, 0);
+    (void)repair_world_damage(w, 0, 0);
+    w->tamper = end_before_the_tombstone;
+    CHECK(repair_world_repair(w, 0) == E_CANCELED);
+    CHECK_EQ(w->obstacle, OBSTACLE_SOURCE_BEHIND);
+}
+
+static void let_the_source_catch_up(struct repair_world *w)
+{
+    ask_a_short_source(w);
+    w->tamper = NULL;
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check(w, 0);
+}
+
+/* A source whose log merely ends early isn't taken for damaged. The repair succeeds when it has caught up. */
+TEST(repair, waits_for_a_source_that_is_behind)
+{
+    run(let_the_source_catch_up, 11, true);
+}
+
+static void block_the_source(struct repair_world *w)
+{
+    ask_a_short_source(w);
+    (void)repair_world_damage(w, 0, 5);
+    CHECK(repair_world_repair(w, 0) == E_CANCELED);
+    CHECK_EQ(w->obstacle, OBSTACLE_DELETED_KEY);
+}
+
+/* A source can't catch up if this log is damaged after the source's end. */
+TEST(repair, does_not_wait_for_a_source_that_cannot_catch_up)
+{
+    run(block_the_source, 11, true);
+}
+
 static void accept_a_deleted_key(struct repair_world *w)
 {
     lose_a_tombstone_twice(w);

@@ -183,11 +183,11 @@ static void end_transaction(struct trust *t, int64_t producer_id)
             vector_remove(&t->open, i, 1);
 }
 
-/* A replica that is compacted below an offset has no value whose tombstone is below it. */
+/* A replica that is compacted below an offset has no value whose tombstone is below it. A filler has no value at all. */
 static void trust_batch(struct repair *r, struct trust *t, const struct batch_view *v,
                         int64_t compacted_below)
 {
-    if (!r->compacted)
+    if (!r->compacted || is_filler(v))
         return;
     t->sure_below = lower(t->sure_below, compacted_below);
     end_transaction(t, v->producer_id);

@@ -571,6 +571,29 @@ TEST(repair, replicas_that_are_compacted_alike_repair_each_other)
     run(damage_both_compacted_alike, 18, true);
 }
 
+static void repair_after_a_filler(struct repair_world *w)
+{
+    for (int key = 1; key <= 3; key++)
+        repair_world_put(w, &key, 1);
+    repair_world_put(w, (int[]){4, 5}, 2);
+    repair_world_put(w, (int[]){4}, 1);
+    repair_world_roll(w);
+    (void)repair_world_damage(w, 0, 1);
+    (void)repair_world_damage(w, 0, 2);
+    CHECK_OK(repair_world_give_up(w, 0)); /* one empty batch replaces two of the source's */
+    w->values[2] = w->values[3] = -1;
+    repair_world_compact(w, 1);
+    (void)repair_world_damage(w, 0, 3);
+    CHECK_OK(repair_world_repair(w, 0));
+    repair_world_check(w, 0);
+}
+
+/* An empty batch from an earlier repair has no key that could come back, so it doesn't prevent a repair from a compacted source. */
+TEST(repair, an_empty_batch_that_the_source_lacks_is_no_obstacle)
+{
+    run(repair_after_a_filler, 20, true);
+}
+
 static void come_across_a_lost_tombstone(struct repair_world *w)
 {
     repair_world_put(w, (int[]){1}, 1);

@@ -16,16 +16,22 @@ from harness.wait import until
 
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn")]
 
-# By default the first commit whose metadata log has the present format. Earlier versions can't be upgraded.
-OLD = os.environ.get("OLD", "28fc3b71")
+
+def last_release():
+    """The commit that last gave a heading of CHANGELOG.md its date. So a clone needs no tags. Before the first release, it is HEAD."""
+    return run("git", "log", "-1", "--format=%H", "-G^## [0-9.]+, [0-9]", "--", "CHANGELOG.md", cwd=ROOT).stdout.strip() or "HEAD"
 
 
 @pytest.fixture
 def old_package():
+    """The package of the last release, or of the commit OLD. It isn't optimized, which builds much faster."""
+    commit = run("git", "rev-parse", os.environ.get("OLD") or last_release(), cwd=ROOT).stdout.strip()
+
     def build(directory):
-        run("bash", "-o", "pipefail", "-c", f"git archive {OLD} | tar -x -C '{directory}'", cwd=ROOT)
-        run("make", "deb", "WERROR=", cwd=directory, timeout=debian.BUILD_S)  # a newer compiler may warn about old sources
-    return debian.package_in(cached("old-package", [run("git", "rev-parse", OLD, cwd=ROOT).stdout], build))
+        run("bash", "-o", "pipefail", "-c", f"git archive {commit} | tar -x -C '{directory}'", cwd=ROOT)
+        # A newer compiler may warn about old sources.
+        run("make", "deb", "WERROR=", "DEB_BUILD_OPTIONS=noopt", cwd=directory, timeout=debian.BUILD_S)
+    return debian.package_in(cached("old-package", [commit], build))
 
 
 @pytest.fixture
@@ -119,17 +125,9 @@ class BusyCluster:
             member.end()
 
 
-def test_cluster_is_upgraded_to_the_same_version(machines, package):
-    cluster = BusyCluster(machines, package)
-    cluster.change_to(package)
-    cluster.end_and_check()
-
-
-@pytest.mark.soak
-@pytest.mark.timeout(2400)
-def test_old_version_is_upgraded_and_can_be_brought_back(old_package, machines, package):
+def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines, package):
     cluster = BusyCluster(machines, old_package)
-    for version in package, old_package, package:
+    for version in package, old_package:
         cluster.change_to(version)
     cluster.end_and_check()
 

@@ -603,3 +603,18 @@ enum err addr_resolve(struct io *io, const char *host, uint16_t port, struct add
     freeaddrinfo(found);
     return *n ? E_OK : E_NOENT;
 }
+
+void host_full_name(struct io *io, char *to, size_t capacity)
+{
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_CANONNAME}, *found;
+
+    assert_may_block();
+    host_name(io, to, capacity);
+    if (getaddrinfo(to, NULL, &hints, &found) != 0) {
+        snprintf(to, capacity, "localhost");
+        return;
+    }
+    if (found->ai_canonname)
+        snprintf(to, capacity, "%s", found->ai_canonname);
+    freeaddrinfo(found);
+}

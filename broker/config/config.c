@@ -156,6 +156,7 @@ struct config *config_with_dynamic(const struct config *c, const struct config_e
     put_dynamic(w, LAYER_CLUSTER, cluster, n_cluster);
     put_dynamic(w, LAYER_BROKER, broker, n_broker);
     w->java_options = c->java_options ? arena_str(&w->arena, SLICE(c->java_options)) : NULL;
+    memcpy(w->machine_name, c->machine_name, sizeof(w->machine_name));
     config_resolve(w);
     if (!config_listeners_resolve(w, why, sizeof(why)))
         w->n_listeners = 0; /* only if c had none either: listeners come from the file alone */

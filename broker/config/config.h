@@ -72,7 +72,7 @@ struct config_listener {
     const char *host;            /* "" for every address */
     uint16_t port;               /* 0: any free one */
     const char *protocol;        /* PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL */
-    const char *advertised_host; /* "": none was given, and the server uses the machine's name */
+    const char *advertised_host; /* "": none was given; see config_advertised_host() */
     uint16_t advertised_port;    /* 0: the port bound */
     bool advertised;             /* true if clients get its address; never for a controller listener */
     bool controller;
@@ -99,6 +99,8 @@ struct config_list config_list(const struct config *c, enum config_id id);
 bool config_is_null(const struct config *c, enum config_id id);
 bool config_is_given(const struct config *c, enum config_id id); /* by the file, --set or a dynamic entry */
 const struct config_listener *config_listeners(const struct config *c, int *n);
+/* The host that others are told: that of advertised.listeners, else the listener's own, else the machine's name. */
+const char *config_advertised_host(const struct config *c, const struct config_listener *l);
 /* A security setting as it applies to one listener: listener.name.<listener>.<setting>, else <setting> itself or
  * its default. For one SASL mechanism, `setting` is "<mechanism>.<setting>". NULL if the value is null.
  * The value has been parsed: it has no blanks around it or its elements, and a boolean is "true" or "false". */
@@ -138,6 +140,7 @@ struct config_world {
     const char *(*env)(void *arg, const char *name);                 /* NULL: not set */
     enum err (*read)(void *arg, const char *path, struct bytes *to); /* config_read_file() on a DISK loop */
     void (*warn)(void *arg, const char *line);
+    void (*machine_name)(void *arg, char *to, size_t capacity); /* host_full_name(); NULL: localhost */
     void *arg;
 };
 struct config_load {

@@ -413,6 +413,29 @@ bool config_listeners_resolve(struct config *c, char *why, size_t why_size)
     return choose_peer_listeners(c, why, why_size);
 }
 
+/* Returns NULL if the listener is on every address, and advertised.listeners names none. */
+static const char *given_host(const struct config_listener *l)
+{
+    const char *host = l->advertised_host[0] ? l->advertised_host : l->host;
+
+    return !*host || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 ? NULL : host;
+}
+
+bool config_needs_machine_name(const struct config *c)
+{
+    for (int i = 0; i < c->n_listeners; i++)
+        if ((c->listeners[i].advertised || c->listeners[i].controller) && !given_host(&c->listeners[i]))
+            return true;
+    return false;
+}
+
+const char *config_advertised_host(const struct config *c, const struct config_listener *l)
+{
+    const char *host = given_host(l);
+
+    return host ? host : c->machine_name[0] ? c->machine_name : "localhost";
+}
+
 /* If controller.quorum.voters is set, a controller must be in it, and a node that is only a broker must not. */
 static bool check_voter_role(const struct config *c, char *why, size_t why_size)
 {

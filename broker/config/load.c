@@ -206,6 +206,8 @@ enum err config_load(struct heap *h, const struct config_load *from, struct byte
     }
     if (err)
         config_drop(l.c);
+    else if (from->world->machine_name && config_needs_machine_name(l.c)) /* the lookup may take seconds */
+        from->world->machine_name(from->world->arg, l.c->machine_name, sizeof(l.c->machine_name));
     *out = err ? NULL : l.c;
     return err;
 }

@@ -52,6 +52,7 @@ struct config {
     struct config_voter *voters;
     int n_voters;
     const char *java_options; /* KAFKA_OPTS; NULL: not set */
+    char machine_name[256];   /* "": no listener needs it */
 };
 
 struct config_synonym_row {
@@ -122,6 +123,7 @@ void config_put(struct config *c, enum config_layer layer, struct slice name, st
 /* Checks that need more than one row: listeners and rules between settings. Fills c->listeners. False: `why`
  * has the reason. */
 bool config_listeners_resolve(struct config *c, char *why, size_t why_size);
+bool config_needs_machine_name(const struct config *c);
 bool config_check_consistency(const struct config *c, char *why, size_t why_size);
 
 /* The parts of NAME://host:port. They point into the parsed text. */

@@ -60,9 +60,7 @@ static const struct AddRaftVoterRequest *add_voter_request(struct auto_join *j)
             continue;
         in->listeners.v[in->listeners.n++] =
             (struct AddRaftVoterRequest_Listener){.name = SLICE(l->name),
-                                                  .host = SLICE(l->advertised_host[0] ? l->advertised_host
-                                                                : l->host[0]          ? l->host
-                                                                                      : "localhost"),
+                                                  .host = SLICE(config_advertised_host(j->node->config, l)),
                                                   .port = l->advertised_port ? l->advertised_port : l->port};
     }
     return in;

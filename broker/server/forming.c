@@ -335,7 +335,7 @@ static void machine_add(struct forming *f, int32_t node, const char *name)
     a->in.voters = SLICE(config_is_controller(c) ? f->voters : "");
     for (int i = 0; i < n; i++)
         if (l[i].advertised) {
-            a->in.host = advertised_host_of(&l[i]);
+            a->in.host = SLICE(config_advertised_host(c, &l[i]));
             a->in.port = l[i].advertised_port;
         }
 }

@@ -2,12 +2,6 @@
 #include "broker/controller/controller_tasks.h"
 #include "broker/server/server_internal.h"
 
-/* Returns the advertised host; without one, the listener's own host, or else localhost. */
-struct slice advertised_host_of(const struct config_listener *l)
-{
-    return SLICE(l->advertised_host[0] ? l->advertised_host : l->host[0] ? l->host : "localhost");
-}
-
 static uint16_t advertised_port_of(const struct listener_open *o)
 {
     return o->config->advertised_port ? o->config->advertised_port : o->at.port;
@@ -33,7 +27,7 @@ static void build_broker_registration(struct server *s)
         if (!l->advertised)
             continue;
         r->listeners.v[n].name = SLICE(l->name);
-        r->listeners.v[n].host = advertised_host_of(l);
+        r->listeners.v[n].host = SLICE(config_advertised_host(s->node.config, l));
         r->listeners.v[n++].port = advertised_port_of(&s->listeners[i]);
     }
     r->listeners.n = n;
@@ -62,7 +56,7 @@ static void build_controller_registration(struct server *s)
         if (!l->controller)
             continue;
         r->listeners.v[n].name = SLICE(l->name);
-        r->listeners.v[n].host = advertised_host_of(l);
+        r->listeners.v[n].host = SLICE(config_advertised_host(s->node.config, l));
         r->listeners.v[n++].port = advertised_port_of(&s->listeners[i]);
     }
     r->listeners.n = n;

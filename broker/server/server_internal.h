@@ -104,7 +104,6 @@ void service_notify_starting(struct server *s);
 void service_notify_ready(struct server *s);
 void service_notify_stopping(struct server *s);
 /* register.c */
-struct slice advertised_host_of(const struct config_listener *l);
 void server_registration_new(struct server *s);
 /* Reports the cordoned log directories to the controller if they differ from those in the image. */
 void server_report_cordoned(struct server *s, const struct image *image);

@@ -239,13 +239,10 @@ static bool voter_describe(struct tool *t, const struct config *c, struct AddRaf
     for (int i = 0; i < n; i++) {
         if (!l[i].controller)
             continue;
-        const char *host = l[i].advertised_host && *l[i].advertised_host ? l[i].advertised_host
-                           : *l[i].host                                  ? l[i].host
-                                                                         : "localhost";
         struct AddRaftVoterRequest_Listener *to = &in->listeners.v[in->listeners.n++];
 
         to->name = arena_copy(&t->arena, SLICE(l[i].name));
-        to->host = arena_copy(&t->arena, SLICE(host));
+        to->host = arena_copy(&t->arena, SLICE(config_advertised_host(c, &l[i])));
         to->port = l[i].advertised_port ? l[i].advertised_port : l[i].port;
     }
     return true;

@@ -47,13 +47,9 @@ void storage_make_standalone_voter(struct tool *t, const struct config *c, struc
     v->node = (int32_t)config_int(c, C_node_id);
     snprintf(v->host, sizeof(v->host), "localhost");
     for (int i = n - 1; i >= 0; i--) {
-        const char *host =
-            all[i].advertised_host && all[i].advertised_host[0] ? all[i].advertised_host : all[i].host;
-
         if (!all[i].controller || strcasecmp(all[i].name, names.v[0]) != 0)
             continue;
-        if (host[0])
-            snprintf(v->host, sizeof(v->host), "%s", host);
+        snprintf(v->host, sizeof(v->host), "%s", config_advertised_host(c, &all[i]));
         v->port = all[i].advertised_port ? all[i].advertised_port : all[i].port;
     }
     storage_random_uuid(t, text);

@@ -99,8 +99,7 @@ static struct config_voter own_endpoint(const struct node *node)
         if (!all[i].controller)
             continue;
         v.port = all[i].port;
-        if (all[i].host[0])
-            v.host = all[i].host;
+        v.host = config_advertised_host(node->config, &all[i]);
     }
     return v;
 }

@@ -51,6 +51,11 @@ void host_name(struct io *io, char *to, size_t capacity)
     snprintf(to, capacity, "node%d", io->node);
 }
 
+void host_full_name(struct io *io, char *to, size_t capacity)
+{
+    host_name(io, to, capacity);
+}
+
 /* Resolves IP addresses, "localhost" and "node<n>". */
 enum err addr_resolve(struct io *io, const char *host, uint16_t port, struct addr *v, int max, int *n)
 {

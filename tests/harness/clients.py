@@ -53,13 +53,34 @@ def partitions(brokers, topic):
     return found.partitions
 
 
+def knows_topic(address, topic):
+    """Asks this very broker. A client would choose one itself."""
+    with wire.Connection(address) as connection:
+        response = connection.exchange(wire.request(wire.METADATA, 4, struct.pack(">i", 1) + wire.text(topic) + b"\0"))
+    return not response.endswith(wire.text(topic) + bytes(5))  # not internal, and no partitions
+
+
 def create_topic(brokers, topic, partitions=1, replicas=1, config=None, assignment=None):
-    """Creates a topic, and waits until all its replicas are in sync. assignment: the ids of the brokers, for each partition."""
+    """Creates a topic, and waits until all its replicas are in sync, and their brokers know it.
+    assignment: the ids of the brokers, for each partition."""
     client = admin(brokers)
     placement = {"replica_assignment": assignment} if assignment else {"replication_factor": replicas}
     new = NewTopic(topic, len(assignment) if assignment else partitions, config=config or {}, **placement)
     client.create_topics([new], operation_timeout=LIMIT, request_timeout=LIMIT)[topic].result()
     wait_in_sync(brokers, topic)
+    wait_known(brokers, topic)
+
+
+def wait_known(brokers, topic):
+    """Each broker learns of a new topic by itself. This waits for those that have a replica of it, and run."""
+    def replica_addresses():
+        found = admin(brokers, {"allow.auto.create.topics": False}).list_topics(topic, timeout=LIMIT)
+        ids = {broker_id for partition in found.topics[topic].partitions.values() for broker_id in partition.replicas}
+        return {f"{broker.host}:{broker.port}" for broker in found.brokers.values() if broker.id in ids}
+
+    if len(running := set(brokers.bootstrap.split(","))) > 1:
+        for address in running & until(f"{topic} has replicas", replica_addresses, ignore=KafkaException):
+            until(f"{address} knows {topic}", lambda: knows_topic(address, topic))
 
 
 def wait_in_sync(brokers, topic):

@@ -55,8 +55,8 @@ def output_of_failed_start(node):
 
 
 def test_a_start_with_too_many_threads_names_the_setting(tmp_path):
-    node = Node(tmp_path, ["num.network.threads=100000"])
-    assert "num.network.threads=100000: it must be between 1 and 1000" in output_of_failed_start(node)
+    node = Node(tmp_path, ["num.serving.threads=100000"])
+    assert "num.serving.threads=100000: it must be between 0 and 1000" in output_of_failed_start(node)
 
 
 @pytest.mark.no_sanitizer  # the sanitizer needs descriptors of its own

@@ -188,6 +188,8 @@ static void difference_print(struct rows *r, const struct difference *d)
         row_str(r, "to", d->to);
     }
     row_print(r, kinds[d->kind].text);
+    if (d->kind == SETTING_SET && d->from && strcmp(d->from, d->to) == 0)
+        row_print(r, "  (was inherited)");
     if (d->may_delete_records) {
         row_bool(r, "mayDeleteRecords", true);
         row_print(r, "  (may delete records)");

@@ -145,6 +145,7 @@ static void drain_broker(struct tool *t, struct view *v, struct view_broker b)
         !screen_confirm(t, CONFIRM_REQUIRED,
                         "All replicas will be moved off broker %d, and it will get no new ones.", b.id))
         return;
+    const bool confirmed = plan.moves.n || flag_given(&t->flags, "yes");
     const char *why = plan.why ? NULL : b.fenced ? "it isn't running" : set_cordoned(t, b.id, true);
     if (why)
         tool_warn(t, "The replicas are moved, but broker %d can't be cordoned, so it may get new ones: %s",
@@ -159,6 +160,10 @@ static void drain_broker(struct tool *t, struct view *v, struct view_broker b)
         plan = plan_drain(&t->arena, v, b.id);
         if (!plan.why && plan.moves.n == 0)
             break;
+        if (!plan.why && !confirmed) {
+            tool_fail(t, "broker %d has just got new replicas; run this command again to move them", b.id);
+            return;
+        }
     }
     if (plan.why) {
         tool_fail(t, "broker %d can't be drained: %s", b.id, plan.why);

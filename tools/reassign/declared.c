@@ -72,6 +72,7 @@ static const char *topic_parse(struct arena *a, struct declared_topic *topic, js
             name, unknown);
     topic->name = arena_str(a, SLICE(name));
     if (json_is_array(partitions)) {
+        topic->lists_inherited = true;
         topic->partitions = (int)json_array_size(partitions);
         topic->replicas = (int)json_array_size(json_object_get(json_array_get(partitions, 0), "replicas"));
     } else if (partitions) {
@@ -157,7 +158,7 @@ void declared_write(const struct present_topic *have, int n, struct bytes *out)
 
 /* ---- the differences ---- */
 
-/* Parses retention.ms or retention.bytes. Whatever isn't a limit keeps everything. */
+/* Parses a setting that says how long or how much is kept. Whatever isn't a limit keeps everything. */
 static int64_t retention_limit(const char *value)
 {
     int64_t limit;
@@ -172,8 +173,12 @@ static bool adds_policy(const struct difference *d, const char *policy)
 
 static bool may_delete_records(const struct difference *d)
 {
-    if (strcmp(d->name, "retention.ms") == 0 || strcmp(d->name, "retention.bytes") == 0)
-        return !d->to || retention_limit(d->to) < retention_limit(d->from);
+    static const char *const limits[] = {"retention.ms", "retention.bytes", "min.compaction.lag.ms",
+                                         "delete.retention.ms"};
+
+    for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++)
+        if (strcmp(d->name, limits[i]) == 0)
+            return !d->to || retention_limit(d->to) < retention_limit(d->from);
     if (strcmp(d->name, "cleanup.policy") == 0)
         return !d->to || adds_policy(d, "delete") || adds_policy(d, "compact");
     return false;
@@ -200,7 +205,8 @@ static void settings_compare(const struct declared_topic *want, const struct pre
         const struct property *p = &want->settings.v[i];
         const struct present_setting *now = find_present_setting(have, p->name);
 
-        if (!now || !now->value || strcmp(now->value, p->value) != 0)
+        /* An inherited value is set even if it is equal, or else it would change with the broker's default. */
+        if (!now || (!now->own && !want->lists_inherited) || !now->value || strcmp(now->value, p->value) != 0)
             add_difference(d, (struct difference){.kind = SETTING_SET,
                                                   .topic = want->name,
                                                   .name = p->name,

@@ -15,6 +15,7 @@ struct declared_topic {
     int partitions; /* 0: the cluster's default */
     int replicas;   /* 0: the cluster's default */
     struct properties settings;
+    bool lists_inherited; /* from `topics --describe`, which lists inherited settings too */
 };
 
 struct declared {

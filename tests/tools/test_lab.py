@@ -53,7 +53,7 @@ def test_a_secure_lab_serves_the_user_admin_and_can_be_rolled(tmp_path, nodes):
     lab = Lab(tmp_path / "lab", nodes, "--nodes", nodes, "--secure", "--set", "quorum.election.ms=2000")
     as_admin = ["--command-config", lab.dir / "client.properties"]
     assert lab.weir("topics --list", code=1).stderr
-    lab.run("roll", "--nodes", nodes)
+    assert lab.run("roll", "--nodes", nodes).stdout.endswith("The rolling restart is complete.\n")
     assert lab.weir("status", *as_admin).stdout.startswith(f"OK: {nodes} of {nodes} broker")
 
 
@@ -82,11 +82,16 @@ def test_each_node_of_a_lab_serves_the_status_page(lab):
 
 
 @pytest.mark.basic
-def test_lab_names_a_node_that_cannot_start_and_the_reason(tmp_path):
-    port = free_port_range(3)
+def test_a_failed_start_of_a_lab_says_why_leaves_nothing_running_and_can_be_repeated(tmp_path):
+    port = free_port_range(9)
+    start = ["lab", "start", "--secure", "--port", port, "--status-port", port + 6, "--dir", tmp_path]
+    at_end(lambda: weir("lab", "stop", "--dir", tmp_path))
     with socket.create_server(("127.0.0.1", port)):
-        error = weir("lab", "start", "--nodes", 1, "--port", port, "--status-port", port + 2, "--dir", tmp_path, code=1).stderr
+        error = weir(*start, code=1).stderr
     assert error.startswith("weir: node 1 has ended: ") and "in use" in error
+    assert "running" not in weir("lab", "status", "--dir", tmp_path).stdout.split()
+    weir(*start)
+    assert "has a cluster already" in weir(*start, code=2).stderr
 
 
 def test_roll_restarts_every_node_and_a_producer_sees_no_error(lab):

@@ -120,41 +120,73 @@ static void print_getting_started(const struct lab *lab)
                     at, lab->client);
 }
 
+/* Starts `one`, or with NULL all nodes that don't run. If that fails, it stops them again. */
+static bool start_nodes(struct lab *lab, const struct lab_node *one, const char *program)
+{
+    struct tool *t = lab->t;
+    struct lab_node *started[LAB_NODES_MAX];
+    int n_started = 0;
+    bool ok = true;
+
+    for (struct lab_node *n = lab->v; ok && n < lab->v + lab->n; n++) {
+        const char *its = program                       ? program
+                          : n->program && n->program[0] ? n->program
+                                                        : lab_resolve_program(t, NULL);
+
+        if ((!one || n == one) && n->state == PROCESS_GONE) {
+            started[n_started++] = n;
+            ok = lab_node_start(lab, n, its);
+        }
+    }
+    if (ok && lab_wait_until_ready(lab))
+        return true;
+    if (lab_stop(lab, started, n_started))
+        tool_warn(t, "No node that this command started runs any more. Remove the cause, and run it again.\n"
+                     "If a port is in use, stop the program that has it, such as the node of `make run`.");
+    return false;
+}
+
+static bool is_any_node_running(const struct lab *lab)
+{
+    for (int i = 0; i < lab->n; i++)
+        if (lab->v[i].state != PROCESS_GONE)
+            return true;
+    return false;
+}
+
 void cmd_lab_start(struct tool *t)
 {
     const char *given = flag_text(&t->flags, "binary");
     const char *program = given ? lab_resolve_program(t, given) : NULL;
+    const bool wants_new = flag_given(&t->flags, "nodes") || flag_given(&t->flags, "port") ||
+                           flag_given(&t->flags, "status-port") || flag_given(&t->flags, "set") ||
+                           flag_given(&t->flags, "secure") || flag_given(&t->flags, "metadata");
     struct lab_node *one = NULL;
     struct lab lab;
 
     if ((given && !program) || !lab_open(&lab, t))
         return;
-    bool is_new = lab.n == 0;
-    if (!is_new && (flag_given(&t->flags, "nodes") || flag_given(&t->flags, "port") ||
-                    flag_given(&t->flags, "status-port") || flag_given(&t->flags, "set") ||
-                    flag_given(&t->flags, "secure") || flag_given(&t->flags, "metadata"))) {
-        tool_usage(
-            t,
-            "%s has a cluster already. For a new one, run `weir lab stop` and delete the directory, or use "
-            "another --dir",
-            lab.dir);
+    if (wants_new && lab.never_ran && !is_any_node_running(&lab) && !lab_discard(&lab))
+        return;
+    if (wants_new && lab.n > 0) {
+        tool_usage(t,
+                   "%s has a cluster already, which `weir lab start` starts without these flags. For a new "
+                   "one, run `weir lab stop` and delete the directory, or use another --dir",
+                   lab.dir);
         return;
     }
-    if (is_new && !create_lab_from_flags(&lab))
+    const bool is_new = lab.n == 0 || lab.never_ran;
+    if (lab.n == 0 && !create_lab_from_flags(&lab))
         return;
     if (t->flags.n_rest > 0 && !(one = lab_node_named(&lab, t->flags.rest[0])))
         return;
-    for (int i = 0; i < lab.n; i++) {
-        struct lab_node *n = &lab.v[i];
-        const char *its = program                       ? program
-                          : n->program && n->program[0] ? n->program
-                                                        : lab_resolve_program(t, NULL);
-
-        if ((!one || n == one) && n->state == PROCESS_GONE && !lab_node_start(&lab, n, its))
-            return;
-    }
-    if (!lab_wait_until_ready(&lab))
+    /* The mark is absent while nodes start: after Ctrl-C they keep running, and may get data. */
+    if (!lab_set_never_ran(&lab, false))
         return;
+    if (!start_nodes(&lab, one, program)) {
+        (void)lab_set_never_ran(&lab, is_new);
+        return;
+    }
     status_print(&lab);
     if (is_new)
         print_getting_started(&lab);

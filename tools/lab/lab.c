@@ -15,7 +15,8 @@ enum {
     LOG_BYTES_MAX = 1 << 30,
     AUTHORITY_BYTES_MAX = 1 << 16
 };
-#define STATE "lab.properties"
+#define STATE     "lab.properties"
+#define NEVER_RAN "never-ran"
 
 /* ---- read an existing cluster ---- */
 
@@ -107,6 +108,7 @@ bool lab_open(struct lab *lab, struct tool *t)
             return false;
     const char *client = arena_printf(&t->arena, "%s/" SECURED_CLIENT_FILE, lab->dir);
     lab->client = lab->n > 0 && access(client, F_OK) == 0 ? client : NULL;
+    lab->never_ran = access(arena_printf(&t->arena, "%s/" NEVER_RAN, lab->dir), F_OK) == 0;
     return true;
 }
 
@@ -293,6 +295,44 @@ bool lab_create_secure(struct lab *lab, int n, uint16_t port, const struct flag_
             return false;
         lab->n = i + 1;
     }
+    return true;
+}
+
+/* ---- a first start that has failed ---- */
+
+static bool remove_path(struct lab *lab, const char *path)
+{
+    enum err err = path_remove(lab->t->io, path);
+
+    if (err)
+        tool_fail(lab->t, "%s can't be deleted: %s", path, err_text(err));
+    return !err;
+}
+
+bool lab_set_never_ran(struct lab *lab, bool never_ran)
+{
+    const char *path = arena_printf(&lab->t->arena, "%s/" NEVER_RAN, lab->dir);
+
+    if (lab->never_ran == never_ran)
+        return true;
+    lab->never_ran = never_ran;
+    if (!never_ran)
+        return remove_path(lab, path);
+    enum err err = whole_file_replace(lab->t->io, lab->dir, NEVER_RAN,
+                                      SLICE("`weir lab start` may replace this cluster.\n"));
+    if (err)
+        tool_fail(lab->t, "%s can't be written: %s", path, err_text(err));
+    return !err;
+}
+
+bool lab_discard(struct lab *lab)
+{
+    for (; lab->n > 0; lab->n--)
+        if (!remove_path(lab, lab->v[lab->n - 1].dir))
+            return false;
+    if (lab->client && !remove_path(lab, lab->client))
+        return false;
+    lab->client = NULL;
     return true;
 }
 

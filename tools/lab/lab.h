@@ -5,6 +5,7 @@
  *           data/               its records and metadata
  *           log                 its log
  *     DIR/client.properties     only in a secure cluster, with the other files of broker/server/secured.h
+ *     DIR/never-ran             only after the first start has failed
  *
  * Each node is a separate process, which keeps running when the command has ended.
  *
@@ -35,6 +36,7 @@ struct lab {
     struct lab_node v[LAB_NODES_MAX];
     int n;              /* 0: there is no cluster yet */
     const char *client; /* the path of client.properties; NULL: the cluster isn't secure */
+    bool never_ran;     /* its first start has failed, so it has no data to lose */
     /* Only while a cluster is created: the port of the first node's status page. The other nodes take the next ones. */
     uint16_t first_page_port;
 };
@@ -55,6 +57,10 @@ bool lab_create_secure(struct lab *lab, int n, uint16_t port, const struct flag_
 /* Makes a cluster with the nodes, topics and settings of another one, without its records. `copy` is a copy of the other
  * cluster's metadata directory. */
 bool lab_create_from(struct lab *lab, const char *copy, uint16_t port, const struct flag_value *sets);
+
+bool lab_set_never_ran(struct lab *lab, bool never_ran);
+/* Deletes the nodes of a cluster that never ran, so that another one can be created. */
+bool lab_discard(struct lab *lab);
 
 /* Shared by lab_create() and lab_create_from(). */
 struct lab_plan {

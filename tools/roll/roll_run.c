@@ -231,8 +231,10 @@ static void restart_all_nodes(struct run *r)
             roll_next(&r->roll, &r->view, &step);
         if (restarting >= 0 && r->roll.restarting != restarting)
             print_node_is_back(t, restarting, io_wall_ms(t->io) - began);
-        if (seen && step.action == ROLL_FINISHED)
+        if (seen && step.action == ROLL_FINISHED) {
+            rows_printf(&t->rows, "The rolling restart is complete.\n");
             return;
+        }
         if (seen && step.action == ROLL_RESTART) {
             restarting = step.node;
             began = io_wall_ms(t->io);

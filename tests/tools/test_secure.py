@@ -51,6 +51,7 @@ def test_secure_lets_in_only_the_user_of_client_properties(tmp_path, ran_before)
         assert run(*kcat, cwd=node.data).stdout == "a record\n"
         assert topic in clients.admin(node, librdkafka_settings(node)).list_topics(timeout=LIMIT).topics
         assert node.weir("topics --list", "--command-config", no_login, code=1).stderr
+        assert "librdkafka's format" in node.weir("topics --list", "--command-config", node.data / "librdkafka.properties", code=2).stderr
         node.stop()
 
 

@@ -14,7 +14,8 @@ static const char *advice_for_unreachable(struct arena *a, const struct connect_
     case CONNECT_REFUSED:
         if (!next)
             next = to_controller ? "a controller's port is usually 9093"
-                                 : "`weir server` starts one, --bootstrap-server names another";
+                                 : "`weir server` starts one; --bootstrap-server or the variable "
+                                   "WEIR_BOOTSTRAP_SERVERS names another";
         return arena_printf(a, "no %s listens at %s; %s", role, at, next);
     case CONNECT_NO_HOST:
         return arena_printf(a,

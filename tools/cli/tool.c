@@ -153,10 +153,15 @@ static bool security_apply(struct tool *t, const struct properties *p)
                *mechanism = properties_get(p, "sasl.mechanism");
     char why[512];
 
-    if (client_security_new(t->io, &settings, protocol ? protocol : "PLAINTEXT",
-                            mechanism ? mechanism : "GSSAPI", why, sizeof(why), &t->options.security))
+    if (!client_security_new(t->io, &settings, protocol ? protocol : "PLAINTEXT",
+                             mechanism ? mechanism : "GSSAPI", why, sizeof(why), &t->options.security))
+        return !t->ended;
+    if (properties_get(p, "sasl.username") && !properties_get(p, "sasl.jaas.config"))
+        tool_usage(t, "the file of --command-config is in librdkafka's format: it has sasl.username. This "
+                      "command needs Java's format, with sasl.jaas.config, as in client.properties");
+    else
         tool_usage(t, "%s", why);
-    return !t->ended;
+    return false;
 }
 
 static bool properties_apply(struct tool *t, const char *servers, const char *path)

@@ -54,11 +54,13 @@ static void print_getting_started(struct server *s, unsigned port)
                 "In another terminal:\n\n"
                 "  ./weir topics --bootstrap-server %s --create --topic hello --partitions 3\n"
                 "  echo 'a first record' | ./weir produce --bootstrap-server %s --topic hello\n"
-                "  ./weir consume --bootstrap-server %s --topic hello --from-beginning\n\n",
+                "  ./weir consume --bootstrap-server %s --topic hello --from-beginning\n\n"
+                "The last command keeps waiting for new records, until you press Ctrl-C there.\n",
                 to, to, to);
     if (*page)
         rows_printf(&t->rows, "The status page is at http://%s%s\n", *page == ':' ? "127.0.0.1" : "", page);
-    rows_printf(&t->rows, "Ctrl-C stops it; what it stores stays in %s.\n", flag_text(&t->flags, "data"));
+    rows_printf(&t->rows, "Ctrl-C here stops the node; what it stores stays in %s.\n",
+                flag_text(&t->flags, "data"));
 }
 
 /* Prints how to connect as admin. A single node started without --config prints print_getting_started() instead. */

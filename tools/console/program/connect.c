@@ -11,7 +11,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-enum { SLICE_MS = 250, METADATA_MS = 30000, DESTROY_MS = 300, LOG_CRITICAL = 2 };
+enum { SLICE_MS = 250, METADATA_MS = 30000, QUIET_MS = 3000, DESTROY_MS = 300, LOG_CRITICAL = 2 };
 
 /* ---- failures ---- */
 
@@ -143,8 +143,12 @@ static const struct rd_kafka_metadata *try_fetch_metadata(struct console *c, rd_
     /* A topic that is being created appears a little later. */
     if (!topic || (m->topic_cnt == 1 && !m->topics[0].err))
         return m;
-    if (m->topic_cnt == 1 && (m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION ||
-                              m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED))
+    if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
+        console_fail(c,
+                     "%s: TOPIC_AUTHORIZATION_FAILED: no ACL lets this user use or create the topic. Check "
+                     "its name; `weir acls --list` shows the ACLs",
+                     rd_kafka_topic_name(topic));
+    if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION)
         console_fail(c, "%s: %s", rd_kafka_topic_name(topic), rd_kafka_err2str(m->topics[0].err));
     if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART &&
         c->topic_must_exist)
@@ -158,6 +162,7 @@ const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const 
     rd_kafka_topic_t *topic = name ? rd_kafka_topic_new(c->rk, name, NULL) : NULL;
     const struct rd_kafka_metadata *m = NULL;
     int64_t end = console_now_us() + METADATA_MS * 1000ll;
+    int64_t warn_at = console_now_us() + QUIET_MS * 1000ll;
     const char *at = flag_text(&c->flags, "bootstrap-server");
 
     if (name && !topic)
@@ -173,6 +178,13 @@ const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const 
             console_fail(c, "%s: there is no such topic at %s, and it can't be created", name, at);
         else if (now > end)
             console_fail(c, "%s doesn't respond", at);
+        else if (now > warn_at && name && c->connected) {
+            console_warn("weir", arena_printf(&c->arena,
+                                              "there is no topic %s yet; waiting up to %d s for it. `weir "
+                                              "topics --create --topic %s` creates it",
+                                              name, METADATA_MS / 1000, name));
+            warn_at = INT64_MAX;
+        }
     }
     if (topic)
         rd_kafka_topic_destroy(topic);

@@ -20,13 +20,19 @@ docs: ## write the references of settings, commands and metrics, and the alerts,
 	python3 -B deploy/generate.py $(B)/weir
 
 PREFIX ?= /usr/local
-SCRIPT_DIR ?= $(PREFIX)/bin
+# Not in bin, where these names could hide Kafka's own tools.
+SCRIPT_DIR = $(PREFIX)/lib/weir/bin
 DESTDIR ?=
 SCRIPTS = $(shell sed -nE 's/^COMMAND\([^)]*"(kafka-[a-z0-9-]+\.sh)".*/\1/p' tools/cli/commands.def)
 install: $(B)/weir $(B)/weir-console ## both programs, and Kafka's script names for them (DESTDIR, PREFIX=/usr/local)
 	install -D -t $(DESTDIR)$(PREFIX)/bin $^
 	@install -d $(DESTDIR)$(SCRIPT_DIR)
 	@for name in $(SCRIPTS); do ln -sfr $(DESTDIR)$(PREFIX)/bin/weir $(DESTDIR)$(SCRIPT_DIR)/$$name; done
+	@echo "The names of Kafka's scripts, such as kafka-topics.sh, are in $(DESTDIR)$(SCRIPT_DIR). Add it to PATH to use them."
+
+uninstall: ## remove what `make install` has installed (DESTDIR, PREFIX=/usr/local)
+	rm -f $(addprefix $(DESTDIR)$(PREFIX)/bin/,weir weir-console) $(DESTDIR)$(SCRIPT_DIR)/kafka-*.sh
+	@rmdir $(DESTDIR)$(SCRIPT_DIR) $(DESTDIR)$(PREFIX)/lib/weir 2>/dev/null || true
 
 # The texts of the licences, for everything that is shipped. libraft's LGPL builds on the GPL.
 build/licenses: $(RAFT_DIR)/include/raft.h
@@ -76,4 +82,4 @@ dist: image ## a release in build/dist: source, package, image, programs for any
 	cd build/dist && sha256sum weir* | tee SHA256SUMS
 	@[ -z "$$(git status --porcelain)" ] || echo "warning: built from changes that aren't committed" >&2
 
-.PHONY: build-packages run demo docs install build/licenses deb image dist
+.PHONY: build-packages run demo docs install uninstall build/licenses deb image dist

@@ -205,7 +205,7 @@ static void settings_compare(const struct declared_topic *want, const struct pre
         const struct property *p = &want->settings.v[i];
         const struct present_setting *now = find_present_setting(have, p->name);
 
-        /* An inherited value is set even if it is equal, or else it would change with the broker's default. */
+        /* An inherited value is set even if it is equal: else it would follow the broker's default. */
         if (!now || (!now->own && !want->lists_inherited) || !now->value || strcmp(now->value, p->value) != 0)
             add_difference(d, (struct difference){.kind = SETTING_SET,
                                                   .topic = want->name,

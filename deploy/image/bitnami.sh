@@ -156,10 +156,10 @@ add_sasl_listener() {
     for mechanism in ${mechanisms//,/ }; do add_login_module "$1" "$mechanism" $role; done
 }
 
-# SCRAM's users are in the metadata, which the controllers create.
+# SCRAM's users are in the metadata, which the controllers create. Later starts keep the passwords off the command line.
 add_scram_users() {
     local mechanism role i
-    [ "$(setting process.roles)" != broker ] && ! is_set cluster.join || return 0
+    [ "$(setting process.roles)" != broker ] && ! is_set cluster.join && ! is_formatted || return 0
     for mechanism in SCRAM-SHA-256 SCRAM-SHA-512; do
         for role in INTER_BROKER CONTROLLER; do
             if [ "$(setting "sasl.mechanism.$(tr A-Z_ a-z. <<<$role).protocol")" = $mechanism ] && [ -n "${bitnami[${role}_PASSWORD]-}" ]; then
@@ -178,9 +178,7 @@ add_scram_users() {
 
 # For the only controller: the id of an earlier start, or a new one.
 choose_cluster_id() {
-    local dirs
-    dirs=$(setting log.dirs) dirs=${dirs:-$(setting log.dir)} dirs=${dirs:-/var/lib/kafka/data}
-    cluster_id=$(sed -n 's/^cluster\.id=//p' "${dirs%%,*}/meta.properties" 2>/dev/null) || cluster_id=$(weir random-uuid)
+    cluster_id=$(sed -n 's/^cluster\.id=//p' "$(meta_properties)" 2>/dev/null) || cluster_id=$(weir random-uuid)
 }
 
 read_client_users() {

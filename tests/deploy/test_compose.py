@@ -139,8 +139,8 @@ def test_bitnamis_node_keeps_its_records_in_bitnamis_volume(engine, tmp_path):
 
 
 @pytest.mark.soak
-def test_bitnamis_node_that_is_its_own_bootstrap_server_starts(engine):
-    engine.up({"kafka": BITNAMI | variables("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS= KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=kafka:9093")})
+def test_bitnamis_node_whose_bootstrap_server_is_on_loopback_starts(engine):
+    engine.up({"kafka": BITNAMI | variables("KAFKA_CFG_CONTROLLER_QUORUM_VOTERS= KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=localhost:9093")})
 
 
 def test_bitnamis_node_with_sasl_ssl_starts(engine, secrets, client):
@@ -217,20 +217,22 @@ def test_only_the_bootstrap_server_begins_a_quorum(engine):
     common = APACHE | variables("""KAFKA_CONTROLLER_QUORUM_VOTERS= KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=kafka-1:9093
         KAFKA_LISTENERS=PLAINTEXT://:9092,CONTROLLER://:9093""")
     _, second = engine.up({f"kafka-{i}": common | variables(f"""KAFKA_NODE_ID={i}
-        KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka-{i}:9092,CONTROLLER://kafka-{i}:9093""") for i in (1, 2)})
+        KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka-{i}:9092,CONTROLLER://kafka-{i}:9093""",
+        STORAGE_FORMAT_ARGS="--standalone" if i == 1 else "") for i in (1, 2)})
     run(*second.inside("weir", "topics", "--create", "--topic", "t", "--replication-factor", "2"))
 
 
 def test_variables_become_settings(engine):
-    """Names with a hyphen count, too. A stray variable of Bitnami's doesn't move the records out of their volume. Passwords that no
-    listener asks for get a warning."""
+    """Names with a hyphen count, too. An empty variable or a stray one of Bitnami's doesn't move the records out of their volume.
+    Passwords that no listener asks for get a warning."""
     [node] = engine.up({"kafka": variables("""KAFKA_CFG_NUM_PARTITIONS=3 KAFKA_LISTENER_NAME_A-B_SSL_CLIENT_AUTH=required
         KAFKA_LISTENER_NAME_A___B__C_SSL_CLIENT_AUTH=required KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH=required
         KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092,A-B://kafka:9094,A-B_C://kafka:9095,SASL_SSL://kafka:9096
         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,A-B:PLAINTEXT,A-B_C:PLAINTEXT,SASL_SSL:PLAINTEXT,CONTROLLER:PLAINTEXT
-        KAFKA_CLIENT_PASSWORDS=a KAFKA_HEAP_OPTS=-Xmx1g KAFKA_OPTS=-Dtoken=secret""")})
+        KAFKA_LOG_DIRS= KAFKA_AUTHORIZER_CLASS_NAME= KAFKA_CLIENT_PASSWORDS=a KAFKA_HEAP_OPTS=-Xmx1g KAFKA_OPTS=-Dtoken=secret""")})
     assert {"num.partitions=3", "log.dirs=/var/lib/kafka/data", "listener.name.a-b.ssl.client.auth=required",
             "listener.name.a-b_c.ssl.client.auth=required", "listener.name.sasl_ssl.ssl.client.auth=required"} <= set(node.settings())
+    assert "authorizer.class.name=" not in node.settings()
     assert "These have no effect in weir: -Dtoken in KAFKA_OPTS, KAFKA_HEAP_OPTS\n" in node.output()
     assert "Nobody is asked for a password" in node.output()
 
@@ -243,6 +245,8 @@ def test_what_cannot_be_applied_stops_the_start(engine):
         "ALLOW_PLAINTEXT_LISTENER forbids": BITNAMI | variables("ALLOW_PLAINTEXT_LISTENER=no"),
         "There is no default password": BITNAMI_SASL_SSL | variables("KAFKA_CONTROLLER_PASSWORD= KAFKA_CERTIFICATE_PASSWORD_FILE="),
         "give ssl.client.auth different values": variables("KAFKA_SSL_CLIENT_AUTH=none KAFKA_CFG_SSL_CLIENT_AUTH=required"),
+        "would be a second one": BITNAMI | variables("""KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=
+            KAFKA_CFG_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=kafka5:9093"""),
         "weir doesn't use ZooKeeper": variables("KAFKA_CFG_ZOOKEEPER_CONNECT=zookeeper:2181"),
     }
     nodes = engine.create({f"kafka{i}": environment for i, environment in enumerate(refused.values())})

@@ -89,8 +89,7 @@ static bool user_parse(struct tool *t, const char *text, struct UserScramCredent
     bytes_init(&why, t->heap);
     if (!properties_parse_inline(&t->arena, text, &p, &why) || p.n != 1 ||
         !find_list_value(p.v[0].value, "name").len)
-        tool_usage(t, "--add-scram must look like SCRAM-SHA-256=[name=NAME,password=SECRET], not \"%s\"",
-                   text);
+        tool_usage(t, "--add-scram must look like SCRAM-SHA-256=[name=NAME,password=SECRET]");
     bytes_drop(&why);
     if (t->ended)
         return false;

@@ -19,6 +19,7 @@
 enum {
     STORE_BYTES_MAX = 4 << 20,
     KEYS_MAX = 100,
+    SAFES_MAX = 100, /* keytool and OpenSSL write two */
     CHAIN_MAX = 16,
     ITERATIONS_MAX = 5000000, /* of all password hashes in a store together; keytool uses 10,000 for each */
 };
@@ -159,10 +160,33 @@ static void pem_read_certificates(struct slice text, STACK_OF(X509) * to)
     BIO_free(in);
 }
 
+static EVP_PKEY *pkcs12_decrypt_key(struct store *s, const X509_SIG *encrypted, const char *password);
+
+/* Returns the first private key. PEM_read_bio_PrivateKey() would hash the password as often as the key says. */
+static EVP_PKEY *pem_open_key(struct store *s, BIO *in)
+{
+    unsigned char *der;
+    long len;
+    X509_SIG *encrypted;
+    EVP_PKEY *key = NULL;
+
+    if (!PEM_bytes_read_bio(&der, &len, NULL, PEM_STRING_EVP_PKEY, in, supply_key_password,
+                            (void *)s->key_password))
+        return NULL;
+    encrypted = d2i_X509_SIG(NULL, &(const unsigned char *){der}, len);
+    if (!encrypted)
+        key = d2i_AutoPrivateKey(NULL, &(const unsigned char *){der}, len);
+    else if (s->key_password)
+        key = pkcs12_decrypt_key(s, encrypted, s->key_password);
+    X509_SIG_free(encrypted);
+    OPENSSL_clear_free(der, (size_t)len);
+    return key;
+}
+
 static void pem_read_key(struct store *s, struct slice text)
 {
     BIO *in = BIO_new_mem_buf(text.p, (int)text.len);
-    EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, supply_key_password, (void *)s->key_password);
+    EVP_PKEY *key = pem_open_key(s, in);
 
     if (key) {
         STACK_OF(X509) *chain = sk_X509_new_null();
@@ -548,6 +572,8 @@ static void pkcs12_read(struct store *s, struct slice der)
 
     if (!safes)
         reject(s, "it is neither JKS, PKCS#12 nor PEM");
+    else if (sk_PKCS7_num(safes) > SAFES_MAX)
+        reject(s, "it has too many parts");
     else if (pkcs12_check_password(s, file))
         for (int i = 0; i < sk_PKCS7_num(safes) && !s->fault; i++)
             pkcs12_read_safe(&r, sk_PKCS7_value(safes, i));

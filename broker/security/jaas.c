@@ -2,7 +2,7 @@
 #include "base/text.h"
 #include <stdio.h>
 
-enum { OPTIONS_MAX = 10000 };
+enum { OPTIONS_MAX = 10000, MODULES_MAX = 32 };
 
 #define BLANKS " \t\r\n\f"
 
@@ -213,11 +213,13 @@ static bool read_section(struct reader *r, const char *class, struct jaas *out)
     *out = (struct jaas){0};
     if (!take(r, '{'))
         return reject(r, "a { must follow the name of a section");
-    while (!take(r, '}')) {
+    for (int n_modules = 0; !take(r, '}'); n_modules++) {
         struct jaas later;
 
         if (is_at_end(r))
             return reject(r, "the } at the end of a section is missing");
+        if (n_modules == MODULES_MAX)
+            return reject(r, "a section has too many login modules");
         if (!read_module(r, &later))
             return false;
         if (!jaas_is_module(&later, class))

@@ -2,6 +2,7 @@
 #include "broker/net/tls_internal.h"
 #include "tests/check.h"
 #include "tests/unit/broker/support/stores.h"
+#include <openssl/pem.h>
 #include <openssl/pkcs12.h>
 
 #define STORE "store-secret"
@@ -131,6 +132,52 @@ TEST(tls_keys, the_work_for_a_password_is_limited)
     CHECK_STR(read_trust(slice_of(der, (size_t)len), STORE), "checking its passwords would take too long");
     OPENSSL_free(der);
     PKCS12_free(p);
+}
+
+/* Nor can an encrypted key in PEM. */
+TEST(tls_keys, the_work_for_a_pem_key_is_limited)
+{
+    X509_ALGOR *costly = PKCS5_pbe2_set(EVP_aes_256_cbc(), INT32_MAX, NULL, 0), *algorithm;
+    X509_SIG *key = X509_SIG_new();
+    ASN1_OCTET_STRING *data;
+    BIO *out = BIO_new(BIO_s_mem());
+    char *text;
+    long len;
+
+    X509_SIG_getm(key, &algorithm, &data);
+    CHECK(X509_ALGOR_copy(algorithm, costly) && ASN1_STRING_set(data, "0123456789abcdef", 16));
+    CHECK(PEM_write_bio_PKCS8(out, key));
+    len = BIO_get_mem_data(out, &text);
+    CHECK_STR(read_keys(slice_of(text, (size_t)len), NULL, KEY),
+              "checking its passwords would take too long");
+    BIO_free(out);
+    X509_SIG_free(key);
+    X509_ALGOR_free(costly);
+}
+
+/* A key in PEM may be PKCS#8 or in OpenSSL's older form, encrypted or not, and may follow its certificate. */
+TEST(tls_keys, each_form_of_a_pem_key_is_read)
+{
+    struct tls_keys k;
+    char why[256], name[300] = "", *text;
+
+    CHECK(tls_keys_parse(server_p12(), STORE, NULL, &k, why, sizeof(why)));
+    add_name(name, k.certificate);
+    for (int i = 0; i < 4; i++) {
+        const EVP_CIPHER *cipher = i % 2 ? EVP_aes_256_cbc() : NULL;
+        BIO *out = BIO_new(BIO_s_mem());
+        long len;
+
+        CHECK(PEM_write_bio_X509(out, k.certificate));
+        CHECK(i < 2 ? PEM_write_bio_PrivateKey(out, k.key, cipher, NULL, 0, NULL, (void *)KEY)
+                    : PEM_write_bio_PrivateKey_traditional(out, k.key, cipher, NULL, 0, NULL, (void *)KEY));
+        len = BIO_get_mem_data(out, &text);
+        CHECK_STR(read_keys(slice_of(text, (size_t)len), NULL, KEY), name);
+        if (cipher)
+            CHECK(strstr(read_keys(slice_of(text, (size_t)len), NULL, "wrong"), "needs another password"));
+        BIO_free(out);
+    }
+    tls_keys_drop(&k);
 }
 
 /* The error for JCEKS has the command that converts it, and the error for any other format names the known ones. */

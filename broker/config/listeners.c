@@ -262,6 +262,18 @@ bool config_uses_listener(const struct config *c, struct slice who)
     return false;
 }
 
+const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who)
+{
+    for (int i = 0; i < c->n_listeners; i++) {
+        const struct config_listener *l = &c->listeners[i];
+
+        if (!l->controller &&
+            (names_listener(who, l->protocol) || (names_listener(who, "SSL") && strstr(l->protocol, "SSL"))))
+            return l;
+    }
+    return NULL;
+}
+
 bool config_maps_listener(const struct config *c, struct slice who)
 {
     struct slice rest = SLICE(config_str(c, C_listener_security_protocol_map)), one, name;

@@ -1,5 +1,6 @@
 /* Turns server.properties and --set into a config, or lists their errors. A setting that weir doesn't use gets one warning. It stops
  * the start only if ignoring it could lose data or weaken security. */
+#include "broker/config/key_file.h"
 #include "broker/config/rows.h"
 #include <stdio.h>
 
@@ -98,7 +99,10 @@ static bool add_known_setting(struct loading *l, const struct property *p, const
     struct config_verdict verdict = {.outcome = SETTING_INVALID};
     const char *value = config_expand(l->from->world, &l->given, p->value, a, &verdict.why);
 
-    if (value) {
+    if (value && config_is_sensitive(CONFIG_BROKER, SLICE(p->name)) &&
+        config_names_unknown_provider(&l->given, p->value, a)) {
+        verdict.why = "it has a ${NAME:...}, but config.providers doesn't list that NAME";
+    } else if (value) {
         config_put(l->c, LAYER_FILE, SLICE(p->name), SLICE(value));
         verdict = config_judge(row, SLICE(value), a);
     }
@@ -113,6 +117,14 @@ static bool add_known_setting(struct loading *l, const struct property *p, const
     return verdict.outcome == SETTING_USED;
 }
 
+/* True if LISTENER.SETTING names a setting that exists. */
+static bool ends_with_setting(struct slice name)
+{
+    struct slice listener;
+
+    return slice_cut(&name, '.', &listener) && name.p && config_find(CONFIG_BROKER, name) != CONFIG_COUNT;
+}
+
 /* Returns true if the setting has a row, and weir uses it with this value. */
 static bool add_setting(struct loading *l, const struct property *p)
 {
@@ -120,11 +132,20 @@ static bool add_setting(struct loading *l, const struct property *p)
     struct slice name = SLICE(p->name), listener;
     const enum config_id id = config_find(CONFIG_BROKER, name);
     const struct config_row *row = id == CONFIG_COUNT ? config_override_row(name) : config_row(id);
+    enum config_own what;
 
     if (row)
         return add_known_setting(l, p, row);
     config_put(l->c, LAYER_FILE, name, SLICE(p->value));
-    if (config_classify_override(name, &listener) != OWN_NONE)
+    what = config_classify_override(name, &listener);
+    if (what == OWN_OTHER &&
+        !ends_with_setting(listener)) /* it may have been meant to protect the listener */
+        report(l, p, true,
+               arena_printf(a,
+                            "%s: there is no such setting; those of TLS and SASL are named "
+                            "listener.name.LISTENER.ssl.* and listener.name.LISTENER.sasl.*",
+                            p->name));
+    else if (what != OWN_NONE)
         report_verdict(l, p, config_judge_override(name, SLICE(p->value), a));
     else if (strncmp(p->name, PROVIDERS_PREFIX, strlen(PROVIDERS_PREFIX)) == 0)
         report_verdict(l, p, config_judge_provider(&l->given, p, a));
@@ -137,11 +158,17 @@ static bool add_setting(struct loading *l, const struct property *p)
 static void check_listener_exists(struct loading *l, const struct property *p)
 {
     struct slice who;
+    const struct config_listener *meant;
     const enum config_own what = config_classify_override(SLICE(p->name), &who);
 
     if (what == OWN_NONE || config_uses_listener(l->c, who))
         return;
-    if (config_maps_listener(l->c, who))
+    meant = what == OWN_SECURITY ? config_listener_with_protocol(l->c, who) : NULL;
+    if (meant)
+        report(l, p, true,
+               arena_printf(&l->c->arena, "%s: this names a protocol; name the listener instead, such as %s",
+                            p->name, meant->name));
+    else if (config_maps_listener(l->c, who))
         report_verdict(l, p,
                        (struct config_verdict){SETTING_IGNORED, "this node doesn't have that listener"});
     else /* after a misspelt name, the listener that was meant would lack its protection */
@@ -212,23 +239,33 @@ enum err config_load(struct heap *h, const struct config_load *from, struct byte
     return err;
 }
 
-enum err config_read_file(struct io *io, const char *path, struct bytes *to)
+static enum err read_whole_file(struct io *io, const char *path, int64_t size_max, struct bytes *to)
 {
     struct file *f;
-    size_t got, len;
     int64_t size;
-    enum err err;
+    enum err err = file_open(io, path, 0, &f);
 
-    err = file_open(io, path, 0, &f);
     if (err)
         return err;
     err = file_size(f, &size);
-    len = (size_t)size;
-    if (!err)
+    if (!err && size > size_max)
+        err = E_INVALID_CONFIG;
+    if (!err) {
+        size_t len = (size_t)size, got;
+
         err = file_read(f, 0, bytes_more(to, len), len, &got);
-    if (err)
-        got = 0;
-    to->len -= len - got;
+        to->len -= err ? len : len - got;
+    }
     file_unref(f);
     return err;
+}
+
+enum err config_read_file(struct io *io, const char *path, struct bytes *to)
+{
+    return read_whole_file(io, path, INT64_MAX, to);
+}
+
+enum err config_read_key_file(struct io *io, const char *path, struct bytes *to)
+{
+    return read_whole_file(io, path, KEY_FILE_MIB_MAX << 20, to);
 }

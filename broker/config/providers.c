@@ -4,8 +4,8 @@
  *   config.providers.NAME.class=…                      one of KINDS
  *   config.providers.NAME.param.PARAMETER=…            restricts what the provider may read
  *
- * As in Kafka, a reference to a provider that nothing defines is plain text. Unlike in Kafka, any other reference that can't be
- * resolved is an error: left as it is, it might become a password. */
+ * As in Kafka, a reference to a provider that nothing defines is plain text, except in a password while config.providers is set.
+ * Unlike in Kafka, any other reference that can't be resolved is an error: left as it is, it might become a password. */
 #include "base/regex.h"
 #include "broker/config/rows.h"
 
@@ -185,7 +185,7 @@ struct config_verdict config_judge_provider(const struct properties *settings, c
     const struct provider_kind *kind;
 
     if (!parameter && (!end || strcmp(end, ".class") != 0))
-        return (struct config_verdict){SETTING_UNKNOWN, "a provider has only the settings class and param.*"};
+        return (struct config_verdict){SETTING_REFUSED, "a provider has only the settings class and param.*"};
     kind = find_kind(settings, slice_of(name, (size_t)(end - name)), a);
     if (!kind)
         return (struct config_verdict){SETTING_IGNORED,
@@ -193,7 +193,7 @@ struct config_verdict config_judge_provider(const struct properties *settings, c
                                        "environment, files and directories"};
     if (parameter && strcmp(parameter + strlen(".param."), kind->parameter) != 0)
         return (struct config_verdict){
-            SETTING_UNKNOWN, arena_printf(a, "the provider's only parameter is %s", kind->parameter)};
+            SETTING_REFUSED, arena_printf(a, "the provider's only parameter is %s", kind->parameter)};
     if (parameter && kind->get == get_from_environment &&
         !regex_is_valid(a->heap, slice_trim(SLICE(p->value)), REGEX_JAVA))
         return (struct config_verdict){SETTING_INVALID, "it must be a regular expression"};
@@ -227,6 +227,17 @@ bool config_has_reference(struct slice value)
     struct reference r;
 
     return find_reference(value, &r);
+}
+
+bool config_names_unknown_provider(const struct properties *settings, const char *text, struct arena *a)
+{
+    const char *list = properties_get(settings, config_row(C_config_providers)->name);
+    struct reference r;
+
+    for (; list && *list && find_reference(SLICE(text), &r); text = (const char *)r.all.p + r.all.len)
+        if (!find_kind(settings, r.provider, a))
+            return true;
+    return false;
 }
 
 static const char *resolve(struct lookup *l, const struct properties *settings, const struct reference *r)

@@ -111,6 +111,8 @@ const char *config_normalize_security_override(struct slice name, struct slice v
 struct config_verdict config_judge_override(struct slice name, struct slice value, struct arena *a);
 /* `who` is the `listener` of config_classify_override(). True if this node has that listener, or connects to it on controllers. */
 bool config_uses_listener(const struct config *c, struct slice who);
+/* A listener for clients or brokers that uses the protocol `who`. NULL: there is none. */
+const struct config_listener *config_listener_with_protocol(const struct config *c, struct slice who);
 bool config_maps_listener(const struct config *c,
                           struct slice who); /* listener.security.protocol.map has it */
 
@@ -146,4 +148,6 @@ const char *config_expand(const struct config_world *w, const struct properties 
 #define PROVIDERS_PREFIX "config.providers."
 struct config_verdict config_judge_provider(const struct properties *settings, const struct property *p,
                                             struct arena *a);
+/* True if config.providers is set, and `text` refers to a provider that nothing defines. */
+bool config_names_unknown_provider(const struct properties *settings, const char *text, struct arena *a);
 bool config_has_reference(struct slice value); /* it has a ${PROVIDER:KEY}, whatever the provider */

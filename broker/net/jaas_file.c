@@ -1,5 +1,6 @@
 #include "broker/net/jaas_file.h"
 #include "broker/config/config.h"
+#include "broker/config/key_file.h"
 
 struct jaas_file jaas_file_read(struct io *io, const char *java_options, struct arena *a)
 {
@@ -9,7 +10,7 @@ struct jaas_file jaas_file_read(struct io *io, const char *java_options, struct 
     if (!file.path)
         return file;
     bytes_init(&text, io_heap(io));
-    file.err = config_read_file(io, file.path, &text);
+    file.err = config_read_key_file(io, file.path, &text);
     if (!file.err)
         file.text = text.len ? arena_str(a, bytes_slice(&text)) : "";
     bytes_drop(&text);

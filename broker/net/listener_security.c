@@ -1,4 +1,5 @@
 #include "broker/net/listener_security.h"
+#include "broker/config/key_file.h"
 #include "broker/net/jaas_file.h"
 #include <stdatomic.h>
 #include <stdio.h>
@@ -78,7 +79,7 @@ static enum err sasl_read(struct io *io, struct listener_security *s, struct sec
     if (url && !file_url_path(url)) {
         err = token_keys_new(io, settings, url, why, why_size, &s->keys);
     } else if (url) {
-        err = config_read_file(io, file_url_path(url), &keys);
+        err = config_read_key_file(io, file_url_path(url), &keys);
         (void)snprintf(why, why_size, "sasl.oauthbearer.jwks.endpoint.url: %s", err_text(err));
     }
     if (!err)
@@ -170,16 +171,16 @@ void listener_security_digest(struct io *io, const struct config *c, const char 
     arena_init(&a, io_heap(io), SIZE_MAX);
     jaas = jaas_file_path(config_java_options(c), &a);
     if (jaas)
-        (void)!config_read_file(io, jaas, &all);
+        (void)!config_read_key_file(io, jaas, &all);
     arena_drop(&a);
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]) && names[i]; i++) {
         const char *value = config_listener_value(c, listener, names[i]);
 
         bytes_printf(&all, "%s=%s\n", names[i], value ? value : "");
         if (value && *value && strstr(names[i], ".location"))
-            (void)!config_read_file(io, value, &all); /* if it can't be read, that is a change too */
+            (void)!config_read_key_file(io, value, &all); /* if it can't be read, that is a change too */
         if (file_url_path(value))
-            (void)!config_read_file(io, file_url_path(value), &all);
+            (void)!config_read_key_file(io, file_url_path(value), &all);
     }
     memset(to, 0, DIGEST_MAX);
     digest_make(DIGEST_SHA512, bytes_slice(&all), to);

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/trace.h"
 #include "broker/config/config.h"
+#include "broker/config/key_file.h"
 #include "broker/net/tls_internal.h"
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -99,9 +100,11 @@ static enum err reject_setting(const struct loading *l, const char *name, const 
 static enum err file_load(const struct loading *l, const char *name, struct bytes *to)
 {
     const char *path = nonempty_setting(l, name);
-    enum err err = config_read_file(l->io, path, to);
+    enum err err = config_read_key_file(l->io, path, to);
 
-    if (err)
+    if (err == E_INVALID_CONFIG)
+        (void)snprintf(l->why, l->why_size, "%s: %s is larger than %d MiB", name, path, KEY_FILE_MIB_MAX);
+    else if (err)
         (void)snprintf(l->why, l->why_size, "%s: %s can't be read: %s", name, path, err_text(err));
     return err;
 }

@@ -1,6 +1,8 @@
 #include "broker/node/publisher.h"
 #include "base/check.h"
+#include "base/trace.h"
 #include "base/vector.h"
+#include "broker/config/rows.h"
 #include <stdio.h>
 
 /* An idle loop is woken for new images at most this often. That is safe because a request is posted after any image that it needs. Only
@@ -160,6 +162,16 @@ static struct config_entry *collect_broker_settings(const struct image *image, s
     return out;
 }
 
+/* config_with_dynamic() skips these values. */
+static void warn_of_references(struct publisher *p, const struct config_entry *v, int n)
+{
+    for (int i = 0; i < n; i++)
+        if (config_has_reference(v[i].value))
+            TRACE(p->node->io, setting_ignored, (int)v[i].name.len, (char *)v[i].name.p,
+                  "config providers work only in the settings file, so the value that it was to override "
+                  "applies");
+}
+
 static void config_renew(struct publisher *p, const struct image *image)
 {
     const struct config_entry *cluster, *broker;
@@ -171,6 +183,8 @@ static void config_renew(struct publisher *p, const struct image *image)
     arena_init(&a, p->node->heap, SIZE_MAX);
     cluster = collect_broker_settings(image, SLICE(""), &a, &n_cluster);
     broker = collect_broker_settings(image, SLICE(id), &a, &n_broker);
+    warn_of_references(p, cluster, n_cluster);
+    warn_of_references(p, broker, n_broker);
     config_unref(p, p->config);
     p->config = heap_alloc(p->node->heap, sizeof(*p->config));
     p->config->refs = 1;

@@ -1,6 +1,7 @@
 #include "broker/peer/client_security.h"
 #include "base/check.h"
 #include "broker/config/config.h"
+#include "broker/config/key_file.h"
 #include "broker/net/jaas_file.h"
 #include <stdatomic.h>
 #include <stdio.h>
@@ -47,7 +48,7 @@ static enum err login_read(struct io *io, const struct security_settings *settin
     with_file.jaas = jaas_file_read(io, settings->java_options, &c->arena);
     bytes_init(&token, c->arena.heap);
     if (url && strncmp(url, "file:", 5) == 0)
-        err = config_read_file(io, url + (strncmp(url + 5, "//", 2) == 0 ? 7 : 5), &token);
+        err = config_read_key_file(io, url + (strncmp(url + 5, "//", 2) == 0 ? 7 : 5), &token);
     while (token.len && token.p[token.len - 1] <= ' ')
         token.len--;
     if (err)

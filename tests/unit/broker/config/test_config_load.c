@@ -296,6 +296,13 @@ static const struct {
     {"listener.name.plaintext.plain.sasl.server.callback.handler.class=x", STOPS, "could log in"},
     {"listener.name.plaintext.ssl.client.auht=required", STOPS, "did you mean ssl.client.auth?"},
     {"listener.name.plaintxt.ssl.client.auth=required", STOPS, "there is no such listener"},
+    {"listener.name.plaintext.client.auth=required", STOPS, "there is no such setting"},
+    {"listeners=OUT://:9092,CONTROLLER://"
+     ":9093\nlistener.security.protocol.map=OUT:SSL,SSL:SSL,CONTROLLER:PLAINTEXT\n"
+     "listener.name.ssl.ssl.client.auth=required",
+     STOPS, "name the listener instead, such as OUT"},
+    {"config.providers.file.param.allowed.path=/run", STOPS, "only parameter is allowed.paths"},
+    {"config.providers=env\nssl.key.password=${evn:SECRET}", STOPS, "doesn't list that NAME"},
     {"metric.reporters=com.example.Reporter", WARNS, "metrics.listener serves the metrics"},
     {"group.share.max.size=5", WARNS, "weir has no share groups"},
     {"log.local.retention.ms=1000", WARNS, "weir has no tiered storage"},

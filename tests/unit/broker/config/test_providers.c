@@ -62,14 +62,13 @@ TEST_EACH(providers, a_reference_is_resolved_or_stops_the_start, references)
     heap_drop(w.heap);
 }
 
-/* A provider that weir doesn't have, or a misspelt parameter, gets a warning. */
+/* A provider that weir doesn't have gets a warning. */
 TEST(providers, settings_without_effect_warn)
 {
     struct small_world w;
 
-    small_config(&w, PROVIDERS "config.providers.d.param.allowed.path=/\nplugin.key=${vault:a:b}\n");
+    small_config(&w, PROVIDERS "plugin.key=${vault:a:b}\n");
     CHECK(text_contains(&w.warned, "config.providers.vault.class has no effect"));
-    CHECK(text_contains(&w.warned, "the provider's only parameter is allowed.paths"));
     heap_drop(w.heap);
 }
 

@@ -109,7 +109,7 @@ struct client_call {
     void *arg;
     /* the response */
     enum err err;
-    /* If `err` is that of a connection, this says more; else NULL. It is lent until the client's next call. */
+    /* If `err` is that of a connection, this says more; else NULL. It is valid only inside `done`. */
     const struct connect_error *connect_error;
     void *out;
     int16_t version;

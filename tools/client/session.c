@@ -43,6 +43,12 @@ static void on_call_done(struct client_call *call)
 {
     struct session *s = call->arg;
 
+    if (call->connect_error) { /* the client may overwrite its own while the main thread reads */
+        struct connect_error *copy = arena_alloc(call->arena, sizeof(*copy));
+
+        *copy = *call->connect_error;
+        call->connect_error = copy;
+    }
     if (--s->pending == 0)
         wake_main_thread(s);
 }

@@ -12,11 +12,23 @@ struct status_call {
     struct node_report report;
 };
 
+static void hide_forbidden_groups(const struct request *r, struct NodeStatusResponse *out)
+{
+    int n = 0;
+
+    for (int i = 0; i < out->lagging_groups.n; i++)
+        if (may(r, OP_DESCRIBE, RES_GROUP, out->lagging_groups.v[i].group))
+            out->lagging_groups.v[n++] = out->lagging_groups.v[i];
+    out->lagging_groups.n = n;
+}
+
 static void respond_with_report(struct msg *call)
 {
     struct status_call *c = container_of(call, struct status_call, call);
     struct request *r = c->request;
 
+    if (c->report.in->brief) /* the full report is for other nodes, and only it names topics */
+        hide_forbidden_groups(r, &c->report.out);
     *(struct NodeStatusResponse *)r->out = c->report.out;
     arena_take(&r->arena, &c->report.arena);
     request_respond(r);

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 enum { TLS_ALERT = 0x1503 }; /* the first two bytes of one */
+enum { SKIP_ADDRESS_MS = 1000 };
 
 /* ---- Sending ---- */
 
@@ -164,6 +165,7 @@ static void versions_done(struct client_call *call)
         peer_fail(p, err);
         return;
     }
+    timer_stop(&p->skip_address);
     p->versions = response;
     if (client_security_login(p->client->o.security))
         peer_login(p);
@@ -353,6 +355,14 @@ static void on_setup_timeout(struct timer *timer)
     peer_fail(p, E_TIMEOUT);
 }
 
+static void on_address_slow(struct timer *timer)
+{
+    struct peer *p = container_of(timer, struct peer, skip_address);
+
+    p->has_skipped = true;
+    peer_fail(p, E_TIMEOUT);
+}
+
 static void on_socket_closed(struct sock *s, enum err why);
 
 static const struct sock_ops peer_ops = {.open = on_socket_open,
@@ -370,6 +380,8 @@ static void peer_dial(struct peer *p)
     p->state = PEER_DIALING;
     if (timeout_ns > 0)
         timer_set(o->net, &p->setup, loop_now(o->net) + timeout_ns);
+    if (p->racing && !p->second_round && p->addr + 1 < p->n_addrs)
+        timer_set(o->net, &p->skip_address, loop_now(o->net) + SKIP_ADDRESS_MS * NS_PER_MS);
     tls = (struct stream_tls){.context = client_security_tls(o->security),
                               .host = p->host,
                               .io = o->io,
@@ -395,7 +407,7 @@ static void peer_lookup(struct peer *p)
 
 static void forget_attempt(struct peer *p)
 {
-    p->resolved = p->has_error = false;
+    p->resolved = p->has_error = p->has_skipped = p->second_round = false;
     p->addr = p->n_addrs = 0;
 }
 
@@ -411,6 +423,11 @@ static void try_next_address(struct peer *p)
     p->got = 0;
     p->skip = 0;
     p->why = E_OK;
+    if (p->addr == p->n_addrs && p->has_skipped && !p->second_round &&
+        !connect_problem_is_lasting(p->error.problem)) {
+        p->second_round = true; /* a skipped address may only be slow */
+        p->addr = 0;
+    }
     if (c->closing || (list_empty(&p->waiting) && !p->racing)) {
         p->state = PEER_IDLE;
     } else if (p->addr < p->n_addrs) {
@@ -455,6 +472,7 @@ static void on_socket_closed(struct sock *s, enum err why)
         peer_record_error(p, p->why, p->why == E_TLS ? SLICE(stream_error_text(&p->stream)) : SLICE_NULL);
     p->state = PEER_CLOSING;
     timer_stop(&p->setup);
+    timer_stop(&p->skip_address);
     if (peer_login_stop(p))
         peer_end(p);
 }
@@ -468,6 +486,7 @@ void peer_fail(struct peer *p, enum err why)
     p->state = PEER_CLOSING;
     p->why = why;
     timer_stop(&p->setup);
+    timer_stop(&p->skip_address);
     stream_close(&p->stream);
     stream_close(&p->stream); /* at once, even if the node doesn't read what was sent */
 }
@@ -499,6 +518,7 @@ struct peer *peer_new(struct client *c, int32_t node, struct slice host, uint16_
     p->host = heap_str(c->heap, host);
     p->port = port;
     p->setup.fire = on_setup_timeout;
+    p->skip_address.fire = on_address_slow;
     list_init(&p->waiting);
     list_init(&p->pending);
     arena_init(&p->arena, c->heap, SIZE_MAX);

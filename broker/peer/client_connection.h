@@ -34,6 +34,9 @@ struct peer {
     struct addr addrs[PEER_ADDRS_MAX];
     int n_addrs, addr;          /* tried in order */
     struct timer setup;         /* for the connection setup */
+    struct timer skip_address;  /* in a race, limits the wait for ApiVersions if more addresses remain */
+    bool has_skipped;           /* that timer has fired in this attempt */
+    bool second_round;          /* no address has worked, so each is tried again without that timer */
     int silent;                 /* addresses in a row that didn't respond in time */
     enum err why;               /* why this side closes the connection */
     struct connect_error error; /* the last one; calls point to it */

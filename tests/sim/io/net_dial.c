@@ -61,7 +61,7 @@ enum err addr_resolve(struct io *io, const char *host, uint16_t port, struct add
 {
     struct in_addr a4;
     struct in6_addr a6;
-    int node;
+    int node, second;
     char rest;
 
     ASSERT(io->s->cur && io->s->cur->kind == LOOP_DISK && max > 0);
@@ -70,6 +70,11 @@ enum err addr_resolve(struct io *io, const char *host, uint16_t port, struct add
     v[0] = sim_addr(io->node, port);
     if (strcmp(host, "localhost") == 0)
         return E_OK;
+    if (sscanf(host, "node%d-and-%d", &node, &second) == 2 && max > 1) { /* a name with two addresses */
+        v[0] = sim_addr(node, port);
+        v[(*n)++] = sim_addr(second, port);
+        return E_OK;
+    }
     if (sscanf(host, "node%d%c", &node, &rest) == 1 && node > 0 && node < SIM_NODES_MAX) {
         enum err found = io->s->names[node].found;
 

@@ -182,6 +182,26 @@ TEST_EACH(client, hanging_bootstrap_servers_delay_calls_only_briefly, hanging_se
     net_world_drop(w);
 }
 
+/* If the first address of a bootstrap name is silent, the second one gets its turn after a second. */
+TEST(client, skips_a_silent_address_of_a_name)
+{
+    struct net_world *w = net_world_new(3);
+    struct tool t = {.w = w,
+                     .io = sim_node(w->sim, 2),
+                     .bootstrap = "node3-and-1:9092",
+                     .timeout_ns = 60 * NS_PER_S,
+                     .first = send_api_versions_thrice};
+
+    sim_node(w->sim, 3);
+    sim_partition(w->sim, 2, 3, true);
+    CHECK(sim_call(w->sim, t.io, LOOP_NET, tool_begin, &t));
+    net_world_run(w, 1200);
+    CHECK_EQ(t.completed, 1);
+    CHECK_OK(t.calls[2]->err);
+    tool_stop(&t);
+    net_world_drop(w);
+}
+
 /* If an address is silent, the client gives it up after the setup timeout. That timeout doubles with each failure, up to a maximum. */
 TEST(client, the_setup_timeout_doubles)
 {

@@ -85,12 +85,23 @@ void conn_read_frame(struct conn *c, struct net_request *q)
     transfer_begin(q);
 }
 
+/* The first bytes of a TLS handshake read as a size of 352 MiB. If the limit allows so much, they count as a size. */
+static bool begins_tls_handshake(const struct conn *c, size_t size)
+{
+    enum { TLS_HANDSHAKE = 0x1603 };
+
+    return !c->stream.tls && get_be16(c->head) == TLS_HANDSHAKE &&
+           size > (size_t)c->net->shared->limits.request_bytes_max;
+}
+
 /* False: the frame isn't read now. */
 static bool frame_begin(struct conn *c)
 {
     size_t size = get_be32(c->head);
 
-    if (conn_is_unauthenticated(c)) {
+    if (begins_tls_handshake(c, size)) {
+        TRACE_CLIENT(c->net, &c->peer, net_unexpected_tls, c->net_listener->config->name);
+    } else if (conn_is_unauthenticated(c)) {
         if (login_frame_is_allowed(c, size))
             return admission_admit_frame(c);
     } else if (size >= FRAME_MIN && size <= (size_t)c->net->shared->limits.request_bytes_max) {

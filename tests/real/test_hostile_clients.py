@@ -223,3 +223,9 @@ def test_fetches_of_very_many_partitions_take_limited_memory(node):
     assert all(exchange_in_parallel(node, fetch_of(40000), 10))
     check_peak_memory(node, before, 400 * MB)
     assert "a request was refused as too large on broker" in node.weir("status", code=None).stdout
+
+
+def test_tls_on_a_plaintext_listener_is_named_in_the_log(node):
+    """The first bytes of a TLS handshake aren't reported as the size of a request."""
+    send_and_close(node.bootstrap, bytes.fromhex("1603010200") + bytes(512), 1)
+    until("the log names TLS", lambda: "the client seems to use TLS" in node.output())

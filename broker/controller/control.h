@@ -121,9 +121,10 @@ const struct image *control_image(const struct control *c); /* the newest commit
 /* This broker's settings including dynamic ones. Valid from `loaded` until the next change. */
 const struct config *control_config(const struct control *c);
 struct quorum_view control_quorum_view(const struct control *c);
-/* True if this node has known no active controller for QUORUM_MISSING_MS, which is much longer than an election takes. */
+/* True if this node has known no active controller for QUORUM_MISSING_MS, which is much longer than an election takes.
+ * Any loop may ask, and passes itself. */
 enum { QUORUM_MISSING_MS = 5000 };
-bool control_lacks_quorum(const struct control *c);
+bool control_lacks_quorum(const struct control *c, struct loop *loop);
 /* control_quorum_view() for a request handler: `done` runs on the request's loop and gets the query's `call`. */
 struct control_query {
     struct msg call;

@@ -47,7 +47,9 @@ struct control {
     bool quorum_lost;       /* as reported last */
     bool knows_leader;      /* as reported last */
     int64_t leader_seen_ns; /* when this node lost its leader; for an observer, when a voter last named one */
-    int n_voters;           /* in the newest configuration */
+    _Atomic int64_t
+        leaderless_since_ns;       /* leader_seen_ns for other loops; INT64_MAX: a voter that has a leader */
+    int n_voters;                  /* in the newest configuration */
     _Atomic int16_t kraft_version; /* of that configuration */
     struct publisher *publisher;
     struct image_trace image_trace;

@@ -84,6 +84,14 @@ static void channels_set_leader(struct control *c, int32_t leader)
     controller_channel_set_leader(c->forwarding, leader);
 }
 
+/* An observer keeps its leader while no voter responds, so only the time of the last response counts there. */
+static void publish_leaderless_since(struct control *c)
+{
+    const bool has_leader = c->knows_leader && !quorum_view(c->quorum).observes;
+
+    atomic_store(&c->leaderless_since_ns, has_leader ? INT64_MAX : c->leader_seen_ns);
+}
+
 static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64_t next_offset)
 {
     struct control *c = arg;
@@ -91,6 +99,7 @@ static void on_leader(void *arg, int32_t leader, int32_t epoch, bool self, int64
     if (c->knows_leader)
         c->leader_seen_ns = loop_now(c->loop);
     c->knows_leader = leader >= 0;
+    publish_leaderless_since(c);
     if (self)
         TRACE(c->node->io, quorum_leads, epoch, next_offset);
     else if (leader >= 0)
@@ -262,6 +271,7 @@ static void on_snapshot_piece(void *arg, struct snapshot_id id, int64_t at, int6
 
     if (!err)
         c->leader_seen_ns = loop_now(c->loop);
+    publish_leaderless_since(c);
     quorum_snapshot_piece(c->quorum, id, at, size, bytes, err);
 }
 
@@ -278,14 +288,13 @@ static void on_fetched(void *arg, const struct quorum_fetched *f)
 
     if (f->leader >= 0)
         c->leader_seen_ns = loop_now(c->loop);
+    publish_leaderless_since(c);
     quorum_fetched(c->quorum, f);
 }
 
-/* An observer keeps its leader while no voter responds, so only the time of the last response counts there. */
-bool control_lacks_quorum(const struct control *c)
+bool control_lacks_quorum(const struct control *c, struct loop *loop)
 {
-    return (!c->knows_leader || quorum_view(c->quorum).observes) &&
-           loop_now(c->loop) - c->leader_seen_ns >= QUORUM_MISSING_MS * NS_PER_MS;
+    return atomic_load(&c->leaderless_since_ns) <= loop_now(loop) - QUORUM_MISSING_MS * NS_PER_MS;
 }
 
 /* Starts the fetch client on first use. */
@@ -322,6 +331,7 @@ static void on_voters_changed(void *arg)
     const struct quorum_view v = quorum_view(c->quorum);
 
     c->n_voters = v.n_voters;
+    publish_leaderless_since(c); /* this node may have become a voter or an observer */
     liveness_client_set_voters(c->liveness, v.voters, v.n_voters);
     check_quorum_lost(c);
     c->rules.kraft_version = v.kraft_version;

@@ -111,7 +111,7 @@ static void collect_on_control_loop(struct msg *msg)
     s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
     s->quorum = control_quorum_view(n->control);
-    s->lacks_quorum = control_lacks_quorum(n->control);
+    s->lacks_quorum = control_lacks_quorum(n->control, s->loop);
     s->ailments = ailment_reports_summary(n->ailments, &s->arena);
     loop_return(&s->msg);
 }

@@ -7,6 +7,9 @@
 
 enum { GROUP_MEMBERS_SHOWN = 200, GROUP_PARTITIONS_SHOWN = 200 };
 
+/* A read waits for a serving loop, however long a disk blocks that. The limit keeps reads from piling up meanwhile. */
+enum { GROUP_READS_MAX = 8 };
+
 struct json;
 
 struct group_details {

@@ -37,9 +37,10 @@ struct monitor {
     bool stopping;
     struct http *http;
     struct collector *collector; /* for /metrics and the status page */
-    struct collector *pulse;     /* for /health: asks only the loops that never wait for a disk */
+    struct collector *pulse;     /* for /health/live: asks only the loops that never wait for a disk */
     struct lag_watch *lag_watch;
-    int reports; /* in progress for other nodes */
+    int group_reads; /* in progress */
+    int reports;     /* in progress for other nodes */
     struct msg
         *reports_done; /* returned when there are none any more; NULL: the monitor isn't waiting for that */
     enum err listen_err;
@@ -133,20 +134,14 @@ static void on_liveness_collected(struct collect_wait *w, struct collection *c)
     heap_free(a->monitor->node->heap, a);
 }
 
-static void check_health(struct monitor *m, struct http_request *r,
-                         void (*done)(struct collect_wait *w, struct collection *c))
+static void serve_liveness(struct monitor *m, struct http_request *r)
 {
     struct health_check *a = heap_alloc(m->node->heap, sizeof(*a));
 
     a->monitor = m;
     a->request = r;
-    a->wait.done = done;
+    a->wait.done = on_liveness_collected;
     collect(m->pulse, &a->wait);
-}
-
-static void serve_liveness(struct monitor *m, struct http_request *r)
-{
-    check_health(m, r, on_liveness_collected);
 }
 
 /* Returns the reason why this node can't serve clients now; NULL: it can. */
@@ -167,21 +162,10 @@ static const char *not_ready_reason(const struct monitor *m)
     }
     if (config_is_broker(m->node->config) && self && self->reg.fenced)
         return "This broker is fenced: the active controller gets no heartbeats from it.\n";
+    if (control_lacks_quorum(m->node->control, m->loop))
+        return "This node has no quorum: more than half of the controllers are down, or it can't reach "
+               "them.\n";
     return NULL;
-}
-
-static void on_readiness_collected(struct collect_wait *w, struct collection *c)
-{
-    struct health_check *a = container_of(w, struct health_check, wait);
-
-    if (c->numbers.lacks_quorum)
-        http_respond_static(a->request, 503, TEXT_PLAIN,
-                            SLICE("This node has no quorum: more than half of the controllers are down, or "
-                                  "it can't reach them.\n"));
-    else
-        http_respond_static(a->request, 200, TEXT_PLAIN, SLICE("This node is ready for clients.\n"));
-    collection_release(c);
-    heap_free(a->monitor->node->heap, a);
 }
 
 static void serve_readiness(struct monitor *m, struct http_request *r)
@@ -191,7 +175,7 @@ static void serve_readiness(struct monitor *m, struct http_request *r)
     if (why)
         http_respond_static(r, 503, TEXT_PLAIN, SLICE(why));
     else
-        check_health(m, r, on_readiness_collected);
+        http_respond_static(r, 200, TEXT_PLAIN, SLICE("This node is ready for clients.\n"));
 }
 
 /* ---- the status page ---- */
@@ -199,6 +183,7 @@ static void serve_readiness(struct monitor *m, struct http_request *r)
 static void report_numbers(struct monitor *m, struct node_report *report, const struct collection *c)
 {
     lag_watch_report(m->lag_watch, &report->arena, &report->out);
+    report->group_reads = &m->group_reads;
     node_report_add_numbers(report, &m->net, &c->numbers);
 }
 

@@ -76,7 +76,7 @@ void node_report_add_ailments(struct node_report *r, const struct node *node)
     const struct quorum_view quorum = control_quorum_view(node->control);
 
     add_ailments(r, node, loop_now(control_loop(node->control)), &ailments);
-    add_quorum(r, &quorum, control_lacks_quorum(node->control));
+    add_quorum(r, &quorum, control_lacks_quorum(node->control, control_loop(node->control)));
 }
 
 /* ---- the rest ---- */
@@ -108,7 +108,7 @@ static void add_disks_and_threads(struct node_report *r, const struct numbers *n
             out->late_threads.v[out->late_threads.n++] = arena_copy(a, SLICE(n->loops[i].name));
 }
 
-static void add_json_and_finish(struct node_report *r, struct group_details *group)
+static void add_json_and_finish(struct node_report *r, struct group_details *group, const char *group_error)
 {
     struct bytes text;
     struct json j = {.out = &text};
@@ -120,6 +120,11 @@ static void add_json_and_finish(struct node_report *r, struct group_details *gro
         status_write_replicas(&j, r->numbers, r->in->topic, r->in->first_partition);
     if (group)
         group_details_write(&j, group);
+    if (group_error) {
+        json_open(&j, "group", '{');
+        json_str(&j, "error", group_error);
+        json_close(&j, '}');
+    }
     json_close(&j, '}');
     r->out.status = arena_copy(&r->arena, bytes_slice(&text));
     bytes_drop(&text);
@@ -128,7 +133,10 @@ static void add_json_and_finish(struct node_report *r, struct group_details *gro
 
 static void on_group_read(struct group_details *d)
 {
-    add_json_and_finish(container_of(d, struct node_report, group), d);
+    struct node_report *r = container_of(d, struct node_report, group);
+
+    --*r->group_reads;
+    add_json_and_finish(r, d, NULL);
 }
 
 void node_report_add_numbers(struct node_report *r, struct net_loop *net, const struct numbers *n)
@@ -143,9 +151,14 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
     add_quorum(r, &n->quorum, n->lacks_quorum);
     add_disks_and_threads(r, n);
     if (!offsets || offsets->leader != n->node_id) {
-        add_json_and_finish(r, NULL);
+        add_json_and_finish(r, NULL, NULL);
         return;
     }
+    if (*r->group_reads == GROUP_READS_MAX) {
+        add_json_and_finish(r, NULL, "its coordinator is still busy with earlier requests");
+        return;
+    }
+    ++*r->group_reads;
     r->group = (struct group_details){
         .net = net, .image = n->image, .id = r->in->group, .arena = &r->arena, .done = on_group_read};
     group_details_read(&r->group);

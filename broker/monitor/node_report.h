@@ -12,6 +12,7 @@ struct node_report {
     /* for node_report_add_numbers() */
     void (*done)(struct node_report *r);
     void *arg;
+    int *group_reads; /* counts the reads of groups that are in progress, for all reports */
     const struct numbers *numbers;
     struct group_details group;
 };

@@ -528,6 +528,29 @@ TEST(monitor, does_not_wait_for_a_thread_that_hangs)
     node_world_drop(w);
 }
 
+/* Requests for a group's page don't pile up behind a thread that hangs. */
+TEST(monitor, limits_the_reads_of_groups)
+{
+    struct node_world *w = node_world_new(11, 1, with_groups, 3);
+    struct holder holder = {.io = w->whole->io};
+    struct getter *g[GROUP_READS_MAX + 1];
+
+    CHECK_EQ(node_topic(w, "a", 1, NULL, 0), 0);
+    commit(w, "g", "a", 0, 1, 0, SLICE(""));
+    sim_disk_stall(w->sim, 1, sim_now(w->sim) + (int64_t)(COLLECT_MS + 1000) * NS_PER_MS);
+    loop_post(w->whole->node->serving->v[0]->loop, &holder.msg, hold_loop);
+    for (int i = 0; i <= GROUP_READS_MAX; i++) {
+        g[i] = get_begin(w, GET("/status.json?group=g"));
+        node_run(w, 20);
+    }
+    CHECK(strstr(get_wait(g[GROUP_READS_MAX], COLLECT_MS + 500), "still busy"));
+    node_run(w, 3000);
+    for (int i = 0; i <= GROUP_READS_MAX; i++)
+        get_end(g[i]);
+    check_response(w, GET("/status.json?group=g"), "HTTP/1.1 200 ", "\"partitionCount\":1");
+    node_world_drop(w);
+}
+
 /* A directory that hangs delays one scrape by SYSTEM_WAIT_MS, and later ones not at all. The pool is reported as late meanwhile. */
 TEST(monitor, does_not_wait_for_a_directory_that_hangs)
 {

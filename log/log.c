@@ -540,7 +540,7 @@ const struct producers *log_producers(const struct log *log)
     return &log->producers;
 }
 
-bool log_producers_may_lack(const struct log *log)
+bool log_producers_incomplete(const struct log *log)
 {
     return log->producers_missed;
 }

@@ -189,7 +189,7 @@ struct log_dir *log_directory(const struct log *log);
 const struct log_config *log_settings(const struct log *log);
 const struct epochs *log_epochs(const struct log *log);
 const struct producers *log_producers(const struct log *log);
-bool log_producers_may_lack(const struct log *log); /* the log was damaged when they were loaded */
+bool log_producers_incomplete(const struct log *log); /* the log was damaged when they were loaded */
 struct epoch_end log_epoch_end(const struct log *log, int32_t epoch);
 
 /* ---- damage ---- */

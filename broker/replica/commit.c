@@ -16,8 +16,9 @@ static bool may_lack_sequence(const struct partition *p, const struct log_append
     const struct producer *known;
     struct batch_view v;
 
-    if (damage->n == 0 || !log_producers_may_lack(p->log) || partition_repair_state(p) == REPAIR_IMPOSSIBLE ||
-        batch_head(a->bytes, &v) || v.producer_id < 0 || v.base_sequence <= 0)
+    if (damage->n == 0 || !log_producers_incomplete(p->log) ||
+        partition_repair_state(p) == REPAIR_IMPOSSIBLE || batch_head(a->bytes, &v) || v.producer_id < 0 ||
+        v.base_sequence <= 0)
         return false;
     known = producers_get(log_producers(p->log), v.producer_id);
     return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;

@@ -102,7 +102,7 @@ static void remove_replica(struct partitions *ps, const struct image_topic *topi
 
     if (p)
         partition_unload(ps, p, why);
-    if (is_certain && !ps->follow_metadata.may_be_restored)
+    if (is_certain && !ps->follow_metadata.maybe_from_backup)
         store_delete(ps->store, topic, index);
     else
         store_set_aside(ps->store, topic, index);
@@ -205,7 +205,7 @@ void partitions_on_new_image(struct partitions *ps, const struct published *old,
 {
     struct image_diff ops = {.broker = on_broker_changed, .partition = on_partition_changed, .arg = ps};
 
-    ps->follow_metadata.may_be_restored = old && old->possible_restores != now->possible_restores;
+    ps->follow_metadata.maybe_from_backup = old && old->possible_restores != now->possible_restores;
     if (!old || old->config != now->config)
         apply_new_defaults(ps);
     /* A topic may have been deleted and created again: its old partitions must leave the store first. */

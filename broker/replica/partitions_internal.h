@@ -66,7 +66,7 @@ struct loop_follow_metadata {
     /* ---- follow_metadata.c's own ---- */
     bool has_image;
     bool registered;
-    bool may_be_restored; /* the newest image may have come from a backup */
+    bool maybe_from_backup; /* the newest image may have come from a backup */
 };
 
 struct partition {

@@ -350,7 +350,7 @@ enum err log_visit_headers(struct log *log, int64_t from,
 
 /* True unless the batch just continues its producer's sequence. A damaged header could fence a producer, or begin a transaction that never
  * ends. So it isn't believed without its CRC. */
-static bool surprises_producers(const struct log *log, const struct batch_view *v)
+static bool needs_crc_check(const struct log *log, const struct batch_view *v)
 {
     const struct producer *p = v->producer_id >= 0 ? producers_get(&log->producers, v->producer_id) : NULL;
 
@@ -473,7 +473,7 @@ enum err log_producers_rebuild(struct log *log, int64_t rewrite_from)
         p->snapshot_dirty = false;
     no_producers = from && from->past.clean && p->snapshot == 0 && rewrite_from >= log->end;
     if (!err && p->end < log->end && !no_producers)
-        err = log_visit_headers(log, p->end, surprises_producers, replay_and_snapshot,
+        err = log_visit_headers(log, p->end, needs_crc_check, replay_and_snapshot,
                                 &(struct replay){rewrite_from, p->end});
     if (!err && from)
         err = find_unreplicated_markers(log, from->hw);

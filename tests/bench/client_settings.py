@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""The figures for the manual's table of client settings: how long each library waits for a leader that is gone. It needs root.
+"""The figures for the client settings in docs/troubleshooting.md: how long each library waits for a leader that is gone. It needs root.
 
 A leader is killed, and a leader's machine vanishes, as in faults.py: first with the libraries' defaults, then with the settings that the
-manual gives. A cell has the longest gap of all turns in seconds, for the producer and for the consumer."""
+page gives. A cell has the longest gap of all turns in seconds, for the producer and for the consumer."""
 import argparse
 import sys
 

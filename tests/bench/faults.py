@@ -35,7 +35,7 @@ WATCH_S = 3.5  # gaps count this long after the victim has left the ISRs, becaus
 
 
 def manual_settings(library):
-    """The words NAME=VALUE in the library's row of the manual's table."""
+    """The words NAME=VALUE in the library's row of the table in docs/troubleshooting.md."""
     row = re.search(rf"^\| {re.escape(library)}\b.*", (ROOT / "docs/troubleshooting.md").read_text(), re.MULTILINE | re.IGNORECASE)[0]
     return re.findall(r"`(\S+=\S+)`", row)
 

@@ -14,7 +14,7 @@ FAULTS = {
     "leader_full": ("a leader's disk is full", 1.5, 3),
     "follower_full": ("a follower's disk is full", 1.5, 3),
     "follower_vanishes": ("a follower's machine vanishes", 2.5, 4),
-    "leader_vanishes": ("a leader's machine vanishes, with the manual's client settings", 4, 6),
+    "leader_vanishes": ("a leader's machine vanishes, with the client settings of docs/troubleshooting.md", 4, 6),
 }
 FAULT_CLIENTS = ["java", "librdkafka"]
 

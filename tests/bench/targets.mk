@@ -16,7 +16,7 @@ bench: ## weir beside Apache Kafka; writes the README's table (ONLY=groups|all S
 bench-faults: ## only the gaps that kills, full disks and vanished machines cause (TURNS=n of each, ONLY=faults; needs root)
 	@$(BUILD) all
 	/usr/bin/python3 tests/bench/faults.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY))
-bench-clients: ## the manual's table: how long each client library waits for a dead leader (TURNS=n, ONLY=clients; needs root)
+bench-clients: ## the table in docs/troubleshooting.md: how long each client library waits for a dead leader (TURNS=n, ONLY=clients; needs root)
 	@$(BUILD) all
 	/usr/bin/python3 tests/bench/client_settings.py $(if $(TURNS),--turns $(TURNS)) $(if $(ONLY),--only $(ONLY))
 

@@ -17,6 +17,11 @@ def weir(*words, **options):
     return run(WEIR, *words, **options)
 
 
+def machine_name():
+    """What a node advertises for a listener without a host."""
+    return run("hostname", "--fqdn", code=None).stdout.strip() or "localhost"
+
+
 class Brokers:
     """Base class for anything that has `bootstrap`: a node or a cluster, of weir or of Kafka."""
 

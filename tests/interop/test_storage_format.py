@@ -3,7 +3,7 @@ import re
 
 import pytest
 
-from harness.node import CLUSTER_ID
+from harness.node import CLUSTER_ID, machine_name
 from interop.command_lines import CLASSES, KafkaTools, WeirScripts, without_stack_frames
 
 pytestmark = pytest.mark.java
@@ -57,5 +57,7 @@ def test_first_voters(program, recording, kafka_tools, tmp_path):
             done = tools.execute("storage", ["format", "-t", CLUSTER_ID, "-c", config, *line.split()])
             error = f"error: {error_message(done.stderr)}\n" if done.stderr else ""
             text = f"{done.stdout}{error}{first_voters(kafka_tools, data)}exit code {done.returncode}"
+            if kind == "any address" and program.name == "weir":
+                text = text.replace(f'"host":"{machine_name()}"', '"host":"MACHINE"')
             cases[f"{kind}: format {line}".strip()] = text.replace(str(data), "DATA")
     recording.check(cases)

@@ -4,7 +4,7 @@ import os
 import pytest
 
 from harness.certificates import Authority
-from harness.node import WEIR, Node, weir
+from harness.node import WEIR, Node, machine_name, weir
 from harness.ports import free_port
 from harness.process import run
 
@@ -83,8 +83,7 @@ def test_kafkas_stock_files_start_with_format(tmp_path, files):
 
 def test_a_listener_without_a_host_is_advertised_with_the_name_of_the_machine(tmp_path):
     node = FileNode(tmp_path, STOCK_SERVER + "advertised.listeners=PLAINTEXT://:9092\n", {9093: free_port()}).start()
-    name = run("hostname", "--fqdn", code=None).stdout.strip() or "localhost"
-    assert f"{name}:{node.port} (id: 1" in node.weir("api-versions").stdout
+    assert f"{machine_name()}:{node.port} (id: 1" in node.weir("api-versions").stdout
 
 
 def test_a_node_whose_only_bootstrap_server_is_its_public_name_asks_for_weir_format(tmp_path):

@@ -166,6 +166,8 @@ int main(int argc, char **argv)
     console_flush(&c);
     if (c.rk)
         console_destroy_client(&c, code);
+    else if (c.conf) /* a client owns its settings */
+        rd_kafka_conf_destroy(c.conf);
     bytes_drop(&c.out);
     arena_drop(&c.arena);
     heap_drop(heap);

@@ -64,6 +64,16 @@ def test_without_a_log_only_the_images_of_snapshots_are_known(copy):
     assert "there is no readable snapshot" in metadata("at", copy, 10, code=1).stderr
 
 
+def test_verify_accepts_an_old_snapshot_without_the_log_after_it(copy):
+    """A node's directory looks like this after it has fetched a snapshot from the leader."""
+    log = LOG.read_bytes()
+    while int.from_bytes(log[:8], "big") < 54:
+        log = log[12 + int.from_bytes(log[8:12], "big"):]
+    (copy / LOG.name).unlink()
+    (copy / f"{54:020}.log").write_bytes(log)
+    assert "no faults" in metadata("verify", copy).stdout
+
+
 @pytest.mark.parametrize("damage", ["wrong_byte", "truncated"])
 def test_a_damaged_log_is_reported_without_a_crash(tmp_path, damage):
     log, path = LOG.read_bytes(), tmp_path / LOG.name

@@ -65,6 +65,12 @@ static void check_image(struct verify *v, const char *where, struct image *i)
     image_report_faults(image_settled(i), v->t->heap, on_image_fault, v);
 }
 
+/* A node that has fetched a snapshot from the leader keeps its own older one, but not the log between the two. */
+static bool is_newer_start_of_log(const struct verify *v, const struct meta_file *f)
+{
+    return f->offset > v->from && v->place.n_logs > 0 && f->offset <= v->place.logs[0].offset;
+}
+
 /* Checks a checkpoint by itself, and compares it with the log if that has reached the same offset. */
 static void check_checkpoint(struct verify *v, const struct meta_file *f)
 {
@@ -80,11 +86,11 @@ static void check_checkpoint(struct verify *v, const struct meta_file *f)
     if (!why && v->has_state && v->state.draft->offset == f->offset - 1 && !v->state.draft->before &&
         !image_equal(v->state.draft, s.draft, v->t->heap))
         report_fault(v, f->path, "it differs from the state that the log has at its offset", false);
-    if (!why && !v->has_state) {
-        struct meta_state none = v->state;
+    if (!why && (!v->has_state || is_newer_start_of_log(v, f))) {
+        struct meta_state old = v->state;
 
         v->state = s;
-        s = none;
+        s = old;
         v->has_state = true;
         v->from = f->offset;
     }

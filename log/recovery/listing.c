@@ -165,6 +165,15 @@ static enum err remove_named_files(struct log *log, const char *dir, const struc
     return err;
 }
 
+/* A killed process may have renamed a segment's files without syncing their directory. If its .log.deleted were removed before that
+ * sync, a power cut could bring back only the indexes, and the segment would count as lost. */
+static enum err sync_renames(struct log *log)
+{
+    enum err err = log->promised || log->opening->past.clean ? E_OK : log_names_sync(log);
+
+    return err == E_FULL ? E_OK : err; /* the removal frees space */
+}
+
 enum err log_directory_load(struct log *log, const char *path, struct log_listing *out)
 {
     struct heap *heap = log->env->heap;
@@ -184,6 +193,8 @@ enum err log_directory_load(struct log *log, const char *path, struct log_listin
     }
     if (!err)
         err = remove_named_files(log, path, &l.orphans);
+    if (!err && l.remove.len > 0)
+        err = sync_renames(log);
     if (!err)
         err = remove_named_files(log, path, &l.remove);
     bytes_drop(&l.orphans);

@@ -15,6 +15,34 @@ enum { SLICE_MS = 250, METADATA_MS = 30000, QUIET_MS = 3000, DESTROY_MS = 300, L
 
 /* ---- failures ---- */
 
+#define SEE_ACLS "; `weir acls --list` shows the ACLs"
+
+const char *console_acl_advice(rd_kafka_resp_err_t err)
+{
+    switch (err) {
+    case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
+        return "TOPIC_AUTHORIZATION_FAILED: no ACL lets this user do that with the topic. Check its "
+               "name" SEE_ACLS;
+    case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
+        return "GROUP_AUTHORIZATION_FAILED: no ACL lets this user read as this group. Name one of its groups "
+               "with --group" SEE_ACLS;
+    case RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED: /* the response to InitProducerId */
+        return "CLUSTER_AUTHORIZATION_FAILED: no ACL lets this user write to any topic" SEE_ACLS;
+    default:
+        return NULL;
+    }
+}
+
+/* After a fatal error, librdkafka's other errors are only its effects. */
+const char *console_error_text(struct console *c, rd_kafka_resp_err_t err)
+{
+    char why[512];
+    const rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(c->rk, why, sizeof(why));
+    const char *advice = console_acl_advice(fatal ? fatal : err);
+
+    return advice ? advice : fatal ? arena_printf(&c->arena, "%s", why) : rd_kafka_err2str(err);
+}
+
 static bool was_reported(struct console *c, const struct connect_error *e)
 {
     for (int i = 0; i < c->connect_errors.n; i++)
@@ -36,7 +64,7 @@ static void on_log_line(const rd_kafka_t *rk, int level, const char *facility, c
     struct console *c = rd_kafka_opaque(rk);
     struct connect_error e;
 
-    if (level <= LOG_CRITICAL)
+    if (level <= LOG_CRITICAL && strcmp(facility, "FATAL") != 0) /* console_error_text() reports that one */
         console_warn(facility, text);
     if (!connect_log_parse(facility, text, !c->connected, &e) || was_reported(c, &e))
         return;
@@ -143,13 +171,9 @@ static const struct rd_kafka_metadata *try_fetch_metadata(struct console *c, rd_
     /* A topic that is being created appears a little later. */
     if (!topic || (m->topic_cnt == 1 && !m->topics[0].err))
         return m;
-    if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED)
-        console_fail(c,
-                     "%s: TOPIC_AUTHORIZATION_FAILED: no ACL lets this user use or create the topic. Check "
-                     "its name; `weir acls --list` shows the ACLs",
-                     rd_kafka_topic_name(topic));
-    if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION)
-        console_fail(c, "%s: %s", rd_kafka_topic_name(topic), rd_kafka_err2str(m->topics[0].err));
+    if (m->topic_cnt == 1 && (m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED ||
+                              m->topics[0].err == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION))
+        console_fail(c, "%s: %s", rd_kafka_topic_name(topic), console_error_text(c, m->topics[0].err));
     if (m->topic_cnt == 1 && m->topics[0].err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART &&
         c->topic_must_exist)
         console_fail(c, "there is no topic %s; `weir topics --list` lists them", rd_kafka_topic_name(topic));

@@ -60,7 +60,7 @@ static void feed_subscribe(struct console *c, struct feed *f, const struct rd_ka
     if (!err && !c->failed && (more || topics->cnt != before->cnt))
         err = topics->cnt ? rd_kafka_subscribe(c->rk, topics) : rd_kafka_unsubscribe(c->rk);
     if (err)
-        console_fail(c, "group %s can't subscribe: %s", c->group, rd_kafka_err2str(err));
+        console_fail(c, "group %s can't subscribe: %s", c->group, console_error_text(c, err));
     if (before)
         rd_kafka_topic_partition_list_destroy(before);
     rd_kafka_topic_partition_list_destroy(topics);
@@ -100,7 +100,7 @@ bool feed_start(struct console *c, struct feed *f, struct feed_part *part, int64
     part->started = rd_kafka_consume_start_queue(part->topic, part->partition, offset, f->queue) == 0;
     if (!part->started)
         console_fail(c, "%s-%d can't be read: %s", rd_kafka_topic_name(part->topic), part->partition,
-                     rd_kafka_err2str(rd_kafka_last_error()));
+                     console_error_text(c, rd_kafka_last_error()));
     return part->started;
 }
 
@@ -135,12 +135,12 @@ int64_t *feed_find_offsets(struct console *c, const struct feed *f, int64_t time
 
         if (p->err)
             console_fail(c, "the offsets of %s-%d can't be read: %s; `weir status` shows what is down",
-                         p->topic, p->partition, rd_kafka_err2str(p->err));
+                         p->topic, p->partition, console_error_text(c, p->err));
         offsets[i] = p->offset < 0 ? -1 : p->offset;
     }
     if (err && !c->failed)
         console_fail(c, "the offsets can't be read: %s; `weir status` shows what is down",
-                     rd_kafka_err2str(err));
+                     console_error_text(c, err));
     rd_kafka_topic_partition_list_destroy(list);
     return c->failed ? NULL : offsets;
 }
@@ -163,10 +163,11 @@ bool feed_is_record(struct console *c, const rd_kafka_message_t *m)
 {
     if (!m->err || m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF)
         return !m->err;
+    const char *advice = console_acl_advice(m->err), *text = advice ? advice : rd_kafka_message_errstr(m);
     if (m->rkt)
-        console_fail(c, "%s-%d: %s", rd_kafka_topic_name(m->rkt), m->partition, rd_kafka_message_errstr(m));
+        console_fail(c, "%s-%d: %s", rd_kafka_topic_name(m->rkt), m->partition, text);
     else /* an error of the group */
-        console_fail(c, "%s", rd_kafka_message_errstr(m));
+        console_fail(c, "%s", text);
     return false;
 }
 
@@ -175,7 +176,7 @@ void feed_close(struct console *c, struct feed *f)
     rd_kafka_resp_err_t err = f->member ? rd_kafka_consumer_close(c->rk) : RD_KAFKA_RESP_ERR_NO_ERROR;
 
     if (err && !c->failed)
-        console_fail(c, "group %s couldn't be left cleanly: %s", c->group, rd_kafka_err2str(err));
+        console_fail(c, "group %s couldn't be left cleanly: %s", c->group, console_error_text(c, err));
     for (int i = 0; i < f->n_parts; i++)
         feed_stop(&f->parts[i]);
     for (int i = 0; i < f->n_topics; i++)

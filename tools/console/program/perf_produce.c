@@ -32,7 +32,7 @@ static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void
     (void)rk;
     if (m->err) {
         if (p->failed++ == 0)
-            console_fail(p->c, "a record was not stored: %s", rd_kafka_err2str(m->err));
+            console_fail(p->c, "a record was not stored: %s", console_error_text(p->c, m->err));
         return;
     }
     latency_add(&p->all, us, (int64_t)m->len);
@@ -189,7 +189,7 @@ static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payload
                                 0, (void *)(intptr_t)console_now_us())) {
             if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL) {
                 console_fail(p->c, "record %lld can't be sent: %s", (long long)i,
-                             rd_kafka_err2str(rd_kafka_last_error()));
+                             console_error_text(p->c, rd_kafka_last_error()));
                 return;
             }
             rd_kafka_poll(p->c->rk, 10);

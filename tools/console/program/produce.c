@@ -26,7 +26,7 @@ static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void
         return;
     }
     if (p->failed++ == 0)
-        console_fail(p->c, "a record was not stored: %s", rd_kafka_err2str(m->err));
+        console_fail(p->c, "a record was not stored: %s", console_error_text(p->c, m->err));
 }
 
 static rd_kafka_headers_t *build_headers(const struct line_parts *parts)
@@ -57,7 +57,7 @@ static bool record_send(struct produce *p, const struct line_parts *parts)
     if (err && headers)
         rd_kafka_headers_destroy(headers);
     if (err)
-        console_fail(p->c, "line %lld can't be sent: %s", (long long)p->line, rd_kafka_err2str(err));
+        console_fail(p->c, "line %lld can't be sent: %s", (long long)p->line, console_error_text(p->c, err));
     if (!err && p->sync)
         rd_kafka_flush(p->c->rk, 120000);
     rd_kafka_poll(p->c->rk, 0);

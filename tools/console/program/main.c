@@ -164,6 +164,8 @@ int main(int argc, char **argv)
     bytes_init(&c.out, heap);
     int code = command_run(&c, argc, argv);
     console_flush(&c);
+    if (c.pipe_closed)
+        code = EXIT_PIPE_CLOSED;
     if (c.rk)
         console_destroy_client(&c, code);
     else if (c.conf) /* a client owns its settings */
@@ -171,5 +173,5 @@ int main(int argc, char **argv)
     bytes_drop(&c.out);
     arena_drop(&c.arena);
     heap_drop(heap);
-    return c.pipe_closed ? EXIT_PIPE_CLOSED : code;
+    return code;
 }

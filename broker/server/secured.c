@@ -20,12 +20,15 @@ static bool fail_with_file_error(const struct secured_node *node, const char *na
     return false;
 }
 
-static bool write_private(const struct secured_node *node, const char *name, struct slice text)
+/* All files but the authority's certificate hold a secret. */
+static bool write_file(const struct secured_node *node, const char *name, struct slice text)
 {
+    const bool is_public = strcmp(name, SECURED_CA_FILE) == 0;
     enum err err = log_dir_make(node->io, node->dir);
 
     if (!err)
-        err = whole_file_replace_private(node->io, node->dir, name, text);
+        err = is_public ? whole_file_replace(node->io, node->dir, name, text)
+                        : whole_file_replace_private(node->io, node->dir, name, text);
     return !err || fail_with_file_error(node, name, err);
 }
 
@@ -64,7 +67,7 @@ static bool authority_read(const struct secured_node *node, struct bytes *to)
         return false;
     }
     authority_make(node, to);
-    return !node->writes || write_private(node, SECURED_AUTHORITY_FILE, bytes_slice(to));
+    return !node->writes || write_file(node, SECURED_AUTHORITY_FILE, bytes_slice(to));
 }
 
 /* Derives a user's password from the authority, so all nodes of the cluster have the same one. */
@@ -181,7 +184,7 @@ static bool write_client_files(const struct secured_node *node, const struct adm
             continue;
         bytes_init(&text, io_heap(node->io));
         files[i].print(login, &text);
-        ok = write_private(node, files[i].name, bytes_slice(&text));
+        ok = write_file(node, files[i].name, bytes_slice(&text));
         bytes_drop(&text);
     }
     return ok;

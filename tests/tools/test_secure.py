@@ -1,5 +1,6 @@
 """`weir server --secure`, and who may use the controller's port."""
 import os
+import re
 import shutil
 import signal
 
@@ -44,6 +45,7 @@ def test_secure_lets_in_only_the_user_of_client_properties(tmp_path, ran_before)
         node.start()
         for name in ("client.properties", "librdkafka.properties", "authority.pem"):
             assert (node.data / name).stat().st_mode & 0o777 == 0o600
+        assert (node.data / "ca.pem").stat().st_mode & 0o777 == 0o640, "like any other file"
         node.weir(f"topics --create --topic {topic}", *as_admin(node))
         node.weir(f"produce --topic {topic}", *as_admin(node), input="a record\n")
         assert node.weir(f"consume --topic {topic} --from-beginning --max-messages 1", *as_admin(node)).stdout == "a record\n"
@@ -53,6 +55,20 @@ def test_secure_lets_in_only_the_user_of_client_properties(tmp_path, ran_before)
         assert node.weir("topics --list", "--command-config", no_login, code=1).stderr
         assert "librdkafka's format" in node.weir("topics --list", "--command-config", node.data / "librdkafka.properties", code=2).stderr
         node.stop()
+
+
+def test_console_clients_say_which_acl_is_missing(tmp_path):
+    node = Node(tmp_path, flags=["--secure"]).start()
+    node.weir("topics --create --topic orders", *as_admin(node))
+    node.weir("configs --alter --user billing --add-config SCRAM-SHA-512=[password=SECRET]", *as_admin(node))
+    node.weir("acls --add --allow-principal User:billing --consumer --topic orders --group billing", *as_admin(node))
+    login = tmp_path / "billing.properties"
+    login.write_text(re.sub(r'username="admin" password="[^"]*"', 'username="billing" password="SECRET"',
+                            (node.data / "client.properties").read_text()))
+    for command, error in (("consume --topic orders --group other", "GROUP"), ("consume --topic other --group billing", "TOPIC"),
+                           ("produce --topic orders", "CLUSTER")):
+        [line] = node.weir(command, "--command-config", login, input="a record\n", code=1).stderr.splitlines()
+        assert f"{error}_AUTHORIZATION_FAILED: no ACL lets this user" in line and "`weir acls --list`" in line
 
 
 def test_the_environment_gives_the_default_of_command_config(tmp_path):

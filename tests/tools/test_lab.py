@@ -53,7 +53,8 @@ def test_a_secure_lab_serves_the_user_admin_and_can_be_rolled(tmp_path, nodes):
     lab = Lab(tmp_path / "lab", nodes, "--nodes", nodes, "--secure", "--set", "quorum.election.ms=2000")
     as_admin = ["--command-config", lab.dir / "client.properties"]
     assert lab.weir("topics --list", code=1).stderr
-    assert lab.run("roll", "--nodes", nodes).stdout.endswith("The rolling restart is complete.\n")
+    printed = lab.run("roll", "--nodes", nodes).stdout
+    assert printed.endswith("The rolling restart is complete.\n") and re.search(r"the port \d+, and will run /.*/weir\.", printed)
     assert lab.weir("status", *as_admin).stdout.startswith(f"OK: {nodes} of {nodes} broker")
 
 

@@ -228,12 +228,13 @@ static const char *restart_lab_node(void *arg, int32_t id, struct slice host)
 
     for (int i = 0; i < r->lab.n; i++) {
         struct lab_node *n = &r->lab.v[i];
+        const char *program = r->program ? r->program : n->program;
 
-        if (n->id == id)
-            return lab_stop(&r->lab, &n, 1) &&
-                           lab_node_start(&r->lab, n, r->program ? r->program : n->program)
-                       ? NULL
-                       : "see above";
+        if (n->id != id)
+            continue;
+        rows_printf(&r->lab.t->rows, "It has the port %u, and will run %s.\n", n->port, program);
+        tool_flush(r->lab.t);
+        return lab_stop(&r->lab, &n, 1) && lab_node_start(&r->lab, n, program) ? NULL : "see above";
     }
     return "it isn't in this directory";
 }

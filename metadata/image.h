@@ -152,6 +152,8 @@ struct slice image_config_slice(const struct image *i, enum config_resource type
                                 struct slice name);
 int16_t image_feature(const struct image *i, const char *name); /* 0: not finalized */
 int16_t image_feature_slice(const struct image *i, struct slice name);
+/* Returns a feature whose level this build doesn't support, or NULL. Replay accepts any level, because a later record may lower it. */
+const struct image_feature *image_unsupported_feature(const struct image *i);
 const struct image_scram *image_scram(const struct image *i, struct slice user,
                                       int8_t mechanism);                  /* NULL: none */
 const struct image_acl *image_acl(const struct image *i, struct uuid id); /* NULL: none */

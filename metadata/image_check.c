@@ -45,8 +45,9 @@ enum err image_replay_batch_with(struct image *draft, struct free_list *fl, stru
     enum err err = batches_read(batch, a, &c, &used);
 
     if (err) {
-        (void)snprintf(why, REFUSAL_TEXT_MAX, "the batch after offset %" PRId64 " can't be read",
-                       draft->offset);
+        (void)snprintf(why, REFUSAL_TEXT_MAX, "the batch after offset %" PRId64 " can't be read%s",
+                       draft->offset,
+                       err == E_UNSUPPORTED_VERSION ? "; a newer version may have written it" : "");
         return err;
     }
     draft->epoch = c.epoch;

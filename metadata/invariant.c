@@ -153,9 +153,7 @@ static const char *check_brokers(const struct image *i, struct heap *h)
 static const char *check_settings(const struct image *i)
 {
     struct image_configs w = image_configs_all(i);
-    struct image_features f = image_features_all(i);
     const struct image_config *c;
-    const struct image_feature *level;
     bool elr = image_feature(i, FEATURE_ELR) > 0;
 
     while ((c = image_configs_next(&w))) {
@@ -166,13 +164,7 @@ static const char *check_settings(const struct image *i)
     }
     if (elr && !image_config(i, CONFIG_BROKER, SLICE(""), SETTING_MIN_ISR).p)
         return "13: the brokers' min.insync.replicas is set";
-    while ((level = image_features_next(&f))) {
-        const struct feature_row *row = feature_find(level->name);
-
-        if (!row || level->level < row->min || level->level > row->max)
-            return "14: features are supported";
-    }
-    return NULL;
+    return image_unsupported_feature(i) ? "14: features are supported" : NULL;
 }
 
 /* ---- invariants between two images ---- */

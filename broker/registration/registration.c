@@ -4,6 +4,7 @@
 #include "broker/registration/ailment_reports.h"
 #include "broker/registration/broker_session.h"
 #include "proto_gen.h"
+#include <stdio.h>
 
 enum { BROKER_CALL_MS = 5000, CONTROLLER_CALL_MS = 5000, CONTROLLER_RETRY_MS = 1000 };
 
@@ -207,6 +208,20 @@ static void register_controller(struct registration *r, const struct image *imag
     control_start_call(&t->call);
 }
 
+/* The active controller refuses a broker that is too old, but a controller must check itself. Only an image with its registration is
+ * recent enough for that: an earlier one may have a level that was lowered again. */
+static void check_controller_features(struct registration *r, const struct image *image)
+{
+    const struct image_feature *f = image_unsupported_feature(image);
+    char what[160];
+
+    if (!f || r->stopped || !r->controller_registration.request || !is_controller_registered(r, image))
+        return;
+    (void)snprintf(what, sizeof(what), "this controller is too old for the cluster's level %d of %.*s",
+                   f->level, (int)f->name.len, f->name.p);
+    r->ops.failed(r->ops.arg, E_UNSUPPORTED_VERSION, what);
+}
+
 static void on_retry(struct timer *timer)
 {
     struct registration *r = container_of(timer, struct registration, controller_registration.retry);
@@ -248,6 +263,7 @@ void registration_set_image(struct registration *r, const struct image *image)
                                 .offset = image->offset,
                                 .unfenced = self && self->reg.epoch == r->session.epoch && !self->reg.fenced,
                                 .other_leaving = other_leaving});
+    check_controller_features(r, image);
     register_controller(r, image);
 }
 

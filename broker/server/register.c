@@ -126,7 +126,10 @@ static void on_left_cluster(void *arg)
 
 static void on_registration_failed(void *arg, enum err err, const char *what)
 {
-    server_fail(arg, err, what, NULL);
+    server_fail(arg, err, what,
+                err == E_UNSUPPORTED_VERSION ? "install a version that supports the levels in `weir features "
+                                               "describe`. CHANGELOG.md lists the levels of each version"
+                                             : NULL);
 }
 
 static void on_ailments_changed(void *arg)

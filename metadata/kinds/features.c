@@ -1,4 +1,5 @@
 /* The finalized feature levels in an image. Level 0 isn't stored. */
+#include "metadata/features.h"
 #include "metadata/kinds/kinds.h"
 
 static struct image_feature *feature_make(struct free_list *fl, const struct FeatureLevelRecord *r)
@@ -39,6 +40,20 @@ int16_t image_feature_slice(const struct image *i, struct slice name)
 int16_t image_feature(const struct image *i, const char *name)
 {
     return image_feature_slice(i, SLICE(name));
+}
+
+const struct image_feature *image_unsupported_feature(const struct image *i)
+{
+    struct image_features w = image_features_all(i);
+    const struct image_feature *f;
+
+    while ((f = image_features_next(&w))) {
+        const struct feature_row *row = feature_find(f->name);
+
+        if (!row || f->level < row->min || f->level > row->max)
+            break;
+    }
+    return f;
 }
 
 /* ---- records ---- */

@@ -93,10 +93,10 @@ static void on_node_ready(void *arg, const struct addr *bound, int n_bound)
     tool_flush(t);
 }
 
-/* True if the node can't start until somebody has corrected its settings or directories. */
+/* True if the node can't start until somebody has corrected its settings, its directories or its version. */
 static bool is_misconfigured(struct tool *t, const struct config *c, enum err why)
 {
-    return why == E_INVALID_CONFIG || why == E_INCONSISTENT_CLUSTER_ID ||
+    return why == E_INVALID_CONFIG || why == E_INCONSISTENT_CLUSTER_ID || why == E_UNSUPPORTED_VERSION ||
            (why == E_NOENT && !storage_is_formatted(t, c));
 }
 

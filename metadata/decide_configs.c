@@ -131,8 +131,10 @@ struct api_error check_configs(const struct image *tip, struct ctl_out *o, enum 
         if (v[i].value.len > INT16_MAX) /* more than a record can hold: a list that has been appended to */
             return api_error(o, E_INVALID_CONFIG, "The value of %.*s can't have %zu bytes.",
                              SLICE_ARG(v[i].name), v[i].value.len);
+        /* A stored setting can always be deleted, even one that only a newer version knows. */
+        if (!v[i].value.p && image_config_slice(tip, type, resource, v[i].name).p)
+            continue;
         err = o->rules->check(o->rules->arg, type, resource, v[i].name, v[i].value, why, sizeof(why));
-
         if (err)
             return rule_error(o, err, why);
     }

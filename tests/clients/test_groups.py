@@ -201,3 +201,12 @@ def test_groups_read_everything_while_brokers_die(cluster, names):
     for group in groups:
         for member in group.members:
             member.kill()
+
+
+def test_a_kafka_go_group_that_starts_before_its_topic_exists_gets_records(tmp_path):
+    """kafka-go assigns partitions once. So the Metadata request that creates the topic must list them already."""
+    node = Node(tmp_path / "node", ["group.initial.rebalance.delay.ms=0"]).start()
+    member = Member(tmp_path / "member", [*toolchain.go("kafkago"), node.bootstrap, "early", "later"]).start()
+    until("the member has created the topic", lambda: "later" in clients.topics(node))
+    node.weir("produce --topic later", input="first\n")
+    member.wait_for_output("read first")

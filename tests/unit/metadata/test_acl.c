@@ -263,6 +263,21 @@ TEST(acl, created_once_and_deleted_for_each_filter)
     ctl_world_stop(&w);
 }
 
+TEST(acl, a_range_of_hosts_is_refused)
+{
+    struct CreateAclsRequest_AclCreation range = creation("User:a", "t");
+    struct CreateAclsRequest create = {.creations = {&range, 1}};
+    struct CreateAclsResponse made = {0};
+    struct ctl_world w;
+
+    range.host = SLICE("10.0.0.0/8");
+    ctl_world_start(&w);
+    ctl_world_call(&w, decide_create_acls, &create, &made, 3);
+    CHECK_EQ(made.results.v[0].error_code, err_wire(E_UNSUPPORTED_VERSION));
+    CHECK_EQ(ctl_image(w.c)->acls.count, 0);
+    ctl_world_stop(&w);
+}
+
 /* One request can create or delete more than a thousand ACLs. The controller splits the work into several steps. */
 TEST(acl, one_request_creates_or_deletes_many_acls)
 {

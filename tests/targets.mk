@@ -1,11 +1,11 @@
 # The targets that test. Each exits with an error if a test has failed, or if none has passed.
 
 # `make test` needs the first list, .ci/run the first two, and `make soak` all three. Java, Go and Node.js may come from elsewhere.
-TEST_PACKAGES := python3-pytest python3-pytest-xdist python3-pytest-timeout python3-confluent-kafka kcat procps \
-	openssl
+TEST_PACKAGES := python3-pytest python3-pytest-xdist python3-pytest-timeout python3-confluent-kafka python3-yaml \
+	kcat procps openssl
 unless_found = $(if $(shell command -v $(1)),,$(2))
 CI_PACKAGES = git clang clang-format iproute2 e2fsprogs mount krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
-	python3-venv python3-yaml $(DEB_PACKAGES) mmdebstrap systemd-container $(call unless_found,prometheus,prometheus) \
+	python3-venv $(DEB_PACKAGES) mmdebstrap systemd-container $(call unless_found,prometheus,prometheus) \
 	$(call unless_found,javac,default-jdk-headless) $(call unless_found,mvn,maven) \
 	$(call unless_found,go,golang-go) $(call unless_found,node,nodejs) $(call unless_found,npm,npm)
 SOAK_PACKAGES = libclang-rt-dev chromium chromium-driver gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user \

@@ -1,5 +1,6 @@
 """docs/guarantees.md and docs/compatibility.md agree with the tests that they rest on."""
 import re
+import sys
 
 from harness import ROOT
 
@@ -36,10 +37,20 @@ def test_versions_of_clients_and_applications_are_those_that_are_tested():
         "clients/toolchain.py", "clients/go/go.mod", "clients/node/package.json", "harness/pom.xml"))
     page = (ROOT / "docs/compatibility.md").read_text()
     packages = {"Java client": "kafka-clients", "confluent-kafka": "confluent-kafka", "franz-go": "franz-go", "sarama": "sarama",
-                "kafka-python": "kafka-python", "aiokafka": "aiokafka", "kafkajs": "kafkajs", "@platformatic": "@platformatic/kafka",
+                "kafka-go": "kafka-go", "kafka-python": "kafka-python", "aiokafka": "aiokafka", "kafkajs": "kafkajs",
+                "@platformatic": "@platformatic/kafka",
                 "Kafka Streams": "kafka-streams", "Kafka Connect": "connect-runtime", "Flink": "flink-clients",
                 "MirrorMaker": "connect-mirror", "command-line tools": "kafka-tools"}
     for name, package in packages.items():
         pinned = re.findall(rf'{package}(?:==| v|": "|</artifactId><version>)([\d.]+)', pins)
         documented = ", ".join(re.findall(rf"(?m)^\|[^|]*{name}[^|]*\| (\d[\d., ]*) \|", page)).split(", ")
         assert set(documented) == set(pinned), name
+
+
+def test_make_test_installs_every_python_package_that_the_tests_import():
+    """It imports all tests, also those that it doesn't run. The programs in clients/python have an environment of their own."""
+    files = [path for path in (ROOT / "tests").rglob("*.py") if path.parent != ROOT / "tests/clients/python"]
+    imported = {name for path in files for name in re.findall(r"(?m)^(?:import|from) (\w+)", path.read_text())}
+    ours = {name for path in files for name in (path.stem, *path.relative_to(ROOT).parts)}
+    [installed] = re.findall(r"(?m)^TEST_PACKAGES :=((?:.*\\\n)*.*)", (ROOT / "tests/targets.mk").read_text())
+    assert {f"python3-{name.replace('_', '-')}" for name in imported - ours - sys.stdlib_module_names} <= set(installed.split())

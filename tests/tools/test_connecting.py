@@ -1,6 +1,8 @@
 """What commands do when a bootstrap server hangs, and what they say when they can't connect."""
 import os
+import re
 import socket
+import time
 
 import pytest
 
@@ -9,8 +11,6 @@ from harness.cleanup import at_end
 from harness.node import WEIR, Node, weir
 from harness.ports import free_port
 from harness.process import Process
-
-pytestmark = pytest.mark.asan
 
 PLAIN = "org.apache.kafka.common.security.plain.PlainLoginModule required"
 # weir's own client, and librdkafka.
@@ -60,6 +60,7 @@ def silent():
     return f"127.0.0.1:{server.getsockname()[1]}"
 
 
+@pytest.mark.asan
 @pytest.mark.parametrize("protocol", ["PLAINTEXT", "SASL_SSL"])
 @pytest.mark.parametrize("command", CLIENTS.values(), ids=CLIENTS)
 def test_servers_that_hang_dont_hold_up_a_command(ports, silent, tmp_path, command, protocol):
@@ -68,6 +69,17 @@ def test_servers_that_hang_dont_hold_up_a_command(ports, silent, tmp_path, comma
     servers = f"hanging:9092,{silent},{ports.address(protocol)}"
     done = weir(*command, "-b", servers, *ports.client(protocol), env={**os.environ, "HOSTALIASES": str(tmp_path / "aliases")})
     assert done.stdout == "t\n"
+
+
+@pytest.mark.quiet
+@pytest.mark.no_sanitizer
+@pytest.mark.parametrize("command", CLIENTS.values(), ids=CLIENTS)
+def test_a_command_ends_within_two_seconds_although_the_first_server_hangs(ports, silent, command):
+    """librdkafka begins with any of the servers, so there are several turns."""
+    for _ in range(4):
+        began = time.monotonic()
+        weir(*command, "-b", f"{silent},{ports.address('PLAINTEXT')}")
+        assert time.monotonic() - began < 2
 
 
 MISTAKES = {
@@ -83,6 +95,7 @@ MISTAKES = {
 }
 
 
+@pytest.mark.asan
 @pytest.mark.parametrize(("listener", "host", "client", "sentence"), MISTAKES.values(), ids=MISTAKES)
 @pytest.mark.parametrize("command", CLIENTS.values(), ids=CLIENTS)
 def test_each_mistake_has_its_own_sentence(ports, command, listener, host, client, sentence):
@@ -90,8 +103,10 @@ def test_each_mistake_has_its_own_sentence(ports, command, listener, host, clien
     error = weir(*command, "-b", address, *ports.client(*client), code=1).stderr
     assert error.startswith("weir: " + sentence.format(address)) and error.count("\n") == 1
     assert "WRONG" not in error
+    assert re.search(r"[.;] (Check|check|Choose|Connect|Give|Name|Set) ", error), "it names the next step"
 
 
+@pytest.mark.asan
 @pytest.mark.parametrize("command", ["produce --topic t", "perf produce --topic t --num-records 1 --record-size 1",
                                      "perf consume --topic t --num-records 1", "roll --dry-run", "status", "check", "report"])
 def test_other_commands_report_a_wrong_password_too(ports, tmp_path, command):
@@ -106,6 +121,7 @@ def test_a_wrong_password_is_reported_although_another_server_hangs(ports, silen
     assert "the login at" in weir(*command, "-b", servers, *ports.client("SASL_PLAINTEXT", "WRONG"), code=1, timeout=20).stderr
 
 
+@pytest.mark.asan
 def test_a_wrong_advertised_name_is_blamed_on_its_node(ports):
     sentence = f"the host name in {ports.address('LOST', 'lost..invalid')} (node 1) can't be resolved; check advertised.listeners"
     assert sentence in weir("get-offsets", "--topic", "t", "-b", ports.address("LOST"), code=1).stderr

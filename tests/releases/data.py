@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""Writes VERSION.tar.xz: two small data directories of the present version, and what clients see in them. Run it once for each release.
+"""Writes VERSION.tar.xz: three small data directories of the present version, and what clients see in them. Run it once for each release.
 
-The node of the directory `stopped` was shut down, and that of `killed` was killed."""
+The node of the directory `stopped` was shut down, and that of `killed` was killed. That of `secured` got --secure when it had data."""
 import json
 import shutil
 import sys
@@ -12,6 +12,8 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from confluent_kafka import TopicPartition
 
+from clients import toolchain
+from clients.program import ClientProgram
 from harness import clients
 from harness.node import Node, weir
 from harness.wait import LIMIT, until
@@ -19,9 +21,22 @@ from harness.wait import LIMIT, until
 HERE = Path(__file__).parent
 ENDINGS = ["stopped", "killed"]
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
+SESSION_MS = 300_000
+CONFIGS = ["--user billing --add-config SCRAM-SHA-512=[password=secret]", "--user billing --add-config producer_byte_rate=1000000",
+           "--user audit --add-config SCRAM-SHA-256=[password=secret]", "--user former --add-config SCRAM-SHA-256=[password=secret]",
+           "--user former --delete-config SCRAM-SHA-256", "--client-defaults --add-config request_percentage=10000",
+           "--ip 192.0.2.1 --add-config connection_creation_rate=10", "--broker-defaults --add-config max.connections.per.ip=1000",
+           "--broker 1 --add-config log.cleaner.threads=2", "--group billing --add-config consumer.heartbeat.interval.ms=6000"]
+ACLS = ["--add --allow-principal User:billing --consumer --topic orders --group billing",
+        "--add --deny-principal User:audit --deny-host 192.0.2.1 --operation Read --topic pay --resource-pattern-type prefixed",
+        "--add --allow-principal User:former --operation Read --topic former", "--remove --force --topic former"]
+# Groups that have a member, which was killed: name -> its topic and settings.
+MEMBERS = {"classic": ["prices", "group.instance.id=one", f"session.timeout.ms={SESSION_MS}"],
+           "modern": ["^pri.*", "group.protocol=consumer"]}
 # Nothing expires, however old the archive is.
 SETTINGS = ["log.retention.ms=-1", "offsets.retention.minutes=100000000", "offsets.topic.num.partitions=2",
             "transaction.state.log.num.partitions=2", "group.initial.rebalance.delay.ms=0", "super.users=User:ANONYMOUS",
+            f"group.consumer.session.timeout.ms={SESSION_MS}", f"group.consumer.max.session.timeout.ms={SESSION_MS}",
             "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"]
 # These give a small directory snapshots, several segments and compacted ones.
 WHILE_WRITING = ["metadata.log.max.record.bytes.between.snapshots=1024", "log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=0"]
@@ -42,9 +57,11 @@ def observe(node):
     """What clients see of a node. The outputs of the commands have Kafka's format, so they stay the same from version to version."""
     topics = {name: topic for name, topic in clients.topics(node).items() if not name.startswith("__")}
     seen = {f"{name}-{index}": records_of(node, name, index) for name, topic in topics.items() for index in topic.partitions}
-    for command, *words in (["topics", "--describe", "--exclude-internal"], ["acls", "--list"], ["cluster", "cluster-id"],
-                            ["configs", "--describe", "--entity-type", "users"]):
-        seen[command] = node.weir(command, *words).stdout
+    for command in ("topics --describe --exclude-internal", "acls --list", "cluster cluster-id", "consumer-groups --list",
+                    "configs --describe --broker-defaults", "configs --describe --group billing",
+                    *(f"configs --describe --entity-type {kind}" for kind in ("users", "clients", "ips", "brokers")),
+                    *(f"consumer-groups --describe --members --group {name}" for name in MEMBERS)):
+        seen[command] = sorted(node.weir(command).stdout.splitlines())
     group = clients.consumer(node, {"group.id": "billing"})
     seen["offsets"] = [place.offset for place in group.committed([TopicPartition("orders", i) for i in range(2)], LIMIT)]
     group.close()
@@ -52,13 +69,28 @@ def observe(node):
 
 
 def write_in_transactions(node, outcomes):
+    """Each transaction has its outcome as a record, and an offset. An outcome other than `aborted` or `open` is committed."""
+    group = clients.consumer(node, {"group.id": "payer"})
     producer = clients.producer(node, {"transactional.id": "payer"})
     producer.init_transactions(LIMIT)
     for outcome in outcomes:
         producer.begin_transaction()
         producer.produce("payments", outcome, partition=0)
+        producer.send_offsets_to_transaction([TopicPartition("orders", 0, len(outcome))], group.consumer_group_metadata(), LIMIT)
         producer.flush(LIMIT)
-        (producer.abort_transaction if outcome == "aborted" else producer.commit_transaction)(LIMIT)
+        if outcome != "open":
+            (producer.abort_transaction if outcome == "aborted" else producer.commit_transaction)(LIMIT)
+    group.close()
+
+
+def fill_groups(node):
+    for name in "billing", "deleted":
+        node.weir("consume", "--topic", "orders", "--group", name, "--from-beginning", "--max-messages", 35)
+    node.weir("consumer-groups --delete --group deleted")
+    for name, words in MEMBERS.items():
+        member = ClientProgram(node.dir / name, [*toolchain.pypi_python("member_confluent.py"), node.bootstrap, name, *words]).start()
+        member.wait_for_output("assigned 0")
+        member.kill()
 
 
 def fill(node):
@@ -78,10 +110,11 @@ def fill(node):
     deletion.write_text(json.dumps({"version": 1, "partitions": [{"topic": "orders", "partition": 1, "offset": 5}]}))
     node.weir("delete-records", "--offset-json-file", deletion)
     write_in_transactions(node, ["committed", "aborted", "committed"])
-    node.weir("consume", "--topic", "orders", "--group", "billing", "--from-beginning", "--max-messages", 35)
-    node.weir("acls", "--add", "--allow-principal", "User:billing", "--consumer", "--topic", "orders", "--group", "billing")
-    for setting in "SCRAM-SHA-512=[password=secret]", "producer_byte_rate=1000000":
-        node.weir("configs", "--alter", "--entity-type", "users", "--entity-name", "billing", "--add-config", setting)
+    fill_groups(node)
+    for words in ACLS:
+        node.weir(f"acls {words}")
+    for words in CONFIGS:
+        node.weir(f"configs --alter {words}")
 
 
 def main(directory):
@@ -92,10 +125,15 @@ def main(directory):
     content = directory / "content"
     content.mkdir()
     for ending in ENDINGS:
-        write_in_transactions(node.start(), [f"before the node was {ending}"])
+        write_in_transactions(node.start(), [f"before the node was {ending}", "open"])
         (content / f"{ending}.json").write_text(json.dumps(observe(node)))
         node.kill() if ending == "killed" else node.stop()
         shutil.copytree(node.data, content / ending)
+    secured = Node(directory / "secured").start()
+    secured.stop()
+    secured.flags = ["--secure"]
+    secured.start().stop()
+    shutil.copytree(secured.data, content / "secured")
     with tarfile.open(HERE / f"{weir('--version').stdout.split()[1]}.tar.xz", "w:xz") as archive:
         archive.add(content, ".")
 

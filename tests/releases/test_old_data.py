@@ -7,11 +7,10 @@ import pytest
 from harness.node import Node
 from releases import data
 
-pytestmark = pytest.mark.basic
+pytestmark = [pytest.mark.basic, pytest.mark.parametrize("archive", sorted(path.name for path in data.HERE.glob("*.tar.xz")))]
 
 
 @pytest.mark.parametrize("ending", data.ENDINGS)
-@pytest.mark.parametrize("archive", sorted(path.name for path in data.HERE.glob("*.tar.xz")))
 def test_node_serves_the_data_of_a_release_and_adds_to_it(tmp_path, archive, ending):
     shutil.unpack_archive(data.HERE / archive, tmp_path)
     node = Node(tmp_path / "node", data.SETTINGS)
@@ -21,3 +20,11 @@ def test_node_serves_the_data_of_a_release_and_adds_to_it(tmp_path, archive, end
     node.weir("scrub")
     data.write_in_transactions(node, ["aborted", "new"])
     assert [record[3] for record in data.records_of(node, "payments", 0)] == [record[3] for record in expected["payments-0"]] + ["new"]
+
+
+def test_the_password_that_a_release_has_derived_still_works(tmp_path, archive):
+    """The node derives the password from authority.pem at each start. The client has the one that the release wrote."""
+    shutil.unpack_archive(data.HERE / archive, tmp_path)
+    node = Node(tmp_path / "node", flags=["--secure"])
+    shutil.copytree(tmp_path / "secured", node.data)
+    node.start().weir("topics --create --topic t", "--command-config", tmp_path / "secured/client.properties")

@@ -14,7 +14,8 @@
 
 struct auto_topics;
 struct auto_topics *auto_topics_new(struct request *r, int max);
-/* Names must be unique and unknown. E_INVALID_TOPIC_EXCEPTION, E_TOPIC_AUTHORIZATION_FAILED: the topic won't be created. */
+/* Adds a topic that doesn't exist. Each name may be added only once.
+ * E_INVALID_TOPIC_EXCEPTION, E_TOPIC_AUTHORIZATION_FAILED: the topic won't be created. */
 enum err auto_topics_add(struct auto_topics *a, struct slice name);
 /* Adds a coordinator's internal topic. The client needs no permission to create it. */
 void auto_topics_add_internal(struct auto_topics *a, struct slice name);

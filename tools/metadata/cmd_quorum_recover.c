@@ -138,11 +138,12 @@ static void print_lost_end(struct tool *t, const struct config *c, const struct 
         rows_printf(&t->rows,
                     "%d partitions on this node would not be served any more; their files stay: %.*s\n", u->n,
                     (int)u->names.len, (char *)u->names.p);
-    rows_printf(&t->rows,
-                "Nothing was written. If another voter works, set metadata.log.dir to a new directory, run\n"
-                "`weir format --ignore-formatted`, and start this node: it copies the metadata. Without "
-                "other voters:\n"
-                "--" CONFIRM_END "\n");
+    rows_printf(
+        &t->rows,
+        "Nothing was written. If another voter works, set metadata.log.dir to a new directory (with\n"
+        "secure=true, copy authority.pem into it), run `weir format --ignore-formatted`, and start this\n"
+        "node: it copies the metadata. Without other voters:\n"
+        "--" CONFIRM_END "\n");
 }
 
 /* Prints what would be lost. It only reads the log, and truncates nothing. */

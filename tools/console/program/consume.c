@@ -323,7 +323,7 @@ static int64_t print_last(struct console *c, struct feed *f, const struct format
 
 /* ---- flags ---- */
 
-/* Returns the flag that makes the command search for its start, or NULL. */
+/* Returns "last" or "since" if that flag was given, and otherwise NULL. */
 static const char *search_flag(const struct console *c)
 {
     return flag_given(&c->flags, "last") ? "last" : flag_given(&c->flags, "since") ? "since" : NULL;

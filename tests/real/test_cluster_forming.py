@@ -3,7 +3,7 @@ import shutil
 
 import pytest
 
-from harness.node import Brokers, Node
+from harness.node import Brokers, Node, weir
 from harness.ports import free_port
 from harness.wait import until
 from real.controllers import meta_property
@@ -58,6 +58,12 @@ class Machines(Brokers):
 @pytest.fixture
 def machines(tmp_path):
     return Machines(tmp_path)
+
+
+def test_server_stop_knows_the_id_of_a_node_without_a_settings_file(machines):
+    machines.start()
+    listed = weir("server-stop", "--dry-run", "--node-id", 2).stdout
+    assert [node.pid for node in machines.nodes if f"(process {node.pid}, directory {node.data})" in listed] == [machines.nodes[1].pid]
 
 
 def test_nodes_log_which_peers_they_wait_for(machines):

@@ -240,11 +240,9 @@ static void add_cluster_files(struct report *r)
 
 static bool belongs_to_cluster(const struct report *r, const struct local_node *node)
 {
-    const char *id = local_node_cluster_id(r->t, node);
-
-    if (!id) /* it still waits for its cluster to form */
+    if (!node->cluster_id) /* it still waits for its cluster to form */
         return local_node_listens_at(r->t, node, r->t->options.bootstrap);
-    return r->cluster_id && strcmp(id, r->cluster_id) == 0;
+    return r->cluster_id && strcmp(node->cluster_id, r->cluster_id) == 0;
 }
 
 /* If no broker has responded, the cluster is that of the node which listens at a bootstrap address. */
@@ -255,7 +253,7 @@ static void add_local_logs(struct report *r)
 
     for (node = first; node && !r->cluster_id; node = node->next)
         if (local_node_listens_at(t, node, t->options.bootstrap))
-            r->cluster_id = local_node_cluster_id(t, node);
+            r->cluster_id = node->cluster_id;
     for (node = first; node; node = node->next) {
         if (!belongs_to_cluster(r, node))
             continue;

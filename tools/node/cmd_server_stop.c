@@ -36,7 +36,8 @@ static void stop_node(struct tool *t, const struct local_node *p)
     row_int(&t->rows, "node", atoll(p->id));
     row_int(&t->rows, "process", p->pid);
     if (!t->as_script)
-        rows_printf(&t->rows, "%s node %s (process %d).\n", dry ? "Would stop" : "Stopping", p->id, p->pid);
+        rows_printf(&t->rows, "%s node %s (process %d%s%s).\n", dry ? "Would stop" : "Stopping", p->id,
+                    p->pid, p->dir ? ", directory " : "", p->dir ? p->dir : "");
     row_end(&t->rows);
 }
 

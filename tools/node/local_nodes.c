@@ -91,41 +91,6 @@ static void settings_read(struct tool *t, struct local_node *p, char **words, in
         }
 }
 
-static struct local_node *node_from_process(struct tool *t, int pid)
-{
-    char **words;
-    int n = read_command_line(t, pid, &words), from;
-
-    if (n >= 2 && strcmp(base_name(words[0]), "weir") == 0 && strcmp(words[1], "server") == 0)
-        from = 2;
-    else if (n >= 1 && strncmp(base_name(words[0]), "kafka-server-start", 18) == 0)
-        from = 1;
-    else
-        return NULL;
-    struct local_node *p = arena_alloc(&t->arena, sizeof(*p));
-    p->pid = pid;
-    settings_read(t, p, words, n, from);
-    return p;
-}
-
-struct local_node *local_nodes_find(struct tool *t)
-{
-    DIR *dir = opendir("/proc");
-    struct local_node *first = NULL, **end = &first;
-
-    for (struct dirent *e = dir ? readdir(dir) : NULL; e; e = readdir(dir)) {
-        int pid = atoi(e->d_name);
-
-        if (pid > 0 && pid != getpid() && (*end = node_from_process(t, pid)))
-            end = &(*end)->next;
-    }
-    if (dir)
-        closedir(dir);
-    return first;
-}
-
-/* ---- which cluster a node belongs to ---- */
-
 /* Finds an open file of the process whose path ends in `suffix`, and returns the path without it. NULL: there is none. */
 static const char *find_open_file(struct tool *t, int pid, const char *suffix)
 {
@@ -145,15 +110,53 @@ static const char *find_open_file(struct tool *t, int pid, const char *suffix)
     return found;
 }
 
-const char *local_node_cluster_id(struct tool *t, const struct local_node *node)
+/* A node may have found its id in cluster.nodes or in the environment. So the directory that it has locked knows best. */
+static void directory_read(struct tool *t, struct local_node *p)
 {
-    const char *dir = find_open_file(t, node->pid, "/.lock");
     struct log_meta meta;
 
-    if (!dir || log_meta_read(t->io, arena_printf(&t->arena, "/proc/%d/root%s", node->pid, dir), &meta))
-        return NULL;
-    return arena_str(&t->arena, SLICE(meta.cluster_id));
+    p->dir = find_open_file(t, p->pid, "/.lock");
+    if (!p->dir || log_meta_read(t->io, arena_printf(&t->arena, "/proc/%d/root%s", p->pid, p->dir), &meta))
+        return;
+    p->id = arena_printf(&t->arena, "%d", meta.node_id);
+    p->cluster_id = arena_str(&t->arena, SLICE(meta.cluster_id));
 }
+
+static struct local_node *node_from_process(struct tool *t, int pid)
+{
+    char **words;
+    int n = read_command_line(t, pid, &words), from;
+
+    if (n >= 2 && strcmp(base_name(words[0]), "weir") == 0 && strcmp(words[1], "server") == 0)
+        from = 2;
+    else if (n >= 1 && strncmp(base_name(words[0]), "kafka-server-start", 18) == 0)
+        from = 1;
+    else
+        return NULL;
+    struct local_node *p = arena_alloc(&t->arena, sizeof(*p));
+    p->pid = pid;
+    settings_read(t, p, words, n, from);
+    directory_read(t, p);
+    return p;
+}
+
+struct local_node *local_nodes_find(struct tool *t)
+{
+    DIR *dir = opendir("/proc");
+    struct local_node *first = NULL, **end = &first;
+
+    for (struct dirent *e = dir ? readdir(dir) : NULL; e; e = readdir(dir)) {
+        int pid = atoi(e->d_name);
+
+        if (pid > 0 && pid != getpid() && (*end = node_from_process(t, pid)))
+            end = &(*end)->next;
+    }
+    if (dir)
+        closedir(dir);
+    return first;
+}
+
+/* ---- its ports ---- */
 
 /* `table` is one of the kernel's lists of TCP sockets. */
 static bool listens_on_port(struct tool *t, int pid, const char *table, uint16_t port)

@@ -6,13 +6,13 @@
 struct local_node {
     int pid;
     const char *id, *roles; /* node.id and process.roles when the node started */
+    /* A log directory that it has locked, and the cluster's id in it. NULL: it has none yet, or belongs to another user. */
+    const char *dir, *cluster_id;
     struct local_node *next;
 };
 
 /* NULL: no node runs here, or its process belongs to another user. */
 struct local_node *local_nodes_find(struct tool *t);
-/* The id of the node's cluster, from a log directory that it has locked. NULL: it has none yet, or belongs to another user. */
-const char *local_node_cluster_id(struct tool *t, const struct local_node *node);
 /* True if one of the addresses, HOST:PORT,…, is of this machine and has a port on which the node listens. The node needn't respond. */
 bool local_node_listens_at(struct tool *t, const struct local_node *node, const char *addresses);
 /* Appends the node's last log lines, at most `max` bytes, from its log file or from the journal. */

@@ -117,8 +117,15 @@ def test_roll_refuses_to_make_a_topic_unavailable(lab):
     assert "single: it has one replica" in lab.weir("roll --dry-run").stdout
     error = lab.weir("roll --allow-unavailable", "--exec", "test {id} = 0", code=1).stderr
     assert "exited with code 1. To resume it, run:\n  weir roll " in error and "--exec 'test {id} = 0' --nodes " in error
-    assert "hasn't registered again" in lab.weir("roll --allow-unavailable --exec true --timeout 1", code=1).stderr
+    assert "its old process still runs" in lab.weir("roll --allow-unavailable --exec true --timeout 1", code=1).stderr
     assert lab.status("pid") == pids
+
+
+def test_roll_names_a_node_that_is_down_and_says_why_it_waits(lab):
+    lab.create_topic("t", 1, replicas=3, config={"min.insync.replicas": "2"})
+    lab.run("kill", 3)
+    until("the plan names it", lambda: "node 3, 127.0.0.1, which is down" in lab.run("roll", "--dry-run").stdout)
+    assert lab.run("roll", "--nodes", 1, "--timeout", 6, code=1).stdout.count("Waiting, because ") == 1
 
 
 def test_a_node_with_a_replaced_disk_copies_its_replicas_from_the_others(lab):

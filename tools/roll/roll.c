@@ -47,6 +47,19 @@ int roll_order(const struct roll *r, const struct view *v, int32_t order[ROLL_NO
 
 /* ---- may the node restart? ---- */
 
+static bool is_voter_current(const struct view *v, const struct view_voter *voter)
+{
+    return v->now_ms - voter->caught_up_ms <= ROLL_SILENCE_MS;
+}
+
+bool roll_is_node_down(const struct view *v, int32_t node)
+{
+    const struct view_broker *b = view_broker(v, node);
+    const struct view_voter *voter = view_voter(v, node);
+
+    return (b && !b->controller_only && b->fenced) || (voter && !is_voter_current(v, voter));
+}
+
 static bool quorum_allows_restart(const struct view *v, int32_t id, struct roll_step *out)
 {
     int voters = v->n_voters, current = 0;
@@ -54,7 +67,7 @@ static bool quorum_allows_restart(const struct view *v, int32_t id, struct roll_
     if (!view_voter(v, id))
         return true;
     for (int i = 0; i < voters; i++)
-        current += v->voters[i].id != id && v->now_ms - v->voters[i].caught_up_ms <= ROLL_SILENCE_MS;
+        current += v->voters[i].id != id && is_voter_current(v, &v->voters[i]);
     if (voters < 3 ||
         current > voters / 2) /* a quorum of one or two never has a spare voter, so don't wait */
         return true;
@@ -89,7 +102,8 @@ static bool is_restarted_node_ready(const struct roll *r, const struct view *v, 
     const struct view_voter *voter = view_voter(v, r->restarting);
 
     if (r->epoch >= 0 && (!b || b->epoch == r->epoch || b->epoch < 0)) {
-        snprintf(out->why, sizeof(out->why), "node %d hasn't registered again", r->restarting);
+        snprintf(out->why, sizeof(out->why), "node %d hasn't registered again%s", r->restarting,
+                 b && b->epoch == r->epoch && !b->fenced ? ", and its old process still runs" : "");
         return false;
     }
     if (voter ? voter->caught_up_ms < r->since_ms : !b) {

@@ -2,7 +2,7 @@
 #include "base/time.h"
 #include <stdlib.h>
 
-enum { POLL_MS = 200, REQUEST_TIMEOUT_MS = 5000 };
+enum { POLL_MS = 200, SILENT_WAIT_MS = 5000, REQUEST_TIMEOUT_MS = 5000 };
 
 /* A broker from which the view can be read. */
 struct source {
@@ -172,7 +172,9 @@ static void plan_print(struct run *r)
         struct slice host = node_host(&r->view, order[i]);
 
         rows_printf(rows, "%d. node %d, %.*s%s\n", i + 1, order[i], (int)host.len, host.p,
-                    order[i] == r->view.controller ? ", the active controller" : "");
+                    order[i] == r->view.controller          ? ", the active controller"
+                    : roll_is_node_down(&r->view, order[i]) ? ", which is down"
+                                                            : "");
     }
     unavailable_print(r);
     row_end(rows);
@@ -222,6 +224,7 @@ static void restart_all_nodes(struct run *r)
     struct tool *t = r->t;
     struct roll_step step = {.action = ROLL_WAIT};
     int64_t began = io_wall_ms(t->io);
+    int64_t explained = -1; /* `began` of the last wait whose reason was printed */
     int32_t restarting = -1;
 
     for (;;) {
@@ -251,6 +254,12 @@ static void restart_all_nodes(struct run *r)
             fail_with_resume_hint(r, arena_printf(&t->arena, "for %d s, ", (int)(r->o->timeout_ms / 1000)),
                                   seen ? step.why : r->why);
             return;
+        }
+        if (io_wall_ms(t->io) - began > SILENT_WAIT_MS && explained != began) {
+            rows_printf(&t->rows, "Waiting, because %s. `weir status` shows what is down.\n",
+                        seen ? step.why : r->why);
+            tool_flush(t);
+            explained = began;
         }
         session_pause(r->t, POLL_MS);
     }

@@ -7,6 +7,7 @@
 #include "base/ip.h"
 #include "base/pool.h"
 #include "base/unpacker.h"
+#include "base/version.h"
 #include "broker/api/handlers.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/client_security.h"
@@ -412,7 +413,7 @@ static void announce_ready(struct server *s, struct msg *call)
 
     for (int i = 0; i < s->n_listeners; i++)
         bound[i] = s->listeners[i].at;
-    TRACE(s->node.io, server_started, s->node.id, s->node.cluster_id,
+    TRACE(s->node.io, server_started, WEIR_VERSION_TEXT, s->node.id, s->node.cluster_id,
           s->serves ? "ready for clients" : "ready as a controller");
     service_notify_ready(s);
     s->options.ready(s->options.arg, bound, s->n_listeners);

@@ -257,7 +257,9 @@ static void retry_with_next_source(struct metadata_fetch_client *f, enum err why
     struct source *s = &f->sources[f->at];
 
     if (f->logged == f->at || f->backoff.failures == 0)
-        TRACE(f->node->io, metadata_fetch_lost, s->at, err_text(why));
+        TRACE(f->node->io, metadata_fetch_lost, s->at,
+              why == E_EOF ? "it has closed the connection, as it does while it starts or stops"
+                           : err_text(why));
     source_skip(f);
     fetch_send(f);
 }

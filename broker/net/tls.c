@@ -172,8 +172,11 @@ static enum err trust_load(const struct loading *l, bool server)
         !tls_trust_parse(bytes_slice(&store), nonempty_setting(l, "ssl.truststore.password"), v, why,
                          sizeof(why)))
         err = reject_setting(l, name, why);
-    for (int i = 0; i < sk_X509_num(v); i++)
+    for (int i = 0; i < sk_X509_num(v); i++) {
+        /* Fills OpenSSL's cache of the extensions now. If a handshake did that, ThreadSanitizer would take it for a race. */
+        (void)X509_check_purpose(sk_X509_value(v, i), -1, 0);
         (void)X509_STORE_add_cert(SSL_CTX_get_cert_store(l->ctx), sk_X509_value(v, i));
+    }
     if (server && SSL_CTX_get_verify_mode(l->ctx) != SSL_VERIFY_NONE)
         for (int i = 0; i < sk_X509_num(v); i++) /* clients choose their certificate by this list */
             (void)SSL_CTX_add_client_CA(l->ctx, sk_X509_value(v, i));

@@ -1,4 +1,5 @@
 """The rules for every test, and the fixtures that all folders use."""
+import math
 import os
 import random
 import resource
@@ -20,6 +21,7 @@ pytest_plugins = ["harness.verdict"]
 def pytest_addoption(parser):
     parser.addoption("--record", action="store_true", help="write what a live Kafka does into the recordings")
     parser.addoption("--until", type=int, help="for `make soak`: run the tests in a random order, and start none after this Unix time")
+    parser.addoption("--interrupted-at", type=float, help="for `make soak`: the Unix time at which it sends SIGINT to all processes")
 
 
 def pytest_configure(config):
@@ -60,7 +62,9 @@ def pytest_fixture_setup(request):
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_call(item):
     with cleanup.owner(item.addfinalizer):
-        yield
+        outcome = yield
+    if outcome.excinfo and time.time() > (item.config.option.interrupted_at or math.inf):
+        pytest.skip("not reached")  # its processes were ended under it
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)

@@ -29,7 +29,7 @@ PARTS = {
     "asan": Part(10, "asan", ["asan-build"], 3, ["tests/real", "-m", "not soak and not quiet"]),
     "kafka": Part(15, "opt", ["integration-build"], 2, ["tests", "-m", "kafka"]),
     "applications": Part(5, "opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
-    "deploy": Part(25, "opt", ["dist"], 1, ["tests/deploy", "-m", "soak"]),
+    "deploy": Part(25, "opt", ["integration-build", "dist"], 1, ["tests/deploy", "-m", "soak"]),
     "clang": Part(5, "opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),  # these two build for themselves
     "arm64": Part(15, "opt", ["requirements"], 0, ["tests/toolchain/test_arm64.py"]),
     "faults": Part(30, "opt", ["integration-build"], 0, [RANDOM_FAULTS, "-m", "soak"]),
@@ -76,7 +76,7 @@ def run_part(name, share, end):
     env = {"V": part.variant, "FIRST": str(random.randrange(10 ** 12)), "SEEDS": str(seconds + 10), "SECONDS": str(seconds // 8 + 1)}
     report.unlink(missing_ok=True)
     code = run_until(end, [sys.executable, "-m", "pytest", "-q", "-rfE", "-n", str(part.jobs), "--dist=loadgroup", f"--junitxml={report}",
-                           f"--until={time.time() + seconds:.0f}", *part.tests], env)
+                           f"--until={time.time() + seconds:.0f}", f"--interrupted-at={end}", *part.tests], env)
     counts = outcomes(report)
     passed, failed = counts.pop("passed", 0), counts.pop("failed", 0)
     failed += sum(count for (reason, _), count in counts.items() if reason != NOT_REACHED)  # as in CI, a skip fails

@@ -52,14 +52,14 @@ asan: packages asan-build ## the tests of real processes that are marked `asan`,
 quiet: packages integration-build ## the tests that measure processor time; run nothing beside them
 	$(call pytest,0,quiet and not soak) tests
 
-deploy-test: packages deb ## the package, the manual and an upgrade, on machines with systemd (needs root)
+deploy-test: packages integration-build deb ## the package, the manual and an upgrade, on machines with systemd (needs root)
 	$(call pytest,3,not soak) tests/deploy
 
 # One file of tests/deploy, with its long tests.
-package-test manual-test upgrade-test: packages deb
-image-test: packages image
-dist-test: packages dist
-package-test manual-test upgrade-test image-test dist-test:
+package-test manual-test upgrade-test: deb
+image-test: image
+dist-test: dist
+package-test manual-test upgrade-test image-test dist-test: packages integration-build
 	$(call pytest,0,root) tests/deploy/test_$(@:-test=).py
 
 packages: ## install what .ci/run needs

@@ -5,7 +5,7 @@ from harness.wire import API_VERSIONS, METADATA
 from tools.frame_server import FrameServer, api_key
 
 FIND_COORDINATOR = 10
-GROUP_AUTHORIZATION_FAILED = 30
+INVALID_REQUEST = 42
 
 
 def text(s):
@@ -32,7 +32,7 @@ class HostileBroker(FrameServer):
             apis = [struct.pack(">hhhb", api, 0, 1 if api == METADATA else 2, 0) for api in range(15)]
             return struct.pack(">hb", 0, len(apis) + 1) + b"".join(apis) + struct.pack(">ib", 0, 0)
         if key == FIND_COORDINATOR:
-            return struct.pack(">ih", 0, GROUP_AUTHORIZATION_FAILED) + text(b"no \x1b[2J") + struct.pack(">ihi", -1, 0, -1)
+            return struct.pack(">ih", 0, INVALID_REQUEST) + text(b"no \x1b[2J") + struct.pack(">ihi", -1, 0, -1)
         broker = struct.pack(">i", 1) + text(b"127.0.0.1") + struct.pack(">ih", self.port, -1)
         topics = [b"\0\0" + text(name) + b"\0" + array([struct.pack(">hiiii", 0, 0, -1, 0, 0)]) for name in self.topics]
         return array([broker]) + struct.pack(">i", 1) + array(topics)

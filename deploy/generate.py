@@ -110,6 +110,8 @@ https://kafka.apache.org/documentation/
 
 # Left-aligned: a line with the long name of a Java class cannot be justified.
 MAN_SETTINGS = r""".TH WEIR.PROPERTIES 5 "" "weir {version}" "File Formats"
+.\" Since groff 1.23, each paragraph takes its adjustment from AD.
+.ds AD l
 .ad l
 .SH NAME
 weir.properties \- settings of a node of weir, of topics, groups and metrics subscriptions

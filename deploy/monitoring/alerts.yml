@@ -142,7 +142,7 @@ groups:
           action: "Start or add consumers, up to the number of partitions, or find out why they are slow; delete a group that nobody uses."
 
       - alert: WeirConnectionsRefused
-        expr: increase(weir_events_total{event="net_refused"}[5m]) > 0
+        expr: sum by (instance) (increase(weir_events_total{event=~"net_refused|net_unauthenticated_closed"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

@@ -62,7 +62,8 @@ ALERTS = [
     ("WeirConsumersFallBehind", "CONSUMERS_BEHIND",
      "sum by (group) (weir_group_lag_records) > LIMIT and sum by (group) (deriv(weir_group_lag_records[15m])) > 0", "15m",
      {"names": "{{ $labels.group }}", "detail": VALUE}),
-    ("WeirConnectionsRefused", "CONNECTIONS_REFUSED", 'increase(weir_events_total{event="net_refused"}[5m]) > 0', "5m", {"names": NODE}),
+    ("WeirConnectionsRefused", "CONNECTIONS_REFUSED",
+     'sum by (instance) (increase(weir_events_total{event=~"net_refused|net_unauthenticated_closed"}[5m])) > 0', "5m", {"names": NODE}),
 ]
 
 

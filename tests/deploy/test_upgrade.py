@@ -18,8 +18,8 @@ pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmd
 
 
 def last_release():
-    """The commit that last gave a heading of CHANGELOG.md its date. So a clone needs no tags. Before the first release, it is HEAD."""
-    return run("git", "log", "-1", "--format=%H", "-G^## [0-9.]+, [0-9]", "--", "CHANGELOG.md", cwd=ROOT).stdout.strip() or "HEAD"
+    """The commit that last gave a heading of CHANGELOG.md its date. So a clone needs no tags."""
+    return run("git", "log", "-1", "--format=%H", "-G^## [0-9.]+, [0-9]", "--", "CHANGELOG.md", cwd=ROOT).stdout.strip()
 
 
 @pytest.fixture

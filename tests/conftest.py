@@ -64,7 +64,7 @@ def pytest_runtest_call(item):
     with cleanup.owner(item.addfinalizer):
         outcome = yield
     if outcome.excinfo and time.time() > (item.config.option.interrupted_at or math.inf):
-        pytest.skip("not reached")  # its processes were ended under it
+        pytest.skip("not reached")  # `make soak` has killed the test's processes; its summary lists the test as not reached
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)

@@ -117,7 +117,8 @@ def test_roll_refuses_to_make_a_topic_unavailable(lab):
     assert "single: it has one replica" in lab.weir("roll --dry-run").stdout
     error = lab.weir("roll --allow-unavailable", "--exec", "test {id} = 0", code=1).stderr
     assert "exited with code 1. To resume it, run:\n  weir roll " in error and "--exec 'test {id} = 0' --nodes " in error
-    assert "its old process still runs" in lab.weir("roll --allow-unavailable --exec true --timeout 1", code=1).stderr
+    error = lab.weir("roll --allow-unavailable --exec true --timeout 1", code=1).stderr
+    assert "hasn't registered again, and its old process still runs" in error
     assert lab.status("pid") == pids
 
 

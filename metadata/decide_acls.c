@@ -42,7 +42,7 @@ static struct api_error check_acl(struct ctl_out *o, const struct AccessControlE
                          "Could not parse principal from `%.*s` (no colon is present separating the "
                          "principal type from the principal name)",
                          SLICE_ARG(a->principal));
-    /* It would match no client now, and take effect unnoticed after an upgrade. */
+    /* A range such as 10.0.0.0/8 would match no client now, and take effect unnoticed after an upgrade. */
     if (a->host.len && memchr(a->host.p, '/', a->host.len))
         return api_error(o, E_UNSUPPORTED_VERSION,
                          "A range of hosts needs metadata.version 4.4-IV1. Name a single address, or *.");

@@ -9,10 +9,13 @@
  *                        higher level; the leader of the quorum then raises it
  *
  * To store something of our own: raise WEIR_VERSION, say here what the level adds, write that only from this level
- * on, and name what a downgrade would lose in check_downgrade_losses() (decide_features.c). The same goes for:
- *     a record of Kafka's that release 0.1.0 can't replay although its metadata.version allows it: delegation tokens
- *     any change to weir-quorum-state, weir-log-end or weir-damage, which an older version would take for damage
- * A node that doesn't support a level stops (broker/registration/registration.c). */
+ * on, and name what a downgrade would lose in check_downgrade_losses() (decide_features.c).
+ *
+ * These changes need a new weir.version too:
+ *     storing delegation tokens. Kafka's metadata.version allows their records, but weir 0.1.0 can't replay them
+ *     a new format of the files weir-quorum-state, weir-log-end or weir-damage. Older versions can't read it
+ *
+ * A node stops if the cluster has a level that the node doesn't support (broker/registration/registration.c). */
 #pragma once
 #include "base/mem.h"
 

@@ -187,7 +187,7 @@ static bool has_flag(const struct tool *t, const char *flag)
     return flag_is_defined(&t->flags, flag) && flag_given(&t->flags, flag);
 }
 
-/* A flag wins over the environment. --producer.config and --consumer.config are older names of --command-config, so they do too. */
+/* Flags override these variables. --producer.config and --consumer.config count as --command-config, which replaced them. */
 static void set_defaults_from_env(struct tool *t)
 {
     set_default_from_env(t, "bootstrap-server", "WEIR_BOOTSTRAP_SERVERS");

@@ -401,7 +401,7 @@ enum finding_id partition_problem(const struct view *v, const struct view_partit
     return is_under_replicated(in_sync - stopped, p->n, adding) ? FINDING_UNDER_REPLICATED : NO_FINDING;
 }
 
-/* Returns why replicas of the partition are down or out of sync. Of several causes, it is the one that is reported first. */
+/* Returns why replicas of the partition are down or out of sync. If there are several causes, the first in findings.def wins. */
 static enum finding_id partition_cause(const struct examination *x, const struct view_partition *p)
 {
     enum finding_id cause = NO_FINDING;

@@ -240,7 +240,7 @@ static void add_cluster_files(struct report *r)
 
 static bool belongs_to_cluster(const struct report *r, const struct local_node *node)
 {
-    if (!node->cluster_id) /* it still waits for its cluster to form */
+    if (!node->cluster_id) /* the node's cluster hasn't formed yet */
         return local_node_listens_at(r->t, node, r->t->options.bootstrap);
     return r->cluster_id && strcmp(node->cluster_id, r->cluster_id) == 0;
 }

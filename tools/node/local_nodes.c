@@ -110,7 +110,7 @@ static const char *find_open_file(struct tool *t, int pid, const char *suffix)
     return found;
 }
 
-/* A node may have found its id in cluster.nodes or in the environment. So the directory that it has locked knows best. */
+/* Reads the node's id from its log directory, because the arguments and the settings file may not have it. */
 static void directory_read(struct tool *t, struct local_node *p)
 {
     struct log_meta meta;

@@ -6,7 +6,7 @@
 struct local_node {
     int pid;
     const char *id, *roles; /* node.id and process.roles when the node started */
-    /* A log directory that it has locked, and the cluster's id in it. NULL: it has none yet, or belongs to another user. */
+    /* One of the node's log directories, and the id of its cluster. NULL if the node has no data yet, or another user runs it. */
     const char *dir, *cluster_id;
     struct local_node *next;
 };

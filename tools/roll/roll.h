@@ -44,5 +44,5 @@ int roll_order(const struct roll *r, const struct view *v, int32_t order[ROLL_NO
 
 /* True if the partition can't be read or written while this node restarts, even if all its other replicas are in sync. */
 bool roll_makes_unavailable(const struct view_partition *p, int32_t node);
-/* True if the node is a fenced broker, or a voter that doesn't count towards the majority. */
+/* True if the node is a fenced broker, or a controller that has lagged for longer than ROLL_SILENCE_MS. */
 bool roll_is_node_down(const struct view *v, int32_t node);

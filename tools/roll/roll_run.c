@@ -224,7 +224,7 @@ static void restart_all_nodes(struct run *r)
     struct tool *t = r->t;
     struct roll_step step = {.action = ROLL_WAIT};
     int64_t began = io_wall_ms(t->io);
-    int64_t explained = -1; /* `began` of the last wait whose reason was printed */
+    int64_t explained = -1; /* equals `began` once the reason for this wait has been printed */
     int32_t restarting = -1;
 
     for (;;) {

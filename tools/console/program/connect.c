@@ -64,7 +64,7 @@ static void on_log_line(const rd_kafka_t *rk, int level, const char *facility, c
     struct console *c = rd_kafka_opaque(rk);
     struct connect_error e;
 
-    if (level <= LOG_CRITICAL && strcmp(facility, "FATAL") != 0) /* console_error_text() reports that one */
+    if (level <= LOG_CRITICAL && strcmp(facility, "FATAL") != 0) /* fatal errors are reported later */
         console_warn(facility, text);
     if (!connect_log_parse(facility, text, !c->connected, &e) || was_reported(c, &e))
         return;

@@ -48,8 +48,8 @@ void console_fail(struct console *c, const char *fmt, ...) __attribute__((format
 void console_usage(struct console *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Says which ACL is missing, and what to do. NULL for any other error. */
 const char *console_acl_advice(rd_kafka_resp_err_t err);
-const char *console_error_text(struct console *c,
-                               rd_kafka_resp_err_t err); /* for every error of librdkafka */
+/* Returns the text to print for an error of librdkafka. */
+const char *console_error_text(struct console *c, rd_kafka_resp_err_t err);
 /* Prints a line to stderr. Control characters are escaped, because the text may come from a broker. Any thread. */
 void console_warn(const char *from, const char *text);
 /* Writes c->out. If the reader has closed the pipe, the command ends as after Ctrl-C, so that a consumer leaves its group. */

@@ -4,6 +4,7 @@ import re
 import shutil
 import socket
 import struct
+from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from urllib.request import ProxyHandler, build_opener
 
@@ -93,6 +94,24 @@ def test_a_failed_start_of_a_lab_says_why_leaves_nothing_running_and_can_be_repe
     assert "running" not in weir("lab", "status", "--dir", tmp_path).stdout.split()
     weir(*start)
     assert "has a cluster already" in weir(*start, code=2).stderr
+
+
+def test_a_node_that_is_suspended_while_it_starts_is_still_awaited(tmp_path):
+    """The script stands for a node that a debugger or a sanitizer suspends just before it fails."""
+    port, script = free_port_range(3), tmp_path / "node"
+    script.write_text("#!/bin/sh\nkill -STOP $$\nexit 1\n")
+    script.chmod(0o755)
+    at_end(lambda: weir("lab", "stop", "--dir", tmp_path))
+    start = ["lab", "start", "--nodes", 1, "--port", port, "--status-port", port + 2, "--binary", script, "--dir", tmp_path]
+    with ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.1", port)) as listener:
+        failed = pool.submit(weir, *start, code=1)
+        listener.settimeout(LIMIT)
+        listener.accept()[0].close()
+        until("the node is suspended", lambda: "paused" in weir("lab", "status", "--dir", tmp_path).stdout.split())
+        for _ in range(3):  # A command that had given up on the node would no longer connect.
+            listener.accept()[0].close()
+        weir("lab", "resume", 1, "--dir", tmp_path)
+        assert failed.result().stderr.startswith("weir: node 1 has ended: ")
 
 
 def test_roll_restarts_every_node_and_a_producer_sees_no_error(lab):

@@ -399,23 +399,15 @@ static const char *last_error(struct lab *lab, const struct lab_node *n)
     return why ? why : arena_printf(&lab->t->arena, "%s says why", path);
 }
 
-/* Checks that no node has ended. Returns false if it has reported an error. */
-static bool nodes_check_alive(struct lab *lab, int *running, int *voters, int *voters_running)
+/* Checks that no awaited node has ended. Returns false if it has reported an error. */
+static bool nodes_check_alive(struct lab *lab)
 {
-    *running = *voters = *voters_running = 0;
-    for (int i = 0; i < lab->n; i++) {
-        struct lab_node *n = &lab->v[i];
-        bool ran = n->state == PROCESS_RUNS;
-
-        n->state = process_get_state(n->pid, n->settings);
-        if (ran && n->state == PROCESS_GONE) {
+    for (struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+        if (n->state == PROCESS_RUNS && process_get_state(n->pid, n->settings) == PROCESS_GONE) {
+            n->state = PROCESS_GONE;
             tool_fail(lab->t, "node %d has ended: %s", n->id, last_error(lab, n));
             return false;
         }
-        *running += n->state == PROCESS_RUNS;
-        *voters += n->votes;
-        *voters_running += n->votes && n->state == PROCESS_RUNS;
-    }
     return true;
 }
 
@@ -452,22 +444,29 @@ static bool are_all_nodes_serving(struct lab *lab, int running)
 bool lab_wait_until_ready(struct lab *lab)
 {
     struct tool *t = lab->t;
-    int running, voters, voters_running;
+    int running = 0, voters = 0, voters_running = 0;
 
+    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
+        running += n->state == PROCESS_RUNS;
+        voters += n->votes;
+        voters_running += n->votes && n->state == PROCESS_RUNS;
+    }
+    if (voters_running <= voters / 2) {
+        if (!nodes_check_alive(lab))
+            return false;
+        tool_warn(t,
+                  "only %d of %d controllers run: the cluster doesn't serve clients until more than half of "
+                  "them run",
+                  voters_running, voters);
+        return true;
+    }
     t->timeout_ms = 1000;
     if (!lab_init_client_options(lab))
         return false;
     (void)session_open(t); /* can't fail: the addresses are well-formed */
     for (int64_t end = io_wall_ms(t->io) + READY_MS; io_wall_ms(t->io) < end; session_pause(t, POLL_MS)) {
-        if (!nodes_check_alive(lab, &running, &voters, &voters_running))
+        if (!nodes_check_alive(lab))
             return false;
-        if (voters_running <= voters / 2) {
-            tool_warn(t,
-                      "only %d of %d controllers run: the cluster doesn't serve clients until more than half "
-                      "of them run",
-                      voters_running, voters);
-            return true;
-        }
         if (are_all_nodes_serving(lab, running))
             return true;
     }

@@ -79,7 +79,8 @@ bool lab_node_start(struct lab *lab, struct lab_node *node, const char *program)
 bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n);
 /* Sets t->options for a session with the cluster. */
 bool lab_init_client_options(const struct lab *lab);
-/* Waits until every running node serves clients. */
+/* Waits until every node that runs at the call serves clients. A node that is suspended meanwhile is still awaited: a debugger or a
+ * sanitizer suspends a process for a moment, also just before it ends with an error. */
 bool lab_wait_until_ready(struct lab *lab);
 
 const char *lab_bootstrap(const struct lab *lab); /* HOST:PORT,… of all nodes */

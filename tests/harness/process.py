@@ -18,7 +18,9 @@ def run(*command, code=0, input="", timeout=LIMIT, **options):
     command = [str(word) for word in command]
     done = subprocess.run(command, input=input, capture_output=True, text=True, errors="backslashreplace", timeout=timeout, **options)
     if done.returncode in CRASHES or code not in (None, done.returncode):
-        raise AssertionError(f"`{' '.join(command)[:500]}` exited with {done.returncode}:\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
+        # CI's summary has only the beginning of this message.
+        raise AssertionError(f"exit code {done.returncode}, stderr {done.stderr[:100]!r}, of `{' '.join(command)[:500]}`:\n"
+                             f"{done.stdout[-3000:]}{done.stderr[-3000:]}")
     return done
 
 

@@ -160,7 +160,10 @@
     X(STREAMS_INVALID_TOPOLOGY,               130, "streams invalid topology")                         \
     X(STREAMS_INVALID_TOPOLOGY_EPOCH,         131, "streams invalid topology epoch")                   \
     X(STREAMS_TOPOLOGY_FENCED,                132, "streams topology fenced")                          \
-    X(SHARE_SESSION_LIMIT_REACHED,            133, "share session limit reached")
+    X(SHARE_SESSION_LIMIT_REACHED,            133, "share session limit reached")                      \
+    X(GROUP_DELETION_FAILED,                  134, "group deletion failed")                            \
+    X(STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED, 135, "streams topology description update failed")   \
+    X(CONTROLLER_ID_NOT_REGISTERED,           136, "controller id not registered")
 /* clang-format on */
 
 /* clang rejects an ignored `enum err` (in `make tidy`). gcc supports this attribute only on functions. */

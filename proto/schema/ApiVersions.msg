@@ -1,8 +1,10 @@
-api ApiVersions key=18 versions=0-4 flexible=3+ listeners=broker,controller
+api ApiVersions key=18 versions=0-5 flexible=3+ listeners=broker,controller
 
 request
-    ClientSoftwareName     string  3+  ignorable
-    ClientSoftwareVersion  string  3+  ignorable
+    ClientSoftwareName     string   3+  ignorable
+    ClientSoftwareVersion  string   3+  ignorable
+    ClusterId              string?  5+  default=null ignorable
+    NodeId                 int32    5+  default=-1 ignorable
 
 response
     ErrorCode               int16                  0+

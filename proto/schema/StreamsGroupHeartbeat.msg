@@ -1,4 +1,4 @@
-api StreamsGroupHeartbeat key=88 versions=0 flexible=0+ listeners=broker
+api StreamsGroupHeartbeat key=88 versions=0-1 flexible=0+ listeners=broker
 
 request
     GroupId                              string              0+  entity=groupId
@@ -50,32 +50,34 @@ request
         Partitions                       []int32             0+
 
 response
-    ThrottleTimeMs            int32                    0+
-    ErrorCode                 int16                    0+
-    ErrorMessage              string?                  0+  default=null
-    MemberId                  string                   0+
-    MemberEpoch               int32                    0+
-    HeartbeatIntervalMs       int32                    0+
-    AcceptableRecoveryLag     int32                    0+
-    TaskOffsetIntervalMs      int32                    0+
-    Status                    []Status?                0+
-    ActiveTasks               []TaskIds?               0+  default=null
-    StandbyTasks              []TaskIds?               0+  default=null
-    WarmupTasks               []TaskIds?               0+  default=null
-    EndpointInformationEpoch  int32                    0+
-    PartitionsByUserEndpoint  []EndpointToPartitions?  0+  default=null
-        UserEndpoint          Endpoint                 0+
-        ActivePartitions      []TopicPartition         0+
-        StandbyPartitions     []TopicPartition         0+
+    ThrottleTimeMs               int32                    0+
+    ErrorCode                    int16                    0+
+    ErrorMessage                 string?                  0+  default=null
+    MemberId                     string                   0+
+    MemberEpoch                  int32                    0+
+    HeartbeatIntervalMs          int32                    0+
+    AcceptableRecoveryLagLegacy  int32                    0
+    TaskOffsetIntervalMs         int32                    0+
+    AcceptableRecoveryLag        int64                    1+  default=-1 ignorable
+    Status                       []Status?                0+
+    ActiveTasks                  []TaskIds?               0+  default=null
+    StandbyTasks                 []TaskIds?               0+  default=null
+    WarmupTasks                  []TaskIds?               0+  default=null
+    TopologyDescriptionRequired  bool                     1+
+    EndpointInformationEpoch     int32                    0+
+    PartitionsByUserEndpoint     []EndpointToPartitions?  0+  default=null
+        UserEndpoint             Endpoint                 0+
+        ActivePartitions         []TopicPartition         0+
+        StandbyPartitions        []TopicPartition         0+
     struct Status
-        StatusCode            int8                     0+
-        StatusDetail          string                   0+
+        StatusCode               int8                     0+
+        StatusDetail             string                   0+
     struct TopicPartition
-        Topic                 string                   0+  entity=topicName
-        Partitions            []int32                  0+
+        Topic                    string                   0+  entity=topicName
+        Partitions               []int32                  0+
     struct TaskIds
-        SubtopologyId         string                   0+
-        Partitions            []int32                  0+
+        SubtopologyId            string                   0+
+        Partitions               []int32                  0+
     struct Endpoint
-        Host                  string                   0+
-        Port                  uint16                   0+
+        Host                     string                   0+
+        Port                     uint16                   0+

@@ -286,7 +286,7 @@ static struct OffsetCommitRequest *to_offset_commit_request(struct request *r)
     struct OffsetCommitRequest *in = proto_new(&OffsetCommitRequest_type, &r->arena, 1);
 
     in->group_id = from->group_id;
-    in->generation_id_or_member_epoch = from->generation_id;
+    in->generation_id_or_member_epoch = from->generation_id_or_member_epoch;
     in->member_id = from->member_id;
     in->group_instance_id = from->group_instance_id;
     PROTO_ARRAY_NEW(&r->arena, OffsetCommitRequest_OffsetCommitRequestTopic, in->topics, from->topics.n);

@@ -23,6 +23,8 @@ void decide_bootstrap(const struct image *tip, const void *in, void *out, struct
     emit_feature(o, FEATURE_WEIR, WEIR_VERSION);
     emit_feature(o, FEATURE_GROUP, b->features.group);
     emit_feature(o, FEATURE_TRANSACTION, b->features.transaction);
+    emit_feature(o, FEATURE_SHARE, b->features.share);
+    emit_feature(o, FEATURE_STREAMS, b->features.streams);
     emit_feature(o, FEATURE_KRAFT, b->features.kraft);
     if (b->features.elr > 0)
         emit_elr_prerequisites(tip, o);

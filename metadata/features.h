@@ -1,6 +1,6 @@
 /* The feature levels that this build supports, and which level needs which.
  *
- *     metadata.version   Kafka's: 7 is 3.3-IV3, 30 is 4.3-IV0. It decides which records and fields are written,
+ *     metadata.version   Kafka's: 7 is 3.3-IV3, 33 is 4.4-IV2. It decides which records and fields are written,
  *                        and with which levels of the other features a new cluster begins
  *     weir.version       ours, for records or fields that Kafka doesn't know. There are none, so it is 0. Level 0
  *                        is neither announced nor written to the log
@@ -26,20 +26,30 @@
 #define FEATURE_GROUP       "group.version" /* 1: the new protocol of consumer groups (KIP-848) is served */
 /* transaction.version 2: each transaction has its own producer epoch, and brokers add the partitions (KIP-890). */
 #define FEATURE_TRANSACTION "transaction.version"
+#define FEATURE_SHARE       "share.version"   /* 1: share groups (KIP-932); 2: their dead-letter queues */
+#define FEATURE_STREAMS     "streams.version" /* 1: streams groups (KIP-1071) */
 enum {
     METADATA_VERSION_MIN = 7,
-    METADATA_VERSION = 30,
-    METADATA_VERSION_SCRAM = 11,       /* 3.5-IV2: SCRAM credentials */
-    METADATA_VERSION_BEGIN_END = 13,   /* 3.6-IV1: metadata transactions */
-    METADATA_VERSION_CONTROLLERS = 15, /* 3.7-IV0: controllers register */
-    METADATA_VERSION_DIRECTORIES = 17, /* 3.7-IV2: the log directories of brokers and replicas */
-    METADATA_VERSION_GROUP = 22,       /* 4.0-IV0: a new cluster begins with the new protocol */
-    METADATA_VERSION_ELR = 23,         /* 4.0-IV1: the lowest level that allows ELR */
-    METADATA_VERSION_TRANSACTION = 24, /* 4.0-IV2: a new cluster begins with transaction.version 2 */
-    METADATA_VERSION_CORDONED = 30,    /* 4.3-IV0: brokers report their cordoned log directories */
+    METADATA_VERSION = 33,
+    METADATA_VERSION_SCRAM = 11,        /* 3.5-IV2: SCRAM credentials */
+    METADATA_VERSION_BEGIN_END = 13,    /* 3.6-IV1: metadata transactions */
+    METADATA_VERSION_CONTROLLERS = 15,  /* 3.7-IV0: controllers register */
+    METADATA_VERSION_DIRECTORIES = 17,  /* 3.7-IV2: the log directories of brokers and replicas */
+    METADATA_VERSION_GROUP = 22,        /* 4.0-IV0: a new cluster begins with the new protocol */
+    METADATA_VERSION_ELR = 23,          /* 4.0-IV1: the lowest level that allows ELR */
+    METADATA_VERSION_TRANSACTION = 24,  /* 4.0-IV2: a new cluster begins with transaction.version 2 */
+    METADATA_VERSION_SHARE = 28,        /* 4.2-IV0: a new cluster begins with share.version 1 */
+    METADATA_VERSION_STREAMS = 29,      /* 4.2-IV1: a new cluster begins with streams.version 1 */
+    METADATA_VERSION_CORDONED = 30,     /* 4.3-IV0: brokers report their cordoned log directories */
+    METADATA_VERSION_DEAD_LETTERS = 31, /* 4.4-IV0: a new cluster begins with share.version 2 */
+    METADATA_VERSION_CIDR = 32,         /* 4.4-IV1: the host of an ACL may be a range of addresses */
+    METADATA_VERSION_UNREGISTER = 33,   /* 4.4-IV2: controllers can be unregistered */
     WEIR_VERSION = 0,
     ELR_VERSION = 1,
     GROUP_VERSION = 1,
+    SHARE_VERSION = 2,
+    SHARE_VERSION_DEAD_LETTERS = 2,
+    STREAMS_VERSION = 1,
     TRANSACTION_VERSION = 2,
     KRAFT_VERSION = 1
 };
@@ -49,13 +59,13 @@ struct feature_row {
     int16_t min; /* 0: it may be off */
     int16_t max;
 };
-enum { FEATURE_COUNT = 5 + (WEIR_VERSION > 0) }; /* weir.version is the last row */
+enum { FEATURE_COUNT = 7 + (WEIR_VERSION > 0) }; /* weir.version is the last row */
 extern const struct feature_row FEATURES[];
 const struct feature_row *feature_find(struct slice name); /* NULL: this build doesn't know it */
 
 /* The levels that a new cluster begins with. Its weir.version is the newest. */
 struct initial_features {
-    int16_t metadata, group, transaction, elr;
+    int16_t metadata, group, transaction, elr, share, streams;
     int16_t kraft; /* 1: raise a quorum with fixed voters to kraft.version 1 at once */
 };
 struct initial_features initial_features_of(int16_t metadata_version); /* the defaults */

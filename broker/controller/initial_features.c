@@ -35,6 +35,8 @@ enum err bootstrap_write(struct io *io, const char *dir, const struct initial_fe
     feature_add(image, &g, FEATURE_METADATA, features->metadata);
     feature_add(image, &g, FEATURE_GROUP, features->group);
     feature_add(image, &g, FEATURE_TRANSACTION, features->transaction);
+    feature_add(image, &g, FEATURE_SHARE, features->share);
+    feature_add(image, &g, FEATURE_STREAMS, features->streams);
     feature_add(image, &g, FEATURE_ELR, features->elr);
     feature_add(image, &g, FEATURE_KRAFT, features->kraft);
     for (int i = 0; i < users->n; i++)
@@ -91,6 +93,8 @@ static enum err read_image(struct slice in, struct free_list *g, struct arena *a
     *features = (struct initial_features){.metadata = image_feature(image, FEATURE_METADATA),
                                           .group = image_feature(image, FEATURE_GROUP),
                                           .transaction = image_feature(image, FEATURE_TRANSACTION),
+                                          .share = image_feature(image, FEATURE_SHARE),
+                                          .streams = image_feature(image, FEATURE_STREAMS),
                                           .elr = image_feature(image, FEATURE_ELR),
                                           .kraft = image_feature(image, FEATURE_KRAFT)};
     users_read(image, a, users);

@@ -11,7 +11,7 @@ from harness.node import BROKER, COMBINED, Member
 from harness.ports import free_port
 from harness.process import run
 
-VERSION = "4.3.1"
+VERSION = "4.4.0"
 SERVER = f"server-{VERSION}"
 POM = Path(__file__).with_name("pom.xml")
 

@@ -225,6 +225,10 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
             feature_set(t, &p, &out->group);
         else if (strcmp(p.name, FEATURE_TRANSACTION) == 0)
             feature_set(t, &p, &out->transaction);
+        else if (strcmp(p.name, FEATURE_SHARE) == 0)
+            feature_set(t, &p, &out->share);
+        else if (strcmp(p.name, FEATURE_STREAMS) == 0)
+            feature_set(t, &p, &out->streams);
         else if (strcmp(p.name, FEATURE_ELR) == 0)
             feature_set(t, &p, &out->elr);
         else if (strcmp(p.name, FEATURE_METADATA) != 0 && strcmp(p.value, "0") != 0)

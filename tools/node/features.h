@@ -3,7 +3,7 @@
 #pragma once
 #include "base/mem.h"
 
-enum { FEATURES_FIRST = 7, FEATURES_LAST = 30, FEATURES_N = 6 };
+enum { FEATURES_FIRST = 7, FEATURES_LAST = 33, FEATURES_N = 6 };
 
 /* The names of the features other than metadata.version, in the order in which Kafka's tool prints them. */
 extern const char *const features_names[FEATURES_N];

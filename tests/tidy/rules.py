@@ -16,7 +16,7 @@ LAYERS = {"base": [], "proto": ["base"], "log": ["base", "proto"], "metadata": [
 BROKER_PARTS = {
     "ground floor": "config metrics node security net peer".split(),
     "control plane": "voters liveness controller registration".split(),
-    "data plane": "storage replica step group transaction coordinator".split(),
+    "data plane": "storage replica step group share_state transaction coordinator share".split(),
     "top floor": "monitor api server".split(),
 }
 BROKER_ORDER = [folder for folders in BROKER_PARTS.values() for folder in folders]

@@ -120,34 +120,56 @@ static enum err get_matching_topics(void *arg, const struct image *image, struct
 
 /* ---- settings and the image ---- */
 
-static int32_t clamp_setting(int64_t value, int64_t min, int64_t max)
+/* A group's own setting replaces the broker's, within the broker's bounds. */
+struct bounded_setting {
+    enum config_id group, broker, min, max;
+};
+#define BOUNDED(protocol, name)                                                                              \
+    {                                                                                                        \
+        G_##protocol##_##name, C_group_##protocol##_##name, C_group_##protocol##_min_##name,                 \
+            C_group_##protocol##_max_##name                                                                  \
+    }
+#define TIMING(protocol)                                                                                     \
+    {                                                                                                        \
+        BOUNDED(protocol, session_timeout_ms), BOUNDED(protocol, heartbeat_interval_ms),                     \
+            BOUNDED(protocol, assignment_interval_ms)                                                        \
+    }
+
+static const struct {
+    struct bounded_setting session, heartbeat, assignment;
+} TIMINGS[GROUP_PROTOCOLS] = {
+    [PROTOCOL_CONSUMER] = TIMING(consumer),
+    [PROTOCOL_SHARE] = TIMING(share),
+    [PROTOCOL_STREAMS] = TIMING(streams),
+};
+
+static int32_t read_bounded(const struct serving_loop *owner, struct slice group, struct bounded_setting id)
 {
+    int64_t value = group_setting(owner->config, owner->image, group, id.group, owner->node->heap);
+    int64_t min = config_int(owner->config, id.min), max = config_int(owner->config, id.max);
+
     return (int32_t)(value < min ? min : value > max ? max : value);
 }
 
-/* A group's own settings replace the broker's defaults, within the broker's bounds. */
-static void read_group_overrides(void *arg, struct slice group, struct group_consumer_config *out)
+static void read_group_timing(void *arg, enum group_protocol protocol, struct slice group,
+                              struct group_timing *out)
 {
     const struct group_shared *shared = arg;
-    const struct config *c = shared->owner->config;
-    const struct image *image = shared->owner->image;
-    struct image_configs own = image_configs_of(image, CONFIG_GROUP, group);
-    struct heap *heap = shared->owner->node->heap;
+    struct image_configs own = image_configs_of(shared->owner->image, CONFIG_GROUP, group);
 
     if (!image_configs_next(&own))
         return;
-    out->session_timeout_ms =
-        clamp_setting(group_setting(c, image, group, G_consumer_session_timeout_ms, heap),
-                      config_int(c, C_group_consumer_min_session_timeout_ms),
-                      config_int(c, C_group_consumer_max_session_timeout_ms));
-    out->heartbeat_interval_ms =
-        clamp_setting(group_setting(c, image, group, G_consumer_heartbeat_interval_ms, heap),
-                      config_int(c, C_group_consumer_min_heartbeat_interval_ms),
-                      config_int(c, C_group_consumer_max_heartbeat_interval_ms));
-    out->assignment_interval_ms =
-        clamp_setting(group_setting(c, image, group, G_consumer_assignment_interval_ms, heap),
-                      config_int(c, C_group_consumer_min_assignment_interval_ms),
-                      config_int(c, C_group_consumer_max_assignment_interval_ms));
+    out->session_timeout_ms = read_bounded(shared->owner, group, TIMINGS[protocol].session);
+    out->heartbeat_interval_ms = read_bounded(shared->owner, group, TIMINGS[protocol].heartbeat);
+    out->assignment_interval_ms = read_bounded(shared->owner, group, TIMINGS[protocol].assignment);
+}
+
+static struct group_timing read_broker_timing(const struct config *c, enum group_protocol protocol)
+{
+    return (struct group_timing){
+        .session_timeout_ms = (int32_t)config_int(c, TIMINGS[protocol].session.broker),
+        .heartbeat_interval_ms = (int32_t)config_int(c, TIMINGS[protocol].heartbeat.broker),
+        .assignment_interval_ms = (int32_t)config_int(c, TIMINGS[protocol].assignment.broker)};
 }
 
 static struct group_config read_group_config(struct group_shared *shared)
@@ -174,13 +196,12 @@ static struct group_config read_group_config(struct group_shared *shared)
         .downgrade = both || strcasecmp(migration, "downgrade") == 0,
         .consumer_assignors = {assignors.n > 0 ? SLICE(assignors.v[0]) : SLICE_NULL,
                                assignors.n > 1 ? SLICE(assignors.v[1]) : SLICE_NULL},
-        .consumer = {.session_timeout_ms = (int32_t)config_int(c, C_group_consumer_session_timeout_ms),
-                     .heartbeat_interval_ms = (int32_t)config_int(c, C_group_consumer_heartbeat_interval_ms),
-                     .assignment_interval_ms =
-                         (int32_t)config_int(c, C_group_consumer_assignment_interval_ms)},
+        .timing = {read_broker_timing(c, PROTOCOL_CONSUMER), read_broker_timing(c, PROTOCOL_SHARE),
+                   read_broker_timing(c, PROTOCOL_STREAMS)},
+        .share_max_size = (int32_t)config_int(c, C_group_share_max_size),
         .regex_refresh_ms = REGEX_REFRESH_MS,
         .topics_matching = get_matching_topics,
-        .consumer_of = read_group_overrides,
+        .timing_of = read_group_timing,
         .arg = shared};
 }
 

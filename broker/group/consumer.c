@@ -1,7 +1,5 @@
 #include "base/check.h"
-#include "broker/group/group_internal.h"
-#include "proto/bigend.h"
-#include <stdlib.h>
+#include "broker/group/membership.h"
 
 /* The new protocol (KIP-848): members send their subscriptions, and the coordinator assigns partitions. Each
  * heartbeat has three steps:
@@ -12,84 +10,7 @@
  * The steps only add records, and consumer_records.c changes the group when it applies them. Only deadlines
  * are changed here. */
 
-/* ---- Topics ---- */
-
-/* A topic's part of the group's hash. If the hash changes, the group needs a new target assignment. It is
- * stored with the epoch and compared by later coordinators, so this function must never change. */
-static int64_t topic_hash(const struct image_topic *t)
-{
-    uint8_t bytes[20];
-
-    memcpy(bytes, t->id.b, sizeof(t->id.b));
-    put_be32(bytes + sizeof(t->id.b), t->partitions.count);
-    return (int64_t)map_hash(0, slice_of(bytes, sizeof(bytes)));
-}
-
-static const struct image_topic *find_topic(const struct step *s, struct slice name)
-{
-    return group_topic_by_name(s->gs, name);
-}
-
-/* The hash of all topics that members subscribe to, without the members in `gone` and with `m` (unless it is
- * NULL). */
-static int64_t topics_hash(const struct step *s, const struct consumer_group *cg,
-                           struct consumer *const *gone, int32_t gone_n, const struct consumer *m)
-{
-    const struct image_topic *t;
-    uint64_t sum = 0;
-
-    for (int32_t i = 0; i < gone_n; i++) {
-        struct topic_list *l = gone[i]->list;
-
-        if (l && ++l->leaving == l->members)
-            for (int32_t j = 0; j < l->topics.n; j++)
-                ((struct subscribed_topic *)map_get(&cg->topics, l->topics.v[j]))->leaving++;
-    }
-    for (int32_t i = 0; i < gone_n; i++)
-        if (gone[i]->list)
-            gone[i]->list->leaving = 0;
-    if (cg)
-        map_each (struct subscribed_topic, sub, &cg->topics) {
-            t = sub->lists > sub->leaving ? find_topic(s, sub->name) : NULL;
-            sub->leaving = 0;
-            sum += t && !(m && topic_names_has(&m->topics, sub->name)) ? (uint64_t)topic_hash(t) : 0;
-        }
-    for (int32_t i = 0; m && i < m->topics.n; i++) {
-        t = find_topic(s, m->topics.v[i]);
-        sum += t ? (uint64_t)topic_hash(t) : 0;
-    }
-    return (int64_t)sum;
-}
-
-static int uuid_order(const void *a, const void *b)
-{
-    return memcmp(a, b, sizeof(struct uuid));
-}
-
-static struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n)
-{
-    struct uuid *ids = arena_alloc(&s->fx->arena, (size_t)names->n * sizeof(ids[0]));
-
-    *n = 0;
-    for (int32_t i = 0; i < names->n; i++) {
-        const struct image_topic *t = find_topic(s, names->v[i]);
-        if (t)
-            ids[(*n)++] = t->id;
-    }
-    qsort(ids, (size_t)*n, sizeof(ids[0]), uuid_order);
-    return ids;
-}
-
 /* ---- Target ---- */
-
-static struct group_consumer_config group_settings(const struct groups *gs, struct slice group)
-{
-    struct group_consumer_config c = gs->config.consumer;
-
-    if (gs->config.consumer_of)
-        gs->config.consumer_of(gs->config.arg, group, &c);
-    return c;
-}
 
 /* Returns the assignor that most members request, or else the first of group.consumer.assignors. */
 static struct slice choose_assignor(const struct groups *gs, struct consumer *const *members, int32_t n)
@@ -101,76 +22,6 @@ static struct slice choose_assignor(const struct groups *gs, struct consumer *co
         for (int j = 0; j < 2; j++)
             votes[j] += members[i]->assignor.p && slice_eq(members[i]->assignor, have[j]);
     return have[votes[1] > votes[0]];
-}
-
-static int topic_order(const void *a, const void *b)
-{
-    return uuid_order(&((const struct assignor_topic *)a)->id, &((const struct assignor_topic *)b)->id);
-}
-
-static int index_order(const void *a, const void *b)
-{
-    return *(const int32_t *)a - *(const int32_t *)b;
-}
-
-/* For each member, finds the index of the first member with the same list of topics, which may be the member itself. */
-static int32_t *first_with_list(const struct step *s, struct consumer *const *members, int32_t n)
-{
-    int32_t *first = arena_alloc(&s->fx->arena, (size_t)n * sizeof(first[0]));
-    struct map seen; /* address of a list's names → its first member's entry in `first` */
-
-    map_init(&seen, s->gs->heap, s->gs->seed);
-    for (int32_t i = 0; i < n; i++) {
-        struct slice address = slice_of(&members[i]->topics.v, sizeof(members[i]->topics.v));
-        const int32_t *earlier = members[i]->topics.n > 0 ? map_get(&seen, address) : NULL;
-
-        first[i] = earlier ? *earlier : i;
-        if (!earlier && members[i]->topics.n > 0)
-            (void)map_put(&seen, address, &first[i]);
-    }
-    map_drop(&seen);
-    return first;
-}
-
-/* Fills in the topics that exist, and which of them each member subscribes to. */
-static void fill_task_topics(const struct step *s, struct consumer *const *members, struct assignor_task *t)
-{
-    struct map index; /* name → its entry in t->topics */
-    struct arena *a = t->arena;
-    const int32_t *first = first_with_list(s, members, t->members_n);
-    const struct image_topic *it;
-
-    map_init(&index, s->gs->heap, s->gs->seed);
-    for (int32_t i = 0; i < t->members_n; i++)
-        for (int32_t j = 0; first[i] == i && j < members[i]->topics.n; j++)
-            if (!map_get(&index, members[i]->topics.v[j]) && (it = find_topic(s, members[i]->topics.v[j])))
-                (void)map_put(&index, it->name, (void *)it);
-    t->topics = arena_alloc(a, index.count * sizeof(t->topics[0]));
-    map_each (const struct image_topic, topic, &index)
-        t->topics[t->topics_n++] =
-            (struct assignor_topic){.id = topic->id, .partitions = (int32_t)topic->partitions.count};
-    qsort(t->topics, (size_t)t->topics_n, sizeof(t->topics[0]), topic_order);
-    for (int32_t i = 0; i < t->topics_n; i++)
-        (void)map_put(&index, group_topic_by_id(s->gs, t->topics[i].id)->name, &t->topics[i]);
-    for (int32_t i = 0; i < t->members_n; i++) {
-        struct assignor_member *to = &t->members[i];
-
-        if (first[i] == i) {
-            int32_t *mine = arena_alloc(a, (size_t)members[i]->topics.n * sizeof(mine[0]));
-            for (int32_t j = 0; j < members[i]->topics.n; j++) {
-                const struct assignor_topic *topic = map_get(&index, members[i]->topics.v[j]);
-                if (topic)
-                    mine[to->topics_n++] = (int32_t)(topic - t->topics);
-            }
-            qsort(mine, (size_t)to->topics_n, sizeof(mine[0]), index_order);
-            to->topics = mine;
-        }
-        to->topics = t->members[first[i]].topics;
-        to->topics_n = t->members[first[i]].topics_n;
-        for (int32_t j = 0; j < to->topics_n; j++)
-            t->topics[to->topics[j]].subscribers++;
-    }
-    map_drop(&index);
 }
 
 /* Returns a copy of the member `it` that also subscribes to the topics in `matched`, as the member will once this step's records are
@@ -195,49 +46,28 @@ static struct assignment compute_target_assignment(struct step *s, struct slice 
     struct arena *a = &s->fx->arena;
     int32_t most = cg ? (int32_t)cg->members.count + 1 : 1;
     struct consumer **members = arena_alloc(a, (size_t)most * sizeof(members[0]));
-    struct assignor_task task = {.arena = a,
-                                 .members = arena_alloc(a, (size_t)most * sizeof(task.members[0]))};
+    struct assignor_task task;
+    int32_t n = 0;
     struct consumer *last = NULL;
 
     if (cg)
         map_each (struct consumer, it, &cg->members) {
             if (it != old && matched && slice_eq(it->regex, m->regex))
-                members[task.members_n++] = last = copy_with_matched_topics(a, it, matched, last);
+                members[n++] = last = copy_with_matched_topics(a, it, matched, last);
             else if (it != old)
-                members[task.members_n++] = it;
+                members[n++] = it;
         }
-    members[task.members_n++] = m;
-    for (int32_t i = 0; i < task.members_n; i++)
-        task.members[i] = (struct assignor_member){
-            .id = members[i]->id, .instance_id = members[i]->instance_id, .before = members[i]->target};
-    fill_task_topics(s, members, &task);
+    members[n++] = m;
+    task = membership_assignor_task(s, members, n);
     if (slice_eq(choose_assignor(s->gs, members, task.members_n), SLICE("range")))
         assign_range(&task);
     else
         assign_uniform(&task);
-    for (int32_t i = 0; i < task.members_n; i++)
-        if (!members[i]->has_target || !assignment_same(members[i]->target, task.members[i].after))
-            consumer_record_target(s, group, members[i]->id, task.members[i].after);
-    consumer_record_target_epoch(s, group, epoch, s->now.wall_ms);
+    membership_record_targets(s, &consumer_type, group, members, &task, epoch);
     return task.members[task.members_n - 1].after;
 }
 
-/* True if the assignment interval has passed. `since` is negative if the previous coordinator's clock was ahead. */
-static bool may_assign(const struct step *s, const struct consumer_group *cg, int32_t interval_ms)
-{
-    int64_t since = cg ? s->now.wall_ms - cg->assignment_ms : 0;
-
-    return !cg || cg->assignment_ms == 0 || interval_ms == 0 || since < 0 || since >= interval_ms;
-}
-
 /* ---- Checks ---- */
-
-struct refusal {
-    enum err err;
-    const char *why;
-};
-
-static const struct refusal NONE = {E_OK, NULL};
 
 static bool is_empty_string(struct slice s)
 {
@@ -274,7 +104,7 @@ static struct refusal check_request(const struct groups *gs, const struct step_r
         (!c->topics_matching ||
          c->topics_matching(c->arg, NULL, in->subscribed_topic_regex, r, NULL, NULL, NULL)))
         return (struct refusal){E_INVALID_REGULAR_EXPRESSION, "SubscribedTopicRegex can't be used."};
-    return NONE;
+    return NO_REFUSAL;
 }
 
 /* True if all partitions that the member owns are assigned to it. Then it only missed the response with its new
@@ -289,36 +119,16 @@ static bool owns_only_assigned(const struct ConsumerGroupHeartbeatRequest *in, s
     return in->topic_partitions.n >= 0;
 }
 
-static struct refusal check_epoch(const struct ConsumerGroupHeartbeatRequest *in, const struct consumer *m)
-{
-    if (in->member_epoch == 0 || in->member_epoch == m->epoch ||
-        (in->member_epoch < m->epoch && in->member_epoch == m->previous_epoch &&
-         owns_only_assigned(in, m->assigned)))
-        return NONE;
-    return (struct refusal){E_FENCED_MEMBER_EPOCH,
-                            "The member must give up all its partitions and join again."};
-}
-
-/* Finds the member that sent the request; *out is NULL for a new one. A static member that left temporarily returns with a new id. */
 static struct refusal find_member(const struct consumer_group *cg,
                                   const struct ConsumerGroupHeartbeatRequest *in, struct consumer **out)
 {
-    struct consumer *m = !cg                 ? NULL
-                         : in->instance_id.p ? map_get(&cg->static_members, in->instance_id)
-                                             : map_get(&cg->members, in->member_id);
+    struct refusal why =
+        membership_find(cg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch}, out);
 
-    *out = m;
-    if (!m)
-        return in->member_epoch == 0 ? NONE
-                                     : (struct refusal){E_UNKNOWN_MEMBER_ID, "The group has no such member."};
-    if (slice_eq(m->id, in->member_id) && (in->member_epoch != 0 || !in->instance_id.p))
-        return in->member_epoch < 0 ? NONE : check_epoch(in, m);
-    if (in->member_epoch != 0)
-        return (struct refusal){E_FENCED_INSTANCE_ID, "Another member has this InstanceId."};
-    return m->epoch == CONSUMER_LEFT_TEMPORARILY
-               ? NONE
-               : (struct refusal){E_UNRELEASED_INSTANCE_ID,
-                                  "The member that has this InstanceId hasn't left."};
+    if (!why.err && in->member_epoch > 0 && in->member_epoch != (*out)->epoch &&
+        !owns_only_assigned(in, (*out)->assigned))
+        return MEMBER_FENCED;
+    return why;
 }
 
 /* ---- Responses ---- */
@@ -337,15 +147,8 @@ static void put_assignment(struct step_request *r, struct assignment has)
     struct ConsumerGroupHeartbeatResponse *out = r->out;
 
     out->assignment = proto_new(&ConsumerGroupHeartbeatResponse_Assignment_type, r->arena, 1);
-    PROTO_ARRAY_NEW(r->arena, ConsumerGroupHeartbeatResponse_TopicPartitions,
-                    out->assignment->topic_partitions, assignment_count_topics(has));
-    for (int32_t i = 0; i < out->assignment->topic_partitions.n; i++) {
-        struct assignment topic = assignment_next_topic(&has);
-        struct ConsumerGroupHeartbeatResponse_TopicPartitions *to = &out->assignment->topic_partitions.v[i];
-        to->topic_id = topic.v[0].topic_id;
-        to->partitions.v = partition_numbers(r->arena, topic);
-        to->partitions.n = topic.n;
-    }
+    ASSIGNMENT_TO_TOPICS(r->arena, has, ConsumerGroupHeartbeatResponse_TopicPartitions,
+                         out->assignment->topic_partitions);
 }
 
 /* ---- Heartbeat ---- */
@@ -405,7 +208,8 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct co
             cg->images = s->gs->images;
         }
     }
-    if (target_epoch < epoch && may_assign(s, cg, group_settings(s->gs, group).assignment_interval_ms)) {
+    if (target_epoch < epoch &&
+        membership_may_assign(s, cg, group_timing(s->gs, PROTOCOL_CONSUMER, group).assignment_interval_ms)) {
         target = compute_target_assignment(s, group, cg, old, m, epoch, matched);
         target_epoch = epoch;
     }
@@ -423,35 +227,6 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct co
         m->state != before.state || !assignment_same(m->assigned, before.assigned) ||
         !assignment_same(m->revoking, before.revoking))
         consumer_record_current(s, group, m);
-}
-
-void consumer_start_rebalance_timeout(struct step *s, struct group *g, struct consumer *m)
-{
-    if (m->rebalance_due == NEVER)
-        m->rebalance_due = s->now.ms + m->rebalance_timeout_ms;
-    group_wake_no_later_than(s->gs, g, m->rebalance_due);
-}
-
-void consumer_renew_session(struct step *s, struct group *g, struct consumer *m)
-{
-    m->deadline =
-        s->now.ms + (m->classic ? m->classic_session_ms : group_settings(s->gs, g->id).session_timeout_ms);
-    group_wake_no_later_than(s->gs, g, m->deadline);
-    if (!m->classic && m->state == CONSUMER_UNREVOKED)
-        consumer_start_rebalance_timeout(s, g, m);
-}
-
-void consumer_init_member(struct step *s, struct slice group, const struct consumer *old, struct slice id,
-                          struct consumer *m)
-{
-    m->id = id;
-    m->epoch = m->previous_epoch = 0;
-    if (!old || slice_eq(old->id, id))
-        return;
-    consumer_record_removal(s, group, old->id);
-    consumer_record_member(s, group, m);
-    consumer_record_target(s, group, id, m->target);
-    consumer_record_current(s, group, m);
 }
 
 void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_group *cg,
@@ -476,22 +251,20 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_
     if (!old || old->epoch == CONSUMER_LEFT_TEMPORARILY || !slice_eq(old->id, in->member_id)) {
         char *id = arena_alloc(r->arena, UUID_TEXT_LEN + 1);
         uuid_text(r->random, id);
-        consumer_init_member(s, in->group_id, old, in->member_id.len > 0 ? in->member_id : SLICE(id), &m);
+        membership_init_member(s, &consumer_type, in->group_id, old,
+                               in->member_id.len > 0 ? in->member_id : SLICE(id), &m);
     }
     if (old && g)
-        consumer_renew_session(s, g, old);
+        membership_renew_session(s, g, old);
     before = m.assigned;
     m.classic = NULL;
     consumer_update_and_reconcile(s, in->group_id, cg, old, r, &m, old && old->classic);
     out->member_id = arena_copy(r->arena, m.id);
     out->member_epoch = m.epoch;
-    out->heartbeat_interval_ms = group_settings(s->gs, in->group_id).heartbeat_interval_ms;
+    out->heartbeat_interval_ms = group_timing(s->gs, PROTOCOL_CONSUMER, in->group_id).heartbeat_interval_ms;
     if (in->member_epoch == 0 || full || !assignment_same(before, m.assigned))
         put_assignment(r, m.assigned);
-    if (s->fx->records.n > 0) {
-        s->gs->unfinished.session_group = in->group_id;
-        s->gs->unfinished.session_member = arena_copy(&s->fx->arena, m.id);
-    }
+    membership_start_session(s, in->group_id, m.id);
     group_respond_committed(s, r); /* the epoch may be from an earlier step that hasn't committed yet */
 }
 
@@ -506,30 +279,18 @@ void consumer_remove(struct step *s, struct group *g, struct consumer *const *go
         return;
 
     for (int32_t i = 0; i < n; i++)
-        consumer_record_removal(s, g->id, gone[i]->id);
+        membership_record_removal(s, &consumer_type, g->id, gone[i]->id);
     patterns_record_unused(s, g->id, cg, gone, n, NULL);
     consumer_record_group(s, g->id, group_next_epoch(cg->epoch), topics_hash(s, cg, gone, n, NULL));
 }
 
-/* A static member that leaves temporarily keeps its partitions until its session expires. */
 static void handle_leave_heartbeat(struct step *s, struct group *g, struct consumer *m,
                                    struct step_request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
     struct ConsumerGroupHeartbeatResponse *out = r->out;
 
-    if (in->member_epoch == CONSUMER_LEFT_TEMPORARILY) {
-        struct consumer away = *m;
-        away.epoch = CONSUMER_LEFT_TEMPORARILY;
-        away.revoking = (struct assignment){0};
-        away.assigned.v = arena_alloc(&s->fx->arena, (size_t)m->assigned.n * sizeof(away.assigned.v[0]));
-        for (int32_t i = 0; i < m->assigned.n; i++)
-            away.assigned.v[i] = (struct assigned){.topic_id = m->assigned.v[i].topic_id,
-                                                   .partition = m->assigned.v[i].partition};
-        consumer_record_current(s, g->id, &away);
-    } else {
-        consumer_remove(s, g, &m, 1);
-    }
+    membership_leave(s, g, m, in->member_epoch);
     out->member_id = arena_copy(r->arena, m->id);
     out->member_epoch = in->member_epoch;
     group_respond_committed(s, r);
@@ -544,7 +305,7 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
     struct refusal why = check_request(s->gs, r);
     struct consumer *m;
 
-    if (!why.err && in->member_epoch != 0 && !cg)
+    if (!why.err && !cg && (in->member_epoch != 0 || (g && g->type != &classic_type)))
         why = (struct refusal){E_GROUP_ID_NOT_FOUND, "There is no such consumer group."};
     if (!why.err && upgrades && !migration_may_upgrade(s->gs, g))
         why = (struct refusal){E_GROUP_ID_NOT_FOUND,
@@ -558,57 +319,13 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
     } else if (upgrades) {
         migration_upgrade(s, g, r);
     } else {
-        if (g && !cg) /* replaces an empty group of another type */
+        if (g && !cg) /* replaces an empty classic group */
             g->type->record_end(s, g);
         consumer_decide_heartbeat(s, g, cg, r);
     }
 }
 
-/* ---- Time ---- */
-
-void consumer_tick(struct step *s, struct group *g)
-{
-    struct consumer_group *cg = g->consumer;
-    struct consumer **gone = arena_alloc(&s->fx->arena, cg->members.count * sizeof(gone[0]));
-    int32_t n = 0;
-
-    map_each (struct consumer, m, &cg->members) {
-        if (m->deadline <= s->now.ms || m->rebalance_due <= s->now.ms) {
-            gone[n++] = m;
-            /* the time of a retry if the records can't be appended */
-            m->deadline = s->now.ms + group_settings(s->gs, g->id).session_timeout_ms;
-            m->rebalance_due = NEVER;
-        }
-        group_wake_no_later_than(s->gs, g, m->deadline);
-        group_wake_no_later_than(s->gs, g, m->rebalance_due);
-    }
-    if (n > 0)
-        consumer_remove(s, g, gone, n);
-}
-
-void consumer_loaded(struct step *s, struct group *g)
-{
-    map_each (struct consumer, m, &g->consumer->members) {
-        m->commit_order = commit_order_unknown(s);
-        consumer_renew_session(s, g, m);
-    }
-}
-
 /* ---- Description ---- */
-
-const char *consumer_group_state(const struct group *g)
-{
-    const struct consumer_group *cg = g->consumer;
-
-    if (cg->members.count == 0)
-        return "Empty";
-    if (cg->epoch > cg->assignment_epoch)
-        return "Assigning";
-    map_each (struct consumer, m, &cg->members)
-        if (m->state != CONSUMER_STABLE || m->epoch != cg->assignment_epoch)
-            return "Reconciling";
-    return "Stable";
-}
 
 static void describe_assignment(const struct step *s, struct arena *a, struct assignment has,
                                 struct ConsumerGroupDescribeResponse_Assignment *to)
@@ -665,13 +382,11 @@ void consumer_describe(struct step *s, struct step_request *r)
         to->group_id = in->group_ids.v[i];
         if (!consumer_group_of(g)) {
             to->error_code = err_wire(E_GROUP_ID_NOT_FOUND);
-            to->error_message = SLICE(arena_printf(r->arena, "Group %.*s %s.", (int)to->group_id.len,
-                                                   (const char *)to->group_id.p,
-                                                   g ? "is not a consumer group" : "not found"));
+            to->error_message = membership_not_found(s, r->arena, &consumer_type, to->group_id);
             continue;
         }
         members = arena_alloc(r->arena, g->consumer->members.count * sizeof(members[0]));
-        to->group_state = SLICE(consumer_group_state(g));
+        to->group_state = SLICE(membership_state(g));
         to->group_epoch = g->consumer->epoch;
         to->assignment_epoch = g->consumer->assignment_epoch;
         PROTO_ARRAY_NEW(r->arena, ConsumerGroupDescribeResponse_Member, to->members,

@@ -1,4 +1,4 @@
-#include "broker/group/group_internal.h"
+#include "broker/group/membership.h"
 
 /* The consumer group type of KIP-848 (see group_type.h). The protocol itself is in consumer.c. */
 
@@ -7,11 +7,6 @@ static const char *const states[] = {"Empty", "Assigning", "Reconciling", "Stabl
 static struct slice protocol_type(const struct group *g)
 {
     return SLICE("consumer");
-}
-
-static bool is_empty(const struct group *g)
-{
-    return g->consumer->members.count == 0;
 }
 
 /* ---- Offsets ---- */
@@ -71,39 +66,33 @@ static void read_subscription(const struct group *g, struct subscription *out)
 
 /* ---- The group type ---- */
 
-/* A member exists only once its records are applied, so its session begins here. */
 static void on_records_appended(struct step *s, enum err err)
 {
-    const struct unfinished *left = &s->gs->unfinished;
-    struct consumer *m;
-    struct group *g;
-
-    if (left->downgraded)
+    if (s->gs->unfinished.downgraded)
         migration_finish_downgrade(s, err);
-    g = !err && left->session_group.p ? group_find(s->gs, left->session_group) : NULL;
-    if (!consumer_group_of(g))
-        return;
-    if (left->upgraded)
-        consumer_loaded(s, g);
-    m = map_get(&g->consumer->members, left->session_member);
-    if (m)
-        consumer_renew_session(s, g, m);
-    if (m && m->classic) /* it has joined, and must send SyncGroup in time */
-        consumer_start_rebalance_timeout(s, g, m);
 }
 
-/* Each member has three records: its subscription, its target assignment and its current assignment. */
-static size_t count_member_records(const struct group *g)
-{
-    return 3 * (size_t)g->consumer->members.count;
-}
+static const struct membership_type membership = {
+    .protocol = PROTOCOL_CONSUMER,
+    .exclusive = true,
+    .group_record = CONSUMER_GROUP_RECORD,
+    .target_epoch_record = CONSUMER_TARGET_EPOCH_RECORD,
+    .member_record = CONSUMER_MEMBER_RECORD,
+    .target_record = CONSUMER_TARGET_RECORD,
+    .current_record = CONSUMER_CURRENT_RECORD,
+    .record_member = consumer_record_member,
+    .record_target = consumer_record_target,
+    .record_current = consumer_record_current,
+    .remove = consumer_remove,
+    .apply = consumer_apply,
+};
 
 const struct group_type consumer_type = {
     .name = "consumer",
     .states = states,
-    .state = consumer_group_state,
+    .state = membership_state,
     .protocol_type = protocol_type,
-    .is_empty = is_empty,
+    .is_empty = membership_is_empty,
 
     .join = mixed_join,
     .sync = mixed_sync,
@@ -114,19 +103,16 @@ const struct group_type consumer_type = {
     .check_fetch = check_fetch,
     .read_subscription = read_subscription,
 
-    .loaded = consumer_loaded,
-    .tick = consumer_tick,
+    .loaded = membership_loaded,
+    .tick = membership_tick,
 
     .records = RECORD_BIT(CONSUMER_GROUP_RECORD) | RECORD_BIT(CONSUMER_MEMBER_RECORD) |
                RECORD_BIT(CONSUMER_TARGET_EPOCH_RECORD) | RECORD_BIT(CONSUMER_TARGET_RECORD) |
                RECORD_BIT(CONSUMER_CURRENT_RECORD) | RECORD_BIT(CONSUMER_PATTERN_RECORD),
-    .changed_by_records = true,
-    .replay = consumer_replay,
+    .membership = &membership,
+    .replay = membership_replay,
     .appended = on_records_appended,
     .record_end = consumer_record_end,
 
-    .member_record = CONSUMER_MEMBER_RECORD,
-    .count_member_records = count_member_records,
-
-    .drop = consumer_drop,
+    .drop = membership_drop,
 };

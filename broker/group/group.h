@@ -17,11 +17,14 @@ struct ListGroupsRequest;
 struct groups;
 struct image;
 
-/* Settings of the new protocol. A group may have its own: consumer.session.timeout.ms and so on. */
-struct group_consumer_config {
-    int32_t session_timeout_ms;     /* group.consumer.session.timeout.ms */
-    int32_t heartbeat_interval_ms;  /* group.consumer.heartbeat.interval.ms */
-    int32_t assignment_interval_ms; /* group.consumer.assignment.interval.ms */
+/* The protocols in which the coordinator computes the assignments. */
+enum group_protocol { PROTOCOL_CONSUMER, PROTOCOL_SHARE, PROTOCOL_STREAMS, GROUP_PROTOCOLS };
+
+/* Each of them has these settings. A group may have its own: consumer.session.timeout.ms and so on. */
+struct group_timing {
+    int32_t session_timeout_ms;     /* group.PROTOCOL.session.timeout.ms */
+    int32_t heartbeat_interval_ms;  /* group.PROTOCOL.heartbeat.interval.ms */
+    int32_t assignment_interval_ms; /* group.PROTOCOL.assignment.interval.ms */
 };
 
 struct group_config {
@@ -34,13 +37,14 @@ struct group_config {
     int64_t offsets_retention_check_ms; /* offsets.retention.check.interval.ms */
     size_t memory_max;                  /* for the heap of groups_new(); 0: no limit */
     int32_t record_max_bytes;           /* max.message.bytes of __consumer_offsets */
+    struct group_timing timing[GROUP_PROTOCOLS];
+    int32_t share_max_size; /* group.share.max.size */
 
     /* The new protocol. */
     int32_t consumer_max_size;          /* group.consumer.max.size */
     struct slice consumer_assignors[2]; /* group.consumer.assignors: range, uniform; in the order given */
     bool upgrade, downgrade;            /* group.consumer.migration.policy; bidirectional: both */
-    struct group_consumer_config consumer;
-    int64_t regex_refresh_ms; /* group.consumer.regex.refresh.interval.ms */
+    int64_t regex_refresh_ms;           /* group.consumer.regex.refresh.interval.ms */
     /* Finds the topics whose whole name matches a regular expression and that the client of `by` may describe. `topics` is allocated
      * from `a`. With image == NULL it only validates the expression. Returns E_INVALID_REGULAR_EXPRESSION if the expression is invalid
      * or matching takes too long, and E_BUSY if the result isn't ready; a later heartbeat tries again. NULL: regular expressions aren't
@@ -48,8 +52,9 @@ struct group_config {
     enum err (*topics_matching)(void *arg, const struct image *image, struct slice regex,
                                 const struct step_request *by, struct arena *a, struct slice **topics,
                                 int32_t *n);
-    /* Overrides the broker's settings in `config` with those of one group. NULL: there are no per-group settings. */
-    void (*consumer_of)(void *arg, struct slice group, struct group_consumer_config *config);
+    /* Overrides the broker's settings in `timing` with those of one group. NULL: there are no per-group settings. */
+    void (*timing_of)(void *arg, enum group_protocol protocol, struct slice group,
+                      struct group_timing *timing);
     void *arg;
 };
 

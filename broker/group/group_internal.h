@@ -251,8 +251,14 @@ struct names {
     int32_t n;
 };
 
+/* Also the state of share groups and streams groups: see membership.h. */
 struct consumer_group {
     struct heap *heap; /* its group's */
+    const struct membership_type *type;
+    union { /* what these types add */
+        struct share_group *share;
+        struct streams_group *streams;
+    };
     int32_t epoch;
     int64_t topics_hash;       /* of the topics that members subscribe to, when the epoch began */
     int32_t assignment_epoch;  /* -1: there is no target assignment yet */
@@ -347,6 +353,7 @@ struct consumer {
     int64_t deadline; /* of its session */
     /* The member is removed if it hasn't revoked its partitions, joined or synced by then. NEVER: nothing is outstanding. */
     int64_t rebalance_due;
+    struct streams_member *streams; /* what a streams group adds */
     struct commit_order commit_order;
 };
 
@@ -361,15 +368,12 @@ enum {
 
 void consumer_record_group(struct step *s, struct slice group, int32_t epoch, int64_t topics_hash);
 void consumer_record_member(struct step *s, struct slice group, const struct consumer *m);
-void consumer_record_target_epoch(struct step *s, struct slice group, int32_t epoch, int64_t wall_ms);
 void consumer_record_target(struct step *s, struct slice group, struct slice member,
                             struct assignment target);
 void consumer_record_current(struct step *s, struct slice group, const struct consumer *m);
-void consumer_record_removal(struct step *s, struct slice group, struct slice member);
 void consumer_record_end(struct step *s, const struct group *g); /* its members have been removed */
-enum err consumer_replay(struct groups *gs, const struct proto_record *row, struct slice key,
-                         struct slice value);
-void consumer_drop(struct groups *gs, struct group *g);
+void consumer_apply(struct groups *gs, struct consumer_group *cg, int16_t record, struct slice name,
+                    const void *value);
 bool consumer_partition_is_held(const struct consumer_group *cg,
                                 const struct assigned *p); /* cg == NULL: a new group */
 bool topic_names_has(const struct names *names, struct slice name);
@@ -433,25 +437,16 @@ void reconcile(const struct reconcile *r, struct consumer *m);
 
 void consumer_heartbeat(struct step *s, struct step_request *r);
 void consumer_describe(struct step *s, struct step_request *r);
-void consumer_tick(struct step *s, struct group *g);
 /* Decides a heartbeat, or a JoinGroup in the form of one: r->in is a ConsumerGroupHeartbeatRequest. *m begins
  * as a copy of `old` (NULL: a new member), and gets the values that the step's records have. force_record: m's record
  * is written even if the request changes nothing. */
 void consumer_update_and_reconcile(struct step *s, struct slice group, struct consumer_group *cg,
                                    struct consumer *old, const struct step_request *r, struct consumer *m,
                                    bool force_record);
-/* Makes *m a new member with that id. old: the static member that it replaces, or NULL. */
-void consumer_init_member(struct step *s, struct slice group, const struct consumer *old, struct slice id,
-                          struct consumer *m);
 /* Decides a ConsumerGroupHeartbeat. If g == NULL, `cg` is the group as it will be once the step's records are applied. */
 void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_group *cg,
                                struct step_request *r);
 void consumer_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n);
-void consumer_loaded(struct step *s, struct group *g);
-void consumer_renew_session(struct step *s, struct group *g, struct consumer *m);
-/* The member must revoke its partitions, join or sync within its rebalance timeout, or it is removed. */
-void consumer_start_rebalance_timeout(struct step *s, struct group *g, struct consumer *m);
-const char *consumer_group_state(const struct group *g);
 
 /* ---- migration.c ---- */
 

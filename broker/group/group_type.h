@@ -9,6 +9,7 @@
 
 struct group;
 struct groups;
+struct membership_type;
 struct step;
 struct OffsetFetchRequest_OffsetFetchRequestGroup;
 
@@ -29,9 +30,10 @@ struct group_type {
     const char *(*state)(const struct group *g);
     struct slice (*protocol_type)(const struct group *g); /* null: none */
     bool (*is_empty)(const struct group *g);
+    bool keeps_id; /* a JoinGroup can't replace it, even when it is empty */
 
     /* Requests of the classic protocol, which may name a group of any type. The classic type also handles requests for unknown groups (g
-     * == NULL), and every JoinGroup for an empty group. */
+     * == NULL), and every JoinGroup for an empty group. All NULL: the type admits no such members. */
     void (*join)(struct step *s, struct group *g, struct step_request *r);
     void (*sync)(struct step *s, struct group *g, struct step_request *r);
     void (*heartbeat)(struct step *s, struct group *g, struct step_request *r);
@@ -50,22 +52,19 @@ struct group_type {
 
     /* Records */
     uint64_t records; /* RECORD_BIT() of each type of record that it owns */
-    /* true: only records change such a group. false: a step changes it at once, so only the tombstones of a step are replayed. */
-    bool changed_by_records;
+    /* Set if only records change such a group (membership.h). NULL: a step changes it at once, so only the tombstones of a step are
+     * replayed. */
+    const struct membership_type *membership;
     enum err (*replay)(struct groups *gs, const struct proto_record *row, struct slice key,
                        struct slice value);
-    void (*appended)(
-        struct step *s,
-        enum err err); /* after every append: finishes what the type has left in groups.unfinished */
+    /* Optional. After every append, it finishes what the type has left in groups.unfinished. */
+    void (*appended)(struct step *s, enum err err);
     void (*record_end)(
         struct step *s,
         const struct group *g); /* the records that delete an empty group, but not its offsets */
 
-    /* Memory limits. A type with changed_by_records is measured by its records: it gives the record type that adds a member, and the
-     * number of its members' records. Other types have admit(), which estimates the bytes that a request adds to `g` (NULL: a new
-     * group), or refuses it. */
-    int16_t member_record;
-    size_t (*count_member_records)(const struct group *g);
+    /* Memory limits. A type with `membership` is measured by its records. Other types have admit(), which estimates the bytes that a
+     * request adds to `g` (NULL: a new group), or refuses it. */
     enum err (*admit)(const struct groups *gs, const struct group *g, const struct step_request *r,
                       size_t *bytes);
 

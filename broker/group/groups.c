@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "broker/group/group_internal.h"
+#include "broker/group/membership.h"
 
 /* All groups of one partition of __consumer_offsets. This file passes each request to its group, loads the
  * groups from the log, and finds the group whose deadline comes first. */
@@ -272,7 +272,7 @@ static enum err apply_record(struct groups *gs, int64_t producer_id, struct slic
     if (row->type == OFFSET_COMMIT_RECORD || row->type == LEGACY_OFFSET_COMMIT_RECORD)
         return replay_offset(gs, producer_id, row, key, value);
     type = group_type_of_record(row->type);
-    if (!type || (decided && value.p && !type->changed_by_records))
+    if (!type || (decided && value.p && !type->membership))
         return E_OK;
     return type->replay(gs, row, key, value);
 }
@@ -313,11 +313,21 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
     for (int32_t i = 0; i < fx->records.n; i++)
         ASSERT(!apply_record(gs, fx->producer.id, fx->records.v[i].key, fx->records.v[i].value, true));
     for (const struct group_type *const *type = group_types; *type; type++)
-        (*type)->appended(&s, err);
+        if ((*type)->appended)
+            (*type)->appended(&s, err);
+    membership_appended(&s, err);
     gs->unfinished = (struct unfinished){0};
 }
 
 /* ---- Requests of the classic protocol ---- */
+
+/* Returns NULL also for a group whose type admits no members of the classic protocol. */
+static struct group *find_for_classic_member(const struct step *s, struct slice id)
+{
+    struct group *g = group_find(s->gs, id);
+
+    return g && g->type->join ? g : NULL;
+}
 
 /* A missing group is treated as a classic one. */
 static const struct group_type *type_or_classic(const struct group *g)
@@ -330,9 +340,13 @@ static void handle_join_group(struct step *s, struct step_request *r)
 {
     const struct JoinGroupRequest *in = r->in;
     struct group *g = group_find(s->gs, in->group_id);
-    bool creates = !g || (g->type != &classic_type && g->type->is_empty(g));
+    bool creates = !g || (g->type != &classic_type && !g->type->keeps_id && g->type->is_empty(g));
     enum err err = classic_join_check(s->gs, in);
 
+    if (!err && !creates && !g->type->join) {
+        classic_join_refuse(s, r, SLICE(""), E_INCONSISTENT_GROUP_PROTOCOL);
+        return;
+    }
     if (!err && creates && in->member_id.len > 0)
         err = E_UNKNOWN_MEMBER_ID;
     if (err) {
@@ -353,21 +367,21 @@ static void handle_join_group(struct step *s, struct step_request *r)
 
 static void handle_sync_group(struct step *s, struct step_request *r)
 {
-    struct group *g = group_find(s->gs, ((const struct SyncGroupRequest *)r->in)->group_id);
+    struct group *g = find_for_classic_member(s, ((const struct SyncGroupRequest *)r->in)->group_id);
 
     type_or_classic(g)->sync(s, g, r);
 }
 
 static void handle_heartbeat(struct step *s, struct step_request *r)
 {
-    struct group *g = group_find(s->gs, ((const struct HeartbeatRequest *)r->in)->group_id);
+    struct group *g = find_for_classic_member(s, ((const struct HeartbeatRequest *)r->in)->group_id);
 
     type_or_classic(g)->heartbeat(s, g, r);
 }
 
 static void handle_leave_group(struct step *s, struct step_request *r)
 {
-    struct group *g = group_find(s->gs, ((const struct LeaveGroupRequest *)r->in)->group_id);
+    struct group *g = find_for_classic_member(s, ((const struct LeaveGroupRequest *)r->in)->group_id);
 
     type_or_classic(g)->leave(s, g, r);
 }

@@ -1,16 +1,18 @@
 #include "base/growth.h"
-#include "broker/group/group_internal.h"
+#include "broker/group/membership.h"
 #include "proto/bigend.h"
 
 /* Refuses requests for which there is no memory (base/growth.h). The groups' heaps measure the memory in use. Only the growth by
  * one request is estimated, so errors of the estimates don't accumulate. */
+
+enum { RECORDS_PER_MEMBER = 3 };
 
 /* Returns the memory that a group is charged for. Each record has the group id in its key, and one step builds the tombstones of all
  * members or offsets. So the id is charged once for each of them. */
 static size_t group_size(const struct group *g)
 {
     size_t offsets = heap_used(g->offsets_heap);
-    size_t members = g->type->changed_by_records ? g->type->count_member_records(g) : 0;
+    size_t members = g->type->membership ? RECORDS_PER_MEMBER * (size_t)g->consumer->members.count : 0;
 
     return heap_used(g->heap) + offsets +
            g->id.len * (members + offsets / (sizeof(struct committed) + ENTRY_BYTES));
@@ -77,7 +79,7 @@ static enum err estimate_growth(const struct groups *gs, const struct group *g, 
     }
     if (!g || (r->api == API_JoinGroup && g->type != &classic_type && g->type->is_empty(g)))
         return classic_type.admit(gs, NULL, r, bytes); /* a JoinGroup would create a classic group */
-    return g->type->changed_by_records ? E_OK : g->type->admit(gs, g, r, bytes);
+    return g->type->membership ? E_OK : g->type->admit(gs, g, r, bytes);
 }
 
 /* Returns false after refusing the request, if the group would grow too much. */
@@ -150,9 +152,9 @@ void limits_review(struct step *s, struct step_request *r)
         int16_t record_type = (int16_t)get_be16(record->key.p);
         const struct group_type *type = group_type_of_record(record_type);
 
-        if (type && type->changed_by_records && record->value.p) {
+        if (type && type->membership && record->value.p) {
             growth.bytes += record->key.len + RECORD_FACTOR * record->value.len;
-            has_member |= record_type == type->member_record;
+            has_member |= record_type == type->membership->member_record;
         }
     }
     if (has_member

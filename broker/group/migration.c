@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "broker/group/group_internal.h"
+#include "broker/group/membership.h"
 #include "proto/bigend.h"
 
 /* A group changes from the classic protocol to the new one (KIP-848), or back, while its members consume.
@@ -156,7 +156,7 @@ static bool record_upgrade(struct step *s, struct group *g)
         return false;
     /* the joining member then starts the next epoch */
     consumer_record_group(s, g->id, g->classic.generation, 0);
-    consumer_record_target_epoch(s, g->id, g->classic.generation, 0);
+    membership_record_target_epoch(s, &consumer_type, g->id, g->classic.generation, 0);
     return true;
 }
 
@@ -248,7 +248,7 @@ bool migration_downgrade(struct step *s, struct group *g, struct consumer *const
         return false;
     }
     map_each (struct consumer, c, &cg->members)
-        consumer_record_removal(s, g->id, c->id);
+        membership_record_removal(s, &consumer_type, g->id, c->id);
     patterns_record_unused(s, g->id, cg, gone, n, NULL);
     consumer_record_end(s, g);
     classic_record_group(s, to, true);
@@ -369,7 +369,7 @@ static void join_classic_member(struct step *s, struct group *g, struct consumer
     m.classic = shallow_copy_protocols(&s->fx->arena, in);
     m.classic_session_ms = in->session_timeout_ms;
     if (!old || !slice_eq(old->id, id))
-        consumer_init_member(s, g->id, old, id, &m);
+        membership_init_member(s, &consumer_type, g->id, old, id, &m);
     join_to_heartbeat(s, r, sub, &beat);
     as.in = &beat;
     consumer_update_and_reconcile(s, in->group_id, g->consumer, old, &as, &m, force_record);
@@ -378,8 +378,8 @@ static void join_classic_member(struct step *s, struct group *g, struct consumer
     out->protocol_name = arena_copy(r->arena, in->protocols.v[0].name);
     out->member_id = arena_copy(r->arena, id);
     if (s->fx->records.n == 0) {
-        consumer_renew_session(s, g, old);
-        consumer_start_rebalance_timeout(s, g, old);
+        membership_renew_session(s, g, old);
+        membership_start_rebalance_timeout(s, g, old);
     }
     s->gs->unfinished.session_group = in->group_id;
     s->gs->unfinished.session_member = arena_copy(&s->fx->arena, id);
@@ -434,7 +434,7 @@ static enum err sync_check(struct step *s, struct group *g, const struct step_re
         return E_INCONSISTENT_GROUP_PROTOCOL;
     if (g->consumer->assignment_epoch <= (*out)->epoch || (*out)->state == CONSUMER_UNREVOKED)
         return E_OK;
-    consumer_start_rebalance_timeout(s, g, *out);
+    membership_start_rebalance_timeout(s, g, *out);
     return E_REBALANCE_IN_PROGRESS;
 }
 
@@ -448,7 +448,7 @@ void mixed_sync(struct step *s, struct group *g, struct step_request *r)
     out->error_code = err_wire(err);
     if (!err) {
         m->rebalance_due = NEVER;
-        consumer_renew_session(s, g, m);
+        membership_renew_session(s, g, m);
         out->protocol_type = arena_copy(r->arena, in->protocol_type);
         out->protocol_name = arena_copy(r->arena, in->protocol_name);
         out->assignment = write_assignment(s, r->arena, m->assigned, m->classic->v[0].metadata);
@@ -476,10 +476,10 @@ void mixed_heartbeat(struct step *s, struct group *g, struct step_request *r)
     if (!err && in->generation_id != m->epoch)
         err = E_ILLEGAL_GENERATION;
     if (!err) {
-        consumer_renew_session(s, g, m);
+        membership_renew_session(s, g, m);
         if (m->epoch < cg->assignment_epoch || m->state == CONSUMER_UNREVOKED ||
             (m->state == CONSUMER_UNRELEASED && !waits_for_others(cg, m))) {
-            consumer_start_rebalance_timeout(s, g, m);
+            membership_start_rebalance_timeout(s, g, m);
             err = E_REBALANCE_IN_PROGRESS;
         }
     }

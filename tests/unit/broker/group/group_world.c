@@ -14,7 +14,8 @@ void group_world_init(struct group_world *w)
                    .offsets_retention_check_ms = 600000,
                    .consumer_max_size = INT32_MAX,
                    .consumer_assignors = {SLICE("uniform"), SLICE("range")},
-                   .consumer = {45000, 5000, 0}},
+                   .share_max_size = 200,
+                   .timing = {{45000, 5000, 0}, {45000, 5000, 0}, {45000, 5000, 0}}},
         .now = {.ms = 1000, .wall_ms = 1700000000000},
     };
     w->state = heap_part(w->heap);

@@ -439,7 +439,7 @@ TEST(consumer_group, thousand_members_stabilize_quickly)
     int sum = 0;
 
     group_world_init(&w);
-    w.config.consumer.assignment_interval_ms = 1000;
+    w.config.timing[PROTOCOL_CONSUMER].assignment_interval_ms = 1000;
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", PARTITIONS_MAX);
     for (int i = 0; i < N; i++) {
@@ -530,7 +530,7 @@ TEST(consumer_group, clock_jump_does_not_delay_assignment)
     struct group_client c[2] = {{.id = "one", .topics = 1}, {.id = "two", .topics = 1}};
 
     group_world_init(&w);
-    w.config.consumer.assignment_interval_ms = 1000;
+    w.config.timing[PROTOCOL_CONSUMER].assignment_interval_ms = 1000;
     groups_configure(w.groups, &w.config);
     group_world_topic(&w, "a", 4);
     group_clients_run(&w, c, 1, 1);

@@ -1,5 +1,5 @@
 /* Invariants of every row in the table of group types. */
-#include "broker/group/group_internal.h"
+#include "broker/group/membership.h"
 #include "group_world.h"
 
 /* No record type of __consumer_offsets is claimed by two group types (such as classic and consumer), and no group type claims the offset
@@ -11,7 +11,7 @@ TEST(group_types, each_record_type_belongs_to_one_group_type)
     for (const struct group_type *const *type = group_types; *type; type++) {
         CHECK_EQ((*type)->records & owned, 0);
         owned |= (*type)->records;
-        CHECK(!(*type)->changed_by_records || group_type_of_record((*type)->member_record) == *type);
+        CHECK(!(*type)->membership || group_type_of_record((*type)->membership->member_record) == *type);
     }
 }
 

@@ -80,7 +80,7 @@ static enum err matches_nothing(void *arg, const struct image *image, struct sli
 static void world_init(struct group_world *w)
 {
     group_world_init(w);
-    w->config.consumer.assignment_interval_ms = INT32_MAX;
+    w->config.timing[PROTOCOL_CONSUMER].assignment_interval_ms = INT32_MAX;
     w->config.topics_matching = matches_nothing;
     groups_configure(w->groups, &w->config);
 }

@@ -53,7 +53,7 @@ static enum err rows_truncate(struct segment *s, uint32_t n)
 
 enum err aborted_add(struct segment *s, const struct aborted *a)
 {
-    uint8_t row[ABORTED_ROW];
+    uint8_t row[ABORTED_ROW] = {0};
     struct slice bytes = slice_of(row, sizeof(row));
     struct file *file;
     enum err err = load_row_count(s);

@@ -114,7 +114,7 @@ def test_only_right_credentials_log_in(secure, file_issuer, web_issuer, client):
 def test_user_of_kafka_configs_logs_in(secure, kafka_tools):
     """The SCRAM passwords that kafka-configs.sh sets are valid."""
     for mechanism in SCRAM:
-        done = kafka_tools("kafka.admin.ConfigCommand", "--bootstrap-server", secure.node.bootstrap, *set_password("bob", mechanism))
+        done = kafka_tools("org.apache.kafka.tools.ConfigCommand", "--bootstrap-server", secure.node.bootstrap, *set_password("bob", mechanism))
         assert done.returncode == 0, done
     secure.check_logins("librdkafka", password_logins("bob", SCRAM))
 

@@ -3,7 +3,7 @@ import java.io.ByteArrayOutputStream;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
-import org.apache.kafka.common.utils.Exit;
+import org.apache.kafka.common.utils.internals.Exit;
 
 /** Kafka's command-line tools, one after the other in one process, as each would run in its own. A line names the class and its
  * arguments, parted by tabs; the answer is a line with the exit code and the lengths of the two outputs, and those. */

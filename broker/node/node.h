@@ -44,6 +44,7 @@ struct monitor;
 struct net;
 struct net_shared;
 struct partitions;
+struct shares;
 struct store;
 struct topic_rules_cache;
 struct throttles;
@@ -136,6 +137,7 @@ struct serving_loop {
         long_shards; /* replica/scatter.c: shards that wait for the pool or take several steps, and shards queued behind them */
     struct list broker_channels;       /* peer/channel.c */
     struct store *store;               /* storage/store.h */
+    struct shares *shares;             /* share/shares.h */
     struct partitions *partitions;     /* replica/partitions.h */
     struct coordinators *coordinators; /* coordinator/coordinator.h */
 };

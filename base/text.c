@@ -22,6 +22,11 @@ bool slice_cut(struct slice *rest, uint8_t at, struct slice *head)
     return true;
 }
 
+struct slice slice_head(struct slice s, size_t max)
+{
+    return slice_of(s.p, s.len < max ? s.len : max);
+}
+
 bool slice_is(struct slice s, const char *text)
 {
     return s.len == strlen(text) && memcmp(s.p, text, s.len) == 0;

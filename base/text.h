@@ -5,6 +5,7 @@
 struct slice slice_trim(struct slice s); /* without blanks and control characters at both ends */
 /* Moves the text before the first separator `at`, or all text if there is none, from `rest` to `head`. False: nothing is left. */
 bool slice_cut(struct slice *rest, uint8_t at, struct slice *head);
+struct slice slice_head(struct slice s, size_t max); /* its first bytes, at most `max` */
 bool slice_is(struct slice s, const char *text);
 bool slice_is_caseless(struct slice s, const char *text);
 bool slice_is_true(struct slice s); /* "true" in any case, with or without blanks around it */

@@ -207,6 +207,8 @@ struct image_configs {
 struct image_configs image_configs_of(const struct image *i, enum config_resource type,
                                       struct slice resource);
 struct image_configs image_configs_all(const struct image *i);
+/* Begins at the first config of that type, and goes on with those of the later types. */
+struct image_configs image_configs_from(const struct image *i, enum config_resource type);
 const struct image_config *image_configs_next(struct image_configs *w);
 
 static inline int32_t partition_index(const struct image_partition *p)

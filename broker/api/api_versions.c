@@ -112,6 +112,7 @@ void api_versions(struct request *r)
                             !is_valid_software_name(in->client_software_version))) {
         out->error_code = err_wire(E_INVALID_REQUEST);
     } else {
+        request_set_software(r, in->client_software_name, in->client_software_version);
         add_apis(r, out);
         add_features(r, out);
     }

@@ -9,6 +9,7 @@
  * 2. A connection waits for memory only between a frame's length and its body.
  * 3. Responses are sent in the order of requests: in_send holds the first ones, `requests` the rest. */
 #include "base/call.h"
+#include "base/text.h"
 #include "broker/net/internal.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
@@ -632,6 +633,23 @@ void request_resume_connection(struct request *r, int64_t busy_ns)
 uint64_t request_user_hash(const struct request *r)
 {
     return map_hash(map_hash(0, slice_of(r->peer->ip, sizeof(r->peer->ip))), r->principal->name);
+}
+
+void request_set_software(struct request *r, struct slice name, struct slice version)
+{
+    struct client_software *s = r->conn ? &r->conn->software : NULL;
+
+    if (!s || s->name[0] || name.len == 0 || version.len == 0)
+        return;
+    memcpy(s->name, name.p, slice_head(name, sizeof(s->name) - 1).len);
+    memcpy(s->version, version.p, slice_head(version, sizeof(s->version) - 1).len);
+}
+
+struct client_software request_software(const struct request *r)
+{
+    if (r->conn && r->conn->software.name[0])
+        return r->conn->software;
+    return (struct client_software){.name = "unknown", .version = "unknown"};
 }
 
 void request_bind_connection(struct request *r, struct conn_binding *binding)

@@ -178,8 +178,9 @@ struct conn {
     bool beyond_limits; /* its listener was full, so it doesn't count there */
     bool on_trial;      /* it is beyond the limits, and not yet known to be a node's */
     struct pending_conn trial;
-    struct conn_move *move; /* set while it waits to leave its loop; it isn't read meanwhile */
-    bool placed;            /* its loop is chosen for good */
+    struct client_software software; /* empty: not known */
+    struct conn_move *move;          /* set while it waits to leave its loop; it isn't read meanwhile */
+    bool placed;                     /* its loop is chosen for good */
     enum conn_state state;
     bool has_started;          /* it has started a request */
     bool has_broker_client_id; /* its client id is that of a broker */

@@ -139,6 +139,13 @@ struct local_request {
 };
 void request_run_local(struct msg *call);
 
+/* The client's library, as its connection's first ApiVersions has named it. Long texts are cut. Both are "unknown" until then. */
+struct client_software {
+    char name[64], version[64];
+};
+void request_set_software(struct request *r, struct slice name, struct slice version);
+struct client_software request_software(const struct request *r);
+
 /* Binds a connection to an object such as a broker or a peer; once for each connection. `cut` runs on the
  * request's loop when the connection has closed; then the owner may free the binding. */
 struct conn_binding {

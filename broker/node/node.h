@@ -46,6 +46,7 @@ struct net_shared;
 struct partitions;
 struct shares;
 struct store;
+struct telemetry;
 struct topic_rules_cache;
 struct throttles;
 struct unpacker;
@@ -182,4 +183,5 @@ struct node {
     struct ailment_reports *ailments; /* what ails this broker: registration/ailment_reports.h */
     struct throttles *throttles; /* replication throttles, shared by the serving loops: storage/throttle.h */
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
+    struct telemetry *telemetry; /* the clients that push metrics: telemetry/telemetry.h */
 };

@@ -108,6 +108,11 @@ struct image_configs image_configs_all(const struct image *i)
     return (struct image_configs){.it = pmap_first(&i->configs)};
 }
 
+struct image_configs image_configs_from(const struct image *i, enum config_resource type)
+{
+    return (struct image_configs){.it = image_configs_of(i, type, SLICE("")).it};
+}
+
 const struct image_config *image_configs_next(struct image_configs *w)
 {
     const struct image_config *c;

@@ -91,7 +91,7 @@ class Requests {
             return MemoryRecords.readableRecords(ByteBuffer.wrap(Base64.getDecoder().decode(node.asText())));
         } else if (Collection.class.isAssignableFrom(c)) {
             Type of = ((ParameterizedType) c.getGenericSuperclass()).getActualTypeArguments()[0];
-            Method add = c.getMethod("mustAdd", Class.forName("org.apache.kafka.common.utils.ImplicitLinkedHashCollection$Element"));
+            Method add = c.getMethod("mustAdd", Class.forName("org.apache.kafka.common.utils.internals.ImplicitLinkedHashCollection$Element"));
             Object out = c.getConstructor().newInstance();
             for (JsonNode each : node) {
                 add.invoke(out, value(of, each));

@@ -136,11 +136,12 @@ struct serving_loop {
     const struct config *config;
     struct list
         long_shards; /* replica/scatter.c: shards that wait for the pool or take several steps, and shards queued behind them */
-    struct list broker_channels;       /* peer/channel.c */
-    struct store *store;               /* storage/store.h */
-    struct shares *shares;             /* share/shares.h */
-    struct partitions *partitions;     /* replica/partitions.h */
-    struct coordinators *coordinators; /* coordinator/coordinator.h */
+    struct list broker_channels;                 /* peer/channel.c */
+    struct store *store;                         /* storage/store.h */
+    struct shares *shares;                       /* share/shares.h */
+    struct partitions *partitions;               /* replica/partitions.h */
+    struct coordinators *coordinators;           /* coordinator/coordinator.h */
+    struct share_state_calls *share_state_calls; /* coordinator/share_state_calls.h */
 };
 
 /* Where the control plane receives one kind of report (reports.h). */

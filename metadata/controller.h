@@ -203,6 +203,7 @@ bool features_raised_kraft_version(const struct UpdateFeaturesRequest *req,
 void decide_allocate_producer_ids(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_unregister_broker(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_controller_registration(const struct image *tip, const void *in, void *out, struct ctl_out *o);
+void decide_unregister_controller(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_alter_partition(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_assign_replicas(const struct image *tip, const void *in, void *out, struct ctl_out *o);
 void decide_elect_leaders(const struct image *tip, const void *in, void *out, struct ctl_out *o);

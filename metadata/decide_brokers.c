@@ -1,5 +1,5 @@
-/* Decides BrokerRegistration, UnregisterBroker, ControllerRegistration and AllocateProducerIds, and the first
- * records of a cluster. */
+/* Decides BrokerRegistration, UnregisterBroker, ControllerRegistration, UnregisterController and AllocateProducerIds,
+ * and the first records of a cluster. */
 #include "base/check.h"
 #include "metadata/change.h"
 #include "proto_gen.h"
@@ -19,16 +19,11 @@ void decide_bootstrap(const struct image *tip, const void *in, void *out, struct
 
     if (image_feature(tip, FEATURE_METADATA) > 0)
         return;
-    emit_feature(o, FEATURE_METADATA, b->features.metadata);
-    emit_feature(o, FEATURE_WEIR, WEIR_VERSION);
-    emit_feature(o, FEATURE_GROUP, b->features.group);
-    emit_feature(o, FEATURE_TRANSACTION, b->features.transaction);
-    emit_feature(o, FEATURE_SHARE, b->features.share);
-    emit_feature(o, FEATURE_STREAMS, b->features.streams);
-    emit_feature(o, FEATURE_KRAFT, b->features.kraft);
-    if (b->features.elr > 0)
-        emit_elr_prerequisites(tip, o);
-    emit_feature(o, FEATURE_ELR, b->features.elr);
+    for (const struct feature_row *f = FEATURES; f < FEATURES + FEATURE_COUNT; f++) {
+        if (strcmp(f->name, FEATURE_ELR) == 0 && b->features.elr > 0)
+            emit_elr_prerequisites(tip, o);
+        emit_feature(o, f->name, initial_level(&b->features, f));
+    }
     for (int i = 0; i < b->users.n; i++)
         ctl_emit(o, RECORD_SCRAM, true)->scram = b->users.v[i];
 }
@@ -301,6 +296,29 @@ void decide_controller_registration(const struct image *tip, const void *in, voi
     else
         api_error_set(api_error(o, E_INVALID_REGISTRATION, "The listeners and features are too large."),
                       &resp->error_code, &resp->error_message);
+}
+
+/* ---- UnregisterController ---- */
+
+/* A controller that still runs registers again. */
+void decide_unregister_controller(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    const struct UnregisterControllerRequest *req = in;
+    struct UnregisterControllerResponse *resp = out;
+    struct api_error e = API_OK;
+
+    if (req->controller_id == o->rules->node_id)
+        e = api_error(o, E_INVALID_REQUEST, "Controller cannot unregister itself while it is active.");
+    else if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_UNREGISTER)
+        e = api_error(o, E_UNSUPPORTED_VERSION, "Unregistering a controller needs metadata.version %s.",
+                      metadata_version_name(METADATA_VERSION_UNREGISTER));
+    else if (!image_controller(tip, req->controller_id))
+        e = api_error(o, E_CONTROLLER_ID_NOT_REGISTERED, "Controller ID %d is not currently registered.",
+                      req->controller_id);
+    else
+        ctl_emit(o, RECORD_UNREGISTER_CONTROLLER, false)->unregister_controller.controller_id =
+            req->controller_id;
+    api_error_set(e, &resp->error_code, &resp->error_message);
 }
 
 /* ---- AllocateProducerIds ---- */

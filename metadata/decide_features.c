@@ -17,51 +17,15 @@ static struct api_error invalid_level_error(struct ctl_out *o, struct slice name
 }
 
 static struct api_error unsupported_level_error(struct ctl_out *o, struct slice name, int level,
-                                                const char *who, int min, int max, const char *more)
+                                                const char *who, int min, int max)
 {
     char why[320];
 
     if (max == 0)
-        (void)snprintf(why, sizeof(why), "%s does not support this feature.%s", who, more);
+        (void)snprintf(why, sizeof(why), "%s does not support this feature.", who);
     else
         (void)snprintf(why, sizeof(why), "%s only supports versions %d-%d", who, min, max);
     return invalid_level_error(o, name, level, why);
-}
-
-/* Kafka's features that weir doesn't have yet. kafka-features upgrade --release-version asks for all of them at once. */
-static const char *const LATER[] = {"share.version", "streams.version"};
-enum { LATER_N = sizeof(LATER) / sizeof(LATER[0]), LATER_TEXT_MAX = 160 };
-
-/* If `name` is in LATER, lists the features of LATER that the request enables. Otherwise `text` is empty. */
-static void list_later_features(const struct UpdateFeaturesRequest *req, struct slice name,
-                                char text[LATER_TEXT_MAX])
-{
-    const char *head = " Left to a later version of weir: ";
-    bool one = false;
-    size_t len = 0;
-
-    text[0] = 0;
-    for (int k = 0; k < LATER_N; k++)
-        one |= slice_eq(name, SLICE(LATER[k]));
-    for (int i = 0; i < req->feature_updates.n && one; i++)
-        for (int k = 0; k < LATER_N; k++) {
-            if (req->feature_updates.v[i].max_version_level < 1 || len >= LATER_TEXT_MAX ||
-                !slice_eq(req->feature_updates.v[i].feature, SLICE(LATER[k])))
-                continue;
-            len += (size_t)snprintf(text + len, LATER_TEXT_MAX - len, "%s%s", len ? ", " : head, LATER[k]);
-        }
-}
-
-/* Returns true if this downgrade of metadata.version may lose metadata, because a level in between added new kinds of it. Every level
- * after 25 is assumed to have done so. */
-static bool loses_metadata(int from, int to)
-{
-    static const int8_t changed[] = {8, 11, 13, 14, 15, 17, 23, 26, 27, 28, 29, 30};
-
-    for (size_t i = 0; i < sizeof(changed); i++)
-        if (changed[i] > to && changed[i] <= from)
-            return true;
-    return false;
 }
 
 static struct feature_range find_feature_range(const struct feature_range *v, int n, struct slice name)
@@ -73,8 +37,8 @@ static struct feature_range find_feature_range(const struct feature_range *v, in
 }
 
 /* Every registered broker and controller must support the level. */
-static struct api_error check_supported(const struct image *tip, const struct UpdateFeaturesRequest *req,
-                                        struct ctl_out *o, struct slice name, int level)
+static struct api_error check_supported(const struct image *tip, struct ctl_out *o, struct slice name,
+                                        int level)
 {
     const struct feature_row *row = feature_find(name);
     struct image_brokers brokers = image_brokers_all(tip);
@@ -82,23 +46,22 @@ static struct api_error check_supported(const struct image *tip, const struct Up
     const struct image_broker *b;
     const struct image_controller *c;
     struct feature_range can;
-    char who[48], later[LATER_TEXT_MAX];
+    char who[48];
 
     (void)snprintf(who, sizeof(who), "Local controller %d", o->rules->node_id);
-    list_later_features(req, name, later);
     if (level < (row ? row->min : 0) || level > (row ? row->max : 0))
-        return unsupported_level_error(o, name, level, who, row ? row->min : 0, row ? row->max : 0, later);
+        return unsupported_level_error(o, name, level, who, row ? row->min : 0, row ? row->max : 0);
     while (level != 0 && (b = image_brokers_next(&brokers))) {
         can = find_feature_range(b->reg.features, b->reg.n_features, name);
         (void)snprintf(who, sizeof(who), "Broker %d", b->reg.id);
         if (level < can.min || level > can.max)
-            return unsupported_level_error(o, name, level, who, can.min, can.max, "");
+            return unsupported_level_error(o, name, level, who, can.min, can.max);
     }
     while (level != 0 && (c = image_controllers_next(&controllers))) {
         can = find_feature_range(c->reg.features, c->reg.n_features, name);
         (void)snprintf(who, sizeof(who), "Controller %d", c->reg.id);
         if (level < can.min || level > can.max)
-            return unsupported_level_error(o, name, level, who, can.min, can.max, "");
+            return unsupported_level_error(o, name, level, who, can.min, can.max);
     }
     return API_OK;
 }
@@ -118,14 +81,14 @@ static int level_after_request(const struct image *tip, const struct UpdateFeatu
 static struct api_error check_dependencies(const struct image *tip, const struct UpdateFeaturesRequest *req,
                                            struct slice name, int level, struct ctl_out *o)
 {
+    const struct feature_row *row = feature_find(name);
     char why[160];
 
-    if (level == 0 || !slice_eq(name, SLICE(FEATURE_ELR)) ||
-        level_after_request(tip, req, FEATURE_METADATA) >= METADATA_VERSION_ELR)
+    if (level == 0 || !row || level_after_request(tip, req, FEATURE_METADATA) >= row->needs_metadata)
         return API_OK;
     (void)snprintf(why, sizeof(why),
-                   FEATURE_ELR " could not be set to %d because it depends on " FEATURE_METADATA " level %d",
-                   level, METADATA_VERSION_ELR);
+                   "%s could not be set to %d because it depends on " FEATURE_METADATA " level %d", row->name,
+                   level, row->needs_metadata);
     return invalid_level_error(o, name, level, why);
 }
 
@@ -197,7 +160,7 @@ static struct api_error check_downgrade(const struct image *tip, struct slice na
         return invalid_level_error(o, name, level, "Can't downgrade the version of this feature.");
     if (!slice_eq(name, SLICE(FEATURE_METADATA)))
         return check_downgrade_losses(tip, name, level, type, o);
-    if (!loses_metadata(now, level))
+    if (!metadata_version_downgrade_loses(now, level))
         return API_OK;
     return api_error(
         o, E_INVALID_UPDATE_VERSION, "Unsupported metadata.version downgrade from %d to %d. %s", now, level,
@@ -332,7 +295,7 @@ static struct api_error check_update(const struct image *tip, const struct Updat
                                    "The controller does not support the given upgrade type.");
     if (level < 0)
         return invalid_level_error(o, u->feature, level, "A feature version cannot be less than 0.");
-    e = check_supported(tip, req, o, u->feature, level);
+    e = check_supported(tip, o, u->feature, level);
     if (e.err)
         return e;
     if (level < now && type == UPGRADE)

@@ -31,19 +31,16 @@
 enum {
     METADATA_VERSION_MIN = 7,
     METADATA_VERSION = 33,
-    METADATA_VERSION_SCRAM = 11,        /* 3.5-IV2: SCRAM credentials */
-    METADATA_VERSION_BEGIN_END = 13,    /* 3.6-IV1: metadata transactions */
-    METADATA_VERSION_CONTROLLERS = 15,  /* 3.7-IV0: controllers register */
-    METADATA_VERSION_DIRECTORIES = 17,  /* 3.7-IV2: the log directories of brokers and replicas */
-    METADATA_VERSION_GROUP = 22,        /* 4.0-IV0: a new cluster begins with the new protocol */
-    METADATA_VERSION_ELR = 23,          /* 4.0-IV1: the lowest level that allows ELR */
-    METADATA_VERSION_TRANSACTION = 24,  /* 4.0-IV2: a new cluster begins with transaction.version 2 */
-    METADATA_VERSION_SHARE = 28,        /* 4.2-IV0: a new cluster begins with share.version 1 */
-    METADATA_VERSION_STREAMS = 29,      /* 4.2-IV1: a new cluster begins with streams.version 1 */
-    METADATA_VERSION_CORDONED = 30,     /* 4.3-IV0: brokers report their cordoned log directories */
-    METADATA_VERSION_DEAD_LETTERS = 31, /* 4.4-IV0: a new cluster begins with share.version 2 */
-    METADATA_VERSION_CIDR = 32,         /* 4.4-IV1: the host of an ACL may be a range of addresses */
-    METADATA_VERSION_UNREGISTER = 33,   /* 4.4-IV2: controllers can be unregistered */
+    METADATA_VERSION_SCRAM = 11,       /* 3.5-IV2: SCRAM credentials */
+    METADATA_VERSION_BEGIN_END = 13,   /* 3.6-IV1: metadata transactions */
+    METADATA_VERSION_CONTROLLERS = 15, /* 3.7-IV0: controllers register */
+    METADATA_VERSION_DIRECTORIES = 17, /* 3.7-IV2: the log directories of brokers and replicas */
+    METADATA_VERSION_ELR = 23,         /* 4.0-IV1: the lowest level that allows ELR */
+    METADATA_VERSION_CORDONED = 30,    /* 4.3-IV0: brokers report their cordoned log directories */
+    METADATA_VERSION_WEIR =
+        31, /* 4.4-IV0: the lowest level at which a new cluster gets a weir.version unasked */
+    METADATA_VERSION_CIDR = 32,       /* 4.4-IV1: the host of an ACL may be a range of addresses */
+    METADATA_VERSION_UNREGISTER = 33, /* 4.4-IV2: controllers can be unregistered */
     WEIR_VERSION = 0,
     ELR_VERSION = 1,
     GROUP_VERSION = 1,
@@ -54,18 +51,33 @@ enum {
     KRAFT_VERSION = 1
 };
 
+enum { FEATURE_LEVEL_MAX = 2 }; /* of Kafka's features other than metadata.version */
 struct feature_row {
     const char *name;
     int16_t min; /* 0: it may be off */
     int16_t max;
+    size_t initial_at; /* its field in struct initial_features */
+    /* For each level, the first metadata.version that has it by default. 0: none has. */
+    int16_t default_from[FEATURE_LEVEL_MAX + 1];
+    int16_t needs_metadata; /* the lowest metadata.version that allows a level above 0 */
 };
-enum { FEATURE_COUNT = 7 + (WEIR_VERSION > 0) }; /* weir.version is the last row */
+/* Kafka's features in the order of its tools, which begins with metadata.version, and then weir.version. */
 extern const struct feature_row FEATURES[];
+enum { KAFKA_FEATURE_COUNT = 7, FEATURE_COUNT = KAFKA_FEATURE_COUNT + (WEIR_VERSION > 0) };
 const struct feature_row *feature_find(struct slice name); /* NULL: this build doesn't know it */
+int16_t feature_default_level(const struct feature_row *f, int metadata_version);
 
-/* The levels that a new cluster begins with. Its weir.version is the newest. */
+/* Returns the level of a metadata version such as "4.4-IV0", or of the last one of a release such as "4.4". -1: no such version. */
+int metadata_version_find(const char *text);
+const char *metadata_version_name(int level);
+/* Returns true if this downgrade may lose metadata, because a level in between added new kinds of it. */
+bool metadata_version_downgrade_loses(int from, int to);
+
+/* The levels that a new cluster begins with. */
 struct initial_features {
-    int16_t metadata, group, transaction, elr, share, streams;
+    int16_t metadata, group, transaction, elr, share, streams, weir;
     int16_t kraft; /* 1: raise a quorum with fixed voters to kraft.version 1 at once */
 };
-struct initial_features initial_features_of(int16_t metadata_version); /* the defaults */
+struct initial_features initial_features_of(int16_t metadata_version); /* the defaults; weir.version is 0 */
+int16_t initial_level(const struct initial_features *levels, const struct feature_row *f);
+void initial_level_set(struct initial_features *levels, const struct feature_row *f, int16_t level);

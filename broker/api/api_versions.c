@@ -99,6 +99,27 @@ static void respond_unsupported_version(struct request *r)
     request_respond(r);
 }
 
+/* A client may name the cluster and the broker that it means to reach, because an address can pass to another broker (KIP-1242). As in
+ * Kafka, a controller's listener doesn't compare them. */
+static enum err check_request(const struct request *r)
+{
+    const struct ApiVersionsRequest *in = r->in;
+    const struct node *node = r->net->node;
+
+    if (r->version >= 3 && (!is_valid_software_name(in->client_software_name) ||
+                            !is_valid_software_name(in->client_software_version)))
+        return E_INVALID_REQUEST;
+    if (r->version < 5 || (!in->cluster_id.p && in->node_id == -1))
+        return E_OK;
+    if (!in->cluster_id.p || in->node_id == -1)
+        return E_INVALID_REQUEST;
+    if (r->listener && r->listener->controller)
+        return E_OK;
+    return in->node_id == node->id && slice_eq(in->cluster_id, SLICE(node->cluster_id))
+               ? E_OK
+               : E_REBOOTSTRAP_REQUIRED;
+}
+
 void api_versions(struct request *r)
 {
     const struct ApiVersionsRequest *in = r->in;
@@ -108,10 +129,8 @@ void api_versions(struct request *r)
         respond_unsupported_version(r);
         return;
     }
-    if (r->version >= 3 && (!is_valid_software_name(in->client_software_name) ||
-                            !is_valid_software_name(in->client_software_version))) {
-        out->error_code = err_wire(E_INVALID_REQUEST);
-    } else {
+    out->error_code = err_wire(check_request(r));
+    if (!out->error_code) {
         request_set_software(r, in->client_software_name, in->client_software_version);
         add_apis(r, out);
         add_features(r, out);

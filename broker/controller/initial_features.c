@@ -6,6 +6,16 @@
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };
 
+struct initial_features bootstrap_default_features(const struct config *c, int16_t metadata_version)
+{
+    struct initial_features levels = initial_features_of(metadata_version);
+    const char *secret = config_str(c, C_delegation_token_secret_key);
+
+    if (secret && *secret && metadata_version >= METADATA_VERSION_WEIR)
+        levels.weir = WEIR_VERSION;
+    return levels;
+}
+
 static void free_image(struct image *i, struct free_list *g)
 {
     image_unref(i, g);
@@ -32,13 +42,8 @@ enum err bootstrap_write(struct io *io, const char *dir, const struct initial_fe
 
     free_list_init(&g, io_heap(io));
     image = image_new(&g);
-    feature_add(image, &g, FEATURE_METADATA, features->metadata);
-    feature_add(image, &g, FEATURE_GROUP, features->group);
-    feature_add(image, &g, FEATURE_TRANSACTION, features->transaction);
-    feature_add(image, &g, FEATURE_SHARE, features->share);
-    feature_add(image, &g, FEATURE_STREAMS, features->streams);
-    feature_add(image, &g, FEATURE_ELR, features->elr);
-    feature_add(image, &g, FEATURE_KRAFT, features->kraft);
+    for (int i = 0; i < FEATURE_COUNT; i++)
+        feature_add(image, &g, FEATURES[i].name, initial_level(features, &FEATURES[i]));
     for (int i = 0; i < users->n; i++)
         image_replay(image, &g, &(struct meta_record){.type = RECORD_SCRAM, .scram = users->v[i]});
     image_seal(image);
@@ -90,13 +95,8 @@ static enum err read_image(struct slice in, struct free_list *g, struct arena *a
     end = snapshot_read_end(&r, 0, 0, &image);
     if (end)
         return err ? err : end;
-    *features = (struct initial_features){.metadata = image_feature(image, FEATURE_METADATA),
-                                          .group = image_feature(image, FEATURE_GROUP),
-                                          .transaction = image_feature(image, FEATURE_TRANSACTION),
-                                          .share = image_feature(image, FEATURE_SHARE),
-                                          .streams = image_feature(image, FEATURE_STREAMS),
-                                          .elr = image_feature(image, FEATURE_ELR),
-                                          .kraft = image_feature(image, FEATURE_KRAFT)};
+    for (int i = 0; i < FEATURE_COUNT; i++)
+        initial_level_set(features, &FEATURES[i], image_feature(image, FEATURES[i].name));
     users_read(image, a, users);
     free_image(image, g);
     return err;
@@ -110,7 +110,6 @@ enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct 
     struct free_list g;
     enum err err;
 
-    *features = initial_features_of(METADATA_VERSION);
     *users = (struct initial_users){0};
     free_list_init(&g, io_heap(io));
     bytes_init(&in, io_heap(io));

@@ -5,11 +5,14 @@
  * Loop: a DISK loop. */
 #pragma once
 #include "base/io.h"
+#include "broker/config/config.h"
 #include "metadata/controller.h"
 
+/* The default levels for a node with these settings. Kafka doesn't know weir.version, so it stays 0 unless a setting needs it. */
+struct initial_features bootstrap_default_features(const struct config *c, int16_t metadata_version);
 /* dir: metadata.log.dir, which exists. */
 enum err bootstrap_write(struct io *io, const char *dir, const struct initial_features *features,
                          const struct initial_users *users);
-/* Without the file, returns the default features of METADATA_VERSION. E_MALFORMED: the file is damaged or has an unsupported version. */
+/* Without the file, `features` stays as it is. E_MALFORMED: the file is damaged or has an unsupported version. */
 enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct initial_features *features,
                         struct initial_users *users);

@@ -17,7 +17,7 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
     const struct OffsetCommitRequest *in = r->in;
     const struct consumer_group *cg = g->consumer;
     struct consumer *m = map_get(&cg->members, in->member_id);
-    enum err stale = r->producer || (m && m->classic) ? E_ILLEGAL_GENERATION : E_STALE_MEMBER_EPOCH;
+    enum err stale = r->version < 9 || (m && m->classic) ? E_ILLEGAL_GENERATION : E_STALE_MEMBER_EPOCH;
 
     if (in->generation_id_or_member_epoch < 0 && cg->members.count == 0)
         return E_OK;

@@ -62,7 +62,7 @@ struct group_config {
  *
  *   JoinGroup SyncGroup Heartbeat LeaveGroup OffsetDelete    as the client sent it
  *   OffsetCommit    topics have their name, also where the client sent an id; topic_id is stored if it isn't zero
- *   TxnOffsetCommit as an OffsetCommit of version 8 with a `producer`
+ *   TxnOffsetCommit as an OffsetCommit with a `producer`, of version 8, or of version 9 if its own is 6 or more
  *   OffsetFetch     always in the form of version 8 and later (`groups`), whatever `version` says; names as above
  *   DescribeGroups DeleteGroups    only the groups of this partition; the response has them in the same order
  *   ListGroups      the response has the groups of this partition; the handler joins the partitions' responses

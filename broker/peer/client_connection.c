@@ -124,6 +124,9 @@ void peer_record_error(struct peer *p, enum err err, struct slice detail)
 
 /* ---- ApiVersions ---- */
 
+/* Version 5 only adds ids that this client doesn't send, and would cost a second request to every older node. */
+enum { API_VERSIONS_ASKED = 4 };
+
 static void versions_done(struct client_call *call);
 
 static void peer_request_versions(struct peer *p, int16_t version)
@@ -344,7 +347,7 @@ static void on_socket_open(struct sock *s)
         return;
     timer_stop(&p->setup);
     p->silent = 0;
-    peer_request_versions(p, ApiVersionsRequest_type.versions.last);
+    peer_request_versions(p, API_VERSIONS_ASKED);
 }
 
 static void on_setup_timeout(struct timer *timer)

@@ -192,3 +192,18 @@ void replay_register_controller(struct image *i, struct free_list *fl, const str
 {
     pmap_put(&i->controllers, fl, &controller_make(fl, &r->register_controller)->ref);
 }
+
+const char *refuse_unregister_controller(const struct image *i, const struct meta_record *r, struct arena *a)
+{
+    int32_t id = r->unregister_controller.controller_id;
+
+    return image_controller(i, id) ? NULL
+                                   : arena_printf(a, "controller %d is removed, but it isn't registered", id);
+}
+
+void replay_unregister_controller(struct image *i, struct free_list *fl, const struct meta_record *r)
+{
+    uint8_t key[4];
+
+    ASSERT(pmap_remove(&i->controllers, fl, image_int_key(key, r->unregister_controller.controller_id)));
+}

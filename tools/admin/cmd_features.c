@@ -3,7 +3,6 @@
 #include "metadata/features.h"
 #include "tools/cli/commands.h"
 #include "tools/client/session.h"
-#include "tools/node/features.h"
 #include "tools/node/storage.h"
 #include <stdlib.h>
 
@@ -15,7 +14,7 @@ const struct flag flags_features[] = {
     ACTION("disable", "set features to level 0"),
     ACTION("version-mapping", "show the feature levels that belong to a release"),
     ACTION("feature-dependencies", "show the levels of other features that a feature level needs"),
-    {"release-version", 0, FLAG_TEXT, "VERSION", NULL, NULL, "upgrade, downgrade: set all features to the levels of this release, such as 4.3-IV0"},
+    {"release-version", 0, FLAG_TEXT, "VERSION", NULL, NULL, "upgrade, downgrade: set all features to the levels of this release, such as 4.4-IV2"},
     {"feature", 0, FLAG_LIST, "NAME=LEVEL", NULL, NULL, "upgrade, downgrade: the feature and its new level; disable: only its name; may be repeated"},
     {"metadata", 0, FLAG_TEXT, "VERSION", NULL, NULL, "the older way to set the level of metadata.version"},
     {"unsafe", 0, FLAG_BOOL, NULL, NULL, NULL, "downgrade, disable: allow it even if metadata is lost"},
@@ -46,9 +45,9 @@ static const char *level_text(struct tool *t, struct slice feature, int level)
 {
     if (!slice_eq(feature, SLICE(FEATURE_METADATA)))
         return arena_printf(&t->arena, "%d", level);
-    if (level < FEATURES_FIRST || level > FEATURES_LAST)
+    if (level < METADATA_VERSION_MIN || level > METADATA_VERSION)
         return arena_printf(&t->arena, "UNKNOWN %d", level);
-    return features_version_name(level);
+    return metadata_version_name(level);
 }
 
 static int compare_feature_names(const void *a, const void *b)
@@ -126,20 +125,19 @@ static void update_add(struct tool *t, struct updates *u, const char *name, int 
     u->v[u->n++] = (struct update){name, (int16_t)level};
 }
 
-/* Sets all features to the levels that a new cluster of that release has. */
+/* Sets Kafka's features to the levels that a new cluster of that release has. */
 static void add_release_updates(struct tool *t, struct updates *u, const char *release)
 {
-    int version = features_find_metadata_version(release);
+    int version = metadata_version_find(release);
 
     if (version < 0) {
         tool_usage(t, "there is no release version \"%s\"; the versions are %s to %s", release,
-                   features_version_name(FEATURES_FIRST), features_version_name(FEATURES_LAST));
+                   metadata_version_name(METADATA_VERSION_MIN), metadata_version_name(METADATA_VERSION));
         return;
     }
-    update_add(t, u, FEATURE_METADATA, version);
-    for (int i = 0; i < FEATURES_N; i++)
-        if (u->type != UPGRADE || features_default_level(i, version) > 0)
-            update_add(t, u, features_names[i], features_default_level(i, version));
+    for (const struct feature_row *f = FEATURES; f < FEATURES + KAFKA_FEATURE_COUNT; f++)
+        if (u->type != UPGRADE || feature_default_level(f, version) > 0)
+            update_add(t, u, f->name, feature_default_level(f, version));
 }
 
 static void add_update_from_flag(struct tool *t, struct updates *u, const char *text)
@@ -164,7 +162,7 @@ static bool updates_parse(struct tool *t, struct updates *u)
     const char *release = flag_text(&t->flags, "release-version"),
                *metadata = flag_text(&t->flags, "metadata");
 
-    u->v = arena_alloc(&t->arena, (size_t)(list->n + FEATURES_N + 2) * sizeof(*u->v));
+    u->v = arena_alloc(&t->arena, (size_t)(list->n + FEATURE_COUNT + 1) * sizeof(*u->v));
     if (release && (metadata || list->n)) {
         tool_usage(
             t, "--release-version sets all features, so it can't be combined with --feature or --metadata");
@@ -173,12 +171,12 @@ static bool updates_parse(struct tool *t, struct updates *u)
     if (release)
         add_release_updates(t, u, release);
     if (metadata) {
-        int version = features_find_metadata_version(metadata);
+        int version = metadata_version_find(metadata);
 
         rows_printf(&t->rows, " `metadata` flag is deprecated and may be removed in a future release.\n");
         if (version < 0)
             tool_usage(t, "there is no metadata.version \"%s\"; the versions are %s to %s", metadata,
-                       features_version_name(FEATURES_FIRST), features_version_name(FEATURES_LAST));
+                       metadata_version_name(METADATA_VERSION_MIN), metadata_version_name(METADATA_VERSION));
         update_add(t, u, FEATURE_METADATA, version);
     }
     for (int i = 0; i < list->n && !t->ended; i++)

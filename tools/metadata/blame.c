@@ -76,6 +76,8 @@ bool meta_record_affects(const struct meta_target *t, const struct image *i, con
         return r->broker_change.id == t->broker;
     case RECORD_REGISTER_CONTROLLER:
         return r->register_controller.id == t->broker;
+    case RECORD_UNREGISTER_CONTROLLER:
+        return r->unregister_controller.controller_id == t->broker;
     case RECORD_CLEAR_ELR:
         return r->clear_elr.topic_name.len == 0 || targets_topic(t, r->clear_elr.topic_name);
     case RECORD_TOPIC:

@@ -5,7 +5,6 @@
 #include "metadata/features.h"
 #include "tools/cli/commands.h"
 #include "tools/client/scram_users.h"
-#include "tools/node/features.h"
 #include "tools/node/storage.h"
 #include "tools/node/voter_list.h"
 #include <stdlib.h>
@@ -16,7 +15,7 @@
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting, which overrides the file; may be repeated"},                                   \
     {"cluster-id", 't', FLAG_TEXT, "ID", NULL, NULL, "the id of the cluster, 22 characters; the default is a random id"}, \
     {"ignore-formatted", 'g', FLAG_BOOL, NULL, NULL, NULL, "skip directories that are already formatted"},           \
-    {"release-version", 'r', FLAG_TEXT, "VERSION", NULL, NULL, "the release whose feature levels to use, such as 4.3-IV0"},                                                  \
+    {"release-version", 'r', FLAG_TEXT, "VERSION", NULL, NULL, "the release whose feature levels to use, such as 4.4-IV2"},                                                  \
     {"feature", 'f', FLAG_LIST, "NAME=LEVEL", NULL, NULL, "a feature and its level"},                                       \
     {"add-scram", 'S', FLAG_LIST, "CREDENTIAL", NULL, NULL, "a user of a new cluster: SCRAM-SHA-256=[name=NAME,password=SECRET]"},                                                    \
     {"standalone", 's', FLAG_BOOL, NULL, NULL, NULL, "this controller is the first one of a new quorum; others can join later"},                                                         \
@@ -81,7 +80,7 @@ static bool dir_format(struct tool *t, const struct config *c, const char *dir, 
     static const struct formatted no_voters;
     const struct formatted *first = metadata ? &plan->first : &no_voters;
     struct config_list names = config_list(c, C_controller_listener_names);
-    const struct initial_features usual = initial_features_of(METADATA_VERSION);
+    const struct initial_features usual = bootstrap_default_features(c, METADATA_VERSION);
     struct log_meta meta = *like;
     enum err err = log_dir_make(t->io, dir);
     bool votes;
@@ -102,7 +101,7 @@ static bool dir_format(struct tool *t, const struct config *c, const char *dir, 
                     : first->n > 0 ? "dynamic metadata"
                     : metadata     ? "metadata"
                                    : "data",
-                    dir, features_version_name(plan->features.metadata));
+                    dir, metadata_version_name(plan->features.metadata));
     return !err;
 }
 
@@ -152,11 +151,11 @@ bool storage_format(struct tool *t, const struct config *c, const struct storage
 static int release_level(struct tool *t)
 {
     const char *text = flag_text(&t->flags, "release-version");
-    int level = text ? features_find_metadata_version(text) : METADATA_VERSION;
+    int level = text ? metadata_version_find(text) : METADATA_VERSION;
 
     if (level < METADATA_VERSION_MIN)
         tool_usage(t, "there is no release version \"%s\"; the versions are %s to %s", text,
-                   features_version_name(METADATA_VERSION_MIN), features_version_name(METADATA_VERSION));
+                   metadata_version_name(METADATA_VERSION_MIN), metadata_version_name(METADATA_VERSION));
     return level;
 }
 
@@ -193,15 +192,22 @@ static void kraft_check(struct tool *t, const struct config *c, const char *text
                   "controllers support, try removing the --feature flag for kraft.version.");
 }
 
-static void feature_set(struct tool *t, const struct property *p, int16_t *level)
+static void feature_set(struct tool *t, const struct property *p, struct initial_features *out)
 {
     const struct feature_row *row = feature_find(SLICE(p->name));
     char *end;
     long n = strtol(p->value, &end, 10);
 
-    if (*end || n < row->min || n > row->max)
+    if (!row && strcmp(p->value, "0") == 0)
+        return;
+    if (!row)
+        tool_usage(t, "%s can only be 0, because weir doesn't support what higher levels switch on", p->name);
+    else if (*end || n < row->min || n > row->max)
         tool_usage(t, "%s must be from %d to %d, not \"%s\"", p->name, row->min, row->max, p->value);
-    *level = (int16_t)n;
+    else if (n > 0 && out->metadata < row->needs_metadata)
+        tool_usage(t, "%s needs release version %s", p->name, metadata_version_name(row->needs_metadata));
+    else
+        initial_level_set(out, row, (int16_t)n);
 }
 
 /* Applies --feature, which overrides the levels of --release-version. */
@@ -213,7 +219,7 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
     for (int i = 0; i < list->n && !t->ended; i++)
         if (property_parse(&t->arena, list->list[i], &p) && strcmp(p.name, FEATURE_METADATA) == 0 &&
             !flag_given(&t->flags, "release-version"))
-            *out = initial_features_of((int16_t)parse_metadata_level(t, p.value));
+            *out = bootstrap_default_features(c, (int16_t)parse_metadata_level(t, p.value));
     for (int i = 0; i < list->n && !t->ended; i++) {
         if (!property_parse(&t->arena, list->list[i], &p))
             tool_usage(t, "--feature takes name=level, not \"%s\"", list->list[i]);
@@ -221,26 +227,12 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
             tool_usage(t, "--release-version also sets metadata.version: give only one of them");
         else if (strcmp(p.name, FEATURE_KRAFT) == 0)
             kraft_check(t, c, p.value);
-        else if (strcmp(p.name, FEATURE_GROUP) == 0)
-            feature_set(t, &p, &out->group);
-        else if (strcmp(p.name, FEATURE_TRANSACTION) == 0)
-            feature_set(t, &p, &out->transaction);
-        else if (strcmp(p.name, FEATURE_SHARE) == 0)
-            feature_set(t, &p, &out->share);
-        else if (strcmp(p.name, FEATURE_STREAMS) == 0)
-            feature_set(t, &p, &out->streams);
-        else if (strcmp(p.name, FEATURE_ELR) == 0)
-            feature_set(t, &p, &out->elr);
-        else if (strcmp(p.name, FEATURE_METADATA) != 0 && strcmp(p.value, "0") != 0)
-            tool_usage(t, "%s can only be 0, because weir doesn't support what higher levels switch on",
-                       p.name);
+        else
+            feature_set(t, &p, out);
     }
-    if (!t->ended && out->elr > 0 && out->metadata < METADATA_VERSION_ELR)
-        tool_usage(t, "%s needs release version %s", FEATURE_ELR,
-                   features_version_name(METADATA_VERSION_ELR));
     if (!t->ended && flag_given(&t->flags, "add-scram") && out->metadata < METADATA_VERSION_SCRAM)
         tool_fail(t, "SCRAM is only supported in metadata.version %s or later.",
-                  features_version_name(METADATA_VERSION_SCRAM));
+                  metadata_version_name(METADATA_VERSION_SCRAM));
     return !t->ended;
 }
 
@@ -324,9 +316,10 @@ void cmd_format(struct tool *t)
                    plan.cluster_id);
         return;
     }
-    plan.features = initial_features_of((int16_t)release_level(t));
+    int16_t release = (int16_t)release_level(t);
     if (t->ended || !voter_flags_check(t) || !(c = storage_load_config_from_flags(t)))
         return;
+    plan.features = bootstrap_default_features(c, release);
     if (scram_users_parse(t, flag_list(&t->flags, "add-scram"), &plan.users) &&
         initial_voters_from_flags(t, c, &plan.first) && features_choose(t, c, &plan.features) &&
         storage_format(t, c, &plan))

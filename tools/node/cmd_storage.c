@@ -3,7 +3,6 @@
 #include "log/dir.h"
 #include "metadata/features.h"
 #include "tools/cli/commands.h"
-#include "tools/node/features.h"
 #include "tools/node/storage.h"
 #include <stdlib.h>
 
@@ -204,39 +203,39 @@ static void show_storage_info(struct tool *t)
 void storage_print_version_mapping(struct tool *t)
 {
     const char *text = flag_text(&t->flags, "release-version");
-    int level = features_find_metadata_version(text ? text : features_version_name(FEATURES_LAST));
+    int level = metadata_version_find(text ? text : metadata_version_name(METADATA_VERSION));
     struct rows *r = &t->rows;
 
     if (level < 0) {
         tool_fail(t, "there is no release version \"%s\"; the versions are %s to %s", text,
-                  features_version_name(FEATURES_FIRST), features_version_name(FEATURES_LAST));
+                  metadata_version_name(METADATA_VERSION_MIN), metadata_version_name(METADATA_VERSION));
         return;
     }
     row_begin(r, NULL);
     row_int(r, FEATURE_METADATA, level);
-    rows_printf(r, "%s=%d (%s)\n", FEATURE_METADATA, level, text ? text : features_version_name(level));
-    for (int i = 0; i < FEATURES_N; i++) {
-        row_int(r, features_names[i], features_default_level(i, level));
-        rows_printf(r, "%s=%d\n", features_names[i], features_default_level(i, level));
+    rows_printf(r, "%s=%d (%s)\n", FEATURE_METADATA, level, text ? text : metadata_version_name(level));
+    for (const struct feature_row *f = FEATURES + 1; f < FEATURES + KAFKA_FEATURE_COUNT; f++) {
+        row_int(r, f->name, feature_default_level(f, level));
+        rows_printf(r, "%s=%d\n", f->name, feature_default_level(f, level));
     }
     row_end(r);
 }
 
-static void dependencies_print(struct rows *r, const char *name, int level)
+static void dependencies_print(struct rows *r, const struct feature_row *f, int level)
 {
-    bool elr = strcmp(name, FEATURE_ELR) == 0 && level > 0;
+    bool depends = f->needs_metadata > 0 && level > 0;
 
     row_begin(r, NULL);
-    row_str(r, "feature", name);
+    row_str(r, "feature", f->name);
     row_int(r, "level", level);
-    if (strcmp(name, FEATURE_METADATA) == 0)
-        row_label(r, "level", "%d (%s)", level, features_version_name(level));
-    row_print(r, elr ? "{feature}={level} requires:\n" : "{feature}={level} has no dependencies.\n");
+    if (strcmp(f->name, FEATURE_METADATA) == 0)
+        row_label(r, "level", "%d (%s)", level, metadata_version_name(level));
+    row_print(r, depends ? "{feature}={level} requires:\n" : "{feature}={level} has no dependencies.\n");
     row_begin(r, "requires");
-    if (elr) {
-        row_int(r, FEATURE_METADATA, METADATA_VERSION_ELR);
-        rows_printf(r, "    %s=%d (%s)\n", FEATURE_METADATA, METADATA_VERSION_ELR,
-                    features_version_name(METADATA_VERSION_ELR));
+    if (depends) {
+        row_int(r, FEATURE_METADATA, f->needs_metadata);
+        rows_printf(r, "    %s=%d (%s)\n", FEATURE_METADATA, f->needs_metadata,
+                    metadata_version_name(f->needs_metadata));
     }
     row_end(r);
     row_end(r);
@@ -250,22 +249,21 @@ void storage_print_feature_dependencies(struct tool *t)
     if (list->n == 0)
         tool_usage(t, "--feature name=level is missing");
     for (int i = 0; i < list->n && !t->ended; i++) {
-        int feature = FEATURES_N - 1, level;
+        const struct feature_row *f;
+        int level;
 
         if (!property_parse(&t->arena, list->list[i], &p)) {
             tool_usage(t, "--feature takes name=level, not \"%s\"", list->list[i]);
             return;
         }
         level = atoi(p.value);
-        while (feature >= 0 && strcmp(p.name, features_names[feature]) != 0)
-            feature--;
-        if (feature < 0 && strcmp(p.name, FEATURE_METADATA) != 0)
+        f = feature_find(SLICE(p.name));
+        if (!f)
             tool_fail(t, "there is no feature \"%s\"", p.name);
-        else if (feature < 0 ? level < FEATURES_FIRST || level > FEATURES_LAST
-                             : level < 0 || level > features_max_level(feature))
+        else if (level < f->min || level > f->max)
             tool_fail(t, "%s has no level %s", p.name, p.value);
         else
-            dependencies_print(&t->rows, p.name, level);
+            dependencies_print(&t->rows, f, level);
     }
 }
 

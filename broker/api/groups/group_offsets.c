@@ -73,10 +73,11 @@ static void add_commit_topic(struct request *r, struct commit *c,
                              struct OffsetCommitResponse_OffsetCommitResponseTopic *out)
 {
     const struct image *image = r->net->image;
+    bool by_id = r->version >= (r->handler->key == API_TxnOffsetCommit ? 6 : 10);
     const struct image_topic *topic =
-        r->version >= 10 ? image_topic_by_id(image, in->topic_id) : image_topic_by_name(image, in->name);
+        by_id ? image_topic_by_id(image, in->topic_id) : image_topic_by_name(image, in->name);
     struct OffsetCommitRequest_OffsetCommitRequestTopic known = *in;
-    enum err err = r->version >= 10 && !topic ? E_UNKNOWN_TOPIC_ID : E_OK;
+    enum err err = by_id && !topic ? E_UNKNOWN_TOPIC_ID : E_OK;
 
     out->name = in->name;
     out->topic_id = in->topic_id;
@@ -233,7 +234,7 @@ static void make_commit_transactional(struct coordinator_calls *calls)
 
     t->producer = (struct step_producer){.id = in->producer_id, .epoch = in->producer_epoch};
     calls->common.api = API_OffsetCommit;
-    calls->common.version = 8;
+    calls->common.version = r->version >= 6 ? 9 : 8; /* the version with the same errors */
     calls->common.producer = &t->producer;
     if (!add && !config_bool(r->net->config, C_transaction_partition_verification_enable))
         return;
@@ -268,6 +269,7 @@ static void respond_txn_offset_commit(struct request *r)
         struct TxnOffsetCommitResponse_TxnOffsetCommitResponseTopic *t = &out->topics.v[i];
 
         t->name = from->topics.v[i].name;
+        t->topic_id = from->topics.v[i].topic_id;
         PROTO_ARRAY_NEW(&r->arena, TxnOffsetCommitResponse_TxnOffsetCommitResponsePartition, t->partitions,
                         from->topics.v[i].partitions.n);
         for (int32_t j = 0; j < t->partitions.n; j++) {
@@ -294,6 +296,7 @@ static struct OffsetCommitRequest *to_offset_commit_request(struct request *r)
         struct OffsetCommitRequest_OffsetCommitRequestTopic *t = &in->topics.v[i];
 
         t->name = from->topics.v[i].name;
+        t->topic_id = from->topics.v[i].topic_id;
         PROTO_ARRAY_NEW(&r->arena, OffsetCommitRequest_OffsetCommitRequestPartition, t->partitions,
                         from->topics.v[i].partitions.n);
         for (int32_t j = 0; j < t->partitions.n; j++)

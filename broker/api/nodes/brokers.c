@@ -1,5 +1,5 @@
 /* Handles requests of brokers and controllers to the active controller: registrations, heartbeats, ISR changes, directory assignments,
- * producer ids, and UnregisterBroker. The decisions are in metadata/decide_*.c. For registrations and heartbeats,
+ * producer ids, and the removal of registrations. The decisions are in metadata/decide_*.c. For registrations and heartbeats,
  * controller/controller_tasks.h adds the brokers' connections, sessions and metadata offsets to the input. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
@@ -18,6 +18,7 @@
 FAILED(registration_failed, BrokerRegistrationResponse)
 FAILED(heartbeat_failed, BrokerHeartbeatResponse)
 FAILED(unregister_failed, UnregisterBrokerResponse)
+FAILED(unregister_controller_failed, UnregisterControllerResponse)
 FAILED(controller_failed, ControllerRegistrationResponse)
 FAILED(producer_ids_failed, AllocateProducerIdsResponse)
 FAILED(alter_partition_failed, AlterPartitionResponse)
@@ -26,6 +27,11 @@ FAILED(assign_failed, AssignReplicasToDirsResponse)
 void unregister_broker(struct request *r)
 {
     cluster_authorize_and_decide(r, OP_ALTER, decide_unregister_broker, unregister_failed);
+}
+
+void unregister_controller(struct request *r)
+{
+    cluster_authorize_and_decide(r, OP_ALTER, decide_unregister_controller, unregister_controller_failed);
 }
 
 void controller_registration(struct request *r)

@@ -414,3 +414,17 @@ TEST(features, several_log_directories_need_their_metadata_version)
     CHECK_OK(cluster_register(&c, 1, NULL, false));
     cluster_stop(&c);
 }
+
+/* A metadata version can be looked up by its name (3.3-IV3) or its release (3.7), and it determines the default feature levels. */
+TEST(features, release_determines_the_feature_levels)
+{
+    CHECK_EQ(metadata_version_find("3.3-IV3"), 7);
+    CHECK_EQ(metadata_version_find("3.7"), 19);
+    CHECK_EQ(metadata_version_find("4.4"), 33);
+    CHECK_EQ(metadata_version_find("4.5-IV0"), -1);
+    CHECK_EQ(metadata_version_find("3"), -1);
+    CHECK_STR(metadata_version_name(25), "4.0-IV3");
+    CHECK(initial_features_of(23).transaction == 0 && initial_features_of(24).transaction == 2);
+    CHECK(initial_features_of(30).share == 1 && initial_features_of(31).share == 2);
+    CHECK(initial_features_of(METADATA_VERSION).weir == 0);
+}

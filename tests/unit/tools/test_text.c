@@ -5,7 +5,6 @@
 #include "tools/cli/table.h"
 #include "tools/console/latency.h"
 #include "tools/console/lines.h"
-#include "tools/node/features.h"
 
 /* A table's columns are aligned, and no line has trailing spaces. */
 TEST(table, columns_line_up)
@@ -204,20 +203,6 @@ TEST(lines, invalid_properties_are_rejected)
     CHECK(line_rules_set(&rules, "key.separator", ""));
     CHECK(!line_rules_set(&rules, "headers.separator", ":"));
     CHECK(line_rules_check(&rules));
-}
-
-/* A metadata version can be looked up by its name (3.3-IV3) or its release (3.7), and it determines the default feature levels. */
-TEST(features, release_determines_the_feature_levels)
-{
-    CHECK_EQ(features_find_metadata_version("3.3-IV3"), 7);
-    CHECK_EQ(features_find_metadata_version("3.7"), 19);
-    CHECK_EQ(features_find_metadata_version("4.3-IV0"), 30);
-    CHECK_EQ(features_find_metadata_version("4.4-IV0"), -1);
-    CHECK_EQ(features_find_metadata_version("3"), -1);
-    CHECK_STR(features_version_name(25), "4.0-IV3");
-    CHECK_STR(features_names[1], "transaction.version");
-    CHECK_EQ(features_default_level(1, 23), 0);
-    CHECK_EQ(features_default_level(1, 24), 2);
 }
 
 /* The latency percentiles that the performance tools report don't depend on the order of the samples. Printing an interval's report resets

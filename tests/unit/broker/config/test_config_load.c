@@ -1,6 +1,6 @@
 #include "tests/unit/broker/config/config_world.h"
 
-/* Every setting of Kafka 4.3.1 exists, with the same type, default, importance and update mode. Only heartbeats are faster. */
+/* Every setting of Kafka 4.4.0 exists, with the same type, default, importance and update mode. Only heartbeats are faster. */
 TEST(config, settings_match_kafka)
 {
     static const struct {

@@ -31,6 +31,7 @@ static void write_and_read(struct loop *loop, void *arg)
     (void)loop;
     arena_init(&a, io_heap(k->io), SIZE_MAX);
     CHECK_OK(dir_make(k->io, DIR));
+    k->features = initial_features_of(METADATA_VERSION);
     CHECK_OK(bootstrap_read(k->io, DIR, &a, &k->features, &users));
     CHECK_EQ(k->features.metadata, METADATA_VERSION);
     CHECK_OK(bootstrap_write(k->io, DIR, &oldest, &nobody));

@@ -5,11 +5,16 @@ enum { GROUPS = 8, IPV4_AT = 12 };
 
 static const uint8_t mapped[IPV4_AT] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
+static bool is_v4(const uint8_t ip[IP_BYTES])
+{
+    return memcmp(ip, mapped, sizeof(mapped)) == 0;
+}
+
 void ip_text(const uint8_t ip[IP_BYTES], char to[IP_TEXT_MAX])
 {
     int n = 0;
 
-    if (memcmp(ip, mapped, sizeof(mapped)) == 0) {
+    if (is_v4(ip)) {
         (void)snprintf(to, IP_TEXT_MAX, "%d.%d.%d.%d", ip[12], ip[13], ip[14], ip[15]);
         return;
     }
@@ -103,7 +108,35 @@ bool ip_parse(struct slice text, uint8_t ip[IP_BYTES])
 
 bool ip_is_loopback(const uint8_t ip[IP_BYTES])
 {
-    static const uint8_t v4[12] = {[10] = 0xff, [11] = 0xff}, v6[IP_BYTES] = {[15] = 1};
+    static const uint8_t v6[IP_BYTES] = {[15] = 1};
 
-    return memcmp(ip, v6, sizeof(v6)) == 0 || (memcmp(ip, v4, sizeof(v4)) == 0 && ip[12] == 127);
+    return memcmp(ip, v6, sizeof(v6)) == 0 || (is_v4(ip) && ip[12] == 127);
+}
+
+bool ip_range_parse(struct slice text, struct ip_range *out)
+{
+    const uint8_t *slash = text.len ? memchr(text.p, '/', text.len) : NULL;
+    struct slice address = slash ? slice_of(text.p, (size_t)(slash - text.p)) : text;
+    size_t at = address.len + 1;
+    unsigned bits = 8 * IP_BYTES;
+
+    if (!ip_parse(address, out->ip))
+        return false;
+    if (slash && (!read_number(text, &at, 10, 3, &bits) || at != text.len))
+        return false;
+    if (slash && is_v4(out->ip)) {
+        if (memchr(address.p, ':', address.len))
+            return false;
+        bits += 8 * IPV4_AT;
+    }
+    out->bits = (uint8_t)bits;
+    return bits <= 8 * IP_BYTES;
+}
+
+bool ip_range_has(const struct ip_range *range, const uint8_t ip[IP_BYTES])
+{
+    size_t bytes = range->bits / 8, bits = range->bits % 8;
+
+    return is_v4(range->ip) == is_v4(ip) && memcmp(range->ip, ip, bytes) == 0 &&
+           (bits == 0 || (range->ip[bytes] ^ ip[bytes]) >> (8 - bits) == 0);
 }

@@ -1,5 +1,4 @@
 #include "metadata/acl.h"
-#include "base/ip.h"
 #include "base/map.h"
 #include "metadata/kinds/kinds.h"
 #include "proto/bigend.h"
@@ -135,7 +134,7 @@ struct image_acl *image_acl_make(struct free_list *fl, const struct AccessContro
     a->who = principal_split(a->acl.principal);
     put_be64(start, map_hash(SEED, a->who.name));
     a->any_host = slice_eq(a->acl.host, SLICE("*"));
-    a->host_known = !a->any_host && ip_parse(a->acl.host, a->host);
+    a->host_known = !a->any_host && ip_range_parse(a->acl.host, &a->hosts);
     return a;
 }
 
@@ -242,7 +241,7 @@ static bool principal_eq(struct principal a, struct principal b)
 
 static bool host_matches(const struct image_acl *a, const uint8_t *ip)
 {
-    return a->any_host || (a->host_known && memcmp(a->host, ip, sizeof(a->host)) == 0);
+    return a->any_host || (a->host_known && ip_range_has(&a->hosts, ip));
 }
 
 static bool acl_applies(const struct image_acl *a, const struct acl_question *q)

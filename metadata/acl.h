@@ -1,6 +1,6 @@
 /* ACLs, and the decision whether they allow an operation. The rules are those of Kafka's StandardAuthorizer:
  *
- *   An ACL allows or denies a principal an operation on a resource, from one address or any. Its pattern is the
+ *   An ACL allows or denies a principal an operation on a resource, from one address, a range or any. Its pattern is the
  *   resource's name, "*" for all, or the beginning of the name. A denial outweighs every permission. Permission to
  *   READ, WRITE, DELETE or ALTER includes DESCRIBE, and ALTER_CONFIGS includes DESCRIBE_CONFIGS; denials include
  *   nothing.
@@ -8,6 +8,7 @@
  * Loop: any loop, on an image that is held.
  * Cost: a decision searches an index in the image. ACLs of other principals don't slow it down. */
 #pragma once
+#include "base/ip.h"
 #include "metadata/pmap.h"
 #include "metadata/record.h"
 
@@ -61,8 +62,8 @@ struct image_acl {
     struct AccessControlEntryRecord acl;
     struct principal who;
     bool any_host;
-    bool host_known; /* false: the ACL's host isn't an address, so it matches no client */
-    uint8_t host[16];
+    bool host_known; /* false: the ACL's host is neither an address nor a range, so it matches no client */
+    struct ip_range hosts;
     /* Keys in the image's three maps of ACLs. Their bytes follow this struct, so a search reads them with it. */
     struct slice id_key, name_key, rule_key;
 };

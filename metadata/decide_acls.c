@@ -26,7 +26,26 @@ static struct api_error check_enums(struct ctl_out *o, const struct AccessContro
     return API_OK;
 }
 
-static struct api_error check_acl(struct ctl_out *o, const struct AccessControlEntryRecord *a)
+static struct api_error check_host(const struct image *tip, struct ctl_out *o, struct slice host)
+{
+    struct ip_range range;
+
+    if (host.len == 0)
+        return api_error(o, E_INVALID_REQUEST, "The host is empty. Name an address, a range, or *.");
+    if (!memchr(host.p, '/', host.len))
+        return API_OK;
+    if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CIDR) /* older nodes would ignore it */
+        return api_error(o, E_UNSUPPORTED_VERSION,
+                         "A range of hosts needs metadata.version %s. Name a single address, or *.",
+                         metadata_version_name(METADATA_VERSION_CIDR));
+    if (!ip_range_parse(host, &range))
+        return api_error(o, E_INVALID_REQUEST, "`%.*s` is no range such as 10.0.0.0/8 or 2001:db8::/32.",
+                         SLICE_ARG(host));
+    return API_OK;
+}
+
+static struct api_error check_acl(const struct image *tip, struct ctl_out *o,
+                                  const struct AccessControlEntryRecord *a)
 {
     struct api_error e = check_enums(o, a);
 
@@ -42,11 +61,7 @@ static struct api_error check_acl(struct ctl_out *o, const struct AccessControlE
                          "Could not parse principal from `%.*s` (no colon is present separating the "
                          "principal type from the principal name)",
                          SLICE_ARG(a->principal));
-    /* A range such as 10.0.0.0/8 would match no client now, and take effect unnoticed after an upgrade. */
-    if (a->host.len && memchr(a->host.p, '/', a->host.len))
-        return api_error(o, E_UNSUPPORTED_VERSION,
-                         "A range of hosts needs metadata.version 4.4-IV1. Name a single address, or *.");
-    return API_OK;
+    return check_host(tip, o, a->host);
 }
 
 static struct uuid unused_acl_id(const struct image *tip, struct ctl_out *o)
@@ -102,7 +117,7 @@ void decide_create_acls(const struct image *tip, const void *in, void *out, stru
     for (; *at < req->creations.n && !ctl_pause(o); ++*at) {
         struct CreateAclsResponse_AclCreationResult *r = &resp->results.v[*at];
         struct AccessControlEntryRecord acl = acl_from_creation(&req->creations.v[*at]);
-        struct api_error e = check_acl(o, &acl);
+        struct api_error e = check_acl(tip, o, &acl);
         bool adds = !e.err && is_new_acl(tip, o, &acl);
 
         if (adds)

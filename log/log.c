@@ -26,6 +26,7 @@ void log_config_init(struct log_config *c)
         .segment_index_bytes = 10485760,
         .index_interval_bytes = 4096,
         .max_message_bytes = 1048588,
+        .max_decompressed_message_bytes = 2147483639,
         .segment_ms = 604800000,
         .retention_ms = 604800000,
         .retention_bytes = -1,

@@ -68,6 +68,7 @@ struct log_config {
     int32_t segment_index_bytes;
     int32_t index_interval_bytes;
     int32_t max_message_bytes;
+    int32_t max_decompressed_message_bytes;
     int64_t segment_ms;
     int64_t segment_jitter_ms;
     int64_t retention_ms;    /* -1: for ever */

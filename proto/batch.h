@@ -120,6 +120,7 @@ struct batch_rules {
     bool recompress;  /* compression.type isn't `producer` */
     enum codec codec; /* the topic's codec, if `recompress` is set */
     int32_t max_message_bytes;
+    int32_t max_record_bytes; /* max.decompressed.message.bytes, for records of compressed batches; 0: any */
     int64_t before_max_ms;
     int64_t after_max_ms;
     int64_t now_ms;
@@ -143,7 +144,7 @@ struct batch_checked {
  * E_OK                            *out describes it
  * E_INVALID_RECORD                not exactly one batch, an old magic, a control batch, counts that disagree, a
  *                                 record without a key where one is needed, a wrong offset delta
- *                                 (out->faults)
+ *                                 (out->faults), a record larger than max_record_bytes
  * E_CORRUPT_MESSAGE               length, magic or CRC are wrong, or gzip's data can't be decompressed
  * E_UNKNOWN_SERVER_ERROR          the codec doesn't exist, or data of another codec can't be decompressed
  * E_MESSAGE_TOO_LARGE             larger than max_message_bytes; or it unpacks to more than 32 MiB plus twice its size,

@@ -30,6 +30,7 @@ enum {
 struct record_info {
     int64_t time_delta;
     int32_t offset_delta;
+    int32_t len; /* without the length field */
     bool has_key;
 };
 
@@ -225,6 +226,7 @@ static enum err stream_parse_record(struct walk *k, struct record_info *w)
     bool present;
     enum err err = stream_read_zigzag(k, &left, VARINT32_MAX, &left);
 
+    w->len = (int32_t)left;
     if (!err && left < 0)
         err = E_INVALID_RECORD;
     if (!err)
@@ -262,11 +264,13 @@ static inline enum err parse_next_record(struct walk *k, struct record_info *w)
     if (k->end - p >= FAST_OVERREAD && (p = read_short_zigzag(p, &len)) && len >= 0 &&
         len <= k->end - p - FAST_OVERREAD && parse_simple_record(p, p + len, w)) {
         k->p = p + len;
+        w->len = len;
         return E_OK;
     }
     p = k->p;
     if (read_zigzag32(&p, k->end, &len) && len >= 0 && len <= k->end - p) {
         k->p = p + len;
+        w->len = len;
         return parse_any_record(p, p + len, w) ? E_OK : E_INVALID_RECORD;
     }
     return k->stream ? stream_parse_record(k, w) : E_INVALID_RECORD;
@@ -310,11 +314,18 @@ static inline void record_check(const struct batch_rules *r, struct batch_checke
     }
 }
 
+static enum err reject_as_invalid(struct batch_checked *out, const char *why)
+{
+    out->why = why;
+    return E_INVALID_RECORD;
+}
+
 static enum err records_check(const struct batch_rules *r, struct walk *k, struct batch_checked *out)
 {
     struct batch_view *v = &out->batch;
     bool append_time = v->attributes & BATCH_APPEND_TIME;
     bool wrong_time = false;
+    int32_t len_max = k->stream && r->max_record_bytes > 0 ? r->max_record_bytes : INT32_MAX;
     struct record_info w;
     enum err err;
 
@@ -324,6 +335,8 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
         err = parse_next_record(k, &w);
         if (err)
             return err;
+        if (w.len > len_max)
+            return reject_as_invalid(out, "a record is larger than max.decompressed.message.bytes");
         timestamp =
             append_time ? v->max_timestamp : (int64_t)((uint64_t)v->base_timestamp + (uint64_t)w.time_delta);
         record_check(r, out, &w, i, timestamp, &wrong_time);
@@ -345,12 +358,6 @@ static enum err records_check(const struct batch_rules *r, struct walk *k, struc
         return wrong_time ? E_INVALID_TIMESTAMP : E_INVALID_RECORD;
     }
     return E_OK;
-}
-
-static enum err reject_as_invalid(struct batch_checked *out, const char *why)
-{
-    out->why = why;
-    return E_INVALID_RECORD;
 }
 
 /* True if `bytes` starts with a complete header of magic 2, so that only its offsets or counts can be wrong. */

@@ -401,6 +401,7 @@ void config_fill_log_config(const struct config *c, const struct config_entry *o
         .segment_index_bytes = (int32_t)TOPIC_INT(segment_index_bytes),
         .index_interval_bytes = (int32_t)TOPIC_INT(index_interval_bytes),
         .max_message_bytes = (int32_t)TOPIC_INT(max_message_bytes),
+        .max_decompressed_message_bytes = (int32_t)TOPIC_INT(max_decompressed_message_bytes),
         .segment_ms = TOPIC_INT(segment_ms),
         .segment_jitter_ms = clamp(TOPIC_INT(segment_jitter_ms), 0, INT32_MAX),
         .retention_ms = TOPIC_INT(retention_ms),

@@ -167,6 +167,7 @@ static void batch_add(struct request *r, struct produce *s, struct produce_part 
                                                 .recompress = log->recompress,
                                                 .codec = log->codec,
                                                 .max_message_bytes = log->max_message_bytes,
+                                                .max_record_bytes = log->max_decompressed_message_bytes,
                                                 .before_max_ms = log->timestamp_before_max_ms,
                                                 .after_max_ms = log->timestamp_after_max_ms,
                                                 .now_ms = s->now_ms},

@@ -1,4 +1,5 @@
 /* `weir log-dirs` and `weir api-versions`: commands that query each broker. */
+#include "tools/admin/cmd_cluster.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/session.h"
@@ -277,22 +278,36 @@ static void print_broker_api_versions(struct rows *r, const struct broker *b,
     row_end(r);
 }
 
+static void api_versions_print(struct tool *t, const broker_list *brokers)
+{
+    struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
+    in->client_software_name = SLICE("weir-tools");
+    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
+    send_to_each_broker(t, brokers, API_ApiVersions, in);
+    rows_begin(&t->rows, NULL, NULL);
+    for (int i = 0; i < brokers->n; i++) {
+        const struct ApiVersionsResponse *out = tool_response_or_fail(t, brokers->v[i].call);
+
+        if (out)
+            print_broker_api_versions(&t->rows, &brokers->v[i], out);
+    }
+    rows_end(&t->rows);
+}
+
+void nodes_print_api_versions(struct tool *t, const struct MetadataResponse_MetadataResponseBroker *nodes,
+                              int n)
+{
+    broker_list list = {0};
+
+    for (int i = 0; i < n; i++)
+        vector_add(&t->arena, &list)->node = &nodes[i];
+    api_versions_print(t, &list);
+}
+
 void cmd_api_versions(struct tool *t)
 {
     broker_list brokers = {0};
 
-    if (!brokers_find(t, NULL, 0, &brokers))
-        return;
-    struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
-    in->client_software_name = SLICE("weir-tools");
-    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
-    send_to_each_broker(t, &brokers, API_ApiVersions, in);
-    rows_begin(&t->rows, NULL, NULL);
-    for (int i = 0; i < brokers.n; i++) {
-        const struct ApiVersionsResponse *out = tool_response_or_fail(t, brokers.v[i].call);
-
-        if (out)
-            print_broker_api_versions(&t->rows, &brokers.v[i], out);
-    }
-    rows_end(&t->rows);
+    if (brokers_find(t, NULL, 0, &brokers))
+        api_versions_print(t, &brokers);
 }

@@ -1,4 +1,5 @@
-/* `weir cluster`: prints the id and the endpoints of a cluster, and unregisters a broker that won't come back. */
+/* `weir cluster`: prints the id, the endpoints and the APIs of a cluster, and unregisters a node that won't come back. */
+#include "tools/admin/cmd_cluster.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/session.h"
@@ -7,8 +8,10 @@
 const struct flag flags_cluster[] = {
     ACTION("cluster-id", "print the id of the cluster"),
     ACTION("list-endpoints", "list the nodes and their addresses"),
+    ACTION("api-versions", "show which APIs and versions each broker or controller supports"),
     ACTION("unregister", "remove the registration of a broker that won't come back"),
-    {"id", 'i', FLAG_NUMBER, "ID", NULL, NULL, "unregister: the id of the broker"},
+    ACTION("unregister-controller", "remove the registration of a controller that won't come back"),
+    {"id", 'i', FLAG_NUMBER, "ID", NULL, NULL, "unregister, unregister-controller: the id of the node"},
     {"include-fenced-brokers", 0, FLAG_BOOL, NULL, NULL, NULL, "list-endpoints: also list brokers that are registered but don't run"},
     {"config", 0, FLAG_TEXT, "FILE", NULL, NULL, "the older name of --command-config"},
     FLAG_DRY_RUN,
@@ -86,6 +89,24 @@ static void list_endpoints(struct tool *t)
     rows_end(r);
 }
 
+static void print_api_versions(struct tool *t)
+{
+    const struct DescribeClusterResponse *out = cluster_describe(t);
+    struct MetadataResponse_MetadataResponseBroker *nodes;
+
+    if (!out)
+        return;
+    nodes = arena_alloc(&t->arena, (size_t)out->brokers.n * sizeof(*nodes));
+    for (int i = 0; i < out->brokers.n; i++) {
+        const struct DescribeClusterResponse_DescribeClusterBroker *b = &out->brokers.v[i];
+
+        nodes[i] = (struct MetadataResponse_MetadataResponseBroker){
+            .node_id = b->broker_id, .host = b->host, .port = b->port, .rack = b->rack};
+        session_set_node_address(t, b->broker_id, b->host, (uint16_t)b->port);
+    }
+    nodes_print_api_versions(t, nodes, out->brokers.n);
+}
+
 static void unregister_broker(struct tool *t)
 {
     struct UnregisterBrokerRequest *in = session_request(t, API_UnregisterBroker);
@@ -115,24 +136,55 @@ static void unregister_broker(struct tool *t)
     row_end(&t->rows);
 }
 
+bool controller_unregister(struct tool *t, int id)
+{
+    struct UnregisterControllerRequest *in = session_request(t, API_UnregisterController);
+
+    in->controller_id = id;
+    const struct UnregisterControllerResponse *out =
+        session_send(t, session_controller_route(t), API_UnregisterController, in);
+    if (out && out->error_code)
+        tool_fail(t, "controller %d was not unregistered: %s", id,
+                  tool_error_text(t, out->error_code, out->error_message));
+    return out && !out->error_code;
+}
+
+static void unregister_controller(struct tool *t)
+{
+    int id = (int)flag_number(&t->flags, "id");
+
+    if (!screen_confirm(t, CONFIRM_AT_TERMINAL,
+                        "Controller %d will be unregistered. If it is a voter, it stays one.", id) ||
+        !controller_unregister(t, id))
+        return;
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "unregistered", id);
+    row_print(&t->rows, "Controller {unregistered} is no longer registered.\n");
+    row_end(&t->rows);
+}
+
 void cmd_cluster(struct tool *t)
 {
     static const struct {
         const char *name;
         void (*run)(struct tool *t);
-    } actions[] = {{"cluster-id", print_cluster_id},
-                   {"list-endpoints", list_endpoints},
-                   {"unregister", unregister_broker}};
+        bool needs_id;
+    } actions[] = {{"cluster-id", print_cluster_id, false},
+                   {"list-endpoints", list_endpoints, false},
+                   {"api-versions", print_api_versions, false},
+                   {"unregister", unregister_broker, true},
+                   {"unregister-controller", unregister_controller, true}};
 
     flag_apply_alias(&t->flags, "config", "command-config");
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++) {
         if (strcmp(actions[i].name, tool_first_argument(t)) != 0)
             continue;
-        if (actions[i].run == unregister_broker && !flag_given(&t->flags, "id"))
-            tool_usage(t, "unregister needs the broker's id: --id ID");
+        if (actions[i].needs_id && !flag_given(&t->flags, "id"))
+            tool_usage(t, "%s needs the node's id: --id ID", actions[i].name);
         else if (session_begin(t))
             actions[i].run(t);
         return;
     }
-    tool_usage(t, "cluster needs one of cluster-id, list-endpoints and unregister");
+    tool_usage(t, "cluster needs one of cluster-id, list-endpoints, api-versions, unregister and "
+                  "unregister-controller");
 }

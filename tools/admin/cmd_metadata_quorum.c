@@ -1,5 +1,6 @@
 /* `weir metadata-quorum`: shows the controllers and their lag, and adds or removes one. */
 #include "log/dir.h"
+#include "tools/admin/cmd_cluster.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/view.h"
@@ -16,6 +17,7 @@ const struct flag flags_metadata_quorum[] = {
     {"human-readable", 0, FLAG_BOOL, NULL, NULL, NULL, "with --replication: show how long ago something happened instead of timestamps"},
     {"controller-id", 'i', FLAG_NUMBER, "ID", NULL, NULL, "remove-controller: the id of the controller"},
     {"controller-directory-id", 'd', FLAG_TEXT, "ID", NULL, NULL, "remove-controller: the id of its metadata directory"},
+    {"unregister", 0, FLAG_BOOL, NULL, NULL, NULL, "remove-controller: also remove its registration, as `weir cluster unregister-controller` does"},
     FLAG_DRY_RUN,
     FLAG_YES,
     FLAG_CONTROLLERS,
@@ -335,7 +337,12 @@ static void remove_controller(struct tool *t)
     row_str(&t->rows, "directoryId", directory);
     row_bool(&t->rows, "removed", !dry);
     rows_printf(&t->rows, "%s KRaft controller %d with directory id %s\n",
-                dry ? "DRY RUN of removing " : "Removed ", id, directory);
+                dry ? "DRY RUN of removing" : "Removed", id, directory);
+    if (flag_given(&t->flags, "unregister") && (dry || controller_unregister(t, id))) {
+        row_bool(&t->rows, "unregistered", !dry);
+        rows_printf(&t->rows, "%s KRaft controller %d\n", dry ? "DRY RUN of unregistering" : "Unregistered",
+                    id);
+    }
     row_end(&t->rows);
 }
 

@@ -3,7 +3,7 @@
 #include "base/version.h"
 #include "tools/cli/tool.h"
 
-#define KAFKA_VERSION_TEXT "4.3.1"
+#define KAFKA_VERSION_TEXT "4.4.0"
 
 struct command {
     const char *name;   /* weir NAME */

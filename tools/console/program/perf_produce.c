@@ -15,12 +15,18 @@ struct payloads {
         letters; /* random letters; each record is a part of them, because new ones for each would take too long */
 };
 
+struct keys {
+    int64_t range; /* 0: records have no keys */
+    bool random;
+};
+
 struct perf {
     struct console *c;
     struct latency all, steady; /* steady: after the warmup */
     int64_t warmup, interval_us;
     int64_t transaction_us; /* how long each transaction takes; 0: there are none */
     int64_t begun_us;       /* when the open transaction began; 0: none is open */
+    struct keys keys;
     int64_t failed;
 };
 
@@ -43,7 +49,34 @@ static void on_delivery_report(rd_kafka_t *rk, const rd_kafka_message_t *m, void
     }
 }
 
-/* ---- Record values ---- */
+/* ---- Record keys and values ---- */
+
+static bool keys_init(struct console *c, struct keys *k)
+{
+    const char *way = flag_text(&c->flags, "key-distribution");
+    bool none = strcmp(way, "none") == 0;
+
+    *k = (struct keys){.range = flag_number(&c->flags, "record-key-range"),
+                       .random = strcmp(way, "random") == 0};
+    if (!none && !k->random && strcmp(way, "range") != 0)
+        console_usage(c, "--key-distribution takes none, range or random, not \"%s\"", way);
+    else if (none && flag_given(&c->flags, "record-key-range"))
+        console_usage(c, "--record-key-range needs --key-distribution range or random");
+    else if (!none && (k->range <= 0 || k->range > INT32_MAX))
+        console_usage(c, "--key-distribution %s needs --record-key-range with a number from 1 to %d", way,
+                      INT32_MAX);
+    return !c->failed;
+}
+
+static struct slice number_text(int64_t n, char text[32])
+{
+    return slice_of(text, (size_t)snprintf(text, 32, "%lld", (long long)n));
+}
+
+static struct slice next_key(const struct keys *k, int64_t i, char number[32])
+{
+    return k->range ? number_text((k->random ? random() : i) % k->range, number) : SLICE_NULL;
+}
 
 static bool payloads_read(struct console *c, struct payloads *p, const char *path)
 {
@@ -112,7 +145,7 @@ static struct slice next_payload(struct payloads *p, int64_t i, char number[32])
     if (p->v)
         return p->v[random() % p->n];
     if (p->size < 0)
-        return slice_of(number, (size_t)snprintf(number, 32, "%lld", (long long)i));
+        return number_text(i, number);
     return slice_of(p->letters + random() % LETTERS_MORE, (size_t)p->size);
 }
 
@@ -176,17 +209,17 @@ static void transaction_commit(struct perf *p, bool last)
 static void records_send(struct perf *p, rd_kafka_topic_t *topic, struct payloads *payloads, int64_t n,
                          double per_second)
 {
-    char number[32];
+    char number[32], key_number[32];
 
     for (int64_t i = 0; i < n && !console_is_interrupted() && !p->c->failed; i++) {
-        struct slice value = next_payload(payloads, i, number);
+        struct slice value = next_payload(payloads, i, number), key = next_key(&p->keys, i, key_number);
 
         if (per_second > 0)
             wait_until_record_due(p, i, per_second);
         if (!transaction_begin(p))
             return;
-        while (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value.p, value.len, NULL,
-                                0, (void *)(intptr_t)console_now_us())) {
+        while (rd_kafka_produce(topic, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value.p, value.len, key.p,
+                                key.len, (void *)(intptr_t)console_now_us())) {
             if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL) {
                 console_fail(p->c, "record %lld can't be sent: %s", (long long)i,
                              console_error_text(p->c, rd_kafka_last_error()));
@@ -279,7 +312,8 @@ int console_perf_produce(struct console *c)
     struct payloads payloads;
     double per_second;
 
-    if (!check_flags_and_configure(c, &payloads, &per_second))
+    srandom((unsigned)flag_number(&c->flags, "random-seed") + 1); /* srandom() treats 0 as 1 */
+    if (!keys_init(c, &p.keys) || !check_flags_and_configure(c, &payloads, &per_second))
         return c->exit;
     rd_kafka_conf_set_dr_msg_cb(c->conf, on_delivery_report);
     if (!console_create_client(c, RD_KAFKA_PRODUCER))

@@ -2,7 +2,8 @@
 or a function that returns them for a version (None: the case doesn't apply to it).
 
 The node has these topics: `a` (3 partitions, ten records in the first), `w` (2 partitions, for Produce), `compact` (compacted), `two`
-(min.insync.replicas=2) and `empty`. The group `kept` has committed an offset. `<new>` is a name that no other request has used."""
+(min.insync.replicas=2), `small` (max.decompressed.message.bytes=50) and `empty`. The group `kept` has committed an offset.
+`<new>` is a name that no other request has used."""
 from interop.batches import T0, batch, old_message, record
 from interop.responses import UNKNOWN_ID, ZERO_ID
 
@@ -148,6 +149,8 @@ PRODUCE = [
     ("too few replicas", produce(batch(), name="two")),
     ("too few replicas, acks 1", produce(batch(), name="two", acks=1)),
     ("a transaction", produce(batch(attributes=0x10, producer=1, producer_epoch=0, sequence=0), transactionalId="x")),
+    *[(f"a record of {n + 7} bytes, codec {codec}", produce(batch(values=(b"v", b"x" * n), attributes=codec), name="small"))
+      for n in (43, 44) for codec in (0, 1)],
     ("no topics", {"acks": 1, "topicData": []}),
     ("no partitions", {"acks": 1, "topicData": [{"name": "w", "topicId": "$id:w", "partitionData": []}]}),
     ("acks 0", produce(batch(), acks=0)),
@@ -381,9 +384,15 @@ def software(name, release):
     return lambda version: {"clientSoftwareName": name, "clientSoftwareVersion": release} if version >= 3 else None
 
 
+def expecting(cluster, node):
+    return lambda version: software("a", "1")(version) | {"clusterId": cluster, "nodeId": node} if version >= 5 else None
+
+
 API_VERSIONS = [("valid", {"clientSoftwareName": "a", "clientSoftwareVersion": "1"})] + [
     (f"software {n!r}, {v!r}", software(n, v))
-    for n, v in [("", "1"), ("a", ""), ("a b", "1"), ("-a", "1"), ("a", "1 2"), ("a.b-c", "1.0")]]
+    for n, v in [("", "1"), ("a", ""), ("a b", "1"), ("-a", "1"), ("a", "1 2"), ("a.b-c", "1.0")]] + [
+    (f"cluster {c!r}, node {n}", expecting(c, n))
+    for c, n in [("$cluster", 1), ("$cluster", 2), ("$cluster", -1), ("$cluster", -2), ("other", 1), ("", 1), (None, 1)]]
 
 
 def join(**fields):
@@ -460,7 +469,7 @@ GROUPS = {
     "OffsetDelete": (0, 0, [(n, {"groupId": g, "topics": [{"name": t, "partitions": [{"partitionIndex": i}]}]}) for n, g, t, i in [
         ("unknown group", "<new>", "a", 0), ("no group", "", "a", 0), ("unknown topic", "kept", "none", 0),
         ("unknown partition", "kept", "a", 99), ("never committed", "kept", "w", 0), ("kept", "kept", "a", 0)]]),
-    "DeleteGroups": (0, 2, [(n, {"groupsNames": g}) for n, g in [
+    "DeleteGroups": (0, 3, [(n, {"groupsNames": g}) for n, g in [
         ("unknown", ["<new>"]), ("empty", [""]), ("twice", ["<new>"] * 2), ("kept", ["kept"]), ("none", [])]]),
 }
 
@@ -470,7 +479,7 @@ RECORDS = {
 }
 TOPICS = {
     "Metadata": (0, 13, METADATA), "DescribeTopicPartitions": (0, 0, DESCRIBE_TOPIC_PARTITIONS),
-    "DescribeLogDirs": (1, 5, DESCRIBE_LOG_DIRS), "DescribeCluster": (0, 2, DESCRIBE_CLUSTER), "ApiVersions": (0, 4, API_VERSIONS),
+    "DescribeLogDirs": (1, 5, DESCRIBE_LOG_DIRS), "DescribeCluster": (0, 2, DESCRIBE_CLUSTER), "ApiVersions": (0, 5, API_VERSIONS),
     "CreateTopics": (2, 7, CREATE_TOPICS), "CreatePartitions": (0, 3, CREATE_PARTITIONS), "DeleteTopics": (1, 6, DELETE_TOPICS),
 }
 CONFIGS = {

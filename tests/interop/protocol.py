@@ -21,7 +21,8 @@ def now():
 
 
 class Client:
-    """Bodies are dicts with the fields that differ from their defaults. The text `$id:NAME` stands for the id of a topic."""
+    """Bodies are dicts with the fields that differ from their defaults. The text `$id:NAME` stands for the id of a topic, and `$cluster`
+    for that of the cluster."""
 
     def __init__(self, node):
         self.node, self.normalizer, self.topic_ids, self.timeout = node, Normalizer(node), {}, LIMIT
@@ -49,6 +50,8 @@ class Client:
             return [self._encode(v) for v in value]
         if isinstance(value, str) and value.startswith("$id:"):
             return self.topic_ids.get(value[4:], ZERO_ID)
+        if value == "$cluster":
+            return self.require("DescribeCluster", 0, {})["clusterId"]
         return base64.b64encode(value).decode() if isinstance(value, bytes) else value
 
     def require(self, api, version, body, **options):

@@ -62,6 +62,8 @@ def test_quorum_grows_and_loses_its_leader(program, recording, kafka_tools, tmp_
     one.kill()
     cluster.start()
     wait_voters(tools, cluster, 2, 3)
+    change("remove and unregister 1 again", remove(1, one) + " --unregister", (2, 3))
+    change("unregister 1", "cluster unregister-controller --id 1", (2, 3))
     recording.check(cases)
 
 

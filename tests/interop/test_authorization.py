@@ -10,7 +10,7 @@ import pytest
 from harness.node import Node
 from interop.batches import batch
 from interop.protocol import GROUP as GROUP_KEY, IMPOSSIBLE, TRANSACTION, Client
-from interop.responses import UNKNOWN_ID, render
+from interop.responses import UNKNOWN_ID, error_codes, render
 
 pytestmark = pytest.mark.java
 
@@ -134,7 +134,14 @@ REQUESTS = [
     ("ListConfigResources", 1, {"resourceTypes": [16]}, [(CLUSTER, DESCRIBE_CONFIGS)]),
     ("DescribeTopicPartitions", 0, {"topics": topics(), "responsePartitionLimit": 10}, [(TOPIC, DESCRIBE)]),
     ("DescribeTopicPartitions", 0, {"topics": [], "responsePartitionLimit": 10}, [(TOPIC, DESCRIBE)]),
+    ("TxnOffsetCommit", 6, {"transactionalId": "a-id", "groupId": "a-group", "producerId": NO_PRODUCER, "topics": [
+        {"topicId": topic, "partitions": [{}]} for topic in ("$id:a-here", UNKNOWN_ID)]}, [(ID, WRITE), (GROUP, READ), (TOPIC, READ)]),
+    ("UnregisterController", 0, {"controllerId": 99}, [(CLUSTER, ALTER)]),
 ]
+
+RANGES = ["127.0.0.2/32", "127.0.0.2/31", "127.0.0.3/31", "127.0.0.0/30", "127.0.0.4/30", "127.0.0.0/8", "0.0.0.0/0", "::/0", "::1/128",
+          "2001:db8::/32", "::ffff:127.0.0.0/104", "::ffff:127.0.0.0/8", "127.0.0.0/33", "::/129", "127.0.0.0/", "/8", "127.0.0.0/-1",
+          "127.0.0.0/08", "127.0.0.0/8/8", "127.0.0/8", "256.0.0.0/8", "*/8", ""]
 
 COMMANDS = [
     "--add --allow-principal User:al --operation Read --operation DescribeConfigs --topic tools",
@@ -200,9 +207,21 @@ def describe(responses):
                       *(f"with {', '.join(responses[text])}: {text}" for text in others)])
 
 
+def try_range(client, host):
+    """Allows these hosts to write to a topic. Returns the result, and what the client may do then."""
+    created = client.exchange("CreateAcls", 3, {"creations": [acl(TOPIC, "a-here", WRITE, host)]})
+    if error_codes(created) != {"NONE"}:
+        return render(client.normalizer("CreateAcls", created))
+    client.wait_for(f"{host} has an ACL", lambda response: response["resources"], "DescribeAcls", 3, {**ANY_ACL, "hostFilter": host})
+    responses = {api: client.exchange(api, 4, body, source=CLIENT) for api, body in [
+        ("Metadata", {"topics": [{"name": "a-here"}]}), ("InitProducerId", {"transactionalId": None})]}
+    set_acls(client, host, [])
+    return "\n".join(f"{api} {sorted(error_codes(response))}" for api, response in responses.items())
+
+
 def test_responses(program, recording, tmp_path):
     """Each request gets the same response as from Kafka under each set of ACLs: none, ACLs for other resources, each possible ACL alone,
-    all that matter to the request, and all but those."""
+    all that matter to the request, and all but those. Ranges of hosts are valid and match as in Kafka."""
     node = program.node(tmp_path, SETTINGS)
     client = Client(node)
     node.start()
@@ -218,8 +237,10 @@ def test_responses(program, recording, tmp_path):
             response = client.exchange(api, version, body, source=CLIENT)
             assert response != IMPOSSIBLE, case
             found[case][render(client.normalizer(api, response))].append(name)
+    set_acls(client, CLIENT, [])
+    ranges = {f"hosts {host!r}": try_range(client, host) for host in RANGES}
     node.stop()
-    recording.check({case: describe(responses) for case, responses in found.items()})
+    recording.check({case: describe(responses) for case, responses in found.items()} | ranges)
 
 
 def in_order(output):

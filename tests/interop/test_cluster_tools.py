@@ -19,12 +19,13 @@ ANY_CLUSTER = """
 * metadata-quorum describe --status --human-readable
 * metadata-quorum describe --replication
 * features describe
-* features upgrade --feature metadata.version=30
-* features downgrade --feature metadata.version=29 --dry-run
+* features upgrade --feature metadata.version=33
+* features downgrade --feature metadata.version=32 --dry-run
 * cluster cluster-id
 * cluster list-endpoints
 * cluster list-endpoints --include-fenced-brokers
 * cluster unregister --id 99
+* cluster unregister-controller --id 99
 * configs --alter --entity-type brokers --entity-default --add-config log.retention.ms=7000000
 * configs --describe --entity-type brokers --entity-default
 
@@ -40,8 +41,8 @@ topics --list
 * features upgrade --release-version 3.9
 * features upgrade --feature kraft.version=1 --dry-run
 * features upgrade --feature kraft.version=2
-* features upgrade --feature kraft.version=1 --feature metadata.version=29
-* features upgrade --feature kraft.version=1 --feature metadata.version=30
+* features upgrade --feature kraft.version=1 --feature metadata.version=32
+* features upgrade --feature kraft.version=1 --feature metadata.version=33
 * features upgrade --feature kraft.version=1
 * features downgrade --feature kraft.version=0
 * features downgrade --unsafe --feature kraft.version=0
@@ -76,6 +77,16 @@ FROM_RELEASE_3_7 = """
 * features downgrade --release-version 3.8
 * features upgrade --release-version 3.9
 features upgrade --release-version 4.3
+cluster unregister-controller --id 99
+features upgrade --release-version 4.4-IV0
+features describe
+features downgrade --feature metadata.version=30 --feature share.version=1
+features downgrade --feature metadata.version=29
+features upgrade --release-version 4.4
+features downgrade --feature metadata.version=31
+features disable --feature share.version --feature streams.version
+cluster unregister-controller --id 1
+features describe
 """
 
 

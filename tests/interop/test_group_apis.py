@@ -13,7 +13,7 @@ pytestmark = pytest.mark.java
 
 VERSIONS = {
     "FindCoordinator": (0, 6), "JoinGroup": (0, 9), "SyncGroup": (0, 5), "Heartbeat": (0, 4), "LeaveGroup": (0, 5), "OffsetCommit": (2, 10),
-    "OffsetFetch": (1, 10), "OffsetDelete": (0, 0), "DeleteGroups": (0, 2), "DescribeGroups": (0, 6), "ListGroups": (0, 5),
+    "OffsetFetch": (1, 10), "OffsetDelete": (0, 0), "DeleteGroups": (0, 3), "DescribeGroups": (0, 6), "ListGroups": (0, 5),
     "ConsumerGroupHeartbeat": (0, 1), "ConsumerGroupDescribe": (0, 1),
 }
 NEVER_MS = 900000  # a timeout that no test reaches

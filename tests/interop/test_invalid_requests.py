@@ -21,6 +21,7 @@ def prepare(client):
     client.create_topic("w", 2, {"retention.ms": "-1"})
     client.create_topic("compact", 1, {"cleanup.policy": "compact"})
     client.create_topic("two", 1, {"min.insync.replicas": "2", "retention.ms": "-1"})
+    client.create_topic("small", 1, {"max.decompressed.message.bytes": "50", "retention.ms": "-1"})
     client.create_topic("empty", 1)
     client.wait_for_coordinator(GROUP)
     client.wait_for_leader("__consumer_offsets", 50)

@@ -16,7 +16,7 @@ pytestmark = pytest.mark.java
 
 # The versions that know transactions: read_committed came with ListOffsets 2, stable offsets with OffsetFetch 7.
 VERSIONS = {
-    "FindCoordinator": (1, 6), "InitProducerId": (0, 5), "AddPartitionsToTxn": (0, 5), "AddOffsetsToTxn": (0, 4), "TxnOffsetCommit": (0, 5),
+    "FindCoordinator": (1, 6), "InitProducerId": (0, 5), "AddPartitionsToTxn": (0, 5), "AddOffsetsToTxn": (0, 4), "TxnOffsetCommit": (0, 6),
     "EndTxn": (0, 5), "WriteTxnMarkers": (1, 2), "DescribeTransactions": (0, 0), "ListTransactions": (0, 2), "DescribeProducers": (0, 0),
     "Produce": (3, 13), "Fetch": (4, 18), "ListOffsets": (2, 11), "OffsetFetch": (7, 10), "DeleteTopics": (1, 5),
 }
@@ -24,7 +24,8 @@ VERSIONS = {
 VERSIONS_1 = {"Produce": 11, "TxnOffsetCommit": 4, "EndTxn": 4}
 SETTINGS = ["transaction.abort.timed.out.transaction.cleanup.interval.ms=100"]
 LAST_EPOCH = 32766  # of a producer id
-TOPIC, PARTITIONS = "t", 90
+TOPIC, PARTITIONS = "t", 94
+GENERATION = "generationIdOrMemberEpoch"
 TIMEOUT_MS = 5000  # of the transactions that time out; one Produce must fit into it
 
 
@@ -111,7 +112,7 @@ class Producer:
 
     def commit_offset(self, offset, topic=None, **fields):
         partition = {"partitionIndex": 0, "committedOffset": offset, "committedMetadata": "m"}
-        topics = [{"name": topic or self.topic, "partitions": [partition]}]
+        topics = [{"name": topic or self.topic, "topicId": f"$id:{topic or self.topic}", "partitions": [partition]}]
         self.script.call("TxnOffsetCommit", self.identity(**{"groupId": self.group, "topics": topics, **fields}))
 
     def end(self, committed, learn=True, **ids):
@@ -377,14 +378,33 @@ def group_members(script):
     p.add_offsets()
     member = script.require("JoinGroup", 3, {"groupId": p.group, "sessionTimeoutMs": 600000, "rebalanceTimeoutMs": 600000,
                                              "protocolType": "consumer", "protocols": [{"name": "range", "metadata": ""}]})["memberId"]
-    for ids in ({"generationId": 1}, {"memberId": "unknown"}, {"generationId": 1, "memberId": "unknown"},
-                {"generationId": 2, "memberId": member}, {"generationId": 1, "memberId": member, "groupInstanceId": "i"},
-                {"generationId": 1, "memberId": member}, {}):
+    for ids in ({GENERATION: 1}, {"memberId": "unknown"}, {GENERATION: 1, "memberId": "unknown"},
+                {GENERATION: 2, "memberId": member}, {GENERATION: 1, "memberId": member, "groupInstanceId": "i"},
+                {GENERATION: 1, "memberId": member}, {}):
         p.commit_offset(5, **(ids if script.highest else {}))
     p.offsets()
     p.end(True)
     p.describe()
     p.offsets()
+
+
+def member_epochs(script):
+    """From version 6 on, TxnOffsetCommit has errors of its own for an unknown group and for a stale member epoch (KIP-1319)."""
+    def commit_in_each_version(epoch):
+        topic = {"name": TOPIC, "topicId": f"$id:{TOPIC}", "partitions": [{"partitionIndex": 0, "committedOffset": 5}]}
+        body = p.identity(groupId=p.group, memberId="m", generationIdOrMemberEpoch=epoch, topics=[topic])
+        for version in range(4, script.version("TxnOffsetCommit") + 1):
+            script.keep("TxnOffsetCommit", script.exchange("TxnOffsetCommit", version, body))
+    if script.highest:
+        p = Producer(script)
+        p.init()
+        p.add_offsets()
+        commit_in_each_version(1)
+        joined = script.require("ConsumerGroupHeartbeat", 1, {"groupId": p.group, "memberId": "m", "rebalanceTimeoutMs": 600000,
+                                                              "subscribedTopicNames": ["none"], "topicPartitions": []})
+        for step in (-1, 1, 0):
+            commit_in_each_version(joined["memberEpoch"] + step)
+        p.end(True)
 
 
 def deleted_topic(script):
@@ -438,7 +458,7 @@ def abort(script):
 
 
 PARTS = [commit, abort, fenced, unknown_producers, init_producer_id, last_epoch, markers, refused_batches, group_members, deleted_topic,
-         verification, open_at_restart, timed_out]
+         verification, open_at_restart, timed_out, member_epochs]
 
 
 def part_name(transaction_version, highest, play):

@@ -1,10 +1,10 @@
-/* FindCoordinator: returns the broker that coordinates a group or a transactional id. The first request creates
- * the topic that it needs (__consumer_offsets or __transaction_state). Share groups have no coordinator yet:
- * the response is COORDINATOR_NOT_AVAILABLE, after which clients try again. */
+/* FindCoordinator: returns the broker that coordinates a group, a transactional id or a share partition. The first request creates
+ * the topic that it needs: __consumer_offsets, __transaction_state or __share_group_state. */
 #include "broker/api/auto_topic.h"
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/share_state/share_entry.h"
 #include "proto_gen.h"
 
 enum key_type { KEY_GROUP, KEY_TRANSACTION, KEY_SHARE };
@@ -20,8 +20,9 @@ static enum err key_authorize(const struct request *r, int8_t type, struct slice
     case KEY_SHARE:
         if (r->version < 6)
             return E_INVALID_REQUEST;
-        return authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ? E_OK
-                                                                          : E_CLUSTER_AUTHORIZATION_FAILED;
+        if (!authorize(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME))
+            return E_CLUSTER_AUTHORIZATION_FAILED;
+        return share_key_is_valid(key) ? E_OK : E_INVALID_REQUEST;
     default:
         return E_INVALID_REQUEST;
     }

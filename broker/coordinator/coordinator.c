@@ -15,7 +15,8 @@ enum {
 };
 
 /* In the order of FindCoordinator's key types. */
-static const struct coordinator_kind *const kinds[] = {&group_coordinator, &transaction_coordinator};
+static const struct coordinator_kind *const kinds[] = {&group_coordinator, &transaction_coordinator,
+                                                       &share_coordinator};
 enum { KINDS = sizeof(kinds) / sizeof(kinds[0]) };
 
 /* The coordinators of one kind on one serving loop. Their partitions are loaded one at a time, in short steps, so that the loop's other

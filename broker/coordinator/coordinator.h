@@ -64,12 +64,12 @@ struct coordinator_kind {
     void (*shared_drop)(void *shared);
 };
 
-extern const struct coordinator_kind group_coordinator, transaction_coordinator;
+extern const struct coordinator_kind group_coordinator, transaction_coordinator, share_coordinator;
 
 const struct coordinator_kind *coordinator_kind_by_key_type(
     int8_t key_type); /* of FindCoordinator; NULL: none */
 const struct coordinator_kind *coordinator_kind_by_topic(struct slice topic); /* NULL: none */
-/* The partition whose leader coordinates a group or a transactional id. NULL: the kind's topic doesn't exist. Any loop. */
+/* The partition whose leader coordinates a key of FindCoordinator. NULL: the kind's topic doesn't exist. Any loop. */
 const struct image_partition *coordinator_partition(const struct image *image,
                                                     const struct coordinator_kind *kind, struct slice key);
 
@@ -96,12 +96,12 @@ struct coordinator {
     struct uuid topic_id;
     int32_t partition;
     int32_t leader_epoch;
+    int64_t end; /* offset after the last record in the core */
     /* private */
     struct coordinator_set *set;
     struct list link; /* coordinator_set.list */
     enum coordinator_phase phase;
     struct timer timer; /* for kind->tick() */
-    int64_t end;        /* offset after the last record in the core */
     int32_t skipped;    /* records that were skipped because of an error */
     int64_t began_ns;
     int64_t not_before_ns; /* after an error, loading waits until then */

@@ -185,19 +185,6 @@ static void request_fill(struct marker_request *r)
     }
 }
 
-static struct channel *get_or_open_channel(struct marker_sender *s)
-{
-    const struct serving_loop *owner = s->owner;
-    const struct channel_options o = {.home = owner->loop,
-                                      .net = owner->net,
-                                      .to = DIAL_BROKERS,
-                                      .timeout_ms = config_int(owner->node->config, C_request_timeout_ms)};
-
-    if (!s->channel)
-        s->channel = channel_new(&o, "broker-%d-transactions-%d", owner->node->id, owner->index);
-    return s->channel;
-}
-
 static void send_queued_markers(struct marker_target *t)
 {
     struct marker_sender *s = t->sender;
@@ -228,7 +215,9 @@ static void send_queued_markers(struct marker_target *t)
                                  .in = r->in,
                                  .arena = &r->arena,
                                  .done = on_markers_response};
-    channel_send(get_or_open_channel(s), &r->call);
+    if (!s->channel)
+        s->channel = channel_to_brokers(s->owner->net, "transactions");
+    channel_send(s->channel, &r->call);
 }
 
 static void send_unsent(struct msg *msg)

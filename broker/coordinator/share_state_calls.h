@@ -57,3 +57,9 @@ struct share_state_call {
 void share_state_call_start(struct serving_loop *owner, struct share_state_call *c);
 /* `done` won't run, and the call may be freed at once. Does nothing if the call isn't running. */
 void share_state_call_cancel(struct share_state_call *c);
+
+/* One for each serving loop. */
+struct share_state_calls *share_state_calls_new(struct serving_loop *owner);
+/* Fails all current and future calls, and returns `call` when the connections have closed. */
+void share_state_calls_stop(struct share_state_calls *all, struct msg *call);
+void share_state_calls_drop(struct share_state_calls *all); /* after its loop has stopped */

@@ -174,13 +174,9 @@ void transaction_check_start(struct transaction_check *first)
 struct transaction_checks *transaction_checks_new(struct net_loop *net)
 {
     struct transaction_checks *cs = heap_alloc(net->node->heap, sizeof(*cs));
-    const struct channel_options o = {.home = net->loop,
-                                      .net = net,
-                                      .to = DIAL_BROKERS,
-                                      .timeout_ms = config_int(net->config, C_request_timeout_ms)};
 
     cs->net = net;
-    cs->channel = channel_new(&o, "broker-%d-transactions-%d", net->node->id, net->index);
+    cs->channel = channel_to_brokers(net, "transactions");
     return cs;
 }
 

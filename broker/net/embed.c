@@ -90,6 +90,7 @@ void request_respond_embedded(struct net_request *q)
 void request_run_local(struct msg *call)
 {
     static const struct addr no_address;
+    static const struct config_listener no_listener = {.name = ""};
     struct local_request *local = container_of(call, struct local_request, call);
     struct net *net = local->net->net;
     struct slice frame = slice_of(local->frame.p + 4, local->frame.len - 4);
@@ -108,6 +109,7 @@ void request_run_local(struct msg *call)
     q->local = local; /* request_free() returns the call */
     q->r.principal = &principal_anonymous;
     q->r.peer = &no_address;
+    q->r.listener = &no_listener;
     q->r.received_at = loop_now(net->loop);
     request_start_accounting_local(q);
     local->err = request_decode_body(q, &head);

@@ -63,7 +63,8 @@ static bool check_trial_request(const struct request *r)
     if (key == API_ApiVersions || key == API_SaslHandshake || key == API_SaslAuthenticate)
         return true;
     if (!c->net_listener->early && !is_node_request(r) && key != API_OffsetForLeaderEpoch &&
-        key != API_WriteTxnMarkers && !(key == API_AddPartitionsToTxn && r->version >= 4))
+        key != API_WriteTxnMarkers && !(key == API_AddPartitionsToTxn && r->version >= 4) &&
+        !(key >= API_InitializeShareGroupState && key <= API_ReadShareGroupStateSummary))
         return false;
     if (!has_cluster_action(r))
         return false;

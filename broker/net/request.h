@@ -127,7 +127,7 @@ enum err request_run_embedded(struct request *outer, struct slice frame, const s
                               request_embedded_done done);
 bool request_is_embedded(const struct request *r); /* true if another broker forwarded it for a client */
 
-/* A request of this broker to itself. It has no connection and no listener, is allowed everything, and uses the cluster's memory.
+/* A request of this broker to itself. It has no connection, its listener has no name, it is allowed everything, and it uses the cluster's memory.
  * Run it by loop_call(here, net->loop, &call, request_run_local, done). */
 struct local_request {
     struct msg call;

@@ -190,6 +190,16 @@ struct channel *channel_new(const struct channel_options *options, const char *f
     return ch;
 }
 
+struct channel *channel_to_brokers(struct net_loop *net, const char *purpose)
+{
+    const struct channel_options o = {.home = net->loop,
+                                      .net = net,
+                                      .to = DIAL_BROKERS,
+                                      .timeout_ms = config_int(net->node->config, C_request_timeout_ms)};
+
+    return channel_new(&o, "broker-%d-%s-%d", net->node->id, purpose, net->index);
+}
+
 void channel_send(struct channel *ch, struct node_call *call)
 {
     ASSERT(!ch->stopped && call->done);

@@ -87,6 +87,8 @@ struct node_call {
  * cluster traffic. */
 struct channel *channel_new(const struct channel_options *options, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* The usual channel to brokers: its home is `net`, and its timeout request.timeout.ms. `purpose` is a part of its client id. */
+struct channel *channel_to_brokers(struct net_loop *net, const char *purpose);
 void channel_send(struct channel *ch, struct node_call *call);
 /* Closes the connection to a node, and so ends the calls on it. */
 void channel_cancel(struct channel *ch, int32_t node);

@@ -6,6 +6,7 @@
 #include "base/pool.h"
 #include "broker/api/records/fetch_session.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/coordinator/share_state_calls.h"
 #include "broker/coordinator/transaction_check.h"
 #include "broker/peer/client_security.h"
 #include "broker/security/quotas.h"
@@ -41,6 +42,7 @@ static void stop_coordinators_and_replication(struct serving_loop *d, struct msg
     struct call_group *g = call_group_new(d->node->heap, d->loop, call);
 
     coordinators_stop(d->coordinators, call_group_add(g, NULL));
+    share_state_calls_stop(d->share_state_calls, call_group_add(g, NULL));
     partitions_stop_replication(d->partitions, call_group_add(g, NULL));
     call_group_close(g);
 }

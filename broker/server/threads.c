@@ -6,6 +6,7 @@
 #include "broker/api/topic_rules.h"
 #include "broker/api/transactions/init_producer_id.h"
 #include "broker/coordinator/coordinator.h"
+#include "broker/coordinator/share_state_calls.h"
 #include "broker/coordinator/transaction_check.h"
 #include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"
@@ -81,6 +82,7 @@ struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net)
     d->config = n->config;
     log_storage_add_loop(s->storage, d);
     d->partitions = partitions_new(d);
+    d->share_state_calls = share_state_calls_new(d);
     d->coordinators = coordinators_new(d);
     return d;
 }
@@ -134,6 +136,7 @@ void loops_free(struct server *s)
     }
     heap_free(n->heap, n->net);
     for (int i = 0; n->serving && i < n->serving->n; i++) {
+        share_state_calls_drop(n->serving->v[i]->share_state_calls);
         coordinators_drop(n->serving->v[i]->coordinators);
         partitions_drop(n->serving->v[i]->partitions);
     }

@@ -1,6 +1,6 @@
 /* How the delivery states of a share partition's records are stored. The numbers are Kafka's. */
 #pragma once
-#include <stdint.h>
+#include "base/mem.h"
 
 enum delivery_state {
     DELIVERY_AVAILABLE = 0,
@@ -17,3 +17,16 @@ struct share_batch {
     int8_t delivery_state; /* enum delivery_state */
     int16_t delivery_count;
 };
+
+struct share_batches {
+    struct share_batch *v;
+    int32_t n;
+};
+
+enum { SHARE_BATCHES_MAX = 32768 }; /* of a share partition, so that its snapshot fits into 1 MB */
+
+bool share_batch_is_valid(const struct share_batch *b);
+/* Returns batches that are sorted, don't overlap, and begin at `start_offset` or later. Equal neighbours are joined, and invalid batches
+ * left out. A record that is in several batches gets the most advanced state, so the order of the input doesn't matter. */
+struct share_batches share_batches_merge(struct share_batches a, struct share_batches b, int64_t start_offset,
+                                         struct arena *arena);

@@ -2,6 +2,7 @@
 
 A field gets its value from World.values() by its name, else by its entity in the schema, else it keeps its default. So a new API
 needs a line here only if that request would be refused, or if it changes something that must be restored."""
+import base64
 import re
 import struct
 import uuid
@@ -109,6 +110,8 @@ class World:
             self.produce("swept", [0], batch(1000000 + producer, 0, 0))
         self.make_groups()
         self.make_transactions()
+        partition = f":{base64.urlsafe_b64encode(self.topic_id).decode().rstrip('=')}:0"
+        self.share_state_group = self.coordinated("state", 2, suffix=partition)[0].removesuffix(partition)
         self.ghost = dict(BrokerId=GHOST, ClusterId=CLUSTER_ID, IncarnationId=uuid.uuid4().bytes, Features=FEATURES, Rack="rack",
                           Listeners=[dict(Name="SASL_PLAINTEXT", Host="127.0.0.1", Port=1)], LogDirs=[uuid.uuid4().bytes])
         self.topics = self.list_topics()
@@ -153,9 +156,9 @@ class World:
         self.do("Produce", 7, Acks=1, TimeoutMs=LIMIT * 1000,
                 TopicData=[dict(Name=topic, PartitionData=[dict(Index=i, Records=records) for i in partitions])])
 
-    def coordinated(self, prefix, key_type, n=1):
-        """Returns n group ids (key_type 0) or transactional ids (1) that this node coordinates."""
-        found = self.do("FindCoordinator", 4, KeyType=key_type, CoordinatorKeys=[f"{prefix}-{i}" for i in range(4 * n + 50)])
+    def coordinated(self, prefix, key_type, n=1, suffix=""):
+        """Returns n group ids (key_type 0), transactional ids (1) or keys of share partitions (2) that this node coordinates."""
+        found = self.do("FindCoordinator", 4, KeyType=key_type, CoordinatorKeys=[f"{prefix}-{i}{suffix}" for i in range(4 * n + 50)])
         return [c["Key"] for c in found["Coordinators"] if c["NodeId"] == self.node.id][:n]
 
     def commit(self, group, partitions, metadata="", **member):
@@ -310,6 +313,13 @@ class World:
         self.admin.call("EndTxn", 0, **fill(Codec("EndTxnRequest", 0), values))
 
     @contextmanager
+    def share_state_scene(self):
+        state = dict(GroupId=self.share_state_group, Topics=[dict(TopicId=self.topic_id, Partitions=[{}])])
+        for verb in ("Delete", "Initialize", "Read"):
+            self.do(f"{verb}ShareGroupState", 0, **state)
+        yield dict(GroupId=self.share_state_group)
+
+    @contextmanager
     def acls_scene(self):
         yield {}
         self.do("DeleteAcls", 1, Filters=[dict(ResourceTypeFilter=1, ResourceNameFilter=None, PatternTypeFilter=1, HostFilter=None,
@@ -342,6 +352,7 @@ SCENES = {
     "classic": ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup"),
     "consumer": ("ConsumerGroupHeartbeat",),
     "transaction": ("InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn", "TxnOffsetCommit"),
+    "share_state": (*(f"{verb}ShareGroupState" for verb in ("Initialize", "Read", "Write", "Delete")), "ReadShareGroupStateSummary"),
     "acls": ("CreateAcls",),
     "passwords": ("AlterUserScramCredentials",),
     "ghost": ("AlterPartition", "BrokerRegistration", "BrokerHeartbeat", "UnregisterBroker", "AllocateProducerIds", "AssignReplicasToDirs"),

@@ -3,6 +3,7 @@
 #include "broker/api/handlers.h"
 #include "broker/net/net.h"
 #include "broker/node/node.h"
+#include "broker/share_state/share_entry.h"
 #include "tests/unit/broker/support/node_world.h"
 
 static const struct authorizer refuses = {.super_users = NULL};
@@ -258,6 +259,40 @@ static const void *of_markers(struct node_world *w, struct arena *a)
     return in;
 }
 
+static const void *of_share_state(struct node_world *w, struct arena *a, int16_t key)
+{
+    struct share_entry entry = {.group_id = SLICE("g")};
+    void *in = node_in(w, 0, key);
+
+    share_entries_write((struct share_entries){.v = &entry, .n = 1}, proto_api(key)->request, in, a);
+    return in;
+}
+
+static const void *of_state_initialize(struct node_world *w, struct arena *a)
+{
+    return of_share_state(w, a, API_InitializeShareGroupState);
+}
+
+static const void *of_state_read(struct node_world *w, struct arena *a)
+{
+    return of_share_state(w, a, API_ReadShareGroupState);
+}
+
+static const void *of_state_write(struct node_world *w, struct arena *a)
+{
+    return of_share_state(w, a, API_WriteShareGroupState);
+}
+
+static const void *of_state_delete(struct node_world *w, struct arena *a)
+{
+    return of_share_state(w, a, API_DeleteShareGroupState);
+}
+
+static const void *of_state_summary(struct node_world *w, struct arena *a)
+{
+    return of_share_state(w, a, API_ReadShareGroupStateSummary);
+}
+
 static const void *of_txn_commit(struct node_world *w, struct arena *a)
 {
     REQUEST(TxnOffsetCommit);
@@ -386,6 +421,11 @@ static const struct refused REFUSED[] = {
     {API_DescribeTopicPartitions, -1, of_pages, TOPIC_REFUSED},
     {API_AddRaftVoter, -1, of_voter, CLUSTER_REFUSED},
     {API_RemoveRaftVoter, -1, of_no_voter, CLUSTER_REFUSED},
+    {API_InitializeShareGroupState, -1, of_state_initialize, CLUSTER_REFUSED},
+    {API_ReadShareGroupState, -1, of_state_read, CLUSTER_REFUSED},
+    {API_WriteShareGroupState, -1, of_state_write, CLUSTER_REFUSED},
+    {API_DeleteShareGroupState, -1, of_state_delete, CLUSTER_REFUSED},
+    {API_ReadShareGroupStateSummary, -1, of_state_summary, CLUSTER_REFUSED},
     {API_NodeStatus, -1, of_status, CLUSTER_REFUSED},
     {API_ReadReplica, -1, of_replica, CLUSTER_REFUSED},
     {API_Scrub, -1, of_scrub, CLUSTER_REFUSED},

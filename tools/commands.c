@@ -182,16 +182,11 @@ static void set_default_from_env(struct tool *t, const char *flag, const char *v
         flag_set_default(&t->flags, flag, value);
 }
 
-static bool has_flag(const struct tool *t, const char *flag)
-{
-    return flag_is_defined(&t->flags, flag) && flag_given(&t->flags, flag);
-}
-
 /* Flags override these variables. --producer.config and --consumer.config count as --command-config, which replaced them. */
 static void set_defaults_from_env(struct tool *t)
 {
     set_default_from_env(t, "bootstrap-server", "WEIR_BOOTSTRAP_SERVERS");
-    if (!has_flag(t, "producer.config") && !has_flag(t, "consumer.config"))
+    if (!flag_is_present(&t->flags, "producer.config") && !flag_is_present(&t->flags, "consumer.config"))
         set_default_from_env(t, "command-config", "WEIR_COMMAND_CONFIG");
 }
 
@@ -207,6 +202,8 @@ void command_set_exit_code(struct tool *t)
     if (!t->as_script)
         return;
     if (t->exit == EXIT_FAILED && (run == cmd_consumer_groups || (run == cmd_delete_records && !t->ended)))
+        t->exit = EXIT_OK;
+    if (t->exit == EXIT_FAILED && run == cmd_share_groups && !flag_given(&t->flags, "reset-offsets"))
         t->exit = EXIT_OK;
     if (t->exit == EXIT_USAGE)
         t->exit = EXIT_FAILED;

@@ -4,6 +4,7 @@
 #include "base/io_uv.h"
 #include "tools/cli/commands.h"
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,6 +26,17 @@ static void terminal_write(void *arg, int fd, struct slice bytes)
         }
         bytes = slice_of(bytes.p + n, bytes.len - (size_t)n);
     }
+}
+
+static ssize_t try_write(void *arg, struct slice bytes)
+{
+    struct pollfd output = {.fd = STDOUT_FILENO};
+
+    (void)arg;
+    if (bytes.len == 0)
+        return poll(&output, 1, 0) == 1 && (output.revents & POLLERR) ? -EPIPE : 0;
+    const ssize_t n = write(STDOUT_FILENO, bytes.p, bytes.len);
+    return n < 0 ? -errno : n;
 }
 
 static const char *get_env_variable(void *arg, const char *name)
@@ -93,6 +105,7 @@ static void program_exec(void *arg, const char *program, char **argv)
 int main(int argc, char **argv)
 {
     static const struct tool_world world = {.write = terminal_write,
+                                            .try_write = try_write,
                                             .env = get_env_variable,
                                             .terminal_lines = terminal_lines,
                                             .terminal_columns = terminal_columns,

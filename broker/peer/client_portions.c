@@ -13,10 +13,12 @@ static const struct divisible {
     {API_DeleteGroups, "groupsNames", "results", 100},
     {API_DescribeConfigs, "resources", "results", 1000},
     {API_DescribeGroups, "groups", "groups", 500},
+    {API_DescribeShareGroupOffsets, "groups", "groups", 20},
     {API_FindCoordinator, "coordinatorKeys", "coordinators", CLIENT_PORTION},
     {API_ListOffsets, "topics", "topics", CLIENT_PORTION},
     {API_Metadata, "topics", "topics", CLIENT_PORTION},
     {API_OffsetFetch, "groups", "groups", 100},
+    {API_ShareGroupDescribe, "groupIds", "groups", 500},
 };
 
 struct portions {

@@ -139,7 +139,9 @@ def check_tools_order(root, files):
 KNOWS_OUTPUT_FORMAT = {
     "tools/commands.c": "reads the flag",
     "tools/console/program/main.c": "reads the flag",
-    "tools/console/program/consume.c": "prints records without building a row for each, which would slow it down",
+    "tools/console/program/consume.c": "only the text ends with the number of records",
+    "tools/console/cmd_share_consume.c": "only the text ends with the number of records",
+    "tools/console/record_format.c": "prints records without building a row for each, which would slow it down",
     "tools/admin/cmd_configs_clients.c": "only the text has SCRAM credentials, which need another request and permission",
     "tools/admin/cmd_metadata_quorum.c": "only the text needs a choice between --status and --replication",
     "tools/groups/cmd_groups_describe.c": "only the text has warnings about a group's state, and the screen of --watch",

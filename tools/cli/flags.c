@@ -228,6 +228,11 @@ bool flag_set(struct flags *f, const char *name, const char *text, struct bytes 
     return value_set(&f->rows[v - f->values], v, text, why);
 }
 
+bool flag_is_present(const struct flags *f, const char *name)
+{
+    return flag_is_defined(f, name) && flag_given(f, name);
+}
+
 void flag_set_default(struct flags *f, const char *name, const char *text)
 {
     if (!flag_given(f, name))

@@ -59,6 +59,7 @@ const char *flag_text(const struct flags *f, const char *name); /* NULL: not giv
 int64_t flag_number(const struct flags *f, const char *name);
 const struct flag_value *flag_list(const struct flags *f, const char *name);
 bool flag_is_defined(const struct flags *f, const char *name); /* true if the command has this flag */
+bool flag_is_present(const struct flags *f, const char *name); /* true if it is defined and given */
 /* Replaces the default in the flag's row. */
 void flag_set_default(struct flags *f, const char *name, const char *text);
 /* Sets a flag as if it had been given on the command line. On an error, returns false and writes a message to `why`. */

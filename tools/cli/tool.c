@@ -140,6 +140,24 @@ bool tool_read_properties(struct tool *t, const char *path, struct properties *o
     return !err && !fault;
 }
 
+bool tool_read_flag_properties(struct tool *t, const char *file_flag, const char *list_flag,
+                               struct properties *out)
+{
+    const struct flag_value *pairs =
+        flag_is_present(&t->flags, list_flag) ? flag_list(&t->flags, list_flag) : NULL;
+    const char *path = flag_text(&t->flags, file_flag);
+
+    *out = (struct properties){0};
+    if (path && !tool_read_properties(t, path, out))
+        return false;
+    for (int i = 0; pairs && i < pairs->n; i++)
+        if (!property_split(&t->arena, pairs->list[i], vector_add(&t->arena, out))) {
+            tool_usage(t, "--%s takes NAME=VALUE, not \"%s\"", list_flag, pairs->list[i]);
+            return false;
+        }
+    return true;
+}
+
 static const char *property_find(const void *properties, const char *name)
 {
     return properties_get(properties, name);
@@ -164,18 +182,18 @@ static bool security_apply(struct tool *t, const struct properties *p)
     return false;
 }
 
+/* Applies t->client_settings. path: the file that they come from, for messages. */
 static bool properties_apply(struct tool *t, const char *servers, const char *path)
 {
-    struct properties p;
+    const struct properties p = t->client_settings;
 
-    if (!tool_read_properties(t, path, &p))
-        return false;
-    for (struct property *one = p.v; one < p.v + p.n; one++) {
+    for (int i = 0; i < p.n; i++) {
+        struct property *one = &p.v[i];
         char why[256];
 
         one->value = config_client_value(one->name, one->value, &t->arena, why, sizeof(why));
         if (!one->value)
-            tool_usage(t, "%s: %s: %s", path, one->name, why);
+            tool_usage(t, "%s: %s: %s", one->line ? path : "--command-property", one->name, why);
         if (!one->value || !apply_client_property(t, servers, one->name, one->value))
             return false;
     }
@@ -187,7 +205,7 @@ void tool_init_client_options(struct tool *t, const char *bootstrap)
     t->options =
         (struct client_options){.io = t->io,
                                 .bootstrap = bootstrap,
-                                .client_id = "weir-tools",
+                                .client_id = t->client_id ? t->client_id : "weir-tools",
                                 .software_version = WEIR_VERSION_TEXT,
                                 .timeout_ns = (t->timeout_ms ? t->timeout_ms : TIMEOUT_MS) * NS_PER_MS,
                                 .response_more = RESPONSE_MAX,
@@ -201,12 +219,13 @@ bool tool_read_client_options(struct tool *t, const char *servers)
 
     tool_init_client_options(t, flag_text(&t->flags, servers));
     t->to_controllers = strcmp(servers, "bootstrap-controller") == 0;
-    return !path || properties_apply(t, servers, path);
+    return tool_read_flag_properties(t, "command-config", "command-property", &t->client_settings) &&
+           (t->client_settings.n == 0 || properties_apply(t, servers, path));
 }
 
 bool tool_read_client_file(struct tool *t, const char *path)
 {
-    return properties_apply(t, NULL, path);
+    return tool_read_properties(t, path, &t->client_settings) && properties_apply(t, NULL, path);
 }
 
 void tool_start_net_loop(struct tool *t)

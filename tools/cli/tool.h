@@ -16,6 +16,9 @@
 /* Callbacks for access to the terminal, the environment and exec(). main() provides them, and tests replace them. */
 struct tool_world {
     void (*write)(void *arg, int fd, struct slice bytes);
+    /* Writes to stdout once. Unlike write(), it doesn't end the process after an error: it returns the number of bytes, or -errno.
+     * With no bytes, it returns -EPIPE if nobody reads any more. */
+    ssize_t (*try_write)(void *arg, struct slice bytes);
     const char *(*env)(void *arg, const char *name);
     int (*terminal_lines)(void *arg);   /* the height of the terminal; 0: stdout isn't a terminal */
     int (*terminal_columns)(void *arg); /* its width; 0: stdout isn't a terminal */
@@ -55,6 +58,8 @@ struct tool {
     struct pool *pool;
     struct pool_queue dialing;
     struct client_options options;
+    struct properties client_settings; /* from --command-config and --command-property */
+    const char *client_id;             /* the default of client.id; NULL: weir-tools */
     struct client *client;
     int timeout_ms; /* of a request, and of all retries together; 0: a minute */
     /* Called after the command, to close its session; may be NULL. */
@@ -118,6 +123,9 @@ const char *tool_first_argument(const struct tool *t);
 const char *tool_error_text(struct tool *t, int16_t code, struct slice message);
 /* Reads a properties file. Only on the main thread. Returns false if it has reported an error. */
 bool tool_read_properties(struct tool *t, const char *path, struct properties *out);
+/* Reads the file of `file_flag`, if it has one, and then the NAME=VALUE pairs of `list_flag`, if the command has that flag. */
+bool tool_read_flag_properties(struct tool *t, const char *file_flag, const char *list_flag,
+                               struct properties *out);
 /* Creates a file that doesn't exist yet, with FILE_MODE. NULL: errno says why. */
 FILE *tool_file_create(const char *path);
 void tool_exec(struct tool *t, const char *program, const char *command);

@@ -1,5 +1,5 @@
 /* consumer-groups: flags, --delete, --delete-offsets and --validate-regex. The other actions are in cmd_groups.c (--list),
- * cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. */
+ * cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. share-groups uses those of them that it has flags for. */
 #include "base/regex.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -49,9 +49,33 @@ static const char *delete_error_text(struct tool *t, int16_t code)
     case E_NON_EMPTY_GROUP:
         return "it has members; stop its consumers first";
     case E_GROUP_ID_NOT_FOUND:
-        return "there is no such group; `weir consumer-groups --list` shows all groups";
+        return arena_printf(&t->arena, "there is no such group; `weir %s --list` shows all groups",
+                            t->command->name);
     default:
         return tool_error_text(t, code, SLICE_NULL);
+    }
+}
+
+/* DeleteGroups deletes a group of any type. So share-groups removes the other groups from its requests, and reports them. */
+static void keep_share_groups(struct tool *t, struct groups *g, const listed_groups *listed)
+{
+    for (int i = 0; i < listed->n; i++) {
+        struct group *group = group_named(g, listed->v[i].group_id);
+
+        if (group)
+            group->exists = is_group_of_command(t, &listed->v[i]);
+    }
+    for (int i = 0; i < g->coordinators.n; i++) {
+        struct coordinator *c = &g->coordinators.v[i];
+        int kept = 0;
+
+        for (const struct slice *id = c->ids.v; id < c->ids.v + c->ids.n; id++)
+            if (group_named(g, *id)->exists)
+                c->ids.v[kept++] = *id;
+            else
+                tool_fail(t, "there is no share group %.*s; `weir groups --list` shows groups of all types",
+                          (int)id->len, id->p);
+        c->ids.n = kept;
     }
 }
 
@@ -59,11 +83,16 @@ static void delete_groups(struct tool *t)
 {
     VECTOR(struct client_call *) calls = {0};
     struct groups g;
+    listed_groups listed = {0};
+    const char *separator = is_share_command(t) ? "','" : ", ";
     struct bytes done;
 
     if (!groups_find_coordinators(t, &g) ||
+        (is_share_command(t) && !groups_read_list(t, &(struct group_filter){0}, &listed)) ||
         !screen_confirm(t, CONFIRM_AT_TERMINAL, "The groups will be deleted with their committed offsets."))
         return;
+    if (is_share_command(t))
+        keep_share_groups(t, &g, &listed);
     for (int i = 0; i < g.coordinators.n; i++) {
         const struct coordinator *c = &g.coordinators.v[i];
         struct DeleteGroupsRequest *in = session_request(t, API_DeleteGroups);
@@ -88,17 +117,17 @@ static void delete_groups(struct tool *t)
                 continue;
             }
             row_text(&t->rows, NULL, r->group_id);
-            bytes_printf(&done, "%s%.*s", done.len ? ", " : "", (int)r->group_id.len, r->group_id.p);
+            bytes_printf(&done, "%s%.*s", done.len ? separator : "", (int)r->group_id.len, r->group_id.p);
         }
     }
     rows_end(&t->rows);
     if (done.len)
-        rows_printf(&t->rows, "Deletion of requested consumer groups ('%.*s') was successful.\n",
-                    (int)done.len, done.p);
+        rows_printf(&t->rows, "Deletion of requested %s groups ('%.*s') was successful.\n",
+                    group_kind_name(t), (int)done.len, done.p);
     bytes_drop(&done);
 }
 
-static void consumer_groups_delete(struct tool *t)
+static void groups_run_delete(struct tool *t)
 {
     if (!session_begin(t))
         return;
@@ -203,17 +232,18 @@ static void delete_offsets(struct tool *t, const char *group, const struct posit
         offset_delete_print(t, group, &at, out);
 }
 
-static void consumer_groups_delete_offsets(struct tool *t)
+static void groups_run_delete_offsets(struct tool *t)
 {
     const struct flag_value *groups = flag_list(&t->flags, "group");
     struct positions named;
 
     if (groups->n != 1 || !flag_given(&t->flags, "topic"))
-        tool_usage(t, "--delete-offsets takes one --group NAME, and --topic NAME or NAME:0,1");
+        tool_usage(t, "--delete-offsets takes one --group NAME, and --topic NAME%s",
+                   is_share_command(t) ? "" : " or NAME:0,1");
     if (t->ended || !positions_parse(t, flag_list(&t->flags, "topic"), &named) || !session_begin(t))
         return;
     do
-        delete_offsets(t, groups->list[0], &named);
+        (is_share_command(t) ? share_group_delete_offsets : delete_offsets)(t, groups->list[0], &named);
     while (session_should_repeat(t));
 }
 
@@ -236,13 +266,11 @@ static const struct action {
     const char *flag;
     int bit;
     void (*run)(struct tool *t);
-} actions[] = {{"list", LIST, consumer_groups_list},
-               {"describe", DESCRIBE, consumer_groups_describe},
-               {"watch", DESCRIBE, consumer_groups_describe},
-               {"reset-offsets", RESET, consumer_groups_reset},
-               {"delete", DELETE, consumer_groups_delete},
-               {"delete-offsets", DELETE_OFFSETS, consumer_groups_delete_offsets},
-               {"validate-regex", REGEX, regex_validate}};
+} actions[] = {
+    {"list", LIST, groups_run_list},          {"describe", DESCRIBE, groups_run_describe},
+    {"watch", DESCRIBE, groups_run_describe}, {"reset-offsets", RESET, groups_run_reset},
+    {"delete", DELETE, groups_run_delete},    {"delete-offsets", DELETE_OFFSETS, groups_run_delete_offsets},
+    {"validate-regex", REGEX, regex_validate}};
 
 /* Flags that only some actions take. */
 static const struct {
@@ -267,24 +295,28 @@ static const struct action *action_find(struct tool *t)
     bool several = false;
 
     for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
-        if (flag_given(&t->flags, actions[i].flag)) {
+        if (flag_is_present(&t->flags, actions[i].flag)) {
             several = several || (found && found->bit != actions[i].bit);
             found = &actions[i];
         }
     if (!found || several) {
-        tool_usage(t, "consumer-groups needs one of --list, --describe, --watch, --reset-offsets, --delete, "
-                      "--delete-offsets and --validate-regex");
+        tool_usage(
+            t, is_share_command(t)
+                   ? "share-groups needs one of --list, --describe, --reset-offsets, --delete and "
+                     "--delete-offsets"
+                   : "consumer-groups needs one of --list, --describe, --watch, --reset-offsets, --delete, "
+                     "--delete-offsets and --validate-regex");
         return NULL;
     }
     for (size_t i = 0; i < sizeof(flag_actions) / sizeof(flag_actions[0]); i++)
-        if (flag_given(&t->flags, flag_actions[i].flag) && !(flag_actions[i].actions & found->bit)) {
+        if (flag_is_present(&t->flags, flag_actions[i].flag) && !(flag_actions[i].actions & found->bit)) {
             tool_usage(t, "--%s can't be combined with --%s", flag_actions[i].flag, found->flag);
             return NULL;
         }
     return found;
 }
 
-void cmd_consumer_groups(struct tool *t)
+void groups_run_action(struct tool *t)
 {
     const struct action *action = action_find(t);
     int64_t timeout = flag_number(&t->flags, "timeout");
@@ -299,4 +331,9 @@ void cmd_consumer_groups(struct tool *t)
         tool_usage(t, "--%s needs --group NAME or --all-groups", action->flag);
     else
         action->run(t);
+}
+
+void cmd_consumer_groups(struct tool *t)
+{
+    groups_run_action(t);
 }

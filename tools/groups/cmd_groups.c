@@ -1,4 +1,4 @@
-/* `weir groups --list` and `weir consumer-groups --list`: list the groups of a cluster. */
+/* --list of `groups`, `consumer-groups` and `share-groups`: lists the groups of a cluster. */
 #include "base/text.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/groups.h"
@@ -20,6 +20,7 @@ const struct flag flags_groups[] = {
 static const char *const types[] = {"Classic", "Consumer", "Share", "Streams", NULL};
 static const char *const states[] = {"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty",
                                      "Assigning",          "Reconciling",         NULL};
+static const char *const share_states[] = {"Stable", "Dead", "Empty", NULL};
 
 /* Finds the word in the list, whatever its case. NULL: it isn't there. */
 static const char *find_word_caseless(const char *const *words, struct slice text)
@@ -44,7 +45,7 @@ static void groups_print(struct rows *r, const listed_groups *g, const struct la
         row_text(r, "group", g->v[i].group_id);
         row_str(r, "type", name_or_unknown(types, g->v[i].group_type));
         row_text(r, "protocol", g->v[i].protocol_type);
-        row_str(r, "state", name_or_unknown(states, g->v[i].group_state));
+        row_text(r, "state", g->v[i].group_state.len ? g->v[i].group_state : SLICE("Unknown"));
         row_end(r);
     }
     rows_end(r);
@@ -99,13 +100,14 @@ void cmd_groups(struct tool *t)
     while (session_should_repeat(t));
 }
 
-/* ---- consumer-groups --list ---- */
+/* ---- consumer-groups and share-groups ---- */
 
 static bool filter_parse(struct tool *t, const char *flag, const char *const *words, struct slice **out,
                          int32_t *n)
 {
-    const char *text = flag_text(&t->flags, flag);
-    char *rest = arena_str(&t->arena, SLICE(flag_given(&t->flags, flag) ? text : "")), *one;
+    char *rest =
+             arena_str(&t->arena, SLICE(flag_is_present(&t->flags, flag) ? flag_text(&t->flags, flag) : "")),
+         *one;
 
     *out = arena_alloc(&t->arena, (strlen(rest) + 1) * sizeof(**out));
     while ((one = strsep(&rest, ", ")) && !t->ended) {
@@ -122,12 +124,13 @@ static bool filter_parse(struct tool *t, const char *flag, const char *const *wo
     return !t->ended;
 }
 
-static void list_consumer_groups(struct tool *t, const struct group_filter *filter)
+static void list_groups_of_command(struct tool *t, const struct group_filter *filter)
 {
-    bool type = flag_given(&t->flags, "type"), state = flag_given(&t->flags, "state");
-    struct column columns[] = {COLUMN("GROUP", "{group}", 25),
+    bool share = is_share_command(t), type = flag_is_present(&t->flags, "type"),
+         state = flag_given(&t->flags, "state");
+    struct column columns[] = {COLUMN("GROUP", "{group}", share ? 15 : 25),
                                COLUMN("TYPE", "{type}", 20, .hidden = !type),
-                               COLUMN("STATE", "{state}", 20, .hidden = !state),
+                               COLUMN("STATE", "{state}", share ? 0 : 20, .hidden = !state),
                                {0}};
     const struct layout table = {.columns = columns, .padding = PAD_WIDTHS}, names = {.line = "{group}\n"};
     listed_groups all, selected = {0};
@@ -135,23 +138,24 @@ static void list_consumer_groups(struct tool *t, const struct group_filter *filt
     if (!groups_read_list(t, filter, &all))
         return;
     for (int i = 0; i < all.n; i++) {
-        if (!is_consumers_group(&all.v[i]))
+        if (!is_group_of_command(t, &all.v[i]))
             continue;
         *vector_add(session_arena(t), &selected) = all.v[i];
-        if ((int)all.v[i].group_id.len + 10 > columns[0].width)
+        if (!share && (int)all.v[i].group_id.len + 10 > columns[0].width)
             columns[0].width = (int)all.v[i].group_id.len + 10;
     }
     groups_print(&t->rows, &selected, type || state ? &table : &names);
 }
 
-void consumer_groups_list(struct tool *t)
+void groups_run_list(struct tool *t)
 {
     struct group_filter filter = {0};
 
-    if (!filter_parse(t, "state", states, &filter.states, &filter.n_states) ||
+    if (!filter_parse(t, "state", is_share_command(t) ? share_states : states, &filter.states,
+                      &filter.n_states) ||
         !filter_parse(t, "type", types, &filter.types, &filter.n_types) || !session_begin(t))
         return;
     do
-        list_consumer_groups(t, &filter);
+        list_groups_of_command(t, &filter);
     while (session_should_repeat(t));
 }

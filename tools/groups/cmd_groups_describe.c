@@ -1,4 +1,5 @@
-/* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes. */
+/* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes. share-groups --describe runs
+ * here too, but has tables of its own. */
 #include "base/time.h"
 #include "base/utf8.h"
 #include "tools/cli/commands.h"
@@ -153,8 +154,6 @@ static const char *assignment_text(struct tool *t, const struct positions *p)
 {
     struct bytes out;
 
-    if (p->n == 0)
-        return "-";
     bytes_init(&out, t->heap);
     for (int i = 0; i < p->n; i++)
         if (i > 0 && slice_eq(p->v[i - 1].topic, p->v[i].topic))
@@ -187,7 +186,7 @@ static struct member_columns choose_member_columns(const struct tool *t, const s
     return c;
 }
 
-static void add_assignment_field(struct tool *t, const char *key, const struct positions *p)
+void group_add_assignment_field(struct tool *t, const char *key, const struct positions *p, const char *none)
 {
     struct rows *r = &t->rows;
 
@@ -199,7 +198,7 @@ static void add_assignment_field(struct tool *t, const char *key, const struct p
         row_end(r);
     }
     rows_end(r);
-    row_label(r, key, "%s", assignment_text(t, p));
+    row_label(r, key, "%s", p->n ? assignment_text(t, p) : none);
 }
 
 /* Adds the group's members. Text output shows them only with --members. */
@@ -235,8 +234,8 @@ static void members_print(struct tool *t, const struct group *group)
         row_text(r, "host", m->host);
         row_text(r, "clientId", m->client);
         row_number_if_known(r, "epoch", m->epoch);
-        add_assignment_field(t, "assignment", &m->assigned);
-        add_assignment_field(t, "targetAssignment", &m->target);
+        group_add_assignment_field(t, "assignment", &m->assigned, "-");
+        group_add_assignment_field(t, "targetAssignment", &m->target, "-");
         row_label(r, "count", "%d", m->assigned.n);
         row_label(r, "upgraded", "%s", m->upgraded < 0 ? "-" : m->upgraded ? "true" : "false");
         row_end(r);
@@ -258,6 +257,12 @@ static void state_print(struct tool *t, const struct group *group)
         COLUMN("TARGET-ASSIGNMENT-EPOCH", "{targetAssignmentEpoch|-}", 25, .hidden = !verbose),
         COLUMN("#MEMBERS", "{count}"),
         {0}};
+
+    group_print_state_table(t, group, columns);
+}
+
+void group_print_state_table(struct tool *t, const struct group *group, const struct column *columns)
+{
     const struct FindCoordinatorResponse_Coordinator *c = group->coordinator;
     struct rows *r = &t->rows;
 
@@ -272,7 +277,8 @@ static void state_print(struct tool *t, const struct group *group)
 static void warn_unless_stable(struct tool *t, const struct group *group)
 {
     if (slice_eq(group->state, SLICE("Empty")))
-        tool_warn(t, "\nConsumer group '%.*s' has no active members.", (int)group->id.len, group->id.p);
+        tool_warn(t, "\n%s group '%.*s' has no active members.", is_share_command(t) ? "Share" : "Consumer",
+                  (int)group->id.len, group->id.p);
     else if (!slice_eq(group->state, SLICE("Stable")))
         tool_warn(t, "\nWarning: Consumer group '%.*s' is rebalancing.", (int)group->id.len, group->id.p);
 }
@@ -281,8 +287,6 @@ static void group_print(struct tool *t, const struct group *group, struct lags l
 {
     struct rows *r = &t->rows;
 
-    if (rows_are_text(r))
-        warn_unless_stable(t, group);
     row_begin(r, NULL);
     row_text(r, "group", group->id);
     row_text(r, "state", group->state);
@@ -306,11 +310,17 @@ static void print_described_groups(struct tool *t, const struct groups *g, struc
     for (const struct group *group = g->v; group < g->v + g->n; group++) {
         struct lags own = lags_take(&lags, group);
 
-        if (group->exists)
-            group_print(t, group, own);
+        if (!group->exists) {
+            tool_fail(t, "there is no %s group %.*s; `weir %s --list` shows all groups", group_kind_name(t),
+                      (int)group->id.len, group->id.p, t->command->name);
+            continue;
+        }
+        if (rows_are_text(&t->rows))
+            warn_unless_stable(t, group);
+        if (is_share_command(t))
+            share_group_print(t, group);
         else
-            tool_fail(t, "there is no consumer group %.*s; `weir consumer-groups --list` shows all groups",
-                      (int)group->id.len, group->id.p);
+            group_print(t, group, own);
     }
     rows_end(&t->rows);
 }
@@ -508,7 +518,9 @@ static void describe_groups(struct tool *t, struct watch *w)
     for (struct group *group = g.v; group < g.v + g.n; group++)
         if (group->n_members)
             qsort(group->members, (size_t)group->n_members, sizeof(*group->members), most_partitions_first);
-    if (!flag_given(&t->flags, "state") && !flag_given(&t->flags, "members") && !lags_read(t, &g, &lags))
+    /* The lag of a share group comes with its offsets. */
+    if (!is_share_command(t) && !flag_given(&t->flags, "state") && !flag_given(&t->flags, "members") &&
+        !lags_read(t, &g, &lags))
         return;
     if (w && rows_are_text(&t->rows))
         watch_print(t, w, &g, lags);
@@ -530,13 +542,14 @@ static void watch_forever(struct tool *t)
     }
 }
 
-void consumer_groups_describe(struct tool *t)
+void groups_run_describe(struct tool *t)
 {
     bool state = flag_given(&t->flags, "state"), members = flag_given(&t->flags, "members"),
-         watch = flag_given(&t->flags, "watch");
+         watch = flag_is_present(&t->flags, "watch");
 
     if (state + members + (flag_given(&t->flags, "offsets") || watch) > 1)
-        tool_usage(t, "--describe shows one of --offsets, --members and --state; --watch shows offsets");
+        tool_usage(t, "--describe shows one of --offsets, --members and --state%s",
+                   watch ? "; --watch shows offsets" : "");
     else if (state && *flag_text(&t->flags, "state"))
         tool_usage(t, "--describe --state takes no value: --state %s lists groups, with --list",
                    flag_text(&t->flags, "state"));

@@ -1,8 +1,8 @@
-/* consumer-groups --reset-offsets: first works out all new offsets, then, with --execute, commits them. */
+/* --reset-offsets of consumer-groups and share-groups: first works out all new offsets, then, with --execute, commits them. */
 #include "broker/config/config.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/moment.h"
-#include "tools/groups/groups.h"
+#include "tools/groups/share_groups.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -154,7 +154,7 @@ static int64_t choose_new_offset(struct tool *t, const struct reset *r, const st
     case TO_EARLIEST:
         return first;
     case TO_CURRENT:
-        return committed ? committed->offset : last;
+        return committed && committed->offset >= 0 ? committed->offset : last;
     case TO_OFFSET:
         return offset_clamp(t, p, flag_number(&t->flags, "to-offset"), first, last);
     case FROM_FILE:
@@ -268,6 +268,17 @@ static bool commit_new_offsets(struct tool *t, const struct groups *g, const mov
     return !t->ended;
 }
 
+static bool store_new_offsets(struct tool *t, const struct groups *g, const moves *m)
+{
+    struct positions offsets = {0};
+
+    if (!is_share_command(t))
+        return commit_new_offsets(t, g, m);
+    for (int i = 0; i < m->n; i++)
+        *vector_add(session_arena(t), &offsets) = m->v[i].to;
+    return m->n == 0 || share_group_alter_offsets(t, &g->v[0], &offsets); /* share-groups resets one group */
+}
+
 /* ---- Results ---- */
 
 /* Writes a CSV field as Kafka's tool does: in quotes if it has special characters or is long. */
@@ -324,14 +335,16 @@ static void reset_offsets(struct tool *t, const struct reset *r)
 
     if (!groups_read_details(t, &g))
         return;
-    int skipped = active_groups_warn(t, &g);
-    if (!plan_new_offsets(t, r, &g, &m) || (execute && !commit_new_offsets(t, &g, &m)))
+    if (active_groups_warn(t, &g) > 0) {
+        t->exit = EXIT_FAILED;
+        if (is_share_command(t))
+            return;
+    }
+    if (!plan_new_offsets(t, r, &g, &m) || (execute && !store_new_offsets(t, &g, &m)))
         return;
     print_new_offsets(t, &m, r->groups->n == 1);
     if (!execute && !flag_given(&t->flags, "dry-run"))
         tool_warn(t, "nothing was changed, because --execute is missing; --dry-run hides this warning");
-    if (skipped)
-        t->exit = EXIT_FAILED;
 }
 
 /* ---- Arguments ---- */
@@ -397,7 +410,7 @@ static bool target_parse(struct tool *t, struct reset *r)
     int n = 0;
 
     for (int i = 0; i < TARGETS; i++)
-        if (flag_given(&t->flags, targets[i])) {
+        if (flag_is_present(&t->flags, targets[i])) {
             r->target = (enum target)i;
             n++;
         }
@@ -405,8 +418,10 @@ static bool target_parse(struct tool *t, struct reset *r)
     int64_t ago = 0;
 
     if (n != 1) {
-        tool_usage(t, "--reset-offsets needs one of --to-earliest, --to-latest, --to-current, --to-offset, "
-                      "--shift-by, --to-datetime, --by-duration and --from-file");
+        tool_usage(t,
+                   "--reset-offsets needs one of --to-earliest, --to-latest, --to-current, --to-offset, "
+                   "%s and --from-file",
+                   is_share_command(t) ? "--to-datetime" : "--shift-by, --to-datetime, --by-duration");
     } else if (r->target == TO_DATETIME && !date_parse(text, &r->time)) {
         tool_usage(t, "--to-datetime takes a time as 2026-11-21T10:15:02.123, not \"%s\"", text);
     } else if (r->target == BY_DURATION) {
@@ -419,7 +434,7 @@ static bool target_parse(struct tool *t, struct reset *r)
     return !t->ended;
 }
 
-void consumer_groups_reset(struct tool *t)
+void groups_run_reset(struct tool *t)
 {
     struct reset r = {.groups = flag_list(&t->flags, "group")};
 

@@ -1,4 +1,7 @@
 #include "tools/groups/groups.h"
+#include "base/text.h"
+#include "tools/cli/commands.h"
+#include "tools/groups/share_groups.h"
 #include <stdlib.h>
 
 bool coordinator_retry_if_unavailable(struct tool *t, int16_t code)
@@ -10,8 +13,7 @@ bool coordinator_retry_if_unavailable(struct tool *t, int16_t code)
            session_schedule_retry(t);
 }
 
-/* If the coordinator has just stopped, the action runs again, because another broker will soon be the coordinator. */
-static const void *coordinator_response(struct tool *t, const struct client_call *call)
+const void *coordinator_response(struct tool *t, const struct client_call *call)
 {
     if ((call->err == E_REFUSED || call->err == E_RESET || call->err == E_EOF) && session_schedule_retry(t))
         return NULL;
@@ -87,6 +89,21 @@ bool is_consumers_group(const listed_group *l)
     return l->protocol_type.len == 0 || slice_eq(l->protocol_type, SLICE("consumer"));
 }
 
+bool is_share_command(const struct tool *t)
+{
+    return t->command->run == cmd_share_groups;
+}
+
+const char *group_kind_name(const struct tool *t)
+{
+    return is_share_command(t) ? "share" : "consumer";
+}
+
+bool is_group_of_command(const struct tool *t, const listed_group *l)
+{
+    return is_share_command(t) ? slice_is_caseless(l->group_type, "share") : is_consumers_group(l);
+}
+
 /* Fills g->v with the ids of the groups. */
 static bool groups_choose(struct tool *t, struct groups *g)
 {
@@ -99,7 +116,7 @@ static bool groups_choose(struct tool *t, struct groups *g)
     for (int i = 0; i < names->n; i++)
         vector_add(session_arena(t), g)->id = SLICE(names->list[i]);
     for (int i = 0; i < listed.n; i++)
-        if (is_consumers_group(&listed.v[i]))
+        if (is_group_of_command(t, &listed.v[i]))
             vector_add(session_arena(t), g)->id = listed.v[i].group_id;
     if (g->n)
         qsort(g->v, (size_t)g->n, sizeof(*g->v), group_order);
@@ -287,9 +304,8 @@ static void read_committed_offsets(struct tool *t, struct group *group,
     positions_sort(out);
 }
 
-/* Finds the group that a response names. Calls tool_fail() and returns NULL if that group wasn't requested. */
-static struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
-                                       struct slice id)
+struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
+                                struct slice id)
 {
     struct group *group = group_named(g, id);
 
@@ -343,6 +359,8 @@ bool groups_read_details(struct tool *t, struct groups *g)
 
     if (!groups_find_coordinators(t, g))
         return false;
+    if (is_share_command(t))
+        return share_groups_read_details(t, g);
     for (int i = 0; i < g->coordinators.n; i++)
         *vector_add(session_arena(t), &calls) = queue_describe_calls(t, &g->coordinators.v[i]);
     session_wait(t);

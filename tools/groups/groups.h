@@ -1,5 +1,5 @@
-/* What `groups`, `consumer-groups` and `transactions` share: lists groups, finds their coordinators, and reads their members and
- * committed offsets.
+/* What `groups`, `consumer-groups`, `share-groups` and `transactions` have in common: lists groups, finds their coordinators, and reads
+ * their members and committed offsets.
  *
  * Loop:   the main thread, with a session.
  * Memory: from session_arena().
@@ -23,7 +23,7 @@ struct group {
     int32_t epoch, target_epoch; /* -1: the classic protocol has none */
     struct group_member *members;
     int n_members;
-    struct positions committed; /* sorted */
+    struct positions committed; /* sorted. In a share group, the start offsets; -1: there is none yet */
 };
 
 struct coordinator {
@@ -50,18 +50,37 @@ bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_
 /* True for a consumer group, including one that only commits offsets. False for other protocols, such as Kafka Connect's. */
 bool is_consumers_group(const listed_group *l);
 
-/* Finds the coordinators of the groups that --group names, or else of all consumer groups. */
+/* `consumer-groups` and `share-groups` run the same actions, each on its own kind of group. */
+bool is_share_command(const struct tool *t);
+const char *group_kind_name(const struct tool *t); /* "consumer" or "share" */
+bool is_group_of_command(const struct tool *t, const listed_group *l);
+
+/* Finds the coordinators of the groups that --group names, or else of all groups of the command's kind. */
 bool groups_find_coordinators(struct tool *t, struct groups *out);
 /* Like groups_find_coordinators(), and also reads the members and committed offsets of these groups. */
 bool groups_read_details(struct tool *t, struct groups *out);
 struct group *group_named(const struct groups *g, struct slice id); /* NULL: not found */
+/* Finds the group that a response names. Calls tool_fail() and returns NULL if that group wasn't requested. */
+struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
+                                struct slice id);
 
 /* Requests the metadata of all brokers, without topics. */
 const struct MetadataResponse *coordinator_list_brokers(struct tool *t);
 /* Calls session_schedule_retry() if the error says that the coordinator is moving or loading, and returns its result. */
 bool coordinator_retry_if_unavailable(struct tool *t, int16_t code);
+/* Like tool_response_or_fail(), but schedules a retry if the coordinator has just stopped: another broker will soon take over. */
+const void *coordinator_response(struct tool *t, const struct client_call *call);
 
-/* Actions of consumer-groups. */
-void consumer_groups_list(struct tool *t);     /* cmd_groups.c */
-void consumer_groups_describe(struct tool *t); /* cmd_groups_describe.c */
-void consumer_groups_reset(struct tool *t);    /* cmd_groups_reset.c */
+/* Parts of --describe, for the open row. `none` is the text for an empty assignment. */
+void group_add_assignment_field(struct tool *t, const char *key, const struct positions *p, const char *none);
+void group_print_state_table(struct tool *t, const struct group *group, const struct column *columns);
+
+/* What differs for share groups, in cmd_share_groups.c. */
+void share_group_print(struct tool *t, const struct group *group);
+void share_group_delete_offsets(struct tool *t, const char *group, const struct positions *topics);
+
+/* The actions. */
+void groups_run_action(struct tool *t);   /* cmd_consumer_groups.c: the one that the flags name */
+void groups_run_list(struct tool *t);     /* cmd_groups.c */
+void groups_run_describe(struct tool *t); /* cmd_groups_describe.c */
+void groups_run_reset(struct tool *t);    /* cmd_groups_reset.c */

@@ -1,166 +1,55 @@
 /* `weir consume`: prints records, one for each line, as Kafka's formatter properties say. */
-#include "base/text.h"
 #include "tools/cli/moment.h"
 #include "tools/console/newest.h"
 #include "tools/console/program/console.h"
+#include "tools/console/record_format.h"
 #include <stdlib.h>
 
 enum { TURN_MS = 100, BATCH = 500, FLUSH_BYTES = 1 << 16 };
 /* For --last. It holds its records in memory, and doesn't wait for new ones. */
 enum { LAST_MAX = 1000000, LAST_TURN_MS = 5, LAST_TIMEOUT_MS = 60000 };
 
-struct format {
-    bool timestamp, key, offset, epoch, partition, headers, value;
-    const char *key_separator, *line_separator, *headers_separator, *null_literal;
-};
-
-static const char *set_format_property(struct format *f, const char *name, const char *value)
-{
-    const struct {
-        const char *name;
-        bool *flag;
-        const char **text;
-    } rows[] = {{"print.timestamp", &f->timestamp, NULL},
-                {"print.key", &f->key, NULL},
-                {"print.offset", &f->offset, NULL},
-                {"print.epoch", &f->epoch, NULL},
-                {"print.partition", &f->partition, NULL},
-                {"print.headers", &f->headers, NULL},
-                {"print.value", &f->value, NULL},
-                {"key.separator", NULL, &f->key_separator},
-                {"line.separator", NULL, &f->line_separator},
-                {"headers.separator", NULL, &f->headers_separator},
-                {"null.literal", NULL, &f->null_literal}};
-
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        if (strcmp(rows[i].name, name) != 0)
-            continue;
-        if (rows[i].flag)
-            *rows[i].flag = slice_is_true(SLICE(value));
-        else
-            *rows[i].text = value;
-        return NULL;
-    }
-    if (strstr(name, "deserializer"))
-        return strstr(value, "StringDeserializer") || strstr(value, "ByteArrayDeserializer")
-                   ? NULL
-                   : "only StringDeserializer and ByteArrayDeserializer are built in: bytes are printed as "
-                     "they are";
-    return "there is no such property; `weir consume --help` lists them";
-}
-
-static void print_bytes_or_null(struct bytes *out, const struct format *f, const void *p, size_t len)
-{
-    if (p)
-        bytes_add(out, p, len);
-    else
-        bytes_printf(out, "%s", f->null_literal);
-}
-
-static void headers_print(struct bytes *out, const struct format *f, const rd_kafka_message_t *m)
-{
-    rd_kafka_headers_t *headers;
-    const char *name;
-    const void *value;
-    size_t len;
-
-    if (rd_kafka_message_headers(m, &headers)) {
-        bytes_printf(out, "NO_HEADERS");
-        return;
-    }
-    for (size_t i = 0; !rd_kafka_header_get_all(headers, i, &name, &value, &len); i++) {
-        bytes_printf(out, "%s%s:", i ? f->headers_separator : "", name);
-        print_bytes_or_null(out, f, value, len);
-    }
-}
-
-/* Ends a part of the line. more: another part follows. */
-static void print_separator(struct bytes *out, const struct format *f, bool more)
-{
-    bytes_printf(out, "%s", more ? f->key_separator : f->line_separator);
-}
-
-static void message_print(struct bytes *out, const struct format *f, const rd_kafka_message_t *m)
-{
-    rd_kafka_timestamp_type_t type;
-    int64_t timestamp = rd_kafka_message_timestamp(m, &type);
-    bool after_headers = f->key || f->value, after_epoch = f->headers || after_headers,
-         after_offset = f->epoch || after_epoch, after_partition = f->offset || after_offset;
-
-    if (f->timestamp) {
-        if (type == RD_KAFKA_TIMESTAMP_NOT_AVAILABLE)
-            bytes_printf(out, "NO_TIMESTAMP");
-        else
-            bytes_printf(out, "%s:%lld",
-                         type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? "CreateTime" : "LogAppendTime",
-                         (long long)timestamp);
-        print_separator(out, f, f->partition || after_partition);
-    }
-    if (f->partition) {
-        bytes_printf(out, "Partition:%d", m->partition);
-        print_separator(out, f, after_partition);
-    }
-    if (f->offset) {
-        bytes_printf(out, "Offset:%lld", (long long)m->offset);
-        print_separator(out, f, after_offset);
-    }
-    if (f->epoch) {
-        bytes_printf(out, "Epoch:NOT_PRESENT"); /* librdkafka 2.0 doesn't report it */
-        print_separator(out, f, after_epoch);
-    }
-    if (f->headers) {
-        headers_print(out, f, m);
-        print_separator(out, f, after_headers);
-    }
-    if (f->key) {
-        print_bytes_or_null(out, f, m->key, m->key_len);
-        print_separator(out, f, f->value);
-    }
-    if (f->value) {
-        print_bytes_or_null(out, f, m->payload, m->len);
-        print_separator(out, f, false);
-    }
-}
-
 static struct slice slice_or_null(const void *p, size_t len)
 {
     return p ? slice_of(p, len) : SLICE_NULL;
 }
 
-static void print_message_json(struct rows *r, const rd_kafka_message_t *m)
+struct header_cursor {
+    const rd_kafka_message_t *message;
+    size_t next;
+};
+
+static bool next_header(void *arg, struct slice *key, struct slice *value)
 {
-    rd_kafka_timestamp_type_t type;
+    struct header_cursor *cursor = arg;
     rd_kafka_headers_t *headers;
     const char *name;
-    const void *value;
+    const void *bytes;
     size_t len;
 
-    row_begin(r, NULL);
-    row_str(r, "topic", rd_kafka_topic_name(m->rkt));
-    row_int(r, "partition", m->partition);
-    row_int(r, "offset", m->offset);
-    row_int(r, "timestamp", rd_kafka_message_timestamp(m, &type));
-    row_str(r, "timestampType", type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME ? "LogAppendTime" : "CreateTime");
-    row_binary(r, "key", slice_or_null(m->key, m->key_len));
-    row_binary(r, "value", slice_or_null(m->payload, m->len));
-    rows_begin(r, "headers", NULL);
-    if (!rd_kafka_message_headers(m, &headers))
-        for (size_t i = 0; !rd_kafka_header_get_all(headers, i, &name, &value, &len); i++) {
-            row_begin(r, NULL);
-            row_str(r, "key", name);
-            row_binary(r, "value", slice_or_null(value, len));
-            row_end(r);
-        }
-    rows_end(r);
-    row_end(r);
+    if (rd_kafka_message_headers(cursor->message, &headers) ||
+        rd_kafka_header_get_all(headers, cursor->next++, &name, &bytes, &len))
+        return false;
+    *key = SLICE(name);
+    *value = slice_or_null(bytes, len);
+    return true;
 }
 
-static void record_print(struct console *c, const struct format *format, const rd_kafka_message_t *m)
+static void record_print(struct console *c, const struct record_format *format, const rd_kafka_message_t *m)
 {
-    if (rows_are_text(&c->rows)) /* the text needs no row, and building one would slow it down */
-        message_print(&c->out, format, m);
-    else
-        print_message_json(&c->rows, m);
+    rd_kafka_timestamp_type_t type;
+    struct printed_record record = {.topic = rd_kafka_topic_name(m->rkt),
+                                    .partition = m->partition,
+                                    .offset = m->offset,
+                                    .timestamp = rd_kafka_message_timestamp(m, &type),
+                                    .key = slice_or_null(m->key, m->key_len),
+                                    .value = slice_or_null(m->payload, m->len),
+                                    .next_header = next_header,
+                                    .headers = &(struct header_cursor){.message = m}};
+
+    if (type != RD_KAFKA_TIMESTAMP_NOT_AVAILABLE)
+        record.timestamp_type = type == RD_KAFKA_TIMESTAMP_CREATE_TIME ? TIMESTAMP_CREATE : TIMESTAMP_APPEND;
+    record_format_print(format, &c->rows, &record);
 }
 
 static int64_t number_or(const struct console *c, const char *flag, int64_t otherwise)
@@ -171,7 +60,7 @@ static int64_t number_or(const struct console *c, const char *flag, int64_t othe
 /* ---- from a start on ---- */
 
 /* Prints records until --max-messages, --timeout-ms or Ctrl-C. Returns their number. */
-static int64_t consume_and_print(struct console *c, struct feed *f, const struct format *format)
+static int64_t consume_and_print(struct console *c, struct feed *f, const struct record_format *format)
 {
     int64_t max = number_or(c, "max-messages", INT64_MAX), timeout_ms = number_or(c, "timeout-ms", INT64_MAX);
     int64_t n = 0, last = console_now_us();
@@ -221,7 +110,7 @@ static bool range_find(struct console *c, const struct feed *f, int64_t since_ms
     return true;
 }
 
-static int64_t print_since(struct console *c, struct feed *f, const struct format *format,
+static int64_t print_since(struct console *c, struct feed *f, const struct record_format *format,
                            const struct range *r)
 {
     for (int i = 0; i < f->n_parts; i++)
@@ -235,7 +124,7 @@ static int64_t print_since(struct console *c, struct feed *f, const struct forma
 struct last {
     struct console *c;
     struct feed *feed;
-    const struct format *format;
+    const struct record_format *format;
     struct newest newest;
     int part;    /* that of the previous message, where the search for the next one's begins */
     int reading; /* the number of windows that aren't complete */
@@ -299,7 +188,7 @@ static bool read_windows(struct last *l)
     return l->reading == 0 && !c->failed;
 }
 
-static int64_t print_last(struct console *c, struct feed *f, const struct format *format,
+static int64_t print_last(struct console *c, struct feed *f, const struct record_format *format,
                           const struct range *r)
 {
     struct last l = {.c = c, .feed = f, .format = format};
@@ -388,25 +277,15 @@ static bool offset_parse(struct console *c, int64_t *out)
     return !c->failed;
 }
 
-static bool format_read(struct console *c, struct format *f)
+static bool format_read(struct console *c, struct record_format *f)
 {
     struct properties p;
-    const char *why = NULL, *java[] = {flag_text(&c->flags, "key-deserializer"),
-                                       flag_text(&c->flags, "value-deserializer")};
 
-    *f = (struct format){.value = true,
-                         .key_separator = "\t",
-                         .line_separator = "\n",
-                         .headers_separator = ",",
-                         .null_literal = "null"};
     if (!console_read_properties(c, "formatter-config", "formatter-property", "property", &p))
         return false;
-    for (int i = 0; i < p.n && !why; i++)
-        if ((why = set_format_property(f, p.v[i].name, p.v[i].value)))
-            console_usage(c, "%s: %s", p.v[i].name, why);
-    for (int i = 0; i < 2 && !why; i++)
-        if (java[i] && (why = set_format_property(f, "deserializer", java[i])))
-            console_usage(c, "%s", why);
+    const char *why = record_format_init(f, &p, &c->flags, &c->arena);
+    if (why)
+        console_usage(c, "%s", why);
     return !why;
 }
 
@@ -416,7 +295,7 @@ int console_consume(struct console *c)
     int32_t partition =
         flag_given(&c->flags, "partition") ? (int32_t)flag_number(&c->flags, "partition") : -1;
     int64_t offset, since_ms = 0, n = 0;
-    struct format format;
+    struct record_format format;
     struct range range;
     struct feed f;
 

@@ -59,7 +59,7 @@ SIM_SRC := $(sort $(shell find tests/sim tests/wire -name '*.c' ! -path tests/si
 UNIT_SRC := $(sort $(shell find tests/unit -name '*.c')) $(GEN)/newer.pb-c.c
 UNIT_UV_SRC := $(sort $(shell find tests/unit_uv -name '*.c'))
 CONSOLE_SRC := $(sort $(wildcard tools/console/program/*.c))
-GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c
+GEN_SRC := $(GEN)/proto_gen.c $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c
 GEN_STAMP := $(GEN)/.done
 
 obj = $(patsubst %.c,$(B)/%.o,$(1))
@@ -74,7 +74,7 @@ include $(TARGET_FILES)
 requirements:
 	@$(REQUIRE)
 
-$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | $(GEN)/quorum.pb-c.h $(RAFT_HEADER)
+$(GEN_STAMP): proto/gen.py $(wildcard proto/schema/*.msg proto/records/*.msg) | $(GEN)/quorum.pb-c.h $(GEN)/otlp.pb-c.h $(RAFT_HEADER)
 	@mkdir -p $(GEN)
 	python3 proto/gen.py --out $(GEN) proto/schema proto/records
 	@touch $@
@@ -83,7 +83,7 @@ vpath %.proto proto tests/unit/quorum
 $(GEN)/%.pb-c.c $(GEN)/%.pb-c.h: %.proto | requirements
 	@mkdir -p $(GEN)
 	protoc-c --proto_path=$(<D) --c_out=$(GEN) $<
-.SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/newer.pb-c.c
+.SECONDARY: $(GEN)/quorum.pb-c.c $(GEN)/otlp.pb-c.c $(GEN)/newer.pb-c.c
 $(B)/tests/unit/quorum/test_message_format.o: $(GEN)/newer.pb-c.h
 
 $(B)/%.o: %.c $(GEN_STAMP)

@@ -1,6 +1,6 @@
 #include "broker/monitor/exposition.h"
-#include "base/utf8.h"
 #include "base/version.h"
+#include "broker/metrics/prometheus.h"
 #include "proto/wire.h"
 #include <inttypes.h>
 
@@ -93,28 +93,6 @@ static double series_value(const struct exposition *e, enum metric_id id, int i)
 
 /* ---- text ---- */
 
-/* In a label's value, backslashes, quotes and line feeds are escaped. Prometheus refuses a whole page that isn't UTF-8, so any other
- * byte that isn't printable becomes the text \xff, which keeps different names apart. */
-static void write_label(struct bytes *to, const char *name, struct slice value)
-{
-    bytes_add(to, to->p[to->len - 1] == '{' ? "" : ",", to->p[to->len - 1] != '{');
-    bytes_add(to, name, strlen(name));
-    bytes_add(to, "=\"", 2);
-    for (size_t i = 0, printable = 0; i < value.len; i++) {
-        uint8_t c = value.p[i];
-
-        if (i >= printable)
-            printable = i + utf8_printable_len(slice_of(value.p + i, value.len - i));
-        if (c == '\\' || c == '"' || c == '\n')
-            bytes_printf(to, "\\%c", c == '\n' ? 'n' : c);
-        else if (i < printable)
-            *bytes_more(to, 1) = c;
-        else
-            bytes_printf(to, "\\\\x%02x", c);
-    }
-    bytes_add(to, "\"", 1);
-}
-
 static void write_number_label(struct bytes *to, const char *name, int32_t value)
 {
     bytes_printf(to, "%s%s=\"%d\"", to->p[to->len - 1] == '{' ? "" : ",", name, value);
@@ -122,7 +100,7 @@ static void write_number_label(struct bytes *to, const char *name, int32_t value
 
 static void write_lost_labels(struct bytes *to, const struct lost_range *r)
 {
-    write_label(to, "topic", r->topic);
+    prometheus_write_label(to, "topic", r->topic);
     write_number_label(to, "partition", r->index);
     bytes_printf(to, ",offsets=\"%" PRId64 "-%" PRId64 "\"", r->offsets.first, r->offsets.end - 1);
 }
@@ -140,23 +118,23 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
     case NODE:
         break;
     case BUILD:
-        write_label(to, "version", SLICE(WEIR_VERSION_TEXT));
+        prometheus_write_label(to, "version", SLICE(WEIR_VERSION_TEXT));
         break;
     case API:
-        write_label(to, "api", api_name(n->apis[i].key));
+        prometheus_write_label(to, "api", api_name(n->apis[i].key));
         break;
     case ERROR:
-        write_label(to, "api", api_name(n->errors[i].key));
-        write_label(to, "error", SLICE(err_wire_name(n->errors[i].code)));
+        prometheus_write_label(to, "api", api_name(n->errors[i].key));
+        prometheus_write_label(to, "error", SLICE(err_wire_name(n->errors[i].code)));
         break;
     case LOOP:
-        write_label(to, "loop", SLICE(n->loops[i].name));
+        prometheus_write_label(to, "loop", SLICE(n->loops[i].name));
         break;
     case DIR:
-        write_label(to, "dir", SLICE(n->dirs[i].path));
+        prometheus_write_label(to, "dir", SLICE(n->dirs[i].path));
         break;
     case EVENT:
-        write_label(to, "event", SLICE(n->events[i].name));
+        prometheus_write_label(to, "event", SLICE(n->events[i].name));
         break;
     case VOTER:
         write_number_label(to, "node", n->quorum.voters[i]);
@@ -171,25 +149,17 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
         write_lost_labels(to, &n->damage.lost[i]);
         break;
     case TOPIC:
-        write_label(to, "topic", n->topics[i].name);
+        prometheus_write_label(to, "topic", n->topics[i].name);
         break;
     case GROUP:
-        write_label(to, "group", n->groups[i].group);
-        write_label(to, "topic", n->groups[i].topic);
+        prometheus_write_label(to, "group", n->groups[i].group);
+        prometheus_write_label(to, "topic", n->groups[i].topic);
         break;
     case PARTITION:
-        write_label(to, "topic", n->partitions[i].topic);
+        prometheus_write_label(to, "topic", n->partitions[i].topic);
         write_number_label(to, "partition", n->partitions[i].index);
         break;
     }
-}
-
-static void write_sample_value(struct bytes *to, double v)
-{
-    if (v > -0x1p63 && v < 0x1p63 && v == (double)(int64_t)v)
-        bytes_printf(to, " %" PRId64 "\n", (int64_t)v);
-    else
-        bytes_printf(to, " %.10g\n", v);
 }
 
 static void write_series(const struct exposition *e, const struct metric *m, int i, struct bytes *to)
@@ -204,7 +174,7 @@ static void write_series(const struct exposition *e, const struct metric *m, int
         to->len = begin;
     else
         bytes_add(to, "}", 1);
-    write_sample_value(to, series_value(e, (enum metric_id)(m - metrics), i));
+    prometheus_write_value(to, series_value(e, (enum metric_id)(m - metrics), i));
 }
 
 static void write_histogram(const struct exposition *e, const struct metric *m, int i, struct bytes *to)

@@ -109,6 +109,35 @@ static void serve_metrics(struct monitor *m, struct http_request *r)
     collect(m->collector, &a->wait);
 }
 
+/* ---- /metrics/clients ---- */
+
+struct clients_response {
+    struct http_body body;
+    struct scrape scrape;
+};
+
+static bool write_next_client_metrics(struct http_body *body, struct bytes *to)
+{
+    return scrape_write_next(&container_of(body, struct clients_response, body)->scrape, to, HTTP_PIECE);
+}
+
+static void free_clients_response(struct http_body *body)
+{
+    struct clients_response *a = container_of(body, struct clients_response, body);
+
+    scrape_end(&a->scrape);
+    heap_free(a->scrape.table->heap, a);
+}
+
+static void serve_client_metrics(struct monitor *m, struct http_request *r)
+{
+    struct clients_response *a = heap_alloc(m->node->heap, sizeof(*a));
+
+    a->body = (struct http_body){.more = write_next_client_metrics, .end = free_clients_response};
+    telemetry_begin_scrape(m->node->telemetry, &a->scrape, loop_now(m->loop) / NS_PER_MS);
+    http_respond(r, 200, TEXT_METRICS, &a->body);
+}
+
 /* ---- /health ---- */
 
 struct health_check {
@@ -451,6 +480,7 @@ static const struct route {
     {"/page.js", serve_script, NOBODY},
     {"/status.json", serve_status_json, NOBODY},
     {"/metrics", serve_metrics, PROGRAMS},
+    {"/metrics/clients", serve_client_metrics, PROGRAMS},
     {"/health/live", serve_liveness, EVERYBODY},
     {"/health/ready", serve_readiness, EVERYBODY},
 };
@@ -493,7 +523,8 @@ static void route_http_request(void *arg, struct http_request *r)
                       "in metrics.listener or advertised.listeners.\n"));
         return;
     }
-    http_respond_static(r, 404, TEXT_PLAIN, SLICE("Try /, /metrics, /health/live or /health/ready.\n"));
+    http_respond_static(r, 404, TEXT_PLAIN,
+                        SLICE("Try /, /metrics, /metrics/clients, /health/live or /health/ready.\n"));
 }
 
 /* ---- start and stop ---- */
@@ -601,6 +632,11 @@ static void start_watching_lag(struct msg *msg)
 
     if (!m->stopping)
         lag_watch_start(m->lag_watch);
+}
+
+struct loop *monitor_loop(const struct monitor *m)
+{
+    return m->loop;
 }
 
 void monitor_set_stage(struct monitor *m, enum node_stage stage)

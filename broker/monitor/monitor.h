@@ -2,7 +2,7 @@
  *
  *   /              the status page          /metrics        for Prometheus
  *   /status.json   what the page shows      /health/live    200, or 503 and the reason: restart the process
- *                                           /health/ready   200, or 503 and the reason: send no clients to it
+ *   /metrics/clients  what clients push     /health/ready   200, or 503 and the reason: send no clients to it
  *
  * Loop:  a NET loop of its own, so that a scrape of many partitions delays no clients. The functions here are
  *        called on the control loop.
@@ -25,6 +25,7 @@ struct node_report;
 struct monitor *monitor_start(struct node *node, struct loop *control, const char *host,
                               const struct addr *at, void (*failed)(void *arg, enum err err), void *arg);
 void monitor_subscribe_to_images(struct monitor *m);
+struct loop *monitor_loop(const struct monitor *m);               /* any loop */
 void monitor_set_stage(struct monitor *m, enum node_stage stage); /* each at most once; m may be NULL */
 /* Adds the lagging groups to a report, and all the rest unless it is brief. Then it returns `call`. Any loop. */
 void monitor_add_to_report(struct monitor *m, struct node_report *report, struct msg *call);

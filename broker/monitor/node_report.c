@@ -116,6 +116,7 @@ static void add_json_and_finish(struct node_report *r, struct group_details *gro
     bytes_init(&text, r->arena.heap);
     json_open(&j, NULL, '{');
     status_write_node(&j, r->numbers);
+    status_write_clients(&j, r->net->node->telemetry, loop_now(r->net->loop) / NS_PER_MS);
     if (r->in->topic.p)
         status_write_replicas(&j, r->numbers, r->in->topic, r->in->first_partition);
     if (group)
@@ -147,6 +148,7 @@ void node_report_add_numbers(struct node_report *r, struct net_loop *net, const 
             : NULL;
 
     r->numbers = n;
+    r->net = net;
     add_ailments(r, net->node, loop_now(net->loop), &n->ailments);
     add_quorum(r, &n->quorum, n->lacks_quorum);
     add_disks_and_threads(r, n);

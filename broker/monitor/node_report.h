@@ -14,6 +14,7 @@ struct node_report {
     void *arg;
     int *group_reads; /* counts the reads of groups that are in progress, for all reports */
     const struct numbers *numbers;
+    const struct net_loop *net;
     struct group_details group;
 };
 

@@ -4,6 +4,7 @@
 #include "broker/metrics/net_counts.h"
 #include "broker/monitor/damage.h"
 #include "broker/registration/ailment_reports.h"
+#include "broker/telemetry/telemetry.h"
 #include "metadata/image.h"
 #include "quorum/quorum.h"
 
@@ -122,6 +123,7 @@ struct numbers {
     uint64_t connections_made;
     uint64_t received_bytes;
     uint64_t sent_bytes;
+    struct telemetry_numbers telemetry;
 
     /* Partitions, sorted by topic and number. */
     struct partition_numbers *partitions;

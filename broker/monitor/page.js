@@ -279,13 +279,26 @@ function topicsSection(s) {
       ['Size', 'wide', t => text(bytes(t.size))], ['State', '', topicTag]], rows, none));
 }
 
+// Each client reports to one broker of its choice, so the lists of the brokers are added up.
+function clientsSection(s) {
+  const rows = new Map(), isCut = s.up.some(n => n.clientCount > n.clients?.length);
+  for (const c of s.up.flatMap(n => n.clients ?? [])) {
+    const key = `${c.software} ${c.version} ${c.name}`, old = rows.get(key) ?? {instances: 0, pushing: 0, idle: c.idle};
+    rows.set(key, {...c, instances: old.instances + c.instances, pushing: old.pushing + c.pushing, idle: Math.min(old.idle, c.idle)});
+  }
+  return el('div', {}, rows.size > 0 && section('Clients', isCut ? `only ${whole(rows.size)} are shown` : whole(rows.size), table([
+    ['Name', '', c => c.name || '(no name)'], ['Software', 'quiet name', c => c.software], ['Version', 'name', c => c.version],
+    ['Instances', 'wide', c => whole(c.instances)], ['With metrics', 'wide', c => whole(c.pushing)],
+    ['Last report', 'wide', c => `${span(c.idle)} ago`]], [...rows.values()].sort(byName))));
+}
+
 function overview(s) {
   return [el('section', {className: 'tiles'}, trafficTiles(s.speed, ''), rateTile('Requests', s.speed.requests, count, 'requests')),
     brokersSection(s), movesSection(s), topicsSection(s),
     section('Consumer groups', s.groups.length ? whole(s.groups.length) : '', table([['Name', '', g => groupLink(g.name)],
       ['Reads', 'wide quiet name', g => g.topics.slice(0, 3).join(', ') + (g.topics.length > 3 ? ' …' : '')], ['Lag', '', g => whole(g.lag)],
       ['', 'wide drawn', g => graph(series.get(`lag ${g.name}`))], ['State', '', g => groupTag(s, g.name, g.state)]],
-    s.groups, 'No group has committed offsets yet.'))];
+    s.groups, 'No group has committed offsets yet.')), clientsSection(s)];
 }
 
 // ---- a topic ----

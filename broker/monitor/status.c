@@ -444,6 +444,31 @@ void status_write_node(struct json *j, const struct numbers *n)
     groups_write(j, n);
 }
 
+void status_write_clients(struct json *j, const struct telemetry *t, int64_t now_ms)
+{
+    struct client_summaries clients;
+    struct arena arena;
+
+    arena_init(&arena, j->out->heap, SIZE_MAX);
+    clients = telemetry_summarize(t, &arena);
+    json_open(j, "clients", '[');
+    for (int i = 0; i < clients.n && i < STATUS_CLIENTS_MAX; i++) {
+        const struct client_summary *c = &clients.v[i];
+
+        json_open(j, NULL, '{');
+        json_text(j, "name", c->client_id);
+        json_text(j, "software", c->software_name);
+        json_text(j, "version", c->software_version);
+        json_int(j, "instances", c->instances);
+        json_int(j, "pushing", c->pushing);
+        json_int(j, "idle", now_ms - c->seen_at);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+    json_int(j, "clientCount", clients.n);
+    arena_drop(&arena);
+}
+
 static void led_partitions_write(struct json *j, const struct numbers *n, const struct topic_numbers *t,
                                  int32_t first)
 {

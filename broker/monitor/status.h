@@ -25,7 +25,7 @@
 #include "broker/monitor/page_view.h"
 
 enum { STATUS_TOPICS_MAX = 500, STATUS_MOVES_MAX = 50, STATUS_GROUPS_MAX = 500, STATUS_GROUP_TOPICS_MAX = 4 };
-enum { STATUS_PARTITIONS_MAX = 100, STATUS_TEXT_MAX = 256 };
+enum { STATUS_PARTITIONS_MAX = 100, STATUS_CLIENTS_MAX = 200, STATUS_TEXT_MAX = 256 };
 enum { STATUS_BYTES_MAX = 16 << 20 }; /* of another node's status */
 
 struct NodeStatusRequest;
@@ -35,6 +35,9 @@ void status_write(struct json *j, const struct numbers *n, const struct health *
                   const struct NodeStatusRequest *wanted, const struct node_response *nodes, int n_nodes);
 /* Writes the numbers of this node into an open object. */
 void status_write_node(struct json *j, const struct numbers *n);
+/* Adds the clients that this node knows (telemetry/telemetry.h):
+ *   "clients":[{"name":"billing", "software":"librdkafka", "version":"2.15.0", "instances":3, "pushing":3, "idle":MS}], "clientCount":1 */
+void status_write_clients(struct json *j, const struct telemetry *t, int64_t now_ms);
 /* Adds this node's part of a topic's page:
  *   "topic":{"size":9, "in":9, "records":1, "out":0, "led":[{"partition":0, "start":0, "end":1, "size":9}],
  *            "groups":[{"name":"g", "state":"Stable", "lag":1}]} */

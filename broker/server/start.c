@@ -15,6 +15,7 @@
 #include "broker/security/authorize.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
+#include "broker/telemetry/telemetry.h"
 #include <stdio.h>
 
 /* ---- loops ---- */
@@ -320,6 +321,14 @@ static void read_directories_and_certificates(struct server *s, struct msg *call
     loop_return(call);
 }
 
+static struct telemetry *create_telemetry(const struct node *n)
+{
+    uint64_t seed;
+
+    io_random(n->io, &seed, sizeof(seed));
+    return telemetry_new(n->heap, seed, TELEMETRY_CLIENTS_MAX, telemetry_bytes_max(io_memory_max(n->io)));
+}
+
 static void start_quorum(struct server *s, struct msg *call)
 {
     const struct control_ops ops = {.topic_deleted = on_topic_deleted,
@@ -339,6 +348,7 @@ static void start_quorum(struct server *s, struct msg *call)
 
     start_controller_net_loops(s);
     s->node.control = control_start(&s->node, &settings, &ops);
+    s->node.telemetry = create_telemetry(&s->node);
     const char *monitor_host = monitor_resolve(s);
     if (s->monitor_at.port)
         s->node.monitor =

@@ -10,6 +10,7 @@
 #include "broker/coordinator/transaction_check.h"
 #include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"
+#include "broker/telemetry/telemetry.h"
 #include <stdio.h>
 
 enum { FETCH_EVICTION_MS = 120000 };
@@ -151,6 +152,7 @@ void loops_free(struct server *s)
     unpacker_drop(n->unpacker);
     pool_drop(n->pool);
     monitor_drop(s->node.monitor);
+    telemetry_drop(n->telemetry);
     heap_free(n->heap, n->throttles);
     if (n->net_shared)
         net_shared_drop(n->net_shared);

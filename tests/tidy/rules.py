@@ -17,7 +17,7 @@ BROKER_PARTS = {
     "ground floor": "config metrics node security net peer".split(),
     "control plane": "voters liveness controller registration".split(),
     "data plane": "storage replica step group share_state transaction coordinator share".split(),
-    "top floor": "monitor api server".split(),
+    "top floor": "telemetry monitor api server".split(),
 }
 BROKER_ORDER = [folder for folders in BROKER_PARTS.values() for folder in folders]
 BROKER_PART_OF = {folder: part for part, folders in BROKER_PARTS.items() for folder in folders}
@@ -26,7 +26,7 @@ OWNED = ("quorum", "broker/replica", "broker/storage")
 # The same inside tools/. The files directly in tools/ stand above all of them.
 TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata lab console".split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
-GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto"}
+GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
 # Headers that one place alone includes.
 SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
@@ -36,6 +36,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"jansson\.h", r"broker/security/jwt\.c|tools/.*"),
          (r"protobuf-c/.*", r"proto/protobuf\.h"),
          (r"quorum\.pb-c\.h", r"quorum/message_kinds\.h"),
+         (r"otlp\.pb-c\.h", r"broker/telemetry/payload\.c"),
          (r"openssl/.*", r"broker/net/tls\w*\.[ch]|base/crypto\w*\.c|deploy/dist/relocate\.c"),
          (r"gssapi/.*|krb5.*", r"base/io_uv_kerberos\.c"),
          (r"librdkafka/.*|histedit\.h", r"tools/console/program/.*"),

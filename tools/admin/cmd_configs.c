@@ -100,18 +100,25 @@ static void entity_add(struct tool *t, struct configs *s, struct slice name)
     vector_add(&t->arena, &s->entities)->name = name;
 }
 
-static void add_entities_from_config_resources(struct tool *t, struct configs *s)
+const struct ListConfigResourcesResponse *configs_list_resources(struct tool *t, int8_t type,
+                                                                 const char *plural)
 {
     struct ListConfigResourcesRequest *in = session_request(t, API_ListConfigResources);
-    int8_t type = s->type->resource;
 
     in->resource_types.v = &type;
     in->resource_types.n = 1;
     const struct ListConfigResourcesResponse *out =
         session_send(t, client_any(), API_ListConfigResources, in);
     if (out && out->error_code)
-        tool_fail(t, "the %s can't be listed: %s", s->type->plural,
-                  tool_error_text(t, out->error_code, SLICE_NULL));
+        tool_fail(t, "the %s can't be listed: %s", plural, tool_error_text(t, out->error_code, SLICE_NULL));
+    return t->ended ? NULL : out;
+}
+
+static void add_entities_from_config_resources(struct tool *t, struct configs *s)
+{
+    const struct ListConfigResourcesResponse *out =
+        configs_list_resources(t, s->type->resource, s->type->plural);
+
     for (int i = 0; out && i < out->config_resources.n; i++)
         entity_add(t, s, out->config_resources.v[i].resource_name);
 }
@@ -151,6 +158,19 @@ static void add_controller_entities(struct tool *t, struct configs *s)
 
 /* ---- --describe ---- */
 
+struct client_call *configs_queue_describe(struct tool *t, struct client_route route, int8_t type,
+                                           struct slice name)
+{
+    struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
+
+    PROTO_ARRAY_NEW(&t->arena, DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
+    in->resources.v[0].resource_type = type;
+    in->resources.v[0].resource_name = name;
+    in->resources.v[0].configuration_keys.n = -1;
+    in->include_synonyms = true;
+    return session_queue_call(t, route, API_DescribeConfigs, in);
+}
+
 /* Finds the entities and requests their settings. Returns false if it has reported an error. */
 static bool entities_describe(struct tool *t, struct configs *s)
 {
@@ -166,15 +186,9 @@ static bool entities_describe(struct tool *t, struct configs *s)
     if (t->ended)
         return false;
     for (int i = 0; i < s->entities.n; i++) {
-        struct DescribeConfigsRequest *in = session_request(t, API_DescribeConfigs);
         struct entity *e = &s->entities.v[i];
 
-        PROTO_ARRAY_NEW(&t->arena, DescribeConfigsRequest_DescribeConfigsResource, in->resources, 1);
-        in->resources.v[0].resource_type = s->type->resource;
-        in->resources.v[0].resource_name = e->name;
-        in->resources.v[0].configuration_keys.n = -1;
-        in->include_synonyms = true;
-        e->call = session_queue_call(t, route_for_entity(s, e->name), API_DescribeConfigs, in);
+        e->call = configs_queue_describe(t, route_for_entity(s, e->name), s->type->resource, e->name);
     }
     session_wait(t);
     return true;
@@ -185,6 +199,25 @@ static int compare_setting_names(const void *a, const void *b)
     const config_entry *x = a, *y = b;
 
     return slice_cmp(x->name, y->name);
+}
+
+const struct DescribeConfigsResponse_DescribeConfigsResult *configs_described(struct tool *t,
+                                                                              const struct client_call *call,
+                                                                              struct slice name)
+{
+    const struct DescribeConfigsResponse *out = tool_response_or_fail(t, call);
+
+    if (!out || !tool_response_check(t, call, out->results.n == 1))
+        return NULL;
+    const entity_configs *result = &out->results.v[0];
+    if (result->error_code) {
+        tool_fail(t, "%.*s: %s", (int)name.len, name.p,
+                  tool_error_text(t, result->error_code, result->error_message));
+        return NULL;
+    }
+    if (result->configs.n > 0)
+        qsort(result->configs.v, (size_t)result->configs.n, sizeof(config_entry), compare_setting_names);
+    return result;
 }
 
 /* An entity's settings, sorted by name. Returns NULL if it has reported an error, or that the entity doesn't exist. */
@@ -200,17 +233,7 @@ static const entity_configs *described_settings(struct tool *t, const struct con
                     s->type->singular, (int)e->name.len, e->name.p);
         return NULL;
     }
-    if (!tool_response_or_fail(t, e->call) || !tool_response_check(t, e->call, out->results.n == 1))
-        return NULL;
-    const entity_configs *result = &out->results.v[0];
-    if (code) {
-        tool_fail(t, "%.*s: %s", (int)e->name.len, e->name.p,
-                  tool_error_text(t, code, result->error_message));
-        return NULL;
-    }
-    if (result->configs.n > 0)
-        qsort(result->configs.v, (size_t)result->configs.n, sizeof(config_entry), compare_setting_names);
-    return result;
+    return configs_described(t, e->call, e->name);
 }
 
 /* True if the value is set on the entity itself, and not inherited. */
@@ -339,38 +362,46 @@ void configs_print_altered(struct tool *t, const char *plural, const char *singu
     row_end(r);
 }
 
-static void configs_alter(struct tool *t, struct configs *s)
+bool configs_send_changes(struct tool *t, struct client_route route, int8_t type, const char *name,
+                          const struct properties *add, const struct properties *remove)
 {
     enum { OPERATION_DELETE = 1 };
     struct IncrementalAlterConfigsRequest *in = session_request(t, API_IncrementalAlterConfigs);
     struct IncrementalAlterConfigsRequest_AlterConfigsResource *resource;
+
+    in->validate_only = flag_given(&t->flags, "dry-run");
+    PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
+    resource = &in->resources.v[0];
+    resource->resource_type = type;
+    resource->resource_name = SLICE(name);
+    PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterableConfig, resource->configs,
+                    add->n + remove->n);
+    for (int i = 0; i < add->n; i++) {
+        resource->configs.v[i].name = SLICE(add->v[i].name);
+        resource->configs.v[i].value = SLICE(add->v[i].value);
+    }
+    for (int i = 0; i < remove->n; i++) {
+        resource->configs.v[add->n + i].name = SLICE(remove->v[i].name);
+        resource->configs.v[add->n + i].config_operation = OPERATION_DELETE;
+        resource->configs.v[add->n + i].value = SLICE_NULL;
+    }
+    const struct IncrementalAlterConfigsResponse *out =
+        session_send(t, route, API_IncrementalAlterConfigs, in);
+    if (out && out->responses.n && out->responses.v[0].error_code)
+        tool_fail(t, "nothing was changed: %s",
+                  tool_error_text(t, out->responses.v[0].error_code, out->responses.v[0].error_message));
+    return !t->ended;
+}
+
+static void configs_alter(struct tool *t, struct configs *s)
+{
     /* The active controller changes the settings of any broker, but can't describe them first. */
     const bool by_controller = session_is_controller(t) && s->type->resource == CONFIG_BROKER && *s->name;
 
     if (s->remove.n && !by_controller && !removals_check(t, s))
         return;
-    in->validate_only = flag_given(&t->flags, "dry-run");
-    PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterConfigsResource, in->resources, 1);
-    resource = &in->resources.v[0];
-    resource->resource_type = s->type->resource;
-    resource->resource_name = SLICE(s->name);
-    PROTO_ARRAY_NEW(&t->arena, IncrementalAlterConfigsRequest_AlterableConfig, resource->configs,
-                    s->add.n + s->remove.n);
-    for (int i = 0; i < s->add.n; i++) {
-        resource->configs.v[i].name = SLICE(s->add.v[i].name);
-        resource->configs.v[i].value = SLICE(s->add.v[i].value);
-    }
-    for (int i = 0; i < s->remove.n; i++) {
-        resource->configs.v[s->add.n + i].name = SLICE(s->remove.v[i].name);
-        resource->configs.v[s->add.n + i].config_operation = OPERATION_DELETE;
-        resource->configs.v[s->add.n + i].value = SLICE_NULL;
-    }
-    const struct IncrementalAlterConfigsResponse *out = session_send(
-        t, by_controller ? s->shared : route_for_entity(s, SLICE(s->name)), API_IncrementalAlterConfigs, in);
-    if (out && out->responses.n && out->responses.v[0].error_code)
-        tool_fail(t, "nothing was changed: %s",
-                  tool_error_text(t, out->responses.v[0].error_code, out->responses.v[0].error_message));
-    else if (out)
+    if (configs_send_changes(t, by_controller ? s->shared : route_for_entity(s, SLICE(s->name)),
+                             s->type->resource, s->name, &s->add, &s->remove))
         configs_print_altered(t, s->type->plural, s->type->singular, s->name, s->add.n + s->remove.n);
 }
 

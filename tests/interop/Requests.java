@@ -87,6 +87,8 @@ class Requests {
             return Uuid.fromString(node.asText());
         } else if (c == byte[].class) {
             return Base64.getDecoder().decode(node.asText());
+        } else if (c == ByteBuffer.class) {
+            return ByteBuffer.wrap(Base64.getDecoder().decode(node.asText()));
         } else if (c == BaseRecords.class) {
             return MemoryRecords.readableRecords(ByteBuffer.wrap(Base64.getDecoder().decode(node.asText())));
         } else if (Collection.class.isAssignableFrom(c)) {

@@ -2,6 +2,7 @@
 import json
 import os
 import shutil
+import urllib.parse
 import urllib.request
 
 from harness import clients
@@ -62,6 +63,25 @@ class MonitoredCluster(Cluster):
         clients.create_topic(self.start(), TOPIC, PARTITIONS, replicas=3)
         self.traffic = Traffic(self).start()
         return self
+
+
+class PrometheusServer(Process):
+    """A running Prometheus. files: name -> text, with its prometheus.yml."""
+
+    def __init__(self, directory, files):
+        self.port = free_port()
+        super().__init__(directory, ["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
+                                     f"--web.listen-address=127.0.0.1:{self.port}"])
+        for name, text in files.items():
+            (self.dir / name).write_text(text)
+        self.start().wait_for_output("Server is ready")
+
+    def query(self, expression):
+        response = json.loads(http_get(self.port, "/api/v1/query?" + urllib.parse.urlencode({"query": expression})))
+        return [row for row in response["data"]["result"] if row["value"][1] != "NaN"]
+
+    def wait_for_data(self, expression):
+        self.wait_until(f"data for {expression}", lambda: self.query(expression))
 
 
 class Browser(Process):

@@ -22,7 +22,7 @@ HOUR_MS = 3600000
 GHOST = 77  # a broker that is registered and never runs
 TOPIC, GROUP, CLUSTER_RESOURCE, TRANSACTIONAL_ID = 2, 3, 4, 5  # types of resources in ACLs
 LITERAL, PREFIXED, ALL, READ, CLUSTER_ACTION, DENY, ALLOW = 3, 4, 2, 3, 9, 2, 3
-BROKER_LOGGER = 8
+BROKER_LOGGER, CLIENT_METRICS = 8, 16
 PASSWORD = dict(Mechanism=1, Iterations=4096, Salt=b"salt", SaltedPassword=bytes(32))
 METADATA_LOG = "__cluster_metadata"
 FEATURES = [dict(Name=name, MaxSupportedVersion=100)
@@ -278,6 +278,14 @@ class World:
             until("the topics of a request are deleted", remove)
 
     @contextmanager
+    def telemetry_scene(self):
+        """A client instance that hasn't pushed yet, with a subscription."""
+        self.do("IncrementalAlterConfigs", 0, Resources=[dict(ResourceType=CLIENT_METRICS, ResourceName="all",
+                                                              Configs=[dict(Name="metrics", Value="*")])])
+        client = self.do("GetTelemetrySubscriptions", 0)
+        yield dict(ClientInstanceId=client["ClientInstanceId"], SubscriptionId=client["SubscriptionId"], Metrics=b"\x0a\x00")
+
+    @contextmanager
     def deletion_scene(self):
         with self.topics_scene() as values:
             yield dict(values, TopicId=bytes(16))  # a name or an id, not both
@@ -354,6 +362,7 @@ SCENES = {
     "transaction": ("InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn", "TxnOffsetCommit"),
     "share_state": (*(f"{verb}ShareGroupState" for verb in ("Initialize", "Read", "Write", "Delete")), "ReadShareGroupStateSummary"),
     "acls": ("CreateAcls",),
+    "telemetry": ("PushTelemetry",),
     "passwords": ("AlterUserScramCredentials",),
     "ghost": ("AlterPartition", "BrokerRegistration", "BrokerHeartbeat", "UnregisterBroker", "AllocateProducerIds", "AssignReplicasToDirs"),
 }

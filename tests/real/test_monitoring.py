@@ -7,7 +7,6 @@ import re
 import shutil
 import socket
 import time
-import urllib.parse
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -19,11 +18,10 @@ from harness.disks import Image, frozen, full
 from harness.load import Worker
 from harness.network import Network
 from harness.node import Node
-from harness.ports import free_port
-from harness.process import Process, run
+from harness.process import run
 from harness.replica_files import flip_bit
 from harness.wait import LIMIT, until
-from real.monitored import TOPIC, Browser, MonitoredCluster, http_get, serve_metrics
+from real.monitored import TOPIC, Browser, MonitoredCluster, PrometheusServer, http_get, serve_metrics
 
 FILES = ROOT / "deploy" / "monitoring"
 # A scrape takes 3 s while a thread of the node is stuck. The second job has time for that.
@@ -37,25 +35,14 @@ scrape_configs:
 PTRACE_ATTACH, PTRACE_DETACH, WAIT_ALL = 16, 17, 0x40000000
 
 
-class Prometheus(Process):
+class Prometheus(PrometheusServer):
     """Watches a cluster. Each minute in alerts.yml lasts `minute` seconds."""
 
     def __init__(self, cluster, minute):
-        self.port = free_port()
-        super().__init__(cluster.dir / "prometheus", ["prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
-                                                      f"--web.listen-address=127.0.0.1:{self.port}"])
         rules = re.sub(r"(for: |\[)(\d+)m", lambda m: f"{m[1]}{int(m[2]) * minute}s", (FILES / "alerts.yml").read_text())
-        (self.dir / "rules.yml").write_text(rules)
-        (self.dir / "prometheus.yml").write_text(CONFIG.format(targets=[f"{node.host}:{node.metrics_port}" for node in cluster.nodes]))
-        self.start().wait_for_output("Server is ready")
+        config = CONFIG.format(targets=[f"{node.host}:{node.metrics_port}" for node in cluster.nodes])
+        super().__init__(cluster.dir / "prometheus", {"prometheus.yml": config, "rules.yml": rules})
         self.wait_for_data('sum(up{job="weir"}) == 3')
-
-    def query(self, expression):
-        response = json.loads(http_get(self.port, "/api/v1/query?" + urllib.parse.urlencode({"query": expression})))
-        return [row for row in response["data"]["result"] if row["value"][1] != "NaN"]
-
-    def wait_for_data(self, expression):
-        self.wait_until(f"data for {expression}", lambda: self.query(expression))
 
     def fired(self, since):
         rows = self.query(f'max_over_time(ALERTS{{alertstate="firing"}}[{int(time.time() - since) + 1}s])')

@@ -471,8 +471,8 @@ static void check_refused(struct node_world *w, const struct refused *row)
     bytes_drop(&text);
 }
 
-/* If the authorizer denies everything, every API responds with Kafka's authorization error or hides its results. Only ApiVersions, which
- * reveals nothing, is exempt. */
+/* If the authorizer denies everything, every API responds with Kafka's authorization error or hides its results. As in Kafka, only
+ * ApiVersions and the APIs for the metrics of clients are exempt. */
 TEST(authorize, every_api_checks_authorization)
 {
     struct node_world *w = node_world_new(1, 1, NULL, 0);
@@ -487,7 +487,8 @@ TEST(authorize, every_api_checks_authorization)
             continue;
         while (i < N_REFUSED && REFUSED[i].key != h->key)
             i++;
-        CHECK(i < N_REFUSED || h->key == API_ApiVersions);
+        CHECK(i < N_REFUSED || h->key == API_ApiVersions || h->key == API_GetTelemetrySubscriptions ||
+              h->key == API_PushTelemetry);
         if (i == N_REFUSED)
             continue;
         check_refused(w, &REFUSED[i]);

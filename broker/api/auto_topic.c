@@ -121,6 +121,16 @@ enum err auto_topics_add(struct auto_topics *a, struct slice name)
     return E_OK;
 }
 
+enum err auto_topics_add_configured(struct auto_topics *a,
+                                    const struct CreateTopicsRequest_CreatableTopic *topic)
+{
+    enum err err = auto_topics_add(a, topic->name);
+
+    if (!err)
+        a->create.topics.v[a->create.topics.n - 1] = *topic;
+    return err;
+}
+
 void auto_topics_add_internal(struct auto_topics *a, struct slice name)
 {
     ASSERT(a->create.topics.n < a->max);
@@ -174,4 +184,17 @@ void auto_topics_create(struct auto_topics *a, void (*done)(struct request *r))
     if (a->internal)
         a->call.request = NULL; /* sent as this broker, so the client needs no CREATE permission */
     control_start_call(&a->call);
+}
+
+const char *auto_topics_first_refusal(const struct auto_topics *a, struct slice *topic)
+{
+    for (int32_t i = 0; !a->call.err && i < a->response.topics.n; i++) {
+        const struct CreateTopicsResponse_CreatableTopicResult *t = &a->response.topics.v[i];
+        enum err err = err_of_wire(t->error_code);
+
+        *topic = t->name;
+        if (err && err != E_TOPIC_ALREADY_EXISTS)
+            return t->error_message.len > 0 ? arena_str(&a->r->arena, t->error_message) : err_text(err);
+    }
+    return NULL;
 }

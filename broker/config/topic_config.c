@@ -65,6 +65,15 @@ int64_t group_setting(const struct config *config, const struct image *image, st
     return setting_int(config, image, CONFIG_GROUP, group, id, heap);
 }
 
+struct config_value group_setting_value(const struct config *config, const struct image *image,
+                                        struct slice group, enum config_id id, struct arena *a)
+{
+    struct config_entry own[ENTRIES_MAX];
+
+    return config_resource_value(config, own, collect_dynamic_settings(image, CONFIG_GROUP, group, own), id,
+                                 a);
+}
+
 /* Searches the list as text, which is much faster than splitting a long list for each partition of a topic. */
 static bool list_has(struct slice list, struct slice item)
 {

@@ -11,6 +11,9 @@ void topic_log_config(const struct config *config, const struct image *image, st
 /* The value in force of a group's setting, such as consumer.session.timeout.ms. */
 int64_t group_setting(const struct config *config, const struct image *image, struct slice group,
                       enum config_id id, struct heap *heap);
+/* The same for a setting of any type. Texts and lists may be from `a`. */
+struct config_value group_setting_value(const struct config *config, const struct image *image,
+                                        struct slice group, enum config_id id, struct arena *a);
 /* True if `setting` names this partition on this broker. It is leader.replication.throttled.replicas or
  * follower.replication.throttled.replicas. */
 bool topic_is_replica_throttled(const struct image *image, struct slice topic, const char *setting,

@@ -172,6 +172,24 @@ static struct group_timing read_broker_timing(const struct config *c, enum group
         .assignment_interval_ms = (int32_t)config_int(c, TIMINGS[protocol].assignment.broker)};
 }
 
+static struct streams_settings read_streams_settings(void *arg, struct slice group, struct arena *a)
+{
+    const struct group_shared *shared = arg;
+    const struct config *c = shared->owner->config;
+    const struct image *image = shared->owner->image;
+    struct config_list tags =
+        group_setting_value(c, image, group, G_streams_rack_aware_assignment_tags, a).list;
+    int64_t standbys = group_setting_value(c, image, group, G_streams_num_standby_replicas, a).i;
+    int64_t most = config_int(c, C_group_streams_max_standby_replicas);
+
+    return (struct streams_settings){
+        .standbys = (int32_t)(standbys < most ? standbys : most),
+        .initial_delay_ms =
+            (int32_t)group_setting_value(c, image, group, G_streams_initial_rebalance_delay_ms, a).i,
+        .tags = tags.v,
+        .tags_n = tags.n};
+}
+
 static struct group_config read_group_config(struct group_shared *shared)
 {
     const struct config *c = shared->owner->config;
@@ -202,6 +220,8 @@ static struct group_config read_group_config(struct group_shared *shared)
         .regex_refresh_ms = REGEX_REFRESH_MS,
         .topics_matching = get_matching_topics,
         .timing_of = read_group_timing,
+        .streams_max_size = (int32_t)config_int(c, C_group_streams_max_size),
+        .streams_settings_of = read_streams_settings,
         .arg = shared};
 }
 

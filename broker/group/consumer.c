@@ -107,26 +107,24 @@ static struct refusal check_request(const struct groups *gs, const struct step_r
     return NO_REFUSAL;
 }
 
-/* True if all partitions that the member owns are assigned to it. Then it only missed the response with its new
- * epoch. */
-static bool owns_only_assigned(const struct ConsumerGroupHeartbeatRequest *in, struct assignment of)
+/* n < 0: the heartbeat doesn't say. */
+static struct assignment owned_partitions(struct step *s, const struct ConsumerGroupHeartbeatRequest *in)
 {
-    for (int32_t i = 0; i < in->topic_partitions.n; i++)
-        for (int32_t j = 0; j < in->topic_partitions.v[i].partitions.n; j++)
-            if (!assignment_find(of, in->topic_partitions.v[i].topic_id,
-                                 in->topic_partitions.v[i].partitions.v[j]))
-                return false;
-    return in->topic_partitions.n >= 0;
+    struct assignment owned = {.n = -1};
+
+    if (in->topic_partitions.n >= 0)
+        ASSIGNMENT_FROM_TOPICS(&s->fx->arena, in->topic_partitions, &owned);
+    return owned;
 }
 
-static struct refusal find_member(const struct consumer_group *cg,
+static struct refusal find_member(struct step *s, const struct consumer_group *cg,
                                   const struct ConsumerGroupHeartbeatRequest *in, struct consumer **out)
 {
     struct refusal why =
         membership_find(cg, (struct member_claim){in->member_id, in->instance_id, in->member_epoch}, out);
 
     if (!why.err && in->member_epoch > 0 && in->member_epoch != (*out)->epoch &&
-        !owns_only_assigned(in, (*out)->assigned))
+        !owns_only_assigned(*out, owned_partitions(s, in)))
         return MEMBER_FENCED;
     return why;
 }
@@ -218,14 +216,12 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct co
                                 .target_epoch = target_epoch,
                                 .target = target,
                                 .subscription_changed = changed,
-                                .in = r->in,
+                                .owned = owned_partitions(s, r->in),
                                 .arena = &s->fx->arena};
         rec.topics = sorted_topic_ids(s, &m->topics, &rec.topics_n);
         reconcile(&rec, m);
     }
-    if (!old || m->epoch != before.epoch || m->previous_epoch != before.previous_epoch ||
-        m->state != before.state || !assignment_same(m->assigned, before.assigned) ||
-        !assignment_same(m->revoking, before.revoking))
+    if (!old || reconcile_has_changed(&before, m))
         consumer_record_current(s, group, m);
 }
 
@@ -237,7 +233,7 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_
     struct consumer *old, m = {.state = CONSUMER_STABLE};
     bool full =
         in->rebalance_timeout_ms != -1 && in->subscribed_topic_names.n >= 0 && in->topic_partitions.n >= 0;
-    struct refusal why = find_member(cg, in, &old);
+    struct refusal why = find_member(s, cg, in, &old);
     struct assignment before;
 
     if (!why.err && !old && cg && cg->members.count >= (uint32_t)s->gs->config.consumer_max_size)
@@ -311,7 +307,7 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
         why = (struct refusal){E_GROUP_ID_NOT_FOUND,
                                "The group uses the classic protocol, and can't be upgraded."};
     if (!why.err && in->member_epoch < 0)
-        why = find_member(cg, in, &m);
+        why = find_member(s, cg, in, &m);
     if (why.err) {
         refuse(s, r, why);
     } else if (in->member_epoch < 0) {

@@ -4,15 +4,6 @@
 
 /* ---- Writing ---- */
 
-static int32_t *partition_epochs(struct arena *a, struct assignment topic)
-{
-    int32_t *v = arena_alloc(a, (size_t)topic.n * sizeof(v[0]));
-
-    for (int32_t i = 0; i < topic.n; i++)
-        v[i] = topic.v[i].epoch;
-    return v;
-}
-
 void consumer_record_group(struct step *s, struct slice group, int32_t epoch, int64_t topics_hash)
 {
     struct ConsumerGroupMetadataKey key = {.group_id = group};

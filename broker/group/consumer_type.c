@@ -12,7 +12,9 @@ static struct slice protocol_type(const struct group *g)
 /* ---- Offsets ---- */
 
 /* A commit with an older member epoch is accepted if the member already owned the partitions in that epoch. */
-static enum err check_commit(struct step *s, struct group *g, struct step_request *r)
+enum err consumer_check_commit(struct step *s, struct group *g, struct step_request *r,
+                               bool (*find_id)(const struct groups *gs, const struct group *g,
+                                               struct slice topic, struct uuid *id))
 {
     const struct OffsetCommitRequest *in = r->in;
     const struct consumer_group *cg = g->consumer;
@@ -28,24 +30,39 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
     if (in->generation_id_or_member_epoch > m->epoch)
         return stale;
     for (int32_t i = 0; in->generation_id_or_member_epoch < m->epoch && i < in->topics.n; i++) {
-        const struct image_topic *t = group_topic_by_name(s->gs, in->topics.v[i].name);
-        for (int32_t j = 0; t && j < in->topics.v[i].partitions.n; j++) {
+        struct uuid id;
+
+        if (!find_id(s->gs, g, in->topics.v[i].name, &id))
+            return stale;
+        for (int32_t j = 0; j < in->topics.v[i].partitions.n; j++) {
             int32_t partition = in->topics.v[i].partitions.v[j].partition_index;
-            const struct assigned *has = assignment_find(m->assigned, t->id, partition);
+            const struct assigned *has = assignment_find(m->assigned, id, partition);
             if (!has)
-                has = assignment_find(m->revoking, t->id, partition);
+                has = assignment_find(m->revoking, id, partition);
             if (!has || in->generation_id_or_member_epoch < has->epoch)
                 return stale;
         }
-        if (!t)
-            return stale;
     }
     return offsets_check_order(g, r, &m->commit_order);
 }
 
+static bool find_topic_id(const struct groups *gs, const struct group *g, struct slice topic, struct uuid *id)
+{
+    const struct image_topic *t = group_topic_by_name(gs, topic);
+
+    if (t)
+        *id = t->id;
+    return t != NULL;
+}
+
+static enum err check_commit(struct step *s, struct group *g, struct step_request *r)
+{
+    return consumer_check_commit(s, g, r, find_topic_id);
+}
+
 /* If the OffsetFetch names a member, it must have that member's current epoch. */
-static enum err check_fetch(const struct group *g,
-                            const struct OffsetFetchRequest_OffsetFetchRequestGroup *in)
+enum err consumer_check_fetch(const struct group *g,
+                              const struct OffsetFetchRequest_OffsetFetchRequestGroup *in)
 {
     const struct consumer *m;
 
@@ -100,7 +117,7 @@ const struct group_type consumer_type = {
     .leave = mixed_leave,
 
     .check_commit = check_commit,
-    .check_fetch = check_fetch,
+    .check_fetch = consumer_check_fetch,
     .read_subscription = read_subscription,
 
     .loaded = membership_loaded,

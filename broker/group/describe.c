@@ -160,6 +160,18 @@ static void refuse_delete(struct step_request *r, int16_t code)
     }
 }
 
+static void refuse_streams_describe(struct step_request *r, int16_t code)
+{
+    const struct StreamsGroupDescribeRequest *in = r->in;
+    struct StreamsGroupDescribeResponse *out = r->out;
+
+    PROTO_ARRAY_NEW(r->arena, StreamsGroupDescribeResponse_DescribedGroup, out->groups, in->group_ids.n);
+    for (int32_t i = 0; i < in->group_ids.n; i++) {
+        out->groups.v[i].group_id = in->group_ids.v[i];
+        out->groups.v[i].error_code = code;
+    }
+}
+
 void group_refuse(struct step_request *r, enum err err)
 {
     const struct proto_api *api = proto_api(r->api);
@@ -201,6 +213,12 @@ void group_refuse(struct step_request *r, enum err err)
         break;
     case API_DescribeGroups:
         refuse_describe(r, code);
+        break;
+    case API_StreamsGroupHeartbeat:
+        ((struct StreamsGroupHeartbeatResponse *)r->out)->error_code = code;
+        break;
+    case API_StreamsGroupDescribe:
+        refuse_streams_describe(r, code);
         break;
     case API_DeleteGroups:
         refuse_delete(r, code);

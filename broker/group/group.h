@@ -27,6 +27,14 @@ struct group_timing {
     int32_t assignment_interval_ms; /* group.PROTOCOL.assignment.interval.ms */
 };
 
+/* The settings in force for one streams group. */
+struct streams_settings {
+    int32_t standbys;         /* streams.num.standby.replicas */
+    int32_t initial_delay_ms; /* streams.initial.rebalance.delay.ms */
+    const char *const *tags;  /* streams.rack.aware.assignment.tags */
+    int32_t tags_n;
+};
+
 struct group_config {
     int32_t min_session_timeout_ms;     /* group.min.session.timeout.ms */
     int32_t max_session_timeout_ms;     /* group.max.session.timeout.ms */
@@ -55,6 +63,10 @@ struct group_config {
     /* Overrides the broker's settings in `timing` with those of one group. NULL: there are no per-group settings. */
     void (*timing_of)(void *arg, enum group_protocol protocol, struct slice group,
                       struct group_timing *timing);
+
+    int32_t streams_max_size; /* group.streams.max.size */
+    /* The result may point into `a`. NULL: all settings are zero. */
+    struct streams_settings (*streams_settings_of)(void *arg, struct slice group, struct arena *a);
     void *arg;
 };
 
@@ -68,6 +80,8 @@ struct group_config {
  *   ListGroups      the response has the groups of this partition; the handler joins the partitions' responses
  *   ConsumerGroupHeartbeat    as the client sent it; topics that it may not describe are refused before
  *   ConsumerGroupDescribe     only the groups of this partition; the response has them in the same order
+ *   StreamsGroupHeartbeat     as ConsumerGroupHeartbeat, but `out` is the struct of streams_heartbeat.h
+ *   StreamsGroupDescribe      as ConsumerGroupDescribe
  *
  * LeaveGroup of version 0-2 may come as it is. The handler leaves out topics that don't exist or that the
  * client may not see, and groups that the client may not use. It adds their errors to the response.

@@ -19,7 +19,8 @@ struct step {
     struct groups *gs;
     struct step_time now;
     struct step_effects *fx;
-    bool too_many_topics; /* its records would take a group beyond limits_allow_topics() */
+    const struct topology *topology; /* of a streams heartbeat's group; its records need it to name tasks */
+    bool too_many_topics;            /* its records would take a group beyond limits_allow_topics() */
 };
 
 /* Work that a step leaves to groups_appended(), because it depends on the result of the append. */
@@ -29,8 +30,9 @@ struct unfinished {
     struct slice session_group;
     struct slice session_member;
     bool upgraded; /* session_group was a classic group; its members still use the classic protocol */
-    struct groups *downgraded; /* holds the classic group that will replace a consumer group */
-    bool deletes_topic;        /* the records delete offsets of the first of groups.deleted_topics */
+    const struct streams_beat *streams_beat; /* the heartbeat of a streams group that the step decided */
+    struct groups *downgraded;               /* holds the classic group that will replace a consumer group */
+    bool deletes_topic; /* the records delete offsets of the first of groups.deleted_topics */
 };
 
 struct groups {
@@ -417,21 +419,42 @@ struct assignment assignment_normalize(struct assignment a);
 /* Returns the member's partitions, including those that it still has to revoke. */
 struct assignment assignment_with_revoking(struct arena *a, const struct consumer *m);
 int32_t *partition_numbers(struct arena *a, struct assignment topic);
+int32_t *partition_epochs(struct arena *a, struct assignment topic);
+struct assignment assignment_alloc(struct arena *a, int32_t capacity);
 bool assignment_same(struct assignment a, struct assignment b); /* compares their epochs, too */
 const struct assigned *assignment_find(struct assignment a, struct uuid topic_id, int32_t partition);
 
 struct reconcile {
     const struct consumer_group *group;
+    const struct assignment
+        *unreleased; /* what the member must wait for; NULL: all that is held in `group` */
     int32_t target_epoch;
     struct assignment target;
-    const struct uuid *topics; /* topics that exist and that the member subscribes to, sorted */
+    const struct uuid *topics; /* topics that exist and that the member subscribes to, sorted; NULL: all */
     int32_t topics_n;
     bool subscription_changed;
-    const struct ConsumerGroupHeartbeatRequest *in; /* says which partitions the member owns */
+    struct assignment owned; /* according to its heartbeat, in any order; n < 0: it doesn't say */
     struct arena *arena;
 };
 /* Moves m's assignment, state and epoch as close to the target as is possible now. */
 void reconcile(const struct reconcile *r, struct consumer *m);
+bool reconcile_has_changed(const struct consumer *before, const struct consumer *after);
+/* True if all that the member owns is assigned to it. If it has the previous epoch, it then only missed a response. */
+bool owns_only_assigned(const struct consumer *m, struct assignment owned);
+
+/* ---- consumer_type.c: the checks of offsets, which streams groups share ---- */
+
+/* find_id: finds the id under which a topic's partitions are assigned. false: there is none. */
+enum err consumer_check_commit(struct step *s, struct group *g, struct step_request *r,
+                               bool (*find_id)(const struct groups *gs, const struct group *g,
+                                               struct slice topic, struct uuid *id));
+enum err consumer_check_fetch(const struct group *g,
+                              const struct OffsetFetchRequest_OffsetFetchRequestGroup *in);
+
+/* ---- streams.c, streams_describe.c ---- */
+
+void streams_heartbeat(struct step *s, struct step_request *r);
+void streams_describe(struct step *s, struct step_request *r);
 
 /* ---- consumer.c ---- */
 

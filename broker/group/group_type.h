@@ -76,6 +76,6 @@ struct group_type {
 
 #define RECORD_BIT(type) (UINT64_C(1) << (type))
 
-extern const struct group_type classic_type, consumer_type;
+extern const struct group_type classic_type, consumer_type, streams_type;
 extern const struct group_type *const group_types[];           /* ends with NULL */
 const struct group_type *group_type_of_record(int16_t record); /* NULL: none owns it */

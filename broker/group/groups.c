@@ -6,7 +6,7 @@
 
 static const char TOPIC[] = "__consumer_offsets";
 
-const struct group_type *const group_types[] = {&classic_type, &consumer_type, NULL};
+const struct group_type *const group_types[] = {&classic_type, &consumer_type, &streams_type, NULL};
 
 enum { DELETION_RETRY_MS = 1000 /* after the records for a deleted topic couldn't be appended */ };
 
@@ -429,6 +429,12 @@ void groups_request(void *core, struct step_request *r, struct step_time now, st
         break;
     case API_ListGroups:
         groups_list(&s, r);
+        break;
+    case API_StreamsGroupHeartbeat:
+        streams_heartbeat(&s, r);
+        break;
+    case API_StreamsGroupDescribe:
+        streams_describe(&s, r);
         break;
     case API_DescribeGroups:
         classic_describe(&s, r);

@@ -54,6 +54,7 @@ static size_t commit_growth(const struct group *g, const struct step_request *r)
 /* Returns the id of the group that the request may enlarge, or null. */
 static struct slice growing_group(const struct step_request *r)
 {
+    const struct StreamsGroupHeartbeatRequest *streams = r->in;
     const struct ConsumerGroupHeartbeatRequest *beat = r->in;
 
     switch (r->api) {
@@ -63,6 +64,8 @@ static struct slice growing_group(const struct step_request *r)
         return ((const struct SyncGroupRequest *)r->in)->group_id;
     case API_OffsetCommit:
         return ((const struct OffsetCommitRequest *)r->in)->group_id;
+    case API_StreamsGroupHeartbeat:
+        return streams->member_epoch < 0 ? SLICE_NULL : streams->group_id;
     case API_ConsumerGroupHeartbeat:
         return beat->member_epoch < 0 ? SLICE_NULL : beat->group_id;
     default:

@@ -3,7 +3,7 @@
 
 /* Takes a member of a consumer group from its current assignment to its target assignment (KIP-848). The
  * member first revokes the partitions that aren't in its target. It gets new ones when other members have
- * revoked them.
+ * revoked them. The tasks of a streams group move in the same way.
  *
  *     a STABLE member has a new target, an UNREVOKED one has revoked its partitions, an UNRELEASED one waits
  *       │
@@ -72,6 +72,15 @@ int32_t *partition_numbers(struct arena *a, struct assignment topic)
     return v;
 }
 
+int32_t *partition_epochs(struct arena *a, struct assignment topic)
+{
+    int32_t *v = arena_alloc(a, (size_t)topic.n * sizeof(v[0]));
+
+    for (int32_t i = 0; i < topic.n; i++)
+        v[i] = topic.v[i].epoch;
+    return v;
+}
+
 static int assigned_order(const void *a, const void *b)
 {
     return assigned_cmp(a, b);
@@ -108,9 +117,9 @@ static void append_partition(struct assignment *to, const struct assigned *p, in
     to->v[to->n++].epoch = epoch;
 }
 
-static struct assignment assignment_alloc(struct arena *a, int32_t n)
+struct assignment assignment_alloc(struct arena *a, int32_t capacity)
 {
-    return (struct assignment){.v = arena_alloc(a, (size_t)n * sizeof(struct assigned))};
+    return (struct assignment){.v = arena_alloc(a, (size_t)capacity * sizeof(struct assigned))};
 }
 
 /* ---- Reconciliation ---- */
@@ -129,20 +138,30 @@ static bool is_subscribed(const struct reconcile *r, struct uuid topic)
         else
             low = mid + 1;
     }
-    return false;
+    return !r->topics;
 }
 
 /* True if the member still owns one of these partitions. If the heartbeat omits its partitions, it is assumed to own them all. */
 static bool still_owns(const struct reconcile *r, struct assignment some)
 {
-    if (r->in->topic_partitions.n < 0)
-        return some.n > 0;
-    for (int32_t i = 0; i < r->in->topic_partitions.n; i++)
-        for (int32_t j = 0; j < r->in->topic_partitions.v[i].partitions.n; j++)
-            if (assignment_find(some, r->in->topic_partitions.v[i].topic_id,
-                                r->in->topic_partitions.v[i].partitions.v[j]))
-                return true;
-    return false;
+    for (int32_t i = 0; i < r->owned.n; i++)
+        if (assignment_find(some, r->owned.v[i].topic_id, r->owned.v[i].partition))
+            return true;
+    return r->owned.n < 0 && some.n > 0;
+}
+
+bool owns_only_assigned(const struct consumer *m, struct assignment owned)
+{
+    for (int32_t i = 0; i < owned.n; i++)
+        if (!assignment_find(m->assigned, owned.v[i].topic_id, owned.v[i].partition))
+            return false;
+    return owned.n >= 0;
+}
+
+static bool is_unreleased(const struct reconcile *r, const struct assigned *p)
+{
+    return r->unreleased ? assignment_find(*r->unreleased, p->topic_id, p->partition) != NULL
+                         : consumer_partition_is_held(r->group, p);
 }
 
 static void set_epoch(struct consumer *m, int32_t epoch)
@@ -169,7 +188,7 @@ static void advance_towards_target(const struct reconcile *r, struct consumer *m
             append_partition(&revoke, have, have->epoch);
         else if (c == 0)
             append_partition(&keep, have, have->epoch);
-        else if (is_subscribed(r, want->topic_id) && consumer_partition_is_held(r->group, want) &&
+        else if (is_subscribed(r, want->topic_id) && is_unreleased(r, want) &&
                  !assignment_find(m->revoking, want->topic_id, want->partition))
             unreleased = true;
         else if (is_subscribed(r, want->topic_id))
@@ -232,4 +251,11 @@ void reconcile(const struct reconcile *r, struct consumer *m)
     } else {
         advance_towards_target(r, m);
     }
+}
+
+bool reconcile_has_changed(const struct consumer *before, const struct consumer *after)
+{
+    return before->epoch != after->epoch || before->previous_epoch != after->previous_epoch ||
+           before->state != after->state || !assignment_same(before->assigned, after->assigned) ||
+           !assignment_same(before->revoking, after->revoking);
 }

@@ -62,14 +62,24 @@ void leave_group(struct request *r)
 
 /* ---- The new protocol ---- */
 
-bool is_consumer_protocol_enabled(const struct request *r)
+static bool is_protocol_enabled(const struct request *r, const char *protocol, const char *feature)
 {
     struct config_list protocols = config_list(r->net->config, C_group_coordinator_rebalance_protocols);
 
     for (int i = 0; i < protocols.n; i++)
-        if (strcmp(protocols.v[i], "consumer") == 0)
-            return image_feature(r->net->image, FEATURE_GROUP) > 0;
+        if (strcmp(protocols.v[i], protocol) == 0)
+            return image_feature(r->net->image, feature) > 0;
     return false;
+}
+
+bool is_consumer_protocol_enabled(const struct request *r)
+{
+    return is_protocol_enabled(r, "consumer", FEATURE_GROUP);
+}
+
+bool is_streams_protocol_enabled(const struct request *r)
+{
+    return is_protocol_enabled(r, "streams", FEATURE_STREAMS);
 }
 
 /* A client that subscribes to topics by name must be authorized to describe all of them. */

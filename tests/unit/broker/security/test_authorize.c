@@ -220,6 +220,14 @@ static const void *of_groups(struct node_world *w, struct arena *a)
     return in;
 }
 
+static const void *of_streams_groups(struct node_world *w, struct arena *a)
+{
+    REQUEST(StreamsGroupDescribe);
+    in->group_ids.v = &group;
+    in->group_ids.n = 1;
+    return in;
+}
+
 static const void *of_members(struct node_world *w, struct arena *a)
 {
     REQUEST(ConsumerGroupDescribe);
@@ -340,6 +348,8 @@ PLAIN(of_leave, LeaveGroup)
 PLAIN(of_list, ListGroups)
 PLAIN(of_member, ConsumerGroupHeartbeat)
 PLAIN(of_offset_deletion, OffsetDelete)
+PLAIN(of_streams_member, StreamsGroupHeartbeat)
+PLAIN(of_topology, StreamsGroupTopologyDescriptionUpdate)
 PLAIN(of_more_partitions, AddPartitionsToTxn)
 PLAIN(of_txn_offsets, AddOffsetsToTxn)
 PLAIN(of_end, EndTxn)
@@ -383,6 +393,9 @@ static const struct refused REFUSED[] = {
     {API_ConsumerGroupHeartbeat, -1, of_member, GROUP_REFUSED},
     {API_ConsumerGroupDescribe, -1, of_members, GROUP_REFUSED},
     {API_ListGroups, -1, of_list, "\"groups\":[]"},
+    {API_StreamsGroupHeartbeat, -1, of_streams_member, GROUP_REFUSED},
+    {API_StreamsGroupDescribe, -1, of_streams_groups, GROUP_REFUSED},
+    {API_StreamsGroupTopologyDescriptionUpdate, -1, of_topology, GROUP_REFUSED},
     {API_DeleteGroups, -1, of_deletion, GROUP_REFUSED},
     {API_OffsetDelete, -1, of_offset_deletion, GROUP_REFUSED},
     {API_FindCoordinator, 3, of_coordinator, GROUP_REFUSED},

@@ -1,0 +1,182 @@
+/* The handlers of streams groups (KIP-1071): StreamsGroupHeartbeat, StreamsGroupDescribe and
+ * StreamsGroupTopologyDescriptionUpdate. They check authorization, and create the internal topics that the coordinator finds missing. */
+#include "broker/api/auto_topic.h"
+#include "broker/api/cluster.h"
+#include "broker/api/groups/group_members.h"
+#include "broker/api/handlers.h"
+#include "broker/coordinator/calls.h"
+#include "broker/group/streams_heartbeat.h"
+
+static enum err check_group(const struct request *r, enum acl_operation operation, struct slice group)
+{
+    if (!is_streams_protocol_enabled(r))
+        return E_UNSUPPORTED_VERSION;
+    return authorize(r, operation, RES_GROUP, group) ? E_OK : E_GROUP_AUTHORIZATION_FAILED;
+}
+
+static bool may_describe(const struct request *r, const struct slice *topics, int32_t n)
+{
+    for (int32_t i = 0; i < n; i++)
+        if (!authorize(r, OP_DESCRIBE, RES_TOPIC, topics[i]))
+            return false;
+    return true;
+}
+
+/* True if the client may describe all topics of a topology, which may be NULL. Each API has its own type for it. */
+#define MAY_DESCRIBE_TOPOLOGY(r, topology)                                                                   \
+    ({                                                                                                       \
+        bool may_ = true;                                                                                    \
+        for (int32_t i_ = 0; may_ && (topology) && i_ < (topology)->subtopologies.n; i_++) {                 \
+            __auto_type sub_ = &(topology)->subtopologies.v[i_];                                             \
+            may_ = may_describe(r, sub_->source_topics.v, sub_->source_topics.n) &&                          \
+                   may_describe(r, sub_->repartition_sink_topics.v, sub_->repartition_sink_topics.n);        \
+            for (int32_t j_ = 0; may_ && j_ < sub_->repartition_source_topics.n; j_++)                       \
+                may_ = may_describe(r, &sub_->repartition_source_topics.v[j_].name, 1);                      \
+            for (int32_t j_ = 0; may_ && j_ < sub_->state_changelog_topics.n; j_++)                          \
+                may_ = may_describe(r, &sub_->state_changelog_topics.v[j_].name, 1);                         \
+        }                                                                                                    \
+        may_;                                                                                                \
+    })
+
+/* ---- StreamsGroupHeartbeat ---- */
+
+struct heartbeat_state {
+    struct streams_heartbeat_result result;
+    struct auto_topics *creation;
+};
+
+/* Adds the reason to the status about the missing topics, which the application logs. */
+static void explain_missing_topic(struct request *r, struct slice topic, const char *why)
+{
+    struct slice *detail = ((struct heartbeat_state *)r->state)->result.missing_detail;
+    const char *text = arena_printf(&r->arena, "%.*s; %.*s can't be created: %.500s", (int)detail->len,
+                                    (const char *)detail->p, (int)topic.len, (const char *)topic.p, why);
+
+    *detail = SLICE(text);
+}
+
+static void on_topics_created(struct request *r)
+{
+    const struct heartbeat_state *state = r->state;
+    struct slice topic;
+    const char *why = auto_topics_first_refusal(state->creation, &topic);
+
+    if (why)
+        explain_missing_topic(r, topic, why);
+    request_respond(r);
+}
+
+/* As in Kafka, the client must be allowed to create all missing topics, or none is created. */
+static void on_heartbeat_decided(struct request *r)
+{
+    struct heartbeat_state *state = r->state;
+    struct StreamsGroupHeartbeatResponse *out = r->out;
+    const struct CreateTopicsRequest *missing = &state->result.missing;
+
+    *out = state->result.response;
+    if (out->error_code || missing->topics.n == 0) {
+        request_respond(r);
+        return;
+    }
+    state->creation = auto_topics_new(r, missing->topics.n);
+    for (int32_t i = 0; i < missing->topics.n; i++)
+        if (auto_topics_add_configured(state->creation, &missing->topics.v[i])) {
+            explain_missing_topic(r, missing->topics.v[i].name, "the client isn't authorized to create it.");
+            request_respond(r);
+            return;
+        }
+    auto_topics_create(state->creation, on_topics_created);
+}
+
+void streams_group_heartbeat(struct request *r)
+{
+    const struct StreamsGroupHeartbeatRequest *in = r->in;
+    struct StreamsGroupHeartbeatResponse *out = r->out;
+    enum err err = check_group(r, OP_READ, in->group_id);
+    struct coordinator_calls *calls;
+    struct heartbeat_state *state;
+
+    if (!err && !MAY_DESCRIBE_TOPOLOGY(r, in->topology))
+        err = E_TOPIC_AUTHORIZATION_FAILED;
+    if (err) {
+        out->error_code = err_wire(err);
+        request_respond(r);
+        return;
+    }
+    r->state = state = arena_alloc(&r->arena, sizeof(*state));
+    state->result.response = *out;
+    calls = coordinator_calls_new(r, &group_coordinator, on_heartbeat_decided);
+    calls->common.client_host = SLICE(arena_printf(&r->arena, "/%s", peer_ip_text(r)));
+    coordinator_calls_add(calls, in->group_id, in, &state->result);
+    coordinator_calls_send(calls);
+}
+
+/* ---- StreamsGroupDescribe ---- */
+
+struct described {
+    struct StreamsGroupDescribeRequest in;
+    struct StreamsGroupDescribeResponse out;
+};
+
+static void respond_describe(struct request *r)
+{
+    const struct StreamsGroupDescribeRequest *in = r->in;
+    struct StreamsGroupDescribeResponse *out = r->out;
+    const struct described *d = r->state;
+
+    PROTO_ARRAY_NEW(&r->arena, StreamsGroupDescribeResponse_DescribedGroup, out->groups, in->group_ids.n);
+    for (int32_t i = 0; i < in->group_ids.n; i++) {
+        struct StreamsGroupDescribeResponse_DescribedGroup *g = &out->groups.v[i];
+
+        if (MAY_DESCRIBE_TOPOLOGY(r, d[i].out.groups.v[0].topology)) {
+            *g = d[i].out.groups.v[0];
+        } else {
+            g->group_id = in->group_ids.v[i];
+            g->error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
+            g->error_message =
+                SLICE("The client isn't authorized to describe all topics of the group's topology.");
+        }
+        if (in->include_authorized_operations && !g->error_code)
+            g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
+    }
+    request_respond(r);
+}
+
+void streams_group_describe(struct request *r)
+{
+    const struct StreamsGroupDescribeRequest *in = r->in;
+    struct described *d = arena_alloc(&r->arena, (size_t)in->group_ids.n * sizeof(*d));
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_describe);
+
+    r->state = d;
+    for (int32_t i = 0; i < in->group_ids.n; i++) {
+        enum err err = check_group(r, OP_DESCRIBE, in->group_ids.v[i]);
+
+        if (!err && in->group_ids.v[i].len == 0)
+            err = E_INVALID_GROUP_ID;
+        d[i].in = *in;
+        d[i].in.group_ids.v = &in->group_ids.v[i];
+        d[i].in.group_ids.n = 1;
+        proto_defaults(&StreamsGroupDescribeResponse_type, &d[i].out);
+        if (err)
+            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, err);
+        else
+            coordinator_calls_add(calls, in->group_ids.v[i], &d[i].in, &d[i].out);
+    }
+    coordinator_calls_send(calls);
+}
+
+/* ---- StreamsGroupTopologyDescriptionUpdate ---- */
+
+/* Kafka stores these descriptions only with a Java plug-in. Without one it never asks for them, and responds like this. */
+void streams_group_topology_description_update(struct request *r)
+{
+    const struct StreamsGroupTopologyDescriptionUpdateRequest *in = r->in;
+    struct StreamsGroupTopologyDescriptionUpdateResponse *out = r->out;
+    enum err err = check_group(r, OP_READ, in->group_id);
+
+    out->error_code = err_wire(err ? err : E_UNSUPPORTED_VERSION);
+    if (!err)
+        out->error_message = SLICE("This broker stores no descriptions of topologies.");
+    request_respond(r);
+}

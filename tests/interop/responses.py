@@ -7,7 +7,7 @@ ZERO_ID, UNKNOWN_ID = "AAAAAAAAAAAAAAAAAAAAAA", "AAAAAAAAAAAAAAAAAAB7Qg"
 
 # weir has its own wording, so these fields are compared only for whether they have a text. The message beside an error code isn't compared
 # at all: both programs sometimes omit it, and clients then show the code's default text.
-WORDING = {"errorMessage", "batchIndexErrorMessage", "documentation"}
+WORDING = {"errorMessage", "batchIndexErrorMessage", "documentation", "statusDetail"}
 
 # The only lists that are sorted: API -> fields. Each of their entries has a key, by which clients find it. Kafka fills them from hash
 # tables, shuffles them, or moves the entries that it refuses to one end.
@@ -16,6 +16,8 @@ UNORDERED = {
     "Metadata": "topics partitions", "DescribeTopicPartitions": "topics", "CreateTopics": "topics configs", "CreatePartitions": "results",
     "DeleteTopics": "responses", "DescribeConfigs": "results configs", "ListConfigResources": "configResources",
     "ApiVersions": "apiKeys supportedFeatures finalizedFeatures",
+    "StreamsGroupHeartbeat": "activeTasks standbyTasks partitionsByUserEndpoint activePartitions standbyPartitions",
+    "StreamsGroupDescribe": "groups members subtopologies sourceTopics repartitionSinkTopics repartitionSourceTopics",
     "OffsetCommit": "topics", "OffsetFetch": "topics", "JoinGroup": "members", "DescribeGroups": "groups members",
     "ConsumerGroupHeartbeat": "topicPartitions", "ConsumerGroupDescribe": "members topicPartitions",
     "AddPartitionsToTxn": "resultsByTopicV3AndBelow resultsByPartition", "TxnOffsetCommit": "topics", "DescribeTransactions": "topics",

@@ -3,6 +3,7 @@
 #include "base/call.h"
 #include "broker/config/topic_config.h"
 #include "broker/coordinator/calls.h"
+#include "broker/coordinator/share_tasks.h"
 #include "broker/coordinator/topic_search.h"
 #include "broker/group/group.h"
 #include <strings.h>
@@ -15,6 +16,7 @@ enum {
 /* State that the group coordinators of one serving loop share. */
 struct group_shared {
     struct serving_loop *owner;
+    struct list share_tasks;
     struct list searches; /* struct searching_call.link; served round-robin */
     struct timer search_turn;
     const struct topic_search
@@ -271,10 +273,21 @@ static void *shared_new(struct serving_loop *owner)
     struct group_shared *shared = heap_alloc(owner->node->heap, sizeof(*shared));
 
     shared->owner = owner;
+    list_init(&shared->share_tasks);
     list_init(&shared->searches);
     list_init(&shared->search_turn.link);
     shared->search_turn.fire = advance_next_search;
     return shared;
+}
+
+static void start_task(struct coordinator *c, const void *task)
+{
+    share_task_start(&((struct group_shared *)c->shared)->share_tasks, c, task);
+}
+
+static void cancel_tasks(struct coordinator *c)
+{
+    share_tasks_cancel(&((struct group_shared *)c->shared)->share_tasks, c);
 }
 
 static void stop_searches(void *arg, struct msg *call)
@@ -316,6 +329,8 @@ const struct coordinator_kind group_coordinator = {
     .shared_new = shared_new,
     .adopted = on_new_image,
     .defer = search_if_due,
+    .start_task = start_task,
+    .cancel_tasks = cancel_tasks,
     .stop = stop_searches,
     .shared_drop = shared_drop,
 };

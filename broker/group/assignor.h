@@ -44,5 +44,7 @@ void assign_range(struct assignor_task *t);
 /* Like Kafka's uniform assignor: members keep as many of their partitions as possible, and no member has two
  * more than another that could take one of them. */
 void assign_uniform(struct assignor_task *t);
+/* For share groups: balanced and sticky, too, but it may give a partition to several members. It assigns only those in `ready`. */
+void assign_simple(struct assignor_task *t, struct assignment ready);
 
 int assigned_cmp(const struct assigned *a, const struct assigned *b);

@@ -187,6 +187,7 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct co
     bool changed = !topic_names_same(&before.topics, &m->topics);
     int32_t epoch = cg ? cg->epoch : CONSUMER_NEW_GROUP_EPOCH, target_epoch = cg ? cg->assignment_epoch : -1;
     struct assignment target = m->target;
+    int64_t hash;
 
     if (updated || force_record || !old)
         consumer_record_member(s, group, m);
@@ -197,14 +198,9 @@ void consumer_update_and_reconcile(struct step *s, struct slice group, struct co
     }
     if (old && !slice_eq(before.regex, m->regex))
         patterns_record_unused(s, group, cg, &old, 1, m);
-    if (changed || !cg || cg->images != s->gs->images) {
-        int64_t hash = topics_hash(s, cg, &old, old != NULL, m);
-        if (changed || !cg || hash != cg->topics_hash) {
-            epoch = group_next_epoch(epoch);
-            consumer_record_group(s, group, epoch, hash);
-        } else {
-            cg->images = s->gs->images;
-        }
+    if (membership_needs_epoch(s, cg, old, m, changed, &hash)) {
+        epoch = group_next_epoch(epoch);
+        consumer_record_group(s, group, epoch, hash);
     }
     if (target_epoch < epoch &&
         membership_may_assign(s, cg, group_timing(s->gs, PROTOCOL_CONSUMER, group).assignment_interval_ms)) {
@@ -326,23 +322,8 @@ void consumer_heartbeat(struct step *s, struct step_request *r)
 static void describe_assignment(const struct step *s, struct arena *a, struct assignment has,
                                 struct ConsumerGroupDescribeResponse_Assignment *to)
 {
-    int32_t n = 0;
-
-    PROTO_ARRAY_NEW(a, ConsumerGroupDescribeResponse_TopicPartitions, to->topic_partitions,
-                    assignment_count_topics(has));
-    while (has.n > 0) {
-        struct assignment topic = assignment_next_topic(&has);
-        const struct image_topic *t = group_topic_by_id(s->gs, topic.v[0].topic_id);
-        struct ConsumerGroupDescribeResponse_TopicPartitions *one = &to->topic_partitions.v[n];
-        if (!t) /* deleted; the member learns of it with its next heartbeat */
-            continue;
-        one->topic_id = t->id;
-        one->topic_name = arena_copy(a, t->name);
-        one->partitions.v = partition_numbers(a, topic);
-        one->partitions.n = topic.n;
-        n++;
-    }
-    to->topic_partitions.n = n;
+    ASSIGNMENT_TO_NAMED_TOPICS(s, a, has, ConsumerGroupDescribeResponse_TopicPartitions,
+                               to->topic_partitions);
 }
 
 static void describe_member(const struct step *s, struct arena *a, const struct consumer *m,

@@ -172,11 +172,34 @@ static void refuse_streams_describe(struct step_request *r, int16_t code)
     }
 }
 
+/* For the APIs whose `out` is the entry of one group. false: it is another API. */
+static bool refuse_entry(struct step_request *r, int16_t code)
+{
+    if (r->api == API_ShareGroupDescribe) {
+        struct ShareGroupDescribeResponse_DescribedGroup *out = r->out;
+
+        proto_defaults(&ShareGroupDescribeResponse_DescribedGroup_type, out);
+        out->group_id = *(const struct slice *)r->in;
+        out->error_code = code;
+        return true;
+    }
+    if (r->api == API_DescribeShareGroupOffsets) {
+        struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseGroup *out = r->out;
+
+        out->topics.n = 0;
+        out->error_code = code;
+        return true;
+    }
+    return false;
+}
+
 void group_refuse(struct step_request *r, enum err err)
 {
     const struct proto_api *api = proto_api(r->api);
     int16_t code = err_wire(err);
 
+    if (refuse_entry(r, code))
+        return;
     proto_defaults(api->response, r->out);
     switch (r->api) {
     case API_JoinGroup:
@@ -192,6 +215,15 @@ void group_refuse(struct step_request *r, enum err err)
         break;
     case API_LeaveGroup:
         ((struct LeaveGroupResponse *)r->out)->error_code = code;
+        break;
+    case API_ShareGroupHeartbeat:
+        ((struct ShareGroupHeartbeatResponse *)r->out)->error_code = code;
+        break;
+    case API_AlterShareGroupOffsets:
+        ((struct AlterShareGroupOffsetsResponse *)r->out)->error_code = code;
+        break;
+    case API_DeleteShareGroupOffsets:
+        ((struct DeleteShareGroupOffsetsResponse *)r->out)->error_code = code;
         break;
     case API_ListGroups:
         ((struct ListGroupsResponse *)r->out)->error_code = code;

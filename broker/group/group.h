@@ -76,12 +76,17 @@ struct group_config {
  *   OffsetCommit    topics have their name, also where the client sent an id; topic_id is stored if it isn't zero
  *   TxnOffsetCommit as an OffsetCommit with a `producer`, of version 8, or of version 9 if its own is 6 or more
  *   OffsetFetch     always in the form of version 8 and later (`groups`), whatever `version` says; names as above
- *   DescribeGroups DeleteGroups    only the groups of this partition; the response has them in the same order
+ *   DeleteGroups    exactly one group
+ *   DescribeGroups  only the groups of this partition; the response has them in the same order
  *   ListGroups      the response has the groups of this partition; the handler joins the partitions' responses
  *   ConsumerGroupHeartbeat    as the client sent it; topics that it may not describe are refused before
  *   ConsumerGroupDescribe     only the groups of this partition; the response has them in the same order
  *   StreamsGroupHeartbeat     as ConsumerGroupHeartbeat, but `out` is the struct of streams_heartbeat.h
  *   StreamsGroupDescribe      as ConsumerGroupDescribe
+ *   ShareGroupHeartbeat       like ConsumerGroupHeartbeat
+ *   ShareGroupDescribe        `in` is the id of one group, a struct slice; `out` is its entry in the response
+ *   DescribeShareGroupOffsets the same; the entry gets the initialized partitions, without their offsets
+ *   AlterShareGroupOffsets DeleteShareGroupOffsets    `out` has an entry for each of `in`; those with an error are skipped
  *
  * LeaveGroup of version 0-2 may come as it is. The handler leaves out topics that don't exist or that the
  * client may not see, and groups that the client may not use. It adds their errors to the response.

@@ -32,6 +32,7 @@ struct unfinished {
     bool upgraded; /* session_group was a classic group; its members still use the classic protocol */
     const struct streams_beat *streams_beat; /* the heartbeat of a streams group that the step decided */
     struct groups *downgraded;               /* holds the classic group that will replace a consumer group */
+    struct share_task *share_task;           /* it begins when the records are applied */
     bool deletes_topic; /* the records delete offsets of the first of groups.deleted_topics */
 };
 
@@ -127,6 +128,7 @@ void group_drop(struct groups *gs, struct group *g);
  * one early tick that does nothing. */
 void group_wake_no_later_than(struct groups *gs, struct group *g, int64_t ms);
 
+struct step group_step_begin(struct groups *gs, struct step_time now, struct step_effects *fx);
 /* Queue the response: to be sent at once, or after the high watermark has passed all records so far. */
 void group_respond(struct step *s, struct step_request *r);
 void group_respond_committed(struct step *s, struct step_request *r);
@@ -256,6 +258,7 @@ struct names {
 /* Also the state of share groups and streams groups: see membership.h. */
 struct consumer_group {
     struct heap *heap; /* its group's */
+    struct group *group;
     const struct membership_type *type;
     union { /* what these types add */
         struct share_group *share;
@@ -416,6 +419,7 @@ struct assignment assignment_next_topic(struct assignment *rest);
 int32_t assignment_count_topics(struct assignment a);
 /* Sorts an assignment in place, and drops negative and duplicate partitions. Required for every assignment from a client or the log. */
 struct assignment assignment_normalize(struct assignment a);
+struct assignment assignment_union(struct arena *a, struct assignment x, struct assignment y);
 /* Returns the member's partitions, including those that it still has to revoke. */
 struct assignment assignment_with_revoking(struct arena *a, const struct consumer *m);
 int32_t *partition_numbers(struct arena *a, struct assignment topic);
@@ -496,6 +500,7 @@ enum err offsets_check_order(const struct group *g, struct step_request *r, stru
 void offsets_commit(struct step *s, struct step_request *r);
 void offsets_fetch(struct step *s, struct step_request *r);
 void offsets_delete(struct step *s, struct step_request *r);
+void group_record_deletion(struct step *s, const struct group *g); /* of an empty group and its offsets */
 void groups_delete(struct step *s, struct step_request *r);
 /* Deletes expired offsets, beginning where the last such step ended. true: all groups have been looked at. */
 bool offsets_expire(struct step *s);

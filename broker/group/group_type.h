@@ -31,6 +31,8 @@ struct group_type {
     struct slice (*protocol_type)(const struct group *g); /* null: none */
     bool (*is_empty)(const struct group *g);
     bool keeps_id; /* a JoinGroup can't replace it, even when it is empty */
+    /* Optional, for an empty group with state elsewhere. true: the type has taken over the DeleteGroups request. */
+    bool (*defer_deletion)(struct step *s, const struct group *g, struct step_request *r);
 
     /* Requests of the classic protocol, which may name a group of any type. The classic type also handles requests for unknown groups (g
      * == NULL), and every JoinGroup for an empty group. All NULL: the type admits no such members. */
@@ -39,7 +41,7 @@ struct group_type {
     void (*heartbeat)(struct step *s, struct group *g, struct step_request *r);
     void (*leave)(struct step *s, struct group *g, struct step_request *r);
 
-    /* Offsets: may this member commit or fetch them? check_fetch is optional. */
+    /* Offsets: may this member commit or fetch them? check_fetch is optional. All NULL: the type commits no offsets, and never expires. */
     enum err (*check_commit)(struct step *s, struct group *g, struct step_request *r);
     enum err (*check_fetch)(const struct group *g,
                             const struct OffsetFetchRequest_OffsetFetchRequestGroup *in);
@@ -76,6 +78,6 @@ struct group_type {
 
 #define RECORD_BIT(type) (UINT64_C(1) << (type))
 
-extern const struct group_type classic_type, consumer_type, streams_type;
+extern const struct group_type classic_type, consumer_type, share_type, streams_type;
 extern const struct group_type *const group_types[];           /* ends with NULL */
 const struct group_type *group_type_of_record(int16_t record); /* NULL: none owns it */

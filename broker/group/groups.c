@@ -1,12 +1,13 @@
 #include "base/check.h"
-#include "broker/group/membership.h"
+#include "broker/group/share_internal.h"
 
 /* All groups of one partition of __consumer_offsets. This file passes each request to its group, loads the
  * groups from the log, and finds the group whose deadline comes first. */
 
 static const char TOPIC[] = "__consumer_offsets";
 
-const struct group_type *const group_types[] = {&classic_type, &consumer_type, &streams_type, NULL};
+const struct group_type *const group_types[] = {&classic_type, &consumer_type, &share_type, &streams_type,
+                                                NULL};
 
 enum { DELETION_RETRY_MS = 1000 /* after the records for a deleted topic couldn't be appended */ };
 
@@ -19,7 +20,7 @@ struct deleted_topic {
 
 /* ---- Steps ---- */
 
-static struct step step_begin(struct groups *gs, struct step_time now, struct step_effects *fx)
+struct step group_step_begin(struct groups *gs, struct step_time now, struct step_effects *fx)
 {
     ASSERT(!gs->unfinished.downgraded);
     gs->unfinished = (struct unfinished){0};
@@ -101,7 +102,7 @@ int64_t groups_due(const void *core)
 void groups_tick(void *core, struct step_time now, struct step_effects *fx)
 {
     struct groups *gs = core;
-    struct step s = step_begin(gs, now, fx);
+    struct step s = group_step_begin(gs, now, fx);
 
     if (deletion_due(gs) <= now.ms) {
         delete_next_topic_offsets(&s);
@@ -290,7 +291,7 @@ enum err groups_replay_pending(void *core, int64_t producer_id, struct slice key
 void groups_loaded(void *core, struct step_time now, struct step_effects *fx)
 {
     struct groups *gs = core;
-    struct step s = step_begin(gs, now, fx);
+    struct step s = group_step_begin(gs, now, fx);
 
     map_each (struct group, g, &gs->by_id)
         g->type->loaded(&s, g);
@@ -388,59 +389,36 @@ static void handle_leave_group(struct step *s, struct step_request *r)
 
 /* ---- All requests ---- */
 
+static void (*const DECIDE[])(struct step *s, struct step_request *r) = {
+    [API_JoinGroup] = handle_join_group,
+    [API_SyncGroup] = handle_sync_group,
+    [API_Heartbeat] = handle_heartbeat,
+    [API_LeaveGroup] = handle_leave_group,
+    [API_OffsetCommit] = offsets_commit,
+    [API_OffsetFetch] = offsets_fetch,
+    [API_OffsetDelete] = offsets_delete,
+    [API_DeleteGroups] = groups_delete,
+    [API_ConsumerGroupHeartbeat] = consumer_heartbeat,
+    [API_ConsumerGroupDescribe] = consumer_describe,
+    [API_ListGroups] = groups_list,
+    [API_DescribeGroups] = classic_describe,
+    [API_ShareGroupHeartbeat] = share_heartbeat,
+    [API_ShareGroupDescribe] = share_describe,
+    [API_DescribeShareGroupOffsets] = share_list_partitions,
+    [API_AlterShareGroupOffsets] = share_alter_offsets,
+    [API_DeleteShareGroupOffsets] = share_delete_offsets,
+    [API_StreamsGroupHeartbeat] = streams_heartbeat,
+    [API_StreamsGroupDescribe] = streams_describe,
+};
+
 void groups_request(void *core, struct step_request *r, struct step_time now, struct step_effects *fx)
 {
     struct groups *gs = core;
-    struct step s = step_begin(gs, now, fx);
+    struct step s = group_step_begin(gs, now, fx);
 
     fx->allowance = r->arena->allowance;
     if (!limits_admit(&s, r))
         return;
-    switch (r->api) {
-    case API_JoinGroup:
-        handle_join_group(&s, r);
-        break;
-    case API_SyncGroup:
-        handle_sync_group(&s, r);
-        break;
-    case API_Heartbeat:
-        handle_heartbeat(&s, r);
-        break;
-    case API_LeaveGroup:
-        handle_leave_group(&s, r);
-        break;
-    case API_OffsetCommit:
-        offsets_commit(&s, r);
-        break;
-    case API_OffsetFetch:
-        offsets_fetch(&s, r);
-        break;
-    case API_OffsetDelete:
-        offsets_delete(&s, r);
-        break;
-    case API_DeleteGroups:
-        groups_delete(&s, r);
-        break;
-    case API_ConsumerGroupHeartbeat:
-        consumer_heartbeat(&s, r);
-        break;
-    case API_ConsumerGroupDescribe:
-        consumer_describe(&s, r);
-        break;
-    case API_ListGroups:
-        groups_list(&s, r);
-        break;
-    case API_StreamsGroupHeartbeat:
-        streams_heartbeat(&s, r);
-        break;
-    case API_StreamsGroupDescribe:
-        streams_describe(&s, r);
-        break;
-    case API_DescribeGroups:
-        classic_describe(&s, r);
-        break;
-    default:
-        ASSERT(!"an API of groups");
-    }
+    DECIDE[r->api](&s, r);
     limits_review(&s, r);
 }

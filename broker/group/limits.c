@@ -56,6 +56,7 @@ static struct slice growing_group(const struct step_request *r)
 {
     const struct StreamsGroupHeartbeatRequest *streams = r->in;
     const struct ConsumerGroupHeartbeatRequest *beat = r->in;
+    const struct ShareGroupHeartbeatRequest *share = r->in;
 
     switch (r->api) {
     case API_JoinGroup:
@@ -66,6 +67,8 @@ static struct slice growing_group(const struct step_request *r)
         return ((const struct OffsetCommitRequest *)r->in)->group_id;
     case API_StreamsGroupHeartbeat:
         return streams->member_epoch < 0 ? SLICE_NULL : streams->group_id;
+    case API_ShareGroupHeartbeat:
+        return share->member_epoch < 0 ? SLICE_NULL : share->group_id;
     case API_ConsumerGroupHeartbeat:
         return beat->member_epoch < 0 ? SLICE_NULL : beat->group_id;
     default:

@@ -48,6 +48,14 @@ static inline struct consumer_group *membership_of(const struct group *g, const 
             (array).v[i_].partitions.n = topic_.n;                                                           \
         }                                                                                                    \
     } while (0)
+/* For topics that also have `topic_name`. It leaves out deleted ones. */
+#define ASSIGNMENT_TO_NAMED_TOPICS(s, arena, assignment_, Type, array)                                       \
+    do {                                                                                                     \
+        ASSIGNMENT_TO_TOPICS(arena, assignment_existing(s, assignment_), Type, array);                       \
+        for (int32_t i_ = 0; i_ < (array).n; i_++)                                                           \
+            (array).v[i_].topic_name =                                                                       \
+                arena_copy(arena, group_topic_by_id((s)->gs, (array).v[i_].topic_id)->name);                 \
+    } while (0)
 #define ASSIGNMENT_FROM_TOPICS(arena, array, to)                                                             \
     do {                                                                                                     \
         VECTOR(struct assigned) all_ = {0};                                                                  \
@@ -113,6 +121,11 @@ int64_t topic_hash(const struct image_topic *t);
 /* The hash of all topics that members subscribe to, without the members in `gone` and with `m` (unless it is NULL). */
 int64_t topics_hash(const struct step *s, const struct consumer_group *cg, struct consumer *const *gone,
                     int32_t gone_n, const struct consumer *m);
+/* True if the group needs a new epoch when `m` replaces `old`, because m's subscription has `changed` or a topic has. Sets *hash then. */
+bool membership_needs_epoch(const struct step *s, struct consumer_group *cg, struct consumer *old,
+                            const struct consumer *m, bool changed, int64_t *hash);
+struct assignment assignment_existing(const struct step *s,
+                                      struct assignment all); /* the partitions that exist */
 struct uuid *sorted_topic_ids(const struct step *s, const struct names *names, int32_t *n);
 /* Returns the input of an assignor: these members in their order, and those of their topics that exist. */
 struct assignor_task membership_assignor_task(const struct step *s, struct consumer *const *members,
@@ -133,6 +146,7 @@ void membership_record_removal(struct step *s, const struct group_type *type, st
 struct consumer *membership_find_or_add(struct consumer_group *cg, struct slice id);
 void membership_set_text(struct consumer_group *cg, struct slice *to, struct slice from);
 void membership_set_instance_id(struct consumer_group *cg, struct consumer *m, struct slice instance_id);
+void membership_set_assignment(struct consumer_group *cg, struct assignment *to, struct assignment from);
 void membership_set_target(struct consumer_group *cg, struct consumer *m, struct assignment target);
 void membership_set_current(struct consumer_group *cg, struct consumer *m, struct assignment assigned,
                             struct assignment revoking);

@@ -146,7 +146,7 @@ static void adjust_held_counts(struct consumer_group *cg, struct assignment a, i
     }
 }
 
-static void set_assignment(struct consumer_group *cg, struct assignment *to, struct assignment from)
+void membership_set_assignment(struct consumer_group *cg, struct assignment *to, struct assignment from)
 {
     heap_free(cg->heap, to->v);
     *to = (struct assignment){0};
@@ -182,16 +182,16 @@ static void clear_assignment(struct consumer_group *cg, struct consumer *m)
 {
     adjust_held_counts(cg, m->assigned, -1);
     adjust_held_counts(cg, m->revoking, -1);
-    set_assignment(cg, &m->assigned, (struct assignment){0});
-    set_assignment(cg, &m->revoking, (struct assignment){0});
+    membership_set_assignment(cg, &m->assigned, (struct assignment){0});
+    membership_set_assignment(cg, &m->revoking, (struct assignment){0});
 }
 
 void membership_set_current(struct consumer_group *cg, struct consumer *m, struct assignment assigned,
                             struct assignment revoking)
 {
     clear_assignment(cg, m);
-    set_assignment(cg, &m->assigned, assigned);
-    set_assignment(cg, &m->revoking, revoking);
+    membership_set_assignment(cg, &m->assigned, assigned);
+    membership_set_assignment(cg, &m->revoking, revoking);
     adjust_held_counts(cg, m->assigned, 1);
     adjust_held_counts(cg, m->revoking, 1);
     m->rebalance_due = NEVER;
@@ -199,7 +199,7 @@ void membership_set_current(struct consumer_group *cg, struct consumer *m, struc
 
 void membership_set_target(struct consumer_group *cg, struct consumer *m, struct assignment target)
 {
-    set_assignment(cg, &m->target, target);
+    membership_set_assignment(cg, &m->target, target);
     m->has_target = true;
 }
 
@@ -217,7 +217,7 @@ static void consumer_free(struct consumer_group *cg, struct consumer *m)
     if (cg->type->free_member)
         cg->type->free_member(cg, m);
     clear_assignment(cg, m);
-    set_assignment(cg, &m->target, (struct assignment){0});
+    membership_set_assignment(cg, &m->target, (struct assignment){0});
     set_list(cg, m, NULL);
     if (m->instance_id.p && map_get(&cg->static_members, m->instance_id) == m)
         map_remove(&cg->static_members, m->instance_id);
@@ -276,6 +276,7 @@ static struct consumer_group *find_or_add_group(struct groups *gs, const struct 
     g->type->drop(gs, g);
     cg = heap_alloc(g->heap, sizeof(*cg));
     cg->heap = g->heap;
+    cg->group = g;
     cg->type = type->membership;
     cg->epoch = CONSUMER_NEW_GROUP_EPOCH;
     cg->assignment_epoch = -1;
@@ -311,7 +312,7 @@ static void replay_tombstone(struct groups *gs, struct group *g, int16_t record,
     } else if (m && record == type->member_record) {
         consumer_free(cg, m);
     } else if (m && record == type->target_record) {
-        set_assignment(cg, &m->target, (struct assignment){0});
+        membership_set_assignment(cg, &m->target, (struct assignment){0});
         m->has_target = false;
     } else if (m) {
         clear_assignment(cg, m);

@@ -50,6 +50,34 @@ int64_t topics_hash(const struct step *s, const struct consumer_group *cg, struc
     return (int64_t)sum;
 }
 
+bool membership_needs_epoch(const struct step *s, struct consumer_group *cg, struct consumer *old,
+                            const struct consumer *m, bool changed, int64_t *hash)
+{
+    if (!changed && cg && cg->images == s->gs->images)
+        return false;
+    *hash = topics_hash(s, cg, &old, old != NULL, m);
+    if (changed || !cg || *hash != cg->topics_hash)
+        return true;
+    cg->images = s->gs->images;
+    return false;
+}
+
+/* ---- Topics that exist ---- */
+
+struct assignment assignment_existing(const struct step *s, struct assignment all)
+{
+    struct assignment some = assignment_alloc(&s->fx->arena, all.n);
+
+    while (all.n > 0) {
+        struct assignment topic = assignment_next_topic(&all);
+        const struct image_topic *t = group_topic_by_id(s->gs, topic.v[0].topic_id);
+
+        for (int32_t i = 0; t && i < topic.n && topic.v[i].partition < (int32_t)t->partitions.count; i++)
+            some.v[some.n++] = topic.v[i];
+    }
+    return some;
+}
+
 static int uuid_order(const void *a, const void *b)
 {
     return memcmp(a, b, sizeof(struct uuid));

@@ -63,6 +63,8 @@ static enum err check_commit(struct step *s, struct group *g, struct step_reques
 
     if (!g)
         return generation < 0 ? E_OK : r->version >= 9 ? E_GROUP_ID_NOT_FOUND : E_ILLEGAL_GENERATION;
+    if (!g->type->check_commit)
+        return E_GROUP_ID_NOT_FOUND;
     if (r->producer && generation < 0 && in->member_id.len == 0 && !in->group_instance_id.p)
         return E_OK; /* old clients don't name the member in a transaction */
     return g->type->check_commit(s, g, r);
@@ -306,7 +308,8 @@ static void subscription_read(const struct groups *gs, const struct group *g, st
     *to = (struct subscription){.empty_since_ms = -1};
     arena_init(&to->arena, gs->heap, SIZE_MAX);
     map_init(&to->own, gs->heap, gs->seed);
-    g->type->read_subscription(g, to);
+    if (g->type->read_subscription)
+        g->type->read_subscription(g, to);
 }
 
 static bool is_subscribed(const struct subscription *sub, struct slice topic)
@@ -355,7 +358,7 @@ void offsets_delete(struct step *s, struct step_request *r)
     struct subscription sub;
     enum err err;
 
-    if (in->group_id.len == 0 || !g) {
+    if (in->group_id.len == 0 || !g || !g->type->check_commit) {
         out->error_code = err_wire(g || in->group_id.len ? E_GROUP_ID_NOT_FOUND : E_INVALID_GROUP_ID);
         group_respond(s, r);
         return;
@@ -371,24 +374,28 @@ void offsets_delete(struct step *s, struct step_request *r)
     group_respond_committed(s, r);
 }
 
+void group_record_deletion(struct step *s, const struct group *g)
+{
+    map_each (struct topic_offsets, t, &g->topics)
+        map_each (struct committed, c, &t->partitions)
+            record_deletion(s, g, t->name, committed_partition(c));
+    g->type->record_end(s, g);
+}
+
 void groups_delete(struct step *s, struct step_request *r)
 {
     const struct DeleteGroupsRequest *in = r->in;
     struct DeleteGroupsResponse *out = r->out;
+    const struct group *g = group_find(s->gs, in->groups_names.v[0]);
 
-    PROTO_ARRAY_NEW(r->arena, DeleteGroupsResponse_DeletableGroupResult, out->results, in->groups_names.n);
-    for (int32_t i = 0; i < in->groups_names.n; i++) {
-        const struct group *g = group_find(s->gs, in->groups_names.v[i]);
-        out->results.v[i].group_id = in->groups_names.v[i];
-        if (!g || !g->type->is_empty(g)) {
-            out->results.v[i].error_code = err_wire(g ? E_NON_EMPTY_GROUP : E_GROUP_ID_NOT_FOUND);
-            continue;
-        }
-        map_each (struct topic_offsets, t, &g->topics)
-            map_each (struct committed, c, &t->partitions)
-                record_deletion(s, g, t->name, committed_partition(c));
-        g->type->record_end(s, g);
-    }
+    PROTO_ARRAY_NEW(r->arena, DeleteGroupsResponse_DeletableGroupResult, out->results, 1);
+    out->results.v[0].group_id = in->groups_names.v[0];
+    if (!g || !g->type->is_empty(g))
+        out->results.v[0].error_code = err_wire(g ? E_NON_EMPTY_GROUP : E_GROUP_ID_NOT_FOUND);
+    else if (g->type->defer_deletion && g->type->defer_deletion(s, g, r))
+        return;
+    else
+        group_record_deletion(s, g);
     group_respond_committed(s, r);
 }
 

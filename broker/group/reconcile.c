@@ -98,17 +98,23 @@ struct assignment assignment_normalize(struct assignment a)
     return to;
 }
 
+struct assignment assignment_union(struct arena *a, struct assignment x, struct assignment y)
+{
+    struct assignment all = assignment_alloc(a, x.n + y.n);
+
+    for (int32_t i = 0, j = 0; i < x.n || j < y.n;) {
+        int c = i == x.n ? 1 : j == y.n ? -1 : assigned_cmp(&x.v[i], &y.v[j]);
+
+        all.v[all.n++] = c <= 0 ? x.v[i] : y.v[j];
+        i += c <= 0;
+        j += c >= 0;
+    }
+    return all;
+}
+
 struct assignment assignment_with_revoking(struct arena *a, const struct consumer *m)
 {
-    struct assignment all = {.v = arena_alloc(a, (size_t)(m->assigned.n + m->revoking.n) * sizeof(all.v[0]))};
-    int32_t i = 0, j = 0;
-
-    while (i < m->assigned.n || j < m->revoking.n)
-        all.v[all.n++] = j == m->revoking.n ||
-                                 (i < m->assigned.n && assigned_cmp(&m->assigned.v[i], &m->revoking.v[j]) < 0)
-                             ? m->assigned.v[i++]
-                             : m->revoking.v[j++];
-    return all;
+    return assignment_union(a, m->assigned, m->revoking);
 }
 
 static void append_partition(struct assignment *to, const struct assigned *p, int32_t epoch)

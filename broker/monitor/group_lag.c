@@ -3,10 +3,8 @@
 #include "base/check.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/group/group.h"
-#include <proto_gen.h>
 
 enum {
-    LATEST = -1,
     PIECE_OFFSETS = 1000,
     PIECE_COST = 10,  /* a piece takes about as long as this many offsets */
     STEP_COST = 20000 /* in offsets */
@@ -38,51 +36,19 @@ struct offsets_copy {
     struct piece *noted; /* the last piece that the monitor's loop has seen */
 };
 
-enum { END_UNWANTED = 0, END_WANTED, END_KNOWN };
-
-/* The end offsets of a topic's partitions. */
-struct topic_ends {
-    const struct image_topic *topic;
-    uint8_t *state;
-    int64_t *end;
-};
-
 /* ---- the third step: lags ---- */
-
-static bool has_partition(const struct topic_ends *t, int32_t partition)
-{
-    return t && (uint32_t)partition < t->topic->partitions.count;
-}
-
-static void store_end_offsets(struct group_lag *l, const struct ListOffsetsResponse *out)
-{
-    for (int32_t i = 0; i < out->topics.n; i++) {
-        const struct image_topic *topic = image_topic_by_name(l->image, out->topics.v[i].name);
-        struct topic_ends *t = topic ? map_get(&l->topics, slice_of(&topic->id, sizeof(topic->id))) : NULL;
-
-        for (int32_t j = 0; j < out->topics.v[i].partitions.n; j++) {
-            const struct ListOffsetsResponse_ListOffsetsPartitionResponse *p =
-                &out->topics.v[i].partitions.v[j];
-
-            if (!has_partition(t, p->partition_index) || p->error_code || p->offset < 0)
-                continue;
-            t->state[p->partition_index] = END_KNOWN;
-            t->end[p->partition_index] = p->offset;
-        }
-    }
-}
 
 static void add_piece_lag(const struct piece *p, struct group_numbers *g)
 {
     for (int32_t i = 0; i < p->n; i++) {
         const struct partition_offset *c = &p->v[i];
+        int64_t end = end_offset(p->ends, c->partition);
 
-        if (!has_partition(p->ends, c->partition) || p->ends->state[c->partition] != END_KNOWN)
+        if (end < 0)
             continue;
         g->partitions++;
-        g->end += (uint64_t)p->ends->end[c->partition];
-        if (p->ends->end[c->partition] > c->offset &&
-            __builtin_add_overflow(g->lag, p->ends->end[c->partition] - c->offset, &g->lag))
+        g->end += (uint64_t)end;
+        if (end > c->offset && __builtin_add_overflow(g->lag, end - c->offset, &g->lag))
             g->lag = INT64_MAX;
     }
 }
@@ -90,12 +56,12 @@ static void add_piece_lag(const struct piece *p, struct group_numbers *g)
 static void list_piece_partitions(struct group_lag *l, const struct piece *p)
 {
     for (const struct partition_offset *c = p->v; c < p->v + p->n; c++)
-        if (has_partition(p->ends, c->partition))
-            *vector_add(l->arena, &l->partitions) = (struct partition_lag){
-                .topic = p->ends->topic->name,
-                .partition = c->partition,
-                .committed = c->offset,
-                .end = p->ends->state[c->partition] == END_KNOWN ? p->ends->end[c->partition] : -1};
+        if (topic_ends_has(p->ends, c->partition))
+            *vector_add(l->arena, &l->partitions) =
+                (struct partition_lag){.topic = p->ends->topic->name,
+                                       .partition = c->partition,
+                                       .committed = c->offset,
+                                       .end = end_offset(p->ends, c->partition)};
 }
 
 static void sum_group_lags(struct group_lag *l, const struct offsets_copy *c)
@@ -122,7 +88,7 @@ static void on_channel_stopped(struct msg *call)
 {
     struct group_lag *l = container_of(call, struct group_lag, step);
 
-    map_drop(&l->topics);
+    end_offsets_drop(&l->ends);
     arena_drop(&l->scratch);
     l->done(l);
 }
@@ -141,8 +107,9 @@ static void sum_next_copy(struct msg *msg)
     loop_post(l->net->loop, &l->step, sum_next_copy);
 }
 
-static void start_summing_lags(struct group_lag *l)
+static void start_summing_lags(struct end_offsets *ends)
 {
+    struct group_lag *l = container_of(ends, struct group_lag, ends);
     size_t series = 0;
 
     for (int i = 0; i < l->n_copies; i++)
@@ -151,128 +118,7 @@ static void start_summing_lags(struct group_lag *l)
     loop_post(l->net->loop, &l->step, sum_next_copy);
 }
 
-/* ---- the second step: end offsets ---- */
-
-/* The request for one leader. Its arrays are NULL while their elements are counted. */
-struct ends_request {
-    struct node_call call;
-    struct group_lag *lag;
-    struct ListOffsetsRequest_ListOffsetsTopic *topics;
-    struct ListOffsetsRequest_ListOffsetsPartition *partitions;
-    int32_t n_topics, n_partitions;
-    const struct topic_ends *topic; /* of the last entry */
-    int32_t in_topic;               /* partitions in that entry */
-};
-
-static void add_partition_to_request(struct ends_request *r, const struct topic_ends *t, int32_t partition)
-{
-    if (r->topic != t || r->in_topic == CLIENT_PORTION) {
-        r->topic = t;
-        r->in_topic = 0;
-        r->n_topics++;
-    }
-    r->in_topic++;
-    r->n_partitions++;
-    if (!r->topics)
-        return;
-    r->topics[r->n_topics - 1].name = t->topic->name;
-    r->topics[r->n_topics - 1].partitions.v = &r->partitions[r->n_partitions - r->in_topic];
-    r->topics[r->n_topics - 1].partitions.n = r->in_topic;
-    r->partitions[r->n_partitions - 1].partition_index = partition;
-    r->partitions[r->n_partitions - 1].timestamp = LATEST;
-}
-
-/* Adds each wanted partition to the request for its leader. leaders: broker id → struct ends_request */
-static void ends_distribute(struct group_lag *l, const struct map *leaders)
-{
-    map_each (struct topic_ends, t, &l->topics) {
-        struct image_partitions all = image_partitions_from(t->topic, 0);
-        const struct image_partition *p;
-
-        while ((p = image_partitions_next(&all))) {
-            bool wanted = has_partition(t, partition_index(p)) && t->state[partition_index(p)] == END_WANTED;
-            struct ends_request *r =
-                wanted ? map_get(leaders, slice_of(&p->leader, sizeof(p->leader))) : NULL;
-
-            if (r)
-                add_partition_to_request(r, t, partition_index(p));
-        }
-    }
-}
-
-static void on_end_offsets_response(struct node_call *call)
-{
-    struct group_lag *l = container_of(call, struct ends_request, call)->lag;
-
-    if (!call->err)
-        store_end_offsets(l, call->out);
-    if (--l->n_calls == 0)
-        start_summing_lags(l);
-}
-
-static void send_list_offsets(struct group_lag *l, struct ends_request *r, int32_t leader)
-{
-    struct ListOffsetsRequest *in = proto_new(&ListOffsetsRequest_type, &l->scratch, 1);
-
-    in->replica_id = -1;
-    in->topics.v = r->topics;
-    in->topics.n = r->n_topics;
-    r->lag = l;
-    r->call = (struct node_call){.to = to_node(leader),
-                                 .api_key = API_ListOffsets,
-                                 .in = in,
-                                 .arena = &l->scratch,
-                                 .done = on_end_offsets_response};
-    l->n_calls++;
-    channel_send(l->channel, &r->call);
-}
-
-static void request_all_end_offsets(struct group_lag *l)
-{
-    struct arena *a = &l->scratch;
-    struct image_brokers brokers = image_brokers_all(l->image);
-    const struct image_broker *b;
-    struct map leaders;
-
-    map_init(&leaders, l->net->node->heap, l->topics.seed);
-    while ((b = image_brokers_next(&brokers)))
-        (void)map_put(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)),
-                      arena_alloc(a, sizeof(struct ends_request)));
-    ends_distribute(l, &leaders);
-    map_each (struct ends_request, r, &leaders)
-        *r = (struct ends_request){
-            .topics = proto_new(&ListOffsetsRequest_ListOffsetsTopic_type, a, r->n_topics),
-            .partitions = proto_new(&ListOffsetsRequest_ListOffsetsPartition_type, a, r->n_partitions)};
-    ends_distribute(l, &leaders);
-    brokers = image_brokers_all(l->image);
-    while ((b = image_brokers_next(&brokers))) {
-        struct ends_request *r = map_get(&leaders, slice_of(&b->reg.id, sizeof(b->reg.id)));
-
-        if (r->n_topics > 0)
-            send_list_offsets(l, r, b->reg.id);
-    }
-    map_drop(&leaders);
-    if (l->n_calls == 0)
-        start_summing_lags(l);
-}
-
 /* ---- the first step: committed offsets ---- */
-
-static struct topic_ends *topic_ends_get(struct group_lag *l, struct uuid id)
-{
-    struct topic_ends *t = map_get(&l->topics, slice_of(&id, sizeof(id)));
-    const struct image_topic *topic = t ? NULL : image_topic_by_id(l->image, id);
-    struct arena *a = &l->scratch;
-
-    if (!topic)
-        return t;
-    t = arena_alloc(a, sizeof(*t));
-    t->topic = topic;
-    t->state = arena_alloc(a, topic->partitions.count);
-    t->end = arena_alloc(a, topic->partitions.count * sizeof(*t->end));
-    (void)map_put(&l->topics, slice_of(&topic->id, sizeof(topic->id)), t);
-    return t;
-}
 
 static void copy_committed_offsets(struct msg *msg);
 
@@ -283,18 +129,17 @@ static void on_offsets_copied(struct msg *msg)
     struct group_lag *l = c->lag;
 
     for (struct piece *p = c->noted ? c->noted->next : c->first; p; p = p->next) {
-        struct topic_ends *t = topic_ends_get(l, p->topic_id);
+        struct topic_ends *t = end_offsets_topic(&l->ends, image_topic_by_id(l->image, p->topic_id));
 
         p->ends = t;
         for (int32_t i = 0; i < p->n; i++)
-            if (has_partition(t, p->v[i].partition))
-                t->state[p->v[i].partition] = END_WANTED;
+            end_offsets_want(t, p->v[i].partition);
     }
     c->noted = c->last;
     if (!c->complete)
         loop_call(l->net->loop, c->owner->loop, &c->msg, copy_committed_offsets, on_offsets_copied);
     else if (--l->copying == 0)
-        request_all_end_offsets(l);
+        end_offsets_request(&l->ends, l->image, l->channel);
 }
 
 /* False: the copy has reached its limit of series. */
@@ -356,7 +201,7 @@ void group_lag_start(struct group_lag *l)
 
     l->channel = channel_new(&o, "monitor");
     arena_init(&l->scratch, node->heap, SIZE_MAX);
-    map_init(&l->topics, node->heap, (uint64_t)loop_now(l->net->loop));
+    end_offsets_init(&l->ends, l->net, start_summing_lags);
     l->copies = arena_alloc(&l->scratch, (size_t)n * sizeof(*l->copies));
     for (int32_t i = 0; i < n; i++) {
         const struct image_partition *p = image_partition(offsets, i);
@@ -373,5 +218,5 @@ void group_lag_start(struct group_lag *l)
                   on_offsets_copied);
     }
     if (l->n_copies == 0)
-        request_all_end_offsets(l);
+        end_offsets_request(&l->ends, l->image, l->channel);
 }

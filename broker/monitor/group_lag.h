@@ -10,7 +10,7 @@
 #pragma once
 #include "base/vector.h"
 #include "broker/monitor/numbers.h"
-#include "broker/peer/channel.h"
+#include "broker/peer/end_offsets.h"
 
 enum { GROUP_LAG_MS = 700 };
 /* The limit on pairs of a group and a topic. It is divided equally among the broker's partitions of __consumer_offsets, and each reports
@@ -42,8 +42,7 @@ struct group_lag {
     struct offsets_copy *copies; /* one for each partition of __consumer_offsets that this broker leads */
     int n_copies;
     int copying, summed; /* how many of the copies are in progress, and how many are added up */
-    struct map topics;   /* topic id → struct topic_ends */
-    int n_calls;         /* ListOffsets requests in progress, one for each leader */
+    struct end_offsets ends;
     struct msg step;
 };
 void group_lag_start(struct group_lag *l);

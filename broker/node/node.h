@@ -122,6 +122,7 @@ struct net_loop {
     uint64_t access_version;                       /* grows when topics, partitions or ACLs change */
     struct codec_cache *codecs;                    /* for batch_check() */
     struct topic_rules_cache *rules;               /* api/topic_rules.h */
+    struct channel *lag_channel;                   /* api/groups/share_lag.c; NULL once stopped */
     struct producer_ids *producer_ids;             /* init_producer_id.c: the rest of this loop's block */
     struct transaction_checks *transaction_checks; /* coordinator/transaction_check.h */
 };

@@ -1,5 +1,5 @@
-/* The requests of group members: JoinGroup, SyncGroup, Heartbeat and LeaveGroup, and ConsumerGroupHeartbeat of
- * the new protocol. The handlers check authorization; the group coordinator decides the response. JoinGroup and
+/* The requests of group members: JoinGroup, SyncGroup, Heartbeat and LeaveGroup, and the heartbeats of the
+ * newer protocols. The handlers check authorization; the group coordinator decides the response. JoinGroup and
  * SyncGroup get their responses when the other members have sent theirs. Until then, later responses on the same
  * connection wait too, as in Kafka. */
 #include "broker/api/groups/group_members.h"
@@ -9,8 +9,7 @@
 #include "metadata/features.h"
 #include "proto_gen.h"
 
-/* Sends the request to the group's coordinator, or refuses it with `err`. */
-static void call_coordinator(struct request *r, struct slice group, enum err err)
+void call_group_coordinator(struct request *r, struct slice group, enum err err)
 {
     struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, request_respond);
     int16_t api = r->handler->key;
@@ -20,7 +19,8 @@ static void call_coordinator(struct request *r, struct slice group, enum err err
         request_respond(r);
         return;
     }
-    if (api == API_JoinGroup || api == API_ConsumerGroupHeartbeat) { /* it may add a member */
+    if (api == API_JoinGroup || api == API_ConsumerGroupHeartbeat ||
+        api == API_ShareGroupHeartbeat) { /* it may add a member */
         calls->common.client_host = SLICE(arena_printf(&r->arena, "/%s", peer_ip_text(r)));
         io_random(r->net->node->io, &calls->common.random, sizeof(calls->common.random));
     }
@@ -35,9 +35,9 @@ static void call_coordinator(struct request *r, struct slice group, enum err err
 static void handle_classic_request(struct request *r, struct slice group)
 {
     if (!authorize(r, OP_READ, RES_GROUP, group))
-        call_coordinator(r, group, E_GROUP_AUTHORIZATION_FAILED);
+        call_group_coordinator(r, group, E_GROUP_AUTHORIZATION_FAILED);
     else
-        call_coordinator(r, group, group.len == 0 ? E_INVALID_GROUP_ID : E_OK);
+        call_group_coordinator(r, group, group.len == 0 ? E_INVALID_GROUP_ID : E_OK);
 }
 
 void join_group(struct request *r)
@@ -83,16 +83,13 @@ bool is_streams_protocol_enabled(const struct request *r)
 }
 
 /* A client that subscribes to topics by name must be authorized to describe all of them. */
-static enum err subscription_check(const struct request *r)
+static enum err authorize_member(const struct request *r, struct slice group, const struct slice *topics,
+                                 int32_t n)
 {
-    const struct ConsumerGroupHeartbeatRequest *in = r->in;
-
-    if (!is_consumer_protocol_enabled(r))
-        return E_UNSUPPORTED_VERSION;
-    if (!authorize(r, OP_READ, RES_GROUP, in->group_id))
+    if (!authorize(r, OP_READ, RES_GROUP, group))
         return E_GROUP_AUTHORIZATION_FAILED;
-    for (int32_t i = 0; i < in->subscribed_topic_names.n; i++)
-        if (!authorize(r, OP_DESCRIBE, RES_TOPIC, in->subscribed_topic_names.v[i]))
+    for (int32_t i = 0; i < n; i++)
+        if (!authorize(r, OP_DESCRIBE, RES_TOPIC, topics[i]))
             return E_TOPIC_AUTHORIZATION_FAILED;
     return E_OK;
 }
@@ -100,6 +97,26 @@ static enum err subscription_check(const struct request *r)
 void consumer_group_heartbeat(struct request *r)
 {
     const struct ConsumerGroupHeartbeatRequest *in = r->in;
+    enum err err = E_UNSUPPORTED_VERSION;
 
-    call_coordinator(r, in->group_id, subscription_check(r));
+    if (is_consumer_protocol_enabled(r))
+        err = authorize_member(r, in->group_id, in->subscribed_topic_names.v, in->subscribed_topic_names.n);
+    call_group_coordinator(r, in->group_id, err);
+}
+
+/* ---- Share groups ---- */
+
+bool is_share_protocol_enabled(const struct request *r)
+{
+    return image_feature(r->net->image, FEATURE_SHARE) > 0;
+}
+
+void share_group_heartbeat(struct request *r)
+{
+    const struct ShareGroupHeartbeatRequest *in = r->in;
+    enum err err = E_UNSUPPORTED_VERSION;
+
+    if (is_share_protocol_enabled(r))
+        err = authorize_member(r, in->group_id, in->subscribed_topic_names.v, in->subscribed_topic_names.n);
+    call_group_coordinator(r, in->group_id, err);
 }

@@ -499,16 +499,18 @@ TEST(group, only_empty_groups_are_deleted)
     struct group_world w;
     struct group_request *a[1];
     struct slice names[3] = {SLICE("live"), SLICE("idle"), SLICE("nobody")};
-    struct DeleteGroupsRequest in = {.groups_names = {names, 3}};
-    const struct DeleteGroupsResponse *out;
+    const enum err results[3] = {E_NON_EMPTY_GROUP, E_OK, E_GROUP_ID_NOT_FOUND};
 
     group_world_init(&w);
     (void)group_world_commit(&w, "idle", "t", 0, 5);
     group_world_stable(&w, "live", a, 1);
-    out = GROUP_OUT(group_world_send(&w, API_DeleteGroups, 2, &in), DeleteGroups);
-    CHECK_EQ(out->results.v[0].error_code, err_wire(E_NON_EMPTY_GROUP));
-    CHECK_EQ(out->results.v[1].error_code, 0);
-    CHECK_EQ(out->results.v[2].error_code, err_wire(E_GROUP_ID_NOT_FOUND));
+    for (int i = 0; i < 3; i++) {
+        struct DeleteGroupsRequest in = {.groups_names = {&names[i], 1}};
+
+        CHECK_EQ(
+            GROUP_OUT(group_world_send(&w, API_DeleteGroups, 3, &in), DeleteGroups)->results.v[0].error_code,
+            err_wire(results[i]));
+    }
     group_world_failover(&w);
     CHECK_STR(group_world_state(&w, "live"), "Stable");
     CHECK_STR(group_world_state(&w, "idle"), "Dead");

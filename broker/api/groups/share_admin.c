@@ -1,0 +1,128 @@
+/* The handlers that describe share groups and change their offsets: ShareGroupDescribe, AlterShareGroupOffsets and
+ * DeleteShareGroupOffsets. */
+#include "broker/api/cluster.h"
+#include "broker/api/groups/group_members.h"
+#include "broker/api/handlers.h"
+#include "broker/api/partition_call.h"
+#include "broker/coordinator/calls.h"
+#include "proto_gen.h"
+
+static enum err check_group(const struct request *r, enum acl_operation op, struct slice group)
+{
+    if (!is_share_protocol_enabled(r))
+        return E_UNSUPPORTED_VERSION;
+    if (!authorize(r, op, RES_GROUP, group))
+        return E_GROUP_AUTHORIZATION_FAILED;
+    return group.len == 0 ? E_INVALID_GROUP_ID : E_OK;
+}
+
+/* ---- ShareGroupDescribe ---- */
+
+static bool may_describe_topics(const struct request *r,
+                                const struct ShareGroupDescribeResponse_DescribedGroup *g)
+{
+    for (int32_t i = 0; i < g->members.n; i++) {
+        const struct ShareGroupDescribeResponse_Assignment *has = &g->members.v[i].assignment;
+
+        for (int32_t j = 0; j < has->topic_partitions.n; j++)
+            if (!authorize(r, OP_DESCRIBE, RES_TOPIC, has->topic_partitions.v[j].topic_name))
+                return false;
+    }
+    return true;
+}
+
+static void respond_share_group_describe(struct request *r)
+{
+    const struct ShareGroupDescribeRequest *in = r->in;
+    struct ShareGroupDescribeResponse *out = r->out;
+
+    for (int32_t i = 0; i < out->groups.n; i++) {
+        struct ShareGroupDescribeResponse_DescribedGroup *g = &out->groups.v[i];
+
+        if (!may_describe_topics(r, g))
+            coordinator_calls_refuse(r->state, &in->group_ids.v[i], g, E_TOPIC_AUTHORIZATION_FAILED);
+        if (in->include_authorized_operations && !g->error_code)
+            g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
+    }
+    request_respond(r);
+}
+
+void share_group_describe(struct request *r)
+{
+    const struct ShareGroupDescribeRequest *in = r->in;
+    struct ShareGroupDescribeResponse *out = r->out;
+    struct coordinator_calls *calls =
+        coordinator_calls_new(r, &group_coordinator, respond_share_group_describe);
+
+    r->state = calls;
+    PROTO_ARRAY_NEW(&r->arena, ShareGroupDescribeResponse_DescribedGroup, out->groups, in->group_ids.n);
+    for (int32_t i = 0; i < in->group_ids.n; i++) {
+        const struct slice *group = &in->group_ids.v[i];
+        enum err err = check_group(r, OP_DESCRIBE, *group);
+
+        if (err)
+            coordinator_calls_refuse(calls, group, &out->groups.v[i], err);
+        else
+            coordinator_calls_add(calls, *group, group, &out->groups.v[i]);
+    }
+    coordinator_calls_send(calls);
+}
+
+/* ---- AlterShareGroupOffsets, DeleteShareGroupOffsets ---- */
+
+static void check_altered_topic(
+    struct request *r, const struct AlterShareGroupOffsetsRequest_AlterShareGroupOffsetsRequestTopic *from,
+    struct AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponseTopic *to)
+{
+    struct named_topic t = topic_resolve(r, from->topic_name, OP_READ);
+
+    to->topic_name = from->topic_name;
+    if (t.allowed && t.topic)
+        to->topic_id = t.topic->id;
+    PROTO_ARRAY_NEW(&r->arena, AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponsePartition,
+                    to->partitions, from->partitions.n);
+    for (int32_t i = 0; i < from->partitions.n; i++) {
+        int32_t index = from->partitions.v[i].partition_index;
+        enum err err = E_OK;
+
+        if (!t.allowed)
+            err = E_TOPIC_AUTHORIZATION_FAILED;
+        else if (!t.topic || !image_partition(t.topic, index))
+            err = E_UNKNOWN_TOPIC_OR_PARTITION;
+        else if (from->partitions.v[i].start_offset < -1)
+            err = E_INVALID_REQUEST;
+        to->partitions.v[i].partition_index = index;
+        to->partitions.v[i].error_code = err_wire(err);
+    }
+}
+
+void alter_share_group_offsets(struct request *r)
+{
+    const struct AlterShareGroupOffsetsRequest *in = r->in;
+    struct AlterShareGroupOffsetsResponse *out = r->out;
+    enum err err = check_group(r, OP_READ, in->group_id);
+
+    if (!err)
+        PROTO_ARRAY_NEW(&r->arena, AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponseTopic,
+                        out->responses, in->topics.n);
+    for (int32_t i = 0; i < out->responses.n; i++)
+        check_altered_topic(r, &in->topics.v[i], &out->responses.v[i]);
+    call_group_coordinator(r, in->group_id, err);
+}
+
+void delete_share_group_offsets(struct request *r)
+{
+    const struct DeleteShareGroupOffsetsRequest *in = r->in;
+    struct DeleteShareGroupOffsetsResponse *out = r->out;
+    enum err err = check_group(r, OP_DELETE, in->group_id);
+
+    if (!err)
+        PROTO_ARRAY_NEW(&r->arena, DeleteShareGroupOffsetsResponse_DeleteShareGroupOffsetsResponseTopic,
+                        out->responses, in->topics.n);
+    for (int32_t i = 0; i < out->responses.n; i++) {
+        out->responses.v[i].topic_name = in->topics.v[i].topic_name;
+        if (!authorize(r, OP_READ, RES_TOPIC, in->topics.v[i].topic_name))
+            out->responses.v[i].error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
+    }
+    call_group_coordinator(r, in->group_id, err);
+}

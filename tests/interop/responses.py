@@ -20,6 +20,9 @@ UNORDERED = {
     "StreamsGroupDescribe": "groups members subtopologies sourceTopics repartitionSinkTopics repartitionSourceTopics",
     "OffsetCommit": "topics", "OffsetFetch": "topics", "JoinGroup": "members", "DescribeGroups": "groups members",
     "ConsumerGroupHeartbeat": "topicPartitions", "ConsumerGroupDescribe": "members topicPartitions",
+    "ShareGroupHeartbeat": "topicPartitions partitions", "ShareGroupDescribe": "members topicPartitions partitions subscribedTopicNames",
+    "DescribeShareGroupOffsets": "topics partitions", "AlterShareGroupOffsets": "responses partitions",
+    "DeleteShareGroupOffsets": "responses",
     "AddPartitionsToTxn": "resultsByTopicV3AndBelow resultsByPartition", "TxnOffsetCommit": "topics", "DescribeTransactions": "topics",
 }
 

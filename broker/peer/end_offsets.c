@@ -147,6 +147,7 @@ static void send_list_offsets(struct end_offsets *e, struct ends_request *r, str
     r->call = (struct node_call){.to = to_node(leader),
                                  .api_key = API_ListOffsets,
                                  .in = in,
+                                 .timeout_ms = e->timeout_ms,
                                  .arena = &e->arena,
                                  .done = on_end_offsets_response};
     e->calls++;

@@ -19,6 +19,8 @@ struct topic_ends {
 };
 
 struct end_offsets {
+    int64_t timeout_ms; /* may be set after end_offsets_init(); 0: the channel's */
+    /* private */
     struct net_loop *net;
     void (*done)(struct end_offsets *e);
     struct arena arena;

@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/unpacker.h"
-#include "broker/api/groups/share_lag.h"
 #include "broker/api/records/fetch_session.h"
 #include "broker/api/topic_rules.h"
 #include "broker/api/transactions/init_producer_id.h"
@@ -115,7 +114,7 @@ struct net_loop *net_loop_start(struct server *s, int index)
     l->rules = heap_alloc(n->heap, sizeof(*l->rules));
     topic_rules_init(l->rules, n->heap, seed);
     l->producer_ids = producer_ids_new(l);
-    l->lag_channel = share_lag_channel_new(l);
+    l->lag_channel = channel_to_brokers(l, "lag");
     l->transaction_checks = transaction_checks_new(l);
     l->net = net_new(n->net_shared, l);
     return l;

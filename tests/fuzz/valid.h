@@ -386,7 +386,8 @@ static struct slice make_member_id(struct maker *m, const struct proto_type *t)
     int client = strchr(t->name, '_') && one_in(m, 3) ? (int)between(m, 0, CLIENTS - 1) : m->client;
     const char *id = m->known->clients[client].member_id;
 
-    if (!id[0] && (m->api == API_ConsumerGroupHeartbeat || m->api == API_Produce))
+    if (!id[0] &&
+        (m->api == API_ConsumerGroupHeartbeat || m->api == API_ShareGroupHeartbeat || m->api == API_Produce))
         return text(arena_printf(m->arena, "m%d", client));
     return arena_copy(m->arena, SLICE(id));
 }

@@ -3,7 +3,6 @@
  *   1. For a group without a list of topics, its coordinator lists the partitions.
  *   2. The share coordinators have each start offset, and the number of finished records after it.
  *   3. The partitions' leaders have the end offsets. The lag is what lies between the two offsets and isn't finished. */
-#include "broker/api/groups/share_lag.h"
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
@@ -38,14 +37,6 @@ struct share_lag {
 
 /* ---- the third step: lags ---- */
 
-struct channel *share_lag_channel_new(struct net_loop *net)
-{
-    const struct channel_options o = {
-        .home = net->loop, .net = net, .to = DIAL_BROKERS, .timeout_ms = END_OFFSETS_TIMEOUT_MS};
-
-    return channel_new(&o, "broker-%d-lag-%d", net->node->id, net->index);
-}
-
 static void respond_with_lags(struct end_offsets *ends)
 {
     struct share_lag *l = container_of(ends, struct share_lag, ends);
@@ -75,6 +66,7 @@ static void request_end_offsets(struct share_state_series *s)
             p->ends = end_offsets_topic(&l->ends, image_topic_by_id(net->image, p->topic_id));
         end_offsets_want(p->ends, p->out->partition_index);
     }
+    l->ends.timeout_ms = END_OFFSETS_TIMEOUT_MS;
     end_offsets_request(&l->ends, net->image, net->lag_channel);
 }
 

@@ -304,7 +304,7 @@ static const struct {
     {"config.providers.file.param.allowed.path=/run", STOPS, "only parameter is allowed.paths"},
     {"config.providers=env\nssl.key.password=${evn:SECRET}", STOPS, "doesn't list that NAME"},
     {"metric.reporters=com.example.Reporter", WARNS, "metrics.listener serves the metrics"},
-    {"group.share.max.size=5", WARNS, "weir has no share groups"},
+    {"group.share.assignors=com.example.Assignor", WARNS, "its assignor is named simple"},
     {"log.local.retention.ms=1000", WARNS, "weir has no tiered storage"},
     {"delegation.token.secret.key=x", WARNS, "weir has no delegation tokens"},
     {"sasl.login.connect.timeout.ms=5", WARNS, "fetches no tokens"},

@@ -98,6 +98,10 @@ static void finish_step(struct group_world *w)
     w->appends += fx->records.n > 0;
     if (fx->records.n > 0)
         groups_appended(w->groups, fx, w->append, w->now);
+    if (fx->tasks.n > 0) {
+        CHECK(!w->task);
+        w->task = fx->tasks.v[0];
+    }
     take_responses(w, &fx->responses);
     list_each (it, &fx->responses_committed)
         request_of(it)->committed = true;
@@ -117,6 +121,7 @@ void group_world_run(struct group_world *w, int64_t ms)
 {
     int64_t end = w->now.ms + ms;
 
+    tick(w);
     while (w->now.ms < end) {
         int64_t next = groups_due(w->groups) < end ? groups_due(w->groups) : end;
         w->now.wall_ms += next - w->now.ms;
@@ -125,8 +130,23 @@ void group_world_run(struct group_world *w, int64_t ms)
     }
 }
 
+void group_world_end_task(struct group_world *w, enum err err)
+{
+    const struct share_task *task = w->task;
+
+    CHECK(task);
+    if (task->partitions.n > 0)
+        task->results[0] = err;
+    w->task = NULL;
+    step_effects_reset(&w->fx);
+    groups_share_task_done(w->groups, task, w->now, &w->fx);
+    finish_step(w);
+    tick(w);
+}
+
 void group_world_failover(struct group_world *w)
 {
+    w->task = NULL;
     step_effects_reset(&w->fx);
     groups_close(w->groups, E_NOT_COORDINATOR, &w->fx);
     take_responses(w, &w->fx.responses);
@@ -196,6 +216,9 @@ struct group_request *group_world_send(struct group_world *w, int16_t api, int16
                                  .out = proto_new(proto_api(api)->response, &a->arena, 1),
                                  .arena = &a->arena};
     put_be32(a->r.random.b, ++w->ids);
+    if (w->next_out)
+        a->r.out = w->next_out;
+    w->next_out = NULL;
     w->sent++;
     step_effects_reset(&w->fx);
     groups_request(w->groups, &a->r, w->now, &w->fx);

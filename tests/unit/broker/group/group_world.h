@@ -2,6 +2,7 @@
  * sent at once. */
 #pragma once
 #include "broker/group/group.h"
+#include "broker/group/share_task.h"
 #include "metadata/image.h"
 #include "proto_gen.h"
 #include "tests/check.h"
@@ -37,6 +38,8 @@ struct group_world {
     enum err append;                      /* the result of the next appends */
     int appends;
     struct allowance *allowance; /* memory limit of the next requests; NULL: none */
+    void *next_out; /* the next request's response, as a handler has prepared it; NULL: defaults */
+    const struct share_task *task; /* the one that is running; NULL: none */
     uint32_t ids;
     struct list requests; /* requests that have their response */
     int sent, responded;
@@ -49,6 +52,8 @@ void group_world_drop(
 void group_world_topic(struct group_world *w, const char *name, int32_t partitions);
 /* Advances the clock and runs each tick that becomes due. */
 void group_world_run(struct group_world *w, int64_t ms);
+/* Ends the running task. Its first partition gets `err`, and the others succeed. */
+void group_world_end_task(struct group_world *w, enum err err);
 /* Another broker loads the log. */
 void group_world_failover(struct group_world *w);
 /* Appends the commit or abort marker of a producer's transaction. */

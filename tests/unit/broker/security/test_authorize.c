@@ -236,6 +236,21 @@ static const void *of_members(struct node_world *w, struct arena *a)
     return in;
 }
 
+static const void *of_share_members(struct node_world *w, struct arena *a)
+{
+    REQUEST(ShareGroupDescribe);
+    in->group_ids.v = &group;
+    in->group_ids.n = 1;
+    return in;
+}
+
+static const void *of_share_offsets(struct node_world *w, struct arena *a)
+{
+    REQUEST(DescribeShareGroupOffsets);
+    PROTO_ARRAY_NEW(a, DescribeShareGroupOffsetsRequest_DescribeShareGroupOffsetsRequestGroup, in->groups, 1);
+    return in;
+}
+
 static const void *of_deletion(struct node_world *w, struct arena *a)
 {
     REQUEST(DeleteGroups);
@@ -350,6 +365,9 @@ PLAIN(of_member, ConsumerGroupHeartbeat)
 PLAIN(of_offset_deletion, OffsetDelete)
 PLAIN(of_streams_member, StreamsGroupHeartbeat)
 PLAIN(of_topology, StreamsGroupTopologyDescriptionUpdate)
+PLAIN(of_share_member, ShareGroupHeartbeat)
+PLAIN(of_share_reset, AlterShareGroupOffsets)
+PLAIN(of_share_offset_deletion, DeleteShareGroupOffsets)
 PLAIN(of_more_partitions, AddPartitionsToTxn)
 PLAIN(of_txn_offsets, AddOffsetsToTxn)
 PLAIN(of_end, EndTxn)
@@ -397,6 +415,11 @@ static const struct refused REFUSED[] = {
     {API_StreamsGroupDescribe, -1, of_streams_groups, GROUP_REFUSED},
     {API_StreamsGroupTopologyDescriptionUpdate, -1, of_topology, GROUP_REFUSED},
     {API_DeleteGroups, -1, of_deletion, GROUP_REFUSED},
+    {API_ShareGroupHeartbeat, -1, of_share_member, GROUP_REFUSED},
+    {API_ShareGroupDescribe, -1, of_share_members, GROUP_REFUSED},
+    {API_DescribeShareGroupOffsets, -1, of_share_offsets, GROUP_REFUSED},
+    {API_AlterShareGroupOffsets, -1, of_share_reset, GROUP_REFUSED},
+    {API_DeleteShareGroupOffsets, -1, of_share_offset_deletion, GROUP_REFUSED},
     {API_OffsetDelete, -1, of_offset_deletion, GROUP_REFUSED},
     {API_FindCoordinator, 3, of_coordinator, GROUP_REFUSED},
     {API_CreateTopics, -1, of_create, TOPIC_REFUSED},

@@ -64,13 +64,27 @@ const char *acl_permission_name(int number)
     return NAME_IN(permissions, number);
 }
 
+struct slice principal_join(struct slice type, struct slice name, struct arena *a)
+{
+    size_t len = type.len + 1 + name.len;
+    uint8_t *text = arena_alloc(a, len);
+
+    if (type.len)
+        memcpy(text, type.p, type.len);
+    text[type.len] = ':';
+    if (name.len)
+        memcpy(text + type.len + 1, name.p, name.len);
+    return slice_of(text, len);
+}
+
 struct principal principal_split(struct slice text)
 {
     const uint8_t *colon = text.len ? memchr(text.p, ':', text.len) : NULL;
     size_t at = colon ? (size_t)(colon - text.p) : 0;
 
-    return colon ? (struct principal){slice_of(text.p, at), slice_of(colon + 1, text.len - at - 1)}
-                 : (struct principal){slice_of(text.p, 0), text};
+    return colon ? (struct principal){.type = slice_of(text.p, at),
+                                      .name = slice_of(colon + 1, text.len - at - 1)}
+                 : (struct principal){.type = slice_of(text.p, 0), .name = text};
 }
 
 /* ---- keys ---- */

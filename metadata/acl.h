@@ -53,7 +53,9 @@ const char *acl_permission_name(int number);
 struct principal {
     struct slice type;
     struct slice name;
+    bool by_token; /* it has logged in with a delegation token */
 };
+struct slice principal_join(struct slice type, struct slice name, struct arena *a);
 struct principal principal_split(struct slice text); /* at the first colon; without one the type is empty */
 
 struct image;

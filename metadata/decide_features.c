@@ -158,6 +158,8 @@ static struct api_error check_downgrade(const struct image *tip, struct slice na
         return API_OK;
     if (slice_eq(name, SLICE(FEATURE_KRAFT)))
         return invalid_level_error(o, name, level, "Can't downgrade the version of this feature.");
+    if (slice_eq(name, SLICE(FEATURE_WEIR)) && level < WEIR_VERSION_TOKENS && tip->tokens.count > 0)
+        return invalid_level_error(o, name, level, "The cluster has delegation tokens. Expire them first.");
     if (!slice_eq(name, SLICE(FEATURE_METADATA)))
         return check_downgrade_losses(tip, name, level, type, o);
     if (!metadata_version_downgrade_loses(now, level))

@@ -2,8 +2,8 @@
  *
  *     metadata.version   Kafka's: 7 is 3.3-IV3, 33 is 4.4-IV2. It decides which records and fields are written,
  *                        and with which levels of the other features a new cluster begins
- *     weir.version       ours, for records or fields that Kafka doesn't know. There are none, so it is 0. Level 0
- *                        is neither announced nor written to the log
+ *     weir.version       ours, for what an older weir can't read. Level 0 isn't written to the log
+ *                        1: delegation tokens. metadata.version allows their records, but 0.1.0 can't replay them
  *     kraft.version      whether voters can be added and removed. The quorum's own records hold it
  *                        (metadata/voters.h), and ctl_rules passes it to decisions. A FEATURE record asks for a
  *                        higher level; the leader of the quorum then raises it
@@ -11,9 +11,7 @@
  * To store something of our own: raise WEIR_VERSION, say here what the level adds, write that only from this level
  * on, and name what a downgrade would lose in check_downgrade_losses() (decide_features.c).
  *
- * These changes need a new weir.version too:
- *     storing delegation tokens. Kafka's metadata.version allows their records, but weir 0.1.0 can't replay them
- *     a new format of the files weir-quorum-state, weir-log-end or weir-damage. Older versions can't read it
+ * A new format of the files weir-quorum-state, weir-log-end or weir-damage needs a new weir.version too.
  *
  * A node stops if the cluster has a level that the node doesn't support (broker/registration/registration.c). */
 #pragma once
@@ -33,6 +31,7 @@ enum {
     METADATA_VERSION = 33,
     METADATA_VERSION_SCRAM = 11,       /* 3.5-IV2: SCRAM credentials */
     METADATA_VERSION_BEGIN_END = 13,   /* 3.6-IV1: metadata transactions */
+    METADATA_VERSION_TOKENS = 14,      /* 3.6-IV2: delegation tokens */
     METADATA_VERSION_CONTROLLERS = 15, /* 3.7-IV0: controllers register */
     METADATA_VERSION_DIRECTORIES = 17, /* 3.7-IV2: the log directories of brokers and replicas */
     METADATA_VERSION_ELR = 23,         /* 4.0-IV1: the lowest level that allows ELR */
@@ -41,7 +40,8 @@ enum {
         31, /* 4.4-IV0: the lowest level at which a new cluster gets a weir.version unasked */
     METADATA_VERSION_CIDR = 32,       /* 4.4-IV1: the host of an ACL may be a range of addresses */
     METADATA_VERSION_UNREGISTER = 33, /* 4.4-IV2: controllers can be unregistered */
-    WEIR_VERSION = 0,
+    WEIR_VERSION = 1,
+    WEIR_VERSION_TOKENS = 1,
     ELR_VERSION = 1,
     GROUP_VERSION = 1,
     SHARE_VERSION = 2,

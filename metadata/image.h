@@ -125,6 +125,14 @@ struct image_scram {
     struct slice key;
 };
 
+/* A delegation token (token.h). */
+struct image_token {
+    struct pval ref;
+    struct DelegationTokenRecord token;
+};
+struct DelegationTokenRecord image_token_copy(const struct DelegationTokenRecord *r, struct arena *a);
+size_t image_token_bytes(const struct DelegationTokenRecord *r);
+
 /* A quota; `quota.remove` is false. */
 struct image_quota {
     struct pval ref;
@@ -155,8 +163,9 @@ int16_t image_feature_slice(const struct image *i, struct slice name);
 /* Returns a feature whose level this build doesn't support, or NULL. Replay accepts any level, because a later record may lower it. */
 const struct image_feature *image_unsupported_feature(const struct image *i);
 const struct image_scram *image_scram(const struct image *i, struct slice user,
-                                      int8_t mechanism);                  /* NULL: none */
-const struct image_acl *image_acl(const struct image *i, struct uuid id); /* NULL: none */
+                                      int8_t mechanism);                       /* NULL: none */
+const struct image_token *image_token(const struct image *i, struct slice id); /* NULL: none */
+const struct image_acl *image_acl(const struct image *i, struct uuid id);      /* NULL: none */
 /* Returns the quota that was set for exactly these entities, without falling back to defaults. NULL: none. */
 const struct image_quota *image_quota(const struct image *i, const struct quota_part of[QUOTA_ENTITIES],
                                       struct slice name);
@@ -194,6 +203,7 @@ IMAGE_WALK(feature, features)
 IMAGE_WALK(broker, brokers)
 IMAGE_WALK(controller, controllers)
 IMAGE_WALK(scram, scrams) /* those of one user follow each other */
+IMAGE_WALK(token, tokens)
 IMAGE_WALK(acl, acls)
 IMAGE_WALK(quota, quotas) /* those of the same entities follow each other */
 bool image_quota_same_entity(const struct image_quota *a,

@@ -432,3 +432,10 @@ void config_fill_log_config(const struct config *c, const struct config_entry *o
     fill_compression_settings(c, own, n, &a, out);
     arena_drop(&a);
 }
+
+struct slice config_token_key(const struct config *c)
+{
+    const char *key = config_str(c, C_delegation_token_secret_key);
+
+    return key ? SLICE(key) : SLICE("");
+}

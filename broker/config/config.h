@@ -95,6 +95,7 @@ int64_t config_int(const struct config *c, enum config_id id);
 bool config_bool(const struct config *c, enum config_id id);
 double config_double(const struct config *c, enum config_id id);
 const char *config_str(const struct config *c, enum config_id id);
+struct slice config_token_key(const struct config *c); /* for delegation tokens; empty: they are off */
 struct config_list config_list(const struct config *c, enum config_id id);
 bool config_is_null(const struct config *c, enum config_id id);
 bool config_is_given(const struct config *c, enum config_id id); /* by the file, --set or a dynamic entry */

@@ -259,6 +259,7 @@ void control_decide_with_input(struct request *r, ctl_decide_fn decide, const vo
 
     d->failed = failed;
     d->call = control_call_for_request(r, decide, in, on_request_decided, r);
+    d->call.sent = r->in;
     control_start_call(&d->call);
 }
 

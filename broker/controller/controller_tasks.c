@@ -6,6 +6,7 @@
 #include "broker/liveness/liveness_client.h"
 #include "broker/peer/dial.h"
 #include "broker/peer/port_probe.h"
+#include "metadata/token.h"
 #include "proto_gen.h"
 
 enum {
@@ -18,8 +19,10 @@ enum {
     SESSION_MIN_ELECTIONS = 3
 };
 
-/* Elections that run periodically, one kind at a time. */
-struct periodic_election {
+enum { ELECT_PREFERRED, ELECT_UNCLEAN, ELECT_LEADERLESS, REMOVE_TOKENS, PERIODIC_TASKS };
+
+/* A decision that runs periodically. Most are elections. */
+struct periodic_task {
     ctl_decide_fn decide;
     const char *description; /* which leaders it elects, for the log */
     struct balance in;
@@ -40,7 +43,7 @@ struct controller_tasks {
     struct give_way *give_way;
     struct port_prober *prober;
     struct timer check_brokers;
-    struct periodic_election preferred, unclean, leaderless;
+    struct periodic_task periodic[PERIODIC_TASKS];
     bool open, leads, ended;
 };
 
@@ -326,9 +329,9 @@ static void force_broker_reconnect(void *arg, int32_t id, int64_t epoch)
     }
 }
 
-/* ---- periodic elections ---- */
+/* ---- periodic decisions ---- */
 
-static void election_schedule(struct periodic_election *r)
+static void periodic_schedule(struct periodic_task *r)
 {
     struct controller_tasks *t = r->tasks;
 
@@ -336,9 +339,9 @@ static void election_schedule(struct periodic_election *r)
         timer_set(t->loop, &r->timer, loop_now(t->loop) + r->every_ms * NS_PER_MS);
 }
 
-static void election_done(struct ctl_request *ctl, enum err err)
+static void periodic_done(struct ctl_request *ctl, enum err err)
 {
-    struct periodic_election *r = container_of(ctl, struct periodic_election, ctl);
+    struct periodic_task *r = container_of(ctl, struct periodic_task, ctl);
     struct controller_tasks *t = r->tasks;
 
     r->in_flight = false;
@@ -347,10 +350,10 @@ static void election_done(struct ctl_request *ctl, enum err err)
     if (!err && r->out.more && t->leads && !t->ended)
         timer_set(t->loop, &r->timer, loop_now(t->loop));
     else
-        election_schedule(r);
+        periodic_schedule(r);
 }
 
-static void submit_election(struct periodic_election *r)
+static void periodic_submit(struct periodic_task *r)
 {
     struct controller_tasks *t = r->tasks;
 
@@ -360,24 +363,24 @@ static void submit_election(struct periodic_election *r)
     r->out = (struct balance_done){0};
     arena_reset(&r->arena);
     r->ctl = (struct ctl_request){
-        .decide = r->decide, .in = &r->in, .out = &r->out, .arena = &r->arena, .done = election_done};
+        .decide = r->decide, .in = &r->in, .out = &r->out, .arena = &r->arena, .done = periodic_done};
     t->ops.submit(t->ops.arg, &r->ctl);
 }
 
-static void on_election_timer(struct timer *timer)
+static void on_periodic_timer(struct timer *timer)
 {
-    submit_election(container_of(timer, struct periodic_election, timer));
+    periodic_submit(container_of(timer, struct periodic_task, timer));
 }
 
-static void election_init(struct controller_tasks *t, struct periodic_election *r, ctl_decide_fn decide,
+static void periodic_init(struct controller_tasks *t, struct periodic_task *r, ctl_decide_fn decide,
                           const char *description, int64_t every_ms)
 {
     r->tasks = t;
     r->decide = decide;
     r->description = description;
-    r->every_ms = every_ms;
-    r->in = (struct balance){.max = ELECTIONS_MAX}; /* partitions in one election, as in Kafka */
-    r->timer.fire = on_election_timer;
+    r->every_ms = every_ms < INT32_MAX ? every_ms : INT32_MAX; /* its deadline must fit into nanoseconds */
+    r->in = (struct balance){.max = ELECTIONS_MAX};            /* partitions in one election, as in Kafka */
+    r->timer.fire = on_periodic_timer;
     arena_init(&r->arena, t->node->heap, SIZE_MAX);
 }
 
@@ -389,13 +392,12 @@ void controller_tasks_set_active(struct controller_tasks *t, bool leads)
     broker_liveness_set_active(t->liveness, leads, now_ms(t));
     give_way_set_active(t->give_way, leads && !t->ended);
     check_broker_liveness(t);
-    timer_stop(&t->preferred.timer);
-    timer_stop(&t->unclean.timer);
-    timer_stop(&t->leaderless.timer);
-    election_schedule(&t->preferred);
-    election_schedule(&t->unclean);
+    for (int i = 0; i < PERIODIC_TASKS; i++) {
+        timer_stop(&t->periodic[i].timer);
+        periodic_schedule(&t->periodic[i]);
+    }
     if (leads && !t->ended)
-        timer_set(t->loop, &t->leaderless.timer,
+        timer_set(t->loop, &t->periodic[ELECT_LEADERLESS].timer,
                   loop_now(t->loop) + (int64_t)LEADERLESS_CHECK_MS * NS_PER_MS);
 }
 
@@ -410,9 +412,8 @@ void controller_tasks_stop(struct controller_tasks *t, struct msg *ended)
     t->ended = true;
     give_way_set_active(t->give_way, false);
     timer_stop(&t->check_brokers);
-    timer_stop(&t->preferred.timer);
-    timer_stop(&t->unclean.timer);
-    timer_stop(&t->leaderless.timer);
+    for (int i = 0; i < PERIODIC_TASKS; i++)
+        timer_stop(&t->periodic[i].timer);
     port_prober_stop(t->prober, ended);
 }
 
@@ -448,23 +449,25 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
     t->liveness = broker_liveness_new(node->heap, node->id, &rules, &liveness);
     t->give_way = give_way_new(node, control, ops);
     t->prober = port_prober_new(node, control);
-    election_init(t, &t->preferred, decide_balance_leaders, "preferred replicas",
+    periodic_init(t, &t->periodic[ELECT_PREFERRED], decide_balance_leaders, "preferred replicas",
                   config_bool(c, C_auto_leader_rebalance_enable) ? every_ms : 0);
-    election_init(t, &t->unclean, decide_unclean_leaders, "unclean, for partitions without a leader",
-                  every_ms);
-    election_init(t, &t->leaderless, decide_stranded_leaders,
+    periodic_init(t, &t->periodic[ELECT_UNCLEAN], decide_unclean_leaders,
+                  "unclean, for partitions without a leader", every_ms);
+    periodic_init(t, &t->periodic[ELECT_LEADERLESS], decide_stranded_leaders,
                   "for partitions that the previous controller left without a leader", 0);
+    periodic_init(t, &t->periodic[REMOVE_TOKENS], decide_remove_expired_tokens, NULL,
+                  config_int(c, C_delegation_token_expiry_check_interval_ms));
     return t;
 }
 
 void controller_tasks_drop(struct controller_tasks *t)
 {
-    ASSERT(!t->preferred.in_flight && !t->unclean.in_flight && !t->leaderless.in_flight);
+    for (int i = 0; i < PERIODIC_TASKS; i++) {
+        ASSERT(!t->periodic[i].in_flight);
+        arena_drop(&t->periodic[i].arena);
+    }
     broker_liveness_drop(t->liveness);
     give_way_drop(t->give_way);
     port_prober_drop(t->prober);
-    arena_drop(&t->preferred.arena);
-    arena_drop(&t->unclean.arena);
-    arena_drop(&t->leaderless.arena);
     heap_free(t->node->heap, t);
 }

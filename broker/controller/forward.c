@@ -40,8 +40,14 @@ static enum err principal_write(const struct principal *p, struct bytes *out)
     proto_defaults(&DefaultPrincipalData_type, &d);
     d.type = p->type;
     d.name = p->name;
+    d.token_authenticated = p->by_token;
     put_be16(bytes_more(out, 2), (uint16_t)DefaultPrincipalData_type.versions.last);
     return proto_encode(&DefaultPrincipalData_type, DefaultPrincipalData_type.versions.last, &d, out, NULL);
+}
+
+static const void *forwarded_message(const struct control_call *call)
+{
+    return call->sent ? call->sent : call->in;
 }
 
 /* Wraps the client's request in an Envelope: re-encoded as this broker has checked it, with its header but without its length. */
@@ -55,7 +61,8 @@ static enum err envelope_make(struct controller_call *forwarded)
     enum err err;
 
     bytes_init(&b, call->node->heap);
-    err = proto_request_frame(api, call->version, r->correlation, r->client_id, call->in, &b, NULL);
+    err = proto_request_frame(api, call->version, r->correlation, r->client_id, forwarded_message(call), &b,
+                              NULL);
     if (!err) {
         in->request_data = arena_copy(call->arena, slice_of(b.p + 4, b.len - 4));
         b.len = 0;
@@ -106,7 +113,7 @@ void forward_call(struct control_call *call)
 {
     call->forwarded =
         (struct controller_call){.api_key = call->request ? API_Envelope : call->handler->key,
-                                 .in = call->sent ? call->sent : call->in,
+                                 .in = forwarded_message(call),
                                  .arena = call->arena,
                                  .make = call->request ? envelope_make : NULL,
                                  .read = call->request ? read_envelope_response : read_direct_response,

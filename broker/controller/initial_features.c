@@ -9,10 +9,9 @@ enum { BYTES_MAX = 1 << 20 };
 struct initial_features bootstrap_default_features(const struct config *c, int16_t metadata_version)
 {
     struct initial_features levels = initial_features_of(metadata_version);
-    const char *secret = config_str(c, C_delegation_token_secret_key);
 
-    if (secret && *secret && metadata_version >= METADATA_VERSION_WEIR)
-        levels.weir = WEIR_VERSION;
+    if (config_token_key(c).len && metadata_version >= METADATA_VERSION_WEIR)
+        levels.weir = WEIR_VERSION_TOKENS;
     return levels;
 }
 

@@ -212,7 +212,8 @@ static bool is_change(const struct request *r, enum acl_operation op)
 {
     bool only_reads = r->handler->key == API_DescribeCluster || r->handler->key == API_NodeLog;
 
-    return !only_reads && (op == OP_CREATE || op == OP_DELETE || op == OP_ALTER || op == OP_ALTER_CONFIGS);
+    return !only_reads && (op == OP_CREATE || op == OP_DELETE || op == OP_ALTER || op == OP_ALTER_CONFIGS ||
+                           op == OP_CREATE_TOKENS);
 }
 
 /* False if the resource's name describes the change completely: a deletion by name, or a topic that is created automatically. */

@@ -12,6 +12,7 @@
  *    flood of logins delays only other logins on the same loops, and a Kerberos step that hangs delays no TLS handshake.
  *    The inter-broker listener has queues of its own, so that brokers don't wait for the clients of other listeners. */
 #include "broker/net/internal.h"
+#include "metadata/token.h"
 #include "proto/bigend.h"
 #include "proto_gen.h"
 
@@ -159,8 +160,9 @@ void identity_copy(const struct conn *c, struct net_request *q)
     q->r.principal = &principal_anonymous;
     if (!c->authentication.name.p)
         return;
-    q->principal =
-        (struct principal){.type = SLICE("User"), .name = arena_copy(&q->r.arena, c->authentication.name)};
+    q->principal = (struct principal){.type = SLICE("User"),
+                                      .name = arena_copy(&q->r.arena, c->authentication.name),
+                                      .by_token = c->authentication.by_token};
     q->r.principal = &q->principal;
 }
 
@@ -215,11 +217,26 @@ static bool scram_find(void *arg, enum sasl_mechanism m, struct slice user, stru
     return s != NULL;
 }
 
+static bool delegation_token_find(void *arg, struct slice id, struct delegation_token *out)
+{
+    const struct net *net = ((struct conn *)arg)->net;
+    const struct image_token *t = net->owner->image ? image_token(net->owner->image, id) : NULL;
+    struct slice key = config_token_key(net->shared->node->config);
+
+    if (!t || !key.len || token_is_expired(&t->token, io_wall_ms(net->io)))
+        return false;
+    out->owner = principal_split(t->token.owner).name;
+    out->expires_ms = t->token.expiration_timestamp;
+    (void)token_hmac(key, id, out->hmac);
+    return true;
+}
+
 static enum err process_sasl_token(struct conn *c, struct slice token, struct auth_result *out)
 {
     struct authentication *a = &c->authentication;
     const struct sasl_world world = {.random = random_fill,
                                      .scram = scram_find,
+                                     .delegation_token = delegation_token_find,
                                      .refusal = login_refusal_reason,
                                      .arg = c,
                                      .now_ms = io_wall_ms(c->net->io)};

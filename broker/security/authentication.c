@@ -94,7 +94,7 @@ struct auth_exchange *authentication_lend_exchange(struct authentication *a)
 {
     struct auth_exchange *x = a->exchange;
 
-    if (a->state != AUTH_TOKENS || !sasl_server_is_slow(a->mechanism))
+    if (a->state != AUTH_TOKENS || !sasl_server_is_slow(&x->server))
         return NULL;
     a->exchange = NULL;
     x->err = E_BUSY; /* if the job is canceled */
@@ -127,6 +127,7 @@ static void session_begin(struct authentication *a, struct heap *h, struct slice
     if (max_ms > SASL_SESSION_MS_MAX)
         max_ms = SASL_SESSION_MS_MAX;
     out->lifetime_ms = max_ms;
+    a->by_token = a->exchange->server.scram.by_token;
     a->ends_ns = max_ms ? now_ns + max_ms * NS_PER_MS : 0;
     a->state = AUTH_READY;
 }
@@ -141,7 +142,7 @@ enum err authentication_process_token(struct authentication *a, struct slice tok
     *out = (struct auth_result){.token = SLICE("")};
     if (a->state != AUTH_TOKENS)
         return E_ILLEGAL_SASL_STATE;
-    if (!sasl_server_is_slow(a->mechanism))
+    if (!sasl_server_is_slow(&a->exchange->server))
         auth_exchange_step(a->exchange, token, w);
     err = a->exchange->err;
     response = a->exchange->result;

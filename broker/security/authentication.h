@@ -25,7 +25,8 @@ struct auth_exchange;
 struct authentication {
     enum auth_state state;
     bool bare;
-    bool again; /* the client authenticates again: it was AUTH_READY before */
+    bool by_token; /* the session began with a delegation token */
+    bool again;    /* the client authenticates again: it was AUTH_READY before */
     enum sasl_mechanism mechanism;
     struct auth_exchange *exchange; /* NULL in AUTH_TOKENS: it is lent */
     struct slice name;              /* on the heap */

@@ -304,3 +304,10 @@ bool jaas_file_find(const struct jaas_file *file, const char *listener, const ch
         }
     return true;
 }
+
+bool jaas_option_is_true(const struct jaas *j, const char *name)
+{
+    const char *value = jaas_option(j, name);
+
+    return value && slice_is_true(SLICE(value));
+}

@@ -23,7 +23,8 @@ struct jaas {
 /* If it returns false, `why` has the reason. */
 bool jaas_parse(const char *text, struct arena *a, struct jaas *out, char *why, size_t why_size);
 const char *jaas_option(const struct jaas *j, const char *name); /* NULL: not given */
-bool jaas_is_module(const struct jaas *j, const char *class);    /* PlainLoginModule, whatever its package */
+bool jaas_option_is_true(const struct jaas *j, const char *name);
+bool jaas_is_module(const struct jaas *j, const char *class); /* PlainLoginModule, whatever its package */
 
 /* A JAAS file as net/jaas_file.h has read it. */
 struct jaas_file {

@@ -130,7 +130,6 @@ static enum err kerberos_read(const struct security_settings *settings, struct a
                               struct kerberos_login *out, const char **service, char *why, size_t why_size)
 {
     struct jaas module;
-    const char *use_tickets;
     enum err err = sasl_module_read(settings, SASL_GSSAPI, a, &module, why, why_size);
 
     if (err)
@@ -139,10 +138,9 @@ static enum err kerberos_read(const struct security_settings *settings, struct a
         (void)snprintf(why, why_size, "GSSAPI needs its login: sasl.jaas.config=%s", kerberos_form);
         return report_missing_module(settings, why, why_size);
     }
-    use_tickets = jaas_option(&module, "useTicketCache");
     *out = (struct kerberos_login){.principal = jaas_option(&module, "principal"),
                                    .keytab = jaas_option(&module, "keyTab"),
-                                   .has_tickets = use_tickets && slice_is_true(SLICE(use_tickets)),
+                                   .has_tickets = jaas_option_is_true(&module, "useTicketCache"),
                                    .tickets = jaas_option(&module, "ticketCache")};
     if (out->keytab && strncmp(out->keytab, "file:", 5) == 0)
         out->keytab += 5;
@@ -276,6 +274,7 @@ enum err sasl_login_read(const struct security_settings *settings, const char *m
         return err;
     out->user = jaas_option(&module, "username");
     out->password = jaas_option(&module, "password");
+    out->by_token = jaas_option_is_true(&module, "tokenauth");
     if (out->user && out->password)
         return E_OK;
     (void)snprintf(why, why_size,
@@ -330,6 +329,9 @@ static void credential_invent(struct sasl_server *s, struct slice user, struct s
     uint8_t salt[DIGEST_MAX];
 
     hmac_make(d, slice_of(s->rules->secret, SASL_SECRET), user, salt);
+    if (s->scram
+            .by_token) /* or else equal salts with and without tokenauth would show that a user doesn't exist */
+        digest_make(d, slice_of(salt, digest_len(d)), salt);
     *out = scram_credential_make(d, slice_of(salt, digest_len(d)), slice_of(salt, 20), SCRAM_ITERATIONS_MIN,
                                  s->arena);
 }
@@ -344,11 +346,14 @@ static enum err process_scram_message(struct sasl_server *s, struct slice token,
     if (token.len > SCRAM_MESSAGE_MAX)
         return E_SASL_AUTHENTICATION_FAILED;
     if (s->step++ > 0) {
+        if (s->scram.by_token)
+            scram_set_token(&s->scram, slice_of(s->delegated.hmac, sizeof(s->delegated.hmac)));
         err = scram_verify(&s->scram, token, &out->token);
         if (!err && s->unknown)
             err = E_SASL_AUTHENTICATION_FAILED;
         out->done = !err;
-        out->user = s->user;
+        out->user = s->scram.by_token && !err ? s->delegated.owner : s->user;
+        out->expires_ms = s->delegated.expires_ms;
         return err ? E_SASL_AUTHENTICATION_FAILED : E_OK;
     }
     s->scram = (struct scram){.arena = s->arena,
@@ -356,8 +361,13 @@ static enum err process_scram_message(struct sasl_server *s, struct slice token,
     err = scram_parse_client_first(&s->scram, token, &s->user);
     if (err)
         return E_SASL_AUTHENTICATION_FAILED;
-    s->unknown = !w->scram(w->arg, s->mechanism, s->user, &c);
-    if (s->unknown)
+    if (s->scram.by_token) {
+        s->unknown = !w->delegation_token || !w->delegation_token(w->arg, s->user, &s->delegated);
+        s->delegated.owner = arena_copy(s->arena, s->delegated.owner);
+    } else {
+        s->unknown = !w->scram(w->arg, s->mechanism, s->user, &c);
+    }
+    if (s->unknown || s->scram.by_token) /* a token has no stored salt */
         credential_invent(s, s->user, &c);
     w->random(w->arg, random, sizeof(random));
     out->token = scram_challenge(&s->scram, &c, random);
@@ -424,9 +434,9 @@ static enum err process_kerberos_token(struct sasl_server *s, struct slice token
     return E_SASL_AUTHENTICATION_FAILED;
 }
 
-bool sasl_server_is_slow(enum sasl_mechanism m)
+bool sasl_server_is_slow(const struct sasl_server *s)
 {
-    return m == SASL_GSSAPI || m == SASL_OAUTHBEARER;
+    return s->mechanism == SASL_GSSAPI || s->mechanism == SASL_OAUTHBEARER || s->scram.by_token;
 }
 
 enum err sasl_server_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
@@ -485,6 +495,7 @@ enum err sasl_client_step(struct sasl_client *c, struct slice token, const uint8
     }
     if (step == 0) {
         c->scram = (struct scram){.arena = c->arena,
+                                  .by_token = c->login->by_token,
                                   .digest = c->login->mechanism == SASL_SCRAM_SHA_512 ? DIGEST_SHA512
                                                                                       : DIGEST_SHA256};
         *out = scram_begin(&c->scram, SLICE(c->login->user), random);

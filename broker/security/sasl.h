@@ -48,11 +48,19 @@ void sasl_rules_drop(struct sasl_rules *r);
 bool sasl_is_enabled(const struct sasl_rules *r, enum sasl_mechanism m);
 const struct kerberos_login *sasl_kerberos(const struct sasl_rules *r); /* the listener's, for GSSAPI */
 
+struct delegation_token {
+    struct slice owner; /* a user's name */
+    uint8_t hmac[DIGEST_MAX];
+    int64_t expires_ms;
+};
+
 /* The random bytes, credentials and time that an exchange needs. */
 struct sasl_world {
     void (*random)(void *arg, void *to, size_t len);
     /* The credential that the cluster stores. False: there is no such user. */
     bool (*scram)(void *arg, enum sasl_mechanism m, struct slice user, struct scram_credential *out);
+    /* False: there is no such token, or it has expired. The function may be NULL. */
+    bool (*delegation_token)(void *arg, struct slice id, struct delegation_token *out);
     /* Why a user with valid credentials may not log in here; NULL: the user may. The function may be NULL. */
     const char *(*refusal)(void *arg, struct slice user);
     void *arg;
@@ -68,9 +76,10 @@ struct sasl_server {
     int step;
     struct slice user;
     struct scram scram;
-    struct gssapi *gssapi; /* NULL: another mechanism */
-    const char *why;       /* OAUTHBEARER: why the token was refused; the client must acknowledge it first */
-    bool unknown;          /* there is no such user; the exchange continues, so that the client can't tell */
+    struct delegation_token delegated; /* if scram.by_token */
+    struct gssapi *gssapi;             /* NULL: another mechanism */
+    const char *why; /* OAUTHBEARER: why the token was refused; the client must acknowledge it first */
+    bool unknown;    /* there is no such user; the exchange continues, so that the client can't tell */
 };
 
 struct sasl_result {
@@ -83,9 +92,10 @@ struct sasl_result {
     const char *detail;
 };
 
-/* True for the mechanisms whose steps belong in the pool: Kerberos may wait, and a token's signature may be checked against many keys.
- * These steps use only now_ms, keys and io of the sasl_world. PLAIN and SCRAM take microseconds, because the client stretches the password. */
-bool sasl_server_is_slow(enum sasl_mechanism m);
+/* True if the remaining steps belong in the pool: Kerberos may wait, a bearer token's signature may be checked against many keys,
+ * and a delegation token's password must be stretched.
+ * These steps use only now_ms, keys and io of the sasl_world. All others take microseconds. */
+bool sasl_server_is_slow(const struct sasl_server *s);
 /* E_SASL_AUTHENTICATION_FAILED: refused. E_BUSY: the client should connect again. */
 enum err sasl_server_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,
                           struct sasl_result *out);
@@ -95,6 +105,7 @@ enum err sasl_server_step(struct sasl_server *s, struct slice token, const struc
 struct sasl_login {
     enum sasl_mechanism mechanism;
     const char *user, *password;
+    bool by_token;     /* SCRAM: these are the id and the HMAC of a delegation token */
     const char *token; /* OAUTHBEARER */
     struct kerberos_login kerberos;
     const char *service; /* GSSAPI: the first part of the server's principal */

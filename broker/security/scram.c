@@ -1,4 +1,5 @@
 #include "broker/security/scram.h"
+#include "base/text.h"
 
 /* "biws" is "n,," in base64: the client uses no channel binding. */
 static const char no_binding[] = "n,,";
@@ -113,6 +114,21 @@ static struct slice without_proof(struct slice client_final)
 
 /* ---- The server ---- */
 
+static bool has_token_extension(struct slice extensions)
+{
+    static const char name[] = "tokenauth=";
+    const size_t name_len = sizeof(name) - 1;
+
+    for (size_t from = 0, to = 0; to <= extensions.len; to++) {
+        if (to < extensions.len && extensions.p[to] != ',')
+            continue;
+        if (to - from > name_len && memcmp(extensions.p + from, name, name_len) == 0)
+            return slice_is_true(slice_of(extensions.p + from + name_len, to - from - name_len));
+        from = to + 1;
+    }
+    return false;
+}
+
 enum err scram_parse_client_first(struct scram *s, struct slice client_first, struct slice *user)
 {
     struct slice rest = client_first, name, other = SLICE_NULL, as = SLICE_NULL;
@@ -131,6 +147,7 @@ enum err scram_parse_client_first(struct scram *s, struct slice client_first, st
         !name_decode(s->arena, name, user) || (other.p && !name_decode(s->arena, other, &as)))
         return E_MALFORMED;
     s->nonce = arena_copy(s->arena, s->nonce);
+    s->by_token = has_token_extension(rest);
     /* The authorization id must be the user itself, as in Kafka. */
     return as.p && !slice_eq(as, *user) ? E_SASL_AUTHENTICATION_FAILED : E_OK;
 }
@@ -148,6 +165,16 @@ struct slice scram_challenge(struct scram *s, const struct scram_credential *c, 
     s->server_first = SLICE(arena_printf(s->arena, "r=%.*s,s=%.*s,i=%d", (int)s->nonce.len, s->nonce.p,
                                          (int)salt.len, salt.p, c->iterations));
     return s->server_first;
+}
+
+void scram_set_token(struct scram *s, struct slice hmac)
+{
+    struct scram_credential *c = &s->credential;
+    uint8_t salted[DIGEST_MAX];
+
+    password_stretch(s->digest, encode_base64(s->arena, hmac), c->salt, c->iterations, salted);
+    *c = scram_credential_make(s->digest, slice_of(salted, digest_len(s->digest)), c->salt, c->iterations,
+                               s->arena);
 }
 
 enum err scram_verify(struct scram *s, struct slice client_final, struct slice *server_final)
@@ -189,7 +216,8 @@ struct slice scram_begin(struct scram *s, struct slice user, const uint8_t *rand
 
     s->nonce = nonce_make(s->arena, random);
     s->client_first =
-        SLICE(arena_printf(s->arena, "n=%.*s,r=%.*s", (int)name.len, name.p, (int)s->nonce.len, s->nonce.p));
+        SLICE(arena_printf(s->arena, "n=%.*s,r=%.*s%s", (int)name.len, name.p, (int)s->nonce.len, s->nonce.p,
+                           s->by_token ? ",tokenauth=true" : ""));
     return SLICE(arena_printf(s->arena, "%s%.*s", no_binding, (int)s->client_first.len, s->client_first.p));
 }
 

@@ -24,7 +24,8 @@ struct scram_credential scram_credential_make(enum digest d, struct slice salted
 struct scram {
     enum digest digest;
     struct arena *arena;
-    struct slice nonce;                      /* the client's nonce, later followed by the server's */
+    bool by_token;      /* the user is the id of a delegation token: Kafka's extension tokenauth=true */
+    struct slice nonce; /* the client's nonce, later followed by the server's */
     struct slice client_first, server_first; /* messages that both sides sign */
     struct scram_credential credential;      /* server only */
     struct slice signature;                  /* client only: the signature that the server must send */
@@ -33,6 +34,8 @@ struct scram {
 /* The server. random: SCRAM_NONCE bytes. E_SASL_AUTHENTICATION_FAILED, or E_MALFORMED. */
 enum err scram_parse_client_first(struct scram *s, struct slice client_first, struct slice *user);
 struct slice scram_challenge(struct scram *s, const struct scram_credential *c, const uint8_t *random);
+/* Replaces the keys of the challenge's credential with those of a delegation token. That takes milliseconds. */
+void scram_set_token(struct scram *s, struct slice hmac);
 enum err scram_verify(struct scram *s, struct slice client_final, struct slice *server_final);
 
 /* The client. */

@@ -54,6 +54,12 @@ static bool targets_acl(const struct meta_target *t, const struct AccessControlE
            slice_eq(t->name, principal_split(a->principal).name);
 }
 
+static bool targets_token(const struct meta_target *t, const struct DelegationTokenRecord *token)
+{
+    return slice_eq(t->name, token->token_id) || slice_eq(t->name, token->owner) ||
+           slice_eq(t->name, principal_split(token->owner).name);
+}
+
 static bool targets_quota(const struct meta_target *t, const struct record_quota *q)
 {
     for (int i = 0; i < QUOTA_ENTITIES; i++)
@@ -66,6 +72,7 @@ bool meta_record_affects(const struct meta_target *t, const struct image *i, con
 {
     const struct image_topic *topic;
     const struct image_acl *acl;
+    const struct image_token *token;
 
     switch (r->type) {
     case RECORD_REGISTER_BROKER:
@@ -96,6 +103,11 @@ bool meta_record_affects(const struct meta_target *t, const struct image *i, con
         return slice_eq(t->name, r->scram.name);
     case RECORD_REMOVE_SCRAM:
         return slice_eq(t->name, r->remove_scram.name);
+    case RECORD_TOKEN:
+        return targets_token(t, &r->token);
+    case RECORD_REMOVE_TOKEN:
+        token = image_token(i, r->remove_token.token_id);
+        return token && targets_token(t, &token->token);
     case RECORD_ACL:
         return targets_acl(t, &r->acl);
     case RECORD_REMOVE_ACL:

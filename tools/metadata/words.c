@@ -2,6 +2,7 @@
 #include "broker/config/config.h"
 #include "metadata/states.h"
 #include "proto/wire.h"
+#include "tools/metadata/point.h"
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -126,6 +127,31 @@ static void report_scram_change(void *arg, const struct image_scram *before, con
                                : !after ? "has no password any more"
                                         : "got another password"));
     arena_reset(&w->arena);
+}
+
+static const char *token_text(const struct DelegationTokenRecord *t, struct arena *a)
+{
+    char expiry[META_TIME_LEN + 1];
+
+    return arena_printf(a, "of %s, requested by %s, valid until %s", arena_str(a, t->owner),
+                        arena_str(a, t->requester), meta_format_time(t->expiration_timestamp, expiry));
+}
+
+static void report_token_change(void *arg, const struct image_token *before, const struct image_token *after)
+{
+    struct words *w = arg;
+    struct arena *a = &w->arena;
+    const char *was = before ? token_text(&before->token, a) : NULL;
+    const char *is = after ? token_text(&after->token, a) : NULL;
+
+    if (!was || !is || strcmp(was, is) != 0)
+        report_change(w, "token", arena_str(a, (before ? before : after)->token.token_id), "token", was, is,
+                      arena_printf(a, "%s: %s",
+                                   !was ? "created"
+                                   : is ? "changed"
+                                        : "removed",
+                                   is ? is : was));
+    arena_reset(a);
 }
 
 /* ---- brokers ---- */
@@ -446,6 +472,7 @@ void meta_report_changes(const struct image *before, const struct image *after, 
                                    .partition = report_partition_change,
                                    .config = report_config_change,
                                    .scram = report_scram_change,
+                                   .token = report_token_change,
                                    .acl = report_acl_change,
                                    .quota = report_quota_change,
                                    .arg = &w};

@@ -25,7 +25,7 @@ static bool parse_principal(struct request *r, struct slice in, struct principal
     if (version < 0 || version > DefaultPrincipalData_type.versions.last ||
         proto_decode(&DefaultPrincipalData_type, version, slice_of(in.p + 2, in.len - 2), &r->arena, &d))
         return false;
-    *out = (struct principal){.type = d.type, .name = d.name};
+    *out = (struct principal){.type = d.type, .name = d.name, .by_token = d.token_authenticated};
     return true;
 }
 

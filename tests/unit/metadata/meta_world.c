@@ -181,6 +181,19 @@ static void random_scram(struct test_random *r, struct arena *a, struct meta_rec
         out->remove_scram = (struct RemoveUserScramCredentialRecord){.name = name, .mechanism = mechanism};
 }
 
+static void random_token(struct test_random *r, struct arena *a, struct meta_record *out)
+{
+    struct slice id = random_name(r, a), *renewer = arena_alloc(a, sizeof(*renewer));
+
+    *renewer = random_name(r, a);
+    out->type = test_random_below(r, 2) ? RECORD_TOKEN : RECORD_REMOVE_TOKEN;
+    if (out->type == RECORD_TOKEN)
+        out->token = (struct DelegationTokenRecord){
+            .token_id = id, .owner = random_name(r, a), .requester = id, .renewers = {renewer, 1}};
+    else
+        out->remove_token.token_id = id;
+}
+
 static void random_other(struct test_random *r, const struct image *i, struct arena *a,
                          struct meta_record *out)
 {
@@ -189,7 +202,7 @@ static void random_other(struct test_random *r, const struct image *i, struct ar
 
     switch (test_random_below(r, 8)) {
     case 2:
-        random_scram(r, a, out);
+        (test_random_below(r, 2) ? random_scram : random_token)(r, a, out);
         break;
     case 7:
         out->type = !i->before                ? RECORD_BEGIN_TRANSACTION

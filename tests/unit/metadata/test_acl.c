@@ -29,7 +29,7 @@ static void add(struct image *i, struct free_list *g, int id, const struct acl_t
 
 static struct acl_question question(const char *user, enum acl_operation op, const char *topic)
 {
-    return (struct acl_question){.who = {SLICE("User"), SLICE(user)},
+    return (struct acl_question){.who = {.type = SLICE("User"), .name = SLICE(user)},
                                  .ip = CLIENT_IP,
                                  .operation = op,
                                  .type = RES_TOPIC,

@@ -208,6 +208,15 @@ static void patch_config(void *arg, const struct image_config *before, const str
                                                 .value = after ? after->value : SLICE_NULL}});
 }
 
+static void patch_token(void *arg, const struct image_token *before, const struct image_token *after)
+{
+    if (after)
+        apply(arg, &(struct meta_record){.type = RECORD_TOKEN, .token = after->token});
+    else
+        apply(arg, &(struct meta_record){.type = RECORD_REMOVE_TOKEN,
+                                         .remove_token.token_id = before->token.token_id});
+}
+
 static void patch_scram(void *arg, const struct image_scram *before, const struct image_scram *after)
 {
     if (after)
@@ -253,6 +262,7 @@ TEST_EACH(image, diff_applied_gives_the_other, SEEDS)
                                   .partition = patch_partition,
                                   .config = patch_config,
                                   .scram = patch_scram,
+                                  .token = patch_token,
                                   .acl = patch_acl,
                                   .quota = patch_quota,
                                   .arg = &p};

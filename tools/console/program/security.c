@@ -145,6 +145,11 @@ static bool apply_login_module(struct console *c)
     }
     if (mechanism == SASL_GSSAPI)
         return kerberos_set(c, &module);
+    if (jaas_option_is_true(&module, "tokenauth")) {
+        console_usage(
+            c, "this command uses librdkafka, which can't log in with a delegation token; use a password");
+        return false;
+    }
     user = jaas_option(&module, "username");
     password = jaas_option(&module, "password");
     return (!user || console_conf_set(c, "sasl.username", user)) &&

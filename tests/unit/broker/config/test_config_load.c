@@ -306,7 +306,6 @@ static const struct {
     {"metric.reporters=com.example.Reporter", WARNS, "metrics.listener serves the metrics"},
     {"group.share.assignors=com.example.Assignor", WARNS, "its assignor is named simple"},
     {"log.local.retention.ms=1000", WARNS, "weir has no tiered storage"},
-    {"delegation.token.secret.key=x", WARNS, "weir has no delegation tokens"},
     {"sasl.login.connect.timeout.ms=5", WARNS, "fetches no tokens"},
     {"num.io.threads=many\nnum.io.threads=2000", WARNS, "num.serving.threads"},
     {"replica.selector.class=com.example.Selector", WARNS, "consumers read from the leader"},

@@ -455,6 +455,10 @@ static const struct refused REFUSED[] = {
     {API_DescribeProducers, -1, of_producers, TOPIC_REFUSED},
     {API_ListConfigResources, -1, of_list_configs, CLUSTER_REFUSED},
     {API_DescribeTopicPartitions, -1, of_pages, TOPIC_REFUSED},
+    {API_CreateDelegationToken, -1, NULL, "\"errorCode\":64"},
+    {API_RenewDelegationToken, -1, NULL, "\"errorCode\":64"},
+    {API_ExpireDelegationToken, -1, NULL, "\"errorCode\":64"},
+    {API_DescribeDelegationToken, -1, NULL, "\"errorCode\":64"},
     {API_AddRaftVoter, -1, of_voter, CLUSTER_REFUSED},
     {API_RemoveRaftVoter, -1, of_no_voter, CLUSTER_REFUSED},
     {API_InitializeShareGroupState, -1, of_state_initialize, CLUSTER_REFUSED},
@@ -492,7 +496,7 @@ static void transaction_begin(struct node_world *w)
 static void check_refused(struct node_world *w, const struct refused *row)
 {
     const struct proto_api *api = proto_api(row->key);
-    const void *in = row->in(w, &w->requests[0].arena);
+    const void *in = row->in ? row->in(w, &w->requests[0].arena) : node_in(w, 0, row->key);
     int version = row->version < 0 ? api->stable_max : row->version;
     struct bytes text;
     const void *out;

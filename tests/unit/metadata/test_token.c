@@ -1,0 +1,122 @@
+#include "metadata/token.h"
+#include "tests/unit/metadata/meta_world.h"
+
+static int16_t set_weir_version(struct ctl_world *w, int16_t level)
+{
+    struct UpdateFeaturesRequest_FeatureUpdateKey update = {
+        .feature = SLICE(FEATURE_WEIR), .max_version_level = level, .upgrade_type = level ? 1 : 3};
+    struct UpdateFeaturesRequest in = {.feature_updates = {&update, 1}};
+    struct UpdateFeaturesResponse out = {0};
+
+    ctl_world_call(w, decide_update_features, &in, &out, 2);
+    return out.error_code;
+}
+
+static void start_with_tokens(struct ctl_world *w)
+{
+    ctl_world_start(w);
+    CHECK_EQ(set_weir_version(w, WEIR_VERSION_TOKENS), 0);
+}
+
+static void call_as(struct ctl_world *w, const char *user, ctl_decide_fn decide, const void *in, void *out)
+{
+    struct token_request ask = {.request = in,
+                                .requester = SLICE(user),
+                                .owner = SLICE(user),
+                                .key = SLICE("key"),
+                                .lifetime_ms = INT64_MAX,
+                                .period_ms = INT64_MAX};
+
+    ctl_world_call(w, decide, &ask, out, 2);
+}
+
+static struct CreateDelegationTokenResponse create(struct ctl_world *w, const char *user, int64_t lifetime_ms)
+{
+    struct CreateDelegationTokenResponse out = {0};
+
+    call_as(w, user, decide_create_token,
+            &(struct CreateDelegationTokenRequest){.max_lifetime_ms = lifetime_ms}, &out);
+    return out;
+}
+
+/* The metadata has no tokens at weir.version 0, because weir 0.1.0 couldn't read it. */
+TEST(token, none_exists_below_its_level)
+{
+    struct ctl_world w;
+    struct ExpireDelegationTokenRequest expire = {.expiry_time_period_ms = -1};
+
+    start_with_tokens(&w);
+    expire.hmac = create(&w, "User:ann", 0).hmac;
+    CHECK_EQ(set_weir_version(&w, 0), err_wire(E_INVALID_UPDATE_VERSION));
+    call_as(&w, "User:ann", decide_expire_token, &expire, &(struct ExpireDelegationTokenResponse){0});
+    CHECK_EQ(set_weir_version(&w, 0), 0);
+    CHECK_EQ(create(&w, "User:ann", 0).error_code, err_wire(E_DELEGATION_TOKEN_AUTH_DISABLED));
+    ctl_world_stop(&w);
+}
+
+/* A user who creates tokens without end leaves room for the others. */
+TEST(token, one_user_gets_half_of_the_places)
+{
+    struct ctl_world w;
+
+    start_with_tokens(&w);
+    for (int i = 0; i < TOKENS_MAX / 2; i++)
+        CHECK_EQ(create(&w, "User:eve", 0).error_code, 0);
+    CHECK_EQ(create(&w, "User:eve", 0).error_code, err_wire(E_POLICY_VIOLATION));
+    CHECK_EQ(create(&w, "User:ann", 0).error_code, 0);
+    ctl_world_stop(&w);
+}
+
+/* A token with too many renewers is refused. */
+TEST(token, its_size_is_limited)
+{
+    struct ctl_world w;
+    struct CreateDelegationTokenRequest in = {0};
+    struct CreateDelegationTokenResponse out = {0};
+
+    start_with_tokens(&w);
+    for (int n = 250; n <= 25000; n *= 100) {
+        PROTO_ARRAY_NEW(&w.arena, CreateDelegationTokenRequest_CreatableRenewers, in.renewers, n);
+        call_as(&w, "User:ann", decide_create_token, &in, &out);
+        CHECK_EQ(out.error_code, err_wire(E_INVALID_REQUEST));
+    }
+    ctl_world_stop(&w);
+}
+
+/* A token is found among more than one step can look at, and the longest period doesn't overflow. */
+TEST(token, is_renewed_among_many)
+{
+    struct ctl_world w;
+    struct RenewDelegationTokenRequest in = {.renew_period_ms = INT64_MAX};
+    struct RenewDelegationTokenResponse out = {0};
+
+    start_with_tokens(&w);
+    for (int i = 0; i < 4 * CTL_STEP_MAX; i++) {
+        in.hmac = create(&w, "User:ann", 0).hmac;
+        if (i % 50 > 0)
+            continue;
+        call_as(&w, "User:ann", decide_renew_token, &in, &out);
+        CHECK(out.error_code == 0 && out.expiry_timestamp_ms == INT64_MAX);
+    }
+    ctl_world_stop(&w);
+}
+
+static void remove_expired_a_second_later(const struct image *tip, const void *in, void *out,
+                                          struct ctl_out *o)
+{
+    o->now_ms += 1000;
+    decide_remove_expired_tokens(tip, in, out, o);
+}
+
+/* All expired tokens are removed, however many steps that takes, and no others. */
+TEST(token, only_expired_ones_are_removed)
+{
+    struct ctl_world w;
+
+    start_with_tokens(&w);
+    for (int i = 0; i < 3000; i++)
+        (void)create(&w, "User:ann", i % 3);
+    ctl_world_call(&w, remove_expired_a_second_later, NULL, NULL, 0);
+    CHECK_EQ(ctl_image(w.c)->tokens.count, 1000);
+    ctl_world_stop(&w);
+}

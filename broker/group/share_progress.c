@@ -138,7 +138,7 @@ void share_task_appended(struct step *s, enum err err)
         return;
     if (!err) {
         group_find(s->gs, task->group_id)->consumer->share->task = task;
-        *vector_add(&s->fx->arena, &s->fx->tasks) = task;
+        *vector_add(s->fx->arena.heap, &s->fx->tasks) = task;
         return;
     }
     if (task->request) {

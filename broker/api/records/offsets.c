@@ -1,10 +1,9 @@
 /* The handlers of ListOffsets, OffsetForLeaderEpoch and DeleteRecords. A request sends one message to each serving
  * loop that owns some of its partitions. */
-#include "base/unpacker.h"
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/replica/partitions.h"
-#include "broker/storage/store.h"
+#include "broker/replica/timestamp_search.h"
 
 #include "proto_gen.h"
 
@@ -14,7 +13,7 @@
 enum special {
     LATEST = -1,
     EARLIEST = -2,
-    MAX_TIMESTAMP = -3,
+    MAX_TIMESTAMP = LARGEST_TIMESTAMP,
     EARLIEST_LOCAL = -4,
     LATEST_TIERED = -5,
     EARLIEST_PENDING_UPLOAD = -6
@@ -32,12 +31,9 @@ enum { STEP_NS = 2 * NS_PER_MS, SEARCH_MS = 10000 };
 
 struct list_shard {
     struct shard *shard;
-    struct scatter_item *next; /* the first unfinished item */
-    struct log_search search;  /* for `next` */
+    struct scatter_item *next;      /* the first unfinished item */
+    struct timestamp_search search; /* for `next` */
     struct msg step;
-    struct warm_job warm;
-    struct unpack_job job;
-    atomic_bool gone; /* the connection has closed */
 };
 
 static bool is_timestamp_supported(int64_t timestamp, int16_t version)
@@ -54,39 +50,6 @@ static bool is_timestamp_supported(int64_t timestamp, int16_t version)
     default:
         return timestamp >= EARLIEST;
     }
-}
-
-static bool is_too_late(const struct list_shard *l, struct loop *loop)
-{
-    return atomic_load(&l->gone) ||
-           loop_now(loop) - l->shard->scatter->request->received_at > SEARCH_MS * NS_PER_MS;
-}
-
-/* True if the record that was looked for may be among the damaged ones: they come just before the one that was found, or end the range. */
-static bool may_have_missed(const struct log *log, const struct log_search *s)
-{
-    return ranges_contain(log_damage(log),
-                          (s->found.offset < 0 || s->largest ? s->up_to : s->found.offset) - 1);
-}
-
-static enum err search_timestamp(struct list_shard *l, struct partition *p, int64_t timestamp, int64_t end,
-                                 struct log_at *at)
-{
-    struct loop *loop = l->shard->owner->loop;
-    enum err err;
-
-    if (is_too_late(l, loop))
-        return E_REQUEST_TIMED_OUT;
-    if (!partition_is_ready(l->shard->owner->partitions, partition_id(p), FOR_READING))
-        return E_BUSY;
-    if (l->search.phase == SEARCH_NEW)
-        l->search = (struct log_search){
-            .timestamp = timestamp, .largest = timestamp == MAX_TIMESTAMP, .up_to = end, .short_on = loop};
-    err = log_search(partition_log(p), &l->search);
-    *at = l->search.found;
-    if (!err && may_have_missed(partition_log(p), &l->search))
-        return E_KAFKA_STORAGE_ERROR;
-    return err == E_COLD ? E_BUSY : err;
 }
 
 /* E_BUSY: a search isn't done yet. */
@@ -117,10 +80,10 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
     case EARLIEST_PENDING_UPLOAD:
         break; /* there is no tiered storage */
     case MAX_TIMESTAMP:
-        err = not_known ? not_known : search_timestamp(l, p, MAX_TIMESTAMP, end, &at);
+        err = not_known ? not_known : timestamp_search_step(&l->search, p, MAX_TIMESTAMP, end, &at);
         break;
     default:
-        err = search_timestamp(l, p, part->timestamp, end, &at);
+        err = timestamp_search_step(&l->search, p, part->timestamp, end, &at);
         if (!err && at.offset < 0)
             err = not_known;
     }
@@ -131,57 +94,6 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
     if (version >= 4)
         part->out->leader_epoch = at.leader_epoch;
     return E_OK;
-}
-
-static void find_shard_offsets(struct msg *msg);
-
-static void search_batch_on_unpacker(struct unpack_job *job, struct codec_cache *codecs)
-{
-    struct list_shard *l = container_of(job, struct list_shard, job);
-
-    if (is_too_late(l, job->pooled.loop)) {
-        log_range_drop(&l->search.batch);
-        l->next->err = E_REQUEST_TIMED_OUT;
-    } else {
-        l->next->err = log_search_batch(&l->search, l->shard->owner->node->heap, codecs);
-    }
-}
-
-static void on_batch_searched(struct msg *call)
-{
-    find_shard_offsets(&container_of(call, struct list_shard, job.pooled.call)->step);
-}
-
-static void on_range_warmed(struct msg *call)
-{
-    struct list_shard *l = container_of(call, struct list_shard, warm.pool.call);
-    const struct serving_loop *owner = l->shard->owner;
-
-    l->next->err = l->warm.err == E_CANCELED ? E_REQUEST_TIMED_OUT : l->warm.err;
-    if (l->next->err)
-        log_range_drop(&l->search.batch);
-    if (l->search.batch.file)
-        unpacker_call(owner->loop, owner->node->unpacker, &l->job, search_batch_on_unpacker,
-                      on_batch_searched);
-    else
-        find_shard_offsets(&l->step);
-}
-
-/* Gets what the search of `p` needs for its next step. A batch for the unpacker is warmed first, so that no disk holds up the unpacker. */
-static void resume_search_later(struct list_shard *l, const struct partition *p)
-{
-    const struct serving_loop *owner = l->shard->owner;
-    const struct log_range *range = l->search.cold.file ? &l->search.cold : &l->search.batch;
-
-    if (range->file) {
-        store_warm(owner->loop, partition_dir(owner->partitions, p), range, &l->warm, on_range_warmed);
-        log_range_drop(&l->search.cold);
-    } else if (!partition_is_ready(owner->partitions, partition_id(p), FOR_READING)) {
-        partition_prepare(owner->partitions, partition_id(p), FOR_READING,
-                          call_begin(owner->loop, &l->step, find_shard_offsets));
-    } else {
-        loop_post(owner->loop, &l->step, find_shard_offsets);
-    }
 }
 
 static void find_shard_offsets(struct msg *msg)
@@ -196,26 +108,27 @@ static void find_shard_offsets(struct msg *msg)
         struct scatter_item *it = l->next;
         struct list_part *part = container_of(it, struct list_part, item);
         struct partition *p;
-        enum err err = it->err; /* set if a job for its search has failed */
+        enum err err = partition_find(shard->owner->partitions, &it->id, &p);
 
-        if (!err)
-            err = partition_find(shard->owner->partitions, &it->id, &p);
         if (!err)
             err = partition_epoch_check(p, part->current_leader_epoch);
         if (!err)
             err = find_partition_offset(l, p, part, r->version, in->isolation_level == 1);
-        if (err == E_BUSY) {
-            resume_search_later(l, p);
+        if (err == E_BUSY)
             return;
-        }
         it->err = err;
         l->next = it->next;
-        l->search.phase = SEARCH_NEW;
+        timestamp_search_reset(&l->search);
     }
     if (!l->next)
         shard_return(shard);
     else
         loop_post(shard->owner->loop, &l->step, find_shard_offsets);
+}
+
+static void on_search_resumed(struct timestamp_search *search)
+{
+    find_shard_offsets(&container_of(search, struct list_shard, search)->step);
 }
 
 static void start_finding_offsets(struct shard *shard)
@@ -231,7 +144,7 @@ static void on_list_connection_closed(struct request *r)
     struct scatter *s = r->state;
 
     scatter_each_shard (shard, s)
-        atomic_store(&((struct list_shard *)shard->state)->gone, true);
+        atomic_store(&((struct list_shard *)shard->state)->search.is_canceled, true);
 }
 
 static void respond_list_offsets(struct scatter *s)
@@ -313,8 +226,10 @@ void list_offsets(struct request *r)
         struct list_shard *l = shard->state;
 
         l->shard = shard;
-        l->job.user = user;
-        l->warm.canceled = &l->gone;
+        l->search = (struct timestamp_search){.owner = shard->owner,
+                                              .user = user,
+                                              .deadline = r->received_at + SEARCH_MS * NS_PER_MS,
+                                              .resume = on_search_resumed};
     }
     scatter_send(s);
 }

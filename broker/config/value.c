@@ -1,5 +1,7 @@
 /* Parses, checks and formats the values of settings. The setting's row in config.def has the rules. */
+#include "base/duration.h"
 #include "base/regex.h"
+#include "broker/config/offset_reset.h"
 #include "broker/config/rows.h"
 #include <ctype.h>
 #include <limits.h>
@@ -92,31 +94,21 @@ static bool is_client_match_rule(struct slice s, struct heap *heap)
     return strstr(names, wanted) && regex_is_valid(heap, rest, REGEX_JAVA);
 }
 
-/* PnDTnHnMn.nS: at least one part, none negative. */
-static bool is_duration(struct slice s)
+bool offset_reset_parse(struct slice text, struct offset_reset *out)
 {
-    const char *units = "DHMS", *unit;
-    bool time = false, any = false;
+    struct slice name;
+    char duration[64] = "";
 
-    if (s.len < 3 || s.p[0] != 'P')
+    out->to = slice_is(text, "latest")     ? RESET_TO_LATEST
+              : slice_is(text, "earliest") ? RESET_TO_EARLIEST
+                                           : RESET_BY_DURATION;
+    if (out->to != RESET_BY_DURATION)
+        return true;
+    if (!slice_cut(&text, ':', &name) || !slice_is(name, "by_duration") || text.len == 0 ||
+        text.len >= sizeof(duration))
         return false;
-    for (size_t i = 1; i < s.len;) {
-        size_t from = i;
-        if (s.p[i] == 'T' && !time) {
-            time = true;
-            any = false;
-            i++;
-            continue;
-        }
-        while (i < s.len && (isdigit(s.p[i]) || s.p[i] == '.'))
-            i++;
-        if (i == from || i == s.len || !(unit = strchr(units, s.p[i])) || (*unit == 'D') == time)
-            return false;
-        units = unit + 1;
-        any = true;
-        i++;
-    }
-    return any;
+    memcpy(duration, text.p, text.len);
+    return duration_parse(duration, &out->ago_ms) && out->ago_ms >= 0;
 }
 
 /* Checks one word or element by the row's rules; NULL: valid. */
@@ -177,11 +169,10 @@ static const char *string_fault(const struct config_row *row, struct slice s, st
     if (row->rules & PRINCIPALS)
         return are_principals(s) ? NULL : "it must be principals such as User:admin, separated by semicolons";
     if (row->rules & OFFSET_RESET) {
-        static const char by[] = "by_duration:";
-        bool known = slice_is(s, "latest") || slice_is(s, "earliest") ||
-                     (s.len > sizeof(by) && memcmp(s.p, by, sizeof(by) - 1) == 0 &&
-                      is_duration(slice_of(s.p + sizeof(by) - 1, s.len - sizeof(by) + 1)));
-        return known ? NULL : "it must be earliest, latest or by_duration:PnDTnHnMn.nS";
+        struct offset_reset reset;
+
+        return offset_reset_parse(s, &reset) ? NULL
+                                             : "it must be earliest, latest or by_duration:PnDTnHnMn.nS";
     }
     if (!(row->rules & (PROTOCOL_MAP | IP_OVERRIDES)))
         return element_fault(row, s, 1, heap);

@@ -4,6 +4,7 @@
 #include "log/aborted.h"
 #include "log/damage/damage.h"
 #include "log/damage/suspect.h"
+#include "log/headers.h"
 #include "log/log_internal.h"
 
 enum { TIME_AHEAD = 65536, RECORD_MAX = 1 << 30, SEARCH_STEP_BYTES = 2 << 20, CHECK_BYTES_MAX = 256 << 10 };
@@ -179,6 +180,38 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     err = cold_end(log, read_from_segments(log, offset, limits, out), out);
     if (err && limits->aborted)
         limits->aborted->n = aborted_n;
+    return err && err != E_COLD && err != E_BUSY ? log_handle_error(log, err, "reading") : err;
+}
+
+static enum err walk_headers(struct log *log, const struct log_range *range, log_header_fn each, void *arg)
+{
+    int64_t end = range->at + (int64_t)range->len;
+    struct segment_walk w;
+    struct batch_view v;
+    enum err err = segment_walk_open(&w, log_segment_at(log, range->base_offset), BATCH_HEAD);
+
+    if (err)
+        return err;
+    w.at = range->at;
+    w.next = range->base_offset;
+    for (int64_t at = w.at; at < end; at = w.at) {
+        err = segment_walk_head(&w, &v);
+        if (err == E_EOF || (!err && w.at != at + (int64_t)v.len)) /* the walk has skipped damage */
+            err = E_CORRUPT_MESSAGE;
+        if (err || w.at > end || !each(arg, &v, at))
+            break;
+    }
+    segment_walk_close(&w);
+    return err;
+}
+
+enum err log_read_headers(struct log *log, const struct log_range *range, log_header_fn each, void *arg,
+                          struct log_range *cold)
+{
+    enum err err;
+
+    cold_begin(log);
+    err = cold_end(log, walk_headers(log, range, each, arg), cold);
     return err && err != E_COLD && err != E_BUSY ? log_handle_error(log, err, "reading") : err;
 }
 

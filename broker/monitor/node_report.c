@@ -25,6 +25,7 @@ static int32_t limits_reached(const struct node *node, int64_t now)
     } last[] = {{LIMIT_REQUEST_MEMORY, requests.waited_at},
                 {LIMIT_REQUEST_SIZE, requests.exceeded_at},
                 {LIMIT_GROUPS, state->refused_at[STATE_GROUPS]},
+                {LIMIT_GROUPS, state->refused_at[STATE_SHARE_FETCHES]},
                 {LIMIT_TRANSACTIONS, state->refused_at[STATE_TRANSACTIONS]},
                 {LIMIT_METADATA, state->refused_at[STATE_METADATA]}};
     int32_t reached = 0;

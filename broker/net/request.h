@@ -161,7 +161,7 @@ bool request_is_bound(const struct request *r);
 struct conn_binding *request_binding(const struct request *r, void (*kind)(struct conn_binding *binding));
 
 /* Sends `part`, a range of a file, as the value of a `records` field: store the result in that field. The
- * request takes over the reference. */
+ * request takes over the reference. For several ranges in one field, attach each, and add up the lengths. */
 struct slice request_attach_range(struct request *r, const struct part *part);
 
 /* Returns true if the client may do `op`. Every handler calls this for each resource before it shows or changes it.

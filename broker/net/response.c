@@ -183,8 +183,8 @@ static void set_throttle_time_field(struct request *r)
 /* Splits the encoded bytes at the positions where records or pages are inserted. */
 static void split_into_parts(struct net_request *q, const struct proto_cuts *cuts)
 {
-    int pages = q->response ? long_page_count(q->response) : 0, most = 2 * cuts->n + 1 + pages, n = 0,
-        range = 0;
+    int pages = q->response ? long_page_count(q->response) : 0,
+        most = 2 * cuts->n + 1 + pages + q->r.ranges.n, n = 0, range = 0;
     size_t at = 0;
 
     q->parts =
@@ -202,8 +202,10 @@ static void split_into_parts(struct net_request *q, const struct proto_cuts *cut
             for (int p = 0; p < pages; p++)
                 (void)long_get_page(q->response, p, &q->parts[n++]);
         } else {
-            ASSERT(range < q->r.ranges.n && q->r.ranges.v[range].len == cut->records.len);
-            q->parts[n++] = q->r.ranges.v[range++];
+            for (size_t left = cut->records.len; left > 0; left -= q->r.ranges.v[range++].len) {
+                ASSERT(range < q->r.ranges.n && q->r.ranges.v[range].len <= left);
+                q->parts[n++] = q->r.ranges.v[range];
+            }
         }
     }
     ASSERT(range == q->r.ranges.n);

@@ -4,7 +4,7 @@
 #pragma once
 #include "base/io.h"
 
-enum state_kind { STATE_GROUPS, STATE_TRANSACTIONS, STATE_METADATA, STATE_KINDS };
+enum state_kind { STATE_GROUPS, STATE_TRANSACTIONS, STATE_SHARE_FETCHES, STATE_METADATA, STATE_KINDS };
 
 struct state_memory {
     /* The coordinators of all serving loops allocate their state from these; constant while there are such loops. */

@@ -24,6 +24,11 @@ void watcher_add(struct watcher *w, struct watch *watch, struct partition *p, en
     list_add(&w->unchanged, &watch->of_watcher);
 }
 
+bool watch_is_in_use(const struct watch *watch)
+{
+    return watch->watcher != NULL;
+}
+
 void watch_remove(struct watch *watch)
 {
     if (!watch->watcher)

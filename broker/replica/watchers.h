@@ -24,6 +24,7 @@ enum watch_kind { WATCH_CONSUMER, WATCH_FOLLOWER, WATCH_KINDS };
 
 void watcher_init(struct watcher *w);
 void watcher_add(struct watcher *w, struct watch *watch, struct partition *p, enum watch_kind kind);
+bool watch_is_in_use(const struct watch *watch);
 void watch_remove(struct watch *watch);                /* if it is in use */
 struct watch *watcher_take_changed(struct watcher *w); /* NULL: none */
 /* Returns `call` as soon as a watch has changed, unless the watcher is cleared first. One call at a time. */

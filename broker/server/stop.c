@@ -11,6 +11,7 @@
 #include "broker/peer/client_security.h"
 #include "broker/security/quotas.h"
 #include "broker/server/server_internal.h"
+#include "broker/share/shares.h"
 #include <stdio.h>
 
 enum { STOP_GRACE_NS = 2 * NS_PER_S }; /* for responses that are still due on a connection */
@@ -61,6 +62,11 @@ static void drain_connections(struct net_loop *l, struct msg *call)
 static void end_fetch_sessions(struct net_loop *l, struct msg *call)
 {
     fetch_sessions_stop(l->sessions, call);
+}
+
+static void unload_share_partitions(struct serving_loop *d, struct msg *call)
+{
+    shares_stop(d->shares, call);
 }
 
 /* Each closed connection has sent the acceptor a last message. This stage does nothing but queue behind those messages. */
@@ -158,7 +164,7 @@ const struct stage STOP_STAGES[] = {
      .each_serving = stop_coordinators_and_replication,
      .each_net = drain_connections},
     {.acceptor = await_closed_connections},
-    {.each_net = end_fetch_sessions},
+    {.each_serving = unload_share_partitions, .each_net = end_fetch_sessions},
     /* End the network. */
     {.control = disconnect_voters},
     {.control = end_net_loops},

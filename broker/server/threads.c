@@ -10,6 +10,7 @@
 #include "broker/coordinator/transaction_check.h"
 #include "broker/peer/channel.h"
 #include "broker/server/server_internal.h"
+#include "broker/share/shares.h"
 #include "broker/telemetry/telemetry.h"
 #include <stdio.h>
 
@@ -84,6 +85,7 @@ struct serving_loop *serving_loop_new(struct server *s, struct net_loop *net)
     log_storage_add_loop(s->storage, d);
     d->partitions = partitions_new(d);
     d->share_state_calls = share_state_calls_new(d);
+    d->shares = shares_new(d);
     d->coordinators = coordinators_new(d);
     return d;
 }
@@ -140,6 +142,7 @@ void loops_free(struct server *s)
     for (int i = 0; n->serving && i < n->serving->n; i++) {
         share_state_calls_drop(n->serving->v[i]->share_state_calls);
         coordinators_drop(n->serving->v[i]->coordinators);
+        shares_drop(n->serving->v[i]->shares);
         partitions_drop(n->serving->v[i]->partitions);
     }
     if (n->serving) {

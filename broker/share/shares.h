@@ -1,4 +1,4 @@
-/* What one serving loop has of share groups: the share partitions that it leads (share_partition.h), and a part of the broker's share
+/* What one serving loop has of share groups: the share partitions that it leads (share_visit.h), and a part of the broker's share
  * sessions (share_session.h). This header is for the server and the monitor.
  * Loop: that serving loop. */
 #pragma once

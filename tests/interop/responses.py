@@ -30,7 +30,7 @@ UNORDERED = {
 USUAL = {"throttleTimeMs": 0, "errorCode": "NONE", "partitionErrorCode": "NONE", "errorMessage": None, "logAppendTimeMs": -1,
          "recordErrors": [], "rack": None, "preferredReadReplica": -1, "sessionId": 0, "isSensitive": False, "isInternal": False,
          "transactional": False, "synonyms": [], "documentation": None, "offlineReplicas": [],
-         "committedLeaderEpoch": -1, "groupInstanceId": None,
+         "committedLeaderEpoch": -1, "groupInstanceId": None, "acknowledgeErrorCode": "NONE", "acknowledgeErrorMessage": None,
          "authorizedOperations": -1 << 31, "topicAuthorizedOperations": -1 << 31, "clusterAuthorizedOperations": -1 << 31}
 
 # A response may or may not have these fields. Which other fields it has follows from its version.
@@ -61,8 +61,8 @@ class Normalizer:
 
     def __call__(self, api, value, key=None):
         if isinstance(value, dict):
-            failed = value.get("errorCode", "NONE") != "NONE"
-            return {k: self(api, v, k) for k, v in value.items() if not (failed and k == "errorMessage")}
+            hidden = {f"{kind}Message" for kind in ("error", "acknowledgeError") if value.get(f"{kind}Code", "NONE") != "NONE"}
+            return {k: self(api, v, k) for k, v in value.items() if k not in hidden}
         if isinstance(value, list):
             items = [self(api, v, key) for v in value]
             return sorted(items, key=sort_key) if key in UNORDERED.get(api, "").split() else items

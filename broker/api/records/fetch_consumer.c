@@ -17,15 +17,23 @@ static bool has_quotas(const struct request *r)
     return r->net->node->quotas && r->net->image->quotas.count > 0;
 }
 
-static void consumer_begin(struct request *r, struct fetch_reader *reader)
+int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked)
 {
-    const struct FetchRequest *in = r->in;
     const struct quota_client c = {r->principal->name, r->client_id};
+    int64_t limit = config_int(r->net->config, C_fetch_max_bytes);
     int64_t at_once =
         has_quotas(r) ? quotas_max_amount(r->net->node->quotas, r->net->image, &c, QUOTA_FETCH) : INT64_MAX;
 
-    if (reader->max_bytes > at_once)
-        reader->max_bytes = at_once;
+    if (limit > at_once)
+        limit = at_once;
+    return asked < limit ? asked : limit;
+}
+
+static void consumer_begin(struct request *r, struct fetch_reader *reader)
+{
+    const struct FetchRequest *in = r->in;
+
+    reader->max_bytes = fetch_consumer_max_bytes(r, in->max_bytes);
     reader->reads_committed = in->isolation_level == 1;
     reader->may_read_followers = r->version >= FOLLOWERS_FROM;
     reader->rack = in->rack_id;
@@ -98,9 +106,7 @@ static enum err consumer_read(const struct fetch_read *read)
     }
     err = read->reader->reads_committed ? find_committed_records(read)
                                         : fetch_part_find_records(read, part->hw, part->max_bytes);
-    /* Clients retry after this error, and find the next leader. CORRUPT_MESSAGE would reach the application. */
-    return err == E_CORRUPT_MESSAGE && partition_repair_state(p) != REPAIR_IMPOSSIBLE ? E_KAFKA_STORAGE_ERROR
-                                                                                      : err;
+    return partition_error_for_consumer(p, err);
 }
 
 const struct fetch_kind fetch_by_consumer = {.watches = WATCH_CONSUMER,

@@ -85,6 +85,8 @@ struct fetch_kind {
 };
 extern const struct fetch_kind fetch_by_consumer, fetch_by_follower;
 
+/* Lowers a consumer's max.bytes to fetch.max.bytes, and to what its quota allows at once. */
+int64_t fetch_consumer_max_bytes(const struct request *r, int64_t asked);
 /* True if leaders send consumers to followers: replica.selector.class is set. */
 bool fetch_selects_replicas(const struct serving_loop *owner);
 

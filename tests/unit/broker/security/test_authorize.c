@@ -373,6 +373,22 @@ PLAIN(of_txn_offsets, AddOffsetsToTxn)
 PLAIN(of_end, EndTxn)
 PLAIN(of_all_transactions, ListTransactions)
 
+static const void *of_share_fetch(struct node_world *w, struct arena *a)
+{
+    struct ShareFetchRequest *in = node_in(w, 0, API_ShareFetch);
+
+    in->group_id = SLICE("g");
+    return in;
+}
+
+static const void *of_share_acknowledge(struct node_world *w, struct arena *a)
+{
+    struct ShareAcknowledgeRequest *in = node_in(w, 0, API_ShareAcknowledge);
+
+    in->group_id = SLICE("g");
+    return in;
+}
+
 #define TOPIC_REFUSED   "rrorCode\":29"
 #define GROUP_REFUSED   "rrorCode\":30"
 #define CLUSTER_REFUSED "rrorCode\":31"
@@ -424,6 +440,8 @@ static const struct refused REFUSED[] = {
     {API_FindCoordinator, 3, of_coordinator, GROUP_REFUSED},
     {API_CreateTopics, -1, of_create, TOPIC_REFUSED},
     {API_DeleteTopics, 5, of_delete, TOPIC_REFUSED},
+    {API_ShareFetch, -1, of_share_fetch, GROUP_REFUSED},
+    {API_ShareAcknowledge, -1, of_share_acknowledge, GROUP_REFUSED},
     {API_DeleteRecords, -1, of_delete_records, TOPIC_REFUSED},
     {API_InitProducerId, 4, of_producer_id, CLUSTER_REFUSED},
     {API_OffsetForLeaderEpoch, -1, of_epoch_end, TOPIC_REFUSED},

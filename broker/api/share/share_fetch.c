@@ -1,0 +1,220 @@
+/* The handlers of ShareFetch and ShareAcknowledge. They translate between the messages and share_request.h. */
+#include "broker/api/handlers.h"
+#include "broker/api/records/fetch_part.h"
+#include "broker/api/records/new_leaders.h"
+#include "broker/api/share/share_request.h"
+#include "broker/metrics/net_counts.h"
+#include "broker/net/net.h"
+#include "broker/share/share_settings.h"
+#include "metadata/quota.h"
+
+enum acquire_mode { ACQUIRE_WHOLE_BATCHES, ACQUIRE_RECORD_LIMIT };
+
+/* The two APIs have the same fields in different types, hence the macros. */
+
+/* Adds the partitions that a request names, with their acknowledgements. */
+#define ADD_NAMED_PARTITIONS(q, in)                                                                          \
+    for (int t_ = 0; t_ < (in)->topics.n; t_++) {                                                            \
+        for (int i_ = 0; i_ < (in)->topics.v[t_].partitions.n; i_++) {                                       \
+            __auto_type p_ = &(in)->topics.v[t_].partitions.v[i_];                                           \
+            __auto_type from_ = p_->acknowledgement_batches.v;                                               \
+            int n_ = p_->acknowledgement_batches.n;                                                          \
+            struct ack_batch *to_ =                                                                          \
+                share_request_add(q, (in)->topics.v[t_].topic_id, p_->partition_index, n_);                  \
+                                                                                                             \
+            for (; n_ > 0; n_--, from_++)                                                                    \
+                *to_++ = (struct ack_batch){from_->first_offset, from_->last_offset,                         \
+                                            from_->acknowledge_types.v, from_->acknowledge_types.n};         \
+        }                                                                                                    \
+    }
+
+/* Adds a partition's response to the last of the topics, or to a new one. The responses lie in one array. */
+#define ADD_TO_TOPICS(topics, id, response)                                                                  \
+    do {                                                                                                     \
+        if ((topics).n == 0 || !uuid_eq((topics).v[(topics).n - 1].topic_id, (id).topic_id)) {               \
+            (topics).v[(topics).n].topic_id = (id).topic_id;                                                 \
+            (topics).v[(topics).n++].partitions.v = (response);                                              \
+        }                                                                                                    \
+        (topics).v[(topics).n - 1].partitions.n++;                                                           \
+        (response)->partition_index = (id).index;                                                            \
+    } while (0)
+
+/* As in Kafka, it is all zero unless the partition has another leader. */
+static struct new_leader leader_hint(struct new_leaders *leaders, const struct share_part *part)
+{
+    if (part->ticket.fetch_err != E_NOT_LEADER_OR_FOLLOWER &&
+        part->ticket.ack_err != E_NOT_LEADER_OR_FOLLOWER)
+        return (struct new_leader){0};
+    return new_leaders_look_up(leaders, &part->item.id.topic_id, part->item.id.index);
+}
+
+static struct slice ack_message(const struct share_ticket *t)
+{
+    return t->ack_message ? SLICE(t->ack_message) : SLICE_NULL;
+}
+
+/* ---- ShareFetch ---- */
+
+static void fill_records(struct request *r, const struct share_part *part,
+                         struct ShareFetchResponse_PartitionData *out)
+{
+    const struct share_records *records = &part->ticket.records;
+    size_t len = 0;
+
+    for (int i = 0; i < records->pieces.n; i++) {
+        const struct log_range *piece = &records->pieces.v[i];
+
+        out->records = request_attach_range(
+            r, &(struct part){.file = file_ref(piece->file), .at = piece->at, .len = piece->len});
+        len += piece->len;
+    }
+    out->records.len = len;
+    PROTO_ARRAY_NEW(&r->arena, ShareFetchResponse_AcquiredRecords, out->acquired_records,
+                    records->acquisition.ranges.n);
+    for (int i = 0; i < out->acquired_records.n; i++) {
+        const struct acquired_range *range = &records->acquisition.ranges.v[i];
+
+        out->acquired_records.v[i].first_offset = range->first;
+        out->acquired_records.v[i].last_offset = range->end - 1;
+        out->acquired_records.v[i].delivery_count = range->delivery_count;
+    }
+    net_counts_add_read(net_counts(r->net->net), r->net->image, &part->item.id.topic_id, len, false);
+    /* Unlike a Fetch, a response over the quota keeps its records, because they are locked. The member waits afterwards. */
+    request_use_quota(r, QUOTA_FETCH, (int64_t)len);
+}
+
+static void fill_fetch_response(struct share_request *q)
+{
+    struct request *r = q->r;
+    struct ShareFetchResponse *out = r->out;
+    struct new_leaders leaders = {.request = r};
+    struct ShareFetchResponse_PartitionData *next;
+
+    out->error_code = err_wire(q->session.err);
+    if (q->session.err)
+        return;
+    out->acquisition_lock_timeout_ms = share_lock_duration_ms(r->net->serving, q->session.group_id);
+    out->responses.v = proto_new(&ShareFetchResponse_ShareFetchableTopicResponse_type, &r->arena, q->parts.n);
+    next = proto_new(&ShareFetchResponse_PartitionData_type, &r->arena, q->parts.n);
+    for (int i = 0; i < q->parts.n; i++) {
+        const struct share_part *part = q->parts.v[i];
+        const struct share_ticket *t = &part->ticket;
+        struct new_leader leader = leader_hint(&leaders, part);
+        /* Another loop may have delayed the response until the records were given to another member. */
+        bool has_records = t->records.pieces.n > 0 && loop_now(r->net->loop) < t->locks_end;
+
+        if (!has_records && !t->fetch_err && !t->is_new && !part->has_acks)
+            continue;
+        ADD_TO_TOPICS(out->responses, part->item.id, next);
+        next->error_code = err_wire(t->fetch_err);
+        next->acknowledge_error_code = err_wire(t->ack_err);
+        next->acknowledge_error_message = ack_message(t);
+        next->current_leader.leader_id = leader.id;
+        next->current_leader.leader_epoch = leader.epoch;
+        next->records = SLICE("");
+        if (has_records)
+            fill_records(r, part, next);
+        next++;
+    }
+    NEW_LEADERS_FILL(&leaders, ShareFetchResponse_NodeEndpoint, out->node_endpoints);
+}
+
+static bool is_fetch_valid(const struct ShareFetchRequest *in)
+{
+    if (in->is_renew_ack && (in->max_bytes || in->min_bytes || in->max_records || in->max_wait_ms))
+        return false;
+    for (int t = 0; in->share_session_epoch == SHARE_SESSION_OPEN && t < in->topics.n; t++)
+        for (int i = 0; i < in->topics.v[t].partitions.n; i++)
+            if (in->topics.v[t].partitions.v[i].acknowledgement_batches.n > 0)
+                return false;
+    return in->share_acquire_mode == ACQUIRE_WHOLE_BATCHES || in->share_acquire_mode == ACQUIRE_RECORD_LIMIT;
+}
+
+void share_fetch(struct request *r)
+{
+    const struct ShareFetchRequest *in = r->in;
+    enum err err = share_request_check(r, in->group_id, in->member_id);
+    struct share_request *q;
+
+    if (err || !is_fetch_valid(in)) {
+        ((struct ShareFetchResponse *)r->out)->error_code = err_wire(err ? err : E_INVALID_REQUEST);
+        request_respond(r);
+        return;
+    }
+    q = arena_alloc(&r->arena, sizeof(*q));
+    *q = (struct share_request){
+        .r = r,
+        .session = {.group_id = in->group_id,
+                    .member_id = in->member_id,
+                    .epoch = in->share_session_epoch,
+                    .fetches = in->share_session_epoch != SHARE_SESSION_CLOSE},
+        .renews = in->is_renew_ack,
+        .budget = {.bytes = fetch_consumer_max_bytes(r, in->max_bytes)},
+        .terms = {.batch_size = in->batch_size, .is_exact = in->share_acquire_mode == ACQUIRE_RECORD_LIMIT},
+        .max_wait_ms = in->max_wait_ms,
+        .fill_response = fill_fetch_response};
+    request_use_quota(r, QUOTA_FETCH,
+                      0); /* a member that is over its quota gets nothing, even on a new connection */
+    q->budget.records = r->throttle_ms > 0 ? 0 : in->max_records;
+    q->budget.min_bytes = in->min_bytes < q->budget.bytes ? in->min_bytes : q->budget.bytes;
+    ADD_NAMED_PARTITIONS(q, in);
+    for (int t = 0; in->share_session_epoch != SHARE_SESSION_OPEN && t < in->forgotten_topics_data.n; t++) {
+        const struct ShareFetchRequest_ForgottenTopic *topic = &in->forgotten_topics_data.v[t];
+
+        for (int i = 0; i < topic->partitions.n && !allowance_exceeded(r->arena.allowance); i++)
+            *vector_add(&r->arena, &q->session.forgotten) =
+                (struct partition_id){topic->topic_id, topic->partitions.v[i]};
+    }
+    share_request_run(q);
+}
+
+/* ---- ShareAcknowledge ---- */
+
+static void fill_acknowledge_response(struct share_request *q)
+{
+    struct request *r = q->r;
+    struct ShareAcknowledgeResponse *out = r->out;
+    struct new_leaders leaders = {.request = r};
+    struct ShareAcknowledgeResponse_PartitionData *next;
+
+    out->error_code = err_wire(q->session.err);
+    if (q->session.err)
+        return;
+    out->acquisition_lock_timeout_ms = share_lock_duration_ms(r->net->serving, q->session.group_id);
+    out->responses.v =
+        proto_new(&ShareAcknowledgeResponse_ShareAcknowledgeTopicResponse_type, &r->arena, q->parts.n);
+    next = proto_new(&ShareAcknowledgeResponse_PartitionData_type, &r->arena, q->parts.n);
+    for (int i = 0; i < q->parts.n; i++, next++) {
+        const struct share_part *part = q->parts.v[i];
+        struct new_leader leader = leader_hint(&leaders, part);
+
+        ADD_TO_TOPICS(out->responses, part->item.id, next);
+        next->error_code = err_wire(part->ticket.ack_err);
+        next->error_message = ack_message(&part->ticket);
+        next->current_leader.leader_id = leader.id;
+        next->current_leader.leader_epoch = leader.epoch;
+    }
+    NEW_LEADERS_FILL(&leaders, ShareAcknowledgeResponse_NodeEndpoint, out->node_endpoints);
+}
+
+void share_acknowledge(struct request *r)
+{
+    const struct ShareAcknowledgeRequest *in = r->in;
+    enum err err = share_request_check(r, in->group_id, in->member_id);
+    struct share_request *q;
+
+    if (err || in->share_session_epoch == SHARE_SESSION_OPEN) {
+        ((struct ShareAcknowledgeResponse *)r->out)->error_code =
+            err_wire(err ? err : E_INVALID_SHARE_SESSION_EPOCH);
+        request_respond(r);
+        return;
+    }
+    q = arena_alloc(&r->arena, sizeof(*q));
+    *q = (struct share_request){
+        .r = r,
+        .session = {.group_id = in->group_id, .member_id = in->member_id, .epoch = in->share_session_epoch},
+        .renews = in->is_renew_ack,
+        .fill_response = fill_acknowledge_response};
+    ADD_NAMED_PARTITIONS(q, in);
+    share_request_run(q);
+}

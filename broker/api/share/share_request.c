@@ -1,0 +1,348 @@
+#include "broker/api/share/share_request.h"
+#include "base/call.h"
+#include "broker/api/groups/group_members.h"
+#include "broker/api/partition_call.h"
+#include <stdlib.h>
+
+enum { MEMBER_ID_MAX = 36 }; /* the longest form of a UUID */
+
+/* The state of a shard. */
+struct visited_loop {
+    struct share_request *q;
+    struct shard *shard;
+    struct share_visit visit;
+    struct msg turn, wake;
+    bool has_begun;
+    bool is_woken;   /* used on the request's loop: `wake` has returned */
+    bool has_failed; /* the result of a turn */
+};
+
+/* ---- on the loops of the partitions ---- */
+
+static struct share_visit *begin_visit_once(struct shard *shard)
+{
+    struct visited_loop *l = shard->state;
+
+    if (!l->has_begun)
+        share_visit_begin(&l->visit, shard->owner, l->q->session.group_id);
+    l->has_begun = true;
+    return &l->visit;
+}
+
+static void take_ticket(struct shard *shard, struct scatter_item *item)
+{
+    share_ticket_take(begin_visit_once(shard), &container_of(item, struct share_part, item)->ticket,
+                      &item->id);
+}
+
+static void begin_waiting(struct shard *shard)
+{
+    share_visit_wait(begin_visit_once(shard), &((struct visited_loop *)shard->state)->wake);
+    shard_return(shard);
+}
+
+static void take_turn(struct msg *call)
+{
+    struct visited_loop *l = container_of(call, struct visited_loop, turn);
+    struct share_request *q = l->q;
+
+    l->has_failed = share_visit_acquire(&l->visit, &q->budget, q->is_last_try);
+    if (!q->is_last_try && !q->budget.is_used)
+        share_visit_wait(&l->visit, &l->wake);
+    loop_return(call);
+}
+
+/* A wake that was posted earlier arrives before the shard returns. None is posted later. */
+static void end_visit(struct shard *shard)
+{
+    share_visit_end(&((struct visited_loop *)shard->state)->visit, &shard->call);
+}
+
+/* ---- responding ---- */
+
+static void respond(struct share_request *q)
+{
+    timer_stop(&q->timer);
+    q->fill_response(q);
+    for (int i = 0; i < q->parts.n; i++)
+        share_records_drop(&q->parts.v[i]->ticket.records);
+    request_respond(q->r);
+}
+
+static void on_session_closed(struct msg *call)
+{
+    respond(container_of(call, struct share_request, session.call));
+}
+
+static void on_visits_ended(struct scatter *s)
+{
+    struct share_request *q = s->state;
+
+    if (q->session.epoch == SHARE_SESSION_CLOSE)
+        share_session_close(q->r, &q->session, on_session_closed);
+    else
+        respond(q);
+}
+
+/* ---- waiting and taking turns ---- */
+
+static void advance(struct share_request *q);
+
+static void on_turn_ended(struct msg *call)
+{
+    struct visited_loop *l = container_of(call, struct visited_loop, turn);
+
+    l->q->may_wait &= !l->has_failed;
+    l->q->is_away = false;
+    advance(l->q);
+}
+
+/* Returns false if none of the remaining loops needs a turn. */
+static bool begin_next_turn(struct share_request *q)
+{
+    q->budget.work = SHARE_WORK_MAX;
+    while (q->next_turn < q->loops.n && q->r->conn && share_budget_is_left(&q->budget)) {
+        struct visited_loop *l = q->loops.v[q->next_turn++];
+
+        if (!l->is_woken && !q->is_last_try)
+            continue;
+        l->is_woken = false;
+        q->is_away = true;
+        loop_call(q->r->net->loop, l->shard->owner->loop, &l->turn, take_turn, on_turn_ended);
+        return true;
+    }
+    return false;
+}
+
+/* Decides the next step after any event, from the present state alone. */
+static void advance(struct share_request *q)
+{
+    if (q->is_away || begin_next_turn(q))
+        return;
+    if (!q->budget.is_used && !q->is_last_try) {
+        q->next_turn = 0;
+        q->is_last_try = !q->may_wait;
+        if (q->is_last_try)
+            q->budget.min_bytes = 0;
+        if (begin_next_turn(q) || q->may_wait)
+            return;
+    }
+    q->is_away = true;
+    q->scatter->each = NULL;
+    q->scatter->pass = end_visit;
+    q->scatter->done = on_visits_ended;
+    scatter_send(q->scatter);
+}
+
+static void on_visits_begun(struct scatter *s)
+{
+    struct share_request *q = s->state;
+
+    q->is_away = false;
+    advance(q);
+}
+
+static void on_wake(struct msg *wake)
+{
+    struct visited_loop *l = container_of(wake, struct visited_loop, wake);
+
+    l->is_woken = true;
+    advance(l->q);
+}
+
+static void stop_waiting(struct request *r)
+{
+    struct share_request *q = r->state;
+
+    atomic_store(&q->is_abandoned, !r->conn);
+    q->may_wait = false;
+    advance(q);
+}
+
+static void on_max_wait_over(struct timer *timer)
+{
+    stop_waiting(container_of(timer, struct share_request, timer)->r);
+}
+
+/* ---- the partitions ---- */
+
+static struct share_part *add_part(struct share_request *q, struct partition_id id)
+{
+    struct share_part *part = arena_alloc(&q->r->arena, sizeof(*part));
+
+    part->item.id = id;
+    return *vector_add(&q->r->arena, &q->parts) = part;
+}
+
+struct ack_batch *share_request_add(struct share_request *q, struct uuid topic_id, int32_t index,
+                                    int32_t n_acks)
+{
+    struct share_part *part = add_part(q, (struct partition_id){topic_id, index});
+
+    part->is_named = true;
+    part->has_acks = n_acks > 0;
+    part->ticket.acks.n = n_acks;
+    return part->ticket.acks.v = arena_alloc(&q->r->arena, (size_t)n_acks * sizeof(struct ack_batch));
+}
+
+static void refuse_acks(struct share_part *part, enum err err)
+{
+    if (part->has_acks && !part->ticket.ack_err)
+        part->ticket.ack_err = err;
+    part->ticket.acks.n = 0;
+}
+
+static int compare_parts(const void *a, const void *b)
+{
+    return partition_id_compare(&(*(struct share_part *const *)a)->item.id,
+                                &(*(struct share_part *const *)b)->item.id);
+}
+
+/* A partition that is named twice gets one response, which can't confirm two lists of acknowledgements. */
+static void sort_parts(struct share_request *q)
+{
+    int n = 0;
+
+    if (q->parts.n > 1)
+        qsort(q->parts.v, (size_t)q->parts.n, sizeof(*q->parts.v), compare_parts);
+    for (int i = 0; i < q->parts.n; i++) {
+        if (n == 0 || compare_parts(&q->parts.v[n - 1], &q->parts.v[i]) != 0)
+            q->parts.v[n++] = q->parts.v[i];
+        else if (!q->parts.v[n - 1]->has_acks)
+            q->parts.v[n - 1] = q->parts.v[i];
+        else if (q->parts.v[i]->has_acks)
+            refuse_acks(q->parts.v[n - 1], E_INVALID_REQUEST);
+    }
+    q->parts.n = n;
+}
+
+static void add_parts_of_session(struct share_request *q)
+{
+    for (int i = 0, k = 0, n_named = q->parts.n; i < q->session.partitions.n; i++) {
+        const struct session_partition *p = &q->session.partitions.v[i];
+        struct share_part *part;
+        int order = 1;
+
+        while (k < n_named && (order = partition_id_compare(&q->parts.v[k]->item.id, &p->id)) < 0)
+            k++;
+        part = order == 0 ? q->parts.v[k] : add_part(q, p->id);
+        part->ticket.fetches = !q->renews;
+        part->ticket.is_new = p->is_new;
+    }
+    sort_parts(q);
+}
+
+static void send_part_to_its_loop(struct share_request *q, struct share_part *part)
+{
+    struct shard *shard = scatter_shard(q->scatter, part->item.owner);
+    struct visited_loop *l = shard->state;
+
+    shard_add(shard, &part->item);
+    if (l->q)
+        return;
+    *l = (struct visited_loop){
+        .q = q, .shard = shard, .visit = {.terms = q->terms, .is_abandoned = &q->is_abandoned}};
+    l->visit.terms.arena = &shard->arena;
+    l->visit.terms.holder = q->session.holder;
+    call_begin(q->r->net->loop, &l->wake, on_wake);
+    *vector_add(&q->r->arena, &q->loops) = l;
+}
+
+/* Authorizes the parts, and sends those that are led here to their loops. Returns how many of those fetch. */
+static int place_parts(struct share_request *q)
+{
+    struct request *r = q->r;
+    struct named_topic topic = {0};
+    uint32_t first;
+    int n_fetching = 0;
+
+    /* Acknowledgements use up epochs too, so the epoch itself might never select some partitions. */
+    first = (uint32_t)map_hash(q->session.holder, slice_of(&q->session.epoch, sizeof(q->session.epoch)));
+    for (int i = 0; i < q->parts.n; i++) {
+        struct share_part *part = q->parts.v[((int64_t)first + i) % q->parts.n];
+        enum err err;
+
+        if (!topic.topic || !uuid_eq(topic.topic->id, part->item.id.topic_id)) {
+            topic.topic = image_topic_by_id(r->net->image, part->item.id.topic_id);
+            topic.allowed = topic.topic && authorize(r, OP_READ, RES_TOPIC, topic.topic->name);
+        }
+        if (topic.topic && !acks_are_valid(&part->ticket.acks, q->renews ? ACK_RENEW : ACK_REJECT))
+            refuse_acks(part, E_INVALID_REQUEST);
+        err = topic.topic ? partition_resolve(r, topic, &part->item) : E_UNKNOWN_TOPIC_ID;
+        if (err) {
+            refuse_acks(part, err);
+            part->ticket.fetch_err = part->ticket.fetches ? err : E_OK;
+            q->may_wait &= err != E_NOT_LEADER_OR_FOLLOWER;
+        } else if (part->ticket.fetches || part->ticket.acks.n > 0) {
+            n_fetching += part->ticket.fetches;
+            send_part_to_its_loop(q, part);
+        }
+    }
+    return n_fetching;
+}
+
+/* ---- beginning ---- */
+
+static void on_session_used(struct msg *call)
+{
+    struct share_request *q = container_of(call, struct share_request, session.call);
+    struct request *r = q->r;
+    int n_fetching = 0;
+
+    if (q->session.arena.chunks)
+        arena_take(&r->arena, &q->session.arena);
+    if (q->session.err && q->session.err != E_SHARE_SESSION_LIMIT_REACHED) {
+        respond(q);
+        return;
+    }
+    q->scatter = scatter_new(r, take_ticket, begin_waiting, on_visits_begun);
+    q->scatter->state = q;
+    q->scatter->shard_state_bytes = sizeof(struct visited_loop);
+    q->scatter->must_finish = q->scatter->uses_no_logs = true; /* a share partition prepares its own log */
+    /* A member for which there is no room waits too, or it would ask again at once. */
+    if (!q->session.err) {
+        add_parts_of_session(q);
+        n_fetching = place_parts(q);
+        q->may_wait &= n_fetching > 0;
+    }
+    if (n_fetching > 0)
+        q->budget.min_bytes /= n_fetching;
+    q->may_wait = q->may_wait && request_may_wait(r);
+    if (q->may_wait)
+        timer_set(r->net->loop, &q->timer, r->received_at + (int64_t)q->max_wait_ms * NS_PER_MS);
+    scatter_send(q->scatter);
+}
+
+void share_request_run(struct share_request *q)
+{
+    struct partition_ids *forgotten = &q->session.forgotten;
+    struct request *r = q->r;
+
+    sort_parts(q);
+    for (int i = 0; q->session.fetches && i < q->parts.n; i++)
+        *vector_add(&r->arena, &q->session.added) = q->parts.v[i]->item.id;
+    if (forgotten->n > 1)
+        qsort(forgotten->v, (size_t)forgotten->n, sizeof(*forgotten->v), partition_id_compare);
+    if (allowance_exceeded(r->arena.allowance)) {
+        request_respond(r);
+        return;
+    }
+    list_init(&q->timer.link);
+    q->timer.fire = on_max_wait_over;
+    q->may_wait = q->max_wait_ms > 0 && q->budget.records > 0;
+    q->is_away = true;
+    r->state = q;
+    r->on_close = r->on_shutdown = stop_waiting;
+    share_session_use(r, &q->session, on_session_used);
+}
+
+enum err share_request_check(const struct request *r, struct slice group_id, struct slice member_id)
+{
+    if (!is_share_protocol_enabled(r))
+        return E_UNSUPPORTED_VERSION;
+    if (!group_id.p)
+        return E_INVALID_REQUEST;
+    if (!authorize(r, OP_READ, RES_GROUP, group_id))
+        return E_GROUP_AUTHORIZATION_FAILED;
+    return member_id.len == 0 || member_id.len > MEMBER_ID_MAX ? E_INVALID_REQUEST : E_OK;
+}

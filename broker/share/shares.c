@@ -1,0 +1,114 @@
+#include "broker/share/shares_internal.h"
+
+/* ---- groups ---- */
+
+void group_settings_refresh(struct shares *all, struct group_settings *g)
+{
+    if (g->image_offset == all->owner->image->offset)
+        return;
+    g->image_offset = all->owner->image->offset;
+    g->settings = share_settings_of(all->owner, g->id);
+}
+
+struct group_settings *group_settings_open(struct shares *all, struct slice group_id)
+{
+    struct group_settings *g = map_get(&all->groups, group_id);
+
+    if (!g) {
+        g = heap_alloc(all->heap, sizeof(*g));
+        g->id = heap_copy(all->heap, group_id);
+        g->image_offset = INT64_MIN;
+        map_put(&all->groups, g->id, g);
+    }
+    g->refs++;
+    group_settings_refresh(all, g);
+    return g;
+}
+
+void group_settings_close(struct shares *all, struct group_settings *g)
+{
+    if (--g->refs > 0)
+        return;
+    map_remove(&all->groups, g->id);
+    heap_free(all->heap, g->id.p);
+    heap_free(all->heap, g);
+}
+
+/* ---- memory and numbers ---- */
+
+bool shares_may_grow(struct shares *all, struct slice group_id)
+{
+    struct node *node = all->owner->node;
+
+    if (heap_used(all->heap) < all->memory_max)
+        return true;
+    state_memory_report_refusal(&node->state_memory, node->io, all->owner->loop, STATE_SHARE_FETCHES,
+                                group_id);
+    return false;
+}
+
+bool shares_next_numbers(const struct shares *all, uint32_t *at, struct share_numbers *out)
+{
+    const struct share_partition *sp = map_next(&all->partitions, at);
+
+    if (sp)
+        *out = (struct share_numbers){.group_id = sp->key.group->id,
+                                      .id = sp->key.id,
+                                      .counts = sp->in_flight.counts,
+                                      .dead_letters_waiting =
+                                          in_flight_count(&sp->in_flight, DELIVERY_ARCHIVING)};
+    return sp != NULL;
+}
+
+int shares_session_count(const struct shares *all)
+{
+    return (int)all->sessions.count;
+}
+
+/* ---- start and stop ---- */
+
+struct shares *shares_new(struct serving_loop *owner)
+{
+    struct node *node = owner->node;
+    struct shares *all = heap_alloc(node->heap, sizeof(*all));
+    uint64_t seed;
+
+    io_random(node->io, &seed, sizeof(seed));
+    all->owner = owner;
+    all->heap = heap_part(node->heap);
+    all->memory_max = state_memory_max(node->io, STATE_SHARE_FETCHES) / (size_t)node->serving->n;
+    all->n_holds = 1;
+    map_init(&all->groups, all->heap, seed);
+    map_init(&all->partitions, all->heap, seed);
+    map_init(&all->sessions, all->heap, seed);
+    return all;
+}
+
+void shares_hold(struct shares *all)
+{
+    all->n_holds++;
+}
+
+void shares_release(struct shares *all)
+{
+    if (--all->n_holds == 0)
+        loop_return(all->stop);
+}
+
+void shares_stop(struct shares *all, struct msg *call)
+{
+    all->stop = call;
+    map_each (struct share_partition, sp, &all->partitions)
+        share_partition_unload(sp, E_NOT_LEADER_OR_FOLLOWER);
+    shares_release(all);
+}
+
+void shares_drop(struct shares *all)
+{
+    ASSERT(all->groups.count == 0 && all->sessions.count == 0);
+    map_drop(&all->groups);
+    map_drop(&all->partitions);
+    map_drop(&all->sessions);
+    heap_drop(all->heap);
+    heap_free(all->owner->node->heap, all);
+}

@@ -25,6 +25,7 @@ struct share_group {
     struct share_progress progress;
     struct share_task *task; /* NULL: none is running */
     int64_t check_due;       /* when to look for partitions to initialize or delete */
+    int32_t retry_ms;        /* grows while checks find work */
 };
 
 /* ---- share_members.c ---- */
@@ -45,8 +46,8 @@ void share_record_progress(struct step *s, struct slice group, struct share_prog
 void share_check_at(struct groups *gs, struct group *g, int64_t ms);
 /* Starts a task if the group has partitions to initialize or topics to delete. */
 void share_check(struct step *s, struct group *g);
-/* True if the memory limit lets the group have so many more partitions. */
-bool share_may_initialize(struct step *s, struct slice group, int32_t partitions);
+/* True if the memory limit lets the group have these partitions, too. */
+bool share_may_initialize(struct step *s, struct slice group, struct assignment partitions);
 /* These record the intent, and start a task when that record has been appended. `r` may be NULL. cg == NULL: the group is new. */
 struct share_task *share_begin_initializing(struct step *s, struct slice group,
                                             const struct consumer_group *cg, struct assignment partitions,

@@ -90,7 +90,7 @@ void share_alter_offsets(struct step *s, struct step_request *r)
 
     if (!err && cg && cg->share->progress.deleting.n > 0) /* share_check() finishes that first */
         err = E_COORDINATOR_LOAD_IN_PROGRESS;
-    if (!err && !share_may_initialize(s, in->group_id, partitions.n))
+    if (!err && !share_may_initialize(s, in->group_id, partitions))
         err = E_COORDINATOR_NOT_AVAILABLE;
     if (err) {
         refuse(s, r, err);

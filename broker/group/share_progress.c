@@ -9,11 +9,12 @@
  *        └──────────────────────── deleting ◄───────┴──────────────────────────────────────┘
  *          the task has succeeded               DeleteShareGroupOffsets, DeleteGroups
  *
- * Always: 1. A task begins only when its record has committed. So the next coordinator finishes it, and no state is left behind.
+ * Always: 1. A task begins only when its record has committed. So the next coordinator knows of all state that may exist.
  *         2. Only AlterShareGroupOffsets initializes a partition that is initialized, because that forgets its acknowledgements.
+ * A deletion is repeated until it succeeds; an initialization, as long as a member subscribes to the topic.
  * The share coordinator itself drops the state of a deleted topic. Here, such a topic is left out of the next record. */
 
-enum { RETRY_MS = 1000 };
+enum { RETRY_MS = 1000, RETRY_MS_MAX = 30000 };
 
 /* ---- Sets of partitions ---- */
 
@@ -156,13 +157,30 @@ void share_check_at(struct groups *gs, struct group *g, int64_t ms)
     group_wake_no_later_than(gs, g, ms);
 }
 
-bool share_may_initialize(struct step *s, struct slice group, int32_t partitions)
+bool share_may_initialize(struct step *s, struct slice group, struct assignment partitions)
 {
+    const struct group *g = group_find(s->gs, group);
+
+    if (g)
+        partitions = without(&s->fx->arena, partitions, g->consumer->share->progress.initialized, false);
     /* The share coordinator keeps the group's id with each partition. */
-    if (group_may_grow(s->gs, group_find(s->gs, group), (size_t)partitions * (ENTRY_BYTES + group.len)))
+    if (group_may_grow(s->gs, g, (size_t)partitions.n * (ENTRY_BYTES + group.len)))
         return true;
     s->fx->no_memory_for = group;
     return false;
+}
+
+/* A partition that was added to a topic of the group starts at offset 0. With share.auto.offset.reset=latest, its first records
+ * would be skipped otherwise. */
+static void initialize_missing(struct step *s, const struct group *g, struct assignment missing)
+{
+    const struct consumer_group *cg = g->consumer;
+    struct assignment known = topics_of(&s->fx->arena, cg->share->progress.initialized);
+    struct share_task *task = share_begin_initializing(s, g->id, cg, missing, cg->epoch, NULL);
+
+    for (int32_t i = 0; i < missing.n; i++)
+        if (assignment_find(known, missing.v[i].topic_id, 0))
+            task->start_offsets[i] = 0;
 }
 
 void share_check(struct step *s, struct group *g)
@@ -175,44 +193,48 @@ void share_check(struct step *s, struct group *g)
     sg->check_due = NEVER;
     if (sg->task) /* its end schedules the next check */
         return;
-    missing = assignment_union(a, partitions_of(s, subscribed_topics(s, cg)),
-                               assignment_existing(s, sg->progress.initializing));
-    missing = without(a, missing, sg->progress.initialized, false);
-    if (missing.n == 0 && sg->progress.deleting.n == 0)
+    missing = without(a, partitions_of(s, subscribed_topics(s, cg)), sg->progress.initialized, false);
+    if (missing.n == 0 && sg->progress.deleting.n == 0) {
+        sg->retry_ms = 0;
         return;
-    sg->check_due = s->now.ms + RETRY_MS; /* in case the task can't begin */
+    }
+    if (sg->retry_ms < RETRY_MS_MAX)
+        sg->retry_ms += RETRY_MS;
+    sg->check_due = s->now.ms + sg->retry_ms; /* in case the task can't begin */
     if (sg->progress.deleting.n > 0)
         share_begin_deleting(s, g, sg->progress.deleting, NULL);
-    else if (share_may_initialize(s, g->id, missing.n))
-        share_begin_initializing(s, g->id, cg, missing, cg->epoch, NULL);
+    else if (share_may_initialize(s, g->id, missing))
+        initialize_missing(s, g, missing);
 }
 
 /* ---- The end of a task ---- */
 
-/* A state with a later epoch comes from a late call for a deleted group of the same name. It serves as well as a new one. */
-static struct assignment failed_partitions(struct arena *a, const struct share_task *task)
+/* Returns the partitions that the task has finished. If one has failed, its whole topic is tried again, or a later
+ * initialize_missing() would take it for an added partition. Only the offsets of an admin count one by one. */
+static struct assignment finished_partitions(struct arena *a, const struct share_task *task)
 {
     struct assignment failed = assignment_alloc(a, task->partitions.n);
+    bool whole_topics = task->deletes || !task->request;
 
+    /* A state with a later epoch comes from a late call for a deleted group of the same name. It serves as well as a new one. */
     for (int32_t i = 0; i < task->partitions.n; i++)
         if (task->results[i] && task->results[i] != E_FENCED_STATE_EPOCH)
             failed.v[failed.n++] = task->partitions.v[i];
-    return failed;
+    return without(a, task->partitions, whole_topics ? topics_of(a, failed) : failed, whole_topics);
 }
 
-static void record_results(struct step *s, const struct group *g, const struct share_task *task,
-                           struct assignment failed)
+static void record_results(struct step *s, const struct group *g, const struct share_task *task)
 {
     const struct consumer_group *cg = g->consumer;
     struct share_progress progress = cg->share->progress;
     struct arena *a = &s->fx->arena;
+    struct assignment done = finished_partitions(a, task);
 
+    if (done.n == 0)
+        return;
     if (task->deletes) {
-        progress.deleting =
-            assignment_union(a, without(a, progress.deleting, task->partitions, false), topics_of(a, failed));
+        progress.deleting = without(a, progress.deleting, done, false);
     } else {
-        struct assignment done = without(a, task->partitions, failed, false);
-
         progress.initializing = without(a, progress.initializing, done, false);
         progress.initialized = assignment_union(a, progress.initialized, done);
         if (cg->members.count > 0) /* the new partitions need a new assignment */
@@ -227,14 +249,12 @@ void groups_share_task_done(struct groups *gs, const struct share_task *task, st
     struct step s = group_step_begin(gs, now, fx);
     struct group *g = group_find(gs, task->group_id);
     struct share_group *sg = g->consumer->share;
-    struct assignment failed = failed_partitions(&fx->arena, task);
 
     ASSERT(sg->task == task);
-    if (failed.n < task->partitions.n)
-        record_results(&s, g, task, failed);
+    record_results(&s, g, task);
     if (task->request)
         share_finish_request(&s, g, task);
     share_task_free(gs, sg->task);
     sg->task = NULL;
-    share_check_at(gs, g, now.ms + RETRY_MS);
+    share_check_at(gs, g, now.ms + sg->retry_ms);
 }

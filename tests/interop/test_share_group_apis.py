@@ -204,7 +204,8 @@ def run_tools(kafka_tools, node):
     """The tools print groups and partitions in the order of hash tables."""
     def output(tool, command):
         result = kafka_tools(f"org.apache.kafka.tools.{tool}", "--bootstrap-server", node.bootstrap, *command.split())
-        return "\n".join([f"exit {result.returncode}", *sorted(line.rstrip() for line in result.stdout.splitlines() if line)])
+        lines = result.stdout.replace(node.bootstrap, "127.0.0.1:<port>").splitlines()
+        return "\n".join([f"exit {result.returncode}", *sorted(line.rstrip() for line in lines if line)])
     cases = {f"{n} share-groups {c}": output("consumer.group.ShareGroupCommand", c) for n, c in enumerate(COMMANDS, 1)}
     return cases | {f"groups {c}": output("GroupsCommand", c) for c in ("--list", "--list --share")}
 

@@ -177,14 +177,24 @@ class World:
         return self.do("ConsumerGroupHeartbeat", 1, GroupId=group, MemberId=member, RebalanceTimeoutMs=HOUR_MS,
                        SubscribedTopicNames=topics, TopicPartitions=[])["MemberEpoch"]
 
+    def join_share(self, member, topics):
+        return self.do("ShareGroupHeartbeat", 1, GroupId=self.share, MemberId=member, SubscribedTopicNames=topics)["MemberEpoch"]
+
+    def set_share_offsets(self, group, topic, partitions):
+        self.do("AlterShareGroupOffsets", 0, GroupId=group,
+                Topics=[dict(TopicName=topic, Partitions=[dict(PartitionIndex=i) for i in range(partitions)])])
+
     def make_groups(self):
-        self.classic, self.consumer, self.own_group, *idle = self.coordinated("group", 0, GROUPS)
+        self.classic, self.consumer, self.share, self.idle_share, self.own_group, *idle = self.coordinated("group", 0, GROUPS)
         for group in idle:
             self.commit(group, 1)
         self.commit(self.classic, PARTITIONS, "m" * 4000)
         self.do("SyncGroup", 2, **self.join_classic(self.classic, bytes(500000)))
         for i in range(MEMBERS):
             self.join_consumer(self.consumer, f"member-{i}", ["swept", *(f"absent-{j}-" + "x" * 100 for j in range(100))])
+        self.set_share_offsets(self.share, "swept", PARTITIONS)
+        for i in range(MEMBERS):
+            self.join_share(f"member-{i}", ["swept"])
 
     def begin_transaction(self, name, partitions):
         producer = self.do("InitProducerId", 1, TransactionalId=name, TransactionTimeoutMs=HOUR_MS)
@@ -250,6 +260,7 @@ class World:
                 "ListTransactions": dict(StateFilters="Ongoing"),
                 "ConsumerGroupHeartbeat": dict(RebalanceTimeoutMs=HOUR_MS, ServerAssignor="uniform"),
                 "ConsumerGroupDescribe": dict(groupId=self.consumer),
+                **dict.fromkeys(("ShareGroupDescribe", "DescribeShareGroupOffsets"), dict(groupId=self.share)),
                 "ControllerRegistration": dict(self.ghost, ControllerId=GHOST),
                 "AssignReplicasToDirs": dict(Id=self.ghost["LogDirs"][0]),
                 "ListConfigResources": dict(ResourceTypes=TOPIC),
@@ -323,6 +334,17 @@ class World:
         self.admin.call("EndTxn", 0, **fill(Codec("EndTxnRequest", 0), values))
 
     @contextmanager
+    def share_member_scene(self):
+        member = dict(GroupId=self.share, MemberId="own")
+        yield dict(member, MemberEpoch=self.join_share("own", ["spare"]))
+        self.admin.call("ShareGroupHeartbeat", 1, **member, MemberEpoch=-1)
+
+    @contextmanager
+    def share_offsets_scene(self):
+        self.set_share_offsets(self.idle_share, "swept", 1)
+        yield dict(groupId=self.idle_share)
+
+    @contextmanager
     def share_state_scene(self):
         state = dict(GroupId=self.share_state_group, Topics=[dict(TopicId=self.topic_id, Partitions=[{}])])
         for verb in ("Delete", "Initialize", "Read"):
@@ -362,6 +384,8 @@ SCENES = {
     "classic": ("JoinGroup", "SyncGroup", "Heartbeat", "LeaveGroup"),
     "consumer": ("ConsumerGroupHeartbeat",),
     "transaction": ("InitProducerId", "AddPartitionsToTxn", "AddOffsetsToTxn", "EndTxn", "TxnOffsetCommit"),
+    "share_member": ("ShareGroupHeartbeat",),
+    "share_offsets": ("AlterShareGroupOffsets", "DeleteShareGroupOffsets"),
     "share_state": (*(f"{verb}ShareGroupState" for verb in ("Initialize", "Read", "Write", "Delete")), "ReadShareGroupStateSummary"),
     "acls": ("CreateAcls",),
     "telemetry": ("PushTelemetry",),

@@ -14,13 +14,19 @@ struct sharer {
 static enum err beat(struct group_world *w, struct sharer *m)
 {
     struct slice topic = SLICE("t");
-    struct ShareGroupHeartbeatRequest in = {.group_id = group, .member_id = SLICE(m->id), .member_epoch = m->epoch, .subscribed_topic_names = {&topic, 1}};
-    const struct ShareGroupHeartbeatResponse *out = group_world_send(w, API_ShareGroupHeartbeat, 1, &in)->r.out;
+    struct ShareGroupHeartbeatRequest in = {.group_id = group,
+                                            .member_id = SLICE(m->id),
+                                            .member_epoch = m->epoch,
+                                            .subscribed_topic_names = {&topic, 1}};
+    const struct ShareGroupHeartbeatResponse *out =
+        group_world_send(w, API_ShareGroupHeartbeat, 1, &in)->r.out;
 
     if (out->error_code)
         return err_of_wire(out->error_code);
     m->epoch = out->member_epoch;
-    m->partitions = out->assignment && out->assignment->topic_partitions.n ? out->assignment->topic_partitions.v[0].partitions.n : 0;
+    m->partitions = out->assignment && out->assignment->topic_partitions.n
+                        ? out->assignment->topic_partitions.v[0].partitions.n
+                        : 0;
     return E_OK;
 }
 
@@ -67,14 +73,19 @@ static void check_deletion(const struct group_request *r, enum err err)
 static const struct AlterShareGroupOffsetsResponse *alter(struct group_world *w, int64_t offset)
 {
     struct AlterShareGroupOffsetsRequest *in = proto_new(&AlterShareGroupOffsetsRequest_type, &w->arena, 1);
-    struct AlterShareGroupOffsetsResponse *out = proto_new(&AlterShareGroupOffsetsResponse_type, &w->arena, 1);
+    struct AlterShareGroupOffsetsResponse *out =
+        proto_new(&AlterShareGroupOffsetsResponse_type, &w->arena, 1);
 
     in->group_id = group;
-    PROTO_ARRAY_NEW(&w->arena, AlterShareGroupOffsetsRequest_AlterShareGroupOffsetsRequestTopic, in->topics, 1);
-    PROTO_ARRAY_NEW(&w->arena, AlterShareGroupOffsetsRequest_AlterShareGroupOffsetsRequestPartition, in->topics.v[0].partitions, 1);
+    PROTO_ARRAY_NEW(&w->arena, AlterShareGroupOffsetsRequest_AlterShareGroupOffsetsRequestTopic, in->topics,
+                    1);
+    PROTO_ARRAY_NEW(&w->arena, AlterShareGroupOffsetsRequest_AlterShareGroupOffsetsRequestPartition,
+                    in->topics.v[0].partitions, 1);
     in->topics.v[0].partitions.v[0].start_offset = offset;
-    PROTO_ARRAY_NEW(&w->arena, AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponseTopic, out->responses, 1);
-    PROTO_ARRAY_NEW(&w->arena, AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponsePartition, out->responses.v[0].partitions, 1);
+    PROTO_ARRAY_NEW(&w->arena, AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponseTopic,
+                    out->responses, 1);
+    PROTO_ARRAY_NEW(&w->arena, AlterShareGroupOffsetsResponse_AlterShareGroupOffsetsResponsePartition,
+                    out->responses.v[0].partitions, 1);
     out->responses.v[0].topic_id = (struct uuid){{'t'}};
     w->next_out = out;
     return group_world_send(w, API_AlterShareGroupOffsets, 0, in)->r.out;
@@ -91,10 +102,10 @@ TEST(share_group, only_initialized_partitions_are_assigned)
     CHECK_EQ(partitions_after_beat(&w, &a), 0);
     CHECK_EQ(w.task->partitions.n, 2);
     group_world_end_task(&w, E_COORDINATOR_NOT_AVAILABLE);
-    CHECK_EQ(partitions_after_beat(&w, &a), 1);
-    group_world_end_task(&w, E_COORDINATOR_NOT_AVAILABLE);
+    CHECK_EQ(partitions_after_beat(&w, &a), 0);
     CHECK(!w.task);
     group_world_run(&w, 1000);
+    CHECK_EQ(w.task->start_offsets[0], -1);
     group_world_end_task(&w, E_OK);
     CHECK_EQ(partitions_after_beat(&w, &a), 2);
     group_world_drop(&w);
@@ -110,7 +121,8 @@ TEST(share_group, no_partition_is_initialized_twice)
     group_world_failover(&w);
     group_world_topic(&w, "t", 3);
     CHECK_EQ(partitions_after_beat(&w, &a), 2);
-    CHECK(w.task->partitions.n == 1 && w.task->partitions.v[0].partition == 2);
+    CHECK(w.task->partitions.n == 1 && w.task->partitions.v[0].partition == 2 &&
+          w.task->start_offsets[0] == 0);
     group_world_end_task(&w, E_OK);
     CHECK_EQ(partitions_after_beat(&w, &a), 3);
     CHECK(!w.task);
@@ -141,7 +153,7 @@ TEST(share_group, initialization_survives_failed_appends)
     group_world_run(&w, 3000);
     CHECK(!w.task);
     w.append = E_OK;
-    group_world_run(&w, 1000);
+    group_world_run(&w, 3000);
     group_world_end_task(&w, E_OK);
     CHECK_EQ(partitions_after_beat(&w, &a), 2);
     group_world_drop(&w);
@@ -309,7 +321,7 @@ TEST(share_group, deletion_is_resumed_after_a_failover)
 
 /* ---- Records ---- */
 
-#define ID_OF_T "74000000000000000000000000000000"
+#define ID_OF_T         "74000000000000000000000000000000"
 #define BOTH_PARTITIONS "030000000000000001"
 
 static const char *const golden[][2] = {

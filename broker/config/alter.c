@@ -1,6 +1,7 @@
 /* Checks of changes to dynamic settings, with Kafka's rules and error codes. */
 #include "broker/config/rows.h"
 #include "metadata/controller.h"
+#include "metadata/topic_name.h"
 #include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -143,6 +144,7 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
 {
     enum config_id id = config_find(type, name);
     enum err bad = type == CONFIG_CLIENT_METRICS ? E_INVALID_REQUEST : E_INVALID_CONFIG;
+    int longest = id == G_errors_deadletterqueue_topic_name ? TOPIC_NAME_MAX : SHORT_VALUE_MAX;
     struct config_verdict verdict;
     int64_t n;
 
@@ -151,9 +153,11 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
                                 arena_str(a, name));
     if (!value.p)
         return E_OK;
-    if (type != CONFIG_CLIENT_METRICS && !(config_row(id)->rules & THROTTLED) && value.len > SHORT_VALUE_MAX)
+    if (type != CONFIG_CLIENT_METRICS && !(config_row(id)->rules & THROTTLED) && value.len > (size_t)longest)
         return fail_with_reason(bad, why, why_size, "The value of %s is longer than %d bytes",
-                                config_row(id)->name, SHORT_VALUE_MAX);
+                                config_row(id)->name, longest);
+    if (id == G_errors_deadletterqueue_topic_name && slice_is(slice_head(slice_trim(value), 2), "__"))
+        return fail_with_reason(bad, why, why_size, "The name of a dead-letter topic must not begin with __");
     verdict = config_judge(config_row(id), value, a);
     if (is_accepted(verdict))
         return E_OK;

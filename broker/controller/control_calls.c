@@ -227,7 +227,7 @@ struct control_call control_call_for_request(struct request *r, ctl_decide_fn de
 {
     return (struct control_call){.node = r->net->node,
                                  .back = r->net->loop,
-                                 .request = r,
+                                 .request = request_is_local(r) ? NULL : r, /* the broker acts as itself */
                                  .api_key = r->handler->key,
                                  .decide = decide,
                                  .in = in,

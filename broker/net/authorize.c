@@ -12,7 +12,7 @@ static struct acl_question make_acl_question(const struct request *r, enum acl_o
 /* NULL: the request is allowed everything. */
 static const struct authorizer *authorizer_for_request(const struct request *r)
 {
-    return container_of(r, struct net_request, r)->local ? NULL : r->net->node->authorizer;
+    return request_is_local(r) ? NULL : r->net->node->authorizer;
 }
 
 bool may(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name)

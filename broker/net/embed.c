@@ -121,6 +121,11 @@ void request_run_local(struct msg *call)
     q->r.handler->run(&q->r);
 }
 
+bool request_is_local(const struct request *r)
+{
+    return container_of(r, struct net_request, r)->local != NULL;
+}
+
 void request_respond_local(struct net_request *q)
 {
     struct proto_cuts limit = {.max = request_growth_left(q)};

@@ -138,6 +138,7 @@ struct local_request {
     enum err err;
 };
 void request_run_local(struct msg *call);
+bool request_is_local(const struct request *r);
 
 /* The client's library, as its connection's first ApiVersions has named it. Long texts are cut. Both are "unknown" until then. */
 struct client_software {

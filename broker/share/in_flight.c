@@ -459,17 +459,21 @@ void in_flight_end_write(struct in_flight *f)
 
 /* ---- dead letters ---- */
 
-const struct record_range *in_flight_next_dead_letters(const struct in_flight *f)
+const struct record_range *in_flight_next_dead_letters(const struct in_flight *f,
+                                                       const struct record_range *after)
 {
-    for (int i = 0; i < f->ranges.n; i++)
+    for (int i = after ? (int)(after - f->ranges.v) + 1 : 0; i < f->ranges.n; i++)
         if (f->ranges.v[i].state == DELIVERY_ARCHIVING && f->ranges.v[i].storage == RANGE_STORED)
             return &f->ranges.v[i];
     return NULL;
 }
 
-void in_flight_dead_letters_written(struct in_flight *f, int64_t first, int64_t end)
+void in_flight_end_archiving(struct in_flight *f, int64_t first, int64_t end, bool letters_written)
 {
-    f->counts.dead_letters += (uint64_t)archive(f, DELIVERY_ARCHIVING, first, end);
+    int64_t n = archive(f, DELIVERY_ARCHIVING, first, end);
+
+    if (letters_written)
+        f->counts.dead_letters += (uint64_t)n;
     settle(f);
 }
 

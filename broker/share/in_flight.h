@@ -130,9 +130,10 @@ void in_flight_end_write(struct in_flight *f); /* it has committed */
 
 /* ---- dead letters ---- */
 
-/* The first range that is stored as ARCHIVING, or NULL. It is valid until the next change. */
-const struct record_range *in_flight_next_dead_letters(const struct in_flight *f);
+/* The next range that is stored as ARCHIVING, or NULL. Begin with after = NULL. It is valid until the next change. */
+const struct record_range *in_flight_next_dead_letters(const struct in_flight *f,
+                                                       const struct record_range *after);
 /* Archives the ARCHIVING records among these offsets. */
-void in_flight_dead_letters_written(struct in_flight *f, int64_t first, int64_t end);
+void in_flight_end_archiving(struct in_flight *f, int64_t first, int64_t end, bool letters_written);
 int64_t in_flight_count(const struct in_flight *f,
                         enum delivery_state state); /* records from `start` to `end` */

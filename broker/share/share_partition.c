@@ -115,6 +115,8 @@ static void end_round(struct share_partition *sp)
 {
     sp->rounds_ended++;
     sp->round_ended_ms = shares_now_ms(sp->all);
+    if (in_flight_next_dead_letters(&sp->in_flight, NULL))
+        dead_letters_wake(&sp->letters);
     list_each_safe (it, &sp->awaiting_round) {
         struct share_ticket *t = container_of(it, struct share_ticket, in_round);
 
@@ -293,6 +295,17 @@ void share_partition_acquire(struct share_partition *sp, struct share_ticket *t,
     }
 }
 
+/* Archived records may make room for new ones. Letters that wait keep the share partition loaded, so it has to notice by itself if its
+ * group is deleted. */
+static void on_letters_attempted(struct dead_letter_source *letters)
+{
+    struct share_partition *sp = container_of(letters, struct share_partition, letters);
+
+    sp->must_compare |= shares_now_ms(sp->all) - sp->round_ended_ms >= COMPARE_MS;
+    share_partition_requeue(sp);
+    share_partition_advance(sp);
+}
+
 /* ---- locks ---- */
 
 static void set_timer(struct share_partition *sp, int64_t due_ms)
@@ -306,7 +319,7 @@ static bool is_idle(const struct share_partition *sp)
     return shares_now_ms(sp->all) - sp->used_ms >= IDLE_MS && sp->refs == 1 + watch_is_in_use(&sp->watch) &&
            sp->rounds_begun == sp->rounds_ended && !must_write(sp) &&
            in_flight_count(&sp->in_flight, DELIVERY_ACQUIRED) == 0 &&
-           !in_flight_next_dead_letters(&sp->in_flight);
+           !in_flight_next_dead_letters(&sp->in_flight, NULL);
 }
 
 static void on_timer(struct timer *timer)
@@ -370,6 +383,10 @@ static struct share_partition *share_partition_new(struct shares *all, const str
         .must_compare = true,
         .round_ended_ms = shares_now_ms(all),
         .timer.fire = on_timer,
+        .letters = {.group_id = key->group->id,
+                    .id = key->id,
+                    .in_flight = &sp->in_flight,
+                    .attempted = on_letters_attempted},
         .search = {.owner = all->owner, .deadline = INT64_MAX, .resume = on_search_resumed}};
     key->group->refs++;
     in_flight_init(&sp->in_flight, all->heap, &key->group->settings.rules);
@@ -378,6 +395,7 @@ static struct share_partition *share_partition_new(struct shares *all, const str
     list_init(&sp->passed);
     list_init(&sp->awaiting_round);
     watcher_init(&sp->watcher);
+    dead_letters_attach(all->dead_letters, &sp->letters);
     set_timer(sp, shares_now_ms(all) + COMPARE_MS);
     map_put(&all->partitions, key_bytes(&sp->key), sp);
     shares_hold(all);
@@ -413,6 +431,7 @@ void share_partition_unload(struct share_partition *sp, enum err why)
     map_remove(&sp->all->partitions, key_bytes(&sp->key));
     timer_stop(&sp->timer);
     share_state_call_cancel(&sp->call);
+    dead_letters_detach(&sp->letters);
     if (watch_is_in_use(&sp->watch) &&
         !watcher_take_changed(&sp->watcher)) /* else on_partition_changed() is on its way */
         sp->refs--;

@@ -1,6 +1,7 @@
 #include "broker/share/share_settings.h"
 #include "base/text.h"
 #include "broker/config/topic_config.h"
+#include "broker/share/dead_letters.h"
 
 static int64_t bounded_setting(const struct serving_loop *here, struct slice group_id, enum config_id id,
                                enum config_id min, enum config_id max)
@@ -35,5 +36,6 @@ struct share_settings share_settings_of(const struct serving_loop *here, struct 
                                                       C_group_share_max_delivery_count_limit);
     s.rules.may_renew = group_setting(here->config, here->image, group_id, G_share_renew_acknowledge_enable,
                                       here->node->heap);
+    s.rules.has_dead_letters = dead_letter_topic(here->image, group_id).len > 0;
     return s;
 }

@@ -55,6 +55,7 @@ bool shares_next_numbers(const struct shares *all, uint32_t *at, struct share_nu
         *out = (struct share_numbers){.group_id = sp->key.group->id,
                                       .id = sp->key.id,
                                       .counts = sp->in_flight.counts,
+                                      .dead_letter_err = sp->letters.err,
                                       .dead_letters_waiting =
                                           in_flight_count(&sp->in_flight, DELIVERY_ARCHIVING)};
     return sp != NULL;
@@ -78,6 +79,7 @@ struct shares *shares_new(struct serving_loop *owner)
     all->heap = heap_part(node->heap);
     all->memory_max = state_memory_max(node->io, STATE_SHARE_FETCHES) / (size_t)node->serving->n;
     all->n_holds = 1;
+    all->dead_letters = dead_letters_new(owner);
     map_init(&all->groups, all->heap, seed);
     map_init(&all->partitions, all->heap, seed);
     map_init(&all->sessions, all->heap, seed);
@@ -92,7 +94,7 @@ void shares_hold(struct shares *all)
 void shares_release(struct shares *all)
 {
     if (--all->n_holds == 0)
-        loop_return(all->stop);
+        dead_letters_stop(all->dead_letters, all->stop);
 }
 
 void shares_stop(struct shares *all, struct msg *call)
@@ -106,6 +108,7 @@ void shares_stop(struct shares *all, struct msg *call)
 void shares_drop(struct shares *all)
 {
     ASSERT(all->groups.count == 0 && all->sessions.count == 0);
+    dead_letters_drop(all->dead_letters);
     map_drop(&all->groups);
     map_drop(&all->partitions);
     map_drop(&all->sessions);

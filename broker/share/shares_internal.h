@@ -5,6 +5,7 @@
 #include "broker/coordinator/share_state_calls.h"
 #include "broker/replica/timestamp_search.h"
 #include "broker/replica/watchers.h"
+#include "broker/share/dead_letters.h"
 #include "broker/share/share_settings.h"
 #include "broker/share/share_visit.h"
 #include "broker/share/shares.h"
@@ -16,6 +17,7 @@ struct shares {
     struct map groups;     /* group id → struct group_settings */
     struct map partitions; /* struct share_partition.key */
     struct map sessions;   /* share_session.c */
+    struct dead_letters *dead_letters;
     uint64_t sessions_opened;
     atomic_int node_sessions; /* only the first loop's is used, by all loops */
     int n_holds;              /* for which a stop waits */
@@ -49,6 +51,7 @@ struct share_partition {
     enum err err;         /* why it was unloaded */
     int32_t leader_epoch; /* -1: not known yet */
     struct in_flight in_flight;
+    struct dead_letter_source letters;
     struct timer timer; /* for locks and idleness */
     int64_t timer_ms, used_ms;
 

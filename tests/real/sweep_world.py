@@ -160,7 +160,7 @@ class World:
 
     def coordinated(self, prefix, key_type, n=1, suffix=""):
         """Returns n group ids (key_type 0), transactional ids (1) or keys of share partitions (2) that this node coordinates."""
-        found = self.do("FindCoordinator", 4, KeyType=key_type, CoordinatorKeys=[f"{prefix}-{i}{suffix}" for i in range(4 * n + 50)])
+        found = self.do("FindCoordinator", 6, KeyType=key_type, CoordinatorKeys=[f"{prefix}-{i}{suffix}" for i in range(4 * n + 50)])
         return [c["Key"] for c in found["Coordinators"] if c["NodeId"] == self.node.id][:n]
 
     def commit(self, group, partitions, metadata="", **member):

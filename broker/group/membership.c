@@ -172,8 +172,9 @@ void membership_appended(struct step *s, enum err err)
     if (left->upgraded)
         membership_loaded(s, g);
     m = map_get(&g->consumer->members, left->session_member);
-    if (m)
-        membership_renew_session(s, g, m);
-    if (m && m->classic) /* it has joined, and must send SyncGroup in time */
+    if (!m)
+        return;
+    membership_renew_session(s, g, m);
+    if (m->classic) /* it has joined, and must send SyncGroup in time */
         membership_start_rebalance_timeout(s, g, m);
 }

@@ -421,6 +421,8 @@ static const int16_t themes[][16] = {
     {API_InitProducerId, API_AddPartitionsToTxn, API_Produce, API_AddOffsetsToTxn, API_TxnOffsetCommit,
      API_EndTxn, API_WriteTxnMarkers, API_OffsetFetch, API_ListTransactions, API_DescribeTransactions, WAIT,
      END},
+    {API_ShareGroupHeartbeat, API_InitializeShareGroupState, API_Produce, API_ShareFetch, API_ShareFetch,
+     API_ShareAcknowledge, API_ShareFetch, WAIT, END},
     {API_ShareGroupHeartbeat, API_ShareGroupHeartbeat, WAIT, API_ShareGroupDescribe,
      API_AlterShareGroupOffsets, API_DescribeShareGroupOffsets, API_DeleteShareGroupOffsets, API_DeleteGroups,
      END},

@@ -171,6 +171,9 @@ static const struct usual_range {
     {"sessionTimeoutMs sessionTimeout transactionTimeoutMs timeLeftMs", 6000, 10000},
     {"rebalanceTimeoutMs rebalanceTimeout", 100, 2000},
     {"timeoutMs maxWaitMs", 0, 500},
+    {"shareSessionEpoch", -1, 2},
+    {"maxRecords batchSize", 1, 10},
+    {"acknowledgeTypes", 0, 4},
     {"maxBytes partitionMaxBytes responsePartitionLimit currentMetadataOffset", 1 << 19, 1 << 20},
     {"numPartitions count", 1, 4},
     {"replicationFactor voterId", 1, 1},
@@ -386,8 +389,8 @@ static struct slice make_member_id(struct maker *m, const struct proto_type *t)
     int client = strchr(t->name, '_') && one_in(m, 3) ? (int)between(m, 0, CLIENTS - 1) : m->client;
     const char *id = m->known->clients[client].member_id;
 
-    if (!id[0] &&
-        (m->api == API_ConsumerGroupHeartbeat || m->api == API_ShareGroupHeartbeat || m->api == API_Produce))
+    if (!id[0] && (m->api == API_ConsumerGroupHeartbeat || m->api == API_ShareGroupHeartbeat ||
+                   m->api == API_ShareFetch || m->api == API_ShareAcknowledge || m->api == API_Produce))
         return text(arena_printf(m->arena, "m%d", client));
     return arena_copy(m->arena, SLICE(id));
 }

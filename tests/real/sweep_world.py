@@ -352,6 +352,16 @@ class World:
         yield dict(GroupId=self.share_state_group)
 
     @contextmanager
+    def share_session_scene(self):
+        """A member that holds the first records. Other users may send requests in its session."""
+        with self.share_state_scene() as group:
+            member = dict(group, MemberId="own", MaxRecords=500, BatchSize=500)
+            fetch = dict(member, MaxWaitMs=1000, Topics=[dict(TopicId=self.topic_id, Partitions=[{}])])
+            until("the member has records", lambda: self.admin.call("ShareFetch", 1, **fetch)["Responses"][0]["Partitions"][0]["Records"])
+            yield dict(member, ShareSessionEpoch=1, AcknowledgeTypes=1, **{"ForgottenTopicsData.Partitions": 1})
+            self.admin.call("ShareFetch", 1, **member, ShareSessionEpoch=-1)
+
+    @contextmanager
     def acls_scene(self):
         yield {}
         self.do("DeleteAcls", 1, Filters=[dict(ResourceTypeFilter=1, ResourceNameFilter=None, PatternTypeFilter=1, HostFilter=None,
@@ -387,6 +397,7 @@ SCENES = {
     "share_member": ("ShareGroupHeartbeat",),
     "share_offsets": ("AlterShareGroupOffsets", "DeleteShareGroupOffsets"),
     "share_state": (*(f"{verb}ShareGroupState" for verb in ("Initialize", "Read", "Write", "Delete")), "ReadShareGroupStateSummary"),
+    "share_session": ("ShareFetch", "ShareAcknowledge"),
     "acls": ("CreateAcls",),
     "telemetry": ("PushTelemetry",),
     "passwords": ("AlterUserScramCredentials",),

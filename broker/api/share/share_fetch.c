@@ -184,15 +184,18 @@ static void fill_acknowledge_response(struct share_request *q)
     out->responses.v =
         proto_new(&ShareAcknowledgeResponse_ShareAcknowledgeTopicResponse_type, &r->arena, q->parts.n);
     next = proto_new(&ShareAcknowledgeResponse_PartitionData_type, &r->arena, q->parts.n);
-    for (int i = 0; i < q->parts.n; i++, next++) {
+    for (int i = 0; i < q->parts.n; i++) {
         const struct share_part *part = q->parts.v[i];
         struct new_leader leader = leader_hint(&leaders, part);
 
+        if (!part->has_acks && !part->item.err)
+            continue;
         ADD_TO_TOPICS(out->responses, part->item.id, next);
-        next->error_code = err_wire(part->ticket.ack_err);
+        next->error_code = err_wire(part->has_acks ? part->ticket.ack_err : part->item.err);
         next->error_message = ack_message(&part->ticket);
         next->current_leader.leader_id = leader.id;
         next->current_leader.leader_epoch = leader.epoch;
+        next++;
     }
     NEW_LEADERS_FILL(&leaders, ShareAcknowledgeResponse_NodeEndpoint, out->node_endpoints);
 }

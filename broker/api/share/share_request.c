@@ -179,7 +179,6 @@ struct ack_batch *share_request_add(struct share_request *q, struct uuid topic_i
 {
     struct share_part *part = add_part(q, (struct partition_id){topic_id, index});
 
-    part->is_named = true;
     part->has_acks = n_acks > 0;
     part->ticket.acks.n = n_acks;
     return part->ticket.acks.v = arena_alloc(&q->r->arena, (size_t)n_acks * sizeof(struct ack_batch));
@@ -268,7 +267,7 @@ static int place_parts(struct share_request *q)
         }
         if (topic.topic && !acks_are_valid(&part->ticket.acks, q->renews ? ACK_RENEW : ACK_REJECT))
             refuse_acks(part, E_INVALID_REQUEST);
-        err = topic.topic ? partition_resolve(r, topic, &part->item) : E_UNKNOWN_TOPIC_ID;
+        err = part->item.err = topic.topic ? partition_resolve(r, topic, &part->item) : E_UNKNOWN_TOPIC_ID;
         if (err) {
             refuse_acks(part, err);
             part->ticket.fetch_err = part->ticket.fetches ? err : E_OK;

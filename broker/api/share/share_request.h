@@ -12,9 +12,8 @@
 #include "broker/share/share_visit.h"
 
 struct share_part {
-    struct scatter_item item;
+    struct scatter_item item; /* with an error if it was refused on the request's loop */
     struct share_ticket ticket;
-    bool is_named; /* by the request, and not only by its session */
     bool has_acks; /* valid or not */
 };
 

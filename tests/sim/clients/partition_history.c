@@ -226,7 +226,7 @@ static void check_batch(struct reading *r, const struct batch_view *v)
 
 static void check_segment(struct reading *r, const char *path, int64_t size)
 {
-    uint8_t *p = malloc((size_t)size + 1);
+    uint8_t *p = calloc(1, (size_t)size + 1);
     struct slice rest = slice_of(p, (size_t)size);
     struct batch_view v;
     size_t got;

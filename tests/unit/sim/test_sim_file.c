@@ -90,7 +90,7 @@ TEST(sim, power_crash_keeps_or_loses_what_was_not_synced)
 static void write_sectors(struct loop *loop, void *arg)
 {
     struct disk_test *t = arg;
-    uint8_t v[4096];
+    uint8_t v[4096] = {0};
     struct slice part = slice_of(v, sizeof(v));
 
     memset(v, 'x', sizeof(v));

@@ -5,15 +5,21 @@ enum { SHARE_KEY = 2 }; /* of FindCoordinator */
 
 struct share_world share_world_new(int partitions, const char *setting, int64_t memory_max)
 {
-    const char *sets[] = {"num.serving.threads=3", "share.coordinator.state.topic.num.partitions=1",
-                          "transaction.state.log.num.partitions=1", "log.cleaner.backoff.ms=100", setting};
+    const char *sets[] = {"num.serving.threads=3",
+                          "share.coordinator.state.topic.num.partitions=1",
+                          "transaction.state.log.num.partitions=1",
+                          "log.cleaner.backoff.ms=100",
+                          "log.segment.bytes=1048576",
+                          "share.coordinator.state.topic.replication.factor=1",
+                          "share.coordinator.state.topic.min.isr=1",
+                          setting};
     struct sim_options options = sim_plain(1);
     struct share_world w = {.partitions = partitions};
     struct FindCoordinatorRequest *find;
     struct slice key = SLICE("g:AAAAAAAAAAAAAAAAAAAAAg:0");
 
     options.memory_max = memory_max;
-    w.node = node_world_with(&options, 1, sets, setting ? 5 : 4);
+    w.node = node_world_with(&options, 1, sets, (int)(sizeof(sets) / sizeof(sets[0])) - !setting);
     CHECK_EQ(node_topic(w.node, "t", partitions, NULL, 0), 0);
     w.topic = image_topic_by_name(w.node->whole->node->serving->v[0]->image, SLICE("t"))->id;
     find = node_in(w.node, 0, API_FindCoordinator);

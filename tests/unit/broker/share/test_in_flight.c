@@ -149,11 +149,11 @@ TEST(in_flight, dead_letters_are_stored_first)
     CHECK_STR(fetch(w, ALICE, 10, false), "0-9x1");
     CHECK_OK(ack(w, ALICE, 0, 9, ACK_REJECT));
     CHECK_EQ(in_flight_begin_write(&w->f).v[0].delivery_state, DELIVERY_ARCHIVING);
-    CHECK(!in_flight_next_dead_letters(&w->f));
+    CHECK(!in_flight_next_dead_letters(&w->f, NULL));
     in_flight_end_write(&w->f);
-    CHECK(in_flight_next_dead_letters(&w->f)->is_rejected && w->f.start == 0);
-    in_flight_dead_letters_written(&w->f, 0, 4);
-    CHECK(in_flight_next_dead_letters(&w->f)->first == 4 && w->f.start == 4);
+    CHECK(in_flight_next_dead_letters(&w->f, NULL)->is_rejected && w->f.start == 0);
+    in_flight_end_archiving(&w->f, 0, 4, true);
+    CHECK(in_flight_next_dead_letters(&w->f, NULL)->first == 4 && w->f.start == 4);
     world_drop(w);
 }
 

@@ -15,6 +15,7 @@ static void begin_long_poll(struct share_world *w, int member)
     struct ShareFetchRequest *in = share_fetch_in(w, member);
 
     in->max_wait_ms = INT32_MAX;
+    w->node->wires[member].timeout = 60 * NS_PER_S;
     node_send(w->node, member, -1, in);
     node_run(w->node, 50);
     CHECK(!node_has_response(w->node, member));
@@ -207,10 +208,9 @@ TEST(share_fetch, compacted_offsets_are_skipped)
     CHECK_EQ(share_ack(&w, ALICE, 0, 9, ACK_RELEASE), 0);
     share_produce(&w, 0, 5000);
     share_produce(&w, 0, 1);
-    sim_wall_jump(w.node->sim, 1, 8 * 86400000);
-    share_produce(&w, 0, 1);
+    share_produce(&w, 0, 5000); /* into the next segment */
     node_run(w.node, 35000);
-    CHECK_STR(share_fetch_next(&w, ALICE), "5010-5011x1");
+    CHECK_STR(share_fetch_next(&w, ALICE), "5010-10010x1");
     node_world_drop(w.node);
 }
 

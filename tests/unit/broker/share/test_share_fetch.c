@@ -1,6 +1,7 @@
 /* Tests ShareFetch and ShareAcknowledge on a whole node. tests/interop/test_share_fetch.py has invalid requests, rights and transactions. */
 #include "broker/share/shares.h"
 #include "tests/unit/broker/share/share_world.h"
+#include "tests/unit/broker/support/replicated_topic.h"
 
 enum { ALICE = 1, BOB, CAROL };
 
@@ -111,6 +112,31 @@ TEST_EACH(share_fetch, deposed_leader_is_fenced, BOTH)
     else
         CHECK_EQ(share_ack(&w, ALICE, 0, 9, ACK_ACCEPT), err_wire(E_NOT_LEADER_OR_FOLLOWER));
     node_world_drop(w.node);
+}
+
+/* A follower names the leader and its address, without waiting. */
+TEST(share_fetch, follower_names_the_leader)
+{
+    struct ShareFetchRequest_FetchPartition partition = {0};
+    struct ShareFetchRequest_FetchTopic topic = {.partitions = {.v = &partition, .n = 1}};
+    const struct ShareFetchResponse *out;
+    struct ShareFetchRequest *in;
+    struct three_nodes w;
+
+    three_nodes_init(&w, 1);
+    topic.topic_id = three_nodes_topic(&w, 1, 3, "min.insync.replicas", "2");
+    three_nodes_run(&w, 500);
+    in = wire_in(&w.requests[1], API_ShareFetch);
+    *in = (struct ShareFetchRequest){.group_id = SLICE("g"),
+                                     .member_id = SLICE("m"),
+                                     .max_wait_ms = INT32_MAX,
+                                     .max_records = 1,
+                                     .topics = {.v = &topic, .n = 1}};
+    out = three_nodes_request(&w, 1, in);
+    CHECK_STR(share_fetched(out), "NOT_LEADER_OR_FOLLOWER");
+    CHECK_EQ(first_partition(out)->current_leader.leader_id, 1);
+    CHECK(out->node_endpoints.n == 1 && out->node_endpoints.v[0].node_id == 1);
+    three_nodes_drop(&w);
 }
 
 /* ---- where a group begins ---- */

@@ -239,7 +239,8 @@ void share_session_use(struct request *r, struct share_session_call *c, msg_fn d
     ASSERT(c->member_id.len <= UINT8_MAX);
     c->key.len = c->group_id.len + c->member_id.len + 1;
     c->key.p = arena_alloc(&r->arena, c->key.len);
-    memcpy(mempcpy(c->key.p, c->group_id.p, c->group_id.len), c->member_id.p, c->member_id.len);
+    memcpy(c->key.p, c->group_id.p, c->group_id.len);
+    memcpy(c->key.p + c->group_id.len, c->member_id.p, c->member_id.len);
     c->key.p[c->key.len - 1] = (uint8_t)c->member_id.len;
     c->home = loops->v[map_hash(0, c->key) % (uint64_t)loops->n]->shares;
     c->connection = c->epoch == SHARE_SESSION_OPEN ? bind_connection(r) : NULL;

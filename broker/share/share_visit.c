@@ -90,45 +90,10 @@ static bool has_applied_acks(const struct share_ticket *t)
     return t->acks.n > 0 && !t->ack_err;
 }
 
-/* Returns false if the records must not be sent. */
-static bool deliver_records(struct share_ticket *t)
-{
-    struct share_partition *sp = t->partition;
-
-    if (sp->phase == SHARE_UNLOADED) {
-        t->fetch_err = sp->err;
-        return false;
-    }
-    if (!t->fetch_err && !atomic_load(t->visit->is_abandoned))
-        return share_partition_deliver(sp, t);
-    in_flight_cancel(&sp->in_flight, &t->records.acquisition);
-    share_partition_requeue(sp);
-    share_partition_advance(sp);
-    return false;
-}
-
-static void finish_visit(struct msg *msg)
-{
-    struct share_visit *v = container_of(msg, struct share_visit, finish);
-
-    list_each (it, &v->tickets) {
-        struct share_ticket *t = container_of(it, struct share_ticket, in_visit);
-
-        if (has_applied_acks(t) && t->partition->rounds_ended < t->round)
-            t->ack_err = t->partition->err;
-        if (t->records.pieces.n > 0 && !deliver_records(t))
-            share_records_drop(&t->records);
-        share_partition_unref(t->partition);
-    }
-    group_settings_close(v->all, v->group);
-    loop_return(v->end);
-}
-
-/* The visit finishes in a callback of its own, because the caller may be in the middle of changing a share partition. */
 static void end_one_wait(struct share_visit *v)
 {
     if (--v->n_awaited == 0)
-        loop_post(v->all->owner->loop, &v->finish, finish_visit);
+        loop_return(v->settled);
 }
 
 void share_ticket_round_ended(struct share_ticket *t)
@@ -165,10 +130,10 @@ static void warm_pieces(struct share_visit *v, struct share_ticket *t)
     }
 }
 
-void share_visit_end(struct share_visit *v, struct msg *call)
+void share_visit_settle(struct share_visit *v, struct msg *call)
 {
     v->wake = NULL;
-    v->end = call;
+    v->settled = call;
     v->n_awaited = 1;
     list_each (it, &v->tickets) {
         struct share_ticket *t = container_of(it, struct share_ticket, in_visit);
@@ -185,4 +150,35 @@ void share_visit_end(struct share_visit *v, struct msg *call)
         share_partition_advance(sp);
     }
     end_one_wait(v);
+}
+
+/* Returns false if the records must not be sent. */
+static bool deliver_records(struct share_ticket *t)
+{
+    struct share_partition *sp = t->partition;
+
+    if (sp->phase == SHARE_UNLOADED) {
+        t->fetch_err = sp->err;
+        return false;
+    }
+    if (!t->fetch_err && !atomic_load(t->visit->is_abandoned))
+        return share_partition_deliver(sp, t);
+    in_flight_cancel(&sp->in_flight, &t->records.acquisition);
+    share_partition_requeue(sp);
+    share_partition_advance(sp);
+    return false;
+}
+
+void share_visit_end(struct share_visit *v)
+{
+    list_each (it, &v->tickets) {
+        struct share_ticket *t = container_of(it, struct share_ticket, in_visit);
+
+        if (has_applied_acks(t) && t->partition->rounds_ended < t->round)
+            t->ack_err = t->partition->err;
+        if (t->records.pieces.n > 0 && !deliver_records(t))
+            share_records_drop(&t->records);
+        share_partition_unref(t->partition);
+    }
+    group_settings_close(v->all, v->group);
 }

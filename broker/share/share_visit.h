@@ -1,10 +1,10 @@
 /* How a request uses the share partitions of one serving loop. It pays the loop a visit, and takes a ticket for each partition:
  *
- *     share_visit_begin() ─► share_ticket_take() … ─► share_visit_wait() ─► share_visit_acquire() ─► share_visit_end()
+ *     share_visit_begin() ─► share_ticket_take() … ─► share_visit_wait() ─► share_visit_acquire() ─► share_visit_settle() ─► share_visit_end()
  *                            applies acknowledgements          ▲──── nothing yet ────┘               waits for the coordinator
  *
  * Loop:   the serving loop that owns the partitions.
- * Memory: the visit and its tickets are lent until share_visit_end() returns its call.
+ * Memory: the visit and its tickets are lent until share_visit_end().
  * Order:  the tickets of fetches queue at each share partition. Records are offered to the ticket that has waited longest.
  * Always: a ticket ends with records, or with its acknowledgements confirmed, only after the share coordinator has answered a call that
  *         began after the ticket was taken. The coordinator fences old leaders. So a leader that doesn't know of its successor can't deliver
@@ -44,17 +44,18 @@ struct share_visit {
     struct group_settings *group;
     struct list tickets;
     bool has_news;
-    struct msg *wake, *end;
-    struct msg finish;
+    struct msg *wake, *settled;
     int n_awaited;
 };
 
 void share_visit_begin(struct share_visit *v, struct serving_loop *owner, struct slice group_id);
 void share_ticket_take(struct share_visit *v, struct share_ticket *t, const struct partition_id *id);
-/* Returns `wake` when a ticket is offered records or has failed, unless the visit ends first. One call at a time. */
+/* Returns `wake` when a ticket is offered records or has failed, unless the visit settles first. One call at a time. */
 void share_visit_wait(struct share_visit *v, struct msg *wake);
 /* Acquires the records that are offered to its tickets. On the last try, a ticket takes records even if others have waited longer.
  * Returns true if a ticket's fetch has failed. */
 bool share_visit_acquire(struct share_visit *v, struct share_budget *budget, bool is_last_try);
-/* Returns `call` when the tickets have their results, and their records are in the page cache. */
-void share_visit_end(struct share_visit *v, struct msg *call);
+/* Leaves the queues. Returns `call` when the coordinator has answered, and the records are in the page cache. */
+void share_visit_settle(struct share_visit *v, struct msg *call);
+/* Starts the locks, and gives the tickets their results. Call it when nothing else can delay the response. */
+void share_visit_end(struct share_visit *v);

@@ -100,7 +100,7 @@ static void fill_fetch_response(struct share_request *q)
         const struct share_part *part = q->parts.v[i];
         const struct share_ticket *t = &part->ticket;
         struct new_leader leader = leader_hint(&leaders, part);
-        /* Another loop may have delayed the response until the records were given to another member. */
+        /* A blocked loop may have delayed the response until the records were given to another member. */
         bool has_records = t->records.pieces.n > 0 && loop_now(r->net->loop) < t->locks_end;
 
         if (!has_records && !t->fetch_err && !t->is_new && !part->has_acks)

@@ -52,10 +52,29 @@ static void take_turn(struct msg *call)
     loop_return(call);
 }
 
-/* A wake that was posted earlier arrives before the shard returns. None is posted later. */
 static void end_visit(struct shard *shard)
 {
-    share_visit_end(&((struct visited_loop *)shard->state)->visit, &shard->call);
+    share_visit_end(&((struct visited_loop *)shard->state)->visit);
+    shard_return(shard);
+}
+
+/* The only loop of a request needs no further pass. */
+static void on_visit_settled(struct msg *call)
+{
+    struct visited_loop *l = container_of(call, struct visited_loop, turn);
+
+    if (l->q->loops.n == 1)
+        end_visit(l->shard);
+    else
+        shard_return(l->shard);
+}
+
+/* A wake that was posted earlier arrives before the shard returns. None is posted later. */
+static void settle_visit(struct shard *shard)
+{
+    struct visited_loop *l = shard->state;
+
+    share_visit_settle(&l->visit, call_begin(shard->owner->loop, &l->turn, on_visit_settled));
 }
 
 /* ---- responding ---- */
@@ -82,6 +101,14 @@ static void on_visits_ended(struct scatter *s)
         share_session_close(q->r, &q->session, on_session_closed);
     else
         respond(q);
+}
+
+/* No lock starts before all visits have settled. Otherwise a slow partition could use up the delivery attempts of the others. */
+static void on_visits_settled(struct scatter *s)
+{
+    s->pass = end_visit;
+    s->done = on_visits_ended;
+    scatter_send(s);
 }
 
 /* ---- waiting and taking turns ---- */
@@ -129,8 +156,8 @@ static void advance(struct share_request *q)
     }
     q->is_away = true;
     q->scatter->each = NULL;
-    q->scatter->pass = end_visit;
-    q->scatter->done = on_visits_ended;
+    q->scatter->pass = settle_visit;
+    q->scatter->done = q->loops.n > 1 ? on_visits_settled : on_visits_ended;
     scatter_send(q->scatter);
 }
 

@@ -1,6 +1,6 @@
 /* What ShareFetch and ShareAcknowledge have in common. A ShareAcknowledge is a ShareFetch that fetches nothing.
  *
- *     use the session ─► begin a visit on each loop ─► take turns ─► end the visits ─► (close the session) ─► respond
+ *     use the session ─► begin a visit on each loop ─► take turns ─► settle and end the visits ─► (close the session) ─► respond
  *                        that owns some partitions      ▲     │
  *                                                       └─────┘ a loop offers records, or max.wait is over
  *

@@ -9,6 +9,7 @@ from harness.cluster import Cluster
 from harness.kafka import SINGLE_NODE
 from harness.node import COMBINED, WEIR
 from harness.process import run
+from harness.recording import difference, render
 from harness.wait import until
 
 # The name of Kafka's script, without "kafka-" and ".sh" -> the class that it runs.
@@ -20,6 +21,7 @@ CLASSES = {
     "configs": "org.apache.kafka.tools.ConfigCommand",
     "console-consumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
     "console-producer": "org.apache.kafka.tools.ConsoleProducer",
+    "console-share-consumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
     "consumer-groups": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
     "delegation-tokens": "org.apache.kafka.tools.DelegationTokenCommand",
     "delete-records": "org.apache.kafka.tools.DeleteRecordsCommand",
@@ -31,6 +33,7 @@ CLASSES = {
     "log-dirs": "org.apache.kafka.tools.LogDirsCommand",
     "metadata-quorum": "org.apache.kafka.tools.MetadataQuorumCommand",
     "reassign-partitions": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand",
+    "share-groups": "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
     "storage": "kafka.tools.StorageTool",
     "topics": "org.apache.kafka.tools.TopicCommand",
     "transactions": "org.apache.kafka.tools.TransactionsCommand",
@@ -41,14 +44,14 @@ DESCRIBE_CONFIGS, INCREMENTAL_ALTER_CONFIGS, GROUP_RESOURCE = 32, 44, 32
 
 
 class KafkaTools:
-    """Kafka's tools. A word that ends with .json or .csv names a file in `directory`."""
+    """Kafka's tools. A word that ends with .json, .csv or .properties names a file in `directory`."""
 
     def __init__(self, kafka_tools, directory):
         self.kafka_tools, self.dir = kafka_tools, directory
 
     def __call__(self, line, address, option="--bootstrap-server"):
         """The result is like that of subprocess.run()."""
-        script, *words = [str(self.dir / word) if word.endswith((".json", ".csv")) else word for word in line.split()]
+        script, *words = [str(self.dir / word) if word.endswith((".json", ".csv", ".properties")) else word for word in line.split()]
         position = 1 if script == "cluster" else 0  # only kafka-cluster.sh wants the address after its subcommand
         return self.execute(script, [*words[:position], option, address, *words[position:]])
 
@@ -96,6 +99,23 @@ def add_case(cases, name, text):
     """Adds a case. If the command line has run before, a number is added to its name."""
     names = itertools.chain([name], (f"{name} ({n})" for n in itertools.count(2)))
     cases[next(name for name in names if name not in cases)] = text
+
+
+def compare_outputs(theirs, ours, lines, address):
+    """Runs each line with Kafka's tool and then with weir's. Fails unless both have the same standard output and exit code, and returns
+    these. {own} in a line is a different name for each of the two."""
+    def printed(tools, line, own):
+        done = tools(line.format(own=own), address)
+        text = re.sub(r"(?m)(?<=\t)2\d(?= *\t$)", "2N", done.stdout) if "find-hanging" in line else done.stdout  # the age varies
+        return f"{text.replace(own, 'own') if '{own}' in line else text}exit code {done.returncode}"
+
+    outputs, wrong = [], {}
+    for line in lines:
+        outputs.append(printed(theirs, line, "own-1"))
+        if differing := difference(outputs[-1], printed(ours, line, "own-2")):
+            add_case(wrong, line, differing)
+    assert not wrong, f"- Kafka's tool, + weir\n{render(wrong)}"
+    return outputs
 
 
 def without_stack_frames(text):

@@ -1,6 +1,5 @@
 """On one node of weir, weir's commands print what Kafka's tools print. Each line runs twice in a row: with Kafka's tool, then with weir."""
 import json
-import re
 import struct
 import time
 
@@ -9,9 +8,8 @@ import pytest
 from harness import clients, kafka, wire
 from harness.node import weir
 from harness.process import run
-from harness.recording import difference, render
 from harness.wait import LIMIT
-from interop.command_lines import CLASSES, KafkaTools, add_case, lines_of
+from interop.command_lines import CLASSES, KafkaTools, compare_outputs, lines_of
 
 pytestmark = pytest.mark.java
 
@@ -103,21 +101,7 @@ class WeirCommands(KafkaTools):
 
 @pytest.fixture
 def compare(node, kafka_tools, tmp_path):
-    """Fails unless both have the same standard output and exit code for each line. Returns these."""
-    def printed(tools, line, own):
-        done = tools(line.format(own=own), node.bootstrap)
-        text = re.sub(r"(?m)(?<=\t)2\d(?= *\t$)", "2N", done.stdout) if "find-hanging" in line else done.stdout  # the age varies
-        return f"{text.replace(own, 'own')}exit code {done.returncode}"
-
-    def compare(lines):
-        outputs, wrong = [], {}
-        for line in lines:
-            outputs.append(printed(KafkaTools(kafka_tools, tmp_path), line, "own-1"))
-            if differing := difference(outputs[-1], printed(WeirCommands(None, tmp_path), line, "own-2")):
-                add_case(wrong, line, differing)
-        assert not wrong, f"- Kafka's tool, + weir\n{render(wrong)}"
-        return outputs
-    return compare
+    return lambda lines: compare_outputs(KafkaTools(kafka_tools, tmp_path), WeirCommands(None, tmp_path), lines, node.bootstrap)
 
 
 @pytest.mark.parametrize("subject", LINES)

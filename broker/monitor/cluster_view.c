@@ -1,4 +1,5 @@
 #include "broker/monitor/cluster_view.h"
+#include "broker/monitor/findings.h"
 #include <proto_gen.h>
 #include <stdlib.h>
 
@@ -76,6 +77,32 @@ int view_count_in_sync(const struct view_partition *p)
     return n;
 }
 
+static void add_share_group(struct arena *a, struct view *v, const struct NodeStatusResponse_ShareGroup *from)
+{
+    int at = 0;
+
+    for (int end = v->share_groups.n; at < end;)
+        if (slice_cmp(v->share_groups.v[(at + end) / 2].id, from->group) < 0)
+            at = (at + end) / 2 + 1;
+        else
+            end = (at + end) / 2;
+    if (at == v->share_groups.n || !slice_eq(v->share_groups.v[at].id, from->group)) {
+        if (v->share_groups.n == VIEW_SHARE_GROUPS_MAX)
+            return;
+        *vector_insert(a, &v->share_groups, at) = (struct view_share_group){.id = from->group, .lag = -1};
+    }
+    struct view_share_group *g = &v->share_groups.v[at];
+    if (from->lag > g->lag) /* just after a coordinator has moved, two brokers may report it */
+        g->lag = from->lag;
+    g->falls_behind |= from->falls_behind;
+    g->redelivered = count_add(g->redelivered, from->redelivered);
+    g->rejected = count_add(g->rejected, from->rejected);
+    g->exhausted = count_add(g->exhausted, from->exhausted);
+    g->stuck = count_add(g->stuck, from->stuck_records);
+    if (from->stuck_records != 0)
+        g->stuck_reason = from->stuck_reason;
+}
+
 void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
                      const struct NodeStatusResponse *status)
 {
@@ -104,6 +131,8 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
         *vector_add(a, &v->lost) =
             (struct view_loss){r->topic, r->partition, r->first_offset, r->last_offset};
     }
+    for (int i = 0; i < status->share_groups.n; i++)
+        add_share_group(a, v, &status->share_groups.v[i]);
     for (int i = 0; i < status->lagging_groups.n; i++)
         *vector_add(a, &v->lagging) =
             (struct view_lagging_group){status->lagging_groups.v[i].group, status->lagging_groups.v[i].lag};

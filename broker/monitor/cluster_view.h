@@ -76,6 +76,17 @@ struct view_lagging_group {
     int64_t lag;
 };
 
+/* What all brokers together say about a share group. */
+enum { VIEW_SHARE_GROUPS_MAX = 10000 };
+struct view_share_group {
+    struct slice id;
+    int64_t lag; /* -1: unknown */
+    bool falls_behind;
+    int64_t redelivered, rejected, exhausted; /* see share_counts.h */
+    int64_t stuck;                            /* dead letters that can't be written */
+    struct slice stuck_reason;
+};
+
 struct view_voter {
     int32_t id;
     struct slice host;    /* null: unknown */
@@ -94,8 +105,9 @@ struct view {
     int n_partitions;
     int moving;                    /* partitions that are being reassigned */
     bool forbidden;                /* the user may not describe the cluster, so most of the view is missing */
-    VECTOR(struct view_loss) lost; /* these two are empty if not requested */
+    VECTOR(struct view_loss) lost; /* these three are empty if not requested */
     VECTOR(struct view_lagging_group) lagging;
+    VECTOR(struct view_share_group) share_groups; /* sorted by id */
 };
 
 void view_sort(struct view *v);                                          /* its brokers and partitions */

@@ -489,7 +489,8 @@ static void merge_shares(struct collection *c)
             add_loop(n, s->name, s->back ? s->waited_ns : COLLECT_NS);
         if (!s->back)
             continue;
-        if (s->lag.n > 0) {
+        if (s->lag.image) {
+            n->share_groups = s->lag.shares.result;
             n->groups = s->lag.groups;
             n->n_groups = s->lag.n;
         }

@@ -533,7 +533,7 @@ static void throttles_check(struct examination *x)
     add_cause(x, FINDING_THROTTLE_LEFT, &s, detail);
 }
 
-/* ---- consumer groups ---- */
+/* ---- groups ---- */
 
 /* Any client can choose a group's name. So only harmless names get into a command that the operator will paste. */
 static const char *group_flags(struct arena *a, const struct subjects *groups)
@@ -549,23 +549,52 @@ static const char *group_flags(struct arena *a, const struct subjects *groups)
     return flags;
 }
 
+static void lagging_groups_report(struct examination *x, enum finding_id id, enum finding_id advice,
+                                  const struct subjects *groups, int64_t lag)
+{
+    if (groups->n == 0)
+        return;
+    add_cause(x, id, groups, arena_printf(x->arena, "%lld", (long long)lag));
+    add_advice(x, id, advice, (struct values){.n = groups->n, .detail = group_flags(x->arena, groups)});
+    x->causes[id].groups = subjects_copy(x->arena, groups);
+}
+
 static void groups_check(struct examination *x)
 {
     const struct view *v = x->view;
     struct subjects groups = {0};
     int64_t lag = 0;
 
-    if (v->lagging.n == 0)
-        return;
     for (int i = 0; i < v->lagging.n; i++) {
         subject_add(&groups, v->lagging.v[i].id);
-        if (__builtin_add_overflow(lag, v->lagging.v[i].lag, &lag))
-            lag = INT64_MAX;
+        lag = count_add(lag, v->lagging.v[i].lag);
     }
-    add_cause(x, FINDING_CONSUMERS_BEHIND, &groups, arena_printf(x->arena, "%lld", (long long)lag));
-    add_advice(x, FINDING_CONSUMERS_BEHIND, FINDING_MAY_DESCRIBE_GROUPS,
-               (struct values){.n = groups.n, .detail = group_flags(x->arena, &groups)});
-    x->causes[FINDING_CONSUMERS_BEHIND].groups = subjects_copy(x->arena, &groups);
+    lagging_groups_report(x, FINDING_CONSUMERS_BEHIND, FINDING_MAY_DESCRIBE_GROUPS, &groups, lag);
+}
+
+/* Stuck dead letters explain why a group falls behind: more consumers wouldn't help it. */
+static void share_groups_check(struct examination *x)
+{
+    struct subjects behind = {0}, stuck = {0};
+    struct slice reason = SLICE("");
+    int64_t lag = 0, waiting = 0;
+
+    for (int i = 0; i < x->view->share_groups.n; i++) {
+        const struct view_share_group *g = &x->view->share_groups.v[i];
+
+        if (g->stuck > 0) {
+            subject_add(&stuck, g->id);
+            waiting = count_add(waiting, g->stuck);
+            reason = stuck.n == 1 ? g->stuck_reason : reason;
+        } else if (g->falls_behind) {
+            subject_add(&behind, g->id);
+            lag = count_add(lag, g->lag);
+        }
+    }
+    lagging_groups_report(x, FINDING_SHARE_GROUPS_BEHIND, FINDING_MAY_DESCRIBE_SHARE_GROUPS, &behind, lag);
+    add_cause(x, FINDING_DEAD_LETTERS_STUCK, &stuck,
+              arena_printf(x->arena, "%.*s (%lld waiting)", (int)reason.len, reason.p, (long long)waiting));
+    x->causes[FINDING_DEAD_LETTERS_STUCK].groups = subjects_copy(x->arena, &stuck);
 }
 
 /* ---- all ---- */
@@ -588,6 +617,7 @@ static void examine(struct examination *x)
     advise_drain(x);
     throttles_check(x);
     groups_check(x);
+    share_groups_check(x);
     limits_check(x);
 }
 

@@ -19,6 +19,8 @@ enum metric_scope {
     LOST,
     TOPIC,
     GROUP,
+    SHARE_GROUP,
+    DELIVERY,
     PARTITION
 };
 
@@ -57,6 +59,8 @@ static int series_count(const struct exposition *e, enum metric_scope scope)
                           [LOST] = n->damage.n_lost,
                           [TOPIC] = n->n_topics,
                           [GROUP] = n->n_groups,
+                          [SHARE_GROUP] = n->share_groups.lags.n,
+                          [DELIVERY] = n->share_groups.deliveries.n,
                           [PARTITION] = e->partitions ? n->n_partitions : 0};
 
     return counts[scope];
@@ -77,6 +81,8 @@ static double series_value(const struct exposition *e, enum metric_id id, int i)
     const struct lost_range *r = scope == LOST ? &n->damage.lost[i] : NULL;
     const struct topic_numbers *t = scope == TOPIC ? &n->topics[i] : NULL;
     const struct group_numbers *g = scope == GROUP ? &n->groups[i] : NULL;
+    const struct group_numbers *sg = scope == SHARE_GROUP ? &n->share_groups.lags.v[i] : NULL;
+    const struct delivery_numbers *dn = scope == DELIVERY ? &n->share_groups.deliveries.v[i] : NULL;
     const struct partition_numbers *p = scope == PARTITION ? &n->partitions[i] : NULL;
 
     switch (id) {
@@ -154,6 +160,14 @@ static void write_labels(const struct exposition *e, enum metric_scope scope, in
     case GROUP:
         prometheus_write_label(to, "group", n->groups[i].group);
         prometheus_write_label(to, "topic", n->groups[i].topic);
+        break;
+    case SHARE_GROUP:
+        prometheus_write_label(to, "group", n->share_groups.lags.v[i].group);
+        prometheus_write_label(to, "topic", n->share_groups.lags.v[i].topic);
+        break;
+    case DELIVERY:
+        prometheus_write_label(to, "group", n->share_groups.deliveries.v[i].group);
+        prometheus_write_label(to, "topic", n->share_groups.deliveries.v[i].topic);
         break;
     case PARTITION:
         prometheus_write_label(to, "topic", n->partitions[i].topic);

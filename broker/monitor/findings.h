@@ -29,6 +29,12 @@ static inline bool is_under_replicated(int in_sync, int replicas, int adding)
     return in_sync < replicas - adding;
 }
 
+/* Adds numbers of records that a client or another node has chosen, so that the sum may overflow. */
+static inline int64_t count_add(int64_t a, int64_t b)
+{
+    return __builtin_add_overflow(a, b, &a) ? INT64_MAX : a;
+}
+
 /* Rounds up. 0: the sizes are unknown. */
 static inline int disk_percent_used(int64_t total, int64_t usable)
 {

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 enum { DESCRIBE_MS = 1000 };
+enum { TASK_PARTITIONS_MAX = 1000000 }; /* a client chooses the topology, so the work for it is limited */
 
 /* ---- reading ---- */
 
@@ -34,6 +35,7 @@ static void on_lag_found(struct group_lag *lag)
 
 static void describe(struct group_details *d, struct details_call *c, int16_t api_key, const void *in)
 {
+    d->pending++;
     c->of = d;
     c->call = (struct node_call){.to = to_node(d->net->node->id),
                                  .api_key = api_key,
@@ -51,15 +53,20 @@ void group_details_read(struct group_details *d)
     struct ConsumerGroupDescribeRequest *consumer =
         proto_new(&ConsumerGroupDescribeRequest_type, d->arena, 1);
     struct DescribeGroupsRequest *classic = proto_new(&DescribeGroupsRequest_type, d->arena, 1);
+    struct StreamsGroupDescribeRequest *streams = proto_new(&StreamsGroupDescribeRequest_type, d->arena, 1);
+    struct ShareGroupDescribeRequest *share = proto_new(&ShareGroupDescribeRequest_type, d->arena, 1);
 
-    consumer->group_ids.v = classic->groups.v = &d->id;
-    consumer->group_ids.n = classic->groups.n = 1;
+    consumer->group_ids.v = classic->groups.v = streams->group_ids.v = share->group_ids.v = &d->id;
+    consumer->group_ids.n = classic->groups.n = streams->group_ids.n = share->group_ids.n = 1;
     d->channel = channel_new(&o, "monitor");
     d->lag = (struct group_lag){
         .net = d->net, .image = d->image, .arena = d->arena, .only = d->id, .done = on_lag_found};
-    d->pending = 3;
+    d->pending = 1;
     describe(d, &d->consumer, API_ConsumerGroupDescribe, consumer);
     describe(d, &d->classic, API_DescribeGroups, classic);
+    describe(d, &d->streams, API_StreamsGroupDescribe, streams);
+    describe(d, &d->share, API_ShareGroupDescribe, share);
+    describe(d, &d->share_offsets, API_DescribeShareGroupOffsets, share_offsets_request(d->arena, d->id));
     group_lag_start(&d->lag);
 }
 
@@ -75,6 +82,7 @@ struct row {
     struct partition_lag offsets;
     int64_t lag;
     struct slice member, client; /* null: it isn't assigned */
+    int readers;                 /* members that it is assigned to */
 };
 
 struct group {
@@ -82,12 +90,8 @@ struct group {
     struct slice state, protocol, assignor;
     VECTOR(struct member) members;
     VECTOR(struct row) rows;
+    int64_t task_partitions; /* that the tasks so far read */
 };
-
-static int64_t lag_add(int64_t a, int64_t b)
-{
-    return __builtin_add_overflow(a, b, &a) ? INT64_MAX : a;
-}
 
 static int by_partition(const void *a, const void *b)
 {
@@ -127,9 +131,10 @@ static void assign(struct group *g, struct member *m, struct slice topic, const 
 
         if (!r)
             continue;
+        r->readers++;
         r->member = m->id;
         r->client = m->client;
-        m->lag = lag_add(m->lag, r->lag);
+        m->lag = count_add(m->lag, r->lag);
     }
 }
 
@@ -190,11 +195,106 @@ static void add_classic_members(struct group *g, const struct DescribeGroupsResp
     }
 }
 
+static void add_share_rows(
+    struct group *g,
+    const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponseGroup *from)
+{
+    for (int i = 0; i < from->topics.n; i++)
+        for (int k = 0; k < from->topics.v[i].partitions.n; k++) {
+            const struct DescribeShareGroupOffsetsResponse_DescribeShareGroupOffsetsResponsePartition *p =
+                &from->topics.v[i].partitions.v[k];
+            const bool known = !p->error_code && p->lag >= 0;
+
+            *vector_add(g->arena, &g->rows) =
+                (struct row){.offsets = {.topic = from->topics.v[i].topic_name,
+                                         .partition = p->partition_index,
+                                         .committed = p->error_code ? -1 : p->start_offset,
+                                         .end = known ? count_add(p->start_offset, p->lag) : -1},
+                             .lag = known ? p->lag : 0};
+        }
+}
+
+static void add_share_members(struct group *g, const struct ShareGroupDescribeResponse_DescribedGroup *from)
+{
+    g->state = from->group_state;
+    g->protocol = SLICE("share");
+    g->assignor = from->assignor_name;
+    for (int i = 0; i < from->members.n; i++) {
+        const struct ShareGroupDescribeResponse_Member *in = &from->members.v[i];
+        struct member *m = vector_add(g->arena, &g->members);
+
+        *m = (struct member){.id = in->member_id, .client = in->client_id, .host = in->client_host};
+        for (int k = 0; k < in->assignment.topic_partitions.n; k++) {
+            const struct ShareGroupDescribeResponse_TopicPartitions *t =
+                &in->assignment.topic_partitions.v[k];
+
+            assign(g, m, t->topic_name, t->partitions.v, t->partitions.n);
+        }
+    }
+}
+
+typedef struct StreamsGroupDescribeResponse_Subtopology subtopology;
+
+static int by_subtopology_id(const void *a, const void *b)
+{
+    return slice_cmp(((const subtopology *)a)->subtopology_id, ((const subtopology *)b)->subtopology_id);
+}
+
+/* A task reads one partition of each source topic of its subtopology. `all` is sorted by id. */
+static void assign_tasks(struct group *g, struct member *m, const subtopology *all, int n,
+                         const struct StreamsGroupDescribeResponse_TaskIds *tasks)
+{
+    const subtopology key = {.subtopology_id = tasks->subtopology_id};
+    const subtopology *s = bsearch(&key, all, (size_t)n, sizeof(key), by_subtopology_id);
+
+    if (!s)
+        return;
+    g->task_partitions +=
+        ((int64_t)s->source_topics.n + s->repartition_source_topics.n) * tasks->partitions.n;
+    if (g->task_partitions > TASK_PARTITIONS_MAX)
+        return;
+    for (int i = 0; i < s->source_topics.n; i++)
+        assign(g, m, s->source_topics.v[i], tasks->partitions.v, tasks->partitions.n);
+    for (int i = 0; i < s->repartition_source_topics.n; i++)
+        assign(g, m, s->repartition_source_topics.v[i].name, tasks->partitions.v, tasks->partitions.n);
+}
+
+static void add_streams_members(struct group *g,
+                                const struct StreamsGroupDescribeResponse_DescribedGroup *from)
+{
+    subtopology *all = from->topology ? from->topology->subtopologies.v : NULL;
+    const int n = all ? from->topology->subtopologies.n : 0;
+
+    g->state = from->group_state;
+    g->protocol = SLICE("streams");
+    g->assignor = from->assignor_name;
+    sort(all, n, sizeof(*all), by_subtopology_id);
+    for (int i = 0; i < from->members.n; i++) {
+        const struct StreamsGroupDescribeResponse_Member *in = &from->members.v[i];
+        struct member *m = vector_add(g->arena, &g->members);
+
+        *m = (struct member){.id = in->member_id,
+                             .instance = in->instance_id,
+                             .client = in->client_id,
+                             .host = in->client_host};
+        for (int k = 0; n > 0 && k < in->assignment.active_tasks.n; k++)
+            assign_tasks(g, m, all, n, &in->assignment.active_tasks.v[k]);
+    }
+}
+
 static enum err group_join_responses(struct group *g, const struct group_details *d)
 {
     const struct ConsumerGroupDescribeResponse *consumer = d->consumer.call.out;
     const struct DescribeGroupsResponse *classic = d->classic.call.out;
+    const struct StreamsGroupDescribeResponse *streams = d->streams.call.out;
+    const struct ShareGroupDescribeResponse *share = d->share.call.out;
+    const struct DescribeShareGroupOffsetsResponse *share_offsets = d->share_offsets.call.out;
+    const bool is_share_group = !d->share.call.err && share->groups.n == 1 && !share->groups.v[0].error_code;
 
+    if (is_share_group && d->share_offsets.call.err)
+        return d->share_offsets.call.err;
+    if (is_share_group && share_offsets->groups.n == 1)
+        add_share_rows(g, &share_offsets->groups.v[0]);
     for (const struct partition_lag *p = d->lag.partitions.v; p < d->lag.partitions.v + d->lag.partitions.n;
          p++)
         *vector_add(g->arena, &g->rows) =
@@ -204,6 +304,10 @@ static enum err group_join_responses(struct group *g, const struct group_details
         return d->consumer.call.err ? d->consumer.call.err : d->classic.call.err;
     if (!consumer->groups.v[0].error_code)
         add_consumer_members(g, &consumer->groups.v[0]);
+    else if (is_share_group)
+        add_share_members(g, &share->groups.v[0]);
+    else if (!d->streams.call.err && streams->groups.n == 1 && !streams->groups.v[0].error_code)
+        add_streams_members(g, &streams->groups.v[0]);
     else if (!classic->groups.v[0].error_code)
         add_classic_members(g, &classic->groups.v[0]);
     else
@@ -239,7 +343,7 @@ static void rows_write(struct json *j, const struct group *g)
     int64_t lag = 0;
 
     for (int i = 0; i < g->rows.n; i++)
-        lag = lag_add(lag, g->rows.v[i].lag);
+        lag = count_add(lag, g->rows.v[i].lag);
     json_int(j, "lag", lag);
     json_int(j, "partitionCount", g->rows.n);
     json_open(j, "partitions", '[');
@@ -252,6 +356,8 @@ static void rows_write(struct json *j, const struct group *g)
         json_int(j, "committed", r->offsets.committed);
         json_int(j, "end", r->offsets.end);
         json_int(j, "lag", r->lag);
+        if (slice_is(g->protocol, "share"))
+            json_int(j, "readers", r->readers);
         status_write_short(j, "member", r->member);
         status_write_short(j, "client", r->client);
         json_close(j, '}');

@@ -1,4 +1,4 @@
-/* Reads the members of a consumer group and the lag of its partitions, for the group's page. It runs on the group's coordinator.
+/* Reads the members of a group of any type and the lag of its partitions, for the group's page. It runs on the group's coordinator.
  *
  * Loop:   the monitor's.
  * Memory: from the arena. The result is truncated at the limits below; the members and partitions with the most lag come first. */
@@ -23,7 +23,7 @@ struct group_details {
     struct details_call {
         struct node_call call;
         struct group_details *of;
-    } consumer, classic;
+    } consumer, classic, streams, share, share_offsets;
     struct group_lag lag;
     int pending;
     struct msg stop;
@@ -35,5 +35,6 @@ void group_details_read(struct group_details *d);
  *   "group":{"state":"Stable", "protocol":"classic", "assignor":"range", "lag":7, "memberCount":1, "partitionCount":1,
  *            "members":[{"id":"…", "instance":null, "client":"…", "host":"…", "partitions":1, "lag":7}],
  *            "partitions":[{"topic":"a", "partition":0, "committed":3, "end":10, "lag":7, "member":"…", "client":"…"}]}
- * or "group":{"error":"…"}. An end of -1 is unknown. */
+ * or "group":{"error":"…"}. An end of -1 is unknown. In a share group, "committed" is the start offset, "end" is that plus the lag, and
+ * a partition counts for each of its "readers". */
 void group_details_write(struct json *j, struct group_details *d);

@@ -93,13 +93,30 @@ static void on_channel_stopped(struct msg *call)
     l->done(l);
 }
 
+static void stop_channel(struct msg *call)
+{
+    struct group_lag *l = container_of(call, struct group_lag, step);
+
+    channel_stop(l->channel, call_begin(l->net->loop, &l->step, on_channel_stopped));
+}
+
+static void survey_share_groups(struct group_lag *l)
+{
+    l->shares =
+        (struct share_survey){.net = l->net, .channel = l->channel, .image = l->image, .arena = l->arena};
+    if (l->only.p)
+        stop_channel(&l->step);
+    else
+        share_survey_start(&l->shares, call_begin(l->net->loop, &l->step, stop_channel));
+}
+
 /* Adds up one copy, and lets the loop do other work. */
 static void sum_next_copy(struct msg *msg)
 {
     struct group_lag *l = container_of(msg, struct group_lag, step);
 
     if (l->summed == l->n_copies) {
-        channel_stop(l->channel, call_begin(l->net->loop, &l->step, on_channel_stopped));
+        survey_share_groups(l);
         return;
     }
     sum_group_lags(l, &l->copies[l->summed]);

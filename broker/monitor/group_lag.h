@@ -1,15 +1,16 @@
-/* Finds the lag of the consumer groups that this broker coordinates:
+/* Finds the lag of the groups that this broker coordinates:
  *
  *   1. The serving loops copy the committed offsets, a few thousand in each step.
  *   2. ListOffsets requests get the end offsets of those partitions from their leaders, which may be any brokers.
  *   3. The differences are added up for each group and topic.
+ *   4. Share groups have no committed offsets; share_survey.h looks at them.
  *
  * Loop:   the monitor's loop.
  * Memory: the result is in the arena, and has the names of topics from the image.
  * Always: if a broker doesn't respond within GROUP_LAG_MS, only the lag of its partitions is missing. */
 #pragma once
 #include "base/vector.h"
-#include "broker/monitor/numbers.h"
+#include "broker/monitor/share_survey.h"
 #include "broker/peer/end_offsets.h"
 
 enum { GROUP_LAG_MS = 700 };
@@ -36,6 +37,7 @@ struct group_lag {
     struct group_numbers *groups;
     int n;
     VECTOR(struct partition_lag) partitions; /* of the group `only` */
+    struct share_survey shares;              /* empty with `only` */
     /* private */
     struct channel *channel;
     struct arena scratch;        /* for all but the result */

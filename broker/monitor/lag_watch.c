@@ -22,7 +22,8 @@ struct lag_histories {
 struct lag_watch {
     struct net_loop *net;
     struct image_slot *slot;
-    struct lag_histories histories;
+    struct lag_histories histories, share_histories;
+    VECTOR(struct NodeStatusResponse_ShareGroup) share_groups; /* in the arena of share_histories */
     struct timer timer;
     struct published *held; /* NULL: no measurement is in progress */
     struct group_lag measurement;
@@ -41,13 +42,16 @@ static const struct lag_history *history_find(const struct lag_histories *all, c
     return NULL;
 }
 
-static void histories_advance(struct lag_histories *all, const struct group_numbers *v, int n)
+static void histories_advance(struct lag_histories *all, const struct group_numbers *v, int n,
+                              enum finding_id finding)
 {
     struct lag_histories next = {0};
 
     arena_init(&next.arena, all->arena.heap, SIZE_MAX);
-    for (const struct group_numbers *g = v; g < v + n && next.n < LAG_HISTORIES_MAX; g++) {
-        if (g->lag < finding_kinds[FINDING_CONSUMERS_BEHIND].limit)
+    for (int i = 0; i < n && next.n < LAG_HISTORIES_MAX; i++) {
+        const struct group_numbers *g = &v[i];
+
+        if (g->lag < finding_kinds[finding].limit)
             continue;
         const struct lag_history *before = history_find(all, g);
         struct lag_history *h = vector_add(&next.arena, &next);
@@ -71,6 +75,39 @@ static bool falls_behind(const struct lag_history *h)
     return h->n == LAG_SAMPLES && now->lag > first->lag && (uint64_t)now->lag > now->end - first->end;
 }
 
+static void share_groups_advance(struct lag_watch *w, const struct share_group_numbers *n)
+{
+    struct arena *a = &w->share_histories.arena;
+    struct NodeStatusResponse_ShareGroup *row = NULL;
+
+    histories_advance(&w->share_histories, n->lags.v, n->lags.n, FINDING_SHARE_GROUPS_BEHIND);
+    memset(&w->share_groups, 0, sizeof(w->share_groups));
+    for (int i = 0; i < n->lags.n; i++) {
+        const struct group_numbers *g = &n->lags.v[i];
+        const struct lag_history *h = history_find(&w->share_histories, g);
+
+        if (!row || !slice_eq(row->group, g->group)) {
+            row = vector_add(a, &w->share_groups);
+            row->group = arena_copy(a, g->group);
+            row->stuck_reason = SLICE("");
+        }
+        row->lag = count_add(row->lag, g->lag);
+        row->falls_behind |= h && falls_behind(h);
+    }
+    for (int at = 0; at < n->deliveries.n;) {
+        const struct delivery_numbers d = share_deliveries_of_group(n, &at);
+
+        *vector_add(a, &w->share_groups) = (struct NodeStatusResponse_ShareGroup){
+            .group = arena_copy(a, d.group),
+            .lag = -1,
+            .redelivered = (int64_t)d.counts.redelivered,
+            .rejected = (int64_t)d.counts.rejected,
+            .exhausted = (int64_t)d.counts.exhausted,
+            .stuck_records = d.stuck,
+            .stuck_reason = SLICE(d.stuck ? err_text(d.stuck_err) : "")};
+    }
+}
+
 void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out)
 {
     struct NodeStatusResponse_LaggingGroup *g = NULL;
@@ -83,8 +120,12 @@ void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeSta
             g = &out->lagging_groups.v[out->lagging_groups.n++];
             g->group = arena_copy(a, h->group);
         }
-        if (__builtin_add_overflow(g->lag, h->samples[0].lag, &g->lag))
-            g->lag = INT64_MAX;
+        g->lag = count_add(g->lag, h->samples[0].lag);
+    }
+    PROTO_ARRAY_NEW(a, NodeStatusResponse_ShareGroup, out->share_groups, w->share_groups.n);
+    for (int i = 0; i < w->share_groups.n; i++) {
+        out->share_groups.v[i] = w->share_groups.v[i];
+        out->share_groups.v[i].group = arena_copy(a, w->share_groups.v[i].group);
     }
 }
 
@@ -99,7 +140,8 @@ static void on_lag_measured(struct group_lag *measurement)
 {
     struct lag_watch *w = container_of(measurement, struct lag_watch, measurement);
 
-    histories_advance(&w->histories, measurement->groups, measurement->n);
+    histories_advance(&w->histories, measurement->groups, measurement->n, FINDING_CONSUMERS_BEHIND);
+    share_groups_advance(w, &measurement->shares.result);
     arena_drop(&w->arena);
     slot_release(w->slot, w->held);
     w->held = NULL;
@@ -127,6 +169,7 @@ struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot)
     *w = (struct lag_watch){.net = net, .slot = slot, .timer.fire = measure_lag};
     list_init(&w->timer.link);
     arena_init(&w->histories.arena, net->node->heap, SIZE_MAX);
+    arena_init(&w->share_histories.arena, net->node->heap, SIZE_MAX);
     return w;
 }
 
@@ -141,5 +184,6 @@ void lag_watch_stop(struct lag_watch *w, struct msg *call)
 void lag_watch_drop(struct lag_watch *w)
 {
     arena_drop(&w->histories.arena);
+    arena_drop(&w->share_histories.arena);
     heap_free(w->net->node->heap, w);
 }

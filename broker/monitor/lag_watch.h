@@ -1,8 +1,8 @@
-/* Finds the consumer groups of this broker that fall further behind. It measures their lag every LAG_SAMPLE_MS, so that one look at
- * `weir status` or the page is enough.
+/* Finds the groups of this broker that fall further behind. It measures their lag every LAG_SAMPLE_MS, so that one look at
+ * `weir status` or the page is enough. It also keeps the last numbers of the share groups, so that `weir status` waits for no serving loop.
  *
  * A group falls behind in a topic if, over the last LAG_SAMPLES measurements, all of this holds:
- *   1. Its lag was never below the limit of the finding CONSUMERS_BEHIND.
+ *   1. Its lag was never below the limit of the finding CONSUMERS_BEHIND or SHARE_GROUPS_BEHIND.
  *   2. Its lag has grown.
  *   3. It still hasn't read what the topic had at the first of them. The lag of a healthy group also grows, between two commits.
  *
@@ -19,7 +19,7 @@ struct lag_watch;
 /* net: the monitor's loop. slot: has the newest image. */
 struct lag_watch *lag_watch_new(struct net_loop *net, struct image_slot *slot);
 void lag_watch_start(struct lag_watch *w); /* when the node's serving loops run, and `slot` has an image */
-/* Sets out->lagging_groups, allocated from `a`. */
+/* Sets out->lagging_groups and out->share_groups, allocated from `a`. */
 void lag_watch_report(const struct lag_watch *w, struct arena *a, struct NodeStatusResponse *out);
 void lag_watch_stop(struct lag_watch *w,
                     struct msg *call); /* returns `call` when no measurement is in progress */

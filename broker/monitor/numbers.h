@@ -4,6 +4,7 @@
 #include "broker/metrics/net_counts.h"
 #include "broker/monitor/damage.h"
 #include "broker/registration/ailment_reports.h"
+#include "broker/share/share_counts.h"
 #include "broker/telemetry/telemetry.h"
 #include "metadata/image.h"
 #include "quorum/quorum.h"
@@ -80,7 +81,7 @@ struct event_numbers {
     uint64_t n;
 };
 
-/* Records that a consumer group hasn't read yet. */
+/* Records that a group hasn't read yet. */
 struct group_numbers {
     struct slice group;
     struct slice topic;
@@ -88,6 +89,21 @@ struct group_numbers {
     int32_t partitions; /* with committed offsets */
     int64_t lag;
     uint64_t end; /* the sum of the end offsets of these partitions; it may wrap */
+};
+
+/* What has happened to the records of a topic in a share group, in the partitions that this broker leads. */
+struct delivery_numbers {
+    struct slice group;
+    struct slice topic;
+    struct share_counts counts;
+    int64_t stuck;      /* dead letters that wait because a write has failed */
+    enum err stuck_err; /* why */
+};
+
+/* In both lists, the rows of a group are adjacent. */
+struct share_group_numbers {
+    VECTOR(struct group_numbers) lags; /* of the groups that this broker coordinates */
+    VECTOR(struct delivery_numbers) deliveries;
 };
 
 enum { LOOPS_MAX = 256, FOLLOWERS_MAX = 128, DIRS_MAX = 65, EVENTS_MAX = 256 };
@@ -141,6 +157,7 @@ struct numbers {
 
     struct group_numbers *groups;
     int n_groups;
+    struct share_group_numbers share_groups;
 };
 
 /* Metadata records that voter `i` hasn't stored, as the active controller knows it. */

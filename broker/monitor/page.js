@@ -115,6 +115,16 @@ function addSpeeds(now, old, seconds, counters) {
 const TRAFFIC = ['in', 'out', 'records'];
 const addUp = (parts, counters) => Object.fromEntries(counters.map(k => [k, sum(parts.map(part => part.speed[k]))]));
 
+const DELIVERIES = {accepted: 'Accepted', redelivered: 'Redelivered', rejected: 'Rejected', exhausted: 'At the delivery limit'};
+
+// A share group's coordinator has its lag, and the leaders of its partitions count its records. Nodes of version 0.1 have neither.
+function joinShareGroups(nodes) {
+  const groups = new Map(nodes.flatMap(n => n.shareGroups ?? []).map(g => [g.name, g]));
+  for (const d of nodes.flatMap(n => n.deliveries ?? []).filter(d => groups.has(d.name)))
+    for (const k in DELIVERIES) groups.get(d.name)[k] = (groups.get(d.name)[k] ?? 0) + d[k];
+  return [...groups.values()].sort((a, b) => b.lag - a.lag || byName(a, b));
+}
+
 // Turns counters into rates, joins the numbers that are spread over the nodes, and extends the graphs.
 function digest(s) {
   const parts = new Map(), next = new Map(); // parts: topic -> its numbers on each node
@@ -143,7 +153,8 @@ function digest(s) {
   }
   s.groups = s.up.flatMap(n => n.groups).sort((a, b) => b.lag - a.lag || byName(a, b));
   s.group = s.up.find(n => n.group)?.group;
-  for (const g of s.groups) remember(`lag ${g.name}`, g.lag);
+  s.shareGroups = joinShareGroups(s.up);
+  for (const g of [...s.groups, ...s.shareGroups]) remember(`lag ${g.name}`, g.lag);
   if (s.group?.state) remember(`lag ${s.wanted.get('group')}`, s.group.lag);
   series = next;
   seen = new Map(s.findings.map(f => [f.id, f.since || (seen.get(f.id) ?? s.now)]));
@@ -157,7 +168,7 @@ const KINDS = {CRITICAL: 'bad', WARNING: 'warn', OK: 'note'};
 // The topics and groups that a finding names become links. Topics follow its last "(", groups its first two words.
 function sentence(f) {
   const out = [];
-  let rest = capital(f.what), from = f.topics.length ? rest.lastIndexOf('(topic') + '(topics'.length : 'Consumer groups'.length;
+  let rest = capital(f.what), from = f.topics.length ? rest.lastIndexOf('(topic') + '(topics'.length : rest.indexOf(' group') + ' groups'.length;
   for (const name of [...f.topics, ...f.groups].slice(0, 5)) {
     const at = rest.indexOf(name, from);
     if (at < 0) break;
@@ -215,7 +226,8 @@ function topicTag(t) {
 }
 
 function groupTag(s, name, state) {
-  if (s.findings.some(f => f.groups.includes(name))) return tag('warn', 'falls behind');
+  const finding = s.findings.find(f => f.groups.includes(name));
+  if (finding) return tag('warn', finding.id === 'DEAD_LETTERS_STUCK' ? 'dead letters wait' : 'falls behind');
   return tag({Stable: 'good', Empty: 'plain'}[state] ?? 'warn', state || 'unknown');
 }
 
@@ -292,13 +304,19 @@ function clientsSection(s) {
     ['Last report', 'wide', c => `${span(c.idle)} ago`]], [...rows.values()].sort(byName))));
 }
 
+function groupsSection(s, title, groups, moreColumns, empty) {
+  return section(title, groups.length ? whole(groups.length) : '', table([['Name', '', g => groupLink(g.name)],
+    ['Reads', 'wide quiet name', g => g.topics.slice(0, 3).join(', ') + (g.topics.length > 3 ? ' …' : '')], ['Lag', '', g => whole(g.lag)],
+    ['', 'wide drawn', g => graph(series.get(`lag ${g.name}`))], ...moreColumns, ['State', '', g => groupTag(s, g.name, g.state)]], groups, empty));
+}
+
+const shareGroupsSection = s => el('div', {}, s.shareGroups.length > 0 && groupsSection(s, 'Share groups', s.shareGroups,
+  ['redelivered', 'rejected'].map(k => [DELIVERIES[k], 'wide', g => whole(g[k] ?? 0)])));
+
 function overview(s) {
   return [el('section', {className: 'tiles'}, trafficTiles(s.speed, ''), rateTile('Requests', s.speed.requests, count, 'requests')),
     brokersSection(s), movesSection(s), topicsSection(s),
-    section('Consumer groups', s.groups.length ? whole(s.groups.length) : '', table([['Name', '', g => groupLink(g.name)],
-      ['Reads', 'wide quiet name', g => g.topics.slice(0, 3).join(', ') + (g.topics.length > 3 ? ' …' : '')], ['Lag', '', g => whole(g.lag)],
-      ['', 'wide drawn', g => graph(series.get(`lag ${g.name}`))], ['State', '', g => groupTag(s, g.name, g.state)]],
-    s.groups, 'No group has committed offsets yet.')), clientsSection(s)];
+    groupsSection(s, 'Consumer groups', s.groups, [], 'No group has committed offsets yet.'), shareGroupsSection(s), clientsSection(s)];
 }
 
 // ---- a topic ----
@@ -336,12 +354,12 @@ function topicPage(s, name) {
     el('section', {className: 'tiles'}, trafficTiles(t.speed, ` ${name}`), tile('Size of all replicas', bytes(t.size))),
     partitionsSection(s, t),
     el('div', {className: 'columns'},
-      section('Consumer groups', '', table([['Name', '', g => groupLink(g.name)], ['Lag', '', g => whole(g.lag)],
+      section('Groups', '', table([['Name', '', g => groupLink(g.name)], ['Lag', '', g => whole(g.lag)],
         ['State', '', g => groupTag(s, g.name, g.state)]], groups, 'No group has committed offsets for this topic.')),
       settingsSection(t))];
 }
 
-// ---- a consumer group ----
+// ---- a group ----
 
 function whyNoGroup(s) {
   if (s.group) return `${capital(s.group.error)}.`;
@@ -349,20 +367,29 @@ function whyNoGroup(s) {
   return s.topics.some(t => t.name === '__consumer_offsets') ? 'Its partition of __consumer_offsets has no leader.' : 'There is no such group.';
 }
 
+function deliveriesSection(s, name) {
+  const parts = s.up.flatMap(n => n.deliveries ?? []).filter(d => d.name === name);
+  return section('Records', 'counted by the present leaders of the partitions',
+    el('div', {className: 'tiles'}, Object.entries(DELIVERIES).map(([k, title]) => tile(title, [whole(sum(parts.map(d => d[k])) ?? 0), '']))));
+}
+
 function groupPage(s, name) {
-  const g = s.group, known = (p, x) => p.end < 0 ? '–' : whole(x);
-  if (!g?.state) return [heading('Consumer group', name), message(whyNoGroup(s))];
-  return [heading('Consumer group', name, groupTag(s, name, g.state),
+  const g = s.group, known = (p, x) => p.end < 0 ? '–' : whole(x), isShare = g?.protocol === 'share';
+  const offsets = isShare ? [['Members', 'wide', p => whole(p.readers)], ['Start offset', 'wide', p => p.committed < 0 ? '–' : whole(p.committed)]]
+    : [['Client', 'wide quiet name', p => el('span', {title: p.member ?? ''}, p.client ?? '–')],
+      ['Committed offset', 'wide', p => whole(p.committed)], ['End offset', 'wide', p => known(p, p.end)]];
+  if (!g?.state) return [heading('Group', name), message(whyNoGroup(s))];
+  return [heading({share: 'Share group', streams: 'Streams group'}[g.protocol] ?? 'Consumer group', name, groupTag(s, name, g.state),
       el('span', {}, present([`${g.protocol} protocol`, g.assignor ? `assignor ${g.assignor}` : null, `coordinated by broker ${s.coordinator}`]).join(', '))),
     el('section', {className: 'tiles three'}, tile('Lag', [whole(g.lag), g.lag === 1 ? 'record' : 'records'], series.get(`lag ${name}`)),
       tile('Members', [whole(g.memberCount), '']), tile('Partitions', [whole(g.partitionCount), ''])),
+    isShare && deliveriesSection(s, name),
     section('Members', firstOf(g.members.length, g.memberCount), table([['Client', '', m => m.client], ['Host', 'wide quiet', m => m.host.replace(/^\//, '')],
       ['Member id', 'wide quiet name', m => m.instance ?? m.id], ['Partitions', '', m => whole(m.partitions)], ['Lag', '', m => whole(m.lag)]],
     g.members, 'The group has no members.')),
     section('Partitions', `${firstOf(g.partitions.length, g.partitionCount)}, the largest lag first`, table([['Topic', '', p => topicLink(p.topic)],
-      ['Partition', '', p => p.partition], ['Client', 'wide quiet name', p => el('span', {title: p.member ?? ''}, p.client ?? '–')],
-      ['Committed offset', 'wide', p => whole(p.committed)], ['End offset', 'wide', p => known(p, p.end)], ['Lag', '', p => known(p, p.lag)]],
-    g.partitions, 'The group has committed no offsets.'))];
+      ['Partition', '', p => p.partition], ...offsets, ['Lag', '', p => known(p, p.lag)]],
+    g.partitions, isShare ? 'The group has no partitions yet.' : 'The group has committed no offsets.'))];
 }
 
 // ---- the loop ----

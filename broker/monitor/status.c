@@ -3,6 +3,7 @@
 #include "broker/config/topic_config.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/monitor/diagnosis.h"
+#include "broker/monitor/share_survey.h"
 #include <proto_gen.h>
 #include <stdlib.h>
 
@@ -389,24 +390,41 @@ static void traffic_write(struct json *j, const struct numbers *n)
 }
 
 /* Relies on the rows of each group being adjacent. */
-static void groups_write(struct json *j, const struct numbers *n)
+static void groups_write(struct json *j, const char *key, const struct group_numbers *v, int n)
 {
-    json_open(j, "groups", '[');
-    for (int i = 0, written = 0, next; i < n->n_groups && written < STATUS_GROUPS_MAX; i = next, written++) {
+    json_open(j, key, '[');
+    for (int i = 0, written = 0, next; i < n && written < STATUS_GROUPS_MAX; i = next, written++) {
         int64_t lag = 0;
 
         json_open(j, NULL, '{');
-        json_text(j, "name", n->groups[i].group);
-        json_text(j, "state", n->groups[i].state);
+        json_text(j, "name", v[i].group);
+        json_text(j, "state", v[i].state);
         json_open(j, "topics", '[');
-        for (next = i; next < n->n_groups && slice_eq(n->groups[next].group, n->groups[i].group); next++) {
+        for (next = i; next < n && slice_eq(v[next].group, v[i].group); next++) {
             if (next - i < STATUS_GROUP_TOPICS_MAX)
-                json_text(j, NULL, n->groups[next].topic);
-            if (__builtin_add_overflow(lag, n->groups[next].lag, &lag))
+                json_text(j, NULL, v[next].topic);
+            if (__builtin_add_overflow(lag, v[next].lag, &lag))
                 lag = INT64_MAX;
         }
         json_close(j, ']');
         json_int(j, "lag", lag);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+}
+
+static void deliveries_write(struct json *j, const struct share_group_numbers *n)
+{
+    json_open(j, "deliveries", '[');
+    for (int at = 0, written = 0; at < n->deliveries.n && written < STATUS_GROUPS_MAX; written++) {
+        const struct delivery_numbers d = share_deliveries_of_group(n, &at);
+
+        json_open(j, NULL, '{');
+        json_text(j, "name", d.group);
+        json_int(j, "accepted", (int64_t)d.counts.accepted);
+        json_int(j, "redelivered", (int64_t)d.counts.redelivered);
+        json_int(j, "rejected", (int64_t)d.counts.rejected);
+        json_int(j, "exhausted", (int64_t)d.counts.exhausted);
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -441,7 +459,9 @@ void status_write_node(struct json *j, const struct numbers *n)
     json_int(j, "led", n->led);
     dirs_write(j, n);
     traffic_write(j, n);
-    groups_write(j, n);
+    groups_write(j, "groups", n->groups, n->n_groups);
+    groups_write(j, "shareGroups", n->share_groups.lags.v, n->share_groups.lags.n);
+    deliveries_write(j, &n->share_groups);
 }
 
 void status_write_clients(struct json *j, const struct telemetry *t, int64_t now_ms)
@@ -488,6 +508,20 @@ static void led_partitions_write(struct json *j, const struct numbers *n, const 
     json_close(j, ']');
 }
 
+static void topic_groups_write(struct json *j, struct slice topic, const struct group_numbers *v, int n)
+{
+    for (int i = 0, written = 0; i < n && written < STATUS_GROUPS_MAX; i++) {
+        if (!slice_eq(v[i].topic, topic))
+            continue;
+        json_open(j, NULL, '{');
+        json_text(j, "name", v[i].group);
+        json_text(j, "state", v[i].state);
+        json_int(j, "lag", v[i].lag);
+        json_close(j, '}');
+        written++;
+    }
+}
+
 void status_write_replicas(struct json *j, const struct numbers *n, struct slice topic,
                            int32_t first_partition)
 {
@@ -498,16 +532,8 @@ void status_write_replicas(struct json *j, const struct numbers *n, struct slice
             led_partitions_write(j, n, &n->topics[i], first_partition);
         }
     json_open(j, "groups", '[');
-    for (int i = 0, written = 0; i < n->n_groups && written < STATUS_GROUPS_MAX; i++) {
-        if (!slice_eq(n->groups[i].topic, topic))
-            continue;
-        json_open(j, NULL, '{');
-        json_text(j, "name", n->groups[i].group);
-        json_text(j, "state", n->groups[i].state);
-        json_int(j, "lag", n->groups[i].lag);
-        json_close(j, '}');
-        written++;
-    }
+    topic_groups_write(j, topic, n->groups, n->n_groups);
+    topic_groups_write(j, topic, n->share_groups.lags.v, n->share_groups.lags.n);
     json_close(j, ']');
     json_close(j, '}');
 }

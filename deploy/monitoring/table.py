@@ -9,7 +9,7 @@ FINDINGS = os.path.join(HERE, "../../broker/monitor/findings.def")
 STRINGS = r'((?:"(?:[^"\\]|\\.)*"\s*)+)'
 LABELS = {"NODE": "", "BUILD": "version", "API": "api", "ERROR": "api, error", "LOOP": "loop", "DIR": "dir", "EVENT": "event",
           "VOTER": "node", "FOLLOWER": "broker", "LEADER": "broker", "LOST": "topic, partition, offsets", "TOPIC": "topic",
-          "GROUP": "group, topic", "PARTITION": "topic, partition"}
+          "GROUP": "group, topic", "SHARE_GROUP": "group, topic", "DELIVERY": "group, topic", "PARTITION": "topic, partition"}
 HEAD = """# Metrics
 
 <!-- `make docs` writes this page from broker/monitor/metrics.def. -->
@@ -62,6 +62,11 @@ ALERTS = [
     ("WeirConsumersFallBehind", "CONSUMERS_BEHIND",
      "sum by (group) (weir_group_lag_records) > LIMIT and sum by (group) (deriv(weir_group_lag_records[15m])) > 0", "15m",
      {"names": "{{ $labels.group }}", "detail": VALUE}),
+    ("WeirShareGroupFallsBehind", "SHARE_GROUPS_BEHIND",
+     "sum by (group) (weir_share_group_lag_records) > LIMIT and sum by (group) (deriv(weir_share_group_lag_records[15m])) > 0", "15m",
+     {"names": "{{ $labels.group }}", "detail": VALUE}),
+    ("WeirDeadLettersStuck", "DEAD_LETTERS_STUCK", "sum by (group) (weir_share_group_dead_letters_stuck) > 0", "3m",
+     {"names": "{{ $labels.group }}", "detail": f"{VALUE} waiting"}),
     ("WeirConnectionsRefused", "CONNECTIONS_REFUSED",
      'sum by (instance) (increase(weir_events_total{event=~"net_refused|net_unauthenticated_closed"}[5m])) > 0', "5m", {"names": NODE}),
 ]

@@ -1,7 +1,8 @@
 # What a node knows about itself (broker/monitor/node_report.h). The status page of one node requests it from the others.
-# `weir status` sets Brief, which needs fewer permissions and leaves out Status and the fields from tag 8 on.
+# `weir status` sets Brief, which needs fewer permissions and leaves out Status and the tags 8 to 11.
 # Status is JSON: see status_write_node() in broker/monitor/status.h. It has the details of the Topic or Group that is named.
 # LimitsReached has the bits of enum node_limit. The directories are given by their paths.
+# A group may have several entries in ShareGroups, which add up. Lag is -1 in those that count deliveries.
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request
@@ -36,3 +37,12 @@ response
         LastOffset      int64           0+
     ReplicasInRepair    int32           0+  tag=10
     LateThreads         []string        0+  tag=11
+    ShareGroups         []ShareGroup    0+  tag=12
+        Group           string          0+  entity=groupId
+        Lag             int64           0+  default=-1
+        FallsBehind     bool            0+
+        Redelivered     int64           0+
+        Rejected        int64           0+
+        Exhausted       int64           0+
+        StuckRecords    int64           0+
+        StuckReason     string          0+

@@ -1,16 +1,18 @@
 """`weir share-consume` and `weir share-groups`."""
 import fcntl
 import json
+import os
 import signal
 import subprocess
 
 import pytest
 
-from harness import clients
+from harness import ROOT, clients, documents
 from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.kafka import SINGLE_NODE
 from harness.node import COMBINED, WEIR, Node, weir
+from harness.process import run
 from harness.wait import LIMIT, until
 from tools.queues import QUICK, described, rewind, take, wait_for_lag, write_jobs
 from tools.support import in_background
@@ -174,4 +176,16 @@ def test_a_consumer_outlives_its_bootstrap_server_coordinator_and_leader(tmp_pat
     wait_for_lag(cluster, 0)
     consumer.stop(signal.SIGINT)
     assert described(cluster)["state"] == "Empty"
+    cluster.stop()
+
+
+def test_the_work_queue_of_the_manual(tmp_path):
+    """Its commands deliver each job once, and then print the third as a dead letter."""
+    cluster = Cluster(tmp_path, settings=QUICK).start()
+    section = documents.sections((ROOT / "docs/manual.md").read_text())["Use a topic as a work queue"]
+    env = {**os.environ, "PATH": f"{WEIR.parent}:{os.environ['PATH']}", "WEIR_BOOTSTRAP_SERVERS": cluster.bootstrap}
+    *_, accepted, rejected, letter, _ = [run("bash", "-ec", command, env=env).stdout for _, command in documents.prompted(section)]
+    assert (accepted, rejected) == ("1\n2\n", "3\n")
+    assert "__dlq.errors.offset:2" in letter and letter.endswith("\t3\n")
+    wait_for_lag(cluster, 0, "workers")
     cluster.stop()

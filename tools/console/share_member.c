@@ -360,7 +360,10 @@ static void check_acknowledged(struct share_member *m, struct leader *l)
     tool_warn(m->t,
               "weir: some printed records may be delivered again, because broker %d didn't confirm their "
               "acknowledgement: %s",
-              l->node, err == E_INVALID_RECORD_STATE ? "their locks had expired" : err_text(err));
+              l->node,
+              err == E_INVALID_RECORD_STATE
+                  ? "their locks had expired; a slow reader needs a lower max.poll.records"
+                  : err_text(err));
     l->epoch = EPOCH_OPEN;
 }
 

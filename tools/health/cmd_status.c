@@ -4,6 +4,7 @@
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/health/survey.h"
+#include <stdlib.h>
 
 /* clang-format off */
 const struct flag flags_status[] = {
@@ -13,7 +14,7 @@ const struct flag flags_status[] = {
 };
 /* clang-format on */
 
-enum { WATCH_MS = 2000, TIMEOUT_MS = 5000, LABEL_WIDTH = 10 };
+enum { WATCH_MS = 2000, TIMEOUT_MS = 5000, LABEL_WIDTH = 10, SHARE_GROUPS_SHOWN = 5 };
 
 static const char *cluster_summary_text(struct tool *t, const struct view *v)
 {
@@ -72,8 +73,51 @@ static void finding_print(struct tool *t, const struct finding *f)
     row_end(r);
 }
 
+static int largest_lag_first(const void *a, const void *b)
+{
+    const struct view_share_group *x = a, *y = b;
+
+    return x->lag != y->lag ? (x->lag < y->lag) - (x->lag > y->lag) : slice_cmp(x->id, y->id);
+}
+
+/* Reorders the view's share groups. JSON has all of them. */
+static void share_groups_print(struct tool *t, struct view *v)
+{
+    struct arena *a = session_arena(t);
+    struct rows *r = &t->rows;
+
+    if (v->share_groups.n == 0)
+        return;
+    qsort(v->share_groups.v, (size_t)v->share_groups.n, sizeof(*v->share_groups.v), largest_lag_first);
+    rows_begin(r, "shareGroups", NULL);
+    for (int i = 0; i < v->share_groups.n; i++) {
+        const struct view_share_group *g = &v->share_groups.v[i];
+
+        row_begin(r, NULL);
+        row_text(r, "group", g->id);
+        row_optional(r, "lag", g->lag >= 0, g->lag);
+        row_int(r, "redelivered", g->redelivered);
+        row_int(r, "rejected", g->rejected);
+        row_int(r, "exhausted", g->exhausted);
+        row_int(r, "deadLettersStuck", g->stuck);
+        row_end(r);
+        if (i < SHARE_GROUPS_SHOWN)
+            print_labeled(
+                t, "", 0,
+                arena_printf(
+                    a,
+                    "share group %.*s: lag %s; %lld redelivered, %lld rejected, %lld at the delivery limit",
+                    (int)g->id.len, g->id.p,
+                    g->lag < 0 ? "unknown" : arena_printf(a, "%lld", (long long)g->lag),
+                    (long long)g->redelivered, (long long)g->rejected, (long long)g->exhausted));
+    }
+    rows_end(r);
+    if (v->share_groups.n > SHARE_GROUPS_SHOWN)
+        rows_printf(r, "--json shows all %d share groups\n", v->share_groups.n);
+}
+
 /* The first line begins with the verdict and says the most important thing, because a monitoring system shows only that line. */
-static void findings_print(struct tool *t, const struct view *v, const struct diagnosis *d)
+static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d)
 {
     enum verdict worst = diagnosis_worst(d);
     const char *summary = cluster_summary_text(t, v);
@@ -91,6 +135,7 @@ static void findings_print(struct tool *t, const struct view *v, const struct di
     rows_end(r);
     if (worst == VERDICT_WARNING || worst == VERDICT_CRITICAL)
         screen_print_wrapped(t, summary);
+    share_groups_print(t, v);
     row_end(r);
 }
 

@@ -20,6 +20,11 @@ static void hide_forbidden_groups(const struct request *r, struct NodeStatusResp
         if (may(r, OP_DESCRIBE, RES_GROUP, out->lagging_groups.v[i].group))
             out->lagging_groups.v[n++] = out->lagging_groups.v[i];
     out->lagging_groups.n = n;
+    n = 0;
+    for (int i = 0; i < out->share_groups.n; i++)
+        if (may(r, OP_DESCRIBE, RES_GROUP, out->share_groups.v[i].group))
+            out->share_groups.v[n++] = out->share_groups.v[i];
+    out->share_groups.n = n;
 }
 
 static void respond_with_report(struct msg *call)

@@ -173,6 +173,8 @@ static void fill_struct(struct fill *c, const struct proto_type *t, void *msg, i
 
         if (!proto_in(f->versions, c->version))
             continue;
+        if (f->flags & PROTO_POINTER && strcmp(f->name, "assignment") == 0)
+            null = !null;             /* without one, a member would never fetch */
         if (f->flags & PROTO_POINTER) /* a paging cursor; null means the last page */
             *(proto_pointer *)at = null ? arena_alloc(c->arena, f->sub->size) : NULL;
         if (f->flags & PROTO_POINTER && null)

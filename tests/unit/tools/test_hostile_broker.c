@@ -39,6 +39,11 @@ static void on_write(void *arg, int fd, struct slice bytes)
         snprintf(r->error, sizeof(r->error), "%.*s", (int)bytes.len, bytes.p);
 }
 
+static ssize_t try_write(void *arg, struct slice bytes)
+{
+    return (ssize_t)bytes.len;
+}
+
 static int terminal_size(void *arg)
 {
     return ((struct run *)arg)->terminal ? 100 : 0;
@@ -93,6 +98,7 @@ static int run_command(struct run *r, struct hostile_broker *broker, const char 
     r->sim = sim_new(1);
     r->broker = broker;
     r->world = (struct tool_world){.write = on_write,
+                                   .try_write = try_write,
                                    .terminal_lines = terminal_size,
                                    .terminal_columns = terminal_size,
                                    .read_line = read_line,
@@ -161,6 +167,13 @@ static const struct {
     {"consumer-groups --reset-offsets --all-groups --all-topics --by-duration PT1H --execute" BROKER},
     {"consumer-groups --delete --group t" BROKER},
     {"consumer-groups --delete-offsets --group t --topic t" BROKER},
+    {"share-groups --list --state" BROKER},
+    {"share-groups --describe --group t --verbose" BROKER},
+    {"share-groups --describe --group t --members" BROKER},
+    {"share-groups --reset-offsets --group t --topic t --to-current --execute" BROKER},
+    {"share-groups --delete --group t" BROKER},
+    {"share-groups --delete-offsets --group t --topic t" BROKER},
+    {"share-consume --group t --topic t --timeout-ms 2000 --max-messages 5 --reject-message-on-error" BROKER},
     {"transactions list" BROKER},
     {"transactions describe --transactional-id t" BROKER},
     {"transactions describe-producers --topic t --partition 0" BROKER},
@@ -389,4 +402,39 @@ TEST(hostile_broker, oversized_first_response_is_rejected)
 
     CHECK_EQ(run_command(&run, &broker, "topics --list" BROKER), EXIT_FAILED);
     CHECK(strstr(run.error, "doesn't speak Kafka's protocol"));
+}
+
+static int acknowledgements;
+
+/* The first heartbeat, fetch and acknowledgement fail. Each later fetch acquires one record. */
+static void fail_each_share_request_once(int16_t key, void *response, struct arena *a)
+{
+    struct ShareGroupHeartbeatResponse *heartbeat = response;
+    struct ShareFetchResponse *fetched = response;
+
+    if (key == API_ShareGroupHeartbeat && refusals_left == 2) {
+        heartbeat->error_code = err_wire(E_FENCED_MEMBER_EPOCH);
+        refusals_left--;
+    } else if (key == API_ShareFetch) {
+        fetched->error_code = refusals_left-- > 0 ? err_wire(E_SHARE_SESSION_NOT_FOUND) : 0;
+        fetched->responses.n = fetched->responses.v[0].partitions.n = 1;
+        PROTO_ARRAY_NEW(a, ShareFetchResponse_AcquiredRecords,
+                        fetched->responses.v[0].partitions.v[0].acquired_records, 1);
+        fetched->responses.v[0].partitions.v[0].acquired_records.v[0].last_offset = 9;
+    } else if (key == API_ShareAcknowledge && acknowledgements++ == 0) {
+        ((struct ShareAcknowledgeResponse *)response)->error_code = err_wire(E_INVALID_SHARE_SESSION_EPOCH);
+    }
+}
+
+/* `share-consume` goes on after it was fenced and has lost its session. It warns that a record may come again. */
+TEST(hostile_broker, share_consume_recovers)
+{
+    struct hostile_broker broker = {.edit = fail_each_share_request_once};
+    struct run run = {0};
+
+    refusals_left = 2;
+    acknowledgements = 0;
+    CHECK_EQ(run_command(&run, &broker, "share-consume --topic t --max-messages 2 --json" BROKER), EXIT_OK);
+    CHECK(strstr(run.error, "may be delivered again") != NULL);
+    CHECK_EQ(acknowledgements, 3); /* the last one closes the session */
 }

@@ -1,5 +1,6 @@
 #include "broker/monitor/diagnosis.h"
 #include "tests/check.h"
+#include <proto_gen.h>
 
 /* Three brokers and one partition, which has a replica on each of them and min.insync.replicas=2. */
 struct world {
@@ -135,6 +136,29 @@ static void hostile_group_lags(struct world *w)
 {
     *vector_add(&w->arena, &w->view.lagging) = (struct view_lagging_group){SLICE("x; rm -r ~"), 20000};
 }
+static void report_share_group(struct world *w, int broker, struct NodeStatusResponse_ShareGroup group)
+{
+    group.group = SLICE("workers");
+    view_add_status(&w->arena, &w->view, &w->brokers[broker],
+                    &(struct NodeStatusResponse){.share_groups = {.v = &group, .n = 1}});
+}
+static void share_group_rejects(struct world *w)
+{
+    report_share_group(w, 1, (struct NodeStatusResponse_ShareGroup){.lag = -1, .rejected = 5});
+}
+static void share_group_lags(struct world *w)
+{
+    report_share_group(w, 0, (struct NodeStatusResponse_ShareGroup){.lag = 20000, .falls_behind = true});
+    share_group_rejects(w);
+}
+static void dead_letters_stuck(struct world *w)
+{
+    share_group_lags(w);
+    for (int i = 1; i < 3; i++)
+        report_share_group(w, i,
+                           (struct NodeStatusResponse_ShareGroup){
+                               .lag = -1, .stuck_records = i, .stuck_reason = SLICE("why")});
+}
 static void forbidden(struct world *w)
 {
     w->view.forbidden = true;
@@ -176,6 +200,11 @@ static const struct {
     {metadata_damaged, VERDICT_CRITICAL, "broker 2 found damage in its metadata log", "metadata.log.dir"},
     {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
      "`weir consumer-groups --describe --group billing -b h:1`"},
+    {share_group_rejects, VERDICT_OK, NULL, NULL},
+    {share_group_lags, VERDICT_WARNING, "share group workers falls further behind, and has 20000 records",
+     "`weir share-groups --describe --group workers -b h:1`"},
+    {dead_letters_stuck, VERDICT_WARNING, "share group workers can't write its dead letters: why (3 waiting)",
+     "errors.deadletterqueue.topic.name"},
     {hostile_group_lags, VERDICT_WARNING, "group x; rm -r ~ falls",
      "`weir consumer-groups --describe --all-groups -b h:1`"},
     {forbidden, VERDICT_UNKNOWN, "may not describe the cluster", "Describe"},

@@ -145,20 +145,22 @@ TEST(monitor, metrics_count_what_clients_did)
     CHECK(strstr(text, "\nweir_request_duration_seconds_bucket{api=\"Produce\",le=\"+Inf\"} 1\n"));
     CHECK(strstr(text, "\nweir_partitions_led 2\n"));
     CHECK(strstr(text, "\nweir_controller_active 1\n"));
-#define NODE      1
-#define BUILD     0
-#define API       0
-#define ERROR     0
-#define LOOP      0
-#define DIR       0
-#define EVENT     0
-#define VOTER     0
-#define FOLLOWER  0
-#define LEADER    0
-#define LOST      0
-#define TOPIC     0
-#define GROUP     0
-#define PARTITION 0
+#define NODE        1
+#define BUILD       0
+#define API         0
+#define ERROR       0
+#define LOOP        0
+#define DIR         0
+#define EVENT       0
+#define VOTER       0
+#define FOLLOWER    0
+#define LEADER      0
+#define LOST        0
+#define TOPIC       0
+#define GROUP       0
+#define SHARE_GROUP 0
+#define DELIVERY    0
+#define PARTITION   0
 #define METRIC(name, type, scope, ...)                                                                       \
     if (scope && !strstr(text, "\n" #name " "))                                                              \
         test_fail(__FILE__, __LINE__, "%s is missing", #name);

@@ -3,8 +3,8 @@
 
     bench.py [--scale S] [--only GROUP,…|all] [--system kafka,weir] [--out FILE]
 
-Groups: start produce tls codecs java requests latency burst partitions many wider members groups tools slow_disk, and of three nodes:
-three traffic wide three_java replicas failover faults takeover transactions. A scale of 1 produces 1 GB a row.
+Groups: start produce tls codecs java requests latency burst partitions many wider members groups shares tools slow_disk, and of three nodes:
+three traffic wide three_java three_shares replicas failover faults takeover transactions. A scale of 1 produces 1 GB a row.
 Without --only it runs the groups of publish.py. If it does so with both systems and a scale of at least 1, it writes their figures into
 README.md and docs/benchmarks.md."""
 import argparse
@@ -29,6 +29,7 @@ from harness.ports import free_port
 from harness.process import Process
 from measure import Meter, Reserve, Span, kernel_seconds, kernel_threads, touch_memory
 from rows import ROWS, table
+from shares import Shares
 from slow_disk import SlowDisk
 from three import Three, ThreeNodes
 from traffic import WORK, Traffic
@@ -40,7 +41,7 @@ RESERVE_MORE = 0.5 * GB # for the client's queue
 BURST = 2 * 1000 ** 3
 
 
-class Bench(ThreeNodes, Traffic, SlowDisk):
+class Bench(ThreeNodes, Traffic, Shares, SlowDisk):
     def __init__(self, system, scale, figures):
         self.system, self.scale, self.figures = system, scale, figures
         self.node = self.meter = None
@@ -387,7 +388,7 @@ class Bench(ThreeNodes, Traffic, SlowDisk):
 
 
 OURS = {"partitions", "records", "size", "rate", "transactions"}
-GROUPS = [n[len("group_"):] for n in (*Bench.__dict__, *ThreeNodes.__dict__, *Traffic.__dict__, *SlowDisk.__dict__)
+GROUPS = [n[len("group_"):] for n in (*Bench.__dict__, *ThreeNodes.__dict__, *Traffic.__dict__, *Shares.__dict__, *SlowDisk.__dict__)
           if n.startswith("group_")]
 
 

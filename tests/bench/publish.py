@@ -8,7 +8,7 @@ from harness import ROOT, kafka
 from rows import number
 
 # The groups of bench.py that measure the rows below.
-GROUPS = ["start", "produce", "tls", "codecs", "java", "three_java", "three", "traffic", "transactions", "tools"]
+GROUPS = ["start", "produce", "tls", "codecs", "java", "three_java", "three", "traffic", "transactions", "shares", "three_shares", "tools"]
 
 Row = collections.namedtuple("Row", "figure unit what")
 # README.md always shows these rows.
@@ -30,6 +30,8 @@ OTHERS = [
     Row("three_produce_all", "s", "processor time to store 1 GB in large batches: three replicas"),
     Row("transactions_per_s", "/s", "transactions a second: three replicas, one producer"),
     Row("transaction_us", "µs", "processor time for a transaction of ten records: three replicas"),
+    Row("three_shares_us", "µs", "processor time to deliver a record of 1 KB to a share group of 10 members: three replicas"),
+    Row("shares_us", "µs", "processor time to deliver a record of 1 KB to a share group of 10 members: one node"),
     Row("three_idle_mib", "MiB", "memory of three idle nodes"),
     Row("java_all_us", "µs", "processor time for a record of 1 KB: one node, Java client at full speed"),
     Row("java_per_s", "/s", "records a second: one node, Java client at full speed"),

@@ -7,6 +7,11 @@ def traffic_rows(name, what, target, switches="", p99=""):
             (f"{name}_consumed_p50_ms", "ms", "  to the consumer: p50", ""), (f"{name}_consumed_p99_ms", "ms", "  p99", "")]
 
 
+def share_rows(name, where):
+    return [(f"{name}_us", "µs", f"{where}, a share group of 10 members fetches and accepts 1 KB: CPU for a record", "≤ 1/4 of Kafka"),
+            (f"{name}_with_produce_us", "µs", "  with its produce", ""), (f"{name}_per_s", "1/s", "  rate", "")]
+
+
 # The faults of faults.py: name -> what, and the targets for the median and the worst gap in seconds
 FAULTS = {
     "kill": ("kill -9 of a leader", 0.2, 1.1),
@@ -124,6 +129,8 @@ ROWS = [
     ("transaction_p50_ms", "ms", "  a commit: p50", ""),
     ("transaction_p99_ms", "ms", "  p99", "≤ 1/2 of Kafka"),
     ("transaction_us", "µs", "  a transaction: CPU of the three", ""),
+    *share_rows("shares", "one node"),
+    *share_rows("three_shares", "three replicas"),
     ("tool_ms", "ms", "`topics --list`: start to response", "≤ 15 ms"),
     ("tool_cpu_ms", "ms", "  CPU", "≤ 5 ms"),
 ]

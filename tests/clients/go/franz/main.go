@@ -144,7 +144,7 @@ func main() {
 		newCalls(os.Args[2], os.Args[3]).run()
 		return
 	}
-	if run, ok := map[string]func([]string, string, string) error{"member": member, "loop": loop, "steady": steady}[os.Args[1]]; ok {
+	if run, ok := map[string]func([]string, string, string) error{"member": member, "loop": loop, "steady": steady, "share": share}[os.Args[1]]; ok {
 		if err := run(strings.Split(os.Args[2], ","), os.Args[3], os.Args[4]); err != nil {
 			panic(err)
 		}

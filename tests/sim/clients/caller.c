@@ -131,16 +131,31 @@ static int any_node(struct caller *c)
     return 1 + (int)sim_below(c->s, (uint64_t)c->n);
 }
 
+static const struct MetadataResponse *request_metadata(struct caller *c, const char *topic, int version)
+{
+    struct MetadataRequest *in = caller_in(c, API_Metadata);
+
+    PROTO_ARRAY_NEW(&c->ask.arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE(topic);
+    in->allow_auto_topic_creation = false;
+    return caller_request(c, any_node(c), version, in);
+}
+
+struct uuid caller_topic_id(struct caller *c, const char *topic)
+{
+    for (;; pause_a_moment(c)) {
+        const struct MetadataResponse *out = request_metadata(c, topic, 12);
+
+        if (out && out->topics.n == 1 && !out->topics.v[0].error_code)
+            return out->topics.v[0].topic_id;
+    }
+}
+
 int caller_leader(struct caller *c, const char *topic, int32_t partition)
 {
     for (;;) {
-        struct MetadataRequest *in = caller_in(c, API_Metadata);
-        const struct MetadataResponse *out;
+        const struct MetadataResponse *out = request_metadata(c, topic, 9);
 
-        PROTO_ARRAY_NEW(&c->ask.arena, MetadataRequest_MetadataRequestTopic, in->topics, 1);
-        in->topics.v[0].name = SLICE(topic);
-        in->allow_auto_topic_creation = false;
-        out = caller_request(c, any_node(c), 9, in);
         for (int32_t i = 0; out && out->topics.n == 1 && i < out->topics.v[0].partitions.n; i++)
             if (out->topics.v[0].partitions.v[i].partition_index == partition &&
                 out->topics.v[0].partitions.v[i].leader_id > 0)
@@ -179,7 +194,8 @@ void caller_create_topic(struct caller *c, const char *name, int partitions, int
         in->topics.v[0].replication_factor = (int16_t)replicas;
         wire_topic_settings(&c->ask, &in->topics.v[0], settings);
         out = caller_request(c, any_node(c), 7, in);
-        if (out && (!out->topics.v[0].error_code || out->topics.v[0].error_code == E_TOPIC_ALREADY_EXISTS))
+        if (out &&
+            (!out->topics.v[0].error_code || out->topics.v[0].error_code == err_wire(E_TOPIC_ALREADY_EXISTS)))
             return;
     }
 }

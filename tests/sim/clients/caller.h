@@ -39,6 +39,7 @@ void *caller_request(struct caller *c, int node, int version, const void *in);
 void caller_sleep(struct caller *c, int64_t ns);
 /* Asks random nodes for the partition's leader until there is one. */
 int caller_leader(struct caller *c, const char *topic, int32_t partition);
+struct uuid caller_topic_id(struct caller *c, const char *topic); /* asks until a node knows the topic */
 /* Finds the coordinator of a group (key_type 0) or of a transactional id (1). */
 int caller_coordinator(struct caller *c, int8_t key_type, const char *key);
 /* Retries until the topic exists. settings: "name=value,name=value". */

@@ -56,7 +56,8 @@ static void topic_made(struct model *t, const struct TopicRecord *r)
 
     text(name, r->name);
     before = model_topic(t, name);
-    SIM_CHECK(!before, "%s is created at %lld, but was already created at %lld", name, (long long)t->offset,
+    SIM_CHECK(!before || (t->reuses_names && before->gone != MODEL_NEVER),
+              "%s is created at %lld, but was already created at %lld", name, (long long)t->offset,
               (long long)before->made);
     SIM_CHECK(!model_topic_id(t, &r->topic_id), "%s has the id of another topic", name);
     t->topics = grow_array(t, t->topics, t->n_topics, &t->topics_capacity, sizeof(t->topics[0]));

@@ -8,7 +8,7 @@
  *         a new leader was in the ISR or ELR, or the partition is marked as recovering;
  *         with ELR on, a broker that registers with new disks is in no ISR or ELR, unless it is the only replica;
  *         a leader is registered and not fenced, unless it is the only replica;
- *         no topic name is used twice (see create_pending in admin_client_internal.h).
+ *         no topic name is used twice (see create_pending in admin_client_internal.h), unless reuses_names is set.
  * A violation fails a SIM_CHECK(). */
 #pragma once
 #include "metadata/batches.h"
@@ -63,7 +63,8 @@ struct model_broker {
 
 struct model {
     struct heap *heap;
-    int64_t offset; /* of the last record; -1: none */
+    int64_t offset;    /* of the last record; -1: none */
+    bool reuses_names; /* a deleted topic may be created again */
     struct model_topic *topics;
     int n_topics, topics_capacity;
     struct model_config *configs;

@@ -34,6 +34,7 @@ struct newest_metadata newest_metadata_read(struct sim *s)
     struct arena a;
 
     model_init(&m.model, heap_new(true));
+    m.model.reuses_names = true;
     arena_init(&a, m.model.heap, SIZE_MAX);
     for (int i = 0; i < VOTERS; i++) {
         logs[i] = read_log(s, &a, i + 1);

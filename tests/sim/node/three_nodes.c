@@ -1,6 +1,9 @@
 #include "three_nodes.h"
 #include "faults.h"
 
+enum { ROUNDS = 15 };
+static const int64_t ROUND_NS = 3000000000;
+
 void three_init(struct three *t, struct sim *s, int clients, const char *const *sets, int n_sets)
 {
     static const char *const common[] = {
@@ -34,10 +37,11 @@ static bool is_down(const struct three *t, int i)
     return !t->nodes[i]->io || (!sim_paused(t->s, i) && weir_node_over(t->nodes[i]));
 }
 
-/* At most one crash per seed is a power failure. A second one could lose records that only those two nodes had, unsynced. */
+/* Without log.durable, at most one crash per seed is a power failure. A second one could lose records that
+ * only those two nodes had, unsynced. */
 void three_crash(struct three *t, int i)
 {
-    bool power = !t->power_cut && sim_below(t->s, 3) == 0;
+    bool power = (t->durable || !t->power_cut) && sim_below(t->s, 3) == 0;
 
     if (is_down(t, i))
         return;
@@ -86,4 +90,33 @@ void three_heal(struct three *t, bool all)
         if ((all || sim_below(t->s, 3)) && is_down(t, i))
             weir_node_start(t->nodes[i]);
     }
+}
+
+void three_run_faults(struct three *t, struct injector *injector)
+{
+    int lasting_from = (int)sim_below(t->s, 2 * ROUNDS);
+    struct lasting_fault lasting = {0};
+
+    for (int round = 0; round < ROUNDS; round++) {
+        three_heal(t, false);
+        lasting_fault_renew(t->s, &lasting);
+        if (round == lasting_from)
+            lasting = lasting_fault_begin_random(t->s, THREE);
+        (void)sim_run(t->s, NULL, NULL, (int64_t)sim_below(t->s, (uint64_t)ROUND_NS));
+        if (injector && sim_below(t->s, 2))
+            injector_damage(injector);
+        three_random_fault(t, 1 + (int)sim_below(t->s, THREE));
+    }
+    t->lasting_faults += lasting.node != 0;
+    lasting_fault_end(t->s, &lasting);
+}
+
+bool three_run_healed(struct three *t, bool (*reached)(void *arg), void *arg, int64_t seconds)
+{
+    for (int64_t end = sim_now(t->s) + seconds * NS_PER_S; sim_now(t->s) <= end;) {
+        three_heal(t, true);
+        if (sim_run(t->s, reached, arg, ROUND_NS))
+            return true;
+    }
+    return false;
 }

@@ -1,5 +1,6 @@
 /* Three nodes that are both controllers and brokers, with fault injection, for scenarios that need a small cluster. */
 #pragma once
+#include "tests/sim/damage/injector.h"
 #include "weir_node.h"
 
 enum { THREE = 3 };
@@ -8,7 +9,8 @@ struct three {
     struct sim *s;
     int clients; /* the clients' node */
     struct weir_node *nodes[THREE + 1];
-    uint64_t crashes, cuts, pauses;
+    uint64_t crashes, cuts, pauses, lasting_faults;
+    bool durable;   /* the scenario has set log.durable */
     bool power_cut; /* a node has already lost power once */
 };
 
@@ -20,3 +22,7 @@ void three_crash(struct three *t, int i); /* if it is up */
 void three_random_fault(struct three *t, int i);
 /* Ends some faults or all of them, and starts nodes that are down. */
 void three_heal(struct three *t, bool all);
+/* Runs for about 20 s, in which random faults begin and end. Some are left. injector: NULL for no damage. */
+void three_run_faults(struct three *t, struct injector *injector);
+/* Ends all faults, and runs until `reached`. Returns false if that takes longer than `seconds`. */
+bool three_run_healed(struct three *t, bool (*reached)(void *arg), void *arg, int64_t seconds);

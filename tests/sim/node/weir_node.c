@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { SETS_MAX = 32, DIRS_MAX = 4, WORDS = 64 };
+enum { SETS_MAX = 48, DIRS_MAX = 4, WORDS = 64 };
 static const int64_t EXIT_NS =
     100000000; /* from the server's `stopped` callback to the end of its last loop */
 

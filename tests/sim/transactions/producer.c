@@ -21,7 +21,7 @@ static void item_write(struct item it, uint8_t to[ITEM_BYTES])
     put_be32(to + 4, it.txn);
 }
 
-static struct item item_read(struct slice value)
+struct item item_read(struct slice value)
 {
     SIM_CHECK(value.len == ITEM_BYTES, "a record of %zu bytes", value.len);
     return (struct item){.writer = value.p[0], .nth = get_be16(value.p + 2), .txn = get_be32(value.p + 4)};

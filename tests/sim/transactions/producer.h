@@ -15,6 +15,8 @@ struct item {
     uint16_t nth;
 };
 
+struct item item_read(struct slice value); /* of a record */
+
 struct items {
     struct item *v;
     int n;

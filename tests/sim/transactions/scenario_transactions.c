@@ -1,13 +1,12 @@
 /* Runs transactional clients while coordinators and leaders are killed, paused, stopped and cut off, and their disks fill, hang and are damaged.
  * clients.h lists the checks. After the faults, every transaction must end in time. */
 #include "clients.h"
-#include "tests/sim/node/faults.h"
 #include "tests/sim/node/three_nodes.h"
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 
-enum { CLIENTS = 20, ACTS = 2, ROUNDS = 15 };
-static const int64_t ROUND_NS = 3000000000, SETTLED_S = 35, CHECKED_S = 120;
+enum { CLIENTS = 20, ACTS = 2 };
+static const int64_t SETTLED_S = 35, CHECKED_S = 120;
 
 struct world {
     struct sim *s;
@@ -16,37 +15,12 @@ struct world {
     struct injector *injector;
 };
 
-static void run_faults(struct world *w, bool damages)
-{
-    int lasting_from = (int)sim_below(w->s, 2 * ROUNDS);
-    struct lasting_fault lasting = {0};
-
-    for (int round = 0; round < ROUNDS; round++) {
-        three_heal(&w->nodes, false);
-        lasting_fault_renew(w->s, &lasting);
-        if (round == lasting_from)
-            lasting = lasting_fault_begin_random(w->s, THREE);
-        (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, (uint64_t)ROUND_NS));
-        if (damages && sim_below(w->s, 2))
-            injector_damage(w->injector);
-        three_random_fault(&w->nodes, 1 + (int)sim_below(w->s, THREE));
-    }
-    tally_add(TALLY_transactions_lasting_faults, lasting.node != 0);
-    lasting_fault_end(w->s, &lasting);
-}
-
-/* Runs until `reached`, and restarts nodes that are down. */
 static void reach(struct world *w, bool (*reached)(void *arg), int64_t seconds, const char *what)
 {
-    int64_t end = sim_now(w->s) + seconds * NS_PER_S;
-
-    do {
-        three_heal(&w->nodes, true);
-        if (sim_now(w->s) > end) {
-            txn_clients_print_progress(w->clients);
-            SIM_CHECK(false, "the faults have ended, but %s", what);
-        }
-    } while (!sim_run(w->s, reached, w->clients, 3 * NS_PER_S));
+    if (three_run_healed(&w->nodes, reached, w->clients, seconds))
+        return;
+    txn_clients_print_progress(w->clients);
+    SIM_CHECK(false, "the faults have ended, but %s", what);
 }
 
 static void start_nodes(void *nodes)
@@ -61,6 +35,7 @@ static void report_tallies(const struct world *w)
     tally_add(TALLY_transactions_crashes, w->nodes.crashes);
     tally_add(TALLY_transactions_cuts, w->nodes.cuts);
     tally_add(TALLY_transactions_pauses, w->nodes.pauses);
+    tally_add(TALLY_transactions_lasting_faults, w->nodes.lasting_faults);
     tally_add(TALLY_transactions_committed, t->committed);
     tally_add(TALLY_transactions_aborted, t->aborted);
     tally_add(TALLY_transactions_left_open, t->left_open);
@@ -95,7 +70,7 @@ void scenario_transactions(struct sim *s)
     w.clients = txn_clients_new(s, CLIENTS, THREE, w.injector);
     for (int act = 1; act <= ACTS; act++) {
         txn_clients_set_idle(w.clients, false);
-        run_faults(&w, damages);
+        three_run_faults(&w.nodes, damages ? w.injector : NULL);
         if (act == ACTS)
             sim_calm(s);
         txn_clients_set_idle(w.clients, true);

@@ -6,7 +6,7 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.KStream;
 
 /** Kafka Streams: counts the words of the topic `text` into the topic `counts`, each new count as a record.
- *      WordCount BOOTSTRAP */
+ *      WordCount BOOTSTRAP [SETTING VALUE]... */
 class WordCount {
     public static void main(String[] args) {
         Properties settings = new Properties();
@@ -17,10 +17,11 @@ class WordCount {
         settings.put("replication.factor", "3");
         settings.put("commit.interval.ms", "100");
         settings.put("statestore.cache.max.bytes", "0"); // which would leave counts out
-        settings.put("session.timeout.ms", "6000"); // until a killed instance is replaced
         settings.put("default.key.serde", Serdes.StringSerde.class.getName());
         settings.put("default.value.serde", Serdes.StringSerde.class.getName());
         settings.put("auto.offset.reset", "earliest");
+        for (int i = 1; i < args.length; i += 2)
+            settings.put(args[i], args[i + 1]);
         StreamsBuilder builder = new StreamsBuilder();
         KStream<String, String> text = builder.stream("text");
         text.flatMapValues(line -> Arrays.asList(line.split(" "))).groupBy((key, word) -> word).count()

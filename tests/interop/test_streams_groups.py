@@ -102,7 +102,9 @@ def internal_topics(script):
     group = Application(script, subtopology(writes=["made-joined", "made-fixed", "made-free"]),
                         subtopology("1", ["late"], ["made-joined"], changelogs=[changelog], copartitionGroups=join),
                         subtopology("2", [], [{"name": "made-fixed", "partitions": 4}, "made-free"]))
-    a = Thread(group, "a").join(userEndpoint={"host": "a", "port": 1}).report()
+    endpoint = {"host": "a", "port": 1}
+    Thread(group, "a").join(groupId="early-endpoint", userEndpoint=endpoint)
+    a = Thread(group, "a").join().report()
     group.describe()
     script.create_topic("late", 3)
     script.create_topic("after-late", 1)  # Kafka's coordinator learns of a topic a little after its leader
@@ -110,7 +112,7 @@ def internal_topics(script):
     for topic in ("made-log", "made-joined", "made-fixed", "made-free"):
         script.wait_for_leader(topic, 2)
     script.create_topic("after-made", 1)
-    a.report()
+    a.report(userEndpoint=endpoint)
     group.describe()
     found = script.require("DescribeConfigs", 4, {"resources": [
         {"resourceType": TOPIC, "resourceName": "made-log", "configurationKeys": ["cleanup.policy"]}]})
@@ -255,7 +257,7 @@ def rights(script):
 
 
 COMMANDS = [
-    "--list --state NotReady,Assigning", "--describe --group tasks_move --state --verbose", "--describe --group tasks_move --members --verbose",
+    "--list --state Stable", "--describe --group tasks_move --state --verbose", "--describe --group tasks_move --members --verbose",
     "--describe --group tasks_move --offsets", "--delete --group tasks_move",
     "--reset-offsets --group offsets --input-topic other --to-earliest --execute", "--delete-offsets --group offsets --input-topic other",
     "--delete --group internal_topics", "--list --state Empty"]

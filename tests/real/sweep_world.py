@@ -50,6 +50,9 @@ group.consumer.max.session.timeout.ms={hour}
 group.consumer.session.timeout.ms={hour}
 group.consumer.assignment.interval.ms=0
 """
+# Its source topic is missing, so that no internal topics are created.
+STREAMS_JOIN = dict(RebalanceTimeoutMs=HOUR_MS, ProcessId="process", SourceTopicRegex=[], ActiveTasks=[], StandbyTasks=[], WarmupTasks=[],
+                    topicName="swept", Name="swept", **{"Subtopologies.SourceTopics": ["absent"]})
 
 
 def new_cluster(directory, size):
@@ -184,8 +187,14 @@ class World:
         self.do("AlterShareGroupOffsets", 0, GroupId=group,
                 Topics=[dict(TopicName=topic, Partitions=[dict(PartitionIndex=i) for i in range(partitions)])])
 
+    def join_streams(self, group, member):
+        values = dict(STREAMS_JOIN, GroupId=group, MemberId=member)
+        return self.do("StreamsGroupHeartbeat", 1, **fill(Codec("StreamsGroupHeartbeatRequest", 1), values))
+
     def make_groups(self):
         self.classic, self.consumer, self.share, self.idle_share, self.own_group, *idle = self.coordinated("group", 0, GROUPS)
+        self.streams = self.coordinated("streams", 0, 1)[0]
+        self.join_streams(self.streams, "member")
         for group in idle:
             self.commit(group, 1)
         self.commit(self.classic, PARTITIONS, "m" * 4000)
@@ -261,6 +270,8 @@ class World:
                 "ConsumerGroupHeartbeat": dict(RebalanceTimeoutMs=HOUR_MS, ServerAssignor="uniform"),
                 "ConsumerGroupDescribe": dict(groupId=self.consumer),
                 **dict.fromkeys(("ShareGroupDescribe", "DescribeShareGroupOffsets"), dict(groupId=self.share)),
+                "StreamsGroupHeartbeat": STREAMS_JOIN,
+                "StreamsGroupDescribe": dict(groupId=self.streams),
                 "ControllerRegistration": dict(self.ghost, ControllerId=GHOST),
                 "AssignReplicasToDirs": dict(Id=self.ghost["LogDirs"][0]),
                 "ListConfigResources": dict(ResourceTypes=TOPIC),
@@ -362,6 +373,15 @@ class World:
             self.admin.call("ShareFetch", 1, **member, ShareSessionEpoch=-1)
 
     @contextmanager
+    def streams_scene(self):
+        """Uses a new group each time, because a group keeps its first topology."""
+        self.new_groups = self.new_groups or self.coordinated(uuid.uuid4().hex, 0, 100)
+        member = dict(GroupId=self.new_groups.pop(), MemberId="own")
+        yield member
+        self.admin.call("StreamsGroupHeartbeat", 1, **member, MemberEpoch=-1)
+        self.admin.call("DeleteGroups", 0, GroupsNames=[member["GroupId"]])
+
+    @contextmanager
     def acls_scene(self):
         yield {}
         self.do("DeleteAcls", 1, Filters=[dict(ResourceTypeFilter=1, ResourceNameFilter=None, PatternTypeFilter=1, HostFilter=None,
@@ -398,6 +418,7 @@ SCENES = {
     "share_offsets": ("AlterShareGroupOffsets", "DeleteShareGroupOffsets"),
     "share_state": (*(f"{verb}ShareGroupState" for verb in ("Initialize", "Read", "Write", "Delete")), "ReadShareGroupStateSummary"),
     "share_session": ("ShareFetch", "ShareAcknowledge"),
+    "streams": ("StreamsGroupHeartbeat",),
     "acls": ("CreateAcls",),
     "telemetry": ("PushTelemetry",),
     "passwords": ("AlterUserScramCredentials",),
@@ -411,6 +432,7 @@ REFUSED = {
     "ElectLeaders": "the preferred replica leads",
     "DescribeCluster": "version 0 can't request controllers",
     "BrokerRegistration": "version 0 has no directories",
+    "StreamsGroupTopologyDescriptionUpdate": "weir stores no descriptions",
     "FetchSnapshot": "there is no snapshot yet",
     **dict.fromkeys(("AlterPartition", "AssignReplicasToDirs"), "the broker has no replicas"),
     **dict.fromkeys(("AddRaftVoter", "RemoveRaftVoter", "UpdateRaftVoter"), "the voters are fixed by a setting"),

@@ -1,4 +1,5 @@
 #include "group_world.h"
+#include "broker/group/streams_heartbeat.h"
 #include "proto/bigend.h"
 
 void group_world_init(struct group_world *w)
@@ -215,6 +216,10 @@ struct group_request *group_world_send(struct group_world *w, int16_t api, int16
                                  .in = in,
                                  .out = proto_new(proto_api(api)->response, &a->arena, 1),
                                  .arena = &a->arena};
+    if (api == API_StreamsGroupHeartbeat) {
+        a->r.out = arena_alloc(&a->arena, sizeof(struct streams_heartbeat_result));
+        proto_defaults(&StreamsGroupHeartbeatResponse_type, a->r.out);
+    }
     put_be32(a->r.random.b, ++w->ids);
     if (w->next_out)
         a->r.out = w->next_out;

@@ -423,6 +423,8 @@ static const int16_t themes[][16] = {
      END},
     {API_ShareGroupHeartbeat, API_InitializeShareGroupState, API_Produce, API_ShareFetch, API_ShareFetch,
      API_ShareAcknowledge, API_ShareFetch, WAIT, END},
+    {API_StreamsGroupHeartbeat, API_StreamsGroupHeartbeat, WAIT, API_StreamsGroupHeartbeat, API_OffsetCommit,
+     RESTART, API_StreamsGroupDescribe, END},
     {API_ShareGroupHeartbeat, API_ShareGroupHeartbeat, WAIT, API_ShareGroupDescribe,
      API_AlterShareGroupOffsets, API_DescribeShareGroupOffsets, API_DeleteShareGroupOffsets, API_DeleteGroups,
      END},

@@ -175,6 +175,7 @@ static const struct usual_range {
     {"maxRecords batchSize", 1, 10},
     {"acknowledgeTypes", 0, 4},
     {"maxBytes partitionMaxBytes responsePartitionLimit currentMetadataOffset", 1 << 19, 1 << 20},
+    {"TopicInfo.partitions sourceTopics", 0, 0},
     {"numPartitions count", 1, 4},
     {"replicationFactor voterId", 1, 1},
     {"acks", -1, 1},
@@ -204,6 +205,8 @@ static const struct usual_range {
 static const struct usual_range usual_lengths[] = {
     {"CreatableTopic.assignments CreatePartitions.assignments offlineLogDirs cordonedLogDirs", 0, 0},
     {"forgottenTopicsData ownedPartitions statesFilter typesFilter stateFilters", 0, 1},
+    {"sourceTopicRegex warmupTasks CopartitionGroup.repartitionSourceTopics", 0, 0},
+    {"stateChangelogTopics repartitionSourceTopics repartitionSinkTopics copartitionGroups", 0, 1},
     {"logDirs listeners", 1, 1},
     {"features", 8, 8},
 };
@@ -349,6 +352,7 @@ static const struct {
     {"protocolType", "consumer"},
     {"protocolName protocol Protocol.name", "range"},
     {"serverAssignor", "uniform uniform uniform range"},
+    {"subtopologyId", "0 0 0 1"},
     {"clusterId", "sim-cluster"},
     {"Registration.host Hello.host Voter.host", "10.0.0.3"},
     {"host hostFilter", "* 10.0.0.9"},
@@ -390,7 +394,8 @@ static struct slice make_member_id(struct maker *m, const struct proto_type *t)
     const char *id = m->known->clients[client].member_id;
 
     if (!id[0] && (m->api == API_ConsumerGroupHeartbeat || m->api == API_ShareGroupHeartbeat ||
-                   m->api == API_ShareFetch || m->api == API_ShareAcknowledge || m->api == API_Produce))
+                   m->api == API_ShareFetch || m->api == API_ShareAcknowledge ||
+                   m->api == API_StreamsGroupHeartbeat || m->api == API_Produce))
         return text(arena_printf(m->arena, "m%d", client));
     return arena_copy(m->arena, SLICE(id));
 }
@@ -424,7 +429,9 @@ static struct slice usual_string(struct maker *m, const struct proto_type *t, co
     for (size_t i = 0; i < COUNT(usual_strings); i++)
         if (is_named(t, f, usual_strings[i].names))
             return one_of(m, usual_strings[i].words, ' ');
-    if (is_named(t, f, "name topic topics topicName topicNames subscribedTopicNames"))
+    if (is_named(
+            t, f,
+            "name topic topics topicName topicNames subscribedTopicNames sourceTopics repartitionSinkTopics"))
         return text(topic_names[choose_topic(m)]);
     return one_in(m, 2) ? SLICE("x") : SLICE_NULL;
 }
@@ -494,8 +501,7 @@ static struct batch_record make_stored_record(struct maker *m)
 
     do
         row = &proto_records[between(m, 0, proto_records_n - 1)];
-    while (strcmp(row->topic, topic_names[m->topic]) != 0 || strstr(row->name, "Share") ||
-           strstr(row->name, "Streams"));
+    while (strcmp(row->topic, topic_names[m->topic]) != 0 || strstr(row->name, "Share"));
     version = (int)between(m, row->value->versions.first, row->value->versions.last);
     make_struct(m, row->key, row->key->versions.first, key = arena_alloc(m->arena, row->key->size));
     make_inner(m, row->value, version, value = arena_alloc(m->arena, row->value->size));
@@ -702,10 +708,19 @@ static int32_t make_length(struct maker *m, const struct proto_type *t, const st
         return (int32_t)between(m, nullable ? -1 : 0, m->values < 200 ? 5 : 1);
     if (is_named(t, f, "Heartbeat.topicPartitions"))
         return m->known->clients[m->client].member_epoch == 0 ? 0 : (int32_t)between(m, -1, 1);
+    if (is_named(t, f, "Heartbeat.activeTasks Heartbeat.standbyTasks"))
+        return m->known->clients[m->client].member_epoch == 0 ? 0 : (int32_t)between(m, 0, 1);
     for (size_t i = 0; i < COUNT(usual_lengths); i++)
         if (is_named(t, f, usual_lengths[i].names))
             return (int32_t)between(m, usual_lengths[i].min, usual_lengths[i].max);
     return nullable && one_in(m, 8) ? -1 : 1 + one_in(m, 8);
+}
+
+/* True if a struct that may be null shall be. */
+static bool leaves_out(struct maker *m, const struct proto_type *t, const struct proto_field *f)
+{
+    return is_named(t, f, "Heartbeat.topology") ? m->known->clients[m->client].member_epoch != 0
+                                                : one_in(m, 2);
 }
 
 static void make_struct(struct maker *m, const struct proto_type *t, int version, void *msg)
@@ -727,7 +742,7 @@ static void make_struct(struct maker *m, const struct proto_type *t, int version
             }
         } else if (!(f->flags & PROTO_POINTER)) {
             make_value(m, t, f, version, at);
-        } else if (proto_in(f->nullable, version) && one_in(m, 2)) {
+        } else if (proto_in(f->nullable, version) && leaves_out(m, t, f)) {
             *(proto_pointer *)at = NULL;
         } else {
             make_struct(m, f->sub, version, *(proto_pointer *)at = arena_alloc(m->arena, f->sub->size));

@@ -160,18 +160,6 @@ static void refuse_delete(struct step_request *r, int16_t code)
     }
 }
 
-static void refuse_streams_describe(struct step_request *r, int16_t code)
-{
-    const struct StreamsGroupDescribeRequest *in = r->in;
-    struct StreamsGroupDescribeResponse *out = r->out;
-
-    PROTO_ARRAY_NEW(r->arena, StreamsGroupDescribeResponse_DescribedGroup, out->groups, in->group_ids.n);
-    for (int32_t i = 0; i < in->group_ids.n; i++) {
-        out->groups.v[i].group_id = in->group_ids.v[i];
-        out->groups.v[i].error_code = code;
-    }
-}
-
 /* For the APIs whose `out` is the entry of one group. false: it is another API. */
 static bool refuse_entry(struct step_request *r, int16_t code)
 {
@@ -181,6 +169,11 @@ static bool refuse_entry(struct step_request *r, int16_t code)
         proto_defaults(&ShareGroupDescribeResponse_DescribedGroup_type, out);
         out->group_id = *(const struct slice *)r->in;
         out->error_code = code;
+        return true;
+    }
+    if (r->api == API_StreamsGroupDescribe) {
+        proto_defaults(&StreamsGroupDescribeResponse_DescribedGroup_type, r->out);
+        ((struct StreamsGroupDescribeResponse_DescribedGroup *)r->out)->error_code = code;
         return true;
     }
     if (r->api == API_DescribeShareGroupOffsets) {
@@ -248,9 +241,6 @@ void group_refuse(struct step_request *r, enum err err)
         break;
     case API_StreamsGroupHeartbeat:
         ((struct StreamsGroupHeartbeatResponse *)r->out)->error_code = code;
-        break;
-    case API_StreamsGroupDescribe:
-        refuse_streams_describe(r, code);
         break;
     case API_DeleteGroups:
         refuse_delete(r, code);

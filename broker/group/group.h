@@ -82,7 +82,7 @@ struct group_config {
  *   ConsumerGroupHeartbeat    as the client sent it; topics that it may not describe are refused before
  *   ConsumerGroupDescribe     only the groups of this partition; the response has them in the same order
  *   StreamsGroupHeartbeat     as ConsumerGroupHeartbeat, but `out` is the struct of streams_heartbeat.h
- *   StreamsGroupDescribe      as ConsumerGroupDescribe
+ *   StreamsGroupDescribe      `in` is one group's id, a struct slice; `out` is its DescribedGroup, without the id
  *   ShareGroupHeartbeat       like ConsumerGroupHeartbeat
  *   ShareGroupDescribe        `in` is the id of one group, a struct slice; `out` is its entry in the response
  *   DescribeShareGroupOffsets the same; the entry gets the initialized partitions, without their offsets

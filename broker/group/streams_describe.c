@@ -2,8 +2,6 @@
 
 /* Describes a streams group: to its members for interactive queries, and in StreamsGroupDescribe. */
 
-enum { DESCRIPTION_NOT_STORED = 1 }; /* a TopologyDescriptionStatus */
-
 /* ---- Endpoints ---- */
 
 typedef struct StreamsGroupHeartbeatResponse_TopicPartition served_topic;
@@ -189,23 +187,15 @@ static void describe_group(const struct step *s, struct arena *a, const struct g
 
 void streams_describe(struct step *s, struct step_request *r)
 {
-    const struct StreamsGroupDescribeRequest *in = r->in;
-    struct StreamsGroupDescribeResponse *out = r->out;
+    const struct slice *id = r->in;
+    struct StreamsGroupDescribeResponse_DescribedGroup *out = r->out;
+    const struct group *g = group_find(s->gs, *id);
 
-    PROTO_ARRAY_NEW(r->arena, StreamsGroupDescribeResponse_DescribedGroup, out->groups, in->group_ids.n);
-    for (int32_t i = 0; i < in->group_ids.n; i++) {
-        const struct group *g = group_find(s->gs, in->group_ids.v[i]);
-        struct StreamsGroupDescribeResponse_DescribedGroup *to = &out->groups.v[i];
-
-        to->group_id = in->group_ids.v[i];
-        if (!membership_of(g, &streams_type)) {
-            to->error_code = err_wire(E_GROUP_ID_NOT_FOUND);
-            to->error_message = membership_not_found(s, r->arena, &streams_type, to->group_id);
-            continue;
-        }
-        describe_group(s, r->arena, g, to);
-        if (in->include_topology_description)
-            to->topology_description_status = DESCRIPTION_NOT_STORED;
+    if (membership_of(g, &streams_type)) {
+        describe_group(s, r->arena, g, out);
+    } else {
+        out->error_code = err_wire(E_GROUP_ID_NOT_FOUND);
+        out->error_message = membership_not_found(s, r->arena, &streams_type, *id);
     }
     group_respond_committed(s, r);
 }

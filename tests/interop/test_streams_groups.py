@@ -3,6 +3,7 @@ import re
 
 import pytest
 
+from harness.node import Node
 from interop.protocol import GROUP as GROUP_KEY, TRANSACTION, Script
 from interop.test_authorization import CLIENT, CLUSTER, CREATE, DESCRIBE, GROUP, READ, TOPIC, acl, allow_everything, set_acls
 from interop.test_authorization import SETTINGS as AUTHORIZER
@@ -259,7 +260,7 @@ def rights(script):
 COMMANDS = [
     "--list --state Stable", "--describe --group tasks_move --state --verbose", "--describe --group tasks_move --members --verbose",
     "--describe --group tasks_move --offsets", "--delete --group tasks_move",
-    "--reset-offsets --group offsets --input-topic other --to-earliest --execute", "--delete-offsets --group offsets --input-topic other",
+    "--reset-offsets --group offsets --input-topic t --to-earliest --execute", "--delete-offsets --group offsets --input-topic t",
     "--delete --group internal_topics", "--list --state Empty"]
 PARTS = [tasks_move, one_process, internal_topics, topologies, refused, static, shutdown, settings, offsets, other_protocols, rights]
 
@@ -297,3 +298,17 @@ def test_script(program, recording, kafka_tools, tmp_path):
         script.call(DESCRIPTION, {"groupIds": [name]})
     broker.stop()
     recording.check(script.cases() | printed)
+
+
+def test_member_learns_why_it_cannot_work(tmp_path):
+    """A member is told why its internal topic can't be created. Without streams.version, it gets UNSUPPORTED_VERSION."""
+    node = Node(tmp_path, SETTINGS).start()
+    script = Script(node, VERSIONS)
+    script.create_topic("t", 1)
+    script.wait_for_coordinator(GROUP_KEY)
+    join = {"groupId": "g", "memberId": "a", "rebalanceTimeoutMs": 1, **NO_TASKS,
+            "topology": {"subtopologies": [subtopology(changelogs=[{"name": "log", "replicationFactor": 9}])]}}
+    assert re.search("log can't be created: .*9", script.require(HEARTBEAT, 1, join)["status"][0]["statusDetail"])
+    script.require("UpdateFeatures", 2, {"featureUpdates": [{"feature": "streams.version", "maxVersionLevel": 0, "upgradeType": 2}]})
+    assert script.exchange(HEARTBEAT, 1, join)["errorCode"] == "UNSUPPORTED_VERSION"
+    node.stop()

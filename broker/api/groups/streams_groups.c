@@ -6,6 +6,12 @@
 #include "broker/api/handlers.h"
 #include "broker/coordinator/calls.h"
 #include "broker/group/streams_heartbeat.h"
+#include "broker/net/long_response.h"
+
+enum {
+    DESCRIPTION_NOT_STORED = 1, /* a TopologyDescriptionStatus */
+    TOPOLOGY_WORK = 500,        /* for long_count_work() */
+};
 
 static enum err check_group(const struct request *r, enum acl_operation operation, struct slice group)
 {
@@ -113,55 +119,64 @@ void streams_group_heartbeat(struct request *r)
 
 /* ---- StreamsGroupDescribe ---- */
 
-struct described {
-    struct StreamsGroupDescribeRequest in;
-    struct StreamsGroupDescribeResponse out;
-};
+typedef struct StreamsGroupDescribeResponse_DescribedGroup described_group;
 
-static void respond_describe(struct request *r)
+/* Each group is a step of its own, because it may have thousands of topics to authorize. */
+static bool add_next_group(struct long_response *to, struct request *r, void *state)
 {
     const struct StreamsGroupDescribeRequest *in = r->in;
-    struct StreamsGroupDescribeResponse *out = r->out;
-    const struct described *d = r->state;
+    described_group *g = r->state;
+    int32_t *at = state;
 
-    PROTO_ARRAY_NEW(&r->arena, StreamsGroupDescribeResponse_DescribedGroup, out->groups, in->group_ids.n);
-    for (int32_t i = 0; i < in->group_ids.n; i++) {
-        struct StreamsGroupDescribeResponse_DescribedGroup *g = &out->groups.v[i];
-
-        if (MAY_DESCRIBE_TOPOLOGY(r, d[i].out.groups.v[0].topology)) {
-            *g = d[i].out.groups.v[0];
-        } else {
-            g->group_id = in->group_ids.v[i];
-            g->error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
-            g->error_message =
-                SLICE("The client isn't authorized to describe all topics of the group's topology.");
-        }
-        if (in->include_authorized_operations && !g->error_code)
-            g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
+    if (*at == in->group_ids.n)
+        return false;
+    g += *at;
+    if (g->topology)
+        long_count_work(to, TOPOLOGY_WORK);
+    if (!MAY_DESCRIBE_TOPOLOGY(r, g->topology)) {
+        proto_defaults(&StreamsGroupDescribeResponse_DescribedGroup_type, g);
+        g->error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
+        g->error_message =
+            SLICE("The client isn't authorized to describe all topics of the group's topology.");
     }
-    request_respond(r);
+    g->group_id = in->group_ids.v[(*at)++];
+    if (in->include_authorized_operations && !g->error_code)
+        g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
+    if (in->include_topology_description && !g->error_code)
+        g->topology_description_status = DESCRIPTION_NOT_STORED;
+    long_add(to, &StreamsGroupDescribeResponse_DescribedGroup_type, g);
+    return true;
+}
+
+static void begin_description(struct request *r, struct long_plan *plan)
+{
+    struct StreamsGroupDescribeResponse *out = r->out;
+
+    *plan = (struct long_plan){
+        .array = &out->groups, .step = add_next_group, .state = arena_alloc(&r->arena, sizeof(int32_t))};
+}
+
+static void on_groups_described(struct request *r)
+{
+    request_respond_long(r, begin_description);
 }
 
 void streams_group_describe(struct request *r)
 {
     const struct StreamsGroupDescribeRequest *in = r->in;
-    struct described *d = arena_alloc(&r->arena, (size_t)in->group_ids.n * sizeof(*d));
-    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, respond_describe);
+    described_group *groups =
+        proto_new(&StreamsGroupDescribeResponse_DescribedGroup_type, &r->arena, in->group_ids.n);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, on_groups_described);
 
-    r->state = d;
+    r->state = groups;
     for (int32_t i = 0; i < in->group_ids.n; i++) {
-        enum err err = check_group(r, OP_DESCRIBE, in->group_ids.v[i]);
+        const struct slice *id = &in->group_ids.v[i];
+        enum err err = check_group(r, OP_DESCRIBE, *id);
 
-        if (!err && in->group_ids.v[i].len == 0)
-            err = E_INVALID_GROUP_ID;
-        d[i].in = *in;
-        d[i].in.group_ids.v = &in->group_ids.v[i];
-        d[i].in.group_ids.n = 1;
-        proto_defaults(&StreamsGroupDescribeResponse_type, &d[i].out);
-        if (err)
-            coordinator_calls_refuse(calls, &d[i].in, &d[i].out, err);
+        if (err || id->len == 0)
+            groups[i].error_code = err_wire(err ? err : E_INVALID_GROUP_ID);
         else
-            coordinator_calls_add(calls, in->group_ids.v[i], &d[i].in, &d[i].out);
+            coordinator_calls_add(calls, *id, id, &groups[i]);
     }
     coordinator_calls_send(calls);
 }

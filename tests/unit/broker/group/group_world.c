@@ -1,5 +1,4 @@
 #include "group_world.h"
-#include "broker/group/streams_heartbeat.h"
 #include "proto/bigend.h"
 
 void group_world_init(struct group_world *w)
@@ -36,10 +35,10 @@ static struct group_request *request_of(struct list *link)
     return container_of(link, struct group_request, r.link);
 }
 
-/* In the broker, the handler converts these responses to their old layout, so they can't be encoded here. */
-static bool has_old_form(const struct step_request *r)
+/* In the broker, the handler gives these responses their final layout, so they can't be encoded here. */
+static bool is_unfinished(const struct step_request *r)
 {
-    return r->api == API_OffsetFetch && r->version < 8;
+    return (r->api == API_OffsetFetch && r->version < 8) || r->api == API_StreamsGroupDescribe;
 }
 
 static void take_responses(struct group_world *w, struct list *from)
@@ -50,7 +49,7 @@ static void take_responses(struct group_world *w, struct list *from)
     list_each (it, from) {
         const struct step_request *r = &request_of(it)->r;
         frame.len = 0;
-        if (!has_old_form(r))
+        if (!is_unfinished(r))
             CHECK_OK(proto_response_frame(proto_api(r->api), r->version, 1, r->out, &frame, NULL));
         CHECK(!request_of(it)->responded);
         request_of(it)->responded = true;
@@ -216,10 +215,6 @@ struct group_request *group_world_send(struct group_world *w, int16_t api, int16
                                  .in = in,
                                  .out = proto_new(proto_api(api)->response, &a->arena, 1),
                                  .arena = &a->arena};
-    if (api == API_StreamsGroupHeartbeat) {
-        a->r.out = arena_alloc(&a->arena, sizeof(struct streams_heartbeat_result));
-        proto_defaults(&StreamsGroupHeartbeatResponse_type, a->r.out);
-    }
     put_be32(a->r.random.b, ++w->ids);
     if (w->next_out)
         a->r.out = w->next_out;

@@ -120,6 +120,8 @@ static struct StreamsGroupHeartbeatRequest *heartbeat_of(struct application *app
 static const struct streams_heartbeat_result *send_heartbeat(struct application *app,
                                                              const struct StreamsGroupHeartbeatRequest *in)
 {
+    app->w.next_out = arena_alloc(&app->w.arena, sizeof(struct streams_heartbeat_result));
+    proto_defaults(&StreamsGroupHeartbeatResponse_type, app->w.next_out);
     return group_world_send(&app->w, API_StreamsGroupHeartbeat, 1, in)->r.out;
 }
 
@@ -150,12 +152,12 @@ static void leave(struct application *app, struct thread *m)
 
 static const char *group_state(struct application *app)
 {
-    struct StreamsGroupDescribeRequest in = {.group_ids = {one_name(app, "g"), 1}};
+    struct StreamsGroupDescribeResponse_DescribedGroup *out =
+        proto_new(&StreamsGroupDescribeResponse_DescribedGroup_type, &app->w.arena, 1);
 
-    return arena_str(&app->w.arena, GROUP_OUT(group_world_send(&app->w, API_StreamsGroupDescribe, 1, &in),
-                                              StreamsGroupDescribe)
-                                        ->groups.v[0]
-                                        .group_state);
+    app->w.next_out = out;
+    group_world_send(&app->w, API_StreamsGroupDescribe, 1, one_name(app, "g"));
+    return arena_str(&app->w.arena, out->group_state);
 }
 
 /* The first n threads send heartbeats until the group is stable. */
@@ -447,7 +449,8 @@ TEST(streams_group, records_have_golden_bytes)
     static const char *const golden[][2] = {
         {"0017000167", "0000000000000202300203696e0102046c6f6700000000000001000101010000"},
         {"0013000167000161", "0000000007636c69656e740b2f3132372e302e302e3100002710000000000270ff0100"},
-        {"0011000167", "GOLD"},
+        {"0011000167",
+         "000000000002205cbd0637426e6a02000400000000011902156e756d2e7374616e6462792e7265706c69636173023000"},
         {"0015000167000161", "0000020230020000000000010100"},
         {"0014000167", "0000000000020100080000018bcfe56800"},
         {"0016000167000161", "000000000002000000000102023002000000000100050200000002010101010100"},

@@ -260,7 +260,7 @@ def rights(script):
 COMMANDS = [
     "--list --state Stable", "--describe --group tasks_move --state --verbose", "--describe --group tasks_move --members --verbose",
     "--describe --group tasks_move --offsets", "--delete --group tasks_move",
-    "--reset-offsets --group offsets --input-topic t --to-earliest --execute", "--delete-offsets --group offsets --input-topic t",
+    "--reset-offsets --group offsets --input-topic t:1 --to-earliest --execute", "--delete-offsets --group offsets --input-topic t",
     "--delete --group internal_topics", "--list --state Empty"]
 PARTS = [tasks_move, one_process, internal_topics, topologies, refused, static, shutdown, settings, offsets, other_protocols, rights]
 

@@ -289,6 +289,28 @@ TEST(streams_group, first_assignment_waits_and_follows_the_state_on_disk)
     group_world_drop(&app.w);
 }
 
+/* Each of 1,000 members in 250 processes gets its share of 10,000 tasks. */
+TEST(streams_group, large_group_is_balanced)
+{
+    struct application app;
+
+    application_init(&app, 10000);
+    app.settings = (struct streams_settings){.standbys = 2, .initial_delay_ms = 1};
+    for (int i = 0; i < 2000; i++) {
+        struct thread m = {.id = arena_printf(&app.w.arena, "%d", i % 1000),
+                           .process = arena_printf(&app.w.arena, "%d", i % 250)};
+        const struct StreamsGroupHeartbeatResponse *out =
+            &send_heartbeat(&app, heartbeat_of(&app, &m))->response;
+
+        if (i == 999)
+            group_world_run(&app.w, 1);
+        if (i >= 1000)
+            CHECK(out->active_tasks.v[0].partitions.n == 10 && out->standby_tasks.v[0].partitions.n >= 19);
+    }
+    CHECK_STR(group_state(&app), "Stable");
+    group_world_drop(&app.w);
+}
+
 /* A member that doesn't revoke its tasks in time is removed, and so is one that falls silent. */
 TEST(streams_group, late_members_are_removed)
 {

@@ -706,21 +706,12 @@ static int32_t make_length(struct maker *m, const struct proto_type *t, const st
 
     if (is_odd(m))
         return (int32_t)between(m, nullable ? -1 : 0, m->values < 200 ? 5 : 1);
-    if (is_named(t, f, "Heartbeat.topicPartitions"))
+    if (is_named(t, f, "Heartbeat.topicPartitions Heartbeat.activeTasks Heartbeat.standbyTasks"))
         return m->known->clients[m->client].member_epoch == 0 ? 0 : (int32_t)between(m, -1, 1);
-    if (is_named(t, f, "Heartbeat.activeTasks Heartbeat.standbyTasks"))
-        return m->known->clients[m->client].member_epoch == 0 ? 0 : (int32_t)between(m, 0, 1);
     for (size_t i = 0; i < COUNT(usual_lengths); i++)
         if (is_named(t, f, usual_lengths[i].names))
             return (int32_t)between(m, usual_lengths[i].min, usual_lengths[i].max);
     return nullable && one_in(m, 8) ? -1 : 1 + one_in(m, 8);
-}
-
-/* True if a struct that may be null shall be. */
-static bool leaves_out(struct maker *m, const struct proto_type *t, const struct proto_field *f)
-{
-    return is_named(t, f, "Heartbeat.topology") ? m->known->clients[m->client].member_epoch != 0
-                                                : one_in(m, 2);
 }
 
 static void make_struct(struct maker *m, const struct proto_type *t, int version, void *msg)
@@ -742,7 +733,7 @@ static void make_struct(struct maker *m, const struct proto_type *t, int version
             }
         } else if (!(f->flags & PROTO_POINTER)) {
             make_value(m, t, f, version, at);
-        } else if (proto_in(f->nullable, version) && leaves_out(m, t, f)) {
+        } else if (proto_in(f->nullable, version) && one_in(m, 2)) {
             *(proto_pointer *)at = NULL;
         } else {
             make_struct(m, f->sub, version, *(proto_pointer *)at = arena_alloc(m->arena, f->sub->size));

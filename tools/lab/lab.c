@@ -203,22 +203,25 @@ const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nod
 {
     struct arena *a = &lab->t->arena;
     int copies = nodes < 3 ? nodes : 3;
+    int min_isr = copies > 2 ? 2 : 1;
     const char *more = "",
                *controller = n->votes ? arena_printf(a, ",CONTROLLER://127.0.0.1:%u", n->port + 1) : "";
 
     for (int i = 0; i < sets->n; i++)
         more = arena_printf(a, "%s%s\n", more, sets->list[i]);
-    return arena_printf(a,
-                        "# Written by `weir lab start`. A change takes effect when the node restarts.\n"
-                        "process.roles=broker%s\nnode.id=%d\nlisteners=%s://127.0.0.1:%u%s\n"
-                        "controller.listener.names=CONTROLLER\n%s\nlog.dirs=%s/data\n"
-                        "metrics.listener=127.0.0.1:%d\n"
-                        "default.replication.factor=%d\nmin.insync.replicas=%d\n"
-                        "offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%d\n"
-                        "transaction.state.log.min.isr=%d\ngroup.initial.rebalance.delay.ms=0\n%s",
-                        n->votes ? ",controller" : "", n->id, lab->client ? "SASL_SSL" : "PLAINTEXT", n->port,
-                        controller, quorum, n->dir, lab->first_page_port + (int)(n - lab->v), copies,
-                        copies > 2 ? 2 : 1, copies, copies, copies > 2 ? 2 : 1, more);
+    return arena_printf(
+        a,
+        "# Written by `weir lab start`. A change takes effect when the node restarts.\n"
+        "process.roles=broker%s\nnode.id=%d\nlisteners=%s://127.0.0.1:%u%s\n"
+        "controller.listener.names=CONTROLLER\n%s\nlog.dirs=%s/data\n"
+        "metrics.listener=127.0.0.1:%d\n"
+        "default.replication.factor=%d\nmin.insync.replicas=%d\n"
+        "offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%d\n"
+        "transaction.state.log.min.isr=%d\nshare.coordinator.state.topic.replication.factor=%d\n"
+        "share.coordinator.state.topic.min.isr=%d\ngroup.initial.rebalance.delay.ms=0\n%s",
+        n->votes ? ",controller" : "", n->id, lab->client ? "SASL_SSL" : "PLAINTEXT", n->port, controller,
+        quorum, n->dir, lab->first_page_port + (int)(n - lab->v), copies, min_isr, copies, copies, min_isr,
+        copies, min_isr, more);
 }
 
 bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *sets)

@@ -331,6 +331,9 @@ static void world_start(struct world *w, const struct step *first)
     const char *sets[20] = {"num.partitions=2",
                             "offsets.topic.num.partitions=1",
                             "transaction.state.log.num.partitions=1",
+                            "share.coordinator.state.topic.num.partitions=1",
+                            "share.coordinator.state.topic.replication.factor=1",
+                            "share.coordinator.state.topic.min.isr=1",
                             "group.initial.rebalance.delay.ms=0",
                             "group.consumer.assignment.interval.ms=0",
                             "log.cleanup.policy=compact,delete",
@@ -340,7 +343,7 @@ static void world_start(struct world *w, const struct step *first)
                             "log.retention.check.interval.ms=2000",
                             "offsets.retention.check.interval.ms=2000",
                             "allow.everyone.if.no.acl.found=true"};
-    int n = 12;
+    int n = 15;
 
     w->s = sim_new(first->seed[0]);
     w->nodes_n = first->version % 8 == 7 ? VOTERS_N : 1;
@@ -431,6 +434,8 @@ static const int16_t themes[][16] = {
     {API_Produce, API_Produce, API_Produce, WAIT, API_Fetch, API_ListOffsets, API_DeleteRecords, END},
     {API_Produce, API_Produce, API_Produce, API_Produce, RESTART, API_ConsumerGroupHeartbeat, API_JoinGroup,
      API_LeaveGroup, API_InitProducerId, API_EndTxn, API_ConsumerGroupDescribe, END},
+    {API_InitializeShareGroupState, API_ReadShareGroupState, API_WriteShareGroupState,
+     API_WriteShareGroupState, API_ReadShareGroupStateSummary, API_DeleteShareGroupState, END},
     {API_CreateTopics, API_IncrementalAlterConfigs, API_IncrementalAlterConfigs, API_AlterConfigs,
      API_DescribeConfigs, API_Produce, END},
     {API_BrokerRegistration, API_BrokerHeartbeat, API_CreateTopics, API_AlterPartitionReassignments,

@@ -16,8 +16,9 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-enum { CLIENTS = 4, TOPICS = 5, FIRST_INTERNAL_TOPIC = 3, ODD_BYTES = 24, ODD_FROM = 128, FAKE_VOTER = 3 };
-static const char *const topic_names[TOPICS] = {"a", "b", "c", "__consumer_offsets", "__transaction_state"};
+enum { CLIENTS = 4, TOPICS = 6, FIRST_INTERNAL_TOPIC = 3, ODD_BYTES = 24, ODD_FROM = 128, FAKE_VOTER = 3 };
+static const char *const topic_names[TOPICS] = {
+    "a", "b", "c", "__consumer_offsets", "__transaction_state", "__share_group_state"};
 static const char *const group_names[] = {"g", "h", "i", "j"};
 
 /* What a client has learned from responses. */
@@ -199,6 +200,7 @@ static const struct usual_range {
     {"resourcePatternType patternType patternTypeFilter", 3, 4},
     {"permissionType", 2, 3},
     {"transactionStatus", 0, 5},
+    {"deliveryState deliveryCount", 0, 4},
     {"Value.epoch assignmentEpoch", 1, 4},
 };
 
@@ -501,7 +503,7 @@ static struct batch_record make_stored_record(struct maker *m)
 
     do
         row = &proto_records[between(m, 0, proto_records_n - 1)];
-    while (strcmp(row->topic, topic_names[m->topic]) != 0 || strstr(row->name, "Share"));
+    while (strcmp(row->topic, topic_names[m->topic]) != 0);
     version = (int)between(m, row->value->versions.first, row->value->versions.last);
     make_struct(m, row->key, row->key->versions.first, key = arena_alloc(m->arena, row->key->size));
     make_inner(m, row->value, version, value = arena_alloc(m->arena, row->value->size));

@@ -397,6 +397,7 @@ static void send_unsent(struct msg *msg)
     struct lane *lane = container_of(msg, struct lane, send);
     struct heap *heap = lane->all->owner->node->heap;
     VECTOR(struct pending_state_call *) calls = {0};
+    int64_t room = LANE_WEIGHT - lane->weight;
     struct pending_state_call *p;
 
     lane->posted = false;
@@ -404,8 +405,9 @@ static void send_unsent(struct msg *msg)
         fail_unsent(lane);
         return;
     }
-    while (lane->weight < LANE_WEIGHT && (p = list_first(&lane->unsent, struct pending_state_call, link))) {
+    while (room > 0 && (p = list_first(&lane->unsent, struct pending_state_call, link))) {
         list_remove(&p->link);
+        room -= call_weight(p->call); /* even without a coordinator, to keep this callback short */
         p->broker = find_broker(lane, p->call);
         if (p->broker < 0) {
             retry_later(p);
@@ -420,6 +422,8 @@ static void send_unsent(struct msg *msg)
     for (int sent = 0; sent < calls.n;)
         sent += send_request(lane, calls.v + sent, calls.n - sent);
     vector_drop(heap, &calls);
+    if (lane->weight < LANE_WEIGHT)
+        send_soon(lane);
 }
 
 /* ---- start and stop ---- */

@@ -5,6 +5,10 @@
 #include "broker/coordinator/calls.h"
 #include "broker/share_state/share_entry.h"
 
+enum {
+    GROUP_BYTES_MAX = 2 << 20
+}; /* of a request: its group id is hashed and stored once for each partition */
+
 static void respond_with_results(struct request *r)
 {
     const struct share_entries *results = r->state;
@@ -19,11 +23,15 @@ void share_group_state(struct request *r)
     struct share_entries entries = share_entries_read(r->handler->in, r->in, &r->arena);
     struct share_entries *results = r->state = arena_alloc(&r->arena, sizeof(*results));
     struct coordinator_calls *calls = coordinator_calls_new(r, &share_coordinator, respond_with_results);
+    size_t group_bytes = entries.n > 0 ? (size_t)entries.n * entries.v[0].group_id.len : 0;
+    enum err err = !allowed                        ? E_CLUSTER_AUTHORIZATION_FAILED
+                   : group_bytes > GROUP_BYTES_MAX ? E_INVALID_REQUEST
+                                                   : E_OK;
     struct bytes key;
 
     if (allowed)
         request_exempt_from_quota(r);
-    if (allowed && entries.n > 0 && entries.v[0].group_id.len == 0)
+    if (allowed && group_bytes == 0)
         entries.n = 0; /* as in Kafka */
     results->v = arena_alloc(&r->arena, (size_t)entries.n * sizeof(*results->v));
     bytes_init(&key, r->arena.heap);
@@ -32,14 +40,11 @@ void share_group_state(struct request *r)
         struct share_entry *out = &results->v[results->n++];
 
         *out = (struct share_entry){.topic_id = in->topic_id, .partition = in->partition};
-        if (!allowed) {
-            coordinator_calls_refuse(calls, in, out, E_CLUSTER_AUTHORIZATION_FAILED);
-            continue;
-        }
-        coordinator_calls_add(calls, share_key_text(in->group_id, in->topic_id, in->partition, &key), in,
-                              out);
-        allowance_count(r->arena.allowance,
-                        key.len); /* limits the work for a long group id with many partitions */
+        if (err)
+            coordinator_calls_refuse(calls, in, out, err);
+        else
+            coordinator_calls_add(calls, share_key_text(in->group_id, in->topic_id, in->partition, &key), in,
+                                  out);
     }
     bytes_drop(&key);
     coordinator_calls_send(calls);

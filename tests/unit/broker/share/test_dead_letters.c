@@ -71,8 +71,12 @@ TEST(dead_letters, no_moment_of_a_crash_or_stop_loses_a_letter)
         struct share_world w = world_new(NULL);
 
         create_queue(&w, "dlq.t", "true");
-        sim_disk_speed(w.node->sim, 1, &(struct sim_range){NS_PER_MS, NS_PER_MS});
-        produce_and_reject(&w, 3);
+        share_produce(&w, 0, 3);
+        CHECK_STR(share_fetch_next(&w, 1), "0-2x1");
+        node_run(w.node, 5000);
+        sim_cache_drop(w.node->sim, 1, "/data/0/t-0"); /* so that the copy waits for the disk */
+        sim_disk_slow(w.node->sim, 1, "/data/0", 2 * NS_PER_MS, SIM_FOREVER);
+        CHECK_EQ(share_ack(&w, 1, 0, 2, ACK_REJECT), 0);
         (void)sim_run(w.node->sim, NULL, NULL, INT64_C(4000) << (i / 2));
         if (i % 2) {
             node_world_stop(w.node);

@@ -5,6 +5,7 @@
 #include "broker/api/handlers.h"
 #include "broker/api/partition_call.h"
 #include "broker/coordinator/calls.h"
+#include "broker/net/long_response.h"
 #include "proto_gen.h"
 
 static enum err check_group(const struct request *r, enum acl_operation op, struct slice group)
@@ -18,12 +19,14 @@ static enum err check_group(const struct request *r, enum acl_operation op, stru
 
 /* ---- ShareGroupDescribe ---- */
 
-static bool may_describe_topics(const struct request *r,
-                                const struct ShareGroupDescribeResponse_DescribedGroup *g)
+typedef struct ShareGroupDescribeResponse_DescribedGroup described_group;
+
+static bool may_describe_topics(struct long_response *to, const struct request *r, const described_group *g)
 {
     for (int32_t i = 0; i < g->members.n; i++) {
         const struct ShareGroupDescribeResponse_Assignment *has = &g->members.v[i].assignment;
 
+        long_count_work(to, 1 + has->topic_partitions.n);
         for (int32_t j = 0; j < has->topic_partitions.n; j++)
             if (!authorize(r, OP_DESCRIBE, RES_TOPIC, has->topic_partitions.v[j].topic_name))
                 return false;
@@ -31,39 +34,56 @@ static bool may_describe_topics(const struct request *r,
     return true;
 }
 
-static void respond_share_group_describe(struct request *r)
+static bool add_next_group(struct long_response *to, struct request *r, void *state)
 {
     const struct ShareGroupDescribeRequest *in = r->in;
+    described_group *g = r->state;
+    int32_t *at = state;
+
+    if (*at == in->group_ids.n)
+        return false;
+    g += *at;
+    if (!may_describe_topics(to, r, g)) {
+        proto_defaults(&ShareGroupDescribeResponse_DescribedGroup_type, g);
+        g->error_code = err_wire(E_TOPIC_AUTHORIZATION_FAILED);
+        g->error_message = SLICE("The client isn't authorized to describe all topics of the group.");
+    }
+    g->group_id = in->group_ids.v[(*at)++];
+    if (in->include_authorized_operations && !g->error_code)
+        g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
+    long_add(to, &ShareGroupDescribeResponse_DescribedGroup_type, g);
+    return true;
+}
+
+static void begin_description(struct request *r, struct long_plan *plan)
+{
     struct ShareGroupDescribeResponse *out = r->out;
 
-    for (int32_t i = 0; i < out->groups.n; i++) {
-        struct ShareGroupDescribeResponse_DescribedGroup *g = &out->groups.v[i];
+    *plan = (struct long_plan){
+        .array = &out->groups, .step = add_next_group, .state = arena_alloc(&r->arena, sizeof(int32_t))};
+}
 
-        if (!may_describe_topics(r, g))
-            coordinator_calls_refuse(r->state, &in->group_ids.v[i], g, E_TOPIC_AUTHORIZATION_FAILED);
-        if (in->include_authorized_operations && !g->error_code)
-            g->authorized_operations = authorized_operations(r, RES_GROUP, g->group_id);
-    }
-    request_respond(r);
+static void on_groups_described(struct request *r)
+{
+    request_respond_long(r, begin_description);
 }
 
 void share_group_describe(struct request *r)
 {
     const struct ShareGroupDescribeRequest *in = r->in;
-    struct ShareGroupDescribeResponse *out = r->out;
-    struct coordinator_calls *calls =
-        coordinator_calls_new(r, &group_coordinator, respond_share_group_describe);
+    described_group *groups =
+        proto_new(&ShareGroupDescribeResponse_DescribedGroup_type, &r->arena, in->group_ids.n);
+    struct coordinator_calls *calls = coordinator_calls_new(r, &group_coordinator, on_groups_described);
 
-    r->state = calls;
-    PROTO_ARRAY_NEW(&r->arena, ShareGroupDescribeResponse_DescribedGroup, out->groups, in->group_ids.n);
+    r->state = groups;
     for (int32_t i = 0; i < in->group_ids.n; i++) {
         const struct slice *group = &in->group_ids.v[i];
         enum err err = check_group(r, OP_DESCRIBE, *group);
 
         if (err)
-            coordinator_calls_refuse(calls, group, &out->groups.v[i], err);
+            coordinator_calls_refuse(calls, group, &groups[i], err);
         else
-            coordinator_calls_add(calls, *group, group, &out->groups.v[i]);
+            coordinator_calls_add(calls, *group, group, &groups[i]);
     }
     coordinator_calls_send(calls);
 }

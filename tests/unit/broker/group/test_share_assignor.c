@@ -21,7 +21,8 @@ static void sharing_init(struct sharing *s, int32_t partitions)
     arena_init(&s->arena, s->heap, SIZE_MAX);
     s->ready = assignment_alloc(&s->arena, partitions);
     for (int i = 0; i < TOPICS; i++) {
-        s->topics[i] = (struct assignor_topic){.id = {{(uint8_t)(i + 1)}}, .partitions = (partitions + i) / TOPICS};
+        s->topics[i] =
+            (struct assignor_topic){.id = {{(uint8_t)(i + 1)}}, .partitions = (partitions + i) / TOPICS};
         for (int32_t j = 0; j < s->topics[i].partitions; j++)
             s->ready.v[s->ready.n++] = (struct assigned){.topic_id = s->topics[i].id, .partition = j};
     }

@@ -4,7 +4,7 @@
 #include "tests/sim/scenario.h"
 #include "tests/sim/tally.h"
 
-enum { CLIENTS = 20, PRUNED_S = 130, QUIET_S = 6, WAIT_S = 120 };
+enum { CLIENTS = 20, DEPOSED_S = 6, PRUNED_S = 130, QUIET_S = 6, WAIT_S = 120 };
 
 static void run_client(struct caller *c)
 {
@@ -43,6 +43,14 @@ static void drain(struct share_clients *all, struct three *nodes)
     judge_print_history(debt->ledger, debt->offset);
     SIM_CHECK(false, "the faults have ended, but offset %lld of %s %s", (long long)debt->offset, debt->topic,
               debt->why);
+}
+
+/* Cuts the node off from the controllers only. It loses its partitions unawares, and still reaches members and share coordinators. */
+static void depose_unnoticed(struct sim *s, int node)
+{
+    sim_partition_port(s, node, THREE, WEIR_NODE_CONTROL_PORT);
+    (void)sim_run(s, NULL, NULL, DEPOSED_S * NS_PER_S);
+    sim_partition_port(s, node, 0, 0);
 }
 
 /* Returns true if the share coordinator has deleted old records. */
@@ -116,6 +124,7 @@ void scenario_shares(struct sim *s)
     if (damages && sim_below(s, 4) == 0)
         tally_add(TALLY_shares_state_logs_pruned, await_pruning(s));
     all.draining = false;
+    depose_unnoticed(s, 1 + (int)sim_below(s, THREE));
     three_run_faults(&nodes, NULL);
     sim_calm(s);
     drain(&all, &nodes);

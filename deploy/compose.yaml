@@ -11,7 +11,7 @@
 name: weir
 
 x-node: &node
-  image: ${WEIR_IMAGE:-weir:0.1.0}
+  image: ${WEIR_IMAGE:-weir:0.2.0}
   restart: unless-stopped
   stop_grace_period: 1m
   healthcheck:

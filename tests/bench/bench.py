@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""weir beside Apache Kafka 4.3.1: the same clients, the same work, one after the other in one run.
+"""weir beside Apache Kafka 4.4.0: the same clients, the same work, one after the other in one run.
 
     bench.py [--scale S] [--only GROUP,…|all] [--system kafka,weir] [--out FILE]
 

@@ -13,6 +13,7 @@ from harness.cache import cached
 from harness.node import CLUSTER_ID
 from harness.process import run
 from harness.wait import until
+from releases import new_levels
 
 pytestmark = [pytest.mark.root, pytest.mark.no_sanitizer, pytest.mark.needs("mmdebstrap", "systemd-nspawn")]
 
@@ -73,7 +74,8 @@ class BusyCluster:
             machine.add_settings("process.roles=broker,controller", f"node.id={machine.id}", "controller.listener.names=CONTROLLER",
                                  f"listeners=PLAINTEXT://{machine.name}:9092,CONTROLLER://{machine.name}:9093",
                                  f"controller.quorum.voters={voters}", "log.dirs=/var/lib/weir", "default.replication.factor=3",
-                                 "min.insync.replicas=2", "transaction.state.log.min.isr=2", "group.initial.rebalance.delay.ms=0")
+                                 "min.insync.replicas=2", "transaction.state.log.min.isr=2", "group.initial.rebalance.delay.ms=0",
+                                 *new_levels.SETTINGS)
             machine.sh(f"""install -d -o weir -g weir -m 750 /var/lib/weir &&
                 runuser -u weir -- weir format -t {CLUSTER_ID} -c {SETTINGS} && systemctl enable --now --no-block weir""")
         machines.wait_serving()
@@ -102,6 +104,7 @@ class BusyCluster:
         first, second, third = json.loads(self.roll("--dry-run", "--json"))["order"]
         self.roll("--nodes", first)
         self.wait_progress()
+        self.check_status()
         victim = self.machines[second - 1]
         killed = victim.service("MainPID")
         victim.sh(f"kill -9 {killed}")
@@ -110,6 +113,12 @@ class BusyCluster:
         for machine in self.machines:
             assert machine.sh(f"readlink /proc/{machine.service('MainPID')}/exe") == "/usr/bin/weir", "it still runs the replaced program"
         self.wait_progress()
+
+    def check_status(self):
+        """`weir status` of the present version, and of the installed one, get the status of each node, whichever version it runs."""
+        for printed in (self.machines.weir("status", "--json", code=None),
+                        self.machines[0].sh(f"weir status -b {self.machines.bootstrap} --json", code=None)):
+            STATUS
 
     def level(self):
         """The level of the feature weir.version. A version that supports only level 0 doesn't list the feature."""
@@ -126,9 +135,12 @@ class BusyCluster:
 
 
 def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines, package):
+    """After a second upgrade, the cluster raises the new feature levels and uses them."""
     cluster = BusyCluster(machines, old_package)
-    for version in package, old_package:
+    for version in package, old_package, package:
         cluster.change_to(version)
+    new_levels.raise_and_use(machines)
+    cluster.wait_progress()
     cluster.end_and_check()
 
 
@@ -136,7 +148,8 @@ def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines,
 @pytest.mark.timeout(2400)
 def test_only_the_operator_raises_the_feature_level_and_can_lower_it_to_go_back(next_package, machines, package):
     cluster = BusyCluster(machines, package)
-    before = cluster.level()
+    before = new_levels.NEW["weir.version"]
+    machines.weir("features", "upgrade", "--feature", f"weir.version={before}")
     cluster.change_to(next_package)
     assert cluster.level() == before
     for command, level in ("upgrade", before + 1), ("downgrade", before):

@@ -4,7 +4,7 @@ import re
 import pytest
 
 from harness.cluster import Cluster
-from harness.node import WEIR
+from harness.node import WEIR, weir
 from harness.process import Process
 from harness.wait import until
 from interop.command_lines import SLOW_JVMS, KafkaTools, WeirScripts, directory_id, normalize, sort_list, transcript, wait_metadata_applied
@@ -84,3 +84,20 @@ def test_removal_of_the_leader_waits_for_a_slow_voter(tmp_path):
     three.resume()
     assert removal.wait() == 0
     wait_voters(tools, cluster, 2, 3)
+
+
+def test_a_removed_controller_is_unregistered(tmp_path):
+    """After `remove-controller --unregister`, a controller that has stopped is no longer listed, and `weir metadata` says why."""
+    tools, cluster = WeirScripts(tmp_path), start_with_one_voter(tmp_path, None, [])
+    one, two, three = cluster.nodes
+
+    def controllers():
+        return re.findall(r"\(id: (\d)", tools("cluster api-versions", one.controller_address, "--bootstrap-controller").stdout)
+    wait_voters(tools, cluster, 1)
+    tools.output(add(two), one.bootstrap)
+    tools.output(add(three), one.bootstrap)
+    until("all controllers have registered", lambda: controllers() == ["1", "2", "3"], state=controllers)
+    three.stop()
+    assert tools.output(remove(3, three) + " --unregister", one.bootstrap).endswith("\nUnregistered KRaft controller 3\n")
+    assert controllers() == ["1", "2"]
+    assert "UNREGISTER_CONTROLLER_RECORD" in weir("metadata", "dump", one.data).stdout

@@ -52,9 +52,9 @@ features upgrade --feature bogus.version=1
 features upgrade --feature metadata.version=99
 features downgrade --metadata 3.5-IV2
 features downgrade --unsafe --metadata 3.5-IV2
-features downgrade --feature metadata.version=30
+features downgrade --feature metadata.version=33
 features upgrade --feature metadata.version=29
-features upgrade --feature metadata.version=30
+features upgrade --feature metadata.version=33
 features upgrade --dry-run --feature eligible.leader.replicas.version=1
 features describe
 

@@ -399,6 +399,11 @@ class World:
         self.controller.call("UnregisterBroker", 0, BrokerId=GHOST)
 
     @contextmanager
+    def controller_scene(self):
+        self.do("ControllerRegistration", 0, self.controller, ControllerId=GHOST, Features=FEATURES)
+        yield dict(ControllerId=GHOST)
+
+    @contextmanager
     def plain_scene(self):
         yield {}
 
@@ -422,6 +427,7 @@ SCENES = {
     "acls": ("CreateAcls",),
     "telemetry": ("PushTelemetry",),
     "passwords": ("AlterUserScramCredentials",),
+    "controller": ("UnregisterController",),
     "ghost": ("AlterPartition", "BrokerRegistration", "BrokerHeartbeat", "UnregisterBroker", "AllocateProducerIds", "AssignReplicasToDirs"),
 }
 

@@ -22,8 +22,8 @@ def test_log_dirs_and_api_versions_print_kafkas_lines(node):
 
 
 def test_features_prints_kafkas_lines(node):
-    assert re.search(r"^Feature: metadata.version +SupportedMinVersion: 3.3-IV3 +SupportedMaxVersion: 4.3-IV0 +"
-                     r"FinalizedVersionLevel: 4.3-IV0 +Epoch: \d+$", node.weir("features describe").stdout, re.M)
+    assert re.search(r"^Feature: metadata.version +SupportedMinVersion: 3.3-IV3 +SupportedMaxVersion: 4.4-IV2 +"
+                     r"FinalizedVersionLevel: 4.4-IV2 +Epoch: \d+$", node.weir("features describe").stdout, re.M)
     assert node.weir("features upgrade --dry-run --feature metadata.version=99", code=1).stderr == "weir: 1 out of 1 operation(s) failed.\n"
 
 

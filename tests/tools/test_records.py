@@ -93,6 +93,15 @@ def test_offsets_are_listed_and_records_are_deleted(node, tmp_path):
     assert node.json(f"get-offsets --topic o --partitions {full} --time -2")[0]["offset"] == 4
 
 
+def test_perf_gives_keys_in_turn_or_by_its_seed(node):
+    def keys(flags):
+        node.weir(f"perf produce --topic k --num-records 30 --payload-monotonic --record-key-range 3 --key-distribution {flags}")
+        return node.weir("consume --topic k --last 30 --formatter-property print.key=true").stdout.split()[::2]
+    node.weir("topics --create --topic k")
+    assert keys("range") == ["0", "1", "2"] * 10
+    assert keys("random") == keys("random --random-seed 0") != keys("random --random-seed 1")
+
+
 def test_perf_prints_kafkas_summary(node):
     node.weir("topics --create --topic f")
     output = node.weir("perf produce --topic f --num-records 2000 --record-size 100 --throughput -1").stdout

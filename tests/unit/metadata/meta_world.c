@@ -217,6 +217,10 @@ static void random_other(struct test_random *r, const struct image *i, struct ar
         out->type = RECORD_REGISTER_CONTROLLER;
         out->register_controller = (struct record_register_controller){.id = (int32_t)test_random_below(r, 4),
                                                                        .incarnation = random_uuid(r)};
+        if (image_controller(i, out->register_controller.id) && test_random_below(r, 2))
+            *out =
+                (struct meta_record){.type = RECORD_UNREGISTER_CONTROLLER,
+                                     .unregister_controller = {.controller_id = out->register_controller.id}};
         break;
     case 0:
         out->type = RECORD_FEATURE;

@@ -1,6 +1,6 @@
 /* Compares the authorizer's decisions with a table of Kafka's rules, and with a simple search through all ACLs. */
 #include "base/ip.h"
-#include "meta_world.h"
+#include "cluster_world.h"
 #include "metadata/image.h"
 #include <time.h>
 
@@ -64,6 +64,13 @@ static const struct rule RULES[] = {
     {{{"User:a", "::ffff:10.0.0.7", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_ALLOWED},
     {{{"User:a", "10.0.0.8", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_NO_MATCH},
     {{{"User:a", "a host", DENY, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_NO_MATCH},
+    {{{"User:a", "10.0.0.0/29", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_ALLOWED},
+    {{{"User:a", "10.0.0.0/30", ALLOW, OP_READ, ACL_LITERAL, "t"}}, OP_READ, "t", ACL_NO_MATCH},
+    {{{"User:a", "*", ALLOW, OP_READ, ACL_LITERAL, "t"},
+      {"User:*", "10.0.0.0/8", DENY, OP_ALL, ACL_LITERAL, "*"}},
+     OP_READ,
+     "t",
+     ACL_DENIED},
     /* An ALLOW implies other operations, a DENY doesn't. */
     {{{"User:a", "*", ALLOW, OP_WRITE, ACL_LITERAL, "t"}}, OP_DESCRIBE, "t", ACL_ALLOWED},
     {{{"User:a", "*", ALLOW, OP_CREATE, ACL_LITERAL, "t"}}, OP_DESCRIBE, "t", ACL_NO_MATCH},
@@ -263,19 +270,56 @@ TEST(acl, created_once_and_deleted_for_each_filter)
     ctl_world_stop(&w);
 }
 
-TEST(acl, a_range_of_hosts_is_refused)
+static const struct {
+    const char *host;
+    int16_t metadata_version;
+    enum err expected;
+} HOSTS[] = {
+    {"10.0.0.0/8", METADATA_VERSION_CIDR - 1, E_UNSUPPORTED_VERSION},
+    {"10.0.0.0/8", METADATA_VERSION_CIDR, E_OK},
+    {"2001:db8::/32", METADATA_VERSION_CIDR, E_OK},
+    {"10.0.0.0/33", METADATA_VERSION_CIDR, E_INVALID_REQUEST},
+    {"::/256", METADATA_VERSION_CIDR, E_INVALID_REQUEST},
+    {"10.0.0.0/", METADATA_VERSION_CIDR, E_INVALID_REQUEST},
+    {"::ffff:10.0.0.0/8", METADATA_VERSION_CIDR, E_INVALID_REQUEST},
+};
+
+/* A range of hosts is stored only if it is valid, and if every node understands ranges. */
+TEST_EACH(acl, a_range_of_hosts_is_checked, HOSTS)
 {
     struct CreateAclsRequest_AclCreation range = creation("User:a", "t");
     struct CreateAclsRequest create = {.creations = {&range, 1}};
     struct CreateAclsResponse made = {0};
-    struct ctl_world w;
+    struct cluster c;
 
-    range.host = SLICE("10.0.0.0/8");
-    ctl_world_start(&w);
-    ctl_world_call(&w, decide_create_acls, &create, &made, 3);
-    CHECK_EQ(made.results.v[0].error_code, err_wire(E_UNSUPPORTED_VERSION));
-    CHECK_EQ(ctl_image(w.c)->acls.count, 0);
-    ctl_world_stop(&w);
+    range.host = SLICE(row->host);
+    cluster_start_at(&c, row->metadata_version);
+    cluster_call(&c, decide_create_acls, &create, &made, 3);
+    CHECK_EQ(made.results.v[0].error_code, err_wire(row->expected));
+    CHECK_EQ(ctl_image(c.w.c)->acls.count, row->expected == E_OK);
+    cluster_stop(&c);
+}
+
+static const struct {
+    const char *range, *inside, *outside;
+} RANGES[] = {
+    {"10.1.2.3/15", "10.0.0.0", "10.2.0.0"},
+    {"10.1.2.3/32", "10.1.2.3", "10.1.2.2"},
+    {"0.0.0.0/0", "255.255.255.255", "::1"},
+    {"2001:db8::/33", "2001:db8:7fff::1", "2001:db8:8000::"},
+    {"::1/128", "::1", "::"},
+    {"::/0", "ffff::", "10.0.0.7"},
+};
+
+/* A range has the addresses of its own family that begin with its bits. */
+TEST_EACH(acl, a_range_has_the_addresses_with_its_prefix, RANGES)
+{
+    struct ip_range range;
+    uint8_t ip[IP_BYTES];
+
+    CHECK(ip_range_parse(SLICE(row->range), &range));
+    CHECK(ip_parse(SLICE(row->inside), ip) && ip_range_has(&range, ip));
+    CHECK(ip_parse(SLICE(row->outside), ip) && !ip_range_has(&range, ip));
 }
 
 /* One request can create or delete more than a thousand ACLs. The controller splits the work into several steps. */

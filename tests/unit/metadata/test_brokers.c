@@ -214,6 +214,36 @@ TEST(brokers, unregistered_broker_leaves_the_isr)
     cluster_stop(&c);
 }
 
+static enum err unregister_controller(struct cluster *c, int32_t id)
+{
+    struct UnregisterControllerResponse resp = {0};
+
+    cluster_call(c, decide_unregister_controller, &(struct UnregisterControllerRequest){.controller_id = id},
+                 &resp, 0);
+    return resp.error_code ? err_of_wire(resp.error_code) : E_OK;
+}
+
+/* From metadata.version 4.4-IV2 on, any controller but the active one can be unregistered. Then it no longer limits the feature levels. */
+TEST(brokers, unregistered_controller_no_longer_limits_features)
+{
+    enum { UPGRADE = 1 };
+    struct ControllerRegistrationRequest_Feature only = {SLICE(FEATURE_METADATA), 7, METADATA_VERSION};
+    struct ControllerRegistrationRequest req = {.controller_id = 7, .features = {&only, 1}};
+    struct ControllerRegistrationResponse resp = {0};
+    struct cluster c;
+
+    cluster_start_at(&c, METADATA_VERSION_UNREGISTER - 1);
+    cluster_call(&c, decide_controller_registration, &req, &resp, 0);
+    CHECK_EQ(unregister_controller(&c, 7), E_UNSUPPORTED_VERSION);
+    CHECK_EQ(cluster_feature(&c, FEATURE_METADATA, METADATA_VERSION_UNREGISTER, UPGRADE), 0);
+    CHECK(cluster_feature(&c, FEATURE_SHARE, 1, UPGRADE) != 0);
+    CHECK_EQ(unregister_controller(&c, 1), E_INVALID_REQUEST);
+    CHECK_OK(unregister_controller(&c, 7));
+    CHECK_EQ(unregister_controller(&c, 7), E_CONTROLLER_ID_NOT_REGISTERED);
+    CHECK_EQ(cluster_feature(&c, FEATURE_SHARE, 1, UPGRADE), 0);
+    cluster_stop(&c);
+}
+
 /* A controller can register with the cluster, and a later registration with the same id replaces the earlier one. A negative id is
  * refused. */
 TEST(brokers, controllers_register)

@@ -43,15 +43,16 @@ struct update_row {
     const char *message; /* NULL: the update succeeds */
 };
 static const struct update_row ROWS[] = {
-    {{FEATURE_METADATA, 30, UPGRADE}, NULL},
-    {{FEATURE_METADATA, 31, UPGRADE},
-     "Invalid update version 31 for feature metadata.version. Local controller 1 only supports versions "
-     "7-30"},
+    {{FEATURE_METADATA, 33, UPGRADE}, NULL},
+    {{FEATURE_METADATA, 34, UPGRADE},
+     "Invalid update version 34 for feature metadata.version. Local controller 1 only supports versions "
+     "7-33"},
     {{FEATURE_METADATA, 6, SAFE},
-     "Invalid update version 6 for feature metadata.version. Local controller 1 only supports versions 7-30"},
-    {{"share.version", 1, UPGRADE},
-     "Invalid update version 1 for feature share.version. Local controller 1 does not support this feature. "
-     "Left to a later version of weir: share.version"},
+     "Invalid update version 6 for feature metadata.version. Local controller 1 only supports versions 7-33"},
+    {{FEATURE_SHARE, 2, UPGRADE}, NULL},
+    {{FEATURE_SHARE, 3, UPGRADE},
+     "Invalid update version 3 for feature share.version. Local controller 1 only supports versions 0-2"},
+    {{FEATURE_STREAMS, 1, UPGRADE}, NULL},
     {{"no.version", 1, UPGRADE},
      "Invalid update version 1 for feature no.version. Local controller 1 does not support this feature."},
     {{FEATURE_METADATA, -1, UPGRADE},
@@ -62,14 +63,14 @@ static const struct update_row ROWS[] = {
     {{FEATURE_ELR, 1, SAFE},
      "Invalid update version 1 for feature eligible.leader.replicas.version. Can't downgrade to a newer "
      "version."},
-    {{FEATURE_METADATA, 30, 0},
-     "Invalid update version 30 for feature metadata.version. The controller does not support the given "
+    {{FEATURE_METADATA, 33, 0},
+     "Invalid update version 33 for feature metadata.version. The controller does not support the given "
      "upgrade type."},
     {{FEATURE_METADATA, 11, SAFE},
-     "Unsupported metadata.version downgrade from 30 to 11. Refusing to perform the requested downgrade "
+     "Unsupported metadata.version downgrade from 33 to 11. Refusing to perform the requested downgrade "
      "because it might delete metadata information."},
     {{FEATURE_METADATA, 11, UNSAFE},
-     "Unsupported metadata.version downgrade from 30 to 11. Unsafe metadata downgrade is not supported in "
+     "Unsupported metadata.version downgrade from 33 to 11. Unsafe metadata downgrade is not supported in "
      "this version."},
     {{FEATURE_ELR, 1, UPGRADE}, NULL},
     {{FEATURE_GROUP, 1, UPGRADE}, NULL},
@@ -141,10 +142,10 @@ TEST(features, repeated_feature_is_written_once)
     offset = ctl_image(c.w.c)->offset;
     for (int i = 0; i < N; i++)
         repeated[i] = i % 2 ? (struct update){FEATURE_ELR, 1, UPGRADE}
-                            : (struct update){FEATURE_METADATA, i < N - 2 ? 99 : 30, UPGRADE};
+                            : (struct update){FEATURE_METADATA, i < N - 2 ? 99 : 33, UPGRADE};
     CHECK_EQ(update(&c, repeated, N, false)->error_code, 0);
     CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_ELR), 1);
-    CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_METADATA), 30);
+    CHECK_EQ(image_feature(ctl_image(c.w.c), FEATURE_METADATA), 33);
     CHECK_EQ(ctl_image(c.w.c)->offset, offset + 3); /* two features and min.insync.replicas */
     cluster_stop(&c);
 }
@@ -211,7 +212,7 @@ TEST(features, every_broker_must_support_the_level)
     req.broker_id = 4;
     req.cluster_id = SLICE("cluster");
     PROTO_ARRAY_NEW(&c.w.arena, BrokerRegistrationRequest_Feature, req.features, 2);
-    req.features.v[0] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_METADATA), 7, 30};
+    req.features.v[0] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_METADATA), 7, 33};
     req.features.v[1] = (struct BrokerRegistrationRequest_Feature){SLICE(FEATURE_WEIR), 0, WEIR_VERSION};
     req.log_dirs.v = (struct uuid[]){{{4, 4}}};
     req.log_dirs.n = 1;
@@ -280,21 +281,16 @@ TEST(features, elr_enforces_one_min_isr_for_all_brokers)
     cluster_stop(&c);
 }
 
-/* An upgrade to a Kafka release with features that weir lacks is refused, and the error lists those features. */
-TEST(features, refusal_lists_unsupported_features)
+/* A cluster can go back from 4.4-IV0, which stores nothing new, but not from the levels after it. */
+TEST(features, only_the_first_level_of_4_4_can_be_lowered)
 {
-    const struct update release[] = {{"share.version", 1, UPGRADE},
-                                     {FEATURE_KRAFT, 1, UPGRADE},
-                                     {FEATURE_METADATA, 30, UPGRADE},
-                                     {"streams.version", 1, UPGRADE}};
     struct cluster c;
 
-    cluster_start(&c);
-    cluster_join(&c, 1, NULL);
-    check_error_message(
-        &c, update(&c, release, 4, false),
-        "Invalid update version 1 for feature share.version. Local controller 1 does not support this "
-        "feature. Left to a later version of weir: share.version, streams.version");
+    cluster_start_at(&c, 30);
+    for (int level = 31; level <= 33; level++) {
+        CHECK_EQ(cluster_feature(&c, FEATURE_METADATA, level, UPGRADE), 0);
+        CHECK_EQ(cluster_feature(&c, FEATURE_METADATA, level - 1, SAFE) == 0, level == 31);
+    }
     cluster_stop(&c);
 }
 

@@ -193,8 +193,12 @@ static void patch_partition(void *arg, const struct image_topic *t, const struct
 static void patch_controller(void *arg, const struct image_controller *before,
                              const struct image_controller *after)
 {
-    CHECK(after != NULL); /* controllers are never unregistered */
-    apply(arg, &(struct meta_record){.type = RECORD_REGISTER_CONTROLLER, .register_controller = after->reg});
+    if (!after)
+        apply(arg, &(struct meta_record){.type = RECORD_UNREGISTER_CONTROLLER,
+                                         .unregister_controller = {.controller_id = before->reg.id}});
+    else
+        apply(arg,
+              &(struct meta_record){.type = RECORD_REGISTER_CONTROLLER, .register_controller = after->reg});
 }
 
 static void patch_config(void *arg, const struct image_config *before, const struct image_config *after)

@@ -113,6 +113,8 @@ static const struct golden GOLDEN[] = {
      "011101000000010000000000000007010001ff"},
     {{.type = RECORD_UNREGISTER_BROKER, .unregister_broker = {.broker_id = 1, .broker_epoch = 7}},
      "01010000000001000000000000000700"},
+    {{.type = RECORD_UNREGISTER_CONTROLLER, .unregister_controller = {.controller_id = 7}},
+     "011d000000000700"},
     {{.type = RECORD_NO_OP}, "01140000"},
     {{.type = RECORD_BEGIN_TRANSACTION, .begin_transaction = {.name = {(uint8_t *)"n", 1}}},
      "011700010002026e"},

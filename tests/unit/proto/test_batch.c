@@ -352,3 +352,24 @@ TEST(batch, fast_paths_agree_with_the_record_reader)
     }
     fixture_close(&t);
 }
+
+static const struct {
+    size_t value, record;
+} RECORD_SIZES[] = {{40, 49}, {600000, 600011}}; /* the second is decompressed in several pieces */
+
+/* max.decompressed.message.bytes limits each record of a compressed batch, with any codec. */
+TEST_EACH(batch, decompressed_record_is_limited, RECORD_SIZES)
+{
+    static uint8_t zeros[600000];
+    struct fixture t;
+
+    fixture_open(&t);
+    t.r[5].value = slice_of(zeros, row->value);
+    for (t.spec.codec = CODEC_NONE; t.spec.codec <= CODEC_ZSTD; t.spec.codec++) {
+        t.rules.max_record_bytes = (int32_t)row->record;
+        CHECK_OK(build_and_check(&t));
+        t.rules.max_record_bytes--;
+        CHECK_EQ(check(&t), t.spec.codec == CODEC_NONE ? E_OK : E_INVALID_RECORD);
+    }
+    fixture_close(&t);
+}

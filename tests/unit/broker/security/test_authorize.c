@@ -347,6 +347,7 @@ PLAIN(of_moves, ListPartitionReassignments)
 PLAIN(of_quorum, DescribeQuorum)
 PLAIN(of_features, UpdateFeatures)
 PLAIN(of_unregister, UnregisterBroker)
+PLAIN(of_unregister_controller, UnregisterController)
 PLAIN(of_passwords, DescribeUserScramCredentials)
 PLAIN(of_handshake, SaslHandshake) /* on a listener without SASL */
 PLAIN(of_token, SaslAuthenticate)
@@ -464,6 +465,7 @@ static const struct refused REFUSED[] = {
     {API_DescribeQuorum, -1, of_quorum, CLUSTER_REFUSED},
     {API_UpdateFeatures, -1, of_features, CLUSTER_REFUSED},
     {API_UnregisterBroker, -1, of_unregister, CLUSTER_REFUSED},
+    {API_UnregisterController, -1, of_unregister_controller, CLUSTER_REFUSED},
     {API_DescribeAcls, -1, of_acls, CLUSTER_REFUSED},
     {API_CreateAcls, -1, of_new_acl, CLUSTER_REFUSED},
     {API_DeleteAcls, -1, of_old_acl, CLUSTER_REFUSED},

@@ -67,6 +67,6 @@ bool broker_is_active(const struct image *tip, int32_t id); /* registered, unfen
 /* Writes the record of a new partition. Its ISR has the healthiest replicas on active brokers. false: there are none. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
                     struct ids replicas, bool glued);
-/* Checks a manual assignment of replicas. factor -1: any number of them. */
+/* Checks a manual assignment of replicas to a partition that `had` others. factor -1: any number of them. */
 struct api_error check_manual_assignment(const struct image *tip, struct ctl_out *o, struct ids replicas,
-                                         int factor);
+                                         struct ids had, int factor);

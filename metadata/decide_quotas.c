@@ -33,6 +33,8 @@ static struct api_error check_value(struct ctl_out *o, int key, struct slice nam
 {
     if (key == KEYS || keys[key].of_ip != of_ip)
         return api_error(o, E_INVALID_REQUEST, "Invalid configuration key %.*s", SLICE_ARG(name));
+    if (!isfinite(value))
+        return api_error(o, E_INVALID_REQUEST, "Quota %s must be a finite number", keys[key].name);
     if (!(value > 0))
         return api_error(o, E_INVALID_REQUEST, "Quota %s must be greater than 0", keys[key].name);
     if (keys[key].max > 0 && value > keys[key].max)

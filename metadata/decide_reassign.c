@@ -63,7 +63,7 @@ static struct api_error start_reassignment(struct changer *c, struct change *ch,
                                            bool any_factor)
 {
     struct ids had, removing;
-    struct api_error e = check_manual_assignment(c->tip, c->out, target, -1);
+    struct api_error e = check_manual_assignment(c->tip, c->out, target, ch->old.replicas, -1);
     int factor = replication_factor(&ch->old, c->out);
 
     if (e.err)

@@ -105,7 +105,7 @@ static struct api_error check_manual_partition(const struct image *tip, struct c
     if (known && h->v[index].n)
         return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                          "Found multiple manual partition assignments for partition %d", index);
-    e = check_manual_assignment(tip, o, replicas, h->factor);
+    e = check_manual_assignment(tip, o, replicas, (struct ids){0}, h->factor);
     if (e.err)
         return e;
     h->factor = replicas.n;

@@ -16,6 +16,11 @@ static const char *const names[] = {
 };
 enum { NAMES = sizeof(names) / sizeof(names[0]) };
 
+const char *transaction_state_name(int state)
+{
+    return state >= 0 && state < NAMES ? names[state] : NULL;
+}
+
 /* ---- ListTransactions ---- */
 
 /* Returns the state with this name, or NAMES if there is none. */

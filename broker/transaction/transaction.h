@@ -101,3 +101,6 @@ int64_t transactions_due(const void *core); /* INT64_MAX: nothing is due */
 /* Must follow the step in the same turn of the loop. E_OK: the step's records are in the log, and are now
  * applied. Otherwise nothing changes, and the requests that made them are refused with `err`, in fx->responses. */
 void transactions_appended(void *core, struct step_effects *fx, enum err err, struct step_time now);
+
+/* Kafka's name for the number of a stored state, such as Ongoing. NULL: there is no such state. */
+const char *transaction_state_name(int state);

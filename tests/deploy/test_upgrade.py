@@ -118,7 +118,7 @@ class BusyCluster:
         """`weir status` of the present version, and of the installed one, get the status of each node, whichever version it runs."""
         for printed in (self.machines.weir("status", "--json", code=None),
                         self.machines[0].sh(f"weir status -b {self.machines.bootstrap} --json", code=None)):
-            STATUS
+            assert json.loads(printed)["status"] in ("OK", "WARNING") and "report its status" not in printed, printed
 
     def level(self):
         """The level of the feature weir.version. A version that supports only level 0 doesn't list the feature."""

@@ -7,7 +7,7 @@ from confluent_kafka import KafkaError, TopicPartition
 
 from clients import records, toolchain
 from harness import clients, kafka
-from harness.node import weir_program
+from harness.node import weir, weir_program
 from harness.process import run
 from harness.wait import LIMIT, until
 
@@ -90,7 +90,8 @@ TRANSACTIONS = [(0, "a0"), (0, "a1"), (1, "b0"), (0, "abort"), (1, "b1"), (0, "a
 
 
 def test_aborted_transactions(program, recording, kafka_tools, tmp_path):
-    """After transactions that overlap, a consumer gets the same committed records as from Kafka, and the .txnindex has the same entries."""
+    """After transactions that overlap, a consumer gets the same committed records as from Kafka, and the .txnindex has the same entries.
+    `weir dump` names the states of the transactions as Kafka's tool does."""
     node = program.node(tmp_path).start()
     clients.create_topic(node, "t")
     producers = [clients.producer(node, {"transactional.id": f"p{i}", "linger.ms": 0}) for i in range(2)]
@@ -115,6 +116,10 @@ def test_aborted_transactions(program, recording, kafka_tools, tmp_path):
     consumer.close()
     uncommitted.close()
     node.stop()
+    states = max(node.data.glob("__transaction_state-*/*.log"), key=lambda path: path.stat().st_size)
+    ours, kafkas = (re.findall('"transactionStatus":[^,]*,', text) for text in (
+        weir("dump", "--transaction-log-decoder", "--files", states).stdout, dump_log(kafka_tools, [states], "--transaction-log-decoder")))
+    assert ours and ours == kafkas
     index = dump_log(kafka_tools, list(node.data.glob("t-0/*.txnindex"))).replace(str(node.data), "<data>")
     ids = list(dict.fromkeys(re.findall(r"producerId: \d+", index)))  # each program allocates producer ids in its own blocks
     index = re.sub(r"producerId: \d+", lambda match: f"producerId: <producer {ids.index(match[0]) + 1}>", index)

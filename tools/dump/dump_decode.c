@@ -1,5 +1,6 @@
 /* Decodes keys and values for `weir dump`: control records, coordinators' records, metadata records. */
 #include "base/utf8.h"
+#include "broker/transaction/transaction.h"
 #include "proto/bigend.h"
 #include "tools/dump/dump.h"
 #include <inttypes.h>
@@ -73,6 +74,28 @@ void dump_metadata(struct arena *a, struct slice value, struct bytes *out)
 
 /* ---- Records of coordinators ---- */
 
+/* As in Kafka's tool, the state of a transaction is printed as its name. */
+static void print_coordinator_value(const struct proto_type *type, int16_t version, const void *value,
+                                    struct bytes *out)
+{
+    static const char field[] = "\"transactionStatus\":";
+    const struct TransactionLogValue *transaction = value;
+    const char *state =
+        type == &TransactionLogValue_type ? transaction_state_name(transaction->transaction_status) : NULL;
+    struct bytes json;
+
+    if (!state) {
+        proto_json(type, version, value, out);
+        return;
+    }
+    bytes_init(&json, out->heap);
+    proto_json(type, version, value, &json);
+    const uint8_t *found = memmem(json.p, json.len, field, strlen(field));
+    int digit = (int)(found - json.p) + (int)strlen(field);
+    bytes_printf(out, "%.*s\"%s\"%.*s", digit, json.p, state, (int)json.len - digit - 1, json.p + digit + 1);
+    bytes_drop(&json);
+}
+
 static void print_coordinator_record(struct dump *d, const char *topic, const struct record *r,
                                      struct bytes *out)
 {
@@ -99,7 +122,7 @@ static void print_coordinator_record(struct dump *d, const char *topic, const st
         bytes_printf(out, "(not readable)");
     } else {
         bytes_printf(out, "{\"version\":\"%d\",\"data\":", get_be16(r->value.p));
-        proto_json(kind->value, get_be16(r->value.p), value, out);
+        print_coordinator_value(kind->value, get_be16(r->value.p), value, out);
         bytes_printf(out, "}");
     }
 }

@@ -416,5 +416,9 @@ TEST(moves, cordoned_brokers_get_nothing_new)
     for (int i = 0; i < 10; i++)
         CHECK(!ids_has(cluster_part(&c, "ten", i)->replicas, 2));
     CHECK_EQ(cluster_create(&c, "six", 1, 6), err_wire(E_INVALID_REPLICATION_FACTOR));
+    CHECK_EQ(reassign(&c, "ten", 0, 3, ONE_TWO_THREE, true)->error_code,
+             err_wire(E_INVALID_REPLICA_ASSIGNMENT));
+    CHECK_EQ(reassign(&c, "t", 0, 3, (int32_t[]){1, 2, 4}, true)->error_code,
+             0); /* it has that replica already */
     cluster_stop(&c);
 }

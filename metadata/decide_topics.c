@@ -523,13 +523,13 @@ static struct api_error grow_topic(const struct image *tip, const grown *g, stru
         return api_error(o, E_INVALID_PARTITIONS,
                          "The topic %.*s currently has %d partition(s); %d would not be an increase.",
                          SLICE_ARG(g->name), count, g->count);
+    if (g->count - count > PARTITIONS_PER_REQUEST_MAX - all->grown)
+        return api_error(o, E_POLICY_VIOLATION, "Unable to perform excessively large batch operation.");
     if (g->assignments.n >= 0 && g->assignments.n != g->count - count)
         return api_error(
             o, E_INVALID_REPLICA_ASSIGNMENT,
             "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
             g->count - count, g->assignments.n);
-    if (g->count - count > PARTITIONS_PER_REQUEST_MAX - all->grown)
-        return api_error(o, E_POLICY_VIOLATION, "Unable to perform excessively large batch operation.");
     s = (struct new_partitions){.topic = t->id,
                                 .first = count,
                                 .next = count,

@@ -58,11 +58,11 @@ def test_quorum_grows_and_loses_its_leader(program, recording, kafka_tools, tmp_
     change("add 2 again", add(two), (1, 2))
     change("add 3", add(three), (1, 2, 3))
     change("remove 2 with the directory of 3", remove(2, three), (1, 2, 3))
+    change("remove and unregister 2 with the directory of 3", remove(2, three) + " --unregister", (1, 2, 3))
     change("remove 1", remove(1, one), (2, 3))
     one.kill()
     cluster.start()
     wait_voters(tools, cluster, 2, 3)
-    change("remove and unregister 1 again", remove(1, one) + " --unregister", (2, 3))
     change("unregister 1", "cluster unregister-controller --id 1", (2, 3))
     recording.check(cases)
 

@@ -72,8 +72,8 @@ class Calls {
         });
     }
 
-    /** Methods of Admin that ask no broker; those that need voters that can change, which tests/interop compares; and what README.md says
-     *  doesn't work yet. */
+    /** Methods of Admin that ask no broker, and those that need more than a plain node: voters that can change, a share or streams group,
+     *  a subscription to metrics, or a secret for tokens. Other tests cover their requests. */
     static final Set<String> LEFT_OUT = Set.of("close", "metrics", "registerMetricForSubscription", "unregisterMetricFromSubscription",
         "addRaftVoter", "removeRaftVoter", "clientInstanceId", "describeShareGroups", "alterShareGroupOffsets",
         "listShareGroupOffsets", "deleteShareGroupOffsets",

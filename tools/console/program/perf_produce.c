@@ -75,7 +75,7 @@ static struct slice number_text(int64_t n, char text[32])
 
 static struct slice next_key(const struct keys *k, int64_t i, char number[32])
 {
-    return k->range ? number_text((k->random ? random() : i) % k->range, number) : SLICE_NULL;
+    return k->range ? number_text((k->random ? lrand48() : i) % k->range, number) : SLICE_NULL;
 }
 
 static bool payloads_read(struct console *c, struct payloads *p, const char *path)
@@ -136,17 +136,17 @@ static bool payloads_init(struct console *c, struct payloads *p)
     }
     p->letters = arena_alloc(&c->arena, (size_t)p->size + LETTERS_MORE);
     for (int64_t k = 0; k < p->size + LETTERS_MORE; k++)
-        p->letters[k] = (uint8_t)('A' + random() % 26);
+        p->letters[k] = (uint8_t)('A' + lrand48() % 26);
     return true;
 }
 
 static struct slice next_payload(struct payloads *p, int64_t i, char number[32])
 {
     if (p->v)
-        return p->v[random() % p->n];
+        return p->v[lrand48() % p->n];
     if (p->size < 0)
         return number_text(i, number);
-    return slice_of(p->letters + random() % LETTERS_MORE, (size_t)p->size);
+    return slice_of(p->letters + lrand48() % LETTERS_MORE, (size_t)p->size);
 }
 
 /* ---- The run ---- */
@@ -312,7 +312,7 @@ int console_perf_produce(struct console *c)
     struct payloads payloads;
     double per_second;
 
-    srandom((unsigned)flag_number(&c->flags, "random-seed") + 1); /* srandom() treats 0 as 1 */
+    srand48(flag_number(&c->flags, "random-seed")); /* not random(), which librdkafka seeds again */
     if (!keys_init(c, &p.keys) || !check_flags_and_configure(c, &payloads, &per_second))
         return c->exit;
     rd_kafka_conf_set_dr_msg_cb(c->conf, on_delivery_report);

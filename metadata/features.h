@@ -63,7 +63,7 @@ struct feature_row {
 };
 /* Kafka's features in the order of its tools, which begins with metadata.version, and then weir.version. */
 extern const struct feature_row FEATURES[];
-enum { KAFKA_FEATURE_COUNT = 7, FEATURE_COUNT = KAFKA_FEATURE_COUNT + (WEIR_VERSION > 0) };
+enum { KAFKA_FEATURE_COUNT = 7, FEATURE_COUNT = 8 };
 const struct feature_row *feature_find(struct slice name); /* NULL: this build doesn't know it */
 int16_t feature_default_level(const struct feature_row *f, int metadata_version);
 

@@ -266,6 +266,7 @@ void consumer_decide_heartbeat(struct step *s, struct group *g, struct consumer_
 void consumer_remove(struct step *s, struct group *g, struct consumer *const *gone, int32_t n)
 {
     const struct consumer_group *cg = g->consumer;
+    int32_t epoch = group_next_epoch(cg->epoch);
 
     if (migration_downgrade(s, g, gone, n))
         return;
@@ -273,7 +274,9 @@ void consumer_remove(struct step *s, struct group *g, struct consumer *const *go
     for (int32_t i = 0; i < n; i++)
         membership_record_removal(s, &consumer_type, g->id, gone[i]->id);
     patterns_record_unused(s, g->id, cg, gone, n, NULL);
-    consumer_record_group(s, g->id, group_next_epoch(cg->epoch), topics_hash(s, cg, gone, n, NULL));
+    consumer_record_group(s, g->id, epoch, topics_hash(s, cg, gone, n, NULL));
+    if (cg->members.count == (uint32_t)n) /* an empty group needs no assignment */
+        membership_record_target_epoch(s, &consumer_type, g->id, epoch, 0);
 }
 
 static void handle_leave_heartbeat(struct step *s, struct group *g, struct consumer *m,

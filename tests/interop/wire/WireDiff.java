@@ -124,6 +124,7 @@ public class WireDiff {
 
     /** Classes that we know nothing of, among those that have versions. */
     private void findMissing(TreeSet<String> known) throws Exception {
+        known.add("AbortedTxn"); // an entry of a .txnindex, which test_disk_format.py compares
         for (Map.Entry<String, String> e : classes.entrySet()) {
             Class<?> type = Class.forName(e.getValue());
             String name = e.getKey().endsWith("Data") && !known.contains(e.getKey())

@@ -28,21 +28,21 @@ struct registration_row {
     enum err err;
 };
 static const struct registration_row REGISTRATIONS[] = {
-    {1, "cluster", OWN_DIR, 1, false, true, false, 7, 30, 0, E_OK},
-    {1, "cluster", OTHER_DIR, 1, false, false, false, 7, 30, 0, E_OK},
-    {1, "cluster", OWN_DIR, 1, true, true, false, 7, 30, 0, E_DUPLICATE_BROKER_REGISTRATION},
-    {1, "cluster", OTHER_DIR, 1, false, true, false, 7, 30, 0, E_DUPLICATE_BROKER_REGISTRATION},
-    {1, "another", OWN_DIR, 1, false, false, false, 7, 30, 0, E_INCONSISTENT_CLUSTER_ID},
-    {1, "cluster", OWN_DIR, 1, false, false, true, 7, 30, 0, E_BROKER_ID_NOT_REGISTERED},
-    {1, "cluster", OWN_DIR, 0, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
-    {1, "cluster", OWN_DIR, 2, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
-    {1, "cluster", BROKER_2_DIR, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
-    {1, "cluster", 0, 1, false, false, false, 7, 30, 0,
+    {1, "cluster", OWN_DIR, 1, false, true, false, 7, 33, 0, E_OK},
+    {1, "cluster", OTHER_DIR, 1, false, false, false, 7, 33, 0, E_OK},
+    {1, "cluster", OWN_DIR, 1, true, true, false, 7, 33, 0, E_DUPLICATE_BROKER_REGISTRATION},
+    {1, "cluster", OTHER_DIR, 1, false, true, false, 7, 33, 0, E_DUPLICATE_BROKER_REGISTRATION},
+    {1, "another", OWN_DIR, 1, false, false, false, 7, 33, 0, E_INCONSISTENT_CLUSTER_ID},
+    {1, "cluster", OWN_DIR, 1, false, false, true, 7, 33, 0, E_BROKER_ID_NOT_REGISTERED},
+    {1, "cluster", OWN_DIR, 0, false, false, false, 7, 33, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", OWN_DIR, 2, false, false, false, 7, 33, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", BROKER_2_DIR, 1, false, false, false, 7, 33, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", 0, 1, false, false, false, 7, 33, 0,
      E_INVALID_REGISTRATION}, /* an id that Kafka reserves */
     {1, "cluster", OWN_DIR, 1, false, false, false, 0, 0, 0, E_INVALID_REGISTRATION},
-    {1, "cluster", OWN_DIR, 1, false, false, false, 7, 29, 0, E_UNSUPPORTED_VERSION},
-    {1, "cluster", OWN_DIR, 1, false, false, false, 7, 30, 1, E_UNSUPPORTED_VERSION},
-    {-1, "cluster", OTHER_DIR, 1, false, false, false, 7, 30, 0, E_INVALID_REGISTRATION},
+    {1, "cluster", OWN_DIR, 1, false, false, false, 7, 32, 0, E_UNSUPPORTED_VERSION},
+    {1, "cluster", OWN_DIR, 1, false, false, false, 7, 33, 1, E_UNSUPPORTED_VERSION},
+    {-1, "cluster", OTHER_DIR, 1, false, false, false, 7, 33, 0, E_INVALID_REGISTRATION},
 };
 
 /* A broker's registration replaces the previous one only if that process has ended. An invalid registration is refused with Kafka's

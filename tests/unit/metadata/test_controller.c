@@ -461,8 +461,9 @@ static void new_incarnation(int behind, bool has_read_metadata, bool kept)
     reg.cluster_id = SLICE("cluster");
     reg.incarnation_id.b[5] = 77;
     PROTO_ARRAY_NEW(&w.arena, BrokerRegistrationRequest_Feature, reg.features, 2);
-    reg.features.v[0] = (struct BrokerRegistrationRequest_Feature){
-        .name = SLICE(FEATURE_METADATA), .min_supported_version = 7, .max_supported_version = 30};
+    reg.features.v[0] = (struct BrokerRegistrationRequest_Feature){.name = SLICE(FEATURE_METADATA),
+                                                                   .min_supported_version = 7,
+                                                                   .max_supported_version = METADATA_VERSION};
     reg.features.v[1] = (struct BrokerRegistrationRequest_Feature){
         .name = SLICE(FEATURE_WEIR), .min_supported_version = 0, .max_supported_version = WEIR_VERSION};
     reg.log_dirs.v = arena_alloc(&w.arena, sizeof(struct uuid));

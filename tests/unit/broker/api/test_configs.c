@@ -130,7 +130,7 @@ TEST(configs_api, documentation_says_that_a_setting_has_no_effect)
     struct slice doc;
 
     api_world_init(&a);
-    doc = describe(&a, CONFIG_CLIENT_METRICS, "m", "metrics").results.v[0].configs.v[0].documentation;
+    doc = describe(&a, CONFIG_BROKER, "1", "background.threads").results.v[0].configs.v[0].documentation;
     CHECK(memmem(doc.p, doc.len, "Accepted for compatibility", 26) != NULL);
     api_world_drop(&a);
 }

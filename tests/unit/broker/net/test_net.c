@@ -315,7 +315,7 @@ TEST(net, unsupported_api_versions_gets_version_0)
     struct net_world *w = net_world_new(13);
     struct raw *r = raw_dial(w, 2);
     static const uint8_t request[] = {0, 0, 0, 11, 0, 18, 0, 77, 0, 0, 0, 9, 0xff, 0xff, 0};
-    static const uint8_t want[] = {0, 0, 0, 9, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 4};
+    static const uint8_t want[] = {0, 0, 0, 9, 0, 35, 0, 0, 0, 1, 0, 18, 0, 0, 0, 5};
 
     raw_send(r, request, sizeof(request));
     net_world_run(w, 10);

@@ -129,7 +129,7 @@ TEST(client, parallel_calls_get_their_responses)
         const struct ApiVersionsResponse *out = t.calls[i]->out;
 
         CHECK_OK(t.calls[i]->err);
-        CHECK_EQ(t.calls[i]->version, 4);
+        CHECK_EQ(t.calls[i]->version, 5);
         CHECK_EQ(out->error_code, 0);
         CHECK(announces(out, API_ApiVersions) && !announces(out, API_Vote));
     }

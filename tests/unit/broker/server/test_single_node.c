@@ -301,7 +301,7 @@ TEST(node, stalled_disk_delays_nobody_else)
     node_world_drop(w);
 }
 
-/* FindCoordinator names the coordinator of groups and transactions in every version. Share groups and unknown key types get an error. */
+/* FindCoordinator names the coordinator of groups and transactions in every version. Invalid keys and key types get an error. */
 TEST(node, finds_coordinators)
 {
     struct node_world *w = node_world_new(7, 1, NULL, 0);
@@ -318,7 +318,7 @@ TEST(node, finds_coordinators)
         for (int8_t type = 0; type <= (version > 0 ? 3 : 0); type++) {
             struct FindCoordinatorRequest *in = node_in(w, 0, API_FindCoordinator);
             const struct FindCoordinatorResponse *out;
-            int want = type <= 1 ? 0 : type == 3 || version < 6 ? 42 : 15;
+            int want = type <= 1 ? 0 : 42; /* these are no keys of share partitions, and there is no type 3 */
 
             in->key = version < 4 ? keys[0] : SLICE("");
             in->key_type = type;

@@ -63,7 +63,7 @@ static const struct handler *test_serve(int16_t key)
 
     static const struct handler versions = {.key = API_ApiVersions,
                                             .version_min = 0,
-                                            .version_max = 4,
+                                            .version_max = 5,
                                             .in = &ApiVersionsRequest_type,
                                             .out = &ApiVersionsResponse_type,
                                             .run = test_versions};

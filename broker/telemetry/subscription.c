@@ -87,7 +87,7 @@ static void prefix_add(struct prefixes *to, struct slice prefix, struct arena *a
 
     if (slice_is(prefix, "*"))
         to->n = 0;
-    if (to->n == PREFIXES_MAX || prefix.len > SAMPLE_TEXT_MAX || (to->n == 1 && slice_is(to->v[0], "*")))
+    if (prefix.len > SAMPLE_TEXT_MAX || (to->n == 1 && slice_is(to->v[0], "*")))
         return;
     while (at < to->n && slice_cmp(to->v[at], prefix) < 0)
         at++;
@@ -112,6 +112,7 @@ struct subscription subscription_match(const struct image *image, const struct c
     struct subscription s = {.interval_ms = INTERVAL_MS_MAX};
     struct slice name = SLICE_NULL;
     struct arena scratch;
+    int prefixes = 0;
 
     arena_init(&scratch, a->heap, SIZE_MAX);
     for (int n = 0; n < SUBSCRIPTIONS_MAX && (name = next_name(&walk, name)).p; n++) {
@@ -121,7 +122,7 @@ struct subscription subscription_match(const struct image *image, const struct c
         const struct config_list metrics = read_setting(image, config, name, M_metrics, &scratch).list;
         const int64_t interval_ms = read_setting(image, config, name, M_interval_ms, &scratch).i;
 
-        for (int i = 0; i < metrics.n; i++)
+        for (int i = 0; i < metrics.n && prefixes < PREFIXES_MAX; i++, prefixes++)
             prefix_add(&s.metrics, SLICE(metrics.v[i]), a);
         if (interval_ms < s.interval_ms)
             s.interval_ms = (int32_t)interval_ms;

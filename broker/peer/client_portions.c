@@ -18,6 +18,7 @@ static const struct divisible {
     {API_ListOffsets, "topics", "topics", CLIENT_PORTION},
     {API_Metadata, "topics", "topics", CLIENT_PORTION},
     {API_OffsetFetch, "groups", "groups", 100},
+    {API_StreamsGroupDescribe, "groupIds", "groups", 500},
     {API_ShareGroupDescribe, "groupIds", "groups", 500},
 };
 

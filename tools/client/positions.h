@@ -11,7 +11,7 @@ struct position {
     int32_t leader;    /* a broker id, NO_LEADER or NO_PARTITION */
     int64_t offset;    /* -1: unknown */
     int32_t epoch;     /* the leader epoch that was committed with the offset; -1: none */
-    int64_t lag;       /* only with the start offset of a share group; -1: unknown */
+    int64_t lag;       /* only for share groups and streams groups; -1: unknown */
 };
 struct positions { /* a vector */
     struct position *v;

@@ -1,9 +1,9 @@
 /* consumer-groups: flags, --delete, --delete-offsets and --validate-regex. The other actions are in cmd_groups.c (--list),
- * cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. share-groups uses those of them that it has flags for. */
+ * cmd_groups_describe.c (--describe, --watch) and cmd_groups_reset.c. share-groups and streams-groups use them too. */
 #include "base/regex.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
-#include "tools/groups/groups.h"
+#include "tools/groups/streams_groups.h"
 
 /* clang-format off */
 const struct flag flags_consumer_groups[] = {
@@ -23,14 +23,7 @@ const struct flag flags_consumer_groups[] = {
     {"state", 0, FLAG_MAYBE, "STATE,...", "", NULL, "with --describe: the state of groups. With --list: show it too, or list only groups in these states"},
     {"type", 0, FLAG_MAYBE, "TYPE,...", "", NULL, "with --list: show the type too, or list only groups of these types: classic, consumer"},
     {"verbose", 0, FLAG_BOOL, NULL, NULL, NULL, "with --describe: also show epochs and assignments"},
-    {"to-earliest", 0, FLAG_BOOL, NULL, NULL, NULL, "reset to the first record"},
-    {"to-latest", 0, FLAG_BOOL, NULL, NULL, NULL, "reset to the end of the log"},
-    {"to-current", 0, FLAG_BOOL, NULL, NULL, NULL, "reset to the committed offset; to the end of the log where there is none"},
-    {"to-offset", 0, FLAG_NUMBER, "OFFSET", NULL, NULL, "reset to this offset"},
-    {"shift-by", 0, FLAG_NUMBER, "N", NULL, NULL, "move forward by N offsets; backward if N is negative"},
-    {"to-datetime", 0, FLAG_TEXT, "YYYY-MM-DDThh:mm:ss.sss", NULL, NULL, "reset to the first record from this time on; UTC, unless a zone such as +02:00 follows"},
-    {"by-duration", 0, FLAG_TEXT, "PnDTnHnMnS", NULL, NULL, "reset to the first record that isn't older than this: PT1H30M"},
-    {"from-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "reset to the offsets in a file that --export has written"},
+    FLAGS_RESET_COMMITTED,
     {"dry-run", 0, FLAG_BOOL, NULL, NULL, NULL, "only show the new offsets (the default)"},
     {"execute", 0, FLAG_BOOL, NULL, NULL, NULL, "commit the new offsets"},
     {"export", 0, FLAG_BOOL, NULL, NULL, NULL, "print the new offsets as CSV, for --from-file"},
@@ -56,8 +49,8 @@ static const char *delete_error_text(struct tool *t, int16_t code)
     }
 }
 
-/* DeleteGroups deletes a group of any type. So share-groups removes the other groups from its requests, and reports them. */
-static void keep_share_groups(struct tool *t, struct groups *g, const listed_groups *listed)
+/* DeleteGroups deletes a group of any type. So this removes the groups of other kinds from the requests, and reports them. */
+static void keep_groups_of_command(struct tool *t, struct groups *g, const listed_groups *listed)
 {
     for (int i = 0; i < listed->n; i++) {
         struct group *group = group_named(g, listed->v[i].group_id);
@@ -73,10 +66,15 @@ static void keep_share_groups(struct tool *t, struct groups *g, const listed_gro
             if (group_named(g, *id)->exists)
                 c->ids.v[kept++] = *id;
             else
-                tool_fail(t, "there is no share group %.*s; `weir groups --list` shows groups of all types",
-                          (int)id->len, id->p);
+                tool_fail(t, "there is no %s group %.*s; `weir groups --list` shows groups of all types",
+                          group_kind(t)->name, (int)id->len, id->p);
         c->ids.n = kept;
     }
+}
+
+static void add_group_name(const struct tool *t, struct bytes *list, struct slice id)
+{
+    bytes_printf(list, "%s%.*s", list->len ? group_kind(t)->separator : "", (int)id.len, id.p);
 }
 
 static void delete_groups(struct tool *t)
@@ -84,15 +82,18 @@ static void delete_groups(struct tool *t)
     VECTOR(struct client_call *) calls = {0};
     struct groups g;
     listed_groups listed = {0};
-    const char *separator = is_share_command(t) ? "','" : ", ";
-    struct bytes done;
+    const bool with_topics = flag_is_present(&t->flags, "delete-all-internal-topics");
+    struct bytes done, done_with_topics;
 
-    if (!groups_find_coordinators(t, &g) ||
-        (is_share_command(t) && !groups_read_list(t, &(struct group_filter){0}, &listed)) ||
-        !screen_confirm(t, CONFIRM_AT_TERMINAL, "The groups will be deleted with their committed offsets."))
+    if (with_topics ? !groups_read_details(t, &g) || !streams_groups_choose_internal_topics(t, &g)
+                    : !groups_find_coordinators(t, &g))
         return;
-    if (is_share_command(t))
-        keep_share_groups(t, &g, &listed);
+    if ((!is_consumer_command(t) && !groups_read_list(t, &(struct group_filter){0}, &listed)) ||
+        !screen_confirm(t, CONFIRM_AT_TERMINAL, "The groups will be deleted with their committed offsets%s.",
+                        with_topics ? " and their internal topics" : ""))
+        return;
+    if (!is_consumer_command(t))
+        keep_groups_of_command(t, &g, &listed);
     for (int i = 0; i < g.coordinators.n; i++) {
         const struct coordinator *c = &g.coordinators.v[i];
         struct DeleteGroupsRequest *in = session_request(t, API_DeleteGroups);
@@ -104,12 +105,14 @@ static void delete_groups(struct tool *t)
     }
     session_wait(t);
     bytes_init(&done, t->arena.heap);
+    bytes_init(&done_with_topics, t->arena.heap);
     rows_begin(&t->rows, NULL, NULL);
     for (int i = 0; i < calls.n; i++) {
         const struct DeleteGroupsResponse *out = tool_response_or_fail(t, calls.v[i]);
 
         for (int k = 0; out && k < out->results.n; k++) {
             const struct DeleteGroupsResponse_DeletableGroupResult *r = &out->results.v[k];
+            const struct group *group = group_named(&g, r->group_id);
 
             if (r->error_code) {
                 tool_fail(t, "group %.*s wasn't deleted: %s", (int)r->group_id.len, r->group_id.p,
@@ -117,14 +120,21 @@ static void delete_groups(struct tool *t)
                 continue;
             }
             row_text(&t->rows, NULL, r->group_id);
-            bytes_printf(&done, "%s%.*s", done.len ? separator : "", (int)r->group_id.len, r->group_id.p);
+            add_group_name(t, &done, r->group_id);
+            if (with_topics && group && streams_group_delete_internal_topics(t, group))
+                add_group_name(t, &done_with_topics, r->group_id);
         }
     }
     rows_end(&t->rows);
     if (done.len)
         rows_printf(&t->rows, "Deletion of requested %s groups ('%.*s') was successful.\n",
-                    group_kind_name(t), (int)done.len, done.p);
+                    group_kind(t)->name, (int)done.len, done.p);
+    if (done_with_topics.len)
+        rows_printf(&t->rows,
+                    "Deletion of associated internal topics of the streams groups ('%.*s') was successful.\n",
+                    (int)done_with_topics.len, done_with_topics.p);
     bytes_drop(&done);
+    bytes_drop(&done_with_topics);
 }
 
 static void groups_run_delete(struct tool *t)
@@ -213,14 +223,21 @@ static void offset_delete_print(struct tool *t, const char *group, const struct 
         tool_fail(t, "%d of %d offsets weren't deleted", failed, at->n);
 }
 
+/* `named` is empty with --all-input-topics. */
 static void delete_offsets(struct tool *t, const char *group, const struct positions *named)
 {
     const struct MetadataResponse *m;
+    struct positions at;
     struct groups g;
 
-    if (!groups_find_coordinators(t, &g) || !(m = positions_fetch_metadata(t, named)))
+    if (named->n == 0 && groups_read_details(t, &g))
+        at = streams_group_input_offsets(t, &g.v[0]);
+    else if (named->n > 0 && groups_find_coordinators(t, &g) && (m = positions_fetch_metadata(t, named)))
+        at = positions_expand_topics(t, named, m);
+    else
         return;
-    struct positions at = positions_expand_topics(t, named, m);
+    if (t->ended)
+        return;
     const struct OffsetDeleteResponse *out =
         session_send(t, client_node(g.v[0].coordinator->node_id), API_OffsetDelete,
                      build_offset_delete_request(t, SLICE(group), &at));
@@ -235,12 +252,15 @@ static void delete_offsets(struct tool *t, const char *group, const struct posit
 static void groups_run_delete_offsets(struct tool *t)
 {
     const struct flag_value *groups = flag_list(&t->flags, "group");
+    const char *topic = group_kind(t)->topic_flag;
     struct positions named;
 
-    if (groups->n != 1 || !flag_given(&t->flags, "topic"))
-        tool_usage(t, "--delete-offsets takes one --group NAME, and --topic NAME%s",
-                   is_share_command(t) ? "" : " or NAME:0,1");
-    if (t->ended || !positions_parse(t, flag_list(&t->flags, "topic"), &named) || !session_begin(t))
+    if (groups->n != 1 || flag_given(&t->flags, topic) == flag_is_present(&t->flags, "all-input-topics"))
+        tool_usage(t, "--delete-offsets takes one --group NAME, and --%s NAME%s", topic,
+                   is_share_command(t)     ? ""
+                   : is_streams_command(t) ? " or --all-input-topics"
+                                           : " or NAME:0,1");
+    if (t->ended || !positions_parse(t, flag_list(&t->flags, topic), &named) || !session_begin(t))
         return;
     do
         (is_share_command(t) ? share_group_delete_offsets : delete_offsets)(t, groups->list[0], &named);
@@ -280,6 +300,10 @@ static const struct {
                     {"all-groups", DESCRIBE | RESET | DELETE},
                     {"topic", RESET | DELETE_OFFSETS},
                     {"all-topics", RESET},
+                    {"input-topic", RESET | DELETE_OFFSETS},
+                    {"all-input-topics", RESET | DELETE_OFFSETS},
+                    {"delete-internal-topic", RESET},
+                    {"delete-all-internal-topics", RESET | DELETE},
                     {"offsets", DESCRIBE},
                     {"members", DESCRIBE},
                     {"state", LIST | DESCRIBE},
@@ -300,12 +324,10 @@ static const struct action *action_find(struct tool *t)
             found = &actions[i];
         }
     if (!found || several) {
-        tool_usage(
-            t, is_share_command(t)
-                   ? "share-groups needs one of --list, --describe, --reset-offsets, --delete and "
-                     "--delete-offsets"
-                   : "consumer-groups needs one of --list, --describe, --watch, --reset-offsets, --delete, "
-                     "--delete-offsets and --validate-regex");
+        tool_usage(t, "%s needs one of --list, --describe, %s", t->command->name,
+                   is_consumer_command(t)
+                       ? "--watch, --reset-offsets, --delete, --delete-offsets and --validate-regex"
+                       : "--reset-offsets, --delete and --delete-offsets");
         return NULL;
     }
     for (size_t i = 0; i < sizeof(flag_actions) / sizeof(flag_actions[0]); i++)

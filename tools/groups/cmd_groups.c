@@ -1,4 +1,4 @@
-/* --list of `groups`, `consumer-groups` and `share-groups`: lists the groups of a cluster. */
+/* --list of `groups`, `consumer-groups`, `share-groups` and `streams-groups`: lists the groups of a cluster. */
 #include "base/text.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/groups.h"
@@ -16,11 +16,8 @@ const struct flag flags_groups[] = {
 };
 /* clang-format on */
 
-/* Group types and states, spelled as in Kafka's tools. */
+/* Group types, spelled as in Kafka's tools. */
 static const char *const types[] = {"Classic", "Consumer", "Share", "Streams", NULL};
-static const char *const states[] = {"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty",
-                                     "Assigning",          "Reconciling",         NULL};
-static const char *const share_states[] = {"Stable", "Dead", "Empty", NULL};
 
 /* Finds the word in the list, whatever its case. NULL: it isn't there. */
 static const char *find_word_caseless(const char *const *words, struct slice text)
@@ -100,7 +97,7 @@ void cmd_groups(struct tool *t)
     while (session_should_repeat(t));
 }
 
-/* ---- consumer-groups and share-groups ---- */
+/* ---- consumer-groups, share-groups and streams-groups ---- */
 
 static bool filter_parse(struct tool *t, const char *flag, const char *const *words, struct slice **out,
                          int32_t *n)
@@ -126,11 +123,11 @@ static bool filter_parse(struct tool *t, const char *flag, const char *const *wo
 
 static void list_groups_of_command(struct tool *t, const struct group_filter *filter)
 {
-    bool share = is_share_command(t), type = flag_is_present(&t->flags, "type"),
+    bool wide = is_consumer_command(t), type = flag_is_present(&t->flags, "type"),
          state = flag_given(&t->flags, "state");
-    struct column columns[] = {COLUMN("GROUP", "{group}", share ? 15 : 25),
+    struct column columns[] = {COLUMN("GROUP", "{group}", wide ? 25 : 15),
                                COLUMN("TYPE", "{type}", 20, .hidden = !type),
-                               COLUMN("STATE", "{state}", share ? 0 : 20, .hidden = !state),
+                               COLUMN("STATE", "{state}", wide ? 20 : 0, .hidden = !state),
                                {0}};
     const struct layout table = {.columns = columns, .padding = PAD_WIDTHS}, names = {.line = "{group}\n"};
     listed_groups all, selected = {0};
@@ -141,7 +138,7 @@ static void list_groups_of_command(struct tool *t, const struct group_filter *fi
         if (!is_group_of_command(t, &all.v[i]))
             continue;
         *vector_add(session_arena(t), &selected) = all.v[i];
-        if (!share && (int)all.v[i].group_id.len + 10 > columns[0].width)
+        if (wide && (int)all.v[i].group_id.len + 10 > columns[0].width)
             columns[0].width = (int)all.v[i].group_id.len + 10;
     }
     groups_print(&t->rows, &selected, type || state ? &table : &names);
@@ -151,8 +148,7 @@ void groups_run_list(struct tool *t)
 {
     struct group_filter filter = {0};
 
-    if (!filter_parse(t, "state", is_share_command(t) ? share_states : states, &filter.states,
-                      &filter.n_states) ||
+    if (!filter_parse(t, "state", group_kind(t)->states, &filter.states, &filter.n_states) ||
         !filter_parse(t, "type", types, &filter.types, &filter.n_types) || !session_begin(t))
         return;
     do

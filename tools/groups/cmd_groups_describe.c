@@ -1,9 +1,9 @@
-/* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes. share-groups --describe runs
- * here too, but has tables of its own. */
+/* consumer-groups --describe: offsets and lag, members, state; and --watch, the lag as it changes. share-groups and
+ * streams-groups run here too, but have tables of their own. */
 #include "base/time.h"
 #include "base/utf8.h"
 #include "tools/cli/commands.h"
-#include "tools/groups/groups.h"
+#include "tools/groups/streams_groups.h"
 #include <stdlib.h>
 
 enum { WATCH_MS = 1000 };
@@ -277,9 +277,9 @@ void group_print_state_table(struct tool *t, const struct group *group, const st
 static void warn_unless_stable(struct tool *t, const struct group *group)
 {
     if (slice_eq(group->state, SLICE("Empty")))
-        tool_warn(t, "\n%s group '%.*s' has no active members.", is_share_command(t) ? "Share" : "Consumer",
-                  (int)group->id.len, group->id.p);
-    else if (!slice_eq(group->state, SLICE("Stable")))
+        tool_warn(t, "\n%s group '%.*s' has no active members.", group_kind(t)->title, (int)group->id.len,
+                  group->id.p);
+    else if (is_consumer_command(t) && !slice_eq(group->state, SLICE("Stable")))
         tool_warn(t, "\nWarning: Consumer group '%.*s' is rebalancing.", (int)group->id.len, group->id.p);
 }
 
@@ -311,7 +311,7 @@ static void print_described_groups(struct tool *t, const struct groups *g, struc
         struct lags own = lags_take(&lags, group);
 
         if (!group->exists) {
-            tool_fail(t, "there is no %s group %.*s; `weir %s --list` shows all groups", group_kind_name(t),
+            tool_fail(t, "there is no %s group %.*s; `weir %s --list` shows all groups", group_kind(t)->name,
                       (int)group->id.len, group->id.p, t->command->name);
             continue;
         }
@@ -319,6 +319,8 @@ static void print_described_groups(struct tool *t, const struct groups *g, struc
             warn_unless_stable(t, group);
         if (is_share_command(t))
             share_group_print(t, group);
+        else if (is_streams_command(t))
+            streams_group_print(t, group);
         else
             group_print(t, group, own);
     }
@@ -520,7 +522,7 @@ static void describe_groups(struct tool *t, struct watch *w)
             qsort(group->members, (size_t)group->n_members, sizeof(*group->members), most_partitions_first);
     /* The lag of a share group comes with its offsets. */
     if (!is_share_command(t) && !flag_given(&t->flags, "state") && !flag_given(&t->flags, "members") &&
-        !lags_read(t, &g, &lags))
+        !(is_streams_command(t) ? streams_groups_read_lags(t, &g) : lags_read(t, &g, &lags)))
         return;
     if (w && rows_are_text(&t->rows))
         watch_print(t, w, &g, lags);

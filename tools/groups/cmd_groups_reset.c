@@ -1,8 +1,10 @@
-/* --reset-offsets of consumer-groups and share-groups: first works out all new offsets, then, with --execute, commits them. */
+/* --reset-offsets: first works out all new offsets, then, with --execute, commits them. */
 #include "broker/config/config.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/moment.h"
+#include "tools/cli/screen.h"
 #include "tools/groups/share_groups.h"
+#include "tools/groups/streams_groups.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -59,9 +61,11 @@ static struct positions partitions_to_reset(struct tool *t, const struct reset *
 
     if (!is_inactive(group))
         return out;
+    if (flag_is_present(&t->flags, "all-input-topics"))
+        return streams_group_input_offsets(t, group);
     if (r->target != FROM_FILE)
-        return flag_given(&t->flags, "all-topics") ? group->committed
-                                                   : positions_expand_topics(t, &r->named, m);
+        return flag_is_present(&t->flags, "all-topics") ? group->committed
+                                                        : positions_expand_topics(t, &r->named, m);
     for (int i = 0; i < r->file.n; i++)
         if (slice_eq(r->file.v[i].group, group->id))
             *vector_add(session_arena(t), &out) = r->file.v[i].to;
@@ -148,6 +152,11 @@ static int64_t choose_new_offset(struct tool *t, const struct reset *r, const st
     if (first < 0 || last < 0) {
         tool_fail(t, "nothing was changed, because the offsets of %.*s-%d can't be read", (int)p->topic.len,
                   p->topic.p, p->partition);
+        return -1;
+    }
+    if (is_streams_command(t) && r->named.n > 0 && !committed) {
+        tool_fail(t, "nothing was changed, because group %.*s has no committed offset of %.*s-%d",
+                  (int)group->id.len, group->id.p, (int)p->topic.len, p->topic.p, p->partition);
         return -1;
     }
     switch (r->target) {
@@ -268,10 +277,32 @@ static bool commit_new_offsets(struct tool *t, const struct groups *g, const mov
     return !t->ended;
 }
 
+/* The internal topics hold what the application has computed from its input, so they may be deleted with the reset. */
+static bool reset_application(struct tool *t, const struct groups *g, const moves *m)
+{
+    int topics = 0;
+
+    if (!streams_groups_choose_internal_topics(t, g))
+        return false;
+    for (int i = 0; i < g->n; i++)
+        topics += g->v[i].topics_to_delete.n;
+    if (topics > 0 &&
+        !screen_confirm(t, CONFIRM_AT_TERMINAL, "%d internal topic%s will be deleted with all records.",
+                        topics, topics == 1 ? "" : "s"))
+        return false;
+    if (!commit_new_offsets(t, g, m))
+        return false;
+    for (int i = 0; i < g->n; i++)
+        (void)streams_group_delete_internal_topics(t, &g->v[i]);
+    return true;
+}
+
 static bool store_new_offsets(struct tool *t, const struct groups *g, const moves *m)
 {
     struct positions offsets = {0};
 
+    if (is_streams_command(t))
+        return reset_application(t, g, m);
     if (!is_share_command(t))
         return commit_new_offsets(t, g, m);
     for (int i = 0; i < m->n; i++)
@@ -299,12 +330,13 @@ static void write_csv_field(struct bytes *out, struct slice text)
 /* With --export the text is CSV, which has a column for the group only if there are several. */
 static void print_new_offsets(struct tool *t, const moves *m, bool one_group)
 {
-    static const struct column columns[] = {COLUMN("GROUP", "{group}", 15),
-                                            COLUMN("TOPIC", "{topic}", 15),
-                                            COLUMN("PARTITION", "{partition}", 10),
-                                            COLUMN("NEW-OFFSET", "{newOffset}"),
-                                            {0}};
-    static const struct layout table = {.columns = columns, .padding = PAD_WIDTHS};
+    const bool wide = is_streams_command(t);
+    const struct column columns[] = {COLUMN("GROUP", "{group}", wide ? 30 : 15),
+                                     COLUMN("TOPIC", "{topic}", wide ? 30 : 15),
+                                     COLUMN("PARTITION", "{partition}", 10),
+                                     COLUMN("NEW-OFFSET", "{newOffset}", wide ? 15 : 0),
+                                     {0}};
+    const struct layout table = {.columns = columns, .padding = PAD_WIDTHS};
     bool csv = flag_given(&t->flags, "export");
     struct rows *r = &t->rows;
 
@@ -436,18 +468,20 @@ static bool target_parse(struct tool *t, struct reset *r)
 
 void groups_run_reset(struct tool *t)
 {
+    const char *topic = group_kind(t)->topic_flag, *all = group_kind(t)->all_topics_flag;
+    const int scopes = flag_given(&t->flags, topic) + flag_given(&t->flags, all);
     struct reset r = {.groups = flag_list(&t->flags, "group")};
 
     if (!target_parse(t, &r))
         return;
     if (flag_given(&t->flags, "dry-run") && flag_given(&t->flags, "execute"))
         tool_usage(t, "--dry-run can't be combined with --execute");
-    else if (flag_given(&t->flags, "topic") + flag_given(&t->flags, "all-topics") != (r.target != FROM_FILE))
-        tool_usage(t, r.target == FROM_FILE
-                          ? "--from-file can't be combined with --topic and --all-topics, because the file "
-                            "names the topics"
-                          : "--reset-offsets needs --topic NAME, --topic NAME:0,1 or --all-topics");
-    if (t->ended || !positions_parse(t, flag_list(&t->flags, "topic"), &r.named) || !session_begin(t))
+    else if (r.target == FROM_FILE && scopes > 0)
+        tool_usage(t, "--from-file can't be combined with --%s and --%s, because the file names the topics",
+                   topic, all);
+    else if (r.target != FROM_FILE && scopes != 1)
+        tool_usage(t, "--reset-offsets needs --%s NAME, --%s NAME:0,1 or --%s", topic, topic, all);
+    if (t->ended || !positions_parse(t, flag_list(&t->flags, topic), &r.named) || !session_begin(t))
         return;
     do
         reset_offsets(t, &r);

@@ -2,6 +2,7 @@
 #include "base/text.h"
 #include "tools/cli/commands.h"
 #include "tools/groups/share_groups.h"
+#include "tools/groups/streams_groups.h"
 #include <stdlib.h>
 
 bool coordinator_retry_if_unavailable(struct tool *t, int16_t code)
@@ -94,14 +95,34 @@ bool is_share_command(const struct tool *t)
     return t->command->run == cmd_share_groups;
 }
 
-const char *group_kind_name(const struct tool *t)
+bool is_streams_command(const struct tool *t)
 {
-    return is_share_command(t) ? "share" : "consumer";
+    return t->command->run == cmd_streams_groups;
+}
+
+bool is_consumer_command(const struct tool *t)
+{
+    return t->command->run == cmd_consumer_groups;
+}
+
+const struct group_kind *group_kind(const struct tool *t)
+{
+    /* clang-format off */
+    static const struct group_kind
+        consumer = {"consumer", "Consumer", "topic", "all-topics", ", ",
+                    {"PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling"}},
+        share = {"share", "Share", "topic", "all-topics", "','", {"Stable", "Dead", "Empty"}},
+        streams = {"streams", "Streams", "input-topic", "all-input-topics", "', '",
+                   {"Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"}};
+    /* clang-format on */
+
+    return is_share_command(t) ? &share : is_streams_command(t) ? &streams : &consumer;
 }
 
 bool is_group_of_command(const struct tool *t, const listed_group *l)
 {
-    return is_share_command(t) ? slice_is_caseless(l->group_type, "share") : is_consumers_group(l);
+    return is_consumer_command(t) ? is_consumers_group(l)
+                                  : slice_is_caseless(l->group_type, group_kind(t)->name);
 }
 
 /* Fills g->v with the ids of the groups. */
@@ -181,17 +202,22 @@ static struct describe_calls queue_describe_calls(struct tool *t, const struct c
     struct ConsumerGroupDescribeRequest *members = session_request(t, API_ConsumerGroupDescribe);
     struct DescribeGroupsRequest *classic = session_request(t, API_DescribeGroups);
     struct OffsetFetchRequest *offsets = session_request(t, API_OffsetFetch);
-    struct describe_calls calls;
+    struct StreamsGroupDescribeRequest *streams = session_request(t, API_StreamsGroupDescribe);
+    struct describe_calls calls = {0};
 
-    members->group_ids.v = classic->groups.v = c->ids.v;
-    members->group_ids.n = classic->groups.n = c->ids.n;
+    members->group_ids.v = classic->groups.v = streams->group_ids.v = c->ids.v;
+    members->group_ids.n = classic->groups.n = streams->group_ids.n = c->ids.n;
     PROTO_ARRAY_NEW(session_arena(t), OffsetFetchRequest_OffsetFetchRequestGroup, offsets->groups, c->ids.n);
     for (int k = 0; k < c->ids.n; k++) {
         offsets->groups.v[k].group_id = c->ids.v[k];
         offsets->groups.v[k].topics.n = -1;
     }
-    calls.members = session_queue_call(t, client_node(c->node), API_ConsumerGroupDescribe, members);
-    calls.classic = session_queue_call(t, client_node(c->node), API_DescribeGroups, classic);
+    if (is_streams_command(t)) {
+        calls.members = session_queue_call(t, client_node(c->node), API_StreamsGroupDescribe, streams);
+    } else {
+        calls.members = session_queue_call(t, client_node(c->node), API_ConsumerGroupDescribe, members);
+        calls.classic = session_queue_call(t, client_node(c->node), API_DescribeGroups, classic);
+    }
     calls.offsets = session_queue_call(t, client_node(c->node), API_OffsetFetch, offsets);
     calls.offsets->version_min = 8;
     calls.offsets->version_max = 9; /* later versions identify topics by id */
@@ -318,7 +344,6 @@ static void read_describe_responses(struct tool *t, const struct groups *g, cons
     const struct ConsumerGroupDescribeResponse *members =
         c->members->err == E_UNSUPPORTED_VERSION ? NULL : coordinator_response(t, c->members);
     const struct DescribeGroupsResponse *classic = coordinator_response(t, c->classic);
-    const struct OffsetFetchResponse *offsets = coordinator_response(t, c->offsets);
 
     for (int i = 0; members && !t->ended && i < members->groups.n; i++) {
         const struct ConsumerGroupDescribeResponse_DescribedGroup *from = &members->groups.v[i];
@@ -339,9 +364,15 @@ static void read_describe_responses(struct tool *t, const struct groups *g, cons
             tool_fail(t, "group %.*s: %s", (int)group->id.len, group->id.p,
                       tool_error_text(t, from->error_code, from->error_message));
     }
+}
+
+static void read_offsets_response(struct tool *t, const struct groups *g, const struct client_call *call)
+{
+    const struct OffsetFetchResponse *offsets = coordinator_response(t, call);
+
     for (int i = 0; offsets && !t->ended && i < offsets->groups.n; i++) {
         const struct OffsetFetchResponse_OffsetFetchResponseGroup *from = &offsets->groups.v[i];
-        struct group *group = group_in_response(t, g, c->offsets, from->group_id);
+        struct group *group = group_in_response(t, g, call, from->group_id);
 
         if (!group || coordinator_retry_if_unavailable(t, from->error_code))
             return;
@@ -364,7 +395,13 @@ bool groups_read_details(struct tool *t, struct groups *g)
     for (int i = 0; i < g->coordinators.n; i++)
         *vector_add(session_arena(t), &calls) = queue_describe_calls(t, &g->coordinators.v[i]);
     session_wait(t);
-    for (int i = 0; i < calls.n && !t->ended; i++)
-        read_describe_responses(t, g, &calls.v[i]);
+    for (int i = 0; i < calls.n && !t->ended; i++) {
+        if (is_streams_command(t))
+            streams_groups_read_response(t, g, calls.v[i].members);
+        else
+            read_describe_responses(t, g, &calls.v[i]);
+        if (!t->ended)
+            read_offsets_response(t, g, calls.v[i].offsets);
+    }
     return !t->ended;
 }

@@ -1,4 +1,4 @@
-/* What `groups`, `consumer-groups`, `share-groups` and `transactions` have in common: lists groups, finds their coordinators, and reads
+/* What the commands for groups and `transactions` have in common: lists groups, finds their coordinators, and reads
  * their members and committed offsets.
  *
  * Loop:   the main thread, with a session.
@@ -24,6 +24,11 @@ struct group {
     struct group_member *members;
     int n_members;
     struct positions committed; /* sorted. In a share group, the start offsets; -1: there is none yet */
+
+    /* Only for streams groups, which use neither the assignor, the epochs nor the members above. */
+    const struct StreamsGroupDescribeResponse_DescribedGroup *streams; /* NULL: it doesn't exist */
+    struct positions active; /* what its active tasks read, with end offsets and lag */
+    struct positions topics_to_delete;
 };
 
 struct coordinator {
@@ -50,9 +55,17 @@ bool groups_read_list(struct tool *t, const struct group_filter *filter, listed_
 /* True for a consumer group, including one that only commits offsets. False for other protocols, such as Kafka Connect's. */
 bool is_consumers_group(const listed_group *l);
 
-/* `consumer-groups` and `share-groups` run the same actions, each on its own kind of group. */
+/* `consumer-groups`, `share-groups` and `streams-groups` run the same actions, each on its own kind of group. */
+struct group_kind {
+    const char *name, *title;
+    const char *topic_flag, *all_topics_flag;
+    const char *separator; /* between the names of deleted groups */
+    const char *states[8]; /* spelled as in Kafka's tools; NULL after the last */
+};
+const struct group_kind *group_kind(const struct tool *t);
+bool is_consumer_command(const struct tool *t);
 bool is_share_command(const struct tool *t);
-const char *group_kind_name(const struct tool *t); /* "consumer" or "share" */
+bool is_streams_command(const struct tool *t);
 bool is_group_of_command(const struct tool *t, const listed_group *l);
 
 /* Finds the coordinators of the groups that --group names, or else of all groups of the command's kind. */
@@ -78,6 +91,19 @@ void group_print_state_table(struct tool *t, const struct group *group, const st
 /* What differs for share groups, in cmd_share_groups.c. */
 void share_group_print(struct tool *t, const struct group *group);
 void share_group_delete_offsets(struct tool *t, const char *group, const struct positions *topics);
+
+/* Where --reset-offsets moves committed offsets to. */
+/* clang-format off */
+#define FLAGS_RESET_COMMITTED \
+    {"to-earliest", 0, FLAG_BOOL, NULL, NULL, NULL, "reset to the first record"}, \
+    {"to-latest", 0, FLAG_BOOL, NULL, NULL, NULL, "reset to the end of the log"}, \
+    {"to-current", 0, FLAG_BOOL, NULL, NULL, NULL, "reset to the committed offset; to the end of the log where there is none"}, \
+    {"to-offset", 0, FLAG_NUMBER, "OFFSET", NULL, NULL, "reset to this offset"}, \
+    {"shift-by", 0, FLAG_NUMBER, "N", NULL, NULL, "move forward by N offsets; backward if N is negative"}, \
+    {"to-datetime", 0, FLAG_TEXT, "YYYY-MM-DDThh:mm:ss.sss", NULL, NULL, "reset to the first record from this time on; UTC, unless a zone such as +02:00 follows"}, \
+    {"by-duration", 0, FLAG_TEXT, "PnDTnHnMnS", NULL, NULL, "reset to the first record that isn't older than this: PT1H30M"}, \
+    {"from-file", 0, FLAG_TEXT, "FILE", NULL, NULL, "reset to the offsets in a file that --export has written"}
+/* clang-format on */
 
 /* The actions. */
 void groups_run_action(struct tool *t);   /* cmd_consumer_groups.c: the one that the flags name */

@@ -141,6 +141,22 @@ groups:
           summary: "Consumer group {{ $labels.group }} falls further behind, and has {{ $value }} records to read"
           action: "Start or add consumers, up to the number of partitions, or find out why they are slow; delete a group that nobody uses."
 
+      - alert: WeirShareGroupFallsBehind
+        expr: sum by (group) (weir_share_group_lag_records) > 10000 and sum by (group) (deriv(weir_share_group_lag_records[15m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} falls further behind, and has {{ $value }} records to process"
+          action: "Start or add consumers, or find out why they are slow; delete a group that nobody uses."
+
+      - alert: WeirDeadLettersStuck
+        expr: sum by (group) (weir_share_group_dead_letters_stuck) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share group {{ $labels.group }} can't write its dead letters: {{ $value }} waiting"
+          action: "The topic in the group's setting errors.deadletterqueue.topic.name must exist, have errors.deadletterqueue.group.enable=true, and take writes with acks=all; the brokers' logs say what is missing. Until then the records are kept, and may hold up their partitions."
+
       - alert: WeirConnectionsRefused
         expr: sum by (instance) (increase(weir_events_total{event=~"net_refused|net_unauthenticated_closed"}[5m])) > 0
         for: 5m

@@ -7,6 +7,9 @@
 #include <stdlib.h>
 
 enum { STEP_PARTITIONS = 400, RESPONSE_MAX = 16 << 20 };
+enum {
+    CALLS_MAX = 32
+}; /* at a time. Their handlers go on after a timeout, so this limits what can pile up */
 
 /* A survey in progress. */
 struct run {
@@ -15,6 +18,8 @@ struct run {
     int pending; /* the calls in progress, and the visit */
     struct arena scratch;
     struct node_call list;
+    int next_group;   /* in its response */
+    int64_t deadline; /* for new calls */
     /* The serving loop that is being visited owns these. */
     struct msg visit;
     int loop;
@@ -68,6 +73,8 @@ static void add_topic_lag(
     *vector_add(s->arena, &s->result.lags) = g;
 }
 
+static void describe_more_groups(struct run *r);
+
 static void on_offsets_described(struct node_call *call)
 {
     struct lag_call *c = container_of(call, struct lag_call, call);
@@ -76,6 +83,7 @@ static void on_offsets_described(struct node_call *call)
     for (int i = 0; !call->err && out->groups.n == 1 && i < out->groups.v[0].topics.n; i++)
         add_topic_lag(c->run->survey, c->group, &out->groups.v[0].topics.v[i]);
     arena_drop(&c->arena);
+    describe_more_groups(c->run);
     finish_part(c->run);
 }
 
@@ -97,12 +105,14 @@ static void call_this_broker(struct run *r, struct node_call *call)
     channel_send(r->survey->channel, call);
 }
 
-static void on_groups_listed(struct node_call *call)
+static void describe_more_groups(struct run *r)
 {
-    struct run *r = container_of(call, struct run, list);
-    const struct ListGroupsResponse *out = call->out;
+    const struct ListGroupsResponse *out = r->list.out;
+    const int n = out->groups.n < SHARE_SURVEY_GROUPS_MAX ? out->groups.n : SHARE_SURVEY_GROUPS_MAX;
 
-    for (int i = 0; !call->err && i < out->groups.n && i < SHARE_SURVEY_GROUPS_MAX; i++) {
+    while (r->next_group < n && r->pending <= CALLS_MAX && loop_now(r->survey->net->loop) < r->deadline) {
+        const int i = r->next_group++;
+
         if (out->groups.v[i].group_id.len > GROUP_LAG_ID_MAX)
             continue;
         struct lag_call *c = arena_alloc(&r->scratch, sizeof(*c));
@@ -116,6 +126,14 @@ static void on_groups_listed(struct node_call *call)
                                      .done = on_offsets_described};
         call_this_broker(r, &c->call);
     }
+}
+
+static void on_groups_listed(struct node_call *call)
+{
+    struct run *r = container_of(call, struct run, list);
+
+    if (!call->err)
+        describe_more_groups(r);
     finish_part(r);
 }
 
@@ -235,7 +253,10 @@ void share_survey_start(struct share_survey *s, struct msg *call)
         return;
     }
     struct run *r = arena_alloc(s->arena, sizeof(*r));
-    *r = (struct run){.survey = s, .call = call, .pending = 1};
+    *r = (struct run){.survey = s,
+                      .call = call,
+                      .pending = 1,
+                      .deadline = loop_now(s->net->loop) + GROUP_LAG_MS * NS_PER_MS};
     arena_init(&r->scratch, node->heap, SIZE_MAX);
     arena_init(&r->rows_arena, node->heap, SIZE_MAX);
     map_init(&r->rows, node->heap, (uint64_t)loop_now(s->net->loop));

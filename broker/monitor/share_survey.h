@@ -4,7 +4,8 @@
  *
  * Loop:   the monitor's; the node's serving loops must have started.
  * Memory: the result is in the arena, and has the names of topics from the image.
- * Always: a group whose lag isn't known within the channel's timeout is left out, and delays no other group. */
+ * Always: a group whose lag isn't known within the channel's timeout is left out. So are the groups whose turn hasn't come
+ *         after GROUP_LAG_MS. */
 #pragma once
 #include "broker/monitor/numbers.h"
 #include "broker/peer/channel.h"

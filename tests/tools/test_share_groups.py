@@ -52,7 +52,7 @@ def test_only_released_records_come_again(node):
 
 
 def test_compressed_batches_and_transaction_markers(node):
-    """All codecs are read. A transaction's marker is acknowledged without being printed."""
+    """All codecs are read. A transaction's marker is neither printed nor left in the lag."""
     producer = clients.producer(node, {"transactional.id": "x"})
     producer.init_transactions(LIMIT)
     producer.begin_transaction()

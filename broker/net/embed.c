@@ -131,7 +131,12 @@ void request_respond_local(struct net_request *q)
     struct proto_cuts limit = {.max = request_growth_left(q)};
 
     q->local->err = response_encode(q, &q->local->response, &limit);
-    net_counts_add_request(&q->net->counts, q->r.handler->key, limit.error,
+    request_end_local(q, limit.error);
+}
+
+void request_end_local(struct net_request *q, int16_t first_error)
+{
+    net_counts_add_request(&q->net->counts, q->r.handler->key, first_error,
                            loop_now(q->net->loop) - q->r.received_at);
     request_free(q);
 }

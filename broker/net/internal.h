@@ -260,6 +260,7 @@ void net_forget_frames(struct net *net);  /* frees the kept buffers of large fra
 enum err request_decode_body(struct net_request *q, struct proto_request *head);
 void request_respond_embedded(struct net_request *q); /* the response to a request that came in an Envelope */
 void request_respond_local(struct net_request *q);
+void request_end_local(struct net_request *q, int16_t first_error); /* after q->local has got its response */
 /* The frame is complete. False: close the connection; the request has been freed. */
 bool dispatch(struct net_request *q);
 /* Encodes the response around the array in q->response. Call request_finish_encoded() afterwards. */

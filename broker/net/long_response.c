@@ -430,17 +430,38 @@ void long_start_if_first(struct conn *c)
         schedule_queue(l);
 }
 
+/* A request of this node itself has no connection on which it could wait for its turn. */
+static void build_and_respond_locally(struct net_request *q)
+{
+    int units;
+
+    begin_response(&q->net->response_queue, q);
+    do
+        units = STEP_UNITS;
+    while (!continue_building(q, &units));
+    q->local->err =
+        q->response->err ? q->response->err : request_encode_long(q, q->response->n, q->response->len);
+    for (int i = 0; !q->local->err && i < q->n_parts; i++)
+        bytes_add(&q->local->response, q->parts[i].mem.p, q->parts[i].len);
+    image_release(q);
+    request_end_local(q, q->error);
+}
+
 void request_respond_long(struct request *r, void (*begin_fn)(struct request *r, struct long_plan *plan))
 {
     struct net_request *q = container_of(r, struct net_request, r);
 
     ASSERT(!r->ended && r->out && !q->outer_request);
+    q->begin = begin_fn;
+    if (q->local) {
+        build_and_respond_locally(q);
+        return;
+    }
     if (!r->conn) {
         request_end_without_response(r);
         return;
     }
     request_charge_to_conn(q);
-    q->begin = begin_fn;
     r->on_close = on_response_abandoned;
     conn_flush(r->conn);
 }

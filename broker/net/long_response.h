@@ -29,7 +29,7 @@ struct long_plan {
 };
 
 /* Call it instead of request_respond(); the request may be freed then. begin() runs when it is the request's
- * turn, maybe at once, and fills r->out except for the array. */
+ * turn, maybe at once, and fills r->out except for the array. The response to a local request is built in one step. */
 void request_respond_long(struct request *r, void (*begin)(struct request *r, struct long_plan *plan));
 
 /* ---- for step() ---- */

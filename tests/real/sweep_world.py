@@ -246,7 +246,7 @@ class World:
                     "ConsumerProtocolAssignment", 3, AssignedPartitions=[dict(Topic="swept", Partitions=[0])], UserData=b"")),
                 "ListGroups": dict(StatesFilter="Empty", TypesFilter="classic"),
                 "SaslHandshake": dict(Mechanism="PLAIN"),
-                "ApiVersions": dict(ClientSoftwareName="sweep", ClientSoftwareVersion="1"),
+                "ApiVersions": dict(ClientSoftwareName="sweep", ClientSoftwareVersion="1", ClusterId=CLUSTER_ID, NodeId=self.node.id),
                 "CreateTopics": {**setting, "Topics.Name": "created", "NumPartitions": -1, "ReplicationFactor": -1},
                 "InitProducerId": dict(TransactionTimeoutMs=HOUR_MS),
                 "WriteTxnMarkers": dict(producerId=2000000, ProducerEpoch=32767, CoordinatorEpoch=2**31 - 1),

@@ -71,7 +71,8 @@ static bool is_newer_start_of_log(const struct verify *v, const struct meta_file
     return f->offset > v->from && v->place.n_logs > 0 && f->offset <= v->place.logs[0].offset;
 }
 
-/* Checks a checkpoint by itself, and compares it with the log if that has reached the same offset. */
+/* Checks a checkpoint by itself, and compares it with the log if that has reached the same offset. The checkpoint at
+ * offset 0 is no state of the log: since 4.4, Kafka keeps the first records of a new cluster in it. */
 static void check_checkpoint(struct verify *v, const struct meta_file *f)
 {
     struct meta_state s;
@@ -83,8 +84,8 @@ static void check_checkpoint(struct verify *v, const struct meta_file *f)
         report_fault(v, f->path, why, false);
     else
         check_image(v, f->path, s.draft);
-    if (!why && v->has_state && v->state.draft->offset == f->offset - 1 && !v->state.draft->before &&
-        !image_equal(v->state.draft, s.draft, v->t->heap))
+    if (!why && f->offset > 0 && v->has_state && v->state.draft->offset == f->offset - 1 &&
+        !v->state.draft->before && !image_equal(v->state.draft, s.draft, v->t->heap))
         report_fault(v, f->path, "it differs from the state that the log has at its offset", false);
     if (!why && (!v->has_state || is_newer_start_of_log(v, f))) {
         struct meta_state old = v->state;

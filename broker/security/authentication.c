@@ -132,6 +132,28 @@ static void session_begin(struct authentication *a, struct heap *h, struct slice
     a->state = AUTH_READY;
 }
 
+/* SCRAM reads the credential at the client's first message, and a client that re-authenticates can hold back its second one.
+ * Meanwhile the password may have changed, or the delegation token may have been expired. */
+static enum err confirm_credential(const struct sasl_server *s, const struct sasl_world *w,
+                                   struct sasl_result *result)
+{
+    struct delegation_token token;
+    struct scram_credential c;
+    bool is_valid = true;
+
+    if (s->scram.by_token) {
+        is_valid = w->delegation_token(w->arg, s->user, &token);
+        result->expires_ms = is_valid ? token.expires_ms : 0;
+    } else if (s->mechanism == SASL_SCRAM_SHA_256 || s->mechanism == SASL_SCRAM_SHA_512) {
+        is_valid = w->scram(w->arg, s->mechanism, s->user, &c) &&
+                   slice_eq(c.stored_key, s->scram.credential.stored_key);
+    }
+    if (is_valid)
+        return E_OK;
+    result->token = SLICE("");
+    return E_SASL_AUTHENTICATION_FAILED;
+}
+
 enum err authentication_process_token(struct authentication *a, struct slice token,
                                       const struct sasl_world *w, struct heap *h, int64_t max_ms,
                                       int64_t now_ns, struct auth_result *out)
@@ -146,6 +168,8 @@ enum err authentication_process_token(struct authentication *a, struct slice tok
         auth_exchange_step(a->exchange, token, w);
     err = a->exchange->err;
     response = a->exchange->result;
+    if (!err && response.done)
+        err = confirm_credential(&a->exchange->server, w, &response);
     if (!err && response.done && a->again && !slice_eq(a->name, response.user)) {
         err = E_SASL_AUTHENTICATION_FAILED;
         response.why = "Cannot change principals during re-authentication";

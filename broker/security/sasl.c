@@ -329,11 +329,17 @@ static void credential_invent(struct sasl_server *s, struct slice user, struct s
     uint8_t salt[DIGEST_MAX];
 
     hmac_make(d, slice_of(s->rules->secret, SASL_SECRET), user, salt);
-    if (s->scram
-            .by_token) /* or else equal salts with and without tokenauth would show that a user doesn't exist */
+    /* Equal salts with and without tokenauth would show that a user doesn't exist. */
+    if (s->scram.by_token)
         digest_make(d, slice_of(salt, digest_len(d)), salt);
     *out = scram_credential_make(d, slice_of(salt, digest_len(d)), slice_of(salt, 20), SCRAM_ITERATIONS_MIN,
                                  s->arena);
+}
+
+/* No password is stretched for an unknown token, because anybody can name one. The shorter time reveals nothing: ids can't be guessed. */
+static bool has_delegation_token(const struct sasl_server *s)
+{
+    return s->scram.by_token && !s->unknown;
 }
 
 static enum err process_scram_message(struct sasl_server *s, struct slice token, const struct sasl_world *w,
@@ -346,14 +352,13 @@ static enum err process_scram_message(struct sasl_server *s, struct slice token,
     if (token.len > SCRAM_MESSAGE_MAX)
         return E_SASL_AUTHENTICATION_FAILED;
     if (s->step++ > 0) {
-        if (s->scram.by_token)
+        if (has_delegation_token(s))
             scram_set_token(&s->scram, slice_of(s->delegated.hmac, sizeof(s->delegated.hmac)));
         err = scram_verify(&s->scram, token, &out->token);
         if (!err && s->unknown)
             err = E_SASL_AUTHENTICATION_FAILED;
         out->done = !err;
         out->user = s->scram.by_token && !err ? s->delegated.owner : s->user;
-        out->expires_ms = s->delegated.expires_ms;
         return err ? E_SASL_AUTHENTICATION_FAILED : E_OK;
     }
     s->scram = (struct scram){.arena = s->arena,
@@ -436,7 +441,7 @@ static enum err process_kerberos_token(struct sasl_server *s, struct slice token
 
 bool sasl_server_is_slow(const struct sasl_server *s)
 {
-    return s->mechanism == SASL_GSSAPI || s->mechanism == SASL_OAUTHBEARER || s->scram.by_token;
+    return s->mechanism == SASL_GSSAPI || s->mechanism == SASL_OAUTHBEARER || has_delegation_token(s);
 }
 
 enum err sasl_server_step(struct sasl_server *s, struct slice token, const struct sasl_world *w,

@@ -61,6 +61,7 @@ struct exchange {
     struct sasl_rules *rules;
     struct authentication auth;
     struct scram_credential credential;
+    bool is_revoked;
     int random;
 };
 
@@ -74,7 +75,7 @@ static bool alice(void *arg, enum sasl_mechanism m, struct slice user, struct sc
     struct exchange *x = arg;
 
     *out = x->credential;
-    return slice_eq(user, SLICE("alice")) && m == SASL_SCRAM_SHA_256;
+    return slice_eq(user, SLICE("alice")) && m == SASL_SCRAM_SHA_256 && !x->is_revoked;
 }
 
 static const char *const listener[] = {
@@ -216,6 +217,44 @@ TEST(sasl, a_session_ends_unless_the_client_logs_in_again)
              E_UNSUPPORTED_SASL_MECHANISM);
     CHECK_EQ(login(x, SASL_PLAIN, "bob", "other", 5000, 9000 * NS_PER_MS), E_SASL_AUTHENTICATION_FAILED);
     CHECK(!authentication_allows(&x->auth, AUTH_HANDSHAKE, 9000 * NS_PER_MS));
+    exchange_drop(x);
+}
+
+static bool alices_token(void *arg, struct slice id, struct delegation_token *out)
+{
+    *out = (struct delegation_token){.owner = SLICE("alice"), .expires_ms = 5000};
+    return !((struct exchange *)arg)->is_revoked;
+}
+
+static const struct revocation {
+    bool by_token, is_revoked;
+} revocations[] = {{false, false}, {false, true}, {true, false}, {true, true}};
+
+/* A client can't outlast its password or its delegation token by holding back the last message of a login. */
+TEST_EACH(sasl, a_credential_must_be_valid_when_the_login_ends, revocations)
+{
+    struct exchange *x = exchange_new();
+    const struct sasl_world w = {
+        .random = random_fill, .scram = alice, .delegation_token = alices_token, .arg = x};
+    struct scram client = {.arena = &x->arena, .digest = DIGEST_SHA256, .by_token = row->by_token};
+    const uint8_t random[SCRAM_NONCE] = {7};
+    char zero_hmac[] = {[86] = '=', '=', 0}; /* in base64 */
+    struct slice message = scram_begin(&client, SLICE("alice"), random);
+    struct auth_result response;
+    struct auth_exchange *lent;
+
+    memset(zero_hmac, 'A', 86);
+    CHECK_OK(authentication_handshake(&x->auth, x->rules, x->heap, SLICE("SCRAM-SHA-256"), false, 1));
+    CHECK_OK(authentication_process_token(&x->auth, message, &w, x->heap, 0, 1, &response));
+    CHECK_OK(scram_prove(&client, response.token, part(row->by_token ? zero_hmac : "secret"), &message));
+    x->is_revoked = row->is_revoked;
+    if ((lent = authentication_lend_exchange(&x->auth))) {
+        auth_exchange_step(lent, message, &w);
+        authentication_return_exchange(&x->auth, lent);
+    }
+    CHECK_EQ(authentication_process_token(&x->auth, message, &w, x->heap, 0, 1, &response),
+             row->is_revoked ? E_SASL_AUTHENTICATION_FAILED : E_OK);
+    CHECK_EQ(response.lifetime_ms, row->by_token && !row->is_revoked ? 5000 : 0);
     exchange_drop(x);
 }
 

@@ -6,6 +6,11 @@
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };
 
+/* A node with a new disk writes the file even in an existing cluster, which may still go back to an older weir. But 0.1.0 refuses to
+ * start if the file has a higher metadata.version than it knows. So a higher one is stored under a name that 0.1.0 ignores. */
+#define FEATURE_NEWER_METADATA "weir.metadata.version"
+enum { METADATA_VERSION_OF_0_1 = 30 };
+
 struct initial_features bootstrap_default_features(const struct config *c, int16_t metadata_version)
 {
     struct initial_features levels = initial_features_of(metadata_version);
@@ -43,6 +48,10 @@ enum err bootstrap_write(struct io *io, const char *dir, const struct initial_fe
     image = image_new(&g);
     for (int i = 0; i < FEATURE_COUNT; i++)
         feature_add(image, &g, FEATURES[i].name, initial_level(features, &FEATURES[i]));
+    if (features->metadata > METADATA_VERSION_OF_0_1) {
+        feature_add(image, &g, FEATURE_METADATA, METADATA_VERSION_OF_0_1);
+        feature_add(image, &g, FEATURE_NEWER_METADATA, features->metadata);
+    }
     for (int i = 0; i < users->n; i++)
         image_replay(image, &g, &(struct meta_record){.type = RECORD_SCRAM, .scram = users->v[i]});
     image_seal(image);
@@ -84,6 +93,7 @@ static enum err read_image(struct slice in, struct free_list *g, struct arena *a
     struct image *image;
     enum err err = E_OK, end;
     size_t used;
+    int16_t newer;
 
     snapshot_read_start(&r, g);
     for (; in.len > 0 && !err; in = slice_of(in.p + used, in.len - used)) {
@@ -96,6 +106,9 @@ static enum err read_image(struct slice in, struct free_list *g, struct arena *a
         return err ? err : end;
     for (int i = 0; i < FEATURE_COUNT; i++)
         initial_level_set(features, &FEATURES[i], image_feature(image, FEATURES[i].name));
+    newer = image_feature(image, FEATURE_NEWER_METADATA);
+    if (newer > 0)
+        features->metadata = newer < METADATA_VERSION ? newer : METADATA_VERSION;
     users_read(image, a, users);
     free_image(image, g);
     return err;

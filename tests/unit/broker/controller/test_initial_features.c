@@ -38,7 +38,8 @@ static void write_and_read(struct loop *loop, void *arg)
     CHECK_OK(bootstrap_read(k->io, DIR, &a, &k->features, &users));
     CHECK_EQ(k->features.metadata, METADATA_VERSION_MIN);
     CHECK_OK(bootstrap_write(k->io, DIR, &unknown, &nobody));
-    CHECK_EQ(bootstrap_read(k->io, DIR, &a, &k->features, &users), E_MALFORMED);
+    CHECK_OK(bootstrap_read(k->io, DIR, &a, &k->features, &users));
+    CHECK_EQ(k->features.metadata, METADATA_VERSION);
     older.transaction = older.group = 0;
     CHECK_OK(bootstrap_write(k->io, DIR, &older, &one));
     CHECK_OK(bootstrap_read(k->io, DIR, &a, &k->features, &users));
@@ -59,8 +60,8 @@ static void read_again(struct loop *loop, void *arg)
     arena_drop(&a);
 }
 
-/* bootstrap.checkpoint stores the features of a new cluster; without the file the newest are used. A damaged file or an unknown
- * metadata.version is refused. */
+/* bootstrap.checkpoint stores the features of a new cluster; without the file the newest are used. A damaged file is refused,
+ * but not one that a later version has written. */
 TEST(bootstrap, stores_the_initial_features)
 {
     struct sim_options o = sim_plain(1);

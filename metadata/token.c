@@ -57,6 +57,54 @@ static const struct DelegationTokenRecord *next_token(const struct image *tip, s
     return t ? &t->token : NULL;
 }
 
+/* ---- the index ---- */
+
+void token_index_init(struct token_index *index, struct heap *heap)
+{
+    map_init(&index->ids, heap, 0);
+    arena_init(&index->arena, heap, SIZE_MAX);
+    index->is_complete = false;
+}
+
+void token_index_clear(struct token_index *index)
+{
+    struct token_index old = *index;
+
+    token_index_init(index, old.ids.heap);
+    map_drop(&old.ids);
+    arena_drop(&old.arena);
+}
+
+static void index_add(struct token_index *index, struct slice key, struct slice id)
+{
+    struct slice *copy = arena_alloc(&index->arena, sizeof(*copy));
+
+    *copy = arena_copy(&index->arena, id);
+    (void)map_put(&index->ids, token_hmac(key, id, arena_alloc(&index->arena, TOKEN_HMAC_BYTES)), copy);
+}
+
+/* NULL: there is none, or the index needs another step, which then writes the response again. */
+static const struct DelegationTokenRecord *find_by_hmac(const struct image *tip,
+                                                        const struct token_request *ask, struct slice hmac,
+                                                        struct ctl_out *o)
+{
+    struct token_index *index = ask->index;
+    const struct DelegationTokenRecord *t;
+    const struct image_token *found;
+    const struct slice *id;
+
+    if (index->ids.count == 0) /* only an empty map can get a new seed */
+        index->ids.seed = ctl_random(o);
+    while (!index->is_complete && (t = next_token(tip, o)))
+        index_add(index, ask->key, t->token_id);
+    if (o->more)
+        return NULL;
+    index->is_complete = true;
+    id = map_get(&index->ids, hmac);
+    found = id ? image_token(tip, *id) : NULL;
+    return found ? &found->token : NULL;
+}
+
 /* ---- creating ---- */
 
 static bool has_room_for_token(const struct image *tip, struct slice requester, struct ctl_out *o)
@@ -83,8 +131,6 @@ static enum err make_token(const struct image *tip, const struct token_request *
         return E_UNSUPPORTED_VERSION;
     if (image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_TOKENS)
         return E_DELEGATION_TOKEN_AUTH_DISABLED;
-    if ((size_t)req->renewers.n > TOKEN_BYTES_MAX / sizeof(struct slice))
-        return E_INVALID_REQUEST;
     uuid_text(ctl_random_uuid(o), id);
     *t = (struct DelegationTokenRecord){
         .token_id = arena_copy(o->arena, SLICE(id)),
@@ -98,8 +144,6 @@ static enum err make_token(const struct image *tip, const struct token_request *
     for (int i = 0; i < req->renewers.n; i++)
         t->renewers.v[i] =
             principal_join(req->renewers.v[i].principal_type, req->renewers.v[i].principal_name, o->work);
-    if (image_token_bytes(t) > TOKEN_BYTES_MAX)
-        return E_INVALID_REQUEST;
     if (!has_room_for_token(tip, ask->requester, o))
         return E_POLICY_VIOLATION;
     /* Any user may create tokens. Together they count as one owner, so they leave most of the memory to topics. */
@@ -121,6 +165,10 @@ void decide_create_token(const struct image *tip, const void *in, void *out, str
     if (err)
         return;
     ctl_emit(o, RECORD_TOKEN, false)->token = t;
+    if (ask->index->ids.count >= 2 * TOKENS_MAX) /* at least half of its tokens are gone */
+        token_index_clear(ask->index);
+    if (ask->index->is_complete)
+        index_add(ask->index, ask->key, t.token_id);
     resp->issue_timestamp_ms = t.issue_timestamp;
     resp->expiry_timestamp_ms = t.expiration_timestamp;
     resp->max_timestamp_ms = t.max_timestamp;
@@ -129,19 +177,6 @@ void decide_create_token(const struct image *tip, const void *in, void *out, str
 }
 
 /* ---- renewing and expiring ---- */
-
-/* NULL: there is none, or the search continues in the next step, which then writes the response again. */
-static const struct DelegationTokenRecord *find_by_hmac(const struct image *tip, struct slice key,
-                                                        struct slice hmac, struct ctl_out *o)
-{
-    const struct DelegationTokenRecord *t;
-    uint8_t own[TOKEN_HMAC_BYTES];
-
-    while ((t = next_token(tip, o)))
-        if (secret_eq(token_hmac(key, t->token_id, own), hmac))
-            break;
-    return t;
-}
 
 /* Lets the token expire `period_ms` from now, and returns that time. */
 static int64_t emit_expiry(const struct DelegationTokenRecord *t, int64_t period_ms, struct ctl_out *o)
@@ -163,7 +198,7 @@ void decide_renew_token(const struct image *tip, const void *in, void *out, stru
     const struct token_request *ask = in;
     const struct RenewDelegationTokenRequest *req = ask->request;
     struct RenewDelegationTokenResponse *resp = out;
-    const struct DelegationTokenRecord *t = find_by_hmac(tip, ask->key, req->hmac, o);
+    const struct DelegationTokenRecord *t = find_by_hmac(tip, ask, req->hmac, o);
     enum err err = E_OK;
 
     if (!t)
@@ -182,7 +217,7 @@ void decide_expire_token(const struct image *tip, const void *in, void *out, str
     const struct token_request *ask = in;
     const struct ExpireDelegationTokenRequest *req = ask->request;
     struct ExpireDelegationTokenResponse *resp = out;
-    const struct DelegationTokenRecord *t = find_by_hmac(tip, ask->key, req->hmac, o);
+    const struct DelegationTokenRecord *t = find_by_hmac(tip, ask, req->hmac, o);
     enum err err = E_OK;
 
     if (!t) {

@@ -44,6 +44,7 @@ struct controller_tasks {
     struct port_prober *prober;
     struct timer check_brokers;
     struct periodic_task periodic[PERIODIC_TASKS];
+    struct token_index tokens;
     bool open, leads, ended;
 };
 
@@ -177,6 +178,9 @@ void controller_tasks_before_decision(struct controller_tasks *t, const struct c
 
         broker_liveness_before_heartbeat(t->liveness, beat, now_ms(t));
         give_way_on_heartbeat(t->give_way, beat->request);
+    } else if (call->decide == decide_create_token || call->decide == decide_renew_token ||
+               call->decide == decide_expire_token) {
+        ((struct token_request *)call->in)->index = &t->tokens;
     }
 }
 
@@ -391,6 +395,8 @@ void controller_tasks_set_active(struct controller_tasks *t, bool leads)
     t->leads = leads;
     broker_liveness_set_active(t->liveness, leads, now_ms(t));
     give_way_set_active(t->give_way, leads && !t->ended);
+    if (!leads)
+        token_index_clear(&t->tokens);
     check_broker_liveness(t);
     for (int i = 0; i < PERIODIC_TASKS; i++) {
         timer_stop(&t->periodic[i].timer);
@@ -442,6 +448,7 @@ struct controller_tasks *controller_tasks_new(struct node *node, struct loop *co
     const struct liveness_rules rules = liveness_rules_of(c);
     int64_t every_ms = config_int(c, C_leader_imbalance_check_interval_seconds) * 1000;
 
+    token_index_init(&t->tokens, node->heap);
     t->node = node;
     t->loop = control;
     t->ops = *ops;
@@ -466,6 +473,7 @@ void controller_tasks_drop(struct controller_tasks *t)
         ASSERT(!t->periodic[i].in_flight);
         arena_drop(&t->periodic[i].arena);
     }
+    token_index_clear(&t->tokens);
     broker_liveness_drop(t->liveness);
     give_way_drop(t->give_way);
     port_prober_drop(t->prober);

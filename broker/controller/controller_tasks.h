@@ -28,7 +28,7 @@ void controller_tasks_set_active(struct controller_tasks *o, bool leads);
 const struct ailments *controller_tasks_ailments(const struct controller_tasks *o);
 /* The broker in this process has registered with that epoch. */
 void controller_tasks_set_own_epoch(struct controller_tasks *o, int64_t epoch);
-/* Call it before a decision: adds what is known about the broker to the decision's input. */
+/* Call it before a decision: adds to its input what is known about the broker, or the index of the tokens. */
 void controller_tasks_before_decision(struct controller_tasks *o, const struct control_call *call);
 /* Call it after a decision: notes when a heartbeat has begun a controlled shutdown, and when settings have changed. */
 void controller_tasks_after_decision(struct controller_tasks *o, const struct control_call *call);

@@ -186,6 +186,17 @@ def test_without_a_key(program, recording, tmp_path):
     recording.check(s.cases())
 
 
+def test_large_requests_are_refused_early(tmp_path):
+    """A user without any permission can't fill the audit log with one request."""
+    cluster = Cluster(tmp_path, [COMBINED], WITH_KEY).start()
+    s = Tokens(cluster.node(1))
+    many = [principal("filler")] * 20001
+    for api, body in [(CREATE, {"renewers": many}), (CREATE, {"renewers": [principal("filler" * 1000)]}), (DESCRIBE, {"owners": many})]:
+        assert s.exchange(api, 3, body, connection="eve")["errorCode"] == "INVALID_REQUEST"
+    cluster.stop()
+    assert "filler" not in cluster.node(1).output()
+
+
 def login_file(path, mechanism, module):
     path.write_text(f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\nsasl.jaas.config={module};\n")
     return ["--command-config", path]

@@ -7,8 +7,9 @@
 #include "metadata/token.h"
 
 enum {
-    REQUESTER_FROM = 3, /* the first version of the responses that names a token's requester */
-    TOKEN_STEPS = 8,    /* the work of describing one token: long_count_work() */
+    REQUESTER_FROM = 3,   /* the first version of the responses that names a token's requester */
+    TOKEN_STEPS = 8,      /* the work of describing one token: long_count_work() */
+    BYTES_PER_STEP = 256, /* of names that are copied or hashed */
 };
 
 static struct slice requester_of(struct request *r)
@@ -27,7 +28,7 @@ static enum err check_token_request(const struct request *r)
 /* The value of the timestamps beside an error, as in Kafka. */
 static int64_t no_time(enum err err)
 {
-    return err == E_DELEGATION_TOKEN_AUTH_DISABLED ? 0 : -1;
+    return err == E_DELEGATION_TOKEN_AUTH_DISABLED || err == E_DELEGATION_TOKEN_NOT_FOUND ? 0 : -1;
 }
 
 static void decide_or_refuse(struct request *r, enum err err, struct slice owner, ctl_decide_fn decide,
@@ -62,6 +63,18 @@ static void set_create_error(struct request *r, enum err err)
     out->token_id = out->hmac = SLICE("");
 }
 
+static bool is_too_large(const struct request *r, struct slice owner)
+{
+    const struct CreateDelegationTokenRequest *in = r->in;
+    size_t bytes = owner.len + r->principal->name.len;
+
+    for (int i = 0; i < in->renewers.n && bytes <= TOKEN_BYTES_MAX; i++)
+        bytes += sizeof(struct slice) + in->renewers.v[i].principal_type.len +
+                 in->renewers.v[i].principal_name.len;
+    return bytes > TOKEN_BYTES_MAX;
+}
+
+/* A user needs no permission for a token of its own. So the size is checked before the audit log gets the whole request. */
 static enum err check_creation(struct request *r, struct slice owner)
 {
     const struct CreateDelegationTokenRequest *in = r->in;
@@ -70,6 +83,12 @@ static enum err check_creation(struct request *r, struct slice owner)
 
     if (err)
         return err;
+    if (image_feature(r->net->image, FEATURE_WEIR) < WEIR_VERSION_TOKENS) {
+        TRACE_CLIENT(r->net->net, r->peer, tokens_need_level);
+        return E_DELEGATION_TOKEN_AUTH_DISABLED;
+    }
+    if (is_too_large(r, owner))
+        return E_INVALID_REQUEST;
     allowed = slice_eq(owner, requester_of(r)) || may(r, OP_CREATE_TOKENS, RES_USER, owner);
     if (!audit(r, allowed, OP_CREATE_TOKENS, RES_USER, owner))
         return E_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
@@ -79,10 +98,6 @@ static enum err check_creation(struct request *r, struct slice owner)
     for (int i = 0; i < in->renewers.n; i++)
         if (!slice_eq(in->renewers.v[i].principal_type, SLICE("User")))
             return E_INVALID_PRINCIPAL_TYPE;
-    if (image_feature(r->net->image, FEATURE_WEIR) < WEIR_VERSION_TOKENS) {
-        TRACE_CLIENT(r->net->net, r->peer, tokens_need_level);
-        return E_DELEGATION_TOKEN_AUTH_DISABLED;
-    }
     return E_OK;
 }
 
@@ -105,6 +120,14 @@ void create_delegation_token(struct request *r)
 
 /* ---- RenewDelegationToken and ExpireDelegationToken ---- */
 
+/* Any user may send these requests, so a large one must not reach the controller. */
+static enum err check_change(const struct request *r, struct slice hmac)
+{
+    enum err err = check_token_request(r);
+
+    return !err && hmac.len != TOKEN_HMAC_BYTES ? E_DELEGATION_TOKEN_NOT_FOUND : err;
+}
+
 static void set_renew_error(struct request *r, enum err err)
 {
     *(struct RenewDelegationTokenResponse *)r->out = (struct RenewDelegationTokenResponse){
@@ -113,7 +136,9 @@ static void set_renew_error(struct request *r, enum err err)
 
 void renew_delegation_token(struct request *r)
 {
-    decide_or_refuse(r, check_token_request(r), SLICE_NULL, decide_renew_token, set_renew_error);
+    const struct RenewDelegationTokenRequest *in = r->in;
+
+    decide_or_refuse(r, check_change(r, in->hmac), SLICE_NULL, decide_renew_token, set_renew_error);
 }
 
 static void set_expire_error(struct request *r, enum err err)
@@ -124,7 +149,9 @@ static void set_expire_error(struct request *r, enum err err)
 
 void expire_delegation_token(struct request *r)
 {
-    decide_or_refuse(r, check_token_request(r), SLICE_NULL, decide_expire_token, set_expire_error);
+    const struct ExpireDelegationTokenRequest *in = r->in;
+
+    decide_or_refuse(r, check_change(r, in->hmac), SLICE_NULL, decide_expire_token, set_expire_error);
 }
 
 /* ---- DescribeDelegationToken ---- */
@@ -184,16 +211,20 @@ static bool add_next_token(struct long_response *a, struct request *r, void *sta
 
     if (l->n_wanted < in->owners.n) {
         int i = l->n_wanted++;
+        struct slice name =
+            principal_join(in->owners.v[i].principal_type, in->owners.v[i].principal_name, &r->arena);
 
-        mentions_add(&l->wanted, principal_join(in->owners.v[i].principal_type,
-                                                in->owners.v[i].principal_name, &r->arena));
+        mentions_add(&l->wanted, name);
+        long_count_work(a, 1 + (int)(name.len / BYTES_PER_STEP));
         return true;
     }
     t = image_tokens_next(&l->walk);
-    if (t && (in->owners.n < 0 || is_wanted(l, &t->token)) && may_describe(r, l->requester, &t->token))
+    if (!t)
+        return false;
+    if ((in->owners.n < 0 || is_wanted(l, &t->token)) && may_describe(r, l->requester, &t->token))
         add_token(a, r, &t->token);
-    long_count_work(a, TOKEN_STEPS);
-    return t != NULL;
+    long_count_work(a, TOKEN_STEPS + t->token.renewers.n);
+    return true;
 }
 
 static void begin_listing(struct request *r, struct long_plan *plan)
@@ -212,9 +243,10 @@ static void begin_listing(struct request *r, struct long_plan *plan)
 
 void describe_delegation_token(struct request *r)
 {
+    const struct DescribeDelegationTokenRequest *in = r->in;
     struct DescribeDelegationTokenResponse *out = r->out;
 
-    out->error_code = err_wire(check_token_request(r));
+    out->error_code = err_wire(in->owners.n > TOKENS_MAX ? E_INVALID_REQUEST : check_token_request(r));
     if (out->error_code)
         request_respond(r);
     else

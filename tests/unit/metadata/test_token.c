@@ -1,6 +1,8 @@
 #include "metadata/token.h"
 #include "tests/unit/metadata/meta_world.h"
 
+static struct token_index hmacs;
+
 static int16_t set_weir_version(struct ctl_world *w, int16_t level)
 {
     struct UpdateFeaturesRequest_FeatureUpdateKey update = {
@@ -16,6 +18,13 @@ static void start_with_tokens(struct ctl_world *w)
 {
     ctl_world_start(w);
     CHECK_EQ(set_weir_version(w, WEIR_VERSION_TOKENS), 0);
+    token_index_init(&hmacs, w->arena.heap);
+}
+
+static void stop(struct ctl_world *w)
+{
+    token_index_clear(&hmacs);
+    ctl_world_stop(w);
 }
 
 static void call_as(struct ctl_world *w, const char *user, ctl_decide_fn decide, const void *in, void *out)
@@ -23,6 +32,7 @@ static void call_as(struct ctl_world *w, const char *user, ctl_decide_fn decide,
     struct token_request ask = {.request = in,
                                 .requester = SLICE(user),
                                 .owner = SLICE(user),
+                                .index = &hmacs,
                                 .key = SLICE("key"),
                                 .lifetime_ms = INT64_MAX,
                                 .period_ms = INT64_MAX};
@@ -51,7 +61,7 @@ TEST(token, none_exists_below_its_level)
     call_as(&w, "User:ann", decide_expire_token, &expire, &(struct ExpireDelegationTokenResponse){0});
     CHECK_EQ(set_weir_version(&w, 0), 0);
     CHECK_EQ(create(&w, "User:ann", 0).error_code, err_wire(E_DELEGATION_TOKEN_AUTH_DISABLED));
-    ctl_world_stop(&w);
+    stop(&w);
 }
 
 /* A user who creates tokens without end leaves room for the others. */
@@ -64,26 +74,32 @@ TEST(token, one_user_gets_half_of_the_places)
         CHECK_EQ(create(&w, "User:eve", 0).error_code, 0);
     CHECK_EQ(create(&w, "User:eve", 0).error_code, err_wire(E_POLICY_VIOLATION));
     CHECK_EQ(create(&w, "User:ann", 0).error_code, 0);
-    ctl_world_stop(&w);
+    stop(&w);
 }
 
-/* A token with too many renewers is refused. */
-TEST(token, its_size_is_limited)
+static void renew_in_one_step(const struct image *tip, const void *in, void *out, struct ctl_out *o)
+{
+    decide_renew_token(tip, in, out, o);
+    CHECK(!o->more);
+}
+
+/* A user can't keep the controller busy with wrong HMACs: only the first search looks at all tokens. */
+TEST(token, a_wrong_hmac_costs_little)
 {
     struct ctl_world w;
-    struct CreateDelegationTokenRequest in = {0};
-    struct CreateDelegationTokenResponse out = {0};
+    struct RenewDelegationTokenRequest in = {.hmac = SLICE("wrong")};
+    struct RenewDelegationTokenResponse out = {0};
 
     start_with_tokens(&w);
-    for (int n = 250; n <= 25000; n *= 100) {
-        PROTO_ARRAY_NEW(&w.arena, CreateDelegationTokenRequest_CreatableRenewers, in.renewers, n);
-        call_as(&w, "User:ann", decide_create_token, &in, &out);
-        CHECK_EQ(out.error_code, err_wire(E_INVALID_REQUEST));
-    }
-    ctl_world_stop(&w);
+    for (int i = 0; i < 2 * CTL_STEP_MAX; i++)
+        (void)create(&w, "User:eve", 0);
+    call_as(&w, "User:eve", decide_renew_token, &in, &out);
+    call_as(&w, "User:eve", renew_in_one_step, &in, &out);
+    CHECK_EQ(out.error_code, err_wire(E_DELEGATION_TOKEN_NOT_FOUND));
+    stop(&w);
 }
 
-/* A token is found among more than one step can look at, and the longest period doesn't overflow. */
+/* A token is found among more than one step can look at, also by a new leader. The longest period doesn't overflow. */
 TEST(token, is_renewed_among_many)
 {
     struct ctl_world w;
@@ -95,10 +111,12 @@ TEST(token, is_renewed_among_many)
         in.hmac = create(&w, "User:ann", 0).hmac;
         if (i % 50 > 0)
             continue;
+        if (i % 100 == 0)
+            token_index_clear(&hmacs);
         call_as(&w, "User:ann", decide_renew_token, &in, &out);
         CHECK(out.error_code == 0 && out.expiry_timestamp_ms == INT64_MAX);
     }
-    ctl_world_stop(&w);
+    stop(&w);
 }
 
 static void remove_expired_a_second_later(const struct image *tip, const void *in, void *out,
@@ -118,5 +136,5 @@ TEST(token, only_expired_ones_are_removed)
         (void)create(&w, "User:ann", i % 3);
     ctl_world_call(&w, remove_expired_a_second_later, NULL, NULL, 0);
     CHECK_EQ(ctl_image(w.c)->tokens.count, 1000);
-    ctl_world_stop(&w);
+    stop(&w);
 }

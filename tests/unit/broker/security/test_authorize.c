@@ -332,48 +332,6 @@ static const void *of_transactions(struct node_world *w, struct arena *a)
     return in;
 }
 
-/* Defines a request with only default values, for APIs that are authorized against the cluster, a group or a transactional id. */
-#define PLAIN(name, api)                                                                                     \
-    static const void *name(struct node_world *w, struct arena *a)                                           \
-    {                                                                                                        \
-        REQUEST(api);                                                                                        \
-        return in;                                                                                           \
-    }
-PLAIN(of_acls, DescribeAcls)
-PLAIN(of_quotas, DescribeClientQuotas)
-PLAIN(of_elect, ElectLeaders)
-PLAIN(of_move, AlterPartitionReassignments)
-PLAIN(of_moves, ListPartitionReassignments)
-PLAIN(of_quorum, DescribeQuorum)
-PLAIN(of_features, UpdateFeatures)
-PLAIN(of_unregister, UnregisterBroker)
-PLAIN(of_unregister_controller, UnregisterController)
-PLAIN(of_passwords, DescribeUserScramCredentials)
-PLAIN(of_handshake, SaslHandshake) /* on a listener without SASL */
-PLAIN(of_token, SaslAuthenticate)
-PLAIN(of_voter, AddRaftVoter)
-PLAIN(of_status, NodeStatus)
-PLAIN(of_scrub, Scrub)
-PLAIN(of_log, NodeLog)
-PLAIN(of_replica, ReadReplica)
-PLAIN(of_no_voter, RemoveRaftVoter)
-PLAIN(of_join, JoinGroup)
-PLAIN(of_sync, SyncGroup)
-PLAIN(of_heartbeat, Heartbeat)
-PLAIN(of_leave, LeaveGroup)
-PLAIN(of_list, ListGroups)
-PLAIN(of_member, ConsumerGroupHeartbeat)
-PLAIN(of_offset_deletion, OffsetDelete)
-PLAIN(of_streams_member, StreamsGroupHeartbeat)
-PLAIN(of_topology, StreamsGroupTopologyDescriptionUpdate)
-PLAIN(of_share_member, ShareGroupHeartbeat)
-PLAIN(of_share_reset, AlterShareGroupOffsets)
-PLAIN(of_share_offset_deletion, DeleteShareGroupOffsets)
-PLAIN(of_more_partitions, AddPartitionsToTxn)
-PLAIN(of_txn_offsets, AddOffsetsToTxn)
-PLAIN(of_end, EndTxn)
-PLAIN(of_all_transactions, ListTransactions)
-
 static const void *of_share_fetch(struct node_world *w, struct arena *a)
 {
     struct ShareFetchRequest *in = node_in(w, 0, API_ShareFetch);
@@ -410,9 +368,9 @@ static const void *of_password(struct node_world *w, struct arena *a)
 }
 
 static const struct refused REFUSED[] = {
-    {API_SaslHandshake, -1, of_handshake, "\"errorCode\":34"},
-    {API_SaslAuthenticate, -1, of_token, "\"errorCode\":34"},
-    {API_DescribeUserScramCredentials, -1, of_passwords, CLUSTER_REFUSED},
+    {API_SaslHandshake, -1, NULL, "\"errorCode\":34"}, /* on a listener without SASL */
+    {API_SaslAuthenticate, -1, NULL, "\"errorCode\":34"},
+    {API_DescribeUserScramCredentials, -1, NULL, CLUSTER_REFUSED},
     {API_AlterUserScramCredentials, -1, of_password, CLUSTER_REFUSED},
     {API_Produce, 9, of_produce, TOPIC_REFUSED},
     {API_Fetch, 12, of_fetch, TOPIC_REFUSED},
@@ -420,24 +378,24 @@ static const struct refused REFUSED[] = {
     {API_Metadata, -1, of_metadata, TOPIC_REFUSED},
     {API_OffsetCommit, -1, of_commit, GROUP_REFUSED},
     {API_OffsetFetch, -1, of_offsets, GROUP_REFUSED},
-    {API_JoinGroup, -1, of_join, GROUP_REFUSED},
-    {API_SyncGroup, 4, of_sync, GROUP_REFUSED},
-    {API_Heartbeat, -1, of_heartbeat, GROUP_REFUSED},
-    {API_LeaveGroup, -1, of_leave, GROUP_REFUSED},
+    {API_JoinGroup, -1, NULL, GROUP_REFUSED},
+    {API_SyncGroup, 4, NULL, GROUP_REFUSED},
+    {API_Heartbeat, -1, NULL, GROUP_REFUSED},
+    {API_LeaveGroup, -1, NULL, GROUP_REFUSED},
     {API_DescribeGroups, -1, of_groups, GROUP_REFUSED},
-    {API_ConsumerGroupHeartbeat, -1, of_member, GROUP_REFUSED},
+    {API_ConsumerGroupHeartbeat, -1, NULL, GROUP_REFUSED},
     {API_ConsumerGroupDescribe, -1, of_members, GROUP_REFUSED},
-    {API_ListGroups, -1, of_list, "\"groups\":[]"},
-    {API_StreamsGroupHeartbeat, -1, of_streams_member, GROUP_REFUSED},
+    {API_ListGroups, -1, NULL, "\"groups\":[]"},
+    {API_StreamsGroupHeartbeat, -1, NULL, GROUP_REFUSED},
     {API_StreamsGroupDescribe, -1, of_streams_groups, GROUP_REFUSED},
-    {API_StreamsGroupTopologyDescriptionUpdate, -1, of_topology, GROUP_REFUSED},
+    {API_StreamsGroupTopologyDescriptionUpdate, -1, NULL, GROUP_REFUSED},
     {API_DeleteGroups, -1, of_deletion, GROUP_REFUSED},
-    {API_ShareGroupHeartbeat, -1, of_share_member, GROUP_REFUSED},
+    {API_ShareGroupHeartbeat, -1, NULL, GROUP_REFUSED},
     {API_ShareGroupDescribe, -1, of_share_members, GROUP_REFUSED},
     {API_DescribeShareGroupOffsets, -1, of_share_offsets, GROUP_REFUSED},
-    {API_AlterShareGroupOffsets, -1, of_share_reset, GROUP_REFUSED},
-    {API_DeleteShareGroupOffsets, -1, of_share_offset_deletion, GROUP_REFUSED},
-    {API_OffsetDelete, -1, of_offset_deletion, GROUP_REFUSED},
+    {API_AlterShareGroupOffsets, -1, NULL, GROUP_REFUSED},
+    {API_DeleteShareGroupOffsets, -1, NULL, GROUP_REFUSED},
+    {API_OffsetDelete, -1, NULL, GROUP_REFUSED},
     {API_FindCoordinator, 3, of_coordinator, GROUP_REFUSED},
     {API_CreateTopics, -1, of_create, TOPIC_REFUSED},
     {API_DeleteTopics, 5, of_delete, TOPIC_REFUSED},
@@ -447,29 +405,29 @@ static const struct refused REFUSED[] = {
     {API_InitProducerId, 4, of_producer_id, CLUSTER_REFUSED},
     {API_OffsetForLeaderEpoch, -1, of_epoch_end, TOPIC_REFUSED},
     {API_AddPartitionsToTxn, 3, of_partitions, ID_REFUSED},
-    {API_AddOffsetsToTxn, -1, of_txn_offsets, ID_REFUSED},
-    {API_EndTxn, -1, of_end, ID_REFUSED},
+    {API_AddOffsetsToTxn, -1, NULL, ID_REFUSED},
+    {API_EndTxn, -1, NULL, ID_REFUSED},
     {API_WriteTxnMarkers, -1, of_markers, CLUSTER_REFUSED},
     {API_TxnOffsetCommit, -1, of_txn_commit, ID_REFUSED},
     {API_DescribeTransactions, -1, of_transactions, ID_REFUSED},
-    {API_ListTransactions, -1, of_all_transactions, "\"transactionStates\":[]"},
+    {API_ListTransactions, -1, NULL, "\"transactionStates\":[]"},
     {API_DescribeConfigs, -1, of_describe, TOPIC_REFUSED},
     {API_AlterConfigs, -1, of_alter, TOPIC_REFUSED},
     {API_AlterReplicaLogDirs, -1, of_dir_moves, CLUSTER_REFUSED},
     {API_DescribeLogDirs, -1, of_log_dirs, CLUSTER_REFUSED},
     {API_CreatePartitions, -1, of_grow, TOPIC_REFUSED},
-    {API_ElectLeaders, -1, of_elect, CLUSTER_REFUSED},
+    {API_ElectLeaders, -1, NULL, CLUSTER_REFUSED},
     {API_IncrementalAlterConfigs, -1, of_alter_some, TOPIC_REFUSED},
-    {API_AlterPartitionReassignments, -1, of_move, CLUSTER_REFUSED},
-    {API_ListPartitionReassignments, -1, of_moves, CLUSTER_REFUSED},
-    {API_DescribeQuorum, -1, of_quorum, CLUSTER_REFUSED},
-    {API_UpdateFeatures, -1, of_features, CLUSTER_REFUSED},
-    {API_UnregisterBroker, -1, of_unregister, CLUSTER_REFUSED},
-    {API_UnregisterController, -1, of_unregister_controller, CLUSTER_REFUSED},
-    {API_DescribeAcls, -1, of_acls, CLUSTER_REFUSED},
+    {API_AlterPartitionReassignments, -1, NULL, CLUSTER_REFUSED},
+    {API_ListPartitionReassignments, -1, NULL, CLUSTER_REFUSED},
+    {API_DescribeQuorum, -1, NULL, CLUSTER_REFUSED},
+    {API_UpdateFeatures, -1, NULL, CLUSTER_REFUSED},
+    {API_UnregisterBroker, -1, NULL, CLUSTER_REFUSED},
+    {API_UnregisterController, -1, NULL, CLUSTER_REFUSED},
+    {API_DescribeAcls, -1, NULL, CLUSTER_REFUSED},
     {API_CreateAcls, -1, of_new_acl, CLUSTER_REFUSED},
     {API_DeleteAcls, -1, of_old_acl, CLUSTER_REFUSED},
-    {API_DescribeClientQuotas, -1, of_quotas, CLUSTER_REFUSED},
+    {API_DescribeClientQuotas, -1, NULL, CLUSTER_REFUSED},
     {API_AlterClientQuotas, -1, of_new_quota, CLUSTER_REFUSED},
     {API_DescribeCluster, 1, of_cluster, "\"clusterAuthorizedOperations\":0"},
     {API_DescribeProducers, -1, of_producers, TOPIC_REFUSED},
@@ -479,23 +437,22 @@ static const struct refused REFUSED[] = {
     {API_RenewDelegationToken, -1, NULL, "\"errorCode\":64"},
     {API_ExpireDelegationToken, -1, NULL, "\"errorCode\":64"},
     {API_DescribeDelegationToken, -1, NULL, "\"errorCode\":64"},
-    {API_AddRaftVoter, -1, of_voter, CLUSTER_REFUSED},
-    {API_RemoveRaftVoter, -1, of_no_voter, CLUSTER_REFUSED},
+    {API_AddRaftVoter, -1, NULL, CLUSTER_REFUSED},
+    {API_RemoveRaftVoter, -1, NULL, CLUSTER_REFUSED},
     {API_InitializeShareGroupState, -1, of_state_initialize, CLUSTER_REFUSED},
     {API_ReadShareGroupState, -1, of_state_read, CLUSTER_REFUSED},
     {API_WriteShareGroupState, -1, of_state_write, CLUSTER_REFUSED},
     {API_DeleteShareGroupState, -1, of_state_delete, CLUSTER_REFUSED},
     {API_ReadShareGroupStateSummary, -1, of_state_summary, CLUSTER_REFUSED},
-    {API_NodeStatus, -1, of_status, CLUSTER_REFUSED},
-    {API_ReadReplica, -1, of_replica, CLUSTER_REFUSED},
-    {API_Scrub, -1, of_scrub, CLUSTER_REFUSED},
-    {API_NodeLog, -1, of_log, "\"errorCode\":31,\"lines\":\"\""},
+    {API_NodeStatus, -1, NULL, CLUSTER_REFUSED},
+    {API_ReadReplica, -1, NULL, CLUSTER_REFUSED},
+    {API_Scrub, -1, NULL, CLUSTER_REFUSED},
+    {API_NodeLog, -1, NULL, "\"errorCode\":31,\"lines\":\"\""},
 };
 enum { N_REFUSED = sizeof(REFUSED) / sizeof(REFUSED[0]) };
 
 /* From version 4 on, AddPartitionsToTxn is sent by brokers. */
-static const struct refused more_partitions = {API_AddPartitionsToTxn, 5, of_more_partitions,
-                                               CLUSTER_REFUSED};
+static const struct refused more_partitions = {API_AddPartitionsToTxn, 5, NULL, CLUSTER_REFUSED};
 
 /* Creates a transactional id, so that ListTransactions has something to hide. */
 static void transaction_begin(struct node_world *w)

@@ -25,6 +25,7 @@ struct share_group {
     struct share_progress progress;
     struct share_task *task; /* NULL: none is running */
     int64_t check_due;       /* when to look for partitions to initialize or delete */
+    int64_t restore_due;     /* when to create the states again that the share coordinator has lost */
     int32_t retry_ms;        /* grows while checks find work */
 };
 

@@ -10,11 +10,11 @@
  *          the task has succeeded               DeleteShareGroupOffsets, DeleteGroups
  *
  * Always: 1. A task begins only when its record has committed. So the next coordinator knows of all state that may exist.
- *         2. Only AlterShareGroupOffsets initializes a partition that is initialized, because that forgets its acknowledgements.
+ *         2. Only AlterShareGroupOffsets gives an initialized partition a new state epoch, because that forgets its acknowledgements.
  * A deletion is repeated until it succeeds; an initialization, as long as a member subscribes to the topic.
  * The share coordinator itself drops the state of a deleted topic. Here, such a topic is left out of the next record. */
 
-enum { RETRY_MS = 1000, RETRY_MS_MAX = 30000 };
+enum { RETRY_MS = 1000, RETRY_MS_MAX = 30000, RESTORE_INTERVAL_MS = 300000 };
 
 /* ---- Sets of partitions ---- */
 
@@ -178,9 +178,26 @@ static void initialize_missing(struct step *s, const struct group *g, struct ass
     struct assignment known = topics_of(&s->fx->arena, cg->share->progress.initialized);
     struct share_task *task = share_begin_initializing(s, g->id, cg, missing, cg->epoch, NULL);
 
+    if (known.n == 0) /* all states are new */
+        cg->share->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
     for (int32_t i = 0; i < missing.n; i++)
         if (assignment_find(known, missing.v[i].topic_id, 0))
             task->start_offsets[i] = 0;
+}
+
+/* A power cut or a late DeleteShareGroupState can take a state from the share coordinator, and nobody could fetch from its partition any
+ * more. An initialization with state epoch 0 creates such a state again, and changes none that exists. */
+static void restore_states_if_due(struct step *s, const struct group *g, struct assignment subscribed)
+{
+    struct share_group *sg = g->consumer->share;
+
+    if (subscribed.n == 0)
+        return;
+    if (sg->restore_due <= s->now.ms) {
+        sg->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
+        (void)share_begin_initializing(s, g->id, g->consumer, subscribed, 0, NULL);
+    }
+    sg->check_due = sg->restore_due;
 }
 
 void share_check(struct step *s, struct group *g)
@@ -188,14 +205,16 @@ void share_check(struct step *s, struct group *g)
     const struct consumer_group *cg = g->consumer;
     struct share_group *sg = cg->share;
     struct arena *a = &s->fx->arena;
-    struct assignment missing;
+    struct assignment subscribed, missing;
 
     sg->check_due = NEVER;
     if (sg->task) /* its end schedules the next check */
         return;
-    missing = without(a, partitions_of(s, subscribed_topics(s, cg)), sg->progress.initialized, false);
+    subscribed = partitions_of(s, subscribed_topics(s, cg));
+    missing = without(a, subscribed, sg->progress.initialized, false);
     if (missing.n == 0 && sg->progress.deleting.n == 0) {
         sg->retry_ms = 0;
+        restore_states_if_due(s, g, subscribed);
         return;
     }
     if (sg->retry_ms < RETRY_MS_MAX)
@@ -230,6 +249,8 @@ static void record_results(struct step *s, const struct group *g, const struct s
     struct arena *a = &s->fx->arena;
     struct assignment done = finished_partitions(a, task);
 
+    if (!task->deletes)
+        done = without(a, done, progress.initialized, false);
     if (done.n == 0)
         return;
     if (task->deletes) {

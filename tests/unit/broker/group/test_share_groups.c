@@ -125,6 +125,8 @@ TEST(share_group, no_partition_is_initialized_twice)
           w.task->start_offsets[0] == 0);
     group_world_end_task(&w, E_OK);
     CHECK_EQ(partitions_after_beat(&w, &a), 3);
+    CHECK_EQ(w.task->state_epoch, 0); /* it only restores lost states */
+    group_world_end_task(&w, E_FENCED_STATE_EPOCH);
     CHECK(!w.task);
     group_world_drop(&w);
 }

@@ -322,8 +322,8 @@ static void read_originals(struct letter_write *w)
     enum err err = find_source_partition(w, &p);
 
     if (!err) {
-        limits.up_to = log_end(
-            partition_log(p)); /* a new leader's high watermark may still be below delivered records */
+        /* A new leader's high watermark may still be below delivered records. */
+        limits.up_to = log_end(partition_log(p));
         err = log_read(partition_log(p), b->ranges[0].first_offset, &limits, &w->originals);
     }
     if (err == E_OFFSET_OUT_OF_RANGE || (!err && w->originals.len == 0)) {
@@ -415,7 +415,8 @@ static void begin_write(struct dead_letter_source *s)
     w->topic = arena_copy(&w->arena, dead_letter_topic(owner->image, s->group_id));
     if (from)
         collect_ranges(&w->batch, s->in_flight);
-    if (w->batch.ranges_n == 0 || w->topic.len == 0) {
+    /* A letter about a letter would come back to the group, without end. */
+    if (!from || w->batch.ranges_n == 0 || w->topic.len == 0 || slice_eq(w->topic, from->name)) {
         finish_write(w, false);
         return;
     }

@@ -7,8 +7,8 @@
  * Loop:   the serving loop of the share partitions. The pool reads and decompresses the records.
  * Memory: a few writes run at a time, each with one batch. A source is lent from dead_letters_attach() until dead_letters_detach().
  * Order:  sources take turns, and each has at most one write. attempted() never runs inside a function of this header.
- * Always: a record becomes ARCHIVED only if all in-sync replicas have its letter, or its group no longer has a dead-letter topic. A
- *         failed write is repeated for as long as it takes, so a letter may be written twice. */
+ * Always: a record becomes ARCHIVED only if all in-sync replicas have its letter, its group no longer has a dead-letter topic, or it is in
+ *         that topic itself. A failed write is repeated for as long as it takes, so a letter may be written twice. */
 #pragma once
 #include "broker/node/partition_id.h"
 #include "broker/peer/backoff.h"
@@ -19,9 +19,9 @@ struct dead_letter_source {
     struct slice group_id;
     struct partition_id id;
     struct in_flight *in_flight;
-    void (*attempted)(
-        struct dead_letter_source *s); /* after each write, failed or not; it may detach the source */
-    enum err err;                      /* why its letters wait, once that has lasted a few seconds */
+    /* Runs after each write, failed or not. It may detach the source. */
+    void (*attempted)(struct dead_letter_source *s);
+    enum err err; /* why its letters wait, once that has lasted a few seconds */
     /* private */
     struct dead_letters *all;
     struct list link; /* in dead_letters.queue */

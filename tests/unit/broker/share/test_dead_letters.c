@@ -109,6 +109,18 @@ TEST(dead_letters, only_marked_topics_get_letters)
     node_world_drop(w.node);
 }
 
+/* A group that reads its own dead-letter topic doesn't get the records back that it rejects there. */
+TEST(dead_letters, letter_gets_no_letter)
+{
+    struct share_world w = world_new("errors.deadletterqueue.topic.name.prefix=t");
+
+    share_set(&w, "errors.deadletterqueue.topic.name", "t");
+    produce_and_reject(&w, 3);
+    CHECK_STR(share_fetch_next(&w, 1), "");
+    CHECK_EQ(stored_start_offset(&w), 3);
+    node_world_drop(w.node);
+}
+
 /* A record whose bytes were damaged on disk isn't copied into a letter with a fresh checksum. */
 TEST(dead_letters, damaged_record_is_not_copied)
 {

@@ -3,6 +3,7 @@
 
 enum {
     SEARCH_WORK = 32,            /* finding an offset costs as much as reading this many headers */
+    ABORTED_PER_WORK = 64,       /* comparing this many aborted transactions costs as much as one header */
     READ_BYTES = 1 << 20,        /* after one search; limits the list of aborted transactions */
     MARKERS_SENT_BYTES_MAX = 512 /* between two batches. Sending them is cheaper than another piece */
 };
@@ -38,6 +39,7 @@ static bool is_aborted(struct walk *w, const struct batch_view *v)
     for (int i = w->aborted_passed; i < w->aborted.n; i++) {
         const struct aborted *a = &w->aborted.v[i];
 
+        w->read->budget->work -= (i - w->aborted_passed + 1) % ABORTED_PER_WORK == 0;
         if (a->producer_id == v->producer_id)
             return a->first <= v->last_offset;
         if (a->stable > v->last_offset)
@@ -107,7 +109,7 @@ static enum err walk_batches(struct walk *w)
                                       .aborted = read->reads_committed ? &w->aborted : NULL};
     enum err err = log_read(read->log, w->next, &limits, &w->range);
 
-    read->budget->work -= SEARCH_WORK;
+    read->budget->work -= SEARCH_WORK + w->aborted.n / ABORTED_PER_WORK;
     w->is_over = true;
     if (err == E_COLD)
         read->cold = w->range;

@@ -4,10 +4,12 @@
 
 /* A session may have partitions that don't exist, because this broker's metadata may lag. But it can't fill the memory with them. */
 enum { UNKNOWN_PARTITIONS_MAX = 1000 };
+enum { FEW_SESSIONS = 32 };
 
 struct share_session {
     struct shares *home;
-    struct slice key; /* the group id, the member id, and one byte with the member id's length */
+    struct slice key; /* see make_key() */
+    atomic_int *user_sessions;
     size_t group_id_len;
     uint64_t holder;
     int32_t next_epoch;
@@ -26,7 +28,7 @@ int partition_id_compare(const void *a, const void *b)
     return order ? order : (x->index > y->index) - (x->index < y->index);
 }
 
-static atomic_int *node_sessions(const struct shares *all)
+static struct session_counts *node_sessions(const struct shares *all)
 {
     return &all->owner->node->serving->v[0]->shares->node_sessions;
 }
@@ -57,7 +59,8 @@ static void release_records(struct msg *msg)
 static void end_session(struct share_session *s, struct msg *call)
 {
     map_remove(&s->home->sessions, s->key);
-    atomic_fetch_sub(node_sessions(s->home), 1);
+    atomic_fetch_sub(&node_sessions(s->home)->total, 1);
+    atomic_fetch_sub(s->user_sessions, 1);
     s->ended = call;
     loop_post(s->home->owner->node->serving->v[0]->loop, &s->release, release_records);
 }
@@ -134,6 +137,17 @@ static const struct conn_binding *bind_connection(struct request *r)
 
 /* ---- using ---- */
 
+/* The last quarter of the sessions, and of their memory, is for users who have few. So one user can't lock the others out. */
+static bool has_room(const struct share_session_call *c, int other_sessions)
+{
+    struct shares *all = c->home;
+    int64_t max = config_int(all->owner->config, C_group_share_max_share_sessions);
+
+    if (atomic_load(c->user_sessions) < FEW_SESSIONS)
+        return other_sessions < max && shares_may_grow(all, c->group_id);
+    return other_sessions < max - max / 4 && shares_have_free(all, all->memory_max / 4, c->group_id);
+}
+
 static bool ids_contain(const struct partition_ids *ids, const struct partition_id *id)
 {
     return ids->n > 0 && bsearch(id, ids->v, (size_t)ids->n, sizeof(*id), partition_id_compare);
@@ -168,8 +182,7 @@ static bool update_partitions(struct share_session *s, struct share_session_call
         if (!ids_contain(&c->forgotten, &p.id))
             *vector_add(&c->arena, &c->partitions) = p;
     }
-    if (has_new &&
-        (count_unknown_partitions(c) > UNKNOWN_PARTITIONS_MAX || !shares_may_grow(c->home, c->group_id)))
+    if (has_new && (count_unknown_partitions(c) > UNKNOWN_PARTITIONS_MAX || !has_room(c, 0)))
         return false;
     s->partitions.n = 0;
     for (int i = 0; i < c->partitions.n; i++)
@@ -183,14 +196,14 @@ static struct share_session *session_new(const struct share_session_call *c)
     struct shares *all = c->home;
     struct share_session *s;
 
-    if (atomic_fetch_add(node_sessions(all), 1) >=
-            config_int(all->owner->config, C_group_share_max_share_sessions) ||
-        !shares_may_grow(all, c->group_id)) {
-        atomic_fetch_sub(node_sessions(all), 1);
+    if (!has_room(c, atomic_fetch_add(&node_sessions(all)->total, 1))) {
+        atomic_fetch_sub(&node_sessions(all)->total, 1);
         return NULL;
     }
     s = heap_alloc(all->heap, sizeof(*s));
     s->home = all;
+    s->user_sessions = c->user_sessions;
+    atomic_fetch_add(s->user_sessions, 1);
     s->key = heap_copy(all->heap, c->key);
     s->group_id_len = c->group_id.len;
     /* No other session of this process has the same number. */
@@ -232,17 +245,27 @@ static void use_session(struct msg *call)
     loop_return(call);
 }
 
+/* The key begins with the group id. It includes the user, because member ids are no secret: a user who may not read a topic could
+ * otherwise close the sessions of others until their records reach the delivery limit. */
+static struct slice make_key(struct request *r, const struct share_session_call *c)
+{
+    const uint64_t tail[] = {c->member_id.len, map_hash(0, r->principal->name)};
+    size_t len = c->group_id.len + c->member_id.len + sizeof(tail);
+    uint8_t *key = arena_alloc(&r->arena, len);
+
+    memcpy(key, c->group_id.p, c->group_id.len);
+    memcpy(key + c->group_id.len, c->member_id.p, c->member_id.len);
+    memcpy(key + len - sizeof(tail), tail, sizeof(tail));
+    return slice_of(key, len);
+}
+
 void share_session_use(struct request *r, struct share_session_call *c, msg_fn done)
 {
     const struct serving_loops *loops = r->net->node->serving;
 
-    ASSERT(c->member_id.len <= UINT8_MAX);
-    c->key.len = c->group_id.len + c->member_id.len + 1;
-    c->key.p = arena_alloc(&r->arena, c->key.len);
-    memcpy(c->key.p, c->group_id.p, c->group_id.len);
-    memcpy(c->key.p + c->group_id.len, c->member_id.p, c->member_id.len);
-    c->key.p[c->key.len - 1] = (uint8_t)c->member_id.len;
+    c->key = make_key(r, c);
     c->home = loops->v[map_hash(0, c->key) % (uint64_t)loops->n]->shares;
+    c->user_sessions = &node_sessions(c->home)->by_user[request_user_hash(r) % SESSION_USERS];
     c->connection = c->epoch == SHARE_SESSION_OPEN ? bind_connection(r) : NULL;
     arena_init(&c->arena, r->arena.heap, SIZE_MAX);
     c->arena.allowance = r->arena.allowance;

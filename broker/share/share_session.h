@@ -1,8 +1,8 @@
 /* Share sessions. A session belongs to one member of one group. It remembers the partitions from which the member fetches, and it is the
  * holder of the member's records. It ends with a request of epoch -1, or when the connection that opened it closes. Its records are then
- * released. Other connections may use it too.
+ * released. Other connections of the same user may use it too.
  *
- * Loop:   call from the request's loop. A session lives on the serving loop that the hash of its group and member selects.
+ * Loop:   call from the request's loop. A session lives on the serving loop that the hash of its key selects.
  * Memory: the call and what it points to are lent until `done`. */
 #pragma once
 #include "broker/net/request.h"
@@ -36,6 +36,7 @@ struct share_session_call {
     /* private */
     struct shares *home;
     struct slice key;
+    atomic_int *user_sessions;
     const struct conn_binding *connection;
 };
 

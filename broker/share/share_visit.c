@@ -161,7 +161,8 @@ static bool deliver_records(struct share_ticket *t)
         t->fetch_err = sp->err;
         return false;
     }
-    if (!t->fetch_err && !atomic_load(t->visit->is_abandoned))
+    if (!t->fetch_err && !atomic_load(t->visit->is_abandoned) &&
+        !allowance_exceeded(t->visit->terms.arena->allowance))
         return share_partition_deliver(sp, t);
     in_flight_cancel(&sp->in_flight, &t->records.acquisition);
     share_partition_requeue(sp);

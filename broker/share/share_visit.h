@@ -17,8 +17,7 @@ struct share_ticket {
     /* Set by the caller, who zeroes the rest. */
     struct acks acks; /* valid ones */
     bool fetches;
-    bool
-        is_new; /* in its session. The group may have been empty before, so its offsets may have been reset */
+    bool is_new; /* in its session, so the group's offsets may have been reset */
 
     /* Results. Other than for an invalid acknowledgement, the errors are those of Fetch. */
     enum err fetch_err, ack_err;

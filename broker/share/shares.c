@@ -36,15 +36,20 @@ void group_settings_close(struct shares *all, struct group_settings *g)
 
 /* ---- memory and numbers ---- */
 
-bool shares_may_grow(struct shares *all, struct slice group_id)
+bool shares_have_free(struct shares *all, size_t bytes, struct slice group_id)
 {
     struct node *node = all->owner->node;
 
-    if (heap_used(all->heap) < all->memory_max)
+    if (heap_used(all->heap) + bytes < all->memory_max)
         return true;
     state_memory_report_refusal(&node->state_memory, node->io, all->owner->loop, STATE_SHARE_FETCHES,
                                 group_id);
     return false;
+}
+
+bool shares_may_grow(struct shares *all, struct slice group_id)
+{
+    return shares_have_free(all, 0, group_id);
 }
 
 bool shares_next_numbers(const struct shares *all, uint32_t *at, struct share_numbers *out)

@@ -10,6 +10,13 @@
 #include "broker/share/share_visit.h"
 #include "broker/share/shares.h"
 
+enum { SESSION_USERS = 4096 };
+
+struct session_counts {
+    atomic_int total;
+    atomic_int by_user[SESSION_USERS]; /* by request_user_hash(); a few users may share a count */
+};
+
 struct shares {
     struct serving_loop *owner;
     struct heap *heap; /* counts against STATE_SHARE_FETCHES */
@@ -19,8 +26,8 @@ struct shares {
     struct map sessions;   /* share_session.c */
     struct dead_letters *dead_letters;
     uint64_t sessions_opened;
-    atomic_int node_sessions; /* only the first loop's is used, by all loops */
-    int n_holds;              /* for which a stop waits */
+    struct session_counts node_sessions; /* only the first loop's is used, by all loops */
+    int n_holds;                         /* for which a stop waits */
     struct msg *stop;
 };
 
@@ -33,9 +40,10 @@ struct group_settings {
 };
 
 enum share_phase {
-    SHARE_LOADING,   /* from the coordinator */
-    SHARE_RESETTING, /* it has no start offset, so share.auto.offset.reset applies */
-    SHARE_STARTING,  /* that offset is being stored. Otherwise the next leader could choose a later one */
+    SHARE_LOADING,    /* from the coordinator */
+    SHARE_RESETTING,  /* it has no start offset, so share.auto.offset.reset applies */
+    SHARE_STARTING,   /* that offset is being stored. Otherwise the next leader could choose a later one */
+    SHARE_TRUNCATING, /* the state beyond the log's end is being deleted, or new records would inherit it */
     SHARE_ACTIVE,
     SHARE_UNLOADED /* it only waits for its last reference */
 };
@@ -85,7 +93,8 @@ static inline int64_t shares_now_ms(const struct shares *all)
 /* shares.c */
 void shares_hold(struct shares *all);
 void shares_release(struct shares *all);
-bool shares_may_grow(struct shares *all, struct slice group_id); /* reports a refusal */
+bool shares_have_free(struct shares *all, size_t bytes, struct slice group_id); /* reports a refusal */
+bool shares_may_grow(struct shares *all, struct slice group_id); /* the same, for any free memory */
 struct group_settings *group_settings_open(struct shares *all, struct slice group_id);
 void group_settings_refresh(struct shares *all, struct group_settings *g);
 void group_settings_close(struct shares *all, struct group_settings *g);

@@ -10,6 +10,9 @@
 
 enum acquire_mode { ACQUIRE_WHOLE_BATCHES, ACQUIRE_RECORD_LIMIT };
 
+/* Each record may take two elements of the request that acknowledges it, which has CLIENT_ELEMENTS_MAX. The last batch may exceed this. */
+enum { FETCH_RECORDS_MAX = 10000 };
+
 /* The two APIs have the same fields in different types, hence the macros. */
 
 /* Adds the partitions that a request names, with their acknowledgements. */
@@ -153,9 +156,10 @@ void share_fetch(struct request *r)
         .terms = {.batch_size = in->batch_size, .is_exact = in->share_acquire_mode == ACQUIRE_RECORD_LIMIT},
         .max_wait_ms = in->max_wait_ms,
         .fill_response = fill_fetch_response};
-    request_use_quota(r, QUOTA_FETCH,
-                      0); /* a member that is over its quota gets nothing, even on a new connection */
-    q->budget.records = r->throttle_ms > 0 ? 0 : in->max_records;
+    /* A member that is over its quota gets nothing, even on a new connection. */
+    request_use_quota(r, QUOTA_FETCH, 0);
+    if (r->throttle_ms == 0)
+        q->budget.records = in->max_records < FETCH_RECORDS_MAX ? in->max_records : FETCH_RECORDS_MAX;
     q->budget.min_bytes = in->min_bytes < q->budget.bytes ? in->min_bytes : q->budget.bytes;
     ADD_NAMED_PARTITIONS(q, in);
     for (int t = 0; in->share_session_epoch != SHARE_SESSION_OPEN && t < in->forgotten_topics_data.n; t++) {

@@ -73,7 +73,7 @@ static bool prepare_log(struct share_partition *sp)
 
 static bool must_write(const struct share_partition *sp)
 {
-    return sp->in_flight.has_changes || sp->phase == SHARE_STARTING;
+    return sp->in_flight.has_changes || sp->phase == SHARE_STARTING || sp->phase == SHARE_TRUNCATING;
 }
 
 static void on_call_done(struct share_state_call *c);
@@ -90,8 +90,9 @@ static void call_coordinator(struct share_partition *sp, enum share_state_call_t
                                    .done = on_call_done};
     if (type == SHARE_STATE_WRITE) {
         sp->write = in_flight_begin_write(&sp->in_flight);
-        if (sp->stored_start < sp->in_flight.start) /* it is higher if the log has lost its end */
-            sp->stored_start = sp->in_flight.start;
+        if (sp->phase == SHARE_TRUNCATING)
+            *vector_add(sp->all->heap, &sp->write) = share_batch_truncation(sp->in_flight.end);
+        sp->stored_start = sp->in_flight.start;
         c->state_epoch = sp->state_epoch;
         c->start_offset = sp->stored_start;
         c->delivery_complete_count = sp->write.n_finished;
@@ -129,14 +130,18 @@ static enum err load_state(struct share_partition *sp, const struct share_state_
 {
     struct partition *p;
     enum err err = find_led_partition(sp, &p);
+    int64_t stored_end = c->batches_n > 0 ? c->batches[c->batches_n - 1].last_offset + 1 : c->start_offset;
 
     if (err)
         return err;
     sp->state_epoch = c->state_epoch;
     sp->stored_start = c->start_offset;
-    sp->phase = c->start_offset < 0 ? SHARE_RESETTING : SHARE_ACTIVE;
-    if (sp->phase == SHARE_ACTIVE)
-        in_flight_load(&sp->in_flight, c->start_offset, c->batches, c->batches_n, log_end(partition_log(p)));
+    if (c->start_offset < 0) {
+        sp->phase = SHARE_RESETTING;
+        return E_OK;
+    }
+    sp->phase = stored_end > log_end(partition_log(p)) ? SHARE_TRUNCATING : SHARE_ACTIVE;
+    in_flight_load(&sp->in_flight, c->start_offset, c->batches, c->batches_n, log_end(partition_log(p)));
     return sp->in_flight.ranges.n <= FEW_RANGES || shares_may_grow(sp->all, sp->key.group->id) ? E_OK
                                                                                                : E_NOMEM;
 }
@@ -162,8 +167,8 @@ static void on_call_done(struct share_state_call *c)
     enum err err = c->err ? c->err : apply_response(sp, c);
 
     if (err == E_INVALID_REQUEST && sp->phase == SHARE_LOADING) {
-        share_partition_unload(
-            sp, E_UNKNOWN_SERVER_ERROR); /* Kafka's error if the group was never assigned the partition */
+        /* Kafka's error if the group was never assigned the partition */
+        share_partition_unload(sp, E_UNKNOWN_SERVER_ERROR);
     } else if (err) {
         share_partition_unload(sp, E_NOT_LEADER_OR_FOLLOWER); /* clients try again after this one */
     } else if (c->type == SHARE_STATE_READ && must_write(sp)) {

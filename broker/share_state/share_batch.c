@@ -1,5 +1,16 @@
 #include "broker/share_state/share_batch.h"
 
+struct share_batch share_batch_truncation(int64_t log_end)
+{
+    return (struct share_batch){log_end, INT64_MAX - 1, DELIVERY_AVAILABLE, 0};
+}
+
+bool share_batch_is_truncation(const struct share_batch *b)
+{
+    return b->last_offset == INT64_MAX - 1 && b->delivery_state == DELIVERY_AVAILABLE &&
+           b->delivery_count == 0;
+}
+
 bool share_batch_is_valid(const struct share_batch *b)
 {
     return b->first_offset >= 0 && b->first_offset <= b->last_offset && b->last_offset < INT64_MAX &&

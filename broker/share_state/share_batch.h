@@ -25,6 +25,10 @@ struct share_batches {
 
 enum { SHARE_BATCHES_MAX = 32768 }; /* of a share partition, so that its snapshot fits into 1 MB */
 
+/* As the only batch of a write, it makes the coordinator forget all offsets from `log_end` on, because the log doesn't have them. */
+struct share_batch share_batch_truncation(int64_t log_end);
+bool share_batch_is_truncation(const struct share_batch *b);
+
 bool share_batch_is_valid(const struct share_batch *b);
 /* Returns batches that are sorted, don't overlap, and begin at `start_offset` or later. Equal neighbours are joined, and invalid batches
  * left out. A record that is in several batches gets the most advanced state, so the order of the input doesn't matter. */

@@ -300,6 +300,23 @@ static enum err read_state(const struct decision *d, struct arena *response)
     return store_change(d, next);
 }
 
+/* It takes a snapshot, because an update can only add to the batches. */
+static enum err truncate_state(const struct decision *d, int64_t end)
+{
+    struct share_entry next = d->stored->entry;
+    struct share_batches *kept = &next.batches;
+
+    *kept = share_batches_merge(*kept, (struct share_batches){0}, next.start_offset, &d->fx->arena);
+    while (kept->n > 0 && kept->v[kept->n - 1].first_offset >= end)
+        kept->n--;
+    if (kept->n > 0 && kept->v[kept->n - 1].last_offset >= end)
+        kept->v[kept->n - 1].last_offset = end - 1;
+    next.start_offset = d->in->start_offset;
+    next.delivery_complete_count = d->in->delivery_complete_count;
+    add_snapshot(d->fx, next, d->now);
+    return E_OK;
+}
+
 static enum err write_state(const struct decision *d)
 {
     const struct share_entry *in = d->in;
@@ -311,6 +328,8 @@ static enum err write_state(const struct decision *d)
     /* A group that was deleted and created again may have any state epoch. A leader that hasn't read this state still has the old one. */
     if (in->state_epoch != next.state_epoch || next.leader_epoch == NO_LEADER)
         return E_FENCED_STATE_EPOCH;
+    if (in->batches.n == 1 && share_batch_is_truncation(in->batches.v))
+        return truncate_state(d, in->batches.v->first_offset);
     if (start_offset > next.start_offset ||
         (start_offset == next.start_offset && in->delivery_complete_count > next.delivery_complete_count)) {
         next.start_offset = start_offset;

@@ -10,7 +10,7 @@
  *
  * Tasks:  enum share_states_task.
  * Always: 1. Within a state epoch, the start offset never moves back and a finished record stays finished, in whatever order the writes
- *            arrive.
+ *            arrive. The one exception is share_batch_truncation().
  *         2. Once a leader has read a state, the reads and writes of earlier leaders are refused.
  *         3. Every request that succeeds, but for a summary, has a record of its own. A deposed coordinator can't commit it.
  *         4. What is stored changes only by records: share_states_appended() and share_states_replay() apply them by the same code. */
@@ -21,8 +21,8 @@
 
 #define SHARE_STATE_TOPIC "__share_group_state"
 
-/* Records are deleted this long after the checkpoint that has replaced them. By then the followers' kernels have written the checkpoint
- * to disk, so a power failure can't take both. */
+/* Records are deleted this long after the checkpoint that has replaced them. The leader checks that it has synced the checkpoint.
+ * Followers rely on their periodic sync, which by default has the same interval. */
 enum { SHARE_PRUNE_INTERVAL_MS = 60000 };
 
 struct share_states_config {

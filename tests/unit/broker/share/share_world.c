@@ -14,7 +14,7 @@ struct share_world share_world_new(int partitions, const char *setting, int64_t 
                           "share.coordinator.state.topic.min.isr=1",
                           setting};
     struct sim_options options = sim_plain(1);
-    struct share_world w = {.partitions = partitions};
+    struct share_world w = {.group = SLICE("g"), .partitions = partitions};
     struct FindCoordinatorRequest *find;
     struct slice key = SLICE("g:AAAAAAAAAAAAAAAAAAAAAg:0");
 
@@ -46,7 +46,7 @@ void share_initialize(struct share_world *w, int32_t state_epoch, int64_t start_
     const struct InitializeShareGroupStateResponse *out;
     struct arena *a = &w->node->requests[0].arena;
 
-    in->group_id = SLICE("g");
+    in->group_id = w->group;
     PROTO_ARRAY_NEW(a, InitializeShareGroupStateRequest_InitializeStateData, in->topics, 1);
     in->topics.v[0].topic_id = w->topic;
     PROTO_ARRAY_NEW(a, InitializeShareGroupStateRequest_PartitionData, in->topics.v[0].partitions,
@@ -64,7 +64,7 @@ void share_set(struct share_world *w, const char *name, const char *value)
     struct IncrementalAlterConfigsRequest_AlterableConfig config = {.name = SLICE(name),
                                                                     .value = SLICE(value)};
     struct IncrementalAlterConfigsRequest_AlterConfigsResource group = {
-        .resource_type = CONFIG_GROUP, .resource_name = SLICE("g"), .configs = {.v = &config, .n = 1}};
+        .resource_type = CONFIG_GROUP, .resource_name = w->group, .configs = {.v = &config, .n = 1}};
     const struct IncrementalAlterConfigsResponse *out;
 
     in->resources.v = &group;
@@ -91,7 +91,7 @@ struct ShareFetchRequest *share_fetch_in(struct share_world *w, int member)
     struct ShareFetchRequest *in = node_in(w->node, member, API_ShareFetch);
     struct arena *a = &w->node->requests[member].arena;
 
-    in->group_id = SLICE("g");
+    in->group_id = w->group;
     in->member_id = member_id(member);
     in->share_session_epoch = w->epochs[member]++;
     in->max_wait_ms = 1000;
@@ -148,7 +148,7 @@ int16_t share_ack(struct share_world *w, int member, int64_t first, int64_t last
                                                              .partitions = {.v = &partition, .n = 1}};
     const struct ShareAcknowledgeResponse *out;
 
-    *in = (struct ShareAcknowledgeRequest){.group_id = SLICE("g"),
+    *in = (struct ShareAcknowledgeRequest){.group_id = w->group,
                                            .member_id = member_id(member),
                                            .share_session_epoch = w->epochs[member]++,
                                            .is_renew_ack = type == ACK_RENEW,

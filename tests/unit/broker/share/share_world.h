@@ -5,6 +5,7 @@
 
 struct share_world {
     struct node_world *node;
+    struct slice group;
     struct uuid topic;
     int partitions;
     int32_t epochs[NODE_WIRES]; /* of each member's next request */

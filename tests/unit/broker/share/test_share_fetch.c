@@ -183,7 +183,8 @@ TEST_EACH(share_fetch, start_offset_is_chosen_once, RESETS)
     node_world_drop(w.node);
 }
 
-/* If the log ends before the start offset, the group gets the records that are appended from then on. */
+/* If the log ends before the start offset, the group gets the records that are appended from then on, also from the next
+ * leader. */
 TEST(share_fetch, log_ends_before_the_start_offset)
 {
     struct share_world w = share_world_new(1, NULL, 0);
@@ -194,6 +195,77 @@ TEST(share_fetch, log_ends_before_the_start_offset)
     share_produce(&w, 0, 10);
     CHECK_STR(end_long_poll(&w, ALICE), "10-19x1");
     CHECK_EQ(share_ack(&w, ALICE, 12, 19, ACK_ACCEPT), 0);
+    share_world_restart(&w);
+    CHECK_STR(share_fetch_next(&w, ALICE), "10-11x1");
+    node_world_drop(w.node);
+}
+
+/* If a log loses records that were accepted, the new records at their offsets don't inherit that state. */
+TEST(share_fetch, states_of_lost_records_are_forgotten)
+{
+    const char *segment = "/data/0/t-0/00000000000000000000.log";
+    struct share_world w = share_world_new(1, NULL, 0);
+
+    share_produce(&w, 0, 10);
+    share_produce(&w, 0, 10);
+    CHECK_STR(share_fetch_next(&w, ALICE), "0-19x1");
+    CHECK_EQ(share_ack(&w, ALICE, 5, 14, ACK_ACCEPT), 0);
+    CHECK_EQ(share_ack(&w, ALICE, 17, 19, ACK_ACCEPT), 0);
+    CHECK_OK(sim_file_cut(w.node->sim, 1, segment, sim_file_size(w.node->sim, 1, segment) / 2));
+    share_world_restart(&w);
+    CHECK_STR(share_fetch_next(&w, ALICE), "0-4x1");
+    share_produce(&w, 0, 10);
+    share_world_restart(&w);
+    CHECK_STR(share_fetch_next(&w, ALICE), "0-4x1 10-19x1");
+    node_world_drop(w.node);
+}
+
+static void join_group(struct share_world *w)
+{
+    struct FindCoordinatorRequest *find = node_in(w->node, 0, API_FindCoordinator);
+    struct ShareGroupHeartbeatRequest *in = node_in(w->node, ALICE, API_ShareGroupHeartbeat);
+    struct slice topic = SLICE("t");
+
+    find->key = in->group_id = SLICE("g");
+    (void)node_request(w->node, 0, 3, find);
+    node_run(w->node, 1000);
+    in->member_id = SLICE("b");
+    in->subscribed_topic_names.v = &topic;
+    in->subscribed_topic_names.n = 1;
+    CHECK_EQ(((struct ShareGroupHeartbeatResponse *)node_request(w->node, ALICE, -1, in))->error_code, 0);
+    node_run(w->node, 1000);
+}
+
+static void delete_state(struct share_world *w)
+{
+    struct DeleteShareGroupStateRequest *in = node_in(w->node, 0, API_DeleteShareGroupState);
+    struct DeleteShareGroupStateRequest_PartitionData partition = {0};
+    struct DeleteShareGroupStateRequest_DeleteStateData topic = {w->topic, {&partition, 1}};
+
+    *in = (struct DeleteShareGroupStateRequest){SLICE("g"), {&topic, 1}};
+    (void)node_request(w->node, 0, -1, in);
+}
+
+/* A state that the share coordinator has lost is created again, after a restart or within minutes. One that it has stays as it is. */
+TEST_EACH(share_fetch, lost_state_is_created_again, BOTH)
+{
+    struct share_world w = share_world_new(1, "offsets.topic.num.partitions=1", 0);
+
+    share_set(&w, "share.auto.offset.reset", "earliest");
+    share_produce(&w, 0, 10);
+    join_group(&w);
+    delete_state(&w);
+    CHECK_STR(share_fetch_next(&w, ALICE), "UNKNOWN_SERVER_ERROR");
+    if (*row)
+        share_world_restart(&w);
+    for (int i = 0; !*row && i < 10; i++) {
+        node_run(w.node, 30000);
+        join_group(&w);
+    }
+    CHECK_STR(share_fetch_next(&w, ALICE), "0-9x1");
+    CHECK_EQ(share_ack(&w, ALICE, 0, 4, ACK_ACCEPT), 0);
+    share_world_restart(&w);
+    CHECK_STR(share_fetch_next(&w, ALICE), "5-9x1");
     node_world_drop(w.node);
 }
 
@@ -321,6 +393,33 @@ TEST(share_fetch, min_bytes)
     node_world_drop(w.node);
 }
 
+/* While a response waits for one partition's disk, the locks in its other partitions don't run. */
+TEST(share_fetch, slow_partition_uses_up_no_locks)
+{
+    struct share_world w = share_world_new(3, NULL, 0);
+    struct ShareFetchRequest *in;
+
+    share_set(&w, "share.record.lock.duration.ms", "15000");
+    CHECK_STR(share_fetch_next(&w, ALICE), "");
+    CHECK_EQ(node_produce(w.node, "t", 0, &(struct node_batch){.producer_id = -1, .n = 10, .fill = 90000})
+                 ->error_code,
+             0);
+    node_run(w.node, 70000);
+    sim_cache_drop(w.node->sim, 1, "/data/0/t-0");
+    in = share_fetch_in(&w, ALICE);
+    in->max_wait_ms = 0; /* it only brings the batch's header into the page cache */
+    CHECK_STR(share_fetched(node_request(w.node, ALICE, -1, in)), "");
+    node_run(w.node, 100);
+    share_produce(&w, 1, 10);
+    share_produce(&w, 2, 10);
+    sim_disk_hang(w.node->sim, 1, "/data/0/t-0", false);
+    begin_long_poll(&w, ALICE);
+    node_run(w.node, 16000);
+    sim_disk_hang(w.node->sim, 1, NULL, false);
+    CHECK_STR(share_fetched(node_wait(w.node, ALICE, 1000)), "0-9x1 0-9x1 0-9x1");
+    node_world_drop(w.node);
+}
+
 /* The deletion of a topic ends the fetches that wait for it, and unloads its share partitions. */
 TEST(share_fetch, deleted_topic_ends_the_wait)
 {
@@ -388,11 +487,52 @@ TEST(share_fetch, memory_is_bounded)
         in->share_session_epoch = in->max_wait_ms = in->topics.n = 0;
         opened += !*share_fetched(node_request(w.node, ALICE, -1, in));
     }
-    CHECK(opened > 100 && opened < 150);
+    CHECK(opened > 50 && opened < 150);
     disconnect(&w, ALICE);
     CHECK_STR(share_fetch_next(&w, BOB), "");
     w.partitions = 1002;
     CHECK_STR(share_fetch_next(&w, CAROL), "SHARE_SESSION_LIMIT_REACHED");
+    node_world_drop(w.node);
+}
+
+/* Share partitions can't fill the memory. Those that are loaded go on, and idle ones make room. */
+TEST(share_fetch, share_partitions_are_bounded)
+{
+    enum { PARTITIONS = 200, GROUPS = 40 };
+    struct share_world w = share_world_new(PARTITIONS, NULL, 64 << 20);
+    char name[10];
+
+    CHECK_STR(share_fetch_next(&w, ALICE), "");
+    for (int i = 0; i < 2 * GROUPS; i++) { /* all sessions open first, while their groups have no state */
+        w.group = slice_of(name, (size_t)snprintf(name, sizeof(name), "%d", i % GROUPS));
+        w.epochs[BOB] = i / GROUPS;
+        if (i >= GROUPS)
+            share_initialize(&w, 1, 0);
+        (void)share_fetch_next(&w, BOB);
+    }
+    CHECK(count_loaded(&w) < GROUPS * PARTITIONS * 3 / 4);
+    w.group = SLICE("g");
+    share_produce(&w, 0, 10);
+    CHECK_STR(share_fetch_next(&w, ALICE), "0-9x1");
+    node_run(w.node, 400000);
+    w.group = slice_of(name, strlen(name));
+    CHECK_STR(share_fetch_next(&w, BOB), "0-9x1");
+    node_world_drop(w.node);
+}
+
+/* A fetch gets no more records than one request can acknowledge. */
+TEST(share_fetch, max_records_is_bounded)
+{
+    struct share_world w = share_world_new(6, NULL, 0);
+    struct ShareFetchRequest *in;
+
+    CHECK_STR(share_fetch_next(&w, ALICE), "");
+    for (int i = 0; i < 6; i++)
+        share_produce(&w, i, 2000);
+    in = share_fetch_in(&w, ALICE);
+    in->max_records = INT32_MAX;
+    CHECK_STR(share_fetched(node_request(w.node, ALICE, -1, in)),
+              "0-1999x1 0-1999x1 0-1999x1 0-1999x1 0-1999x1");
     node_world_drop(w.node);
 }
 

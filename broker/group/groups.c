@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "broker/group/share_internal.h"
+#include "broker/group/share/share_internal.h"
 
 /* All groups of one partition of __consumer_offsets. This file passes each request to its group, loads the
  * groups from the log, and finds the group whose deadline comes first. */

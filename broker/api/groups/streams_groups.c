@@ -5,7 +5,7 @@
 #include "broker/api/groups/group_members.h"
 #include "broker/api/handlers.h"
 #include "broker/coordinator/calls.h"
-#include "broker/group/streams_heartbeat.h"
+#include "broker/group/streams/streams_heartbeat.h"
 #include "broker/net/long_response.h"
 
 enum {

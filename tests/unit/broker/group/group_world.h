@@ -2,7 +2,7 @@
  * sent at once. */
 #pragma once
 #include "broker/group/group.h"
-#include "broker/group/share_task.h"
+#include "broker/group/share/share_task.h"
 #include "metadata/image.h"
 #include "proto_gen.h"
 #include "tests/check.h"

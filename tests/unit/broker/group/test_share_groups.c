@@ -1,5 +1,5 @@
 /* Share groups in the group coordinator. The tests play the share coordinator, by group_world_end_task(). */
-#include "broker/group/share_internal.h"
+#include "broker/group/share/share_internal.h"
 #include "group_world.h"
 
 static struct slice group = {(uint8_t *)"g", 1};

@@ -1,6 +1,6 @@
 /* Streams groups in the pure core. tests/interop/test_streams_groups.py compares single responses with Kafka's. */
-#include "broker/group/streams_heartbeat.h"
-#include "broker/group/streams_topology.h"
+#include "broker/group/streams/streams_heartbeat.h"
+#include "broker/group/streams/streams_topology.h"
 #include "group_world.h"
 
 enum { TASKS = 12, ALL_TASKS = (1 << TASKS) - 1, THREADS = 6, SESSION_MS = 45000, REBALANCE_MS = 10000 };

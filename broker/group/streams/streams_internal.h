@@ -5,7 +5,7 @@
  *         3. A member gets no copy of a task while another member of its process has one: they share a state directory. */
 #pragma once
 #include "broker/group/membership.h"
-#include "broker/group/streams_topology.h"
+#include "broker/group/streams/streams_topology.h"
 
 enum {
     STREAMS_GROUP_RECORD = 17,

@@ -1,4 +1,4 @@
-#include "broker/group/streams_topology.h"
+#include "broker/group/streams/streams_topology.h"
 #include "broker/group/membership.h"
 #include "metadata/topic_name.h"
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "broker/group/share_internal.h"
+#include "broker/group/share/share_internal.h"
 
 /* The share group type (see group_type.h) and its records: the five of membership.h, and one with the progress of its partitions. */
 

@@ -1,5 +1,5 @@
 #include "base/text.h"
-#include "broker/group/streams_internal.h"
+#include "broker/group/streams/streams_internal.h"
 
 /* The records of a streams group: the five of membership.h, and its topology. The topology is written once, before all others. So
  * even in a compacted log it precedes the records that name its tasks. */

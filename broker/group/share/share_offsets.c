@@ -1,4 +1,4 @@
-#include "broker/group/share_internal.h"
+#include "broker/group/share/share_internal.h"
 
 /* An admin's requests about the offsets of a share group, and its deletion. The share coordinator has the offsets, so a request that
  * changes them waits for a task (share_progress.c). The group must be empty, and admits no member meanwhile. */

@@ -1,5 +1,5 @@
 #include "broker/group/group_internal.h"
-#include "broker/group/streams_topology.h"
+#include "broker/group/streams/streams_topology.h"
 #include <stdlib.h>
 
 /* Assigns the tasks of a streams group. It places the active tasks and then the standby tasks, both in two passes:

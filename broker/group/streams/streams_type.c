@@ -1,4 +1,4 @@
-#include "broker/group/streams_internal.h"
+#include "broker/group/streams/streams_internal.h"
 
 /* The streams group type of KIP-1071 (see group_type.h). The protocol itself is in streams.c. */
 

@@ -1,4 +1,4 @@
-#include "broker/group/share_internal.h"
+#include "broker/group/share/share_internal.h"
 
 /* ShareGroupHeartbeat and ShareGroupDescribe. Epochs and target assignments work as in consumer.c. But members may share a partition, so
  * nothing is revoked: a member gets its whole target with its next heartbeat. Only initialized partitions are assigned

@@ -1,6 +1,6 @@
 #include "base/growth.h"
-#include "broker/group/streams_heartbeat.h"
-#include "broker/group/streams_internal.h"
+#include "broker/group/streams/streams_heartbeat.h"
+#include "broker/group/streams/streams_internal.h"
 
 /* StreamsGroupHeartbeat (KIP-1071). The first member brings the application's topology. Each heartbeat then has the three steps of
  * consumer.c:

@@ -1,5 +1,5 @@
 #include "base/check.h"
-#include "broker/group/share_internal.h"
+#include "broker/group/share/share_internal.h"
 
 /* Keeps track of the partitions for which the share coordinator has a group's state. Each arrow is a record.
  *

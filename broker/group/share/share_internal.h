@@ -2,7 +2,7 @@
  * coordinator. The records in flight are kept by each partition's leader (broker/share/). */
 #pragma once
 #include "broker/group/membership.h"
-#include "broker/group/share_task.h"
+#include "broker/group/share/share_task.h"
 
 enum {
     SHARE_MEMBER_RECORD = 10,

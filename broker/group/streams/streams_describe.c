@@ -1,4 +1,4 @@
-#include "broker/group/streams_internal.h"
+#include "broker/group/streams/streams_internal.h"
 
 /* Describes a streams group: to its members for interactive queries, and in StreamsGroupDescribe. */
 

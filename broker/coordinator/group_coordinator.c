@@ -16,7 +16,7 @@ enum {
 /* State that the group coordinators of one serving loop share. */
 struct group_shared {
     struct serving_loop *owner;
-    struct list share_tasks;
+    struct share_tasks share_tasks;
     struct list searches; /* struct searching_call.link; served round-robin */
     struct timer search_turn;
     const struct topic_search
@@ -273,7 +273,7 @@ static void *shared_new(struct serving_loop *owner)
     struct group_shared *shared = heap_alloc(owner->node->heap, sizeof(*shared));
 
     shared->owner = owner;
-    list_init(&shared->share_tasks);
+    list_init(&shared->share_tasks.running);
     list_init(&shared->searches);
     list_init(&shared->search_turn.link);
     shared->search_turn.fire = advance_next_search;

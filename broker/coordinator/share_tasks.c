@@ -1,8 +1,14 @@
 #include "broker/coordinator/share_tasks.h"
+#include "base/text.h"
+#include "base/time.h"
+#include "base/trace.h"
 #include "broker/coordinator/share_state_series.h"
+
+enum { LOG_INTERVAL_S = 30, GROUP_SHOWN_MAX = 200 };
 
 struct running_task {
     struct list link;
+    struct share_tasks *all;
     struct coordinator *coordinator; /* NULL: cancelled */
     const struct share_task *task;
     struct coordinator_wait wait;
@@ -31,9 +37,29 @@ static struct share_state_call prepare_call(struct share_state_series *s, int32_
                                      .start_offset = task->start_offsets[i]};
 }
 
+/* Members get no error, only no partitions. So the operator needs the reason. */
+static void log_failure(const struct running_task *t, const struct share_state_call *call)
+{
+    const struct serving_loop *owner = t->series.owner;
+    const struct image_topic *topic = image_topic_by_id(owner->image, call->topic_id);
+    struct slice group = slice_head(call->group_id, GROUP_SHOWN_MAX);
+
+    if (!topic || loop_now(owner->loop) < t->all->quiet_until_ns)
+        return;
+    t->all->quiet_until_ns = loop_now(owner->loop) + LOG_INTERVAL_S * NS_PER_S;
+    TRACE(owner->node->io, share_task_failed, (int)group.len, (const char *)group.p, (int)topic->name.len,
+          (const char *)topic->name.p, call->partition, t->task->deletes ? "deleted" : "initialized",
+          call->err == E_COORDINATOR_NOT_AVAILABLE ? "__share_group_state is missing or can't be written"
+                                                   : err_text(call->err));
+}
+
 static void store_result(struct share_state_series *s, int32_t i, const struct share_state_call *call)
 {
-    container_of(s, struct running_task, series)->task->results[i] = call->err;
+    const struct running_task *t = container_of(s, struct running_task, series);
+
+    t->task->results[i] = call->err;
+    if (call->err && call->err != E_FENCED_STATE_EPOCH)
+        log_failure(t, call);
 }
 
 static void on_calls_done(struct share_state_series *s)
@@ -63,24 +89,25 @@ static void on_intent_committed(struct coordinator_wait *w, enum err err)
     share_state_series_start(&t->series);
 }
 
-void share_task_start(struct list *running, struct coordinator *c, const struct share_task *task)
+void share_task_start(struct share_tasks *all, struct coordinator *c, const struct share_task *task)
 {
     struct running_task *t = heap_alloc(c->owner->node->heap, sizeof(*t));
 
     *t = (struct running_task){
+        .all = all,
         .coordinator = c,
         .task = task,
         .wait.done = on_intent_committed,
         .waits = true,
         .series = {
             .owner = c->owner, .prepare = prepare_call, .result = store_result, .done = on_calls_done}};
-    list_add(running, &t->link);
+    list_add(&all->running, &t->link);
     coordinator_wait(c, &t->wait);
 }
 
-void share_tasks_cancel(struct list *running, const struct coordinator *c)
+void share_tasks_cancel(struct share_tasks *all, const struct coordinator *c)
 {
-    list_each_safe (it, running) {
+    list_each_safe (it, &all->running) {
         struct running_task *t = container_of(it, struct running_task, link);
 
         if (t->coordinator == c)

@@ -3,6 +3,11 @@
 #include "broker/coordinator/coordinator.h"
 #include "broker/group/share/share_task.h"
 
-/* `running` is the list of the loop's tasks. */
-void share_task_start(struct list *running, struct coordinator *c, const struct share_task *task);
-void share_tasks_cancel(struct list *running, const struct coordinator *c);
+/* One for each serving loop. */
+struct share_tasks {
+    struct list running;
+    int64_t quiet_until_ns; /* no failure is logged before this time */
+};
+
+void share_task_start(struct share_tasks *all, struct coordinator *c, const struct share_task *task);
+void share_tasks_cancel(struct share_tasks *all, const struct coordinator *c);

@@ -1,5 +1,6 @@
 /* An admin's requests about share groups in a complete node, where the group coordinator calls the share coordinator. */
 #include "base/time.h"
+#include "base/trace.h"
 #include "tests/unit/broker/support/node_world.h"
 
 enum { PARTITIONS = 600 /* more than the calls that run at a time */, RECORDS = 5 };
@@ -90,7 +91,7 @@ TEST(share_offsets, many_offsets_are_set_described_and_deleted)
     node_world_drop(w);
 }
 
-/* Without a share coordinator, all partitions fail after a single timeout. */
+/* Without a share coordinator, all partitions fail after a single timeout. The log says why. */
 TEST(share_offsets, a_missing_share_coordinator_costs_one_timeout)
 {
     struct node_world *w = start(false);
@@ -98,6 +99,8 @@ TEST(share_offsets, a_missing_share_coordinator_costs_one_timeout)
     w->wires[0].timeout = 60000 * NS_PER_MS;
     node_send(w, 0, 0, alter_all(w));
     check_altered(node_wait(w, 0, 11000), E_COORDINATOR_NOT_AVAILABLE);
+    CHECK_EQ(trace_count(io_trace(w->whole->io), TR_share_task_failed), 1);
+    CHECK(trace_count(io_trace(w->whole->io), TR_internal_topic_not_created) > 0);
     node_world_drop(w);
 }
 

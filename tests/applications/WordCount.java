@@ -6,9 +6,10 @@ import org.apache.kafka.streams.StreamsBuilder;
 import org.apache.kafka.streams.kstream.KStream;
 
 /** Kafka Streams: counts the words of the topic `text` into the topic `counts`, each new count as a record.
+ *  With application.server, it keeps printing where interactive queries would go.
  *      WordCount BOOTSTRAP [SETTING VALUE]... */
 class WordCount {
-    public static void main(String[] args) {
+    public static void main(String[] args) throws InterruptedException {
         Properties settings = new Properties();
         settings.put("bootstrap.servers", args[0]);
         settings.put("processing.guarantee", "exactly_once_v2");
@@ -29,5 +30,11 @@ class WordCount {
         KafkaStreams streams = new KafkaStreams(builder.build(), settings);
         Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
         streams.start();
+        while (settings.containsKey("application.server")) {
+            Thread.sleep(500);
+            if (streams.state() == KafkaStreams.State.RUNNING)
+                System.out.println("partitions by port: " + streams.metadataForAllStreamsClients().stream()
+                    .map(instance -> instance.port() + "=" + instance.topicPartitions().size()).sorted().toList());
+        }
     }
 }

@@ -91,6 +91,8 @@ def test_streams_group_counts_each_word_once(kafka_tools, tmp_path, rounds):
     for instance in instances:
         instance.start()
     until("each thread has active tasks, and there are standbys", all_threads_work, state=members)
+    for instance in instances:  # each knows where to send interactive queries
+        instance.wait_for_output("partitions by port: [1=2, 2=4]")
     kill_each_broker(cluster, app.write, app.check_counts, rounds)
     for killed in instances:
         wait_for_first_output(cluster, "counts", app.write)

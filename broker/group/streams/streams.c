@@ -302,28 +302,35 @@ static bool has_task_as(struct assignment tasks, const struct assigned *task, en
     return assignment_find(tasks, task_as(task, role).topic_id, task->partition);
 }
 
-/* Returns the tasks that the member must wait for: those in its target that are active elsewhere, and all that other members of its
- * process have in any role. */
+/* Returns the member's new tasks that it must wait for: those that are still active elsewhere, and those that another member of its
+ * process has in any role. */
 static struct assignment unreleased_tasks(struct streams_beat *b)
 {
-    struct assignment active = tasks_with_role(b->m.target, TASK_ACTIVE);
+    struct assignment wanted = assignment_alloc(b->arena, b->m.target.n);
     VECTOR(struct assigned) all = {0};
-    int32_t n;
-    struct consumer **members = list_members(b, &n);
 
-    for (int32_t i = 0; i < active.n; i++)
-        if (consumer_partition_is_held(b->cg, &active.v[i]))
-            *vector_add(b->arena, &all) = active.v[i];
-    for (int32_t i = 0; i < n - 1; i++) {
+    for (int32_t i = 0; i < b->m.target.n; i++) {
+        const struct assigned *task = &b->m.target.v[i];
+
+        if (assignment_find(b->m.assigned, task->topic_id, task->partition))
+            continue;
+        if (task_role(task) == TASK_ACTIVE && consumer_partition_is_held(b->cg, task))
+            *vector_add(b->arena, &all) = *task;
+        else
+            wanted.v[wanted.n++] = *task;
+    }
+    if (wanted.n == 0 || !b->cg)
+        return (struct assignment){all.v, all.n};
+    map_each (struct consumer, other, &b->cg->members) {
         struct assignment has;
 
-        if (!slice_eq(members[i]->streams->stored.process_id, b->extra.stored.process_id))
+        if (other == b->old || !slice_eq(other->streams->stored.process_id, b->extra.stored.process_id))
             continue;
-        has = assignment_with_revoking(b->arena, members[i]);
-        for (int32_t j = 0; j < has.n; j++) {
-            *vector_add(b->arena, &all) = task_as(&has.v[j], TASK_ACTIVE);
-            *vector_add(b->arena, &all) = task_as(&has.v[j], TASK_STANDBY);
-        }
+        has = assignment_with_revoking(b->arena, other);
+        for (int32_t i = 0; i < has.n; i++)
+            for (enum task_role role = TASK_ACTIVE; role <= TASK_STANDBY; role++)
+                if (has_task_as(wanted, &has.v[i], role))
+                    *vector_add(b->arena, &all) = task_as(&has.v[i], role);
     }
     return assignment_normalize((struct assignment){all.v, all.n});
 }
@@ -439,7 +446,8 @@ static void put_tasks_and_endpoints(const struct topology *t, struct streams_bea
                      out->standby_tasks);
         out->warmup_tasks.n = 0;
     }
-    if (has_endpoint_changed(b) || (tasks_changed && b->extra.stored.user_endpoint))
+    if (has_endpoint_changed(b) || (tasks_changed && b->extra.stored.user_endpoint) ||
+        (b->cg && b->cg->streams->endpoint_removed))
         b->endpoints_epoch = group_next_epoch(b->endpoints_epoch);
     if (b->endpoints_epoch != b->in->endpoint_information_epoch) {
         int32_t n;
@@ -475,6 +483,8 @@ static void remember_heartbeat(struct step *s, const struct streams_beat *b)
 
     sg->delayed_until = b->delayed_until;
     sg->endpoints_epoch = b->endpoints_epoch;
+    if (b->in->member_epoch >= 0)
+        sg->endpoint_removed = false;
     if (b->in->shutdown_application && !sg->shutdown_by.p && !membership_is_empty(g))
         membership_set_text(g->consumer, &sg->shutdown_by, b->in->member_id);
     if (m && b->in->task_offsets.n >= 0)

@@ -32,6 +32,7 @@ struct streams_group {
     /* These aren't stored, as in Kafka. */
     int64_t delayed_until;    /* no assignment is computed before this time */
     int32_t endpoints_epoch;  /* changes with the members' endpoints and their tasks */
+    bool endpoint_removed;    /* the next heartbeat raises endpoints_epoch */
     struct slice shutdown_by; /* the member that asked the application to shut down; null: none */
 };
 

@@ -140,6 +140,8 @@ static void free_member(struct consumer_group *cg, struct consumer *m)
 {
     if (cg->members.count == 1) /* the application has shut down, and may start again */
         membership_set_text(cg, &cg->streams->shutdown_by, SLICE_NULL);
+    if (m->streams->stored.user_endpoint)
+        cg->streams->endpoint_removed = true;
     arena_drop(&m->streams->arena);
     heap_free(cg->heap, m->streams->offsets.v);
     heap_free(cg->heap, m->streams->end_offsets.v);

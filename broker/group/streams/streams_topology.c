@@ -158,7 +158,8 @@ static struct topology_topics link_topics(struct arena *a, struct topology *t, c
     return to;
 }
 
-static void link_subtopology(struct arena *a, struct topology *t, int32_t index)
+/* Returns what is wrong, or NULL. As in Kafka Streams, a topic has one reader. So a group has no more tasks than partitions. */
+static const char *link_subtopology(struct arena *a, struct topology *t, int32_t index)
 {
     const stored_subtopology *from = &t->stored.subtopologies.v[index];
     struct subtopology *sub = &t->subtopologies[index];
@@ -170,9 +171,12 @@ static void link_subtopology(struct arena *a, struct topology *t, int32_t index)
     sub->changelogs =
         link_topics(a, t, NULL, 0, from->state_changelog_topics.v, from->state_changelog_topics.n);
     for (int32_t i = 0; i < sub->inputs.n; i++) {
+        if (sub->inputs.v[i]->reader >= 0 && sub->inputs.v[i]->reader != index)
+            return "Two subtopologies read the same topic.";
         sub->inputs.v[i]->reader = index;
         sub->inputs.v[i]->is_source |= i < from->source_topics.n;
     }
+    return NULL;
 }
 
 enum err message_copy(struct arena *a, const struct proto_type *from_type, const void *from,
@@ -203,9 +207,9 @@ struct topology *topology_new(struct arena *a, const struct proto_type *type, co
     if (*why)
         return NULL;
     t->subtopologies = arena_alloc(a, (size_t)t->subtopologies_n * sizeof(t->subtopologies[0]));
-    for (int32_t i = 0; i < t->subtopologies_n; i++)
-        link_subtopology(a, t, i);
-    return t;
+    for (int32_t i = 0; i < t->subtopologies_n && !*why; i++)
+        *why = link_subtopology(a, t, i);
+    return *why ? NULL : t;
 }
 
 /* ---- Numbers of partitions. Each stage returns false after it has set `status` or `invalid`. ---- */

@@ -346,6 +346,30 @@ TEST(streams_group, failover_only_resends_the_endpoints)
     group_world_drop(&app.w);
 }
 
+static const bool says_goodbye[] = {true, false};
+/* When a member has gone, the others stop sending queries to it, even if their own tasks don't change. */
+TEST_EACH(streams_group, endpoint_goes_with_its_member, says_goodbye)
+{
+    struct StreamsGroupHeartbeatRequest_Endpoint endpoint = {.host = SLICE("b"), .port = 1};
+    struct StreamsGroupHeartbeatRequest *in;
+    struct application app;
+
+    application_init(&app, 1);
+    app.settings.standbys = 1;
+    settle(&app, 2);
+    in = heartbeat_of(&app, &app.threads[1]);
+    in->user_endpoint = &endpoint;
+    CHECK_EQ(send_heartbeat(&app, in)->response.partitions_by_user_endpoint.n, 1);
+    group_world_run(&app.w, SESSION_MS - 1);
+    CHECK_OK(beat(&app, app.threads));
+    if (*row)
+        leave(&app, &app.threads[1]);
+    group_world_run(&app.w, 1);
+    CHECK_EQ(send_heartbeat(&app, heartbeat_of(&app, app.threads))->response.partitions_by_user_endpoint.n,
+             0);
+    group_world_drop(&app.w);
+}
+
 /* While a source topic has more partitions than its changelog, nobody has a task. */
 TEST(streams_group, tasks_follow_the_partitions)
 {
@@ -428,6 +452,19 @@ TEST_EACH(streams_group, topologies_are_bounded, topologies)
     group_world_drop(&app.w);
 }
 
+/* A topic has one reader, so a small topology can't multiply a few partitions into many tasks. */
+TEST(streams_group, two_subtopologies_cannot_read_one_topic)
+{
+    struct application app;
+    request_subtopology *v;
+
+    application_init(&app, TASKS);
+    v = set_topology(&app, 2);
+    v[1].source_topics = v[0].source_topics;
+    CHECK_EQ(beat(&app, app.threads), E_STREAMS_INVALID_TOPOLOGY);
+    group_world_drop(&app.w);
+}
+
 /* Whatever records of a group are damaged, repeated or deleted, its coordinator keeps responding and frees all memory. */
 TEST(streams_group, forged_records_are_harmless)
 {
@@ -450,6 +487,88 @@ TEST(streams_group, forged_records_are_harmless)
             (void)send_heartbeat(&app, heartbeat_of(&app, &app.threads[i % 3]));
         }
         group_world_run(&app.w, SESSION_MS);
+        group_world_drop(&app.w);
+    }
+}
+
+/* ---- One id, several types ---- */
+
+/* A member of any type joins "g", or all members time out, or an admin deletes the group. */
+static void use_id_at_random(struct application *app, struct test_random *random)
+{
+    struct slice *group = one_name(app, "g"), *topic = one_name(app, "in");
+    struct ShareGroupHeartbeatRequest share = {
+        .group_id = *group, .member_id = SLICE("a"), .subscribed_topic_names = {topic, 1}};
+    struct ConsumerGroupHeartbeatRequest consumer = {
+        .group_id = *group, .member_id = SLICE("a"), .subscribed_topic_names = {topic, 1}};
+    struct DeleteGroupsRequest deletion = {.groups_names = {group, 1}};
+    uint64_t dice = test_random_below(random, 9);
+
+    if (dice == 0)
+        (void)send_heartbeat(app, heartbeat_of(app, app->threads));
+    else if (dice == 1)
+        group_world_send(&app->w, API_ShareGroupHeartbeat, 1, &share);
+    else if (dice == 2)
+        group_world_send(&app->w, API_ConsumerGroupHeartbeat, 1, &consumer);
+    else if (dice == 3)
+        JOIN(&app->w, .group = "g");
+    else if (dice < 7)
+        group_world_run(&app->w, SESSION_MS);
+    else
+        group_world_send(&app->w, API_DeleteGroups, 2, &deletion);
+    if (app->w.task)
+        group_world_end_task(&app->w, E_OK);
+}
+
+static const char *type_and_state(struct group_world *w)
+{
+    static const struct ListGroupsRequest all;
+    const struct ListGroupsResponse *out = group_world_send(w, API_ListGroups, 5, &all)->r.out;
+
+    if (out->groups.n == 0)
+        return "";
+    return arena_printf(&w->arena, "%s %s", arena_str(&w->arena, out->groups.v->group_type),
+                        arena_str(&w->arena, out->groups.v->group_state));
+}
+
+/* Removes those of the first `end` records whose key has a later record. */
+static void compact_log(struct group_world *w, int end)
+{
+    int n = 0;
+
+    for (int i = 0; i < w->log_n; i++) {
+        bool replaced = false;
+
+        for (int j = i + 1; i < end && j < w->log_n; j++)
+            replaced |= slice_eq(w->log[i].key, w->log[j].key);
+        if (!replaced)
+            w->log[n++] = w->log[i];
+    }
+    w->log_n = n;
+}
+
+/* Whatever types an id has had, a compacted log gives its last group. The same records in a forged order do no harm. */
+TEST(streams_group, id_may_change_its_type)
+{
+    for (uint64_t seed = 1; seed <= 200; seed++) {
+        struct test_random random;
+        struct application app;
+        const char *before;
+
+        test_random_init(&random, seed);
+        application_init(&app, TASKS);
+        for (int i = 0; i < 50; i++)
+            use_id_at_random(&app, &random);
+        before = type_and_state(&app.w);
+        compact_log(&app.w, (int)test_random_below(&random, 2 * (uint64_t)app.w.log_n));
+        group_world_failover(&app.w);
+        CHECK_STR(type_and_state(&app.w), before);
+        for (int i = 0; i < 50; i++) {
+            struct group_log_entry record = app.w.log[test_random_below(&random, (uint64_t)app.w.log_n)];
+
+            (void)groups_replay(app.w.groups, record.key, record.value);
+            use_id_at_random(&app, &random);
+        }
         group_world_drop(&app.w);
     }
 }

@@ -103,9 +103,15 @@ static enum err write_kept_records(const struct clean_rules *rules, const struct
     return E_OK;
 }
 
+/* Epoch 0 doesn't count, because no replica has records of an earlier one. */
+static bool begins_leader_epoch(const struct clean_rules *rules, const struct batch_view *v)
+{
+    return v->leader_epoch > 0 && v->leader_epoch > epochs_at(rules->epochs, v->base_offset - 1);
+}
+
 static bool must_keep_header(const struct clean_rules *rules, const struct batch_view *v)
 {
-    if (v->last_offset + 1 >= rules->upto)
+    if (v->last_offset + 1 >= rules->upto || begins_leader_epoch(rules, v))
         return true;
     return v->producer_id >= 0 && producers_need_batch(rules->producers, v->producer_id, v->producer_epoch,
                                                        v->last_offset, v->attributes & BATCH_CONTROL);

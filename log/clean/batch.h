@@ -13,10 +13,14 @@
  *  - Records of aborted transactions are deleted. The marker of a transaction gets a delete horizon when no
  *    batch of the transaction is left in front of it (clean/txns.h). The marker stays until that horizon.
  *
+ * One rule is weir's own: the header of a leader epoch's first batch stays. A replica that copies or scans the log learns from it where the
+ * epoch begins. With a later offset, that replica as leader would let a follower keep uncommitted records of the epoch before.
+ *
  * Loop:   any, but one at a time. No file is read or written here.
  * Memory: a batch that loses records is held uncompressed while it is rewritten. Headers are copied as bytes. */
 #pragma once
 #include "log/clean/map.h"
+#include "log/epochs.h"
 #include "log/producers.h"
 #include "proto/batch.h"
 
@@ -27,6 +31,7 @@ struct clean_rules {
     struct codec_cache *codecs;
     const struct clean_map *map;
     const struct producers *producers;
+    const struct epochs *epochs;
     int64_t map_end; /* the map covers the dirty offsets below this one */
     int64_t upto;    /* where the new segment ends */
     int64_t now_ms;

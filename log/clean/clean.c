@@ -414,6 +414,7 @@ static enum err begin_compaction(struct log_task *task, enum err err)
     }
     c->rules.codecs = task->view->env->config.codecs;
     c->rules.producers = &task->view->producers;
+    c->rules.epochs = &task->view->epochs;
     c->segment = log_segment_number(log, log_segment_at(log, c->range.from));
     return log_task_continue(task, open_map, choose_next_step);
 }

@@ -9,6 +9,7 @@ struct fixture {
     struct clean_map map;
     struct producers producers;
     struct bytes in, out;
+    struct epochs epochs;
     struct clean_rules rules;
     bool obsolete; /* stands in for the result of clean_txns_visit() */
 };
@@ -22,12 +23,15 @@ static void fixture_open(struct fixture *b)
     b->codecs = codec_cache_new(b->heap);
     clean_map_open(&b->map, b->heap, 1000, 1 << 20, key);
     producers_init(&b->producers, b->heap, 1);
+    epochs_init(&b->epochs, b->heap);
+    (void)epochs_assign(&b->epochs, 4, 0);
     bytes_init(&b->in, b->heap);
     bytes_init(&b->out, b->heap);
     b->rules = (struct clean_rules){.heap = b->heap,
                                     .codecs = b->codecs,
                                     .map = &b->map,
                                     .producers = &b->producers,
+                                    .epochs = &b->epochs,
                                     .map_end = 1000,
                                     .upto = 1000,
                                     .now_ms = 50000,
@@ -39,6 +43,7 @@ static void fixture_close(struct fixture *b)
 {
     clean_map_drop(&b->map);
     producers_drop(&b->producers);
+    epochs_drop(&b->epochs);
     bytes_drop(&b->in);
     bytes_drop(&b->out);
     codec_cache_drop(b->codecs);
@@ -213,6 +218,24 @@ TEST(clean_batch, empty_batch_keeps_its_header_if_needed)
     b.rules.upto = 22;
     CHECK(compact_batch(&b, &in, &out));
     CHECK_EQ(out.count, 0);
+    fixture_close(&b);
+}
+
+/* The first batch of a leader epoch keeps its header, so that the log still shows where the epoch begins. */
+TEST(clean_batch, first_batch_of_an_epoch_keeps_its_header)
+{
+    struct fixture b;
+    struct batch_view in, out;
+
+    fixture_open(&b);
+    (void)epochs_assign(&b.epochs, 3, 0);
+    (void)epochs_assign(&b.epochs, 4, 10);
+    map_put(&b, "a", 500);
+    in = make_batch(&b, 10, -1, CODEC_NONE, WORDS("a=0", "a=1"));
+    CHECK(compact_batch(&b, &in, &out));
+    CHECK_EQ(out.count, 0);
+    in = make_batch(&b, 12, -1, CODEC_NONE, WORDS("a=2"));
+    CHECK(!compact_batch(&b, &in, &out));
     fixture_close(&b);
 }
 

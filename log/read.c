@@ -183,6 +183,20 @@ enum err log_read(struct log *log, int64_t offset, const struct log_limits *limi
     return err && err != E_COLD && err != E_BUSY ? log_handle_error(log, err, "reading") : err;
 }
 
+/* Checks the CRC of the batch whose header the walk has just passed, and notes the damage if it is wrong. */
+static enum err check_passed_batch(struct segment_walk *w, const struct batch_view *head)
+{
+    struct batch_view whole;
+    enum err err;
+
+    segment_walk_back(w, head);
+    err = segment_walk_batch(w, &whole);
+    if (err != E_CORRUPT_MESSAGE)
+        return err;
+    err = segment_walk_skip_damage(w);
+    return err ? err : E_CORRUPT_MESSAGE;
+}
+
 static enum err walk_headers(struct log *log, const struct log_range *range, log_header_fn each, void *arg)
 {
     int64_t end = range->at + (int64_t)range->len;
@@ -198,6 +212,8 @@ static enum err walk_headers(struct log *log, const struct log_range *range, log
         err = segment_walk_head(&w, &v);
         if (err == E_EOF || (!err && w.at != at + (int64_t)v.len)) /* the walk has skipped damage */
             err = E_CORRUPT_MESSAGE;
+        if (!err && w.at <= end && v.len <= COLD_SCAN_MAX)
+            err = check_passed_batch(&w, &v);
         if (err || w.at > end || !each(arg, &v, at))
             break;
     }

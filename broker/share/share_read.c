@@ -4,6 +4,7 @@
 enum {
     SEARCH_WORK = 32,            /* finding an offset costs as much as reading this many headers */
     ABORTED_PER_WORK = 64,       /* comparing this many aborted transactions costs as much as one header */
+    BYTES_PER_WORK = 2048,       /* so does checking the CRC of this many bytes */
     READ_BYTES = 1 << 20,        /* after one search; limits the list of aborted transactions */
     MARKERS_SENT_BYTES_MAX = 512 /* between two batches. Sending them is cheaper than another piece */
 };
@@ -75,7 +76,7 @@ static bool take_batch(void *arg, const struct batch_view *v, int64_t at)
     struct acquisition *a = &w->read->out->acquisition;
     int64_t first = v->base_offset > w->next ? v->base_offset : w->next, n;
 
-    budget->work--;
+    budget->work -= 1 + (int)(v->len / BYTES_PER_WORK);
     in_flight_skip(f, w->next, first);
     w->next = v->last_offset + 1;
     if (v->attributes & BATCH_CONTROL || v->count == 0 || is_aborted(w, v)) {

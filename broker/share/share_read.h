@@ -1,4 +1,5 @@
-/* Acquires records from a log. It reads only the headers of batches, and returns the file ranges of those in which it has acquired records.
+/* Acquires records from a log. It returns the file ranges of the batches in which it has acquired records. Unlike a Fetch it checks
+ * their CRCs, because members would reject a damaged batch before it can be repaired.
  * On its way it archives the offsets that have nothing to deliver: deleted and compacted ones, transaction markers, and with
  * read_committed the records of aborted transactions.
  * Loop: the log's. It never waits for the disk. */

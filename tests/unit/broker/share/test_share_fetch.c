@@ -335,6 +335,19 @@ TEST(share_fetch, damage_is_not_skipped)
     node_world_drop(w.node);
 }
 
+/* Members would reject a batch with a wrong checksum, and its records would be lost to the group although a replica has them. */
+TEST(share_fetch, damaged_value_is_not_delivered)
+{
+    struct share_world w = share_world_new(1, NULL, 0);
+
+    share_produce(&w, 0, 10);
+    CHECK_OK(sim_file_flip(w.node->sim, 1, "/data/0/t-0/00000000000000000000.log", 100, 1));
+    CHECK(!strstr(share_fetch_next(&w, ALICE), "x1"));
+    node_run(w.node, 1000);
+    CHECK_STR(share_fetch_next(&w, ALICE), "CORRUPT_MESSAGE");
+    node_world_drop(w.node);
+}
+
 /* ---- waiting ---- */
 
 /* New records go to the member that has waited longest. */

@@ -250,6 +250,12 @@ enum request_route request_route(struct request *r); /* r is decoded */
 void trial_begin(struct conn *c);
 void nodes_conn_closed(struct conn *c);
 
+/* ---- The audit log (audit.c) ---- */
+
+/* Logs a decision if it is a refusal or allows a change. Returns the decision, but false for a change that can't be logged. */
+bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
+           struct slice name);
+
 /* ---- Requests (dispatch.c, response.c) ---- */
 
 struct net_request *request_new(struct net *net, size_t frame_bytes);

@@ -172,9 +172,6 @@ bool authorize(const struct request *r, enum acl_operation op, enum acl_resource
 bool authorize_topic_or_cluster(const struct request *r, enum acl_operation op, struct slice topic);
 /* The same without the audit log, for cases in which a refusal only leaves something out or another permission is enough. */
 bool may(const struct request *r, enum acl_operation op, enum acl_resource type, struct slice name);
-/* Logs a handler's own decision as authorize() would. Returns the decision, but false for a change that can't be logged. */
-bool audit(const struct request *r, bool allowed, enum acl_operation op, enum acl_resource type,
-           struct slice name);
 /* Counts `amount` against the client's quota. If the quota is exceeded, it sets r->throttle_ms, and the client must wait. */
 void request_use_quota(struct request *r, const char *name, int64_t amount);
 /* Client quotas don't apply to this request between brokers: its time isn't counted, and it doesn't wait. Its handler calls

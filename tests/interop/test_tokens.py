@@ -187,14 +187,23 @@ def test_without_a_key(program, recording, tmp_path):
 
 
 def test_large_requests_are_refused_early(tmp_path):
-    """A user without any permission can't fill the audit log with one request."""
+    """A user without any permission can't store large tokens, or ask for any number of them."""
     cluster = Cluster(tmp_path, [COMBINED], WITH_KEY).start()
     s = Tokens(cluster.node(1))
     many = [principal("filler")] * 20001
     for api, body in [(CREATE, {"renewers": many}), (CREATE, {"renewers": [principal("filler" * 1000)]}), (DESCRIBE, {"owners": many})]:
         assert s.exchange(api, 3, body, connection="eve")["errorCode"] == "INVALID_REQUEST"
     cluster.stop()
-    assert "filler" not in cluster.node(1).output()
+
+
+def test_audit_log_has_only_tokens_for_other_users(tmp_path):
+    """A user's own tokens need no permission, so they must not fill the audit log, which would then refuse all changes."""
+    cluster = Cluster(tmp_path, [COMBINED], WITH_KEY).start()
+    s = Tokens(cluster.node(1))
+    s.create("bob")
+    s.create("admin", ownerPrincipalType="User", ownerPrincipalName="ann")
+    cluster.stop()
+    assert re.findall(r"CREATE_TOKENS USER (\S+)", cluster.node(1).output()) == ["User:ann"]
 
 
 def login_file(path, mechanism, module):
@@ -219,7 +228,6 @@ def test_kafkas_tool_manages_a_token_that_survives_a_kill(kafka_tools, tmp_path)
     cluster.weir("acls", "--add", "--allow-principal", "User:ann", "--operation", "Describe", "--topic", "hers", *admin)
     token_id, secret = re.search(r"(\S+) +(\S+) +User:ann", manage("--create", "--max-life-time-period", -1)).groups()
     holder = login_file(tmp_path / "holder", "SCRAM-SHA-512", f'{SCRAM} username="{token_id}" password="{secret}" tokenauth="true"')
-    assert any("CREATE_TOKENS USER User:ann" in node.output() for node in cluster.nodes)
     cluster.kill()
     cluster.start()
     assert tool("TopicCommand", "--list", *holder).split() == ["hers"]

@@ -74,12 +74,11 @@ static bool is_too_large(const struct request *r, struct slice owner)
     return bytes > TOKEN_BYTES_MAX;
 }
 
-/* A user needs no permission for a token of its own. So the size is checked before the audit log gets the whole request. */
+/* A user needs no permission for a token of its own. So the size is checked before the controller gets the request. */
 static enum err check_creation(struct request *r, struct slice owner)
 {
     const struct CreateDelegationTokenRequest *in = r->in;
     enum err err = check_token_request(r);
-    bool allowed;
 
     if (err)
         return err;
@@ -89,8 +88,7 @@ static enum err check_creation(struct request *r, struct slice owner)
     }
     if (is_too_large(r, owner))
         return E_INVALID_REQUEST;
-    allowed = slice_eq(owner, requester_of(r)) || may(r, OP_CREATE_TOKENS, RES_USER, owner);
-    if (!audit(r, allowed, OP_CREATE_TOKENS, RES_USER, owner))
+    if (!slice_eq(owner, requester_of(r)) && !authorize(r, OP_CREATE_TOKENS, RES_USER, owner))
         return E_DELEGATION_TOKEN_AUTHORIZATION_FAILED;
     /* A token logs in as a user. So a token for Group:admin would be one for User:admin. */
     if (!slice_eq(principal_split(owner).type, SLICE("User")))

@@ -155,8 +155,8 @@ def test_a_file_as_strimzi_writes_it_starts_and_its_secrets_stay_hidden(tmp_path
 
 
 def test_a_change_without_effect_is_made_and_logs_why(node):
-    node.weir("configs --alter --group g --add-config share.session.timeout.ms=50000")
-    node.wait_until("it warns", lambda: "share.session.timeout.ms to a value that has no effect: weir has no share groups" in node.output())
+    node.weir("configs --alter --group g --add-config streams.assignor.name=sticky")
+    node.wait_until("it warns", lambda: "streams.assignor.name to a value that has no effect: sticky is the only" in node.output())
 
 
 # ---- --check ----

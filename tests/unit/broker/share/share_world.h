@@ -17,7 +17,8 @@ void share_world_restart(struct share_world *w); /* after a kill */
 /* Replaces the stored state of all partitions, as the group coordinator does. */
 void share_initialize(struct share_world *w, int32_t state_epoch, int64_t start_offset);
 void share_set(struct share_world *w, const char *name, const char *value); /* a setting of the group */
-void share_produce(struct share_world *w, int partition, int n);            /* one batch */
+void share_set_for_topic(struct share_world *w, const char *name, const char *value);
+void share_produce(struct share_world *w, int partition, int n); /* one batch */
 
 /* A member's next fetch: up to 500 records of all partitions, within a second. */
 struct ShareFetchRequest *share_fetch_in(struct share_world *w, int member);

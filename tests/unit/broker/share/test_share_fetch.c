@@ -414,7 +414,10 @@ TEST(share_fetch, slow_partition_uses_up_no_locks)
 
     share_set(&w, "share.record.lock.duration.ms", "15000");
     CHECK_STR(share_fetch_next(&w, ALICE), "");
-    CHECK_EQ(node_produce(w.node, "t", 0, &(struct node_batch){.producer_id = -1, .n = 10, .fill = 90000})
+    /* Only a batch that is too large for the check of its CRC is acquired before it has been read. */
+    share_set_for_topic(&w, "segment.bytes", "10000000");
+    share_set_for_topic(&w, "max.message.bytes", "10000000");
+    CHECK_EQ(node_produce(w.node, "t", 0, &(struct node_batch){.producer_id = -1, .n = 10, .fill = 450000})
                  ->error_code,
              0);
     node_run(w.node, 70000);

@@ -126,10 +126,11 @@ static void print_until_done(struct printer *p, struct share_member *m)
 
     while (wants_records(p) && write_output(p)) {
         const int64_t before = p->printed;
+        const bool was_joining = share_member_is_joining(m);
 
         share_member_poll(m, p->max - p->printed);
         const int64_t now = session_now(p->t);
-        if (p->printed > before) {
+        if (p->printed > before || was_joining || share_member_is_joining(m)) {
             last_record_at = now;
         } else if ((now - last_record_at) / NS_PER_MS >= limit_of(p->t, "timeout-ms")) {
             share_member_fail_if_stalled(m); /* a script must not take an outage for an empty queue */
@@ -138,14 +139,16 @@ static void print_until_done(struct printer *p, struct share_member *m)
     }
 }
 
-/* The first Ctrl-C lets the member acknowledge and leave, and the second ends the process. Either interrupts a blocked write. */
+/* The first Ctrl-C lets the member acknowledge and leave, and the second ends the process. SIGTERM always acts as the first,
+ * because timeout(1) sends it twice. Either signal interrupts a blocked write. */
 static void consume(struct printer *p, const struct share_member_options *options)
 {
     const struct sigaction once = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
+    const struct sigaction always = {.sa_handler = on_signal};
     struct share_member *m = share_member_open(p->t, options);
     struct sigaction old_int, old_term;
 
-    ASSERT(sigaction(SIGINT, &once, &old_int) == 0 && sigaction(SIGTERM, &once, &old_term) == 0);
+    ASSERT(sigaction(SIGINT, &once, &old_int) == 0 && sigaction(SIGTERM, &always, &old_term) == 0);
     print_until_done(p, m);
     share_member_close(m);
     ASSERT(sigaction(SIGINT, &old_int, NULL) == 0 && sigaction(SIGTERM, &old_term, NULL) == 0);

@@ -11,6 +11,7 @@ enum {
     CALL_MS = 10000, /* so that the locks at other leaders outlast a leader that hangs */
     CLOSE_MS = 3000,
     WARN_AFTER_MS = 5000,
+    JOIN_MS = 10000, /* a healthy group assigns partitions sooner */
 };
 
 struct assigned_partition {
@@ -89,10 +90,40 @@ static bool code_check(struct share_member *m, int16_t code, struct slice messag
     return error_check(m, err_of_wire(code), message);
 }
 
-void share_member_fail_if_stalled(struct share_member *m)
+bool share_member_is_joining(const struct share_member *m)
+{
+    return !m->error && m->assigned.n == 0 && session_now(m->t) - m->opened_at < JOIN_MS * NS_PER_MS;
+}
+
+/* NULL: the member can fetch, or is still joining. */
+static const char *why_stalled(const struct share_member *m)
 {
     if (m->error)
-        fail(m, err_text(m->error));
+        return err_text(m->error);
+    if (m->assigned.n == 0 && !share_member_is_joining(m))
+        return "the group has assigned no partition, and its coordinator's log may say why";
+    return NULL;
+}
+
+void share_member_fail_if_stalled(struct share_member *m)
+{
+    const char *why = why_stalled(m);
+
+    if (why)
+        fail(m, why);
+}
+
+static void warn_once_if_stalled(struct share_member *m, int64_t now)
+{
+    const char *why = why_stalled(m);
+
+    if (!why) {
+        m->warned = false;
+    } else if (!m->warned && (!m->error || now - m->error_since > WARN_AFTER_MS * NS_PER_MS)) {
+        tool_warn(m->t, "weir: still trying to read topic %s: %s; `weir status` shows what is down",
+                  m->o.topic, why);
+        m->warned = true;
+    }
 }
 
 /* ---- Calls ---- */
@@ -421,14 +452,9 @@ void share_member_poll(struct share_member *m, int64_t wanted)
     if (t->ended)
         return;
     fetch_and_acknowledge(m, wanted);
-    if (!m->stale && m->epoch > 0) {
+    if (!m->stale && m->epoch > 0)
         m->error = E_OK;
-        m->warned = false;
-    } else if (m->error && !m->warned && began - m->error_since > WARN_AFTER_MS * NS_PER_MS) {
-        tool_warn(t, "weir: still trying to read topic %s: %s; `weir status` shows what is down", m->o.topic,
-                  err_text(m->error));
-        m->warned = true;
-    }
+    warn_once_if_stalled(m, began);
     if (!was_busy && !m->busy && session_now(t) - began < RETRY_MS * NS_PER_MS)
         session_pause(t, RETRY_MS);
 }

@@ -24,7 +24,9 @@ struct share_member;
 struct share_member *share_member_open(struct tool *t, const struct share_member_options *options);
 /* Asks all leaders together for at most `wanted` records. Without records, it returns after a fraction of a second. */
 void share_member_poll(struct share_member *m, int64_t wanted);
-/* Calls tool_fail() if an error has kept the member from fetching since the last successful poll. */
+/* True while a new member waits for its first partitions, but only for some seconds, and not after an error. */
+bool share_member_is_joining(const struct share_member *m);
+/* Calls tool_fail() if the member has no partitions, or an error has kept it from fetching since the last successful poll. */
 void share_member_fail_if_stalled(struct share_member *m);
 /* Closes the share sessions, leaves the group, and frees the member. */
 void share_member_close(struct share_member *m);

@@ -241,11 +241,11 @@ static enum err check_group(const struct config *c, const struct config_entry *n
         int64_t v = config_resource_value(c, now, n, group_bounds[i].id, a).i;
         const char *name = config_row(group_bounds[i].id)->name;
         if (min != CONFIG_COUNT && v < config_int(c, min))
-            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at least %s", name,
-                                    config_row(min)->name);
+            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at least %s, which is %lld",
+                                    name, config_row(min)->name, (long long)config_int(c, min));
         if (v > config_int(c, max))
-            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at most %s", name,
-                                    config_row(max)->name);
+            return fail_with_reason(E_INVALID_CONFIG, why, why_size, "%s must be at most %s, which is %lld",
+                                    name, config_row(max)->name, (long long)config_int(c, max));
     }
     for (size_t i = 0; i < sizeof(beats) / sizeof(beats[0]); i++)
         if (config_resource_value(c, now, n, beats[i][0], a).i <=

@@ -127,16 +127,19 @@ static int edit_distance(struct slice a, const char *b)
     return row[len];
 }
 
-/* NULL: no name is similar. */
-static const char *nearest_name(struct slice name)
+const char *config_nearest_name(enum config_resource resource, struct slice name)
 {
     const char *best = NULL;
     int best_at = (int)name.len / 3 + 1;
 
     for (int id = 0; id < CONFIG_COUNT; id++) {
-        if (rows[id].resource != CONFIG_BROKER)
+        if (rows[id].resource != resource)
             continue;
         int d = edit_distance(name, rows[id].name);
+        const char *dot = strchr(rows[id].name, '.');
+
+        if (resource == CONFIG_GROUP && dot && slice_is(name, dot + 1))
+            d = 1; /* only the type of the group is missing */
         if (d < best_at) {
             best_at = d;
             best = rows[id].name;
@@ -147,7 +150,7 @@ static const char *nearest_name(struct slice name)
 
 const char *config_no_such_setting(struct slice name, struct arena *a)
 {
-    const char *near = nearest_name(name), *text = arena_str(a, name);
+    const char *near = config_nearest_name(CONFIG_BROKER, name), *text = arena_str(a, name);
 
     if (near)
         return arena_printf(a, "there is no setting %s; did you mean %s?", text, near);

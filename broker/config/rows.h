@@ -67,6 +67,8 @@ extern const int config_synonyms_count;
  * there are, at most 3. */
 int config_family(enum config_id id, enum config_id to[3]);
 
+/* NULL: no setting of this resource has a similar name. */
+const char *config_nearest_name(enum config_resource resource, struct slice name);
 /* Says that there is no broker setting with this name, and suggests a similar one. */
 const char *config_no_such_setting(struct slice name, struct arena *a);
 

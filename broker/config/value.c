@@ -260,7 +260,7 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
     else if (row->max >= (double)INT64_MAX)
         snprintf(why, why_size, "it must be at least %.0f", row->min);
     else
-        snprintf(why, why_size, "it must be between %.0f and %g", row->min, row->max);
+        snprintf(why, why_size, "it must be between %.0f and %.15g", row->min, row->max);
     return false;
 }
 

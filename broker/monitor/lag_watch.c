@@ -75,6 +75,23 @@ static bool falls_behind(const struct lag_history *h)
     return h->n == LAG_SAMPLES && now->lag > first->lag && (uint64_t)now->lag > now->end - first->end;
 }
 
+/* Says what an error of share/dead_letters.c means. */
+static const char *stuck_reason(enum err err)
+{
+    switch (err) {
+    case E_INVALID_TOPIC_EXCEPTION:
+        return "the dead-letter topic's name is invalid or lacks the prefix, by default \"dlq.\"";
+    case E_UNKNOWN_TOPIC_OR_PARTITION:
+        return "the dead-letter topic doesn't exist";
+    case E_INVALID_CONFIG:
+        return "the dead-letter topic lacks errors.deadletterqueue.group.enable=true";
+    case E_KAFKA_STORAGE_ERROR:
+        return "a disk is full or has failed";
+    default:
+        return err_text(err);
+    }
+}
+
 static void share_groups_advance(struct lag_watch *w, const struct share_group_numbers *n)
 {
     struct arena *a = &w->share_histories.arena;
@@ -104,7 +121,7 @@ static void share_groups_advance(struct lag_watch *w, const struct share_group_n
             .rejected = (int64_t)d.counts.rejected,
             .exhausted = (int64_t)d.counts.exhausted,
             .stuck_records = d.stuck,
-            .stuck_reason = SLICE(d.stuck ? err_text(d.stuck_err) : "")};
+            .stuck_reason = SLICE(d.stuck ? stuck_reason(d.stuck_err) : "")};
     }
 }
 

@@ -7,9 +7,8 @@
 #include <stdlib.h>
 
 enum { STEP_PARTITIONS = 400, RESPONSE_MAX = 16 << 20 };
-enum {
-    CALLS_MAX = 32
-}; /* at a time. Their handlers go on after a timeout, so this limits what can pile up */
+/* Calls at a time. Their handlers go on after a timeout, so this limits what can pile up. */
+enum { CALLS_MAX = 32 };
 
 /* A survey in progress. */
 struct run {
@@ -62,8 +61,8 @@ static void add_topic_lag(
             continue;
         g.partitions++;
         g.lag = count_add(g.lag, p->lag);
-        g.end += (uint64_t)p->start_offset +
-                 (uint64_t)p->lag; /* too low by the finished records beyond the start offset */
+        /* This is too low by the finished records beyond the start offset. */
+        g.end += (uint64_t)p->start_offset + (uint64_t)p->lag;
     }
     if (!topic || g.partitions == 0 || s->result.lags.n == SHARE_SURVEY_SERIES_MAX)
         return;
@@ -247,8 +246,8 @@ void share_survey_start(struct share_survey *s, struct msg *call)
 {
     const struct node *node = s->net->node;
 
-    if (!node->serving ||
-        !image_topic_by_name(s->image, SLICE("__share_group_state"))) { /* nobody has used a share group */
+    /* Without that topic, nobody has used a share group. */
+    if (!node->serving || !image_topic_by_name(s->image, SLICE("__share_group_state"))) {
         loop_return(call);
         return;
     }

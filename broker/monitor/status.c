@@ -403,8 +403,7 @@ static void groups_write(struct json *j, const char *key, const struct group_num
         for (next = i; next < n && slice_eq(v[next].group, v[i].group); next++) {
             if (next - i < STATUS_GROUP_TOPICS_MAX)
                 json_text(j, NULL, v[next].topic);
-            if (__builtin_add_overflow(lag, v[next].lag, &lag))
-                lag = INT64_MAX;
+            lag = count_add(lag, v[next].lag);
         }
         json_close(j, ']');
         json_int(j, "lag", lag);

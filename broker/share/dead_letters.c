@@ -162,6 +162,8 @@ static const char *produce_advice(enum err err)
     case E_MESSAGE_TOO_LARGE:
     case E_RECORD_LIST_TOO_LARGE:
         return "Raise max.message.bytes and segment.bytes of that topic";
+    case E_KAFKA_STORAGE_ERROR:
+        return "Its disk may only be full; see `weir status`";
     case E_INVALID_RECORD:
         return "A dead letter may have no key, so that topic needs cleanup.policy=delete";
     default:
@@ -379,8 +381,10 @@ static void check_topic_and_write(struct letter_write *w)
 
     if (!topic_name_ok(w->topic) || !slice_eq(slice_head(w->topic, prefix.len), prefix))
         fail_write(w, E_INVALID_TOPIC_EXCEPTION,
-                   "set the group's errors.deadletterqueue.topic.name to a valid name that begins with "
-                   "errors.deadletterqueue.topic.name.prefix");
+                   arena_printf(&w->arena,
+                                "set the group's errors.deadletterqueue.topic.name to a valid name "
+                                "that begins with \"%.*s\"",
+                                (int)prefix.len, prefix.p));
     else if (!topic && config_bool(owner->config, C_errors_deadletterqueue_auto_create_topics_enable))
         create_topic(w);
     else if (!topic)

@@ -68,7 +68,7 @@ def test_the_numbers_of_a_share_group_add_up_over_its_brokers(cluster):
 
     wait_for_metrics(cluster, delivered_records_total=9, redelivered_records_total=3, accepted_records_total=3, rejected_records_total=3,
                      released_records_total=3, dead_letters_stuck=3, dead_letters_total=0)
-    wait_for_status(f"share group g {STUCK}", "(3 waiting)")
+    wait_for_status(f"share group g {STUCK}", "the dead-letter topic doesn't exist (3 waiting)")
     until("the page has the finding", lambda: ("DEAD_LETTERS_STUCK", ["g"]) in [(f["id"], f["groups"]) for f in findings(cluster.node(1))])
 
     create_dead_letter_topic(cluster)

@@ -118,6 +118,8 @@ def test_share_commands_leave_consumer_groups_alone(node):
     assert node.weir("share-groups --list").stdout == "g\n" and node.weir("consumer-groups --list").stdout == "readers\n"
     assert "there is no share group readers" in node.weir("share-groups --delete --group readers", code=1).stderr
     assert "not a share group" in node.weir("share-consume --topic jobs --group readers", code=1).stderr
+    for line in ("share-groups --describe --group readers", "consumer-groups --describe --group g", "consume --topic jobs --group g"):
+        assert "`weir groups --list`" in node.weir(line, code=1).stderr
     node.weir("share-groups --delete --all-groups")
     assert [group["group"] for group in node.json("groups --list")] == ["readers"]
 
@@ -128,11 +130,32 @@ def test_a_timeout_fails_if_the_topic_could_not_be_read(node):
     assert "can't read topic none" in done.stderr
 
 
+def test_a_short_timeout_waits_for_the_partitions_of_a_new_group(node):
+    node.weir("configs --alter --group new --add-config share.auto.offset.reset=earliest,share.assignment.interval.ms=2000")
+    write_jobs(node, "a")
+    assert node.weir("share-consume --topic jobs --group new --timeout-ms 1000 --max-messages 1").stdout == "a\n"
+
+
+def test_a_timeout_fails_if_the_group_assigns_no_partition(tmp_path):
+    node = Node(tmp_path, [*QUICK, "share.coordinator.state.topic.replication.factor=3"]).start()
+    clients.create_topic(node, "jobs")
+    assert "has assigned no partition" in node.weir(CONSUME, "--timeout-ms", 300, code=1).stderr
+    node.stop()
+
+
+def test_a_wrong_setting_of_a_group_is_explained(node):
+    for setting, advice in [("auto.offset.reset=earliest", "did you mean share.auto.offset.reset?"),
+                            ("errors.deadletterqueue.group.enable=true", "it is a setting of topics"),
+                            ("share.record.lock.duration.ms=100000", "which is 60000")]:
+        assert advice in node.weir("configs --alter --group g", "--add-config", setting, code=1).stderr
+
+
 def test_the_advice_enables_share_groups(tmp_path):
     node = Cluster(tmp_path, [COMBINED], [*QUICK, *SINGLE_NODE]).nodes[0]
     node.format_flags = ["--release-version", "4.3", "--feature", "share.version=0"]
     clients.create_topic(node.start(), "jobs")
     advice, = {node.weir(line, code=1).stderr.split("`")[1] for line in (CONSUME, "share-groups --describe --group g")}
+    assert "share.version=2" in advice  # at level 1, a dead-letter topic is ignored
     weir(*advice.split()[1:])
     rewind(node)
     write_jobs(node, "a")

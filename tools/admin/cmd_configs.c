@@ -1,6 +1,6 @@
 /* `weir configs`: shows and changes the settings of topics, brokers, loggers, client metrics and groups. */
 #include "tools/admin/cmd_configs.h"
-#include "broker/config/config.h"
+#include "broker/config/rows.h"
 #include "metadata/image.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -362,6 +362,23 @@ void configs_print_altered(struct tool *t, const char *plural, const char *singu
     row_end(r);
 }
 
+/* Returns advice, or "", for a broker's error message that ends with the name of an unknown setting. */
+static const char *unknown_setting_advice(struct tool *t, enum config_resource type, struct slice message)
+{
+    const char *space = message.len > 0 ? strrchr(arena_str(&t->arena, message), ' ') : NULL;
+    const struct slice name = SLICE(space ? space + 1 : "");
+
+    if ((type != CONFIG_TOPIC && type != CONFIG_GROUP) || config_find(type, name) != CONFIG_COUNT ||
+        config_find(CONFIG_BROKER, name) != CONFIG_COUNT)
+        return "";
+    if (config_find(CONFIG_TOPIC, name) != CONFIG_COUNT)
+        return "; it is a setting of topics";
+    if (config_find(CONFIG_GROUP, name) != CONFIG_COUNT)
+        return "; it is a setting of groups";
+    const char *near = config_nearest_name(type, name);
+    return near ? arena_printf(&t->arena, "; did you mean %s?", near) : "";
+}
+
 bool configs_send_changes(struct tool *t, struct client_route route, int8_t type, const char *name,
                           const struct properties *add, const struct properties *remove)
 {
@@ -388,8 +405,9 @@ bool configs_send_changes(struct tool *t, struct client_route route, int8_t type
     const struct IncrementalAlterConfigsResponse *out =
         session_send(t, route, API_IncrementalAlterConfigs, in);
     if (out && out->responses.n && out->responses.v[0].error_code)
-        tool_fail(t, "nothing was changed: %s",
-                  tool_error_text(t, out->responses.v[0].error_code, out->responses.v[0].error_message));
+        tool_fail(t, "nothing was changed: %s%s",
+                  tool_error_text(t, out->responses.v[0].error_code, out->responses.v[0].error_message),
+                  unknown_setting_advice(t, (enum config_resource)type, out->responses.v[0].error_message));
     return !t->ended;
 }
 

@@ -193,9 +193,6 @@ static void topics_create(struct tool *t)
 
     if (!session_begin(t) || !(in = build_create_topics_request(t)))
         return;
-    if (strpbrk(flag_text(&t->flags, "topic"), "._"))
-        tool_warn(t, "WARNING: names of metrics don't distinguish '.' and '_', so use only one of them in "
-                     "names of topics.");
     const struct CreateTopicsResponse *out = session_send(t, client_any(), API_CreateTopics, in);
     for (int i = 0; out && i < out->topics.n; i++) {
         const struct CreateTopicsResponse_CreatableTopicResult *result = &out->topics.v[i];

@@ -311,8 +311,8 @@ static void print_described_groups(struct tool *t, const struct groups *g, struc
         struct lags own = lags_take(&lags, group);
 
         if (!group->exists) {
-            tool_fail(t, "there is no %s group %.*s; `weir %s --list` shows all groups", group_kind(t)->name,
-                      (int)group->id.len, group->id.p, t->command->name);
+            tool_fail(t, "there is no %s group %.*s; `weir groups --list` shows groups of all types",
+                      group_kind(t)->name, (int)group->id.len, group->id.p);
             continue;
         }
         if (rows_are_text(&t->rows))

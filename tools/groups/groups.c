@@ -5,6 +5,14 @@
 #include "tools/groups/streams_groups.h"
 #include <stdlib.h>
 
+const char *group_error_text(struct tool *t, int16_t code, struct slice message)
+{
+    if (err_of_wire(code) != E_GROUP_AUTHORIZATION_FAILED)
+        return tool_error_text(t, code, message);
+    return "this user lacks an ACL for the group: Describe to look at it, Read to consume or reset offsets, "
+           "Delete to delete; `weir acls --add` grants it (GROUP_AUTHORIZATION_FAILED)";
+}
+
 bool coordinator_retry_if_unavailable(struct tool *t, int16_t code)
 {
     enum err err = err_of_wire(code);
@@ -179,7 +187,7 @@ bool groups_find_coordinators(struct tool *t, struct groups *g)
             return false;
         if (from->error_code)
             tool_fail(t, "group %.*s: %s", (int)from->key.len, from->key.p,
-                      tool_error_text(t, from->error_code, from->error_message));
+                      group_error_text(t, from->error_code, from->error_message));
         if (from->error_code || !group || group->coordinator)
             continue;
         struct coordinator *c = find_or_add_coordinator(t, g, from->node_id);

@@ -77,6 +77,9 @@ struct group *group_named(const struct groups *g, struct slice id); /* NULL: not
 struct group *group_in_response(struct tool *t, const struct groups *g, const struct client_call *call,
                                 struct slice id);
 
+/* Like tool_error_text(), with advice if an ACL for the group is missing. */
+const char *group_error_text(struct tool *t, int16_t code, struct slice message);
+
 /* Requests the metadata of all brokers, without topics. */
 const struct MetadataResponse *coordinator_list_brokers(struct tool *t);
 /* Calls session_schedule_retry() if the error says that the coordinator is moving or loading, and returns its result. */

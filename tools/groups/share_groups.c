@@ -7,20 +7,15 @@ const char *share_error_text(struct tool *t, int16_t code, struct slice message)
         return arena_printf(
             &t->arena,
             "share groups aren't enabled in this cluster; once all nodes run a version that has them, "
-            "`weir features upgrade --feature share.version=1%s` enables them",
+            "`weir features upgrade --feature share.version=2%s` enables them",
             tool_connection_flags(t, &t->arena));
-    case E_GROUP_AUTHORIZATION_FAILED:
-        return "this user lacks an ACL for the group: Describe to look at it, Read to consume or reset "
-               "offsets, Delete to "
-               "delete; `weir acls --add` grants it (GROUP_AUTHORIZATION_FAILED)";
     case E_TOPIC_AUTHORIZATION_FAILED:
-        return "this user lacks an ACL for the topic: Describe to look at it, and otherwise Read; `weir acls "
-               "--add` grants it "
-               "(TOPIC_AUTHORIZATION_FAILED)";
+        return "this user lacks an ACL for the topic: Describe to look at it, and otherwise Read; "
+               "`weir acls --add` grants it (TOPIC_AUTHORIZATION_FAILED)";
     case E_NON_EMPTY_GROUP:
         return "it has members; stop its consumers first";
     default:
-        return tool_error_text(t, code, message);
+        return group_error_text(t, code, message);
     }
 }
 

@@ -70,8 +70,8 @@ static void read_lags(struct tool *t, struct group *group)
     if (active->n == 0 || !(m = positions_fetch_metadata(t, active)))
         return;
     positions_set_leaders(active, m);
-    for (int i = 0; i < active->n;
-         i++) /* some topics of a subtopology may have fewer partitions than it has tasks */
+    /* Some topics of a subtopology may have fewer partitions than it has tasks. */
+    for (int i = 0; i < active->n; i++)
         if (active->v[i].leader != NO_PARTITION)
             active->v[n++] = active->v[i];
     active->n = n;

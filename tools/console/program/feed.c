@@ -164,6 +164,9 @@ bool feed_is_record(struct console *c, const rd_kafka_message_t *m)
     if (!m->err || m->err == RD_KAFKA_RESP_ERR__PARTITION_EOF)
         return !m->err;
     const char *advice = console_acl_advice(m->err), *text = advice ? advice : rd_kafka_message_errstr(m);
+    if (m->err == RD_KAFKA_RESP_ERR_INCONSISTENT_GROUP_PROTOCOL)
+        text = "INCONSISTENT_GROUP_PROTOCOL: the group is no consumer group, or its members use other "
+               "assignors; `weir groups --list` shows its type";
     if (m->rkt)
         console_fail(c, "%s-%d: %s", rd_kafka_topic_name(m->rkt), m->partition, text);
     else /* an error of the group */

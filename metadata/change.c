@@ -232,17 +232,29 @@ bool changer_begin_change(struct changer *c, int32_t index, struct change *ch)
 
 /* ---- the new state ---- */
 
+bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone)
+{
+    int in_sync = ids_without(c->out, ch->isr, gone).n;
+    bool is_enough = in_sync >= c->min_isr || in_sync == ids_without(c->out, ch->replicas, gone).n;
+
+    for (int i = 0; i < gone.n && !is_enough; i++)
+        if (ids_has(ch->old.isr, gone.v[i]) || ids_has(ch->old.elr, gone.v[i]))
+            return false;
+    return in_sync > 0;
+}
+
 /* A reassignment is complete when all added replicas are in sync. If it reduces the number of replicas, all remaining
  * ones must be in sync, because the removed ones may be most of the ISR. */
 static void complete_reassignment(struct changer *c, struct change *ch)
 {
-    struct ids isr, replicas;
+    struct ids isr, replicas, awaited;
 
     if (ch->removing.n == 0 && ch->adding.n == 0)
         return;
     isr = ids_without(c->out, ch->isr, ch->removing);
     replicas = ids_without(c->out, ch->replicas, ch->removing);
-    if (isr.n == 0 || !is_subset(ch->adding.n < ch->removing.n ? replicas : ch->adding, isr))
+    awaited = ch->adding.n < ch->removing.n ? replicas : ch->adding;
+    if (!is_subset(awaited, isr) || !changer_may_remove(c, ch, ch->removing))
         return;
     ch->isr = isr;
     ch->replicas = replicas;

@@ -85,6 +85,9 @@ bool changer_filter_proposal(struct changer *c, struct change *ch);
  * health as a leader. */
 enum replica_health changer_health(const struct changer *c, const struct change *ch, int32_t id,
                                    int32_t leader);
+/* False if removing these replicas would empty the ISR, or would delete a copy of the acknowledged records and leave fewer than
+ * min.insync.replicas in sync. One power cut could then lose those records. */
+bool changer_may_remove(const struct changer *c, const struct change *ch, struct ids gone);
 /* Completes a reassignment if possible, elects a leader, and writes the record. false: nothing has changed. */
 bool changer_emit_change(struct changer *c, struct change *ch);
 

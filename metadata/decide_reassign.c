@@ -47,15 +47,14 @@ static int replication_factor(const struct record_partition *p, struct ctl_out *
 }
 
 /* The replicas from which a reassignment to `target` begins. If an earlier reassignment is still in progress, replicas that it was
- * adding and that aren't in `target` are removed at once. They stay for now if no other replica is in sync. */
+ * adding and that aren't in `target` are removed at once. They stay for now if too few others are in sync. */
 static struct ids drop_unwanted_new_replicas(struct changer *c, struct change *ch, struct ids target)
 {
     struct ids unwanted = ids_without(c->out, ch->old.adding, target);
-    struct ids isr = ids_without(c->out, ch->isr, unwanted);
 
-    if (isr.n == 0)
+    if (!changer_may_remove(c, ch, unwanted))
         return ch->old.replicas;
-    ch->isr = isr;
+    ch->isr = ids_without(c->out, ch->isr, unwanted);
     return ids_without(c->out, ch->old.replicas, unwanted);
 }
 
@@ -100,6 +99,12 @@ static struct api_error cancel_reassignment(struct changer *c, struct change *ch
                              "unclean leader election.",
                              SLICE_ARG(name), ch->old.index);
         ch->isr = (struct ids){ch->replicas.v, 1};
+    } else if (!c->unclean_allowed && !changer_may_remove(c, ch, ch->old.adding)) {
+        return api_error(
+            c->out, E_INVALID_REPLICA_ASSIGNMENT,
+            "Unable to revert partition assignment for %.*s:%d because fewer than min.insync.replicas "
+            "of its original replicas are in sync. Wait for them, or reassign it to them.",
+            SLICE_ARG(name), ch->old.index);
     }
     ch->removing = ch->adding = (struct ids){0};
     (void)changer_emit_change(c, ch);

@@ -176,6 +176,45 @@ TEST(moves, one_reassignment_replaces_another)
     cluster_stop(&c);
 }
 
+static void start_with_one_replica_in_sync(struct cluster *c)
+{
+    start_six_brokers(c);
+    cluster_set(c, CONFIG_TOPIC, "t", SETTING_MIN_ISR, "2");
+    CHECK_OK(report_isr(c, "t", 1, ONE_TWO_THREE));
+}
+
+/* A reassignment doesn't complete while its new replica would be the only one with the acknowledged records. */
+TEST(moves, completing_keeps_min_insync_copies)
+{
+    static const int32_t to[] = {4, 2, 3}, synced[] = {1, 4, 2};
+    struct cluster c;
+
+    start_with_one_replica_in_sync(&c);
+    CHECK_EQ(reassign(&c, "t", 0, 3, to, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "t", 2, synced));
+    CHECK_STR(cluster_text(&c, "t", 0), "4 2 3 1/1 4 L1 E0 adding 4 removing 1");
+    CHECK_EQ(report_isr(&c, "t", 3, synced), E_NEW_LEADER_ELECTED);
+    CHECK_EQ(count_reassignments(&c), 0);
+    cluster_stop(&c);
+}
+
+/* A new replica that has the second copy of the acknowledged records stays, even if its reassignment is cancelled or replaced. */
+TEST(moves, going_back_keeps_min_insync_copies)
+{
+    static const int32_t to[] = {1, 4, 5}, synced[] = {1, 4, 2, 3};
+    struct cluster c;
+
+    start_with_one_replica_in_sync(&c);
+    CHECK_EQ(reassign(&c, "t", 0, 3, to, true)->error_code, 0);
+    CHECK_OK(report_isr(&c, "t", 2, synced));
+    CHECK_EQ(reassign(&c, "t", 0, -1, NULL, true)->error_code, err_wire(E_INVALID_REPLICA_ASSIGNMENT));
+    CHECK_EQ(reassign(&c, "t", 0, 3, ONE_TWO_THREE, true)->error_code, 0);
+    CHECK(ids_has(cluster_part(&c, "t", 0)->isr, 4));
+    CHECK_OK(report_isr(&c, "t", 4, synced));
+    CHECK_STR(cluster_text(&c, "t", 0), "1 2 3/1 2 3 L1 E1");
+    cluster_stop(&c);
+}
+
 /* When the last reassignment of a topic has ended, the cluster removes the throttles of its replicas, even if the tool that set them
  * has been killed. */
 TEST(moves, throttles_end_with_the_last_move)

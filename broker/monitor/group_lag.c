@@ -102,8 +102,6 @@ static void stop_channel(struct msg *call)
 
 static void survey_share_groups(struct group_lag *l)
 {
-    l->shares =
-        (struct share_survey){.net = l->net, .channel = l->channel, .image = l->image, .arena = l->arena};
     if (l->only.p)
         stop_channel(&l->step);
     else
@@ -217,6 +215,12 @@ void group_lag_start(struct group_lag *l)
         .home = l->net->loop, .net = l->net, .to = DIAL_BROKERS, .timeout_ms = GROUP_LAG_MS};
 
     l->channel = channel_new(&o, "monitor");
+    /* The last call may take GROUP_LAG_MS more, and the status page waits only 2 s for a node. */
+    l->shares = (struct share_survey){.net = l->net,
+                                      .channel = l->channel,
+                                      .image = l->image,
+                                      .arena = l->arena,
+                                      .deadline = loop_now(l->net->loop) + NS_PER_S};
     arena_init(&l->scratch, node->heap, SIZE_MAX);
     end_offsets_init(&l->ends, l->net, start_summing_lags);
     l->copies = arena_alloc(&l->scratch, (size_t)n * sizeof(*l->copies));

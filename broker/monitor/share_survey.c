@@ -17,8 +17,7 @@ struct run {
     int pending; /* the calls in progress, and the visit */
     struct arena scratch;
     struct node_call list;
-    int next_group;   /* in its response */
-    int64_t deadline; /* for new calls */
+    int next_group; /* in its response */
     /* The serving loop that is being visited owns these. */
     struct msg visit;
     int loop;
@@ -109,7 +108,8 @@ static void describe_more_groups(struct run *r)
     const struct ListGroupsResponse *out = r->list.out;
     const int n = out->groups.n < SHARE_SURVEY_GROUPS_MAX ? out->groups.n : SHARE_SURVEY_GROUPS_MAX;
 
-    while (r->next_group < n && r->pending <= CALLS_MAX && loop_now(r->survey->net->loop) < r->deadline) {
+    while (r->next_group < n && r->pending <= CALLS_MAX &&
+           loop_now(r->survey->net->loop) < r->survey->deadline) {
         const int i = r->next_group++;
 
         if (out->groups.v[i].group_id.len > GROUP_LAG_ID_MAX)
@@ -252,10 +252,7 @@ void share_survey_start(struct share_survey *s, struct msg *call)
         return;
     }
     struct run *r = arena_alloc(s->arena, sizeof(*r));
-    *r = (struct run){.survey = s,
-                      .call = call,
-                      .pending = 1,
-                      .deadline = loop_now(s->net->loop) + GROUP_LAG_MS * NS_PER_MS};
+    *r = (struct run){.survey = s, .call = call, .pending = 1};
     arena_init(&r->scratch, node->heap, SIZE_MAX);
     arena_init(&r->rows_arena, node->heap, SIZE_MAX);
     map_init(&r->rows, node->heap, (uint64_t)loop_now(s->net->loop));

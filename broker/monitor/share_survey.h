@@ -5,7 +5,7 @@
  * Loop:   the monitor's; the node's serving loops must have started.
  * Memory: the result is in the arena, and has the names of topics from the image.
  * Always: a group whose lag isn't known within the channel's timeout is left out. So are the groups whose turn hasn't come
- *         after GROUP_LAG_MS. */
+ *         by the deadline. */
 #pragma once
 #include "broker/monitor/numbers.h"
 #include "broker/peer/channel.h"
@@ -22,6 +22,7 @@ struct share_survey {
     struct channel *channel; /* to the brokers */
     const struct image *image;
     struct arena *arena;
+    int64_t deadline;                  /* loop_now() from which it makes no new calls */
     struct share_group_numbers result; /* starts as zeros */
 };
 

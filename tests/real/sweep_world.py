@@ -24,6 +24,7 @@ TOPIC, GROUP, CLUSTER_RESOURCE, TRANSACTIONAL_ID = 2, 3, 4, 5  # types of resour
 LITERAL, PREFIXED, ALL, READ, CLUSTER_ACTION, DENY, ALLOW = 3, 4, 2, 3, 9, 2, 3
 BROKER_LOGGER, CLIENT_METRICS = 8, 16
 PASSWORD = dict(Mechanism=1, Iterations=4096, Salt=b"salt", SaltedPassword=bytes(32))
+TOKEN_USER = dict(PrincipalType="User", PrincipalName="owner")
 METADATA_LOG = "__cluster_metadata"
 FEATURES = [dict(Name=name, MaxSupportedVersion=100)
             for name in re.findall(r'#define \w+ +"([\w.]+\.version)"', (ROOT / "metadata/features.h").read_text())]
@@ -37,6 +38,7 @@ sasl.mechanism.controller.protocol=PLAIN
 sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="admin" {users};
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:admin
+delegation.token.secret.key=swept
 metrics.listener=127.0.0.1:{http}
 offsets.topic.replication.factor={n}
 transaction.state.log.replication.factor={n}
@@ -255,6 +257,7 @@ class World:
                 **dict.fromkeys(("AlterConfigs", "IncrementalAlterConfigs"), setting),
                 "AlterReplicaLogDirs": dict(Path=str(self.node.data.resolve())),
                 "CreatePartitions": dict(Count=3),
+                **dict.fromkeys(("CreateDelegationToken", "DescribeDelegationToken"), TOKEN_USER),
                 "DescribeClientQuotas": dict(EntityType="user", MatchType=2, Match=None),
                 "AlterClientQuotas": dict(EntityType="user", EntityName="swept", Key="producer_byte_rate", Value=1e9),
                 "DescribeQuorum": log,
@@ -364,13 +367,13 @@ class World:
 
     @contextmanager
     def share_session_scene(self):
-        """A member that holds the first records. Other users may send requests in its session."""
-        with self.share_state_scene() as group:
+        """A member that holds the first records. Only the user who opens a session may use it."""
+        with self.share_state_scene() as group, Client(self.node.bootstrap, "owner") as owner:
             member = dict(group, MemberId="own", MaxRecords=500, BatchSize=500)
             fetch = dict(member, MaxWaitMs=1000, Topics=[dict(TopicId=self.topic_id, Partitions=[{}])])
-            until("the member has records", lambda: self.admin.call("ShareFetch", 1, **fetch)["Responses"][0]["Partitions"][0]["Records"])
+            until("the member has records", lambda: owner.call("ShareFetch", 1, **fetch)["Responses"][0]["Partitions"][0]["Records"])
             yield dict(member, ShareSessionEpoch=1, AcknowledgeTypes=1, **{"ForgottenTopicsData.Partitions": 1})
-            self.admin.call("ShareFetch", 1, **member, ShareSessionEpoch=-1)
+            owner.call("ShareFetch", 1, **member, ShareSessionEpoch=-1)
 
     @contextmanager
     def streams_scene(self):
@@ -391,6 +394,12 @@ class World:
     def passwords_scene(self):
         self.do("AlterUserScramCredentials", 0, Upsertions=[dict(PASSWORD, Name="deleted")])
         yield {}
+
+    @contextmanager
+    def token_scene(self):
+        token = dict(Hmac=self.do("CreateDelegationToken", 3, Renewers=[TOKEN_USER])["Hmac"])
+        yield token
+        self.admin.call("ExpireDelegationToken", 2, **token, ExpiryTimePeriodMs=-1)
 
     @contextmanager
     def ghost_scene(self):
@@ -427,6 +436,7 @@ SCENES = {
     "acls": ("CreateAcls",),
     "telemetry": ("PushTelemetry",),
     "passwords": ("AlterUserScramCredentials",),
+    "token": ("RenewDelegationToken", "ExpireDelegationToken", "DescribeDelegationToken"),
     "controller": ("UnregisterController",),
     "ghost": ("AlterPartition", "BrokerRegistration", "BrokerHeartbeat", "UnregisterBroker", "AllocateProducerIds", "AssignReplicasToDirs"),
 }

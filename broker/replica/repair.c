@@ -115,11 +115,14 @@ static bool may_copy_committed(const struct partitions *ps, const struct partiti
 }
 
 bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
-                                   int64_t end)
+                                   int32_t last_epoch, int64_t end)
 {
     int64_t damaged = ranges_next(log_damage(p->log), end - 1).first;
+    /* The previous leader had everything that was committed before this epoch. A log that ends in its epoch is a part of its log. */
+    bool has_previous_log =
+        last_epoch == p->rep.leader_epoch - 1 && p->rep.role == ROLE_LEADER && end <= p->rep.epoch_start_hw;
 
-    return damaged < end && damaged <= p->rep.hw && has_all_committed(ps, p, follower);
+    return damaged < end && damaged <= p->rep.hw && (has_previous_log || has_all_committed(ps, p, follower));
 }
 
 /* ---- calls to a source ---- */

@@ -50,7 +50,7 @@ void partition_blocks_follower(struct partitions *ps, struct partition *p, int64
 /* A log that has lost leader-epoch-checkpoint doesn't know the epochs that began within its damage. True if the offsets before `end` are
  * damaged, and the follower certainly has the leader's batches there: it must keep them, even if the leader doesn't know their epoch. */
 bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
-                                   int64_t end);
+                                   int32_t last_epoch, int64_t end);
 
 /* Call it with a follower's fetch; `end` is where its last leader epoch ends here. True if the follower must wait: the offsets before `end`
  * are damaged, and a member of the ELR may have acknowledged records after them that this leader has lost. The controller is then asked to

@@ -179,8 +179,10 @@ bool replication_apply_state(struct replication *r, struct heap *h, const struct
     if (new_epoch || s->partition_epoch > r->partition_epoch)
         r->proposing = false;
     update_followers(r, h, s, new_epoch, now_ms);
-    if (role == ROLE_LEADER && new_epoch)
+    if (role == ROLE_LEADER && new_epoch) {
         r->epoch_start = s->log_end;
+        r->epoch_start_hw = r->hw;
+    }
     r->role = role;
     r->leader = s->leader;
     r->leader_epoch = s->leader_epoch;

@@ -99,7 +99,8 @@ static enum err find_divergence(const struct fetch_read *read)
     end = partition_epoch_end(p, part->last_fetched_epoch);
     if (end.epoch < 0)
         return E_OFFSET_OUT_OF_RANGE;
-    if (partition_may_have_lost_epoch(read->owner->partitions, p, read->reader->replica, end.end))
+    if (partition_may_have_lost_epoch(read->owner->partitions, p, read->reader->replica,
+                                      part->last_fetched_epoch, end.end))
         end.epoch = part->last_fetched_epoch;
     diverges = end.epoch < part->last_fetched_epoch || end.end < part->offset;
     if (read->reader->is_broker && partition_yields_to_follower(read->owner->partitions, read->partition,

@@ -7,12 +7,13 @@ from pathlib import Path
 
 from harness.cache import cached
 from harness.cleanup import at_end
-from harness.node import BROKER, COMBINED, Member
+from harness.node import BROKER, CLUSTER_ID, COMBINED, Member
 from harness.ports import free_port
-from harness.process import run
+from harness.process import Process, run
 
 VERSION = "4.4.0"
 SERVER = f"server-{VERSION}"
+OLDER_VERSIONS = ["3.9.1", "4.3.1"]
 POM = Path(__file__).with_name("pom.xml")
 
 # The settings that Kafka needs as a single node. weir chooses them automatically.
@@ -72,14 +73,42 @@ class KafkaProgram:
     stop_code = 143  # the JVM's exit code after SIGTERM
     settings = ["listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT"]
 
+    def __init__(self, version=VERSION):
+        self.version = version
+        log4j_1 = f"-Dlog4j.configuration=file:{POM.with_name('log4j.properties')}"
+        self.logging = log4j_1 if version.startswith("3.") else "-Dlog4j2.level=INFO"
+
+    @property
+    def class_path(self):
+        return class_path(f"server-{self.version}")
+
+    def java(self, *words):
+        """The JVM maps Kafka's classes from an archive, which halves the processor time of a start."""
+        archive = cached(f"classes-{self.version}", [self.class_path], self._archive_classes) / "classes.jsa"
+        return java(self.class_path, f"-XX:SharedArchiveFile={archive}", self.logging, *words, heap="512m")
+
+    def _archive_classes(self, directory):
+        """Runs a node once to learn which classes it loads."""
+        member = self.node(directory / "node")
+        member.write_config()
+        run(*java(self.class_path, "kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", member.config))
+        node = Process(member.dir, java(self.class_path, f"-XX:DumpLoadedClassList={directory}/list", self.logging, "kafka.Kafka",
+                                        member.config, heap="512m"))
+        node.stop_code = self.stop_code
+        node.start()
+        node.wait_for_output("Kafka Server started")
+        node.stop()
+        run(*java(self.class_path, "-Xshare:dump", f"-XX:SharedClassListFile={directory}/list",
+                  f"-XX:SharedArchiveFile={directory}/classes.jsa", heap="512m"), timeout=800)
+
     def node(self, directory, settings=()):
         return Member(directory, 1, COMBINED, {1: f"127.0.0.1:{free_port()}"}, [*SINGLE_NODE, *settings], self)
 
     def format(self, *flags):
-        run(*java(class_path(SERVER), "kafka.tools.StorageTool", "format", *flags))
+        run(*self.java("kafka.tools.StorageTool", "format", *flags))
 
     def server(self, config):
-        return java(class_path(SERVER), "kafka.Kafka", config, heap="512m")
+        return self.java("kafka.Kafka", config)
 
     def is_ready(self, member):
         with socket.socket() as probe:

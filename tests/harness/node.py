@@ -73,7 +73,7 @@ class Member(Node):
     def __init__(self, directory, node_id, roles, voters, settings=(), program=None):
         super().__init__(directory, settings)
         self.id, self.roles, self.voters, self.program = node_id, roles, voters, program or weir_program
-        self.stop_code = self.program.stop_code
+        self.stop_code, self.program_settings = self.program.stop_code, self.program.settings
         self.config, self.format_flags, self.formatted = self.dir / "server.properties", [], False
         self.controller_port = int(voters[node_id].split(":")[1]) if node_id in voters else free_port()
 
@@ -87,7 +87,7 @@ class Member(Node):
         lines = [f"process.roles={self.roles}", f"node.id={self.id}", f"log.dirs={self.data}",
                  "listeners=" + ",".join(listeners[role] for role in self.roles.split(",")), "controller.listener.names=CONTROLLER",
                  "controller.quorum.voters=" + ",".join(f"{i}@{address}" for i, address in self.voters.items()),
-                 *self.program.settings, *self.settings]
+                 *self.program_settings, *self.settings]
         by_name = {line.partition("=")[0]: line for line in lines}
         self.config.write_text("".join(f"{line}\n" for line in by_name.values() if "=" in line))
 
@@ -95,6 +95,11 @@ class Member(Node):
         self.write_config()
         self.program.format("-t", CLUSTER_ID, "-c", self.config, *self.format_flags)
         self.formatted = True
+
+    def switch_to(self, program):
+        """The next start of the stopped member runs this program, on the same directories and with the same server.properties."""
+        self.program, self.stop_code = program, program.stop_code
+        return self
 
     def replace_disk(self):
         """Gives the stopped member an empty directory."""

@@ -18,6 +18,7 @@ from pathlib import Path
 RESULTS = Path("build/soak")
 NOT_REACHED = "not reached"
 RANDOM_FAULTS = "tests/real/test_random_faults.py"
+MIXED_FAULTS = "tests/migration/test_mixed_faults.py"
 
 # weight: about the minutes that the whole part takes. build: targets of make. tests: arguments of pytest.
 Part = collections.namedtuple("Part", "weight variant build jobs tests")
@@ -27,7 +28,9 @@ PARTS = {
     "fuzzers": Part(15, "fuzz", ["fuzz-build"], 2, ["tests/fuzz"]),
     "tsan": Part(5, "tsan", ["tsan-build"], 2, ["tests", "-m", "tsan"]),
     "asan": Part(10, "asan", ["asan-build"], 3, ["tests/real", "-m", "not soak and not quiet"]),
-    "kafka": Part(15, "opt", ["integration-build"], 2, ["tests", "-m", "kafka"]),
+    "kafka": Part(15, "opt", ["integration-build"], 2, ["tests", "-m", "kafka", "--ignore=tests/migration", "--ignore=tests/deploy"]),
+    "migration": Part(45, "opt", ["integration-build"], 0, ["tests/migration", "-m", "soak", f"--ignore={MIXED_FAULTS}"]),
+    "mixed": Part(30, "opt", ["integration-build"], 0, [MIXED_FAULTS]),
     "applications": Part(5, "opt", ["integration-build"], 2, ["tests/applications", "-m", "soak and not kafka"]),
     "deploy": Part(25, "opt", ["integration-build", "dist"], 1, ["tests/deploy", "-m", "soak"]),
     "clang": Part(5, "opt", ["requirements"], 0, ["tests/toolchain/test_clang.py"]),  # these two build for themselves

@@ -34,7 +34,12 @@ class TopicReader:
         self.topic, self.records, self._ends = topic, [[] for _ in range(partitions)], set()
         self._consumer = clients.consumer(brokers, {"isolation.level": isolation, "fetch.wait.max.ms": 200})
         self._consumer.assign([TopicPartition(topic, p, OFFSET_BEGINNING) for p in range(partitions)])
-        at_end(self._consumer.close)
+        at_end(self.close)
+
+    def close(self):
+        if self._consumer is not None:
+            self._consumer.close()
+        self._consumer = None
 
     def values(self):
         """For each partition the values that it has read."""

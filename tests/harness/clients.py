@@ -1,4 +1,5 @@
-"""Debian's librdkafka as a client. `brokers` is a node, a cluster, or anything else that has `bootstrap`."""
+"""Debian's librdkafka as a client. `brokers` is a node, a cluster, or anything else that has `bootstrap`.
+If it also has `client_login`, every client gets these settings."""
 import struct
 
 from confluent_kafka import Consumer, KafkaException, Producer
@@ -12,7 +13,8 @@ FAST_RECONNECT = {"reconnect.backoff.ms": 20, "reconnect.backoff.max.ms": 200}
 
 
 def settings_for(brokers, more=None):
-    return {"bootstrap.servers": brokers.bootstrap, "log_level": 0, "error_cb": lambda error: None, **FAST_RECONNECT, **(more or {})}
+    return {"bootstrap.servers": brokers.bootstrap, "log_level": 0, "error_cb": lambda error: None, **FAST_RECONNECT,
+            **getattr(brokers, "client_login", {}), **(more or {})}
 
 
 def admin(brokers, settings=None):
@@ -68,7 +70,8 @@ def create_topic(brokers, topic, partitions=1, replicas=1, config=None, assignme
     new = NewTopic(topic, len(assignment) if assignment else partitions, config=config or {}, **placement)
     client.create_topics([new], operation_timeout=LIMIT, request_timeout=LIMIT)[topic].result()
     wait_in_sync(brokers, topic)
-    wait_known(brokers, topic)
+    if not hasattr(brokers, "client_login"):  # knows_topic() can't log in
+        wait_known(brokers, topic)
 
 
 def wait_known(brokers, topic):

@@ -7,7 +7,8 @@ from collections import namedtuple
 
 from harness import wire
 
-HEADER_BYTES, CONTROL = 61, 0x20
+HEADER_BYTES, TRANSACTIONAL, CONTROL = 61, 0x10, 0x20
+ABORT_MARKER_KEY = bytes(4)
 DAMAGE_FILE = "weir-damage"  # log/damage/damage_file.c
 EPOCHS_FILE = "leader-epoch-checkpoint"
 
@@ -32,7 +33,7 @@ def batches_in(path, data):
         at += len(batch)
 
 
-def records_in(batch):
+def records_in(batch, markers=False):
     """Yields offset, key and value of each record of a batch that isn't compressed."""
     data, at = batch.data, HEADER_BYTES
 
@@ -50,7 +51,7 @@ def records_in(batch):
         at += max(length, 0)
         return data[at - length:at] if length >= 0 else None
 
-    while at < len(data) and not data[22] & CONTROL:
+    while at < len(data) and (markers or not data[22] & CONTROL):
         length = varint()
         end, at = at + length, at + 1
         _timestamp, delta = varint(), varint()
@@ -121,9 +122,20 @@ def check_indexes_and_epochs(directory, offsets):
         raise NotWhole(f"{e.filename} is missing") from None
 
 
+def without_aborted(batches):
+    aborts, kept = {}, []  # producer id -> whether its next marker is an abort
+    for batch in reversed(batches):
+        attributes, producer = batch.data[22], batch.data[43:51]
+        if attributes & CONTROL:
+            aborts[producer] = any(key == ABORT_MARKER_KEY for _, key, _ in records_in(batch, markers=True))
+        elif not (attributes & TRANSACTIONAL and aborts.get(producer)):
+            kept.append(batch)
+    return kept[::-1]
+
+
 def latest_values(batches):
     """What a compacted log stands for: key -> (offset, value), without the deleted keys."""
-    latest = {key: (offset, value) for batch in batches for offset, key, value in records_in(batch)}
+    latest = {key: (offset, value) for batch in without_aborted(batches) for offset, key, value in records_in(batch)}
     return {key: found for key, found in latest.items() if found[1] is not None}
 
 

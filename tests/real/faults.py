@@ -15,6 +15,9 @@ from real.workload import COMPACTED
 Fault = namedtuple("Fault", "name inject ends_process damages")
 FAULTS = {}
 
+Partition = namedtuple("Partition", "topic index")
+Disk = namedtuple("Disk", "top below")  # the node's file system, and the one that holds its image
+
 
 def fault(ends_process=False, damages=False):
     def register(function):
@@ -49,6 +52,11 @@ def pause(world, node, rng):
 def draw_boot_id(node):
     """The node sees this file as the kernel's boot id. A new id tells it that the page cache was lost."""
     (node.dir / "boot_id").write_text(f"{uuid.uuid4()}\n")
+
+
+def use_own_boot_id(node):
+    draw_boot_id(node)
+    node.prefix += ["sh", "-c", 'mount --bind boot_id /proc/sys/kernel/random/boot_id && exec "$@"', "sh"]
 
 
 @fault(ends_process=True)

@@ -27,7 +27,7 @@ from harness.node import SEVERAL_LOOPS, weir_program
 from harness.replica_files import NotWhole, check_indexes_and_epochs, compare_replicas
 from harness.wait import until
 from real.controllers import FREQUENT_SNAPSHOTS, others
-from real.faults import FAULTS, draw_boot_id
+from real.faults import FAULTS, Disk, Partition, use_own_boot_id
 from real.random_requests import seeded_random
 from real.workload import COMPACTED, KEYED, OFFSETS, PLAIN, TRANSACTION_STATE, TRANSACTIONAL, Workload
 
@@ -51,8 +51,6 @@ SETTINGS = [
     # Longer than any round. A replica that is away for longer misses tombstones, as in Kafka.
     "log.cleaner.delete.retention.ms=90000"]
 
-Partition = collections.namedtuple("Partition", "topic index")
-Disk = collections.namedtuple("Disk", "top below")  # the node's file system, and the one that holds its image
 WATCHED = [*(Partition(topic, p) for topic in (PLAIN, TRANSACTIONAL, KEYED, OFFSETS) for p in range(PARTITIONS)),
            Partition(TRANSACTION_STATE, 0)]
 
@@ -67,8 +65,7 @@ class World:
             below = stack.enter_context(Image(node.dir / "below", 160))
             self.disks[node] = Disk(stack.enter_context(Image(below.path / "disk", 96)), below)
             node.data = self.disks[node].top.path / "data"
-            draw_boot_id(node)
-            node.prefix += ["sh", "-c", 'mount --bind boot_id /proc/sys/kernel/random/boot_id && exec "$@"', "sh"]
+            use_own_boot_id(node)
         self.cluster.node(2).settings.append(f"metadata.log.dir={self.cluster.node(2).dir}/metadata")  # the others have a single disk
         self.survivor.settings.append(f"metrics.listener={self.survivor.host}:{METRICS_PORT}")
         stack.push(self._keep_files_after_a_failure)

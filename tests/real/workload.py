@@ -135,9 +135,9 @@ class History:
 
 
 class Workload:
-    """Creates the topics and starts the clients."""
+    """Creates the topics and starts the clients. segment_setting: the setting that allows tiny segments."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, segment_setting="internal.segment.bytes"):
         self.cluster = cluster
         for topic, config in {PLAIN: {}, TRANSACTIONAL: {}, KEYED: {"cleanup.policy": "compact"}, PROBES: {"retention.bytes": 1}}.items():
             clients.create_topic(cluster, topic, PARTITIONS, replicas=3, config=config)
@@ -150,7 +150,7 @@ class Workload:
             self._call_as(group, lambda consumer: consumer.commit(offsets=[TopicPartition(PLAIN, 0, offset)], asynchronous=False))
         self.writer.wait_committed()  # now the internal topics exist
         for topic, size in SEGMENT_BYTES.items():
-            cluster.weir("configs", "--alter", "--topic", topic, "--add-config", f"internal.segment.bytes={size}")
+            cluster.weir("configs", "--alter", "--topic", topic, "--add-config", f"{segment_setting}={size}")
 
     def _call_as(self, group, call):
         consumer = clients.consumer(self.cluster, {"group.id": group})

@@ -1,0 +1,102 @@
+"""A cluster with brokers of both kinds gets one random fault after the other. Its brokers and its controllers keep changing their kind.
+After each fault all replicas have the same batches, and the cluster answers as it did when it was all Kafka.
+
+SEED=n repeats the order of the faults, and KAFKA=version chooses Kafka's version."""
+import contextlib
+import json
+import os
+import time
+
+import pytest
+
+from harness import clients, kafka
+from harness.disks import Image
+from harness.load import PARTITIONS
+from harness.network import Network
+from harness.node import weir_program
+from migration.production import SEPARATE, Production, SecureCluster, say
+from real import faults
+from real.controllers import others
+from real.faults import Disk, Partition
+from real.random_requests import seeded_random
+from real.workload import KEYED, OFFSETS, PLAIN, TRANSACTIONAL
+
+pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.root, pytest.mark.needs("ip"), pytest.mark.no_sanitizer]
+
+FOR_ANY_NODE = ["kill", "restart", "pause", "power_cut", "vanish", "unplug", "cut_from_nodes"]
+FOR_WEIR = ["flip_closed_running", "flip_active_stopped", "remove_segment_stopped", "remove_directory_stopped"]  # Kafka repairs nothing
+FINAL_CHECK_SECONDS = 120
+
+
+class World:
+    """What the faults of real/faults.py work on, and the faults that only this test has."""
+
+    def __init__(self, directory, stack, rng):
+        version = os.environ.get("KAFKA") or rng.choice([kafka.VERSION, *kafka.OLDER_VERSIONS])
+        say(f"KAFKA={version}")
+        self.cluster, self.rng = SecureCluster(directory, SEPARATE, version, ["log.scrub.interval.ms=3000"]), rng
+        self.cluster.kafka.java()  # downloads need the machine's network
+        kafka.class_path(f"streams-{kafka.VERSION}")
+        self.network, self.disks = Network(self.cluster), {}
+        for node in self.cluster.nodes:
+            self.disks[node] = Disk(stack.enter_context(Image(node.dir / "disk", 512)), None)
+            node.data = self.disks[node].top.path / "data"
+            faults.use_own_boot_id(node)
+        stack.callback(self.cluster.kill)
+        self.production = Production(self.cluster.configure(dynamic_voters=rng.random() < 0.5))
+        self.whole = {}
+
+    def directory(self, node, partition):
+        return next(node.data.glob(f"[ab]/{partition.topic}-{partition.index}"))
+
+    def _replace(self, nodes):
+        for node in nodes:
+            self.rng.choice([node.kill, node.stop])()
+        self.production.replace(nodes, self.cluster.kafka if nodes[0].program is weir_program else weir_program)
+
+    def replace_broker(self):
+        """Both kinds remain."""
+        brokers = self.cluster.brokers
+        self._replace([self.rng.choice([a for a in brokers if any(a.program is b.program for b in others(brokers, a))])])
+
+    def replace_controllers(self):
+        self._replace(self.cluster.controllers)
+
+    def move_to_other_directories(self):
+        topic, index = self.rng.choice([TRANSACTIONAL, KEYED, OFFSETS]), self.rng.randrange(PARTITIONS)
+        ids = clients.partitions(self.cluster, topic)[index].replicas
+        directories = [str(self.cluster.node(i).data / self.rng.choice("ab")) for i in ids]
+        file = self.cluster.dir / "move.json"
+        file.write_text(json.dumps({"partitions": [{"topic": topic, "partition": index, "replicas": ids, "log_dirs": directories}]}))
+        say(f"{topic}-{index} moves to the directories {[directory[-1] for directory in directories]}")
+        self.cluster.weir("reassign-partitions", "--execute", "--reassignment-json-file", file)
+
+    def inject(self, name):
+        brokers = self.cluster.brokers
+        node = self.rng.choice([b for b in brokers if b.program is weir_program] if name in FOR_WEIR else self.cluster.nodes + brokers)
+        with faults.FAULTS[name].inject(self, node, self.rng) as details:
+            say(f"{name}, {node.program.name} on {node.id} {details}")
+            time.sleep(self.rng.choice([0, 2, 12]))  # the longest outlasts a broker's session
+
+    def wait_healed(self):
+        workload = self.production.librdkafka
+        self.production.wait_healed()
+        self.production.wait_replicas_equal()
+        self.production.audit()
+        self.whole = {Partition(PLAIN, p): range(workload.start_of(PLAIN, p), workload.group.committed[p]) for p in range(PARTITIONS)}
+
+
+@pytest.mark.timeout(0)
+def test_a_mixed_cluster_heals_after_random_faults(tmp_path, request, capsys):
+    """It runs until the time that `make soak` gives it, or else for MINUTES."""
+    end = (request.config.option.until or time.time() + 60 * float(os.environ.get("MINUTES", 10))) - FINAL_CHECK_SECONDS
+    with capsys.disabled(), contextlib.ExitStack() as stack:
+        world = World(tmp_path, stack, seeded_random())
+        steps = [*[world.replace_broker] * 3, world.replace_controllers, world.move_to_other_directories,
+                 *(lambda name=name: world.inject(name) for name in FOR_ANY_NODE + FOR_WEIR)]
+        due = [world.replace_broker]
+        while due:
+            due.pop()()
+            world.wait_healed()
+            due = time.time() < end and (due or world.rng.sample(steps, len(steps)))
+        world.production.end_and_check()

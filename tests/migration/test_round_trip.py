@@ -1,0 +1,116 @@
+"""A Kafka cluster becomes weir and then Kafka again, while its clients work. production.py has the cluster and the checks."""
+import signal
+
+import pytest
+
+from harness import kafka
+from harness.node import COMBINED, weir_program
+from migration.production import SEPARATE, Production, SecureCluster, say
+from real.random_requests import seeded_random
+
+pytestmark = [pytest.mark.kafka, pytest.mark.no_sanitizer, pytest.mark.timeout(1800)]
+CLUSTERS = pytest.mark.parametrize("version, voters", [("3.9.1", "fixed"), ("4.3.1", "dynamic"), (kafka.VERSION, "fixed"),
+                                                       (kafka.VERSION, "dynamic")])
+
+
+def kill_and_restart(production, node):
+    say(f"{node.program.name} is killed on {node.id}")
+    node.kill()
+    production.wait_progress()
+    node.start(wait=False)
+    production.wait_healed()
+
+
+def replace_brokers(production, program, rng):
+    """One at a time, after a kill or a stop. While the cluster is mixed, a broker of each kind is killed."""
+    first, second, third = rng.sample(production.cluster.brokers, 3)
+    for node, end, victims in (first, first.stop, [first]), (second, second.kill, [third]), (third, third.stop, []):
+        end()
+        production.replace([node], program)
+        production.wait_healed()
+        for victim in victims:
+            kill_and_restart(production, victim)
+    production.audit()
+
+
+def end_controllers(production, rng):
+    """One is killed early, so its log is the shortest. Returns the controllers with that one first."""
+    early, stopped, killed = nodes = rng.sample(production.cluster.controllers, 3)
+    early.kill()
+    production.wait_progress()
+    stopped.popen.send_signal(signal.SIGTERM)
+    stopped.wait()
+    killed.kill()
+    return nodes
+
+
+def take_over_with_kills(production, nodes, rng):
+    """Each kill comes when its victim has printed a few more lines, which is at some step of the takeover."""
+    production.replace(nodes[:2], weir_program)
+    for node in [*nodes[:2], *nodes]:
+        if not node.popen:
+            production.replace([node], weir_program)
+        lines = rng.randint(1, 6)
+        node.wait_until("it gets on", lambda: node.output().count("\n") >= lines or node.is_ready())
+        node.kill()
+        say(f"weir is killed on {node.id} after: {node.output().splitlines()[-1][:150]}")
+        node.start(wait=False)
+    production.wait_healed()
+
+
+@pytest.mark.soak
+@CLUSTERS
+def test_three_brokers_and_three_controllers(tmp_path, version, voters):
+    """Nothing is lost, doubled or changed, although nodes of both kinds are killed. Brokers serve while no controller runs."""
+    cluster, rng = SecureCluster(tmp_path, SEPARATE, version).configure(voters == "dynamic"), seeded_random()
+    production = Production(cluster)
+    replace_brokers(production, weir_program, rng)
+
+    controllers = end_controllers(production, rng)
+    production.wait_progress()
+    take_over_with_kills(production, controllers, rng)
+    kill_and_restart(production, rng.choice(cluster.brokers))
+    production.audit()
+
+    controllers = end_controllers(production, rng)
+    production.wait_progress()
+    production.replace(controllers, cluster.kafka)
+    production.wait_healed()
+    replace_brokers(production, cluster.kafka, rng)
+    production.end_and_check()
+
+
+@pytest.mark.soak
+@CLUSTERS
+def test_three_combined_nodes(tmp_path, version, voters):
+    """The same, with one stop of the whole cluster in each direction."""
+    cluster, rng = SecureCluster(tmp_path, [COMBINED] * 3, version).configure(voters == "dynamic"), seeded_random()
+    production = Production(cluster)
+    take_over_with_kills(production, end_controllers(production, rng), rng)
+    kill_and_restart(production, rng.choice(cluster.nodes))
+    production.audit()
+
+    production.replace(end_controllers(production, rng), cluster.kafka)
+    production.wait_healed()
+    production.audit()
+    production.end_and_check()
+
+
+def test_short_form(tmp_path):
+    """Each step once, with as few starts of Kafka as possible."""
+    cluster = SecureCluster(tmp_path, SEPARATE, kafka.VERSION).configure()
+    production = Production(cluster)
+    for node in cluster.brokers:
+        node.stop()
+        production.replace([node], weir_program)
+        production.wait_healed()
+    for program in (weir_program, cluster.kafka):
+        for node in cluster.controllers:
+            node.kill()
+        production.replace(cluster.controllers, program)
+        production.wait_healed()
+    cluster.brokers[0].kill()
+    production.replace(cluster.brokers[:1], cluster.kafka)
+    production.wait_healed()
+    production.audit()
+    production.end_and_check()

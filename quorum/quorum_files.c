@@ -21,9 +21,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOG_NAME         "__cluster_metadata-0"
-#define COPY_NAME        LOG_NAME "/weir"
-#define KAFKA_STATE_FILE "quorum-state"
+#define LOG_NAME  "__cluster_metadata-0"
+#define COPY_NAME LOG_NAME "/weir"
 enum { FILES_MAX = 8, INDEX_PAGES_MAX = 8, METADATA_SNAPSHOT_KEPT = 2, FIRST_EPOCH = 1 };
 
 /* ---- weir-log-end ---- */
@@ -205,15 +204,10 @@ static enum err make_directory(struct quorum_files *d)
 /* Leaves Kafka's files alone: they may end with batches that haven't committed, and Kafka may start on them again. */
 static enum err avoid_kafka_files(struct quorum_files *d)
 {
-    char *path = path_join(io_heap(d->io), d->path, KAFKA_STATE_FILE);
-    struct file *file;
-    enum err err = file_open(d->io, path, 0, &file);
+    enum err err = kafka_state_owner(d->io, d->path, &d->kafka_state);
 
-    heap_free(io_heap(d->io), path);
-    if (err)
-        return quorum_files_record_error(d, err == E_NOENT ? E_OK : err,
-                                         "looking for Kafka's " KAFKA_STATE_FILE);
-    file_unref(file);
+    if (err || d->kafka_state != KAFKA_STATE_KAFKA)
+        return quorum_files_record_error(d, err, "looking for Kafka's " KAFKA_STATE_FILE);
     if (!d->settings->observes)
         return quorum_files_record_error(
             d, E_UNSUPPORTED_VERSION,

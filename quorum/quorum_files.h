@@ -7,7 +7,7 @@
  *         weir-quorum-state               epoch and vote (quorum_state.h)
  *         weir-log-end                    how far the log was synced (quorum_files.c)
  *
- * Kafka writes a file named quorum-state at each start, and weir never does. A directory with that file belongs to Kafka,
+ * Kafka writes a file named quorum-state at each start (quorum_state.h). A directory in which Kafka wrote that file belongs to Kafka,
  * and weir changes none of its files. A controller refuses to start on it. A node that is only a broker keeps its own copy
  * of the metadata in the subdirectory weir/, with the same layout.
  *
@@ -36,6 +36,7 @@ struct quorum_files {
     int64_t least;   /* the log must reach this offset, unless `gives_up` is set */
     bool gives_up;   /* set before loading, to accept a log that has lost its end */
     bool lacks;      /* the log ends before `least` */
+    enum kafka_state_owner kafka_state; /* who wrote the quorum-state that loading found */
     struct free_list free_list;
     struct voters voters;
     struct snapshot_id newest; /* the newest snapshot; offset 0: none */

@@ -77,3 +77,44 @@ enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_
     heap_free(io_heap(io), path);
     return err;
 }
+
+/* ---- Kafka's quorum-state ---- */
+
+#define WRITTEN_BY_WEIR "{\"writtenBy\":\"weir\","
+
+enum err kafka_state_owner(struct io *io, const char *dir, enum kafka_state_owner *out)
+{
+    char *path = path_join(io_heap(io), dir, KAFKA_STATE_FILE);
+    const struct slice mark = SLICE(WRITTEN_BY_WEIR);
+    struct bytes text;
+    enum err err;
+
+    bytes_init(&text, io_heap(io));
+    err = whole_file_read(io, path, STATE_MAX, &text);
+    *out = err == E_NOENT ? KAFKA_STATE_NONE : KAFKA_STATE_KAFKA;
+    if (!err && text.len >= mark.len && memcmp(text.p, mark.p, mark.len) == 0)
+        *out = KAFKA_STATE_WEIR;
+    bytes_drop(&text);
+    heap_free(io_heap(io), path);
+    return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
+}
+
+enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch)
+{
+    char text[STATE_MAX];
+
+    (void)snprintf(text, sizeof(text),
+                   WRITTEN_BY_WEIR "\"leaderId\":-1,\"leaderEpoch\":%d,\"votedId\":-1,"
+                                   "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}",
+                   epoch < INT32_MAX ? epoch + 1 : epoch);
+    return whole_file_replace(io, dir, KAFKA_STATE_FILE, SLICE(text));
+}
+
+enum err kafka_state_remove(struct io *io, const char *dir)
+{
+    char *path = path_join(io_heap(io), dir, KAFKA_STATE_FILE);
+    enum err err = path_remove(io, path);
+
+    heap_free(io_heap(io), path);
+    return err == E_NOENT ? E_OK : err;
+}

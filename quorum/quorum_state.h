@@ -34,3 +34,22 @@ enum err quorum_state_decode(struct slice text, struct quorum_state *out);
 /* E_NOENT: there is none. */
 enum err quorum_state_read(struct io *io, const char *dir, struct quorum_state *out);
 enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_state *s);
+
+/* ---- Kafka's quorum-state ----
+ *
+ * Kafka may start on this directory at any time. Without its quorum-state it takes the epoch from the end of the log, and would vote
+ * again in a later epoch in which weir has voted. So from a vote until the log has a batch of that epoch, weir keeps this file:
+ *
+ *     {"writtenBy":"weir","leaderId":-1,"leaderEpoch":6,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}
+ *
+ * leaderEpoch is the first epoch in which Kafka may vote. The file doesn't stay longer, because weir 0.1.0 refuses a directory that has it.
+ * Kafka ignores writtenBy, and writes the file again without it at each start. That shows who has run here last. */
+
+#define KAFKA_STATE_FILE "quorum-state"
+
+enum kafka_state_owner { KAFKA_STATE_NONE, KAFKA_STATE_WEIR, KAFKA_STATE_KAFKA };
+enum err kafka_state_owner(struct io *io, const char *dir, enum kafka_state_owner *out);
+/* Keeps Kafka from voting and leading in `epoch` and before. The file is on disk when it returns. */
+enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch);
+/* Doesn't sync: a file that is back after a power cut only makes Kafka skip an epoch. */
+enum err kafka_state_remove(struct io *io, const char *dir);

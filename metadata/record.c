@@ -1,5 +1,6 @@
 #include "metadata/record.h"
 #include "base/check.h"
+#include "metadata/features.h"
 #include "proto/varint.h"
 #include "proto_gen.h"
 
@@ -15,6 +16,14 @@
 #define UUIDS_MAYBE(list)            ((struct uuids){.v = (list).v, .n = (list).n})
 
 /* ---- brokers and controllers ---- */
+
+bool features_are_weirs(const struct feature_range *features, int n)
+{
+    for (int i = 0; i < n; i++)
+        if (slice_eq(features[i].name, SLICE(FEATURE_WEIR)))
+            return true;
+    return false;
+}
 
 /* Both messages have the same fields in structs of different names. */
 #define ENDPOINTS_WRITE(a, r, m, type)                                                                       \
@@ -220,7 +229,7 @@ static bool read_partition_change(const struct PartitionChangeRecord *m, struct 
                                           .elr = IDS_MAYBE(m->eligible_leader_replicas),
                                           .last_elr = IDS_MAYBE(m->last_known_elr),
                                           .dirs = UUIDS_MAYBE(m->directories)};
-    return m->replicas.n < 0 || m->directories.n >= 0 ||
+    return m->replicas.n < 0 || m->directories.n > 0 ||
            read_dirs(UUIDS(m->directories), m->replicas.n, a, &r->dirs);
 }
 
@@ -390,6 +399,9 @@ enum err record_of_message(const struct record_message *m, struct arena *a, stru
     case METADATA_UnfenceBrokerRecord:
         return convert_fence_record(((const struct UnfenceBrokerRecord *)m->v)->id,
                                     ((const struct UnfenceBrokerRecord *)m->v)->epoch, -1, out);
+    case METADATA_ZkMigrationStateRecord: /* Kafka 3 writes it into every log; Kafka 4 ignores it too */
+        out->type = RECORD_NO_OP;
+        return E_OK;
     default:
         return E_UNSUPPORTED_VERSION;
     }

@@ -118,7 +118,7 @@ static enum err read_header(struct snapshot_reader *r, const struct batch_conten
         return err;
     if (head.version != 0)
         return E_UNSUPPORTED_VERSION;
-    if (head.raft_index != 0 && (head.configuration_index < 1 || head.configuration_index > head.raft_index))
+    if (head.configuration_index < 0 || head.configuration_index > head.raft_index)
         return E_MALFORMED;
     r->header = true;
     r->draft->append_ms = c->append_ms;
@@ -130,11 +130,12 @@ static enum err read_header(struct snapshot_reader *r, const struct batch_conten
 static enum err read_voters(struct snapshot_reader *r, const struct batch_content *c)
 {
     int64_t index = r->voters.index, configuration_index = r->voters.configuration_index;
-    enum err err = voters_read(c, &r->arena, &r->voters);
+    enum err err = is_kafka_voters_batch(c, &r->arena) ? voters_read_kafka(c, &r->arena, &r->voters)
+                                                       : voters_read(c, &r->arena, &r->voters);
 
     r->voters.index = index;
     r->voters.configuration_index = configuration_index;
-    return err;
+    return err == E_NOENT ? E_OK : err;
 }
 
 static enum err read_control_batch(struct snapshot_reader *r, const struct batch_content *c)

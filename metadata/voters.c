@@ -92,8 +92,8 @@ static struct control_record version_record(const struct voters *voters, struct 
     proto_defaults(&KRaftVersionRecord_type, &r);
     r.kraft_version = voters->kraft_version;
     r.awaited_node_id = voters->awaited - 1;
-    PROTO_ARRAY_NEW(a, KRaftVersionRecord_Server, r.servers, voters->n);
-    for (int i = 0; i < voters->n; i++) {
+    PROTO_ARRAY_NEW(a, KRaftVersionRecord_Server, r.servers, voters->by_kafka ? 0 : voters->n);
+    for (int i = 0; i < r.servers.n; i++) {
         const struct voter *from = &voters->v[i];
         struct KRaftVersionRecord_Server *to = &r.servers.v[i];
 
@@ -231,4 +231,54 @@ enum err voters_parse_batch(struct slice batch, struct heap *h, struct voters *o
         err = is_voters_batch(&c) ? voters_read(&c, &a, out) : E_MALFORMED;
     arena_drop(&a);
     return err;
+}
+
+/* ---- what Kafka writes ---- */
+
+bool is_kafka_voters_batch(const struct batch_content *c, struct arena *a)
+{
+    struct KRaftVersionRecord r;
+
+    if (!is_voters_batch(c))
+        return false;
+    return c->control[0].type == CONTROL_KRAFT_VOTERS ||
+           (!proto_decode(&KRaftVersionRecord_type, 0, c->control[0].value, a, &r) && r.servers.n <= 0);
+}
+
+enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struct voters *out)
+{
+    struct voters found = {.kraft_version = 1, .by_kafka = true}; /* only that version has the record */
+    struct VotersRecord r;
+    int at = c->n - 1;
+
+    if (!is_barrier_batch(c) && !is_kafka_voters_batch(c, a))
+        return E_NOENT;
+    while (at >= 0 && c->control[at].type != CONTROL_KRAFT_VOTERS)
+        at--;
+    if (at < 0)
+        return E_NOENT;
+    if (proto_decode(&VotersRecord_type, 0, c->control[at].value, a, &r) || r.voters.n < 1)
+        return E_MALFORMED;
+    if (r.version != 0 || r.voters.n > VOTERS_MAX)
+        return E_UNSUPPORTED_VERSION;
+    for (const struct VotersRecord_Voter *v = r.voters.v; v < r.voters.v + r.voters.n; v++) {
+        struct KRaftVersionRecord_Server server = {.node_id = v->voter_id,
+                                                   .server_id = voter_initial_server_id(v->voter_id),
+                                                   .directory_id = v->voter_directory_id};
+
+        if (v->endpoints.n > 0) {
+            server.listener = v->endpoints.v[0].name;
+            server.host = v->endpoints.v[0].host;
+            server.port = v->endpoints.v[0].port;
+        }
+        if (voter_read(&server, &found))
+            return E_MALFORMED;
+    }
+    *out = found;
+    return E_OK;
+}
+
+bool voters_have_raft_place(const struct voters *voters)
+{
+    return voters->index > 0 && voters->configuration_index > 0 && voters->n > 0 && !voters->by_kafka;
 }

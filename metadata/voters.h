@@ -12,6 +12,9 @@
  * KRaftVoters repeats the configuration for Kafka. It omits a voter that is still catching up, because Kafka would count its vote. With
  * kraft.version 0 the record is absent: Kafka takes fixed voters from its settings, and can't write a snapshot if its log names them.
  *
+ * Kafka's controllers write these records without our tags, and with kraft.version 0 not at all. KRaftVoters may come alone, and both may
+ * follow a LeaderChange in its batch.
+ *
  * A voter has a node id and a server id. Raft uses the server id, which stands for one directory. For the first voters of a cluster it is
  * node.id + 1, because Raft has no server 0. For voters that are added later it is derived from the directory id.
  *
@@ -43,6 +46,7 @@ struct voter {
 struct voters {
     int n;
     int16_t kraft_version;
+    bool by_kafka; /* Kafka's controllers have named them, so they are no configuration for our Raft */
     struct voter v[VOTERS_MAX];
     int32_t
         awaited; /* node id + 1 of a fixed voter whose old directory was removed and whose new one isn't added yet; 0: none */
@@ -77,3 +81,10 @@ bool is_barrier_batch(const struct batch_content *c);
 enum err voters_read(const struct batch_content *c, struct arena *a, struct voters *out);
 /* The same for an encoded batch. */
 enum err voters_parse_batch(struct slice batch, struct heap *h, struct voters *out);
+/* If Kafka has written this batch and it names voters, puts them into *out, each with its first endpoint, and returns E_OK. Otherwise *out
+ * stays as it is. E_NOENT: the batch is weir's, or names no voters. E_UNSUPPORTED_VERSION: more than VOTERS_MAX. E_MALFORMED. */
+enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struct voters *out);
+/* Returns true if the batch begins with a KRaftVersion or KRaftVoters record of Kafka's. */
+bool is_kafka_voters_batch(const struct batch_content *c, struct arena *a);
+/* Returns true if a controller can start from a snapshot with these voters. It can't if they, or the snapshot, come from Kafka. */
+bool voters_have_raft_place(const struct voters *voters);

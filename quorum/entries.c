@@ -37,11 +37,14 @@ static enum err read_control_entry_kind(struct slice batch, struct heap *h, enum
 
     arena_init(&a, h, SIZE_MAX);
     err = batches_read(batch, &a, &c, &used);
-    *kind = !err && is_barrier_batch(&c) ? ENTRY_BARRIER : ENTRY_VOTERS;
-    if (!err && *kind == ENTRY_VOTERS)
-        err = voters_read(&c, &a, &voters);
+    if (!err) {
+        *kind = is_barrier_batch(&c)            ? ENTRY_BARRIER
+                : is_kafka_voters_batch(&c, &a) ? ENTRY_DATA
+                                                : ENTRY_VOTERS;
+        err = *kind == ENTRY_VOTERS ? voters_read(&c, &a, &voters) : voters_read_kafka(&c, &a, &voters);
+    }
     arena_drop(&a);
-    return err;
+    return err == E_NOENT ? E_OK : err;
 }
 
 enum err entries_read(struct entries *b, struct slice batches, int32_t epoch)
@@ -117,6 +120,22 @@ struct voters entry_voters(const struct entry *e, struct heap *h)
 
     ASSERT(!err); /* read_control_entry_kind() has validated it */
     return voters;
+}
+
+bool entry_kafka_voters(const struct entry *e, struct heap *h, struct voters *out)
+{
+    struct batch_content c;
+    struct batch_view v;
+    struct arena a;
+    size_t used;
+    bool found;
+
+    if (batch_view(e->batch, &v) || !(v.attributes & BATCH_CONTROL))
+        return false;
+    arena_init(&a, h, SIZE_MAX);
+    found = !batches_read(e->batch, &a, &c, &used) && !voters_read_kafka(&c, &a, out);
+    arena_drop(&a);
+    return found;
 }
 
 void voters_log_add(struct voters_log *l, const struct voters *v, uint64_t index)

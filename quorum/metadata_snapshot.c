@@ -142,8 +142,6 @@ enum err metadata_snapshot_load(struct io *io, const char *dir, struct snapshot_
     err = load_batches(&s, file, g->heap);
     if (s.why[0])
         TRACE(io, metadata_snapshot_refused, (long long)id.offset, s.why);
-    if (!err && (s.voters.index == 0 || s.voters.n == 0))
-        err = E_MALFORMED;
     *voters = s.voters;
     end = snapshot_read_end(&s, id.offset, id.epoch, image);
     if (!end && err)

@@ -56,13 +56,14 @@ void observer_stop(struct observer *o)
 /* ---- responses ---- */
 
 /* Adopts the leader from the response, unless a leader of a newer epoch is known. An epoch without a leader is ignored, because a server
- * that was removed while it was isolated may report epochs that no other node ever reaches. */
+ * that was removed while it was isolated may report epochs that no other node ever reaches. Kafka continues from the epochs in
+ * its log, so its leader may have a lower epoch than a leader of weir's that has committed nothing. */
 static void learn_leader(struct observer *o, const struct quorum_fetched *f)
 {
-    if (f->epoch < o->epoch)
+    if (f->epoch < (f->from_kafka ? last_epoch(o) : o->epoch))
         return;
     if (f->leader >= 0) {
-        if (f->epoch > o->epoch || o->leader < 0)
+        if (f->epoch != o->epoch || o->leader < 0)
             o->goal = f->committed;
         o->epoch = f->epoch;
     }

@@ -269,6 +269,20 @@ static uint64_t last_deliverable_index(const struct quorum *q)
     return q->storage.writes > 0 ? q->delivery.index : core_last_index(&q->core);
 }
 
+/* Only a node that can never vote adopts Kafka's voters. */
+static void observe_voters(struct quorum *q, const struct entry *e, uint64_t index)
+{
+    struct voters voters;
+
+    if (e->kind == ENTRY_VOTERS)
+        voters = entry_voters(e, q->env.heap);
+    else if (!q->env.settings.observes || !entry_kafka_voters(e, q->env.heap, &voters))
+        return;
+    voters_log_restart(&q->core.voters, &voters, index);
+    peers_update(&q->peers);
+    report_voters(q);
+}
+
 /* Delivers committed entries in steps, so that no callback takes long. Many may have committed at once: the whole log after a start, or
  * 1 MB from a leader. */
 static void deliver_committed_entries(struct quorum *q)
@@ -287,13 +301,8 @@ static void deliver_committed_entries(struct quorum *q)
             schedule_deferred_work(q);
             return;
         }
-        if (q->core.observes && e->kind == ENTRY_VOTERS && index > q->core.voters.index) {
-            struct voters voters = entry_voters(e, q->env.heap);
-
-            voters_log_restart(&q->core.voters, &voters, index);
-            peers_update(&q->peers);
-            report_voters(q);
-        }
+        if (q->core.observes && index > q->core.voters.index)
+            observe_voters(q, e, index);
         err = delivery_deliver_entry(&q->delivery, e, &replayed, why);
         if (err)
             fail_quorum(q, err, why);
@@ -677,6 +686,9 @@ static void on_storage_opened(struct storage *s)
         return;
     }
     core_load(&q->core, &o->disk);
+    if (q->env.settings.observes &&
+        q->core.voters.now.n > 0) /* Kafka's snapshots have no index that would show a change */
+        q->voters_reported = UINT64_MAX;
     q->committed_at_open = o->committed;
     delivery_resume(&q->delivery, &q->core.log, o->image, o->disk.snapshot.id.epoch);
     peers_update(&q->peers);

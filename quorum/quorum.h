@@ -120,12 +120,13 @@ struct quorum *quorum_start(struct io *io, struct loop *control, struct free_lis
 /* The response to ops.fetch(). Bytes that don't continue this node's log are dropped and fetched again. If the voter's log contradicts
  * this one, the quorum stops, because committed batches are never truncated. */
 struct quorum_fetched {
-    int64_t offset; /* the offset that was requested */
-    int32_t node;   /* the responding voter; its snapshot may be fetched next */
-    enum err err;   /* E_OFFSET_OUT_OF_RANGE if that voter leads and its log ends before `offset` */
-    bool diverges;  /* the voter has a different batch before `offset` */
-    int32_t leader; /* as that voter knows; -1: unknown */
-    int32_t epoch;  /* the newest that it knows */
+    int64_t offset;  /* the offset that was requested */
+    int32_t node;    /* the responding voter; its snapshot may be fetched next */
+    enum err err;    /* E_OFFSET_OUT_OF_RANGE if that voter leads and its log ends before `offset` */
+    bool diverges;   /* the voter has a different batch before `offset` */
+    bool from_kafka; /* the voter is Apache Kafka, and leads */
+    int32_t leader;  /* as that voter knows; -1: unknown */
+    int32_t epoch;   /* the newest that it knows */
     int64_t committed;
     struct snapshot_id
         snapshot; /* to fetch first, because the voter has deleted the log before it; offset -1: none */

@@ -224,6 +224,18 @@ static bool is_format_error(enum err err)
            err == E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
 }
 
+enum err quorum_files_load_snapshot(struct quorum_files *d, struct snapshot_id id, bool part,
+                                    struct image **image, struct voters *voters)
+{
+    enum err err = metadata_snapshot_load(d->io, d->path, id, part, &d->free_list, image, voters);
+
+    if (err || d->settings->observes || voters_have_raft_place(voters))
+        return err;
+    image_unref(*image, &d->free_list);
+    *image = NULL;
+    return E_MALFORMED;
+}
+
 /* Loads the newest intact snapshot. *image stays NULL if there is none. */
 static enum err load_checkpoint(struct quorum_files *d, struct image **image)
 {
@@ -233,7 +245,7 @@ static enum err load_checkpoint(struct quorum_files *d, struct image **image)
 
     *image = NULL;
     for (int i = 0; i < list.n && !err; i++) {
-        err = metadata_snapshot_load(d->io, d->path, list.v[i], false, &d->free_list, image, &d->voters);
+        err = quorum_files_load_snapshot(d, list.v[i], false, image, &d->voters);
         if (!err) {
             d->newest = list.v[i];
             return E_OK;

@@ -53,6 +53,9 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
  * with the configuration `first`, if it has voters. */
 enum err quorum_files_load(struct quorum_files *d, const struct voters *first, struct image **image,
                            struct quorum_state *state);
+/* metadata_snapshot_load() for this node. A snapshot without a place in Raft's log, such as Kafka's, is E_MALFORMED for a controller. */
+enum err quorum_files_load_snapshot(struct quorum_files *d, struct snapshot_id id, bool part,
+                                    struct image **image, struct voters *voters);
 /* Appends a configuration and syncs. */
 enum err quorum_files_append_voters(struct quorum_files *d, const struct voters *voters, int32_t epoch,
                                     int64_t now_ms);

@@ -39,6 +39,14 @@ static void take_snapshot(struct snapshots *s)
     s->covered_bytes = s->delivery->bytes;
     place.voters.index = (int64_t)index;
     place.voters.configuration_index = (int64_t)at;
+    /* Kafka's voters may have several listeners. A Kafka broker that starts on this snapshot needs the one that this node uses. */
+    for (int i = 0; i < place.voters.n && place.voters.by_kafka && s->env->ops.endpoint; i++) {
+        struct voter *v = &place.voters.v[i];
+        struct voter_endpoint used = s->env->ops.endpoint(s->env->ops.arg, v->node);
+
+        if (used.port > 0 && strcmp(used.listener, v->endpoint.listener) != 0)
+            v->endpoint = used;
+    }
     storage_write_snapshot(s->storage, s->held, &place);
 }
 

@@ -237,8 +237,7 @@ static void write_fetched_snapshot_piece(struct msg *msg)
 
     p->err = metadata_snapshot_part_write(s->env->io, s->files.path, p->id, p->at, p->bytes);
     if (!p->err && p->last)
-        p->err = metadata_snapshot_load(s->env->io, s->files.path, p->id, true, &s->files.free_list, &image,
-                                        &voters);
+        p->err = quorum_files_load_snapshot(&s->files, p->id, true, &image, &voters);
     if (image)
         image_unref(image, &s->files.free_list);
     free_list_drain(&s->files.free_list);

@@ -111,6 +111,7 @@ static void send_heartbeat_if_needed(struct voter_connection *at)
     at->in.heartbeat_interval_ms = p->interval_ms;
     at->call = (struct node_call){.to = to_node(at->node),
                                   .api_key = API_BrokerHeartbeat,
+                                  .only_to_weir = true,
                                   .in = &at->in,
                                   .arena = &at->arena,
                                   .done = heartbeat_done};
@@ -133,8 +134,8 @@ static void heartbeat_done(struct node_call *call)
         return;
     if (call->err) {
         at->sent_epoch = -1;
-        if (at->wanted && call->err == E_REFUSED)
-            post_voter_status(at, true);
+        if (at->wanted && (call->err == E_REFUSED || call->err == E_UNSUPPORTED_VERSION))
+            post_voter_status(at, call->err == E_REFUSED);
         backoff_wait(&at->backoff, at->liveness->net->loop);
         return;
     }

@@ -16,6 +16,7 @@
  *            Such a fast heartbeat only says that the process runs. It waits for neither this node's control loop
  *            nor a commit of the controller. The full heartbeats, which carry the broker's state and which the active
  *            controller decides, are those of registration/registration.h.
+ * Kafka:     a voter that runs Apache Kafka gets the connection, but no heartbeat: it would take -1 for this broker's progress.
  * Reports:   ops.voter_dead() reports a voter as dead when the voter's port refuses connections, and as
  *            alive when it responds again or is no longer a voter.
  * Loop:      functions and callbacks run on the control loop. Connections live on net[0].

@@ -98,6 +98,8 @@ struct client_call {
     /* filled by client_call_init(); the caller may narrow the versions afterwards */
     const struct proto_api *api;
     int16_t version_min, version_max; /* the highest of these versions that the node supports is used */
+    bool
+        only_to_weir; /* Apache Kafka doesn't get the request, and the call ends with E_UNSUPPORTED_VERSION */
     struct client_route route;
     const void *in;
     struct arena *arena;
@@ -170,3 +172,7 @@ void client_forget_leaders(struct client *c);
 const char *client_bootstrap(const struct client *c); /* for messages */
 /* After E_TLS or an error of SASL: the reason why the last connection failed, for an error message. */
 const char *client_error_text(const struct client *c);
+
+/* Tells weir from Apache Kafka: only weir supports the feature weir.version. Ask for each connection, because a node may restart as the
+ * other program. features_are_weirs() tells the same from a registration. */
+bool peer_is_weir(const struct ApiVersionsResponse *has);

@@ -3,6 +3,7 @@
  * If the last one fails too, the waiting calls end with the error. */
 #include "broker/peer/client_connection.h"
 #include "broker/peer/backoff.h"
+#include "metadata/features.h"
 #include "proto/bigend.h"
 #include <stdio.h>
 
@@ -33,6 +34,8 @@ static void call_finish(struct client_call *call, enum err err)
 
 static enum err choose_call_version(const struct peer *p, struct client_call *call)
 {
+    if (call->only_to_weir && !peer_is_weir(p->versions))
+        return E_UNSUPPORTED_VERSION;
     for (int i = 0; i < p->versions->api_keys.n; i++) {
         const struct ApiVersionsResponse_ApiVersion *v = &p->versions->api_keys.v[i];
 
@@ -203,6 +206,14 @@ size_t call_response_max(const struct client_call *call, size_t request_bytes)
 
     return RESPONSE_USUAL_MAX + RESPONSE_PER_REQUEST_BYTE * request_bytes +
            (trusted ? call->response_more + call->client->o.response_more : 0);
+}
+
+bool peer_is_weir(const struct ApiVersionsResponse *has)
+{
+    for (int i = 0; i < has->supported_features.n; i++)
+        if (slice_eq(has->supported_features.v[i].name, SLICE(FEATURE_WEIR)))
+            return true;
+    return false;
 }
 
 const struct ApiVersionsResponse *client_call_versions(const struct client_call *call)

@@ -7,6 +7,16 @@ static uint16_t advertised_port_of(const struct listener_open *o)
     return o->config->advertised_port ? o->config->advertised_port : o->at.port;
 }
 
+static int16_t security_protocol_id(const struct config_listener *l)
+{
+    static const char *const by_id[] = {"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"};
+    int16_t id = sizeof(by_id) / sizeof(by_id[0]) - 1;
+
+    while (id > 0 && strcmp(by_id[id], l->protocol) != 0)
+        id--;
+    return id;
+}
+
 static void build_broker_registration(struct server *s)
 {
     struct BrokerRegistrationRequest *r = &s->broker_request;
@@ -28,6 +38,7 @@ static void build_broker_registration(struct server *s)
             continue;
         r->listeners.v[n].name = SLICE(l->name);
         r->listeners.v[n].host = SLICE(config_advertised_host(s->node.config, l));
+        r->listeners.v[n].security_protocol = security_protocol_id(l);
         r->listeners.v[n++].port = advertised_port_of(&s->listeners[i]);
     }
     r->listeners.n = n;
@@ -57,6 +68,7 @@ static void build_controller_registration(struct server *s)
             continue;
         r->listeners.v[n].name = SLICE(l->name);
         r->listeners.v[n].host = SLICE(config_advertised_host(s->node.config, l));
+        r->listeners.v[n].security_protocol = security_protocol_id(l);
         r->listeners.v[n++].port = advertised_port_of(&s->listeners[i]);
     }
     r->listeners.n = n;

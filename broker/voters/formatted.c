@@ -5,7 +5,7 @@
 #include "quorum/metadata_snapshot.h"
 
 #define LOG_NAME "__cluster_metadata-0"
-enum { BYTES_MAX = 1 << 16 };
+enum { BYTES_MAX = 1 << 20 };
 
 bool formatted_has_voter(const struct formatted *f, int32_t node, const struct uuid *directory_id)
 {
@@ -129,7 +129,8 @@ static enum err parse_voters(const struct batch_content *c, struct arena *a, str
     return err ? err : out->n > 0 ? E_OK : E_MALFORMED;
 }
 
-/* Parses the file, which may have any number of batches. kraft.version and the voters must be in the same batch. */
+/* Parses the file, which may have any number of batches. kraft.version and the voters must be in the same batch. Kafka 4.4 also puts
+ * the first metadata records here, and writes the file even if it has no voters to name. */
 static enum err parse_file(struct slice in, struct arena *a, struct formatted *out)
 {
     struct batch_content c;
@@ -141,16 +142,16 @@ static enum err parse_file(struct slice in, struct arena *a, struct formatted *o
     for (; in.len > 0 && !err; in = slice_of(in.p + used, in.len - used)) {
         used = 0;
         err = batches_read(in, a, &c, &used);
-        if (!err && (!c.is_control || c.n < 1 || footer))
+        if (!err && (c.n < 1 || footer))
             err = E_MALFORMED;
-        if (!err && c.control[0].type == CONTROL_KRAFT_VERSION)
+        if (err || !c.is_control)
+            continue;
+        if (c.control[0].type == CONTROL_KRAFT_VERSION)
             err = parse_voters(&c, a, out);
-        else if (!err)
+        else
             footer = c.control[0].type == CONTROL_SNAPSHOT_FOOTER;
     }
-    if (!err && (!footer || out->n == 0))
-        err = footer ? E_MALFORMED : E_TRUNCATED;
-    return err;
+    return !err && !footer ? E_TRUNCATED : err;
 }
 
 enum err formatted_read(struct io *io, const char *dir, struct formatted *out)

@@ -9,7 +9,11 @@
  *    Then another voter is asked.
  * 3. The leader is preferred unless it is skipped. When a request to it fails, another voter is asked at once.
  * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut off
- *    from the other voters, or removed from the quorum without knowing it. */
+ *    from the other voters, or removed from the quorum without knowing it.
+ * 5. Of Apache Kafka's voters only the leader serves, and only requests that name its epoch. Each refusal has leader and epoch.
+ * 6. Kafka also sends batches that haven't committed. They are dropped, and requested again after a short back-off. So a batch is
+ *    judged only by the high watermark of the response that has it, whatever happens to that leader.
+ * 7. A controller doesn't follow Kafka's voters: the two kinds can't form one quorum. */
 #include "broker/voters/metadata_fetch_client.h"
 #include "base/call.h"
 #include "base/check.h"
@@ -25,6 +29,7 @@ enum {
     SOURCES_MAX = 64,
     SOURCE_SKIP_MS = 1000,
     LEADERLESS_MS = 3000, /* longer than an election takes */
+    COMMIT_POLL_MAX_MS = 100,
     VERSION_MIN = 17
 };
 
@@ -33,6 +38,8 @@ struct source {
     int32_t node; /* -2, -3, …: a bootstrap server, whose node id is unknown; or SOURCE_REPLACED */
     char *at;     /* host:port */
     int64_t skip_until;
+    enum { RUNS_UNKNOWN, RUNS_WEIR, RUNS_KAFKA } runs; /* as of its last response */
+    int32_t epoch; /* what requests to it name as the leader's epoch; -1 unless it runs Kafka */
 };
 
 struct log_fetch {
@@ -42,6 +49,7 @@ struct log_fetch {
     struct node_call call;
     struct arena arena;
     struct quorum_fetched result;
+    bool awaits_commit; /* the response has only batches that haven't committed */
 };
 
 struct snapshot_fetch {
@@ -75,6 +83,7 @@ struct metadata_fetch_client {
     int logged;             /* the voter last named in a log line; -1: none */
     int32_t leader;         /* as the last response said; -1: none */
     struct backoff backoff; /* when all voters are skipped */
+    struct backoff repeat;  /* before the same voter is asked again (rules 5 and 6) */
     /* when the current voter began to report no leader; 0: it knows one, or sent records */
     int64_t leaderless_since;
     int64_t useful_offset; /* the offset at which the last response had records; -1: it had none */
@@ -96,7 +105,8 @@ static int source_index(const struct metadata_fetch_client *f, int32_t node)
 static void source_add(struct metadata_fetch_client *f, int32_t node, const char *at)
 {
     if (f->n < SOURCES_MAX)
-        f->sources[f->n++] = (struct source){.node = node, .at = heap_str(f->node->heap, SLICE(at))};
+        f->sources[f->n++] =
+            (struct source){.node = node, .at = heap_str(f->node->heap, SLICE(at)), .epoch = -1};
 }
 
 /* Ignores addresses that aren't a single host. */
@@ -210,12 +220,26 @@ static const struct FetchRequest *build_fetch_request(struct metadata_fetch_clie
                                (int32_t)config_int(f->node->config, C_controller_quorum_fetch_max_bytes));
 
     in->max_wait_ms = METADATA_FETCH_WAIT_MS;
+    in->topics.v[0].partitions.v[0].current_leader_epoch = f->sources[f->at].epoch;
     return in;
 }
 
 static void on_retry(struct timer *timer)
 {
     fetch_send(container_of(timer, struct metadata_fetch_client, backoff.timer));
+}
+
+static void on_repeat(struct timer *timer)
+{
+    fetch_send(container_of(timer, struct metadata_fetch_client, repeat.timer));
+}
+
+/* Any of weir's voters can serve, so a slow one is given up early. Kafka's leader has no substitute, and may be too slow to say what it is. */
+static int64_t fetch_timeout_ms(const struct metadata_fetch_client *f, const struct source *s)
+{
+    if (s->runs == RUNS_WEIR || (s->runs == RUNS_UNKNOWN && f->backoff.failures == 0))
+        return METADATA_FETCH_CALL_MS;
+    return METADATA_FETCH_WAIT_MS + config_int(f->node->config, C_controller_quorum_request_timeout_ms);
 }
 
 static void fetch_send(struct metadata_fetch_client *f)
@@ -237,6 +261,7 @@ static void fetch_send(struct metadata_fetch_client *f)
                                  .version_min = VERSION_MIN,
                                  .in = build_fetch_request(f),
                                  .arena = &q->arena,
+                                 .timeout_ms = fetch_timeout_ms(f, &f->sources[at]),
                                  .done = fetch_done};
     /* A response always has one complete batch, even beyond max_bytes. A batch larger than BATCHES_MEMORY_MAX couldn't be replayed. */
     q->call.records_max =
@@ -255,11 +280,16 @@ static void source_skip(struct metadata_fetch_client *f)
 static void retry_with_next_source(struct metadata_fetch_client *f, enum err why)
 {
     struct source *s = &f->sources[f->at];
+    bool redirects = s->runs == RUNS_KAFKA && why == E_NOT_LEADER_OR_FOLLOWER && f->leader >= 0;
 
-    if (f->logged == f->at || f->backoff.failures == 0)
+    if (why == E_REFUSED)
+        s->runs = RUNS_UNKNOWN;
+    if (!redirects && (f->logged == f->at || f->backoff.failures == 0))
         TRACE(f->node->io, metadata_fetch_lost, s->at,
               why == E_EOF ? "it has closed the connection, as it does while it starts or stops"
-                           : err_text(why));
+              : why == E_INCONSISTENT_VOTER_SET
+                  ? "it runs Apache Kafka, whose quorum a controller of weir can't join"
+                  : err_text(why));
     source_skip(f);
     fetch_send(f);
 }
@@ -281,25 +311,36 @@ static enum err response_read(struct metadata_fetch_client *f, const struct Fetc
 {
     struct log_fetch *q = &f->log_fetch;
     const struct FetchResponse_PartitionData *p;
+    struct source *s = &f->sources[f->at];
+    const struct ApiVersionsResponse *has = node_call_versions(&q->call);
+    const bool is_kafka = has && !peer_is_weir(has);
     enum err err = metadata_fetch_read(out, &p);
 
+    if (!has) /* the connection has ended since the response */
+        return E_RESET;
+    s->runs = is_kafka ? RUNS_KAFKA : RUNS_WEIR;
+    if (is_kafka && f->transport)
+        return E_INCONSISTENT_VOTER_SET;
     if (!p)
         return err;
+    s->epoch = is_kafka ? p->current_leader.leader_epoch : -1;
     if (p->current_leader.leader_epoch >= 0)
         leader_learn(f, p->current_leader.leader_id, out);
     if (err && err != E_OFFSET_OUT_OF_RANGE)
         return err;
     q->result = (struct quorum_fetched){
         .offset = q->offset,
-        .node = f->sources[f->at].node,
+        .node = s->node,
+        .from_kafka = is_kafka,
         .err = err,
         .diverges = p->diverging_epoch.end_offset >= 0,
         .leader = p->current_leader.leader_id,
         .epoch = p->current_leader.leader_epoch,
         .committed = p->high_watermark,
         .snapshot = {p->snapshot_id.end_offset, p->snapshot_id.epoch},
-        .batches = p->records,
+        .batches = is_kafka ? metadata_fetch_committed(p) : p->records,
     };
+    q->awaits_commit = p->records.len > 0 && q->result.batches.len == 0;
     return E_OK;
 }
 
@@ -318,10 +359,16 @@ static void skip_source_if_leaderless(struct metadata_fetch_client *f)
 static void fetch_done(struct node_call *call)
 {
     struct metadata_fetch_client *f = container_of(call, struct metadata_fetch_client, log_fetch.call);
+    const int32_t sent_epoch = f->sources[f->at].epoch;
     enum err err = call->err ? call->err : response_read(f, call->out);
 
     if (f->ending)
         return;
+    if (err ? f->sources[f->at].epoch != sent_epoch : f->log_fetch.awaits_commit) {
+        backoff_wait(&f->repeat, f->net);
+        return;
+    }
+    backoff_reset(&f->repeat);
     if (err) {
         retry_with_next_source(f, err);
         return;
@@ -390,6 +437,7 @@ static void start_snapshot_fetch(struct msg *msg)
     struct metadata_reader me = own_reader_identity(f);
     int32_t max_bytes = (int32_t)config_int(f->node->config, C_controller_quorum_fetch_snapshot_max_bytes);
     int at = source_index(f, p->from);
+    struct FetchSnapshotRequest *in = snapshot_fetch_request(&p->arena, &me, p->id, p->at, max_bytes);
 
     if (at < 0) {
         add_sources_from_metadata(f);
@@ -399,9 +447,10 @@ static void start_snapshot_fetch(struct msg *msg)
         snapshot_return(p, E_BROKER_NOT_AVAILABLE);
         return;
     }
+    in->topics.v[0].partitions.v[0].current_leader_epoch = f->sources[at].epoch;
     p->call = (struct node_call){.to = to_address(f->sources[at].at),
                                  .api_key = API_FetchSnapshot,
-                                 .in = snapshot_fetch_request(&p->arena, &me, p->id, p->at, max_bytes),
+                                 .in = in,
                                  .arena = &p->arena,
                                  .timeout_ms = SNAPSHOT_FETCH_CALL_MS,
                                  .records_max = (size_t)max_bytes,
@@ -449,6 +498,8 @@ struct metadata_fetch_client *metadata_fetch_client_start(struct node *node, str
     f->log_channel = channel_new(&o, "metadata-fetch");
     f->snapshot_channel = channel_new(&o, "metadata-fetch");
     backoff_init(&f->backoff, on_retry);
+    backoff_init(&f->repeat, on_repeat);
+    f->repeat.max_ms = COMMIT_POLL_MAX_MS;
     arena_init(&f->log_fetch.arena, node->heap, SIZE_MAX);
     add_sources_from_settings(f);
     return f;
@@ -473,6 +524,7 @@ static void stop_on_net_loop(struct msg *call)
     struct call_group *g = call_group_new(f->node->heap, f->net, call);
 
     f->ending = true;
+    backoff_reset(&f->repeat);
     backoff_reset(&f->backoff);
     channel_stop(f->log_channel, call_group_add(g, NULL));
     channel_stop(f->snapshot_channel, call_group_add(g, NULL));

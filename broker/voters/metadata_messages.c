@@ -1,4 +1,5 @@
 #include "broker/voters/metadata_messages.h"
+#include "proto/batch.h"
 #include "proto_gen.h"
 
 struct FetchRequest *metadata_fetch_request(struct arena *a, const struct metadata_reader *reader,
@@ -16,7 +17,7 @@ struct FetchRequest *metadata_fetch_request(struct arena *a, const struct metada
     PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
     p = &in->topics.v[0].partitions.v[0];
     p->fetch_offset = offset;
-    p->last_fetched_epoch = epoch;
+    p->last_fetched_epoch = offset == 0 ? 0 : epoch; /* Kafka refuses -1 */
     p->partition_max_bytes = max_bytes;
     p->replica_directory_id = reader->directory_id;
     return in;
@@ -31,6 +32,17 @@ enum err metadata_fetch_read(const struct FetchResponse *out, const struct Fetch
         return E_MALFORMED;
     *p = &out->responses.v[0].partitions.v[0];
     return (*p)->error_code ? err_of_wire((*p)->error_code) : E_OK;
+}
+
+struct slice metadata_fetch_committed(const struct FetchResponse_PartitionData *p)
+{
+    struct slice rest = p->records;
+    struct batch_view v;
+
+    while (!batch_next(&rest, &v))
+        if (v.last_offset >= p->high_watermark)
+            return slice_of(p->records.p, (size_t)(v.p - p->records.p));
+    return p->records;
 }
 
 struct FetchSnapshotRequest *snapshot_fetch_request(struct arena *a, const struct metadata_reader *reader,

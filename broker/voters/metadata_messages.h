@@ -43,3 +43,5 @@ struct FetchSnapshotRequest *snapshot_fetch_request(struct arena *a, const struc
 /* Returns the node's error, or E_MALFORMED if the response is about something else. */
 enum err snapshot_piece_read(const struct FetchSnapshotResponse *out, struct snapshot_id id, int64_t at,
                              int64_t *size, struct slice *piece);
+/* The records without the batches at or above the high watermark. Kafka sends those too, and a later leader may replace them. */
+struct slice metadata_fetch_committed(const struct FetchResponse_PartitionData *p);

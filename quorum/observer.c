@@ -66,6 +66,7 @@ static void learn_leader(struct observer *o, const struct quorum_fetched *f)
         if (f->epoch != o->epoch || o->leader < 0)
             o->goal = f->committed;
         o->epoch = f->epoch;
+        o->follows_kafka = f->from_kafka;
     }
     o->leader = f->leader;
 }

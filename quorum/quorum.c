@@ -655,6 +655,7 @@ struct quorum_view quorum_view(const struct quorum *q)
     view.n_voters = v->n;
     view.kraft_version = v->kraft_version;
     view.observes = q->core.observes;
+    view.follows_kafka = q->observer.follows_kafka;
     view.removed = q->storage.state.removed_index > 0;
     for (int i = 0; i < v->n; i++) {
         view.voters[i] = v->v[i].node;

@@ -235,9 +235,10 @@ struct quorum_view {
         int64_t caught_up_ms;      /* when it was last caught up with this node */
     } progress[QUORUM_VOTERS_MAX]; /* indexed like `voters` */
     int kraft_version;
-    bool observes;   /* this node is an observer */
-    bool removed;    /* it was a voter, and was removed */
-    enum err failed; /* E_OK: none */
+    bool observes;      /* this node is an observer */
+    bool follows_kafka; /* the last leader that it has observed is Apache Kafka */
+    bool removed;       /* it was a voter, and was removed */
+    enum err failed;    /* E_OK: none */
 };
 struct quorum_view quorum_view(const struct quorum *q);
 /* The node's index in `voters` and `progress`; -1: it is no voter. */

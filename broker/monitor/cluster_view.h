@@ -10,6 +10,10 @@
 
 struct NodeStatusResponse;
 
+/* What a node runs. A cluster has both while it moves from Kafka to weir, or back. */
+enum node_program { PROGRAM_UNKNOWN, PROGRAM_KAFKA, PROGRAM_WEIR };
+const char *node_program_name(enum node_program p); /* "Kafka" or "weir"; NULL: unknown */
+
 struct view_dir {
     struct slice path;
     int16_t error;
@@ -26,11 +30,12 @@ struct view_broker {
     int32_t id;
     struct slice host;
     int32_t port;
-    int64_t epoch;        /* of its registration; -1: unknown, because only weir reports it */
-    struct slice rack;    /* null: none */
-    bool fenced;          /* registered, but not serving clients */
-    bool silent;          /* it didn't respond to the request for its log directories */
-    bool controller_only; /* it is no broker; only the status page lists such nodes */
+    int64_t epoch;             /* of its registration; -1: unknown, because only weir reports it */
+    struct slice rack;         /* null: none */
+    bool fenced;               /* registered, but not serving clients */
+    bool silent;               /* it didn't respond to the request for its log directories */
+    bool controller_only;      /* it is no broker; only the status page lists such nodes */
+    enum node_program program; /* unknown if it is fenced, or didn't respond */
     /* The replication throttles set on this broker, as names for --delete-config. NULL: there are none, or they weren't read. */
     const char *throttles;
     struct view_dir *dirs;
@@ -89,7 +94,8 @@ struct view_share_group {
 
 struct view_voter {
     int32_t id;
-    struct slice host;    /* null: unknown */
+    struct slice host; /* null: unknown */
+    uint16_t port;
     int64_t caught_up_ms; /* when it was last caught up, by the active controller's clock; -1: never */
 };
 
@@ -97,14 +103,17 @@ struct view {
     struct slice cluster_id;
     int32_t controller; /* the id of the active controller; -1: none, or not read */
     int64_t now_ms;     /* the current time by the active controller's clock */
+    /* All voters of a quorum run the same program. Tools learn it from a voter that is a broker too, or from a broker of weir's. */
+    enum node_program controllers_program;
     struct view_voter *voters;
     int n_voters;
     struct view_broker *brokers;
     int n_brokers;
     struct view_partition *partitions;
     int n_partitions;
-    int moving;                    /* partitions that are being reassigned */
-    bool forbidden;                /* the user may not describe the cluster, so most of the view is missing */
+    int moving;            /* partitions that are being reassigned */
+    bool forbidden;        /* the user may not describe the cluster, so most of the view is missing */
+    int unlisted_replicas; /* on disks, of partitions that the view lacks: the user may not describe them */
     VECTOR(struct view_loss) lost; /* these three are empty if not requested */
     VECTOR(struct view_lagging_group) lagging;
     VECTOR(struct view_share_group) share_groups; /* sorted by id */

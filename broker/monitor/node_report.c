@@ -67,6 +67,7 @@ static void add_ailments(struct node_report *r, const struct node *node, int64_t
 static void add_quorum(struct node_report *r, const struct quorum_view *q, bool lacks_quorum)
 {
     r->out.lacks_quorum = lacks_quorum;
+    r->out.follows_kafka = q->follows_kafka;
     r->out.voters.v = ids_copy(&r->arena, q->voters, q->n_voters);
     r->out.voters.n = q->n_voters;
 }

@@ -3,6 +3,7 @@
 # Status is JSON: see status_write_node() in broker/monitor/status.h. It has the details of the Topic or Group that is named.
 # LimitsReached has the bits of enum node_limit. The directories are given by their paths.
 # A group may have several entries in ShareGroups, which add up. Lag is -1 in those that count deliveries.
+# FollowsKafka is true if the last active controller that the node knew is Apache Kafka.
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request
@@ -46,3 +47,4 @@ response
         Exhausted       int64           0+
         StuckRecords    int64           0+
         StuckReason     string          0+
+    FollowsKafka        bool            0+  tag=13

@@ -24,7 +24,7 @@ BROKER_PART_OF = {folder: part for part, folders in BROKER_PARTS.items() for fol
 # Folders in which a struct's fields may be marked as one file's own.
 OWNED = ("quorum", "broker/replica", "broker/storage")
 # The same inside tools/. The files directly in tools/ stand above all of them.
-TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata lab console".split()
+TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata migrate lab console".split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 

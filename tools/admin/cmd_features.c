@@ -2,7 +2,7 @@
  * does nothing else. */
 #include "metadata/features.h"
 #include "tools/cli/commands.h"
-#include "tools/client/session.h"
+#include "tools/client/view.h"
 #include "tools/node/storage.h"
 #include <stdlib.h>
 
@@ -103,10 +103,9 @@ static void describe_features(struct tool *t)
 {
     if (!session_begin(t))
         return;
-    struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
-    in->client_software_name = SLICE("weir-tools");
-    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
-    const struct ApiVersionsResponse *out = session_send(t, client_any(), API_ApiVersions, in);
+    const struct client_call *call = view_queue_versions(t, client_any());
+    session_wait(t);
+    const struct ApiVersionsResponse *out = tool_response_or_fail(t, call);
     if (!out)
         return;
     if (out->supported_features.n > 0)

@@ -1,4 +1,5 @@
 #include "tools/cli/screen.h"
+#include "base/utf8.h"
 #include <inttypes.h>
 #include <limits.h>
 #include <stdarg.h>
@@ -35,6 +36,18 @@ void screen_print_table(struct tool *t, const struct table *table)
         table_print_fitted(table, terminal_width(t), rows_text_buffer(&t->rows));
     else
         table_print(table, rows_text_buffer(&t->rows));
+}
+
+void screen_print_labeled(struct tool *t, const char *label, int width, const char *text)
+{
+    struct bytes *out = rows_text_buffer(&t->rows), safe;
+
+    bytes_init(&safe, t->heap);
+    utf8_escape(&safe, SLICE(text), "");
+    bytes_add(&safe, "", 1);
+    bytes_printf(out, "%-*s", width, label);
+    text_print_wrapped((const char *)safe.p, width, screen_width(t), out);
+    bytes_drop(&safe);
 }
 
 void screen_print_wrapped(struct tool *t, const char *text)

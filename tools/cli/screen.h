@@ -13,6 +13,8 @@ bool screen_is_terminal(const struct tool *t);   /* true if a person reads the o
 /* Prints a table that has no JSON form: fitted to the terminal, or by table_print() if the output is plain. */
 void screen_print_table(struct tool *t, const struct table *table);
 void screen_print_wrapped(struct tool *t, const char *text); /* wraps the text on a narrow terminal */
+/* Prints the label, and the text beside it. Names in the text may have line ends, which must not look like further findings. */
+void screen_print_labeled(struct tool *t, const char *label, int width, const char *text);
 
 /* What happens to an action that needs confirmation if the output is plain. */
 enum confirm {

@@ -1,5 +1,6 @@
 #include "tools/client/view.h"
 #include "base/text.h"
+#include "base/version.h"
 #include "metadata/image.h"
 #include "metadata/topic_name.h"
 
@@ -65,6 +66,32 @@ static void partitions_fill(struct tool *t, struct view *v, const struct Metadat
     view_sort(v);
 }
 
+/* Adds a broker of which only the id is known, unless the view has it. v->brokers must have room. */
+static void broker_add(struct view *v, int32_t id, bool fenced)
+{
+    int at = v->n_brokers;
+
+    if (view_broker(v, id))
+        return;
+    for (; at > 0 && v->brokers[at - 1].id > id; at--)
+        v->brokers[at] = v->brokers[at - 1];
+    v->brokers[at] = (struct view_broker){.id = id, .host = SLICE(""), .epoch = -1, .fenced = fenced};
+    v->n_brokers++;
+}
+
+/* Before 4.0, Kafka shows a fenced broker only as the id of its replicas. */
+static void add_unlisted_brokers(struct tool *t, struct view *v)
+{
+    enum { UNLISTED_MAX = 256 };
+    const int max = v->n_brokers + UNLISTED_MAX;
+
+    v->brokers = memcpy(arena_alloc(session_arena(t), (size_t)max * sizeof(*v->brokers)), v->brokers,
+                        (size_t)v->n_brokers * sizeof(*v->brokers));
+    for (const struct view_partition *p = v->partitions; p < v->partitions + v->n_partitions; p++)
+        for (int r = 0; r < p->n && v->n_brokers < max; r++)
+            broker_add(v, p->v[r].broker, true);
+}
+
 /* Returns NULL, or the call that got no response. */
 static const struct client_call *cluster_read(struct tool *t, struct client_route from, struct view *v)
 {
@@ -87,6 +114,8 @@ static const struct client_call *cluster_read(struct tool *t, struct client_rout
     if (call->err)
         return call;
     partitions_fill(t, v, call->out);
+    if (!brokers->include_fenced_brokers)
+        add_unlisted_brokers(t, v);
     return NULL;
 }
 
@@ -210,6 +239,7 @@ static void replicas_fill(struct view *v, int32_t broker,
             const struct view_partition *p = view_partition(v, d->topics.v[i].name, from->partition_index);
             struct view_replica *r = p ? (struct view_replica *)view_replica(p, broker) : NULL;
 
+            v->unlisted_replicas += !p;
             if (r && from->is_future_key) {
                 r->next = d->log_dir;
             } else if (r) {
@@ -254,18 +284,6 @@ static void dirs_read(struct tool *t, struct view *v)
     }
 }
 
-static void broker_add(struct view *v, int32_t id)
-{
-    int at = v->n_brokers;
-
-    if (view_broker(v, id))
-        return;
-    for (; at > 0 && v->brokers[at - 1].id > id; at--)
-        v->brokers[at] = v->brokers[at - 1];
-    v->brokers[at] = (struct view_broker){.id = id, .epoch = -1};
-    v->n_brokers++;
-}
-
 static bool check_reassignments_response(struct tool *t, const struct ListPartitionReassignmentsResponse *out)
 {
     if (out && out->error_code)
@@ -300,7 +318,7 @@ static bool read_view_from_controllers(struct tool *t, struct view *v)
             p->v = arena_alloc(session_arena(t), ((size_t)p->n + 1) * sizeof(*p->v));
             for (int r = 0; r < p->n; r++) {
                 p->v[r] = (struct view_replica){.broker = m->replicas.v[r], .size = -1};
-                broker_add(v, m->replicas.v[r]);
+                broker_add(v, m->replicas.v[r], false);
             }
         }
     view_sort(v);
@@ -358,10 +376,26 @@ static const char *voters_read(struct tool *t, struct client_route from, struct 
         if (voter->id == q->leader_id)
             v->now_ms = state->last_fetch_timestamp;
         for (int k = 0; k < out->nodes.n; k++)
-            if (out->nodes.v[k].node_id == voter->id && out->nodes.v[k].listeners.n > 0)
+            if (out->nodes.v[k].node_id == voter->id && out->nodes.v[k].listeners.n > 0) {
                 voter->host = out->nodes.v[k].listeners.v[0].host;
+                voter->port = out->nodes.v[k].listeners.v[0].port;
+            }
     }
     return v->now_ms > 0 ? NULL : "the quorum has no leader";
+}
+
+/* Prefers a broker of weir's. */
+static struct client_route route_for_status(const struct view *v)
+{
+    const struct view_broker *weir = NULL;
+    bool has_kafka = false;
+
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
+        has_kafka |= b->program == PROGRAM_KAFKA;
+        if (b->program == PROGRAM_WEIR)
+            weir = b;
+    }
+    return weir && has_kafka ? client_node(weir->id) : client_any();
 }
 
 /* Reads the voters and the moves, which only the active controller knows. A broker holds such requests back until they time out if
@@ -371,7 +405,7 @@ static void controller_read(struct tool *t, struct view *v)
     struct NodeStatusRequest *in = session_request(t, API_NodeStatus);
 
     in->brief = true;
-    const struct client_call *call = send_and_wait(t, client_any(), API_NodeStatus, in);
+    const struct client_call *call = send_and_wait(t, route_for_status(v), API_NodeStatus, in);
     const struct NodeStatusResponse *status = call->err ? NULL : call->out;
     if (!status || !status->lacks_quorum)
         (void)voters_read(t, client_any(), v);
@@ -385,6 +419,45 @@ static void controller_read(struct tool *t, struct view *v)
         for (int i = 0; i < v->n_voters; i++)
             v->voters[i] = (struct view_voter){.id = status->voters.v[i], .caught_up_ms = -1};
     }
+    if (status && !status->error_code)
+        v->controllers_program = status->follows_kafka ? PROGRAM_KAFKA : PROGRAM_WEIR;
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->program && view_voter(v, b->id))
+            v->controllers_program = b->program;
+}
+
+/* ---- weir or Kafka ---- */
+
+struct client_call *view_queue_versions(struct tool *t, struct client_route to)
+{
+    struct ApiVersionsRequest *in = session_request(t, API_ApiVersions);
+
+    in->client_software_name = SLICE("weir-tools");
+    in->client_software_version = SLICE(WEIR_VERSION_TEXT);
+    return session_queue_call(t, to, API_ApiVersions, in);
+}
+
+enum node_program view_program_of(const struct client_call *versions)
+{
+    const struct ApiVersionsResponse *out = versions && !versions->err ? versions->out : NULL;
+
+    return !out || out->error_code ? PROGRAM_UNKNOWN : peer_is_weir(out) ? PROGRAM_WEIR : PROGRAM_KAFKA;
+}
+
+/* with_dirs: reads the directories at the same time, so that a broker that hangs costs only one timeout. */
+static void programs_read(struct tool *t, struct view *v, bool with_dirs)
+{
+    struct client_call **calls =
+        arena_alloc(session_arena(t), ((size_t)v->n_brokers + 1) * sizeof(struct client_call *));
+
+    for (int i = 0; i < v->n_brokers; i++)
+        if (!v->brokers[i].fenced)
+            calls[i] = view_queue_versions(t, client_node(v->brokers[i].id));
+    if (with_dirs)
+        dirs_read(t, v);
+    session_wait(t);
+    for (int i = 0; i < v->n_brokers; i++)
+        v->brokers[i].program = view_program_of(calls[i]);
 }
 
 /* ---- reading a view ---- */
@@ -417,8 +490,8 @@ bool view_read_all(struct tool *t, struct view *v)
         return false;
     (void)min_isr_read(t, client_any(), v);
     eligible_read(t, v);
+    programs_read(t, v, true);
     controller_read(t, v);
-    dirs_read(t, v);
     return true;
 }
 
@@ -431,5 +504,6 @@ const char *view_poll(struct tool *t, struct client_route from, struct view *v)
     const struct client_call *failed = cluster_read(t, from, v);
     if (failed)
         return tool_call_error_text(t, failed);
+    programs_read(t, v, false);
     return v->n_brokers ? min_isr_read(t, from, v) : "the response lists no brokers";
 }

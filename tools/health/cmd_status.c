@@ -1,5 +1,4 @@
 /* `weir status`: shows the problems of a cluster on one screen: the worst cause first, with its effects and what to do. */
-#include "base/utf8.h"
 #include "broker/monitor/diagnosis.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
@@ -33,24 +32,11 @@ static const char *cluster_summary_text(struct tool *t, const struct view *v)
                         v->n_partitions == 1 ? "" : "s", text_of_bytes(session_arena(t), bytes));
 }
 
-/* Prints the label, and the text beside it. Names in the text may have line ends, which must not look like further findings. */
-static void print_labeled(struct tool *t, const char *label, int width, const char *text)
-{
-    struct bytes *out = rows_text_buffer(&t->rows), safe;
-
-    bytes_init(&safe, t->heap);
-    utf8_escape(&safe, SLICE(text), "");
-    bytes_add(&safe, "", 1);
-    bytes_printf(out, "%-*s", width, label);
-    text_print_wrapped((const char *)safe.p, width, screen_width(t), out);
-    bytes_drop(&safe);
-}
-
 static void print_indented(struct tool *t, const char *mark, const char *text)
 {
     const char *label = arena_printf(session_arena(t), "%*s%s ", LABEL_WIDTH, "", mark);
 
-    print_labeled(t, label, (int)strlen(label), text);
+    screen_print_labeled(t, label, (int)strlen(label), text);
 }
 
 static void finding_print(struct tool *t, const struct finding *f)
@@ -61,7 +47,7 @@ static void finding_print(struct tool *t, const struct finding *f)
     row_begin(r, NULL);
     row_str(r, "level", verdict_name(f->level));
     row_str(r, "what", f->what);
-    print_labeled(t, arena_printf(session_arena(t), "%s:", level), LABEL_WIDTH, f->what);
+    screen_print_labeled(t, arena_printf(session_arena(t), "%s:", level), LABEL_WIDTH, f->what);
     rows_begin(r, "effects", NULL);
     for (int i = 0; i < f->effects.n; i++) {
         row_str(r, NULL, f->effects.v[i].what);
@@ -102,7 +88,7 @@ static void share_groups_print(struct tool *t, struct view *v)
         row_int(r, "deadLettersStuck", g->stuck);
         row_end(r);
         if (i < SHARE_GROUPS_SHOWN)
-            print_labeled(
+            screen_print_labeled(
                 t, "", 0,
                 arena_printf(
                     a,

@@ -123,6 +123,8 @@ static bool add_advertised_address(struct config *c, const char *text, char *why
         l->advertised_port = ep.port;
         return true;
     }
+    if (is_controller_listener(c, name)) /* Kafka ignores it on a node that is only a broker */
+        return true;
     return fail_with_reason(why, why_size, "advertised.listeners: %s isn't in listeners", name);
 }
 

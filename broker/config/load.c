@@ -125,6 +125,28 @@ static bool ends_with_setting(struct slice name)
     return slice_cut(&name, '.', &listener) && name.p && config_find(CONFIG_BROKER, name) != CONFIG_COUNT;
 }
 
+/* True for settings of Kafka 3 that a cluster without ZooKeeper doesn't need. Files that have grown over years still have them. */
+static bool is_obsolete(const char *name)
+{
+    static const char *const begins[] = {"auto.include.jmx.reporter",
+                                         "broker.id.generation.enable",
+                                         "controlled.shutdown.max.retries",
+                                         "controlled.shutdown.retry.backoff.ms",
+                                         "inter.broker.protocol.version",
+                                         "leader.imbalance.per.broker.percentage",
+                                         "log.message.downconversion.enable",
+                                         "log.message.format.version",
+                                         "offsets.commit.required.acks",
+                                         "password.encoder.",
+                                         "reserved.broker.max.id",
+                                         "zookeeper."};
+
+    for (size_t i = 0; i < sizeof(begins) / sizeof(begins[0]); i++)
+        if (strncmp(name, begins[i], strlen(begins[i])) == 0)
+            return true;
+    return false;
+}
+
 /* Returns true if the setting has a row, and weir uses it with this value. */
 static bool add_setting(struct loading *l, const struct property *p)
 {
@@ -149,6 +171,8 @@ static bool add_setting(struct loading *l, const struct property *p)
         report_verdict(l, p, config_judge_override(name, SLICE(p->value), a));
     else if (strncmp(p->name, PROVIDERS_PREFIX, strlen(PROVIDERS_PREFIX)) == 0)
         report_verdict(l, p, config_judge_provider(&l->given, p, a));
+    else if (is_obsolete(p->name))
+        report_verdict(l, p, (struct config_verdict){SETTING_IGNORED, "Kafka 4 has removed it too"});
     else
         report(l, p, l->from->strict, config_no_such_setting(name, a));
     return false;

@@ -60,6 +60,14 @@ static int32_t fast_heartbeat_interval_ms(const struct config *c)
     return ms >= FULL_HEARTBEAT_MS ? 0 : ms < 1 ? 1 : (int32_t)ms;
 }
 
+int64_t kafka_heartbeat_interval_ms(const struct config *c)
+{
+    int64_t fast_ms = fast_heartbeat_interval_ms(c);
+
+    return fast_ms > 0 && config_is_given(c, C_broker_heartbeat_interval_ms) ? fast_ms
+                                                                             : full_heartbeat_interval_ms(c);
+}
+
 /* ---- reports to the control loop ---- */
 
 struct voter_status {

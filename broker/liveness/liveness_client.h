@@ -37,6 +37,8 @@ struct liveness_client_ops {
 
 /* How often this broker sends full heartbeats. */
 int64_t full_heartbeat_interval_ms(const struct config *c);
+/* The same under Apache Kafka's controllers: what a Kafka broker with these settings would do. */
+int64_t kafka_heartbeat_interval_ms(const struct config *c);
 
 struct liveness_client *liveness_client_new(struct node *node, struct loop *control,
                                             const struct liveness_client_ops *ops);

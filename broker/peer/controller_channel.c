@@ -55,8 +55,10 @@ static enum err attempt_prepare(struct node_call *attempt)
 static void read_attempt_response(struct node_call *attempt)
 {
     struct controller_call *c = container_of(attempt, struct controller_call, attempt);
+    const struct ApiVersionsResponse *has = attempt->err ? NULL : node_call_versions(attempt);
 
     c->out = attempt->out;
+    c->from_kafka = has && !peer_is_weir(has);
     c->version = attempt->version;
     if (!attempt->err && c->read)
         attempt->err = c->read(c);
@@ -106,6 +108,7 @@ static void send_or_wait(struct controller_call *c)
         call_end(c, E_NOT_CONTROLLER);
     } else if (u->leader == u->node->id) {
         c->here = true;
+        c->from_kafka = false;
         call_end(c, E_NOT_CONTROLLER);
     } else if (now >= c->deadline) {
         call_end(c, E_REQUEST_TIMED_OUT);
@@ -158,7 +161,7 @@ void controller_channel_send(struct controller_channel *u, struct controller_cal
     list_init(&c->timer.link);
     c->to = -1;
     c->failures = 0;
-    c->made = c->here = false;
+    c->made = c->here = c->from_kafka = false;
     c->out = NULL;
     list_init(&c->link);
     send_or_wait(c);

@@ -2,6 +2,11 @@
 #include "base/check.h"
 #include "broker/peer/backoff.h"
 
+static int64_t interval_ms(const struct broker_session *s)
+{
+    return s->under_kafka ? s->kafka_heartbeat_ms : s->heartbeat_ms;
+}
+
 static int64_t retry_ms(const struct broker_session *s)
 {
     return backoff_ms(s->tries, SESSION_RETRY_MS, SESSION_RETRY_MAX_MS);
@@ -51,7 +56,7 @@ static void on_registered(struct broker_session *s, const struct broker_session_
         s->epoch = ev->epoch;
         s->tries = 0;
         s->last_response_ms = ev->now_ms;
-        s->due_ms = s->offset >= s->epoch ? ev->now_ms : ev->now_ms + s->heartbeat_ms;
+        s->due_ms = s->offset >= s->epoch ? ev->now_ms : ev->now_ms + interval_ms(s);
     } else if (is_permanent_error(ev->err) || ev->now_ms - s->since_ms >= s->registration_ms) {
         fail_session(s, ev->err, fx);
     } else {
@@ -79,8 +84,7 @@ static int64_t next_heartbeat_ms(const struct broker_session *s, const struct br
         return ev->now_ms + retry_ms(s);
     if (s->state == SESSION_LEAVING || needs_frequent_heartbeats(s))
         return ev->now_ms + SESSION_LEAVE_POLL_MS;
-    return s->state == SESSION_ACTIVE && s->local && !s->ailing ? SESSION_NEVER
-                                                                : ev->now_ms + s->heartbeat_ms;
+    return s->state == SESSION_ACTIVE && s->local && !s->ailing ? SESSION_NEVER : ev->now_ms + interval_ms(s);
 }
 
 static void on_heartbeat_response(struct broker_session *s, const struct broker_session_event *ev,
@@ -145,7 +149,7 @@ static void on_leave(struct broker_session *s, const struct broker_session_event
 {
     if (s->state == SESSION_LEAVING || s->state == SESSION_LEFT)
         return;
-    if (ev->alone || (s->state != SESSION_FENCED && s->state != SESSION_ACTIVE)) {
+    if ((ev->alone && !s->under_kafka) || (s->state != SESSION_FENCED && s->state != SESSION_ACTIVE)) {
         leave_now(s, fx);
         return;
     }
@@ -200,6 +204,7 @@ void broker_session_init(struct broker_session *s, int64_t heartbeat_ms, int64_t
 {
     *s = (struct broker_session){.state = SESSION_IDLE,
                                  .heartbeat_ms = heartbeat_ms,
+                                 .kafka_heartbeat_ms = heartbeat_ms,
                                  .registration_ms = registration_ms,
                                  .epoch = -1,
                                  .offset = -1,
@@ -213,6 +218,8 @@ static void on_response(struct broker_session *s, const struct broker_session_ev
 
     ASSERT(s->in_flight);
     s->in_flight = s->again = false;
+    if (!ev->err)
+        s->under_kafka = ev->from_kafka;
     if (ev->type == SESSION_REGISTERED)
         on_registered(s, ev, fx);
     else

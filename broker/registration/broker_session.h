@@ -21,6 +21,8 @@
  *    over its partitions, or if too many voters are dead to elect a leader.
  * 7. A broker that an image newly shows as fenced sends a heartbeat at once, so that it is unfenced again.
  * 8. A change of its ailments makes a heartbeat due, at most every SESSION_AILMENTS_MS. Rule 4 doesn't hold for an ailing broker.
+ * 9. Apache Kafka's controllers know of a broker only by these heartbeats. So they get them every kafka_heartbeat_ms, and even the only
+ *    broker tells them that it leaves: otherwise they would refuse its next start until the session has timed out.
  * Times are milliseconds of one monotonic clock. */
 #pragma once
 #include "base/err.h"
@@ -52,20 +54,22 @@ enum broker_session_state {
 
 struct broker_session {
     enum broker_session_state state;
-    int64_t heartbeat_ms;    /* between two heartbeats */
-    int64_t registration_ms; /* initial.broker.registration.timeout.ms */
-    int64_t epoch;           /* -1: not registered yet */
-    bool local;              /* this node is the active controller */
-    bool in_flight;          /* a request is in progress */
-    bool again;              /* send another request right after this one */
-    bool ready;              /* the `ready` effect has been reported */
-    bool unfenced;           /* as the image says */
-    bool quorum_lost;        /* too many voters are dead to elect a leader */
-    bool other_leaving;      /* another broker shuts down and waits for the offset in this one's heartbeats */
-    int tries;               /* consecutive failures */
-    int64_t offset;          /* the offset of this node's metadata image */
-    int64_t due_ms;          /* when the next request is due, or SESSION_NEVER */
-    int64_t since_ms;        /* start of REGISTERING or LEAVING */
+    int64_t heartbeat_ms;       /* between two heartbeats */
+    int64_t kafka_heartbeat_ms; /* may be lowered after broker_session_init() */
+    bool under_kafka;           /* the last successful response came from Apache Kafka */
+    int64_t registration_ms;    /* initial.broker.registration.timeout.ms */
+    int64_t epoch;              /* -1: not registered yet */
+    bool local;                 /* this node is the active controller */
+    bool in_flight;             /* a request is in progress */
+    bool again;                 /* send another request right after this one */
+    bool ready;                 /* the `ready` effect has been reported */
+    bool unfenced;              /* as the image says */
+    bool quorum_lost;           /* too many voters are dead to elect a leader */
+    bool other_leaving; /* another broker shuts down and waits for the offset in this one's heartbeats */
+    int tries;          /* consecutive failures */
+    int64_t offset;     /* the offset of this node's metadata image */
+    int64_t due_ms;     /* when the next request is due, or SESSION_NEVER */
+    int64_t since_ms;   /* start of REGISTERING or LEAVING */
     int64_t last_response_ms; /* when the last response arrived */
 
     bool ailing;              /* its heartbeats name an ailment */
@@ -75,8 +79,8 @@ struct broker_session {
 
 enum broker_session_event_type {
     SESSION_START,
-    SESSION_REGISTERED,         /* err, epoch */
-    SESSION_HEARTBEAT_RESPONSE, /* err, fenced, should_shut_down */
+    SESSION_REGISTERED,         /* err, from_kafka, epoch */
+    SESSION_HEARTBEAT_RESPONSE, /* err, from_kafka, fenced, should_shut_down */
     SESSION_IMAGE,              /* offset, unfenced, other_leaving */
     SESSION_LEADER,             /* local: this node is the new leader */
     SESSION_LEAVE,              /* alone */
@@ -90,6 +94,7 @@ struct broker_session_event {
     int64_t now_ms;
     enum err err;
     int64_t epoch;
+    bool from_kafka;
     bool fenced;
     bool should_shut_down; /* ShouldShutDown */
     int64_t offset;

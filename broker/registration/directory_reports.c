@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "broker/controller/control.h"
 #include "broker/node/reports.h"
+#include "broker/peer/backoff.h"
 #include "broker/registration/ailment_reports.h"
 #include "proto_gen.h"
 
@@ -20,6 +21,7 @@ struct directory_reports {
     int n_in_flight;
     bool sending_failures, sending_cordoned;
     bool stopped;
+    struct backoff backoff;
     struct arena arena;
     struct broker_heartbeat heartbeat;
     struct control_call call;
@@ -61,19 +63,32 @@ static void on_response(struct control_call *c)
 {
     struct directory_reports *d = container_of(c, struct directory_reports, call);
     bool is_current = d->sent_epoch == d->broker_epoch; /* else the broker has registered again meanwhile */
+    enum err err = c->err ? c->err : err_of_wire(*d->response_err);
 
+    /* Kafka says this if the cluster's metadata.version has no directories. */
+    if (!c->err && err == E_UNSUPPORTED_VERSION && c->api_key == API_AssignReplicasToDirs)
+        err = E_OK;
     d->sending_cordoned = false;
-    if (is_current && !c->err && *d->response_err)
+    if (is_current && (err == E_STALE_BROKER_EPOCH || err == E_BROKER_ID_NOT_REGISTERED))
         d->broker_epoch = -1; /* the controller doesn't know this registration: wait for the next one */
-    else if (is_current && !c->err && d->sending_failures)
+    else if (is_current && !err && d->sending_failures)
         mark_failures_reported(d, d->n_in_flight);
-    else if (is_current && !c->err) /* the controller refuses only partitions that don't exist any more */
+    else if (is_current && !err) /* the controller refuses only partitions that don't exist any more */
         reports_drop(d, &d->choices, d->n_in_flight);
     if (list_empty(&d->failures))
         timer_stop(&d->report_timer);
     d->n_in_flight = 0;
-    if (c->err != E_NOT_CONTROLLER)
+    if (!err) {
+        backoff_reset(&d->backoff);
         send_next_report(d);
+    } else if (!d->stopped) {
+        backoff_wait(&d->backoff, d->control);
+    }
+}
+
+static void on_retry(struct timer *timer)
+{
+    send_next_report(container_of(timer, struct directory_reports, backoff.timer));
 }
 
 static void send_request(struct directory_reports *d, int16_t api_key, ctl_decide_fn decide, const void *in,
@@ -131,12 +146,33 @@ static void send_failures(struct directory_reports *d)
     send_heartbeat(d, in);
 }
 
+/* A request names no partition twice: Kafka compares each entry with the state before the request, and would miss a move back. */
+static int count_choices_to_send(const struct directory_reports *d)
+{
+    int n = 0;
+
+    list_each (it, &d->choices) {
+        const struct directory_report *t = container_of(it, struct directory_report, report.link);
+
+        for (const struct list *earlier = d->choices.next; earlier != it; earlier = earlier->next) {
+            const struct directory_report *e = container_of(earlier, struct directory_report, report.link);
+
+            if (e->partition.index == t->partition.index &&
+                uuid_eq(e->partition.topic_id, t->partition.topic_id))
+                return n;
+        }
+        if (++n == DIRECTORY_REPORTS_MAX)
+            break;
+    }
+    return n;
+}
+
 /* Sends the directories chosen for replicas. Each choice gets its own directory, topic and partition entry, because their order matters. */
 static void send_directory_choices(struct directory_reports *d)
 {
     struct AssignReplicasToDirsRequest *in = proto_new(&AssignReplicasToDirsRequest_type, &d->arena, 1);
     struct AssignReplicasToDirsResponse *out = proto_new(&AssignReplicasToDirsResponse_type, &d->arena, 1);
-    int n = list_length_up_to(&d->choices, DIRECTORY_REPORTS_MAX), at = 0;
+    int n = count_choices_to_send(d), at = 0;
 
     in->broker_id = d->node->id;
     in->broker_epoch = d->broker_epoch;
@@ -216,6 +252,7 @@ struct directory_reports *directory_reports_new(struct node *node, struct loop *
     d->report_timer.fire = on_report_timeout;
     d->broker_epoch = -1;
     d->cordoned.n = -1;
+    backoff_init(&d->backoff, on_retry);
     list_init(&d->choices);
     list_init(&d->failures);
     list_init(&d->reported);
@@ -249,6 +286,7 @@ void report_directories_cordoned(struct directory_reports *d, const struct uuid 
 void directory_reports_stop(struct directory_reports *d)
 {
     d->stopped = true;
+    backoff_reset(&d->backoff);
     timer_stop(&d->report_timer);
 }
 

@@ -50,6 +50,28 @@ static enum err partition_error(const struct AlterPartitionResponse *out, int i)
                                               : E_OK;
 }
 
+/* A controller of Kafka's that finds itself behind this broker says so for each partition. */
+static bool is_from_former_controller(const struct AlterPartitionResponse *out)
+{
+    for (int i = 0; i < out->topics.n; i++)
+        if (partition_error(out, i) == E_NOT_CONTROLLER)
+            return true;
+    return false;
+}
+
+/* Kafka's controller accepts an unchanged ISR without raising the partition epoch. No image will then end the proposal, so it ends here. */
+static void finish_first_change(struct isr_changes *s, const struct AlterPartitionResponse *out, int i)
+{
+    struct isr_change *c = list_first(&s->changes, struct isr_change, report.link);
+    const struct AlterPartitionResponse_TopicData *t = &out->topics.v[i];
+    const bool is_unchanged = s->call.forwarded.from_kafka && t->partitions.n == 1 &&
+                              !partition_error(out, i) &&
+                              t->partitions.v[0].partition_epoch == c->partition_epoch;
+
+    c->repeated &= !is_unchanged;
+    finish_isr_change(c, is_unchanged || is_refusal(partition_error(out, i)));
+}
+
 static void mark_repeated(struct isr_changes *s)
 {
     struct list *it = s->changes.next;
@@ -66,12 +88,11 @@ static void on_response(struct control_call *call)
 
     if (s->stopped)
         return;
-    again = call->err || out->error_code || out->topics.n != s->n_in_flight;
+    again = call->err || out->error_code || out->topics.n != s->n_in_flight || is_from_former_controller(out);
     if (again || call->repeated)
         mark_repeated(s);
     for (int i = 0; i < s->n_in_flight && !again; i++)
-        finish_isr_change(list_first(&s->changes, struct isr_change, report.link),
-                          is_refusal(partition_error(out, i)));
+        finish_first_change(s, out, i);
     s->n_in_flight = 0;
     if (!again) {
         send_changes(s);

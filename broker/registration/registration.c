@@ -1,5 +1,6 @@
 #include "broker/registration/registration.h"
 #include "base/check.h"
+#include "base/trace.h"
 #include "broker/liveness/liveness_client.h"
 #include "broker/registration/ailment_reports.h"
 #include "broker/registration/broker_session.h"
@@ -35,6 +36,7 @@ struct registration {
     struct controller_registration controller_registration;
     bool begun, is_broker;
     bool only_broker;
+    bool awaits_old_session; /* the last registration was refused as a duplicate */
     bool stopped;
     struct msg ready, left;
 };
@@ -71,10 +73,14 @@ static void register_broker_done(struct control_call *c)
     struct registration *r = c->arg;
     enum err err = call_error(c, r->registration_response.error_code);
 
+    if (err == E_DUPLICATE_BROKER_REGISTRATION && c->forwarded.from_kafka && !r->awaits_old_session)
+        TRACE(r->node->io, registration_waits, r->node->id);
+    r->awaits_old_session = err == E_DUPLICATE_BROKER_REGISTRATION;
     if (!err && !r->stopped)
         r->ops.joined(r->ops.arg, r->registration_response.broker_epoch);
     handle_session_event(r, (struct broker_session_event){.type = SESSION_REGISTERED,
                                                           .err = err,
+                                                          .from_kafka = c->forwarded.from_kafka,
                                                           .epoch = r->registration_response.broker_epoch});
 }
 
@@ -97,6 +103,7 @@ static void heartbeat_done(struct control_call *c)
     handle_session_event(
         r, (struct broker_session_event){.type = SESSION_HEARTBEAT_RESPONSE,
                                          .err = call_error(c, r->heartbeat_response.error_code),
+                                         .from_kafka = c->forwarded.from_kafka,
                                          .fenced = r->heartbeat_response.is_fenced,
                                          .should_shut_down = r->heartbeat_response.should_shut_down});
 }
@@ -306,6 +313,7 @@ struct registration *registration_new(struct node *node, struct loop *control,
     arena_init(&r->controller_registration.arena, node->heap, SIZE_MAX);
     broker_session_init(&r->session, full_heartbeat_interval_ms(node->config),
                         config_int(node->config, C_initial_broker_registration_timeout_ms));
+    r->session.kafka_heartbeat_ms = kafka_heartbeat_interval_ms(node->config);
     return r;
 }
 

@@ -39,6 +39,7 @@ struct altering {
     bool incremental;
     bool validate_only;
     struct alter *v;
+    struct alter **sorted; /* by compare_resources() */
     int n;
     int n_forwarded;
     struct control_call call;
@@ -123,6 +124,7 @@ static void refuse_duplicates(struct altering *x)
     for (int i = 0; i < x->n; i++)
         v[i] = &x->v[i];
     qsort(v, (size_t)x->n, sizeof(struct alter *), compare_resources);
+    x->sorted = v;
     for (int i = 1; i < x->n; i++)
         if (compare_resources(&v[i - 1], &v[i]) == 0) {
             refuse(v[i - 1], E_INVALID_REQUEST, "Each resource must appear once");
@@ -393,32 +395,38 @@ static void warn_of_ignored_change(const struct altering *x)
         }
 }
 
-/* The controller's results are in the order of the forwarded request. */
+static void set_result(struct altering *x, int type, struct slice name, int16_t code, struct slice message)
+{
+    const struct alter wanted = {.type = type, .name = name}, *key = &wanted;
+    struct alter **found = bsearch(&key, x->sorted, (size_t)x->n, sizeof(struct alter *), compare_resources);
+
+    if (!found || (*found)->forwarded < 0)
+        return;
+    (*found)->err = E_OK;
+    (*found)->code = code;
+    (*found)->message = message;
+}
+
+/* Kafka's controller lists the results in any order. */
 static void on_controller_response(struct control_call *call)
 {
     struct altering *x = call->arg;
 
-#define COPY_RESULT(Name)                                                                                    \
+#define COPY_RESULTS(Name)                                                                                   \
     do {                                                                                                     \
         const struct Name##Response *out = call->out;                                                        \
-        if (a->forwarded < out->responses.n) {                                                               \
-            a->code = out->responses.v[a->forwarded].error_code;                                             \
-            a->message = out->responses.v[a->forwarded].error_message;                                       \
-        } else {                                                                                             \
-            a->err = E_UNKNOWN_SERVER_ERROR;                                                                 \
-        }                                                                                                    \
+        for (int i = 0; i < out->responses.n && !call->err; i++)                                             \
+            set_result(x, out->responses.v[i].resource_type, out->responses.v[i].resource_name,              \
+                       out->responses.v[i].error_code, out->responses.v[i].error_message);                   \
     } while (0)
-    for (struct alter *a = x->v; a < x->v + x->n; a++) {
-        if (a->forwarded < 0)
-            continue;
-        if (call->err)
-            a->err = call->err;
-        else if (x->incremental)
-            COPY_RESULT(IncrementalAlterConfigs);
-        else
-            COPY_RESULT(AlterConfigs);
-    }
-#undef COPY_RESULT
+    for (struct alter *a = x->v; a < x->v + x->n; a++)
+        if (a->forwarded >= 0)
+            a->err = call->err ? call->err : E_UNKNOWN_SERVER_ERROR;
+    if (x->incremental)
+        COPY_RESULTS(IncrementalAlterConfigs);
+    else
+        COPY_RESULTS(AlterConfigs);
+#undef COPY_RESULTS
     warn_of_ignored_change(x);
     respond_with_results(x);
 }

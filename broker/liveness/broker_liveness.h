@@ -16,7 +16,8 @@
  * 3. A new active controller treats brokers as if they had just sent a heartbeat. But if it has been getting a broker's
  *    fast heartbeats, that broker's session goes on, with at least half of it left. It suspects at once the brokers
  *    whose last connection here has closed. After LIVENESS_PROBE_MS it suspects those that have neither
- *    connected nor sent a heartbeat.
+ *    connected nor sent a heartbeat. A Kafka broker connects only to the active controller, and only with its next heartbeat. So it
+ *    gets a whole session, and is suspected only when a connection closes later.
  * 4. Each broker has at most one probe and one fencing in progress. The broker in this process is never
  *    checked.
  * 5. After a power failure a broker's old connection may stay open here. When a new process registers with

@@ -55,12 +55,15 @@ static void replay(struct fixture *p, const struct meta_record *r)
 
 static void register_broker_in_image(struct fixture *p, int32_t id, int64_t epoch, bool fenced)
 {
+    const struct feature_range weir = {.name = SLICE(FEATURE_WEIR)};
     struct uuid dir = {{(uint8_t)id, 1}};
     const struct meta_record r = {.type = RECORD_REGISTER_BROKER,
                                   .register_broker = {.id = id,
                                                       .epoch = epoch,
                                                       .incarnation = {{(uint8_t)epoch}},
                                                       .fenced = fenced,
+                                                      .features = &weir,
+                                                      .n_features = 1,
                                                       .dirs = {&dir, 1}}};
 
     replay(p, &r);
@@ -515,4 +518,20 @@ TEST(broker_liveness, early_connections_count_once_the_epoch_is_known)
         CHECK_EQ(p.probes, 1);
         fixture_drop(&p);
     }
+}
+
+/* A new active controller gives a Kafka broker a whole session to find it, and doesn't probe its port meanwhile. */
+TEST(broker_liveness, a_kafka_broker_gets_a_whole_session_to_find_a_new_controller)
+{
+    struct fixture p;
+
+    fixture_init(&p);
+    replay(&p, &(struct meta_record){.type = RECORD_REGISTER_BROKER,
+                                     .register_broker = {.id = THEM, .epoch = 21}});
+    broker_liveness_connected(p.w, THEM, 21);
+    broker_liveness_disconnected(p.w, THEM, 21, p.now); /* it was told NOT_CONTROLLER */
+    broker_liveness_set_active(p.w, true, p.now);
+    check_fenced_after(&p, SESSION);
+    CHECK_EQ(p.probes, 0);
+    fixture_drop(&p);
 }

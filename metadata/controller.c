@@ -22,6 +22,8 @@ struct open_batch {
     struct bytes values;
     size_t ends[CTL_BATCH_MAX];
     int n;
+    bool
+        ends_with_abort; /* Kafka's brokers apply an aborted transaction if more records follow in the batch */
 };
 
 struct controller {
@@ -186,6 +188,7 @@ static void open_batch_clear(struct open_batch *f)
     f->draft = NULL;
     f->values.len = 0;
     f->n = 0;
+    f->ends_with_abort = false;
 }
 
 void ctl_on_leadership_lost(struct controller *c)
@@ -280,6 +283,18 @@ static const struct image *newest_image(const struct controller *c)
     return c->open_batch.draft ? c->open_batch.draft : c->tip;
 }
 
+/* Decisions refuse what metadata.version lacks, each with Kafka's error. If one forgets that, its records still don't reach the log,
+ * where they would stop Kafka's nodes and older ones of weir. */
+static bool metadata_version_allows_records(const struct controller *c)
+{
+    int level = image_feature(newest_image(c), FEATURE_METADATA);
+
+    for (int i = 0; i < c->out.records.n && level > 0; i++) /* 0: these are the cluster's first records */
+        if (record_metadata_version(&c->out.records.v[i].record) > level)
+            return false;
+    return true;
+}
+
 /* Runs the next step of the current decision on the newest state. Its records wait in c->out. */
 static void continue_decision(struct controller *c)
 {
@@ -293,8 +308,11 @@ static void continue_decision(struct controller *c)
     c->out.more = false;
     c->at = 0;
     r->decide(newest_image(c), r->in, r->out, &c->out);
-    if (allowance_exceeded(r->arena->allowance)) {
+    if (allowance_exceeded(r->arena->allowance))
         r->err = E_NOMEM;
+    else if (!metadata_version_allows_records(c))
+        r->err = E_UNSUPPORTED_VERSION;
+    if (r->err) {
         c->out.records.n = 0;
         c->out.more = false;
     }
@@ -366,6 +384,7 @@ static void add_record_to_batch(struct controller *c, const struct meta_record *
     image_replay(f->draft, &c->free_list, r);
     record_encode(r, &f->values);
     f->ends[f->n] = f->values.len;
+    f->ends_with_abort = r->type == RECORD_ABORT_TRANSACTION;
     f->draft->offset = c->next_offset + f->n++;
 }
 
@@ -373,7 +392,8 @@ static void add_record_to_batch(struct controller *c, const struct meta_record *
  * very large batch they would consider the leader dead. */
 static bool is_batch_full(const struct controller *c)
 {
-    return c->open_batch.n == CTL_BATCH_MAX || c->open_batch.values.len >= CTL_BATCH_BYTES;
+    return c->open_batch.n == CTL_BATCH_MAX || c->open_batch.values.len >= CTL_BATCH_BYTES ||
+           c->open_batch.ends_with_abort;
 }
 
 /* Puts up to n records into the batch until it is full, and returns how many. Glued records stay together. So do all
@@ -436,7 +456,7 @@ static void end_transaction_if_begun(struct controller *c, int64_t now_ms)
 {
     struct meta_record end = {.type = RECORD_END_TRANSACTION};
     struct meta_record abort = {.type = RECORD_ABORT_TRANSACTION,
-                                .abort_transaction.reason = SLICE("its request needs too much memory")};
+                                .abort_transaction.reason = SLICE("its request has failed")};
 
     if (c->begun)
         add_record_to_batch(c, c->current->err ? &abort : &end, now_ms);

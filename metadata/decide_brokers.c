@@ -30,6 +30,17 @@ void decide_bootstrap(const struct image *tip, const void *in, void *out, struct
 
 /* ---- BrokerRegistration ---- */
 
+/* Kafka's nodes stop at a registration with a security protocol that they don't know. */
+static bool has_known_protocols(const struct endpoint *endpoints, int n)
+{
+    enum { SASL_SSL = 3 };
+
+    for (int i = 0; i < n; i++)
+        if (endpoints[i].security_protocol < 0 || endpoints[i].security_protocol > SASL_SSL)
+            return false;
+    return true;
+}
+
 static enum err check_dirs(const struct image *tip, const struct BrokerRegistrationRequest *req)
 {
     struct uuids dirs = {req->log_dirs.v, req->log_dirs.n};
@@ -211,7 +222,8 @@ void decide_broker_registration(const struct image *tip, const void *in, void *o
     const struct image_broker *old = image_broker(tip, req->broker_id);
     bool same = old && uuid_eq(old->reg.incarnation, req->incarnation_id);
     struct meta_record r = build_registration_record(tip, req, old, same, o);
-    enum err err = record_fits(o, &r) ? check_registration(tip, old, in, o->rules) : E_INVALID_REGISTRATION;
+    bool is_valid = record_fits(o, &r) && has_known_protocols(r.register_broker.endpoints, req->listeners.n);
+    enum err err = is_valid ? check_registration(tip, old, in, o->rules) : E_INVALID_REGISTRATION;
 
     resp->error_code = err_wire(err);
     resp->broker_epoch = -1;
@@ -291,7 +303,10 @@ void decide_controller_registration(const struct image *tip, const void *in, voi
                                                                 .n_endpoints = req->listeners.n,
                                                                 .features = f,
                                                                 .n_features = req->features.n};
-    if (record_fits(o, &r))
+    if (!has_known_protocols(e, req->listeners.n))
+        api_error_set(api_error(o, E_INVALID_REGISTRATION, "A listener has an unknown security protocol."),
+                      &resp->error_code, &resp->error_message);
+    else if (record_fits(o, &r))
         *ctl_emit(o, r.type, false) = r;
     else
         api_error_set(api_error(o, E_INVALID_REGISTRATION, "The listeners and features are too large."),

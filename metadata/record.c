@@ -299,6 +299,61 @@ const char *record_name(enum record_type type)
     return NULL;
 }
 
+static int partition_metadata_version(bool has_elr, struct uuids dirs)
+{
+    return has_elr ? METADATA_VERSION_ELR : has_nonzero_dir(dirs) ? METADATA_VERSION_DIRECTORIES : 0;
+}
+
+static int broker_metadata_version(bool has_cordoned, struct uuids dirs)
+{
+    return has_cordoned ? METADATA_VERSION_CORDONED : dirs.n > 0 ? METADATA_VERSION_DIRECTORIES : 0;
+}
+
+/* The switch has no default, so that the compiler asks for each new type. */
+int record_metadata_version(const struct meta_record *r)
+{
+    switch (r->type) {
+    case RECORD_REGISTER_BROKER:
+        return broker_metadata_version(r->register_broker.cordoned.n > 0, r->register_broker.dirs);
+    case RECORD_BROKER_CHANGE:
+        return broker_metadata_version(r->broker_change.cordoned.n >= 0, r->broker_change.dirs);
+    case RECORD_PARTITION:
+        return partition_metadata_version(r->partition.elr.n > 0 || r->partition.last_elr.n > 0,
+                                          r->partition.dirs);
+    case RECORD_PARTITION_CHANGE:
+        return partition_metadata_version(
+            r->partition_change.elr.n >= 0 || r->partition_change.last_elr.n >= 0, r->partition_change.dirs);
+    case RECORD_SCRAM:
+    case RECORD_REMOVE_SCRAM:
+        return METADATA_VERSION_SCRAM;
+    case RECORD_BEGIN_TRANSACTION:
+    case RECORD_END_TRANSACTION:
+    case RECORD_ABORT_TRANSACTION:
+        return METADATA_VERSION_BEGIN_END;
+    case RECORD_TOKEN:
+    case RECORD_REMOVE_TOKEN:
+        return METADATA_VERSION_TOKENS;
+    case RECORD_REGISTER_CONTROLLER:
+        return METADATA_VERSION_CONTROLLERS;
+    case RECORD_CLEAR_ELR:
+        return METADATA_VERSION_ELR;
+    case RECORD_UNREGISTER_CONTROLLER:
+        return METADATA_VERSION_UNREGISTER;
+    case RECORD_UNREGISTER_BROKER:
+    case RECORD_TOPIC:
+    case RECORD_REMOVE_TOPIC:
+    case RECORD_CONFIG:
+    case RECORD_FEATURE:
+    case RECORD_QUOTA:
+    case RECORD_PRODUCER_IDS:
+    case RECORD_ACL:
+    case RECORD_REMOVE_ACL:
+    case RECORD_NO_OP:
+        break;
+    }
+    return 0;
+}
+
 union converted {
 #define RECORD(NAME, name, message, number)
 #define CONVERTED(NAME, name, message, number) struct message name;

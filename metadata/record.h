@@ -9,7 +9,7 @@
  *
  * Memory: decoding lends the input and allocates in the arena; encoding borrows the struct.
  * Always: decoding returns what was encoded. A record is written in the oldest version that holds its content.
- *         Decisions fill a field only if metadata.version has it (features.h), so every node of the cluster,
+ *         The controller writes no record above the cluster's metadata.version, so every node of the cluster,
  *         weir or Kafka, knows that version. */
 #pragma once
 #include "base/err.h"
@@ -154,6 +154,8 @@ struct meta_record {
 const char *quota_entity_name(enum quota_entity e);                /* "user", "client-id", "ip" */
 bool quota_entity_find(struct slice name, enum quota_entity *out); /* false: there is no such entity */
 
+/* The lowest metadata.version that has the record's type and all fields that it fills; 0: all have. */
+int record_metadata_version(const struct meta_record *r);
 /* Appends the record's value. */
 void record_encode(const struct meta_record *r, struct bytes *out);
 /* E_UNSUPPORTED_VERSION  a frame, type or version that this node doesn't know, or a type that images don't store

@@ -242,7 +242,7 @@ static void do_assign(struct scenario *s)
     struct AssignReplicasToDirsRequest req;
     struct AssignReplicasToDirsResponse resp;
 
-    if (!t || !b)
+    if (!t || !b || b->reg.dirs.n == 0)
         return;
     proto_defaults(&AssignReplicasToDirsRequest_type, &req);
     proto_defaults(&AssignReplicasToDirsResponse_type, &resp);
@@ -291,17 +291,20 @@ static const action ACTIONS[] = {do_register, do_beat,     do_beat,   do_beat,  
                                  do_reassign, do_reassign, do_assign, do_setting, do_unregister, do_ail,
                                  do_ail,      do_ail};
 
-static const int HISTORIES[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12};
+static const int HISTORIES[] = {1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16};
+/* The last histories have these old levels of metadata.version. A decision fails if it writes what they lack. */
+static const int16_t OLD_LEVELS[] = {[13] = METADATA_VERSION_MIN, 14, 17, 21};
 
 /* Any sequence of controller operations, such as registrations, elections, reassignments and deletions, leaves valid metadata. Replaying
  * the metadata log gives the same metadata. */
 TEST_EACH(history, keeps_every_invariant, HISTORIES)
 {
-    struct scenario s = {.elr = *row % 2};
+    struct scenario s = {.elr = *row % 2 && !OLD_LEVELS[*row]};
+    int16_t level = OLD_LEVELS[*row] ? OLD_LEVELS[*row] : METADATA_VERSION;
     struct cluster *c = &s.c;
 
-    cluster_start(c);
-    c->dirs = 2;
+    cluster_start_at(c, level);
+    c->dirs = level < METADATA_VERSION_DIRECTORIES ? 1 : 2;
     test_random_init(&s.r, (uint64_t)*row);
     for (int i = 0; i < BROKERS; i++)
         cluster_join(c, i, i % 2 ? "a" : "b");

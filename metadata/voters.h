@@ -46,7 +46,8 @@ struct voter {
 struct voters {
     int n;
     int16_t kraft_version;
-    bool by_kafka; /* Kafka's controllers have named them, so they are no configuration for our Raft */
+    bool by_kafka;   /* Kafka's controllers have named them, so they are no configuration for our Raft */
+    bool from_kafka; /* this configuration or an earlier one ended a takeover */
     struct voter v[VOTERS_MAX];
     int32_t
         awaited; /* node id + 1 of a fixed voter whose old directory was removed and whose new one isn't added yet; 0: none */

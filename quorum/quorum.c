@@ -163,6 +163,12 @@ void quorum_stop(struct quorum *q, struct msg *stopped)
 
 static void on_entries_stored(struct storage_write *w);
 
+/* Returns true if another node's log may get batches of this epoch because of this node's vote. */
+static bool has_given_away_epoch(const struct core *c)
+{
+    return core_leads(c) ? c->voters.now.n > 1 : core_voted(c) > 0 && core_voted(c) != c->server_id;
+}
+
 static void apply_effects(struct quorum *q, const struct core_effects *fx)
 {
     const struct entries *log = &q->core.log;
@@ -174,6 +180,10 @@ static void apply_effects(struct quorum *q, const struct core_effects *fx)
     if (fx->vote && !q->effect_err) {
         q->effect_err = storage_write_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core));
         q->effect_what = "writing weir-quorum-state";
+    }
+    if (!q->effect_err && has_given_away_epoch(&q->core)) {
+        q->effect_err = storage_close_epoch_to_kafka(&q->storage);
+        q->effect_what = "writing " KAFKA_STATE_FILE;
     }
     if (q->effect_err) /* deliver_and_advance() stops the quorum */
         return;
@@ -654,6 +664,7 @@ struct quorum_view quorum_view(const struct quorum *q)
     view.snapshot = q->storage.newest.id.offset;
     view.n_voters = v->n;
     view.kraft_version = v->kraft_version;
+    view.from_kafka = v->from_kafka;
     view.observes = q->core.observes;
     view.follows_kafka = q->observer.follows_kafka;
     view.removed = q->storage.state.removed_index > 0;

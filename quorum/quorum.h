@@ -169,17 +169,19 @@ struct quorum_read {
     int64_t offset;     /* in the log; or the byte position in the snapshot */
     int32_t last_epoch; /* of the reader's batch before `offset`, to be compared with ours; -1: not given */
     size_t max_bytes;
+    bool truncates; /* the reader may have uncommitted batches, and removes those that diverge */
     bool is_snapshot;
     struct snapshot_id snapshot;
     /* out */
     enum err err;
     struct log_range range; /* the caller must drop it */
     int64_t log_start, committed, size;
-    bool diverges;             /* this log has a different batch before `offset` */
-    int32_t ours_epoch;        /* if it diverges: this log's latest epoch that isn't above last_epoch */
-    int64_t ours_end;          /* the end offset of that epoch in this log */
-    int64_t end;               /* of the log, with entries that haven't committed */
-    int32_t leader, epoch;     /* as in quorum_view */
+    bool needs_snapshot;   /* with `truncates`: the two logs can agree only before the start of this one */
+    bool diverges;         /* this log has a different batch before `offset` */
+    int32_t ours_epoch;    /* if it diverges: this log's latest epoch that isn't above last_epoch */
+    int64_t ours_end;      /* the end offset of that epoch in this log */
+    int64_t end;           /* of the log, with entries that haven't committed */
+    int32_t leader, epoch; /* as in quorum_view */
     struct snapshot_id newest; /* offset 0: none */
 };
 void quorum_read(struct quorum *q, struct quorum_read *r);
@@ -235,6 +237,7 @@ struct quorum_view {
         int64_t caught_up_ms;      /* when it was last caught up with this node */
     } progress[QUORUM_VOTERS_MAX]; /* indexed like `voters` */
     int kraft_version;
+    bool from_kafka;    /* the cluster was taken over from Kafka */
     bool observes;      /* this node is an observer */
     bool follows_kafka; /* the last leader that it has observed is Apache Kafka */
     bool removed;       /* it was a voter, and was removed */

@@ -506,13 +506,29 @@ static bool has_reader_diverged(const struct log *log, struct quorum_read *r)
     return epochs_at(log_epochs(log), r->offset - 1) != r->last_epoch;
 }
 
+/* The same for a reader that truncates. Only the leader serves it, so the whole log counts. */
+static bool has_tail_diverged(const struct log *log, struct quorum_read *r)
+{
+    struct epoch_end ours = log_epoch_end(log, r->last_epoch);
+
+    if (r->offset == 0 || r->last_epoch < 0)
+        return false;
+    if (ours.end <= log_start(log)) { /* this log has only later epochs */
+        r->needs_snapshot = r->last_epoch < r->newest.epoch;
+        ours = (struct epoch_end){.epoch = r->newest.epoch, .end = r->newest.offset};
+    }
+    r->ours_epoch = ours.epoch;
+    r->ours_end = ours.end;
+    return ours.epoch != r->last_epoch || ours.end < r->offset;
+}
+
 static enum err read_log(struct log *log, struct quorum_read *r)
 {
     struct log_limits limits = {.up_to = r->committed, .max_bytes = r->max_bytes, .min_one = true};
 
     r->log_start = log_start(log);
     r->end = log_end(log);
-    r->diverges = has_reader_diverged(log, r);
+    r->diverges = r->truncates ? has_tail_diverged(log, r) : has_reader_diverged(log, r);
     if (r->diverges || (r->offset > r->committed && r->offset <= r->end))
         return E_OK;
     return log_read(log, r->offset, &limits, &r->range);

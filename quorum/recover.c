@@ -110,7 +110,8 @@ static void append_raised_numbers(struct quorum_files *d, struct image *newest, 
     bytes_drop(&x.values);
 }
 
-static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, int32_t epoch)
+/* Returns a draft with all entries. An error is in d->err. */
+static struct image *replay_log(struct quorum_files *d, const struct opened *o)
 {
     struct image *draft = o->image ? image_draft(o->image, &d->free_list) : image_new(&d->free_list);
     char why[REFUSAL_TEXT_MAX];
@@ -121,6 +122,13 @@ static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, in
         (void)!quorum_files_record_error(
             d, image_replay_batch(draft, &d->free_list, o->disk.log.v[i].batch, &a, why), why);
     arena_drop(&a);
+    return draft;
+}
+
+static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, int32_t epoch)
+{
+    struct image *draft = replay_log(d, o);
+
     if (!d->err)
         append_raised_numbers(d, draft, epoch);
     image_unref(draft, &d->free_list);
@@ -131,7 +139,7 @@ static void skip_lost_numbers(struct quorum_files *d, const struct opened *o, in
 
 static struct voters single_voter_configuration(const struct quorum_files *d)
 {
-    struct voters v = {.n = 1, .kraft_version = 1};
+    struct voters v = {.n = 1, .kraft_version = 1, .from_kafka = d->voters.from_kafka};
     int before = voters_index_by_node(&d->voters, d->settings->node_id);
     struct uuid random;
     int32_t server;
@@ -147,8 +155,26 @@ static struct voters single_voter_configuration(const struct quorum_files *d)
     return v;
 }
 
+/* Rule 5. `voters` is the first entry that was appended. */
+static void write_snapshot(struct quorum_files *d, struct opened *o, struct voters voters)
+{
+    struct image *image;
+    bool more = true;
+
+    if (quorum_files_read_entries(d, o->epoch, &o->disk.log))
+        return;
+    voters.configuration_index = (int64_t)o->last + 1;
+    voters.index = (int64_t)entries_next(&o->disk.log) - 1;
+    image = replay_log(d, o);
+    image_seal(image);
+    while (more)
+        (void)!quorum_files_snapshot_step(d, (struct snapshot_id){log_end(d->log), image->epoch}, image,
+                                          &voters, &more);
+    image_unref(image, &d->free_list);
+}
+
 /* An error is in d->err. */
-static void rewrite(struct quorum_files *d, const struct opened *o, struct recovery *out)
+static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *out)
 {
     const struct voters v = single_voter_configuration(d);
     struct quorum_state now = o->state;
@@ -161,6 +187,8 @@ static void rewrite(struct quorum_files *d, const struct opened *o, struct recov
                                          "writing the configuration");
     if (!d->err)
         skip_lost_numbers(d, o, now.epoch);
+    if (!d->err && !out->alone)
+        write_snapshot(d, o, v);
 }
 
 enum err recover(struct io *io, const struct quorum_settings *settings, int gives_up, struct recovery *out)

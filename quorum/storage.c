@@ -80,6 +80,16 @@ bool storage_hangs(struct storage *s, int64_t least_ns)
 
 /* ---- writes, in order ---- */
 
+/* The log on disk ends in this epoch. If quorum-state can't be removed, the next write tries again. */
+static void note_stored_epoch(struct storage *s, int32_t epoch)
+{
+    if (epoch < s->state.epoch)
+        return;
+    s->closed_epoch = epoch;
+    if (s->has_kafka_state && !kafka_state_remove(s->env->io, s->files.path))
+        s->has_kafka_state = false;
+}
+
 static void on_write_done(struct msg *msg)
 {
     struct storage_write *w = container_of(msg, struct storage_write, call);
@@ -87,6 +97,8 @@ static void on_write_done(struct msg *msg)
 
     s->writes--;
     note_disk_response(s, w->space);
+    if (!w->err)
+        note_stored_epoch(s, w->epoch);
     w->done(w);
     heap_free(s->env->heap, w->bytes.p);
     heap_free(s->env->heap, w);
@@ -170,8 +182,10 @@ void storage_write(struct storage *s, const struct entries *log, uint64_t first,
     *w = (struct storage_write){
         .id = e->write, .offset = entries_offset(log, first), .done = done, .storage = s};
     bytes_init(&out, s->env->heap);
-    for (uint64_t i = first; (e = entries_at(log, i)); i++)
+    for (uint64_t i = first; (e = entries_at(log, i)); i++) {
         bytes_add(&out, e->batch.p, e->batch.len);
+        w->epoch = e->epoch;
+    }
     w->bytes = bytes_slice(&out);
     if (s->writes == 0) /* the time without a response begins now */
         s->responded_ns = loop_now(s->env->control);
@@ -190,6 +204,18 @@ enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted)
     if (!err)
         s->state = now;
     return err;
+}
+
+enum err storage_close_epoch_to_kafka(struct storage *s)
+{
+    enum err err;
+
+    if (s->closed_epoch >= s->state.epoch)
+        return E_OK;
+    s->closed_epoch = s->state.epoch;
+    s->has_kafka_state = true;
+    err = kafka_state_write(s->env->io, s->files.path, s->state.epoch);
+    return err == E_FULL ? E_OK : err; /* a voter with a full disk must still vote for its successor */
 }
 
 /* ---- snapshots ---- */
@@ -265,7 +291,7 @@ static void serve_read(struct msg *msg)
 void storage_read(struct storage *s, struct quorum_read *r)
 {
     r->owner = s;
-    r->diverges = false;
+    r->diverges = r->needs_snapshot = false;
     r->range = (struct log_range){0};
     loop_post(s->loop, &r->call, serve_read);
 }
@@ -275,6 +301,7 @@ void storage_read(struct storage *s, struct quorum_read *r)
 static void on_open_done(struct msg *msg)
 {
     struct storage *s = container_of(msg, struct storage, open);
+    const struct entries *log = &s->found.disk.log;
 
     if (!s->open_succeeded) /* failed() has been called */
         return;
@@ -282,6 +309,8 @@ static void on_open_done(struct msg *msg)
     s->state = s->found.state;
     s->log_start = s->found.log_start;
     s->newest = s->found.disk.snapshot;
+    s->has_kafka_state = s->files.kafka_state == KAFKA_STATE_WEIR;
+    note_stored_epoch(s, log->n > 0 ? log->v[log->n - 1].epoch : s->newest.id.epoch);
     s->opened(s);
 }
 

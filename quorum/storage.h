@@ -1,7 +1,7 @@
 /* The quorum's DISK loop. It opens the log, and then writes batches in the order requested. Writes that arrive during a sync share the
  * next one. This node's own snapshots are written between them, step by step.
  *
- * Loop:   calls and callbacks on the control loop. Only storage_write_vote() waits for the disk.
+ * Loop:   calls and callbacks on the control loop. Only storing a vote waits for the disk.
  * Order:  writes end in the order requested. One that ends without an error is on disk.
  * Errors: the first one is reported once, by `failed`, and ends all writes.
  * Full:   on a full disk, writes and the opening wait and keep their order. After storage_end_waits() a full disk is an error. */
@@ -20,6 +20,7 @@ struct storage_write {
     uint64_t id;        /* entry.write of its entries */
     struct slice bytes; /* batches, one after the other; owned */
     int64_t offset;     /* of the first batch; the log is truncated to this offset first */
+    int32_t epoch;      /* of the last batch */
     void (*done)(struct storage_write *w);
     struct storage *storage;
     enum err err;
@@ -69,6 +70,8 @@ struct storage {
     struct msg open, snapshot_call, stop, report; /* calls; `report` comes from the DISK loop */
     struct msg fail, end_waits;
     bool open_succeeded;
+    int32_t closed_epoch; /* Kafka would not vote in this epoch or before */
+    bool has_kafka_state; /* it takes quorum-state to tell Kafka so */
     const struct image *image;
     struct core_snapshot snapshot;
     bool snapshot_good;
@@ -96,8 +99,10 @@ void storage_write(struct storage *s, const struct entries *log, uint64_t first,
 /* Returns true if writes have waited at least `least_ns` for the disk. Logs that, and again each time the wait has doubled. */
 bool storage_hangs(struct storage *s, int64_t least_ns);
 
-/* Stores epoch and vote before it returns. The control loop waits for the disk here, and nowhere else. */
+/* Stores epoch and vote before it returns. The control loop waits for the disk. */
 enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted);
+/* Keeps Kafka from using the stored epoch again (quorum_state.h). The first call in an epoch may wait for the disk, as above. */
+enum err storage_close_epoch_to_kafka(struct storage *s);
 /* Writes a snapshot of the image, which must stay valid until written(). Only one snapshot is written at a time. */
 void storage_write_snapshot(struct storage *s, const struct image *image, const struct core_snapshot *place);
 /* Writes a piece of a fetched snapshot. `p` must stay valid until `done` is called. */

@@ -80,6 +80,19 @@ static void fetch_deliver(struct msg *msg)
     x->done(x); /* may free x */
 }
 
+/* Returns the error if the fetch can be refused without reading the log, else E_OK. */
+static enum err check_fetch(const struct observers *f, const struct observer_fetch *x,
+                            const struct quorum_view *v)
+{
+    if (v->failed || v->observes || (v->n_voters > 0 && quorum_view_voter(v, f->node->id) < 0))
+        return E_NOT_LEADER_OR_FOLLOWER;
+    if (x->leader_epoch < 0)
+        return E_OK;
+    if (x->leader_epoch != v->epoch)
+        return x->leader_epoch < v->epoch ? E_FENCED_LEADER_EPOCH : E_UNKNOWN_LEADER_EPOCH;
+    return v->leader == f->node->id ? E_OK : E_NOT_LEADER_OR_FOLLOWER;
+}
+
 static void respond_to_fetch(struct observers *f, struct observer_fetch *x)
 {
     struct quorum_view v = {.leader = -1, .epoch = -1};
@@ -88,6 +101,8 @@ static void respond_to_fetch(struct observers *f, struct observer_fetch *x)
     if (f->quorum)
         v = quorum_view(f->quorum);
     timer_stop(&x->timer);
+    if (!x->err && x->leader_epoch >= 0) /* this node may no longer lead */
+        x->err = check_fetch(f, x, &v);
     x->leader = v.leader;
     x->epoch = v.epoch;
     if (k) {
@@ -95,17 +110,6 @@ static void respond_to_fetch(struct observers *f, struct observer_fetch *x)
         k->sent_epoch = v.epoch;
     }
     loop_return(&x->msg); /* x may be freed from now on */
-}
-
-/* Returns the error if the fetch can be refused without reading the log, else E_OK. */
-static enum err check_fetch(const struct observers *f, const struct observer_fetch *x,
-                            const struct quorum_view *v)
-{
-    if (v->failed || v->observes || (v->n_voters > 0 && quorum_view_voter(v, f->node->id) < 0))
-        return E_NOT_LEADER_OR_FOLLOWER;
-    if (x->leader_epoch >= 0 && x->leader_epoch < v->epoch)
-        return E_FENCED_LEADER_EPOCH;
-    return x->leader_epoch > v->epoch ? E_UNKNOWN_LEADER_EPOCH : E_OK;
 }
 
 /* True if the result is a response; otherwise the fetch waits. Only the leader may respond that an offset lies
@@ -117,9 +121,9 @@ static bool try_fill_response(const struct observers *f, struct observer_fetch *
     /* an observer with an empty log starts faster from a snapshot */
     bool empty = !r->err && x->offset == 0 && x->replica >= 0 && r->newest.offset > 0;
 
-    if ((outside && x->offset < r->log_start) || empty) {
+    if ((outside && x->offset < r->log_start) || empty || r->needs_snapshot) {
         log_range_drop(&x->read.range);
-        x->begins_later = r->newest.offset > x->offset;
+        x->begins_later = r->newest.offset > x->offset || r->needs_snapshot;
         x->err = x->begins_later ? E_OK : E_OFFSET_OUT_OF_RANGE;
         return true;
     }
@@ -155,8 +159,10 @@ static void read_done(struct msg *call)
 
 static void read_log(struct observers *f, struct observer_fetch *x)
 {
-    x->read =
-        (struct quorum_read){.offset = x->offset, .last_epoch = x->last_epoch, .max_bytes = x->max_bytes};
+    x->read = (struct quorum_read){.offset = x->offset,
+                                   .last_epoch = x->last_epoch,
+                                   .max_bytes = x->max_bytes,
+                                   .truncates = x->leader_epoch >= 0};
     call_begin(f->control, &x->read.call, read_done);
     f->n_reading++;
     quorum_read(f->quorum, &x->read);

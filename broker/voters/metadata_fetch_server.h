@@ -6,6 +6,10 @@
  *     observers_fetch ─────────────────────────► quorum_read ────────────────────► reads the log
  *     done ◄── records, or the time is over ◄─── nothing new: waits for a commit ◄──┘
  *
+ * Any voter serves a fetch that names no leader epoch. A Kafka broker names one, and gets Kafka's rules: only the leader of that epoch
+ * serves it, because Kafka stops if the high watermark falls. Its log may end with batches that never committed; it is told where to
+ * truncate them.
+ *
  * Loop:   the control loop. observers_fetch() may be called on any loop, and `done` runs there.
  * Memory: the caller keeps a fetch until `done`. At most OBSERVERS_MAX observers are remembered; the one that
  *         was silent for longest is forgotten first.

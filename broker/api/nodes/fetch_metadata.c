@@ -46,23 +46,41 @@ static enum err partition_check(const struct request *r, const struct FetchReque
     return r->version < VERSION_MIN ? E_UNSUPPORTED_VERSION : E_OK;
 }
 
-static void add_leader_endpoint(struct request *r, int32_t leader)
+static bool find_leader_address(const struct metadata_fetch *f, struct slice *host, uint16_t *port)
 {
-    const struct node *node = r->net->node;
-    struct FetchResponse *out = r->out;
+    struct net_loop *net = f->r->net;
+    const struct raft_transport *transport = control_transport(net->node->control);
+    int32_t leader = f->fetch.leader;
+
+    if (leader < 0 || !transport)
+        return false;
+    /* Only the cluster's loop may use the transport. It lacks this node's own address, which only a Kafka broker needs. */
+    if (net->index != CLUSTER_LOOP || (leader == net->node->id && f->fetch.leader_epoch >= 0))
+        return dial_find_address(net, DIAL_CONTROLLERS, leader, host, port);
+    return raft_transport_find_address(transport, leader, host, port);
+}
+
+/* A Kafka broker stops if it learns of a leader without an address. And it never returns from an epoch, so it must not learn that of a
+ * failed election. In both cases it is only told to ask again. */
+static void name_leader(struct metadata_fetch *f)
+{
+    struct observer_fetch *x = &f->fetch;
+    struct FetchResponse *out = f->r->out;
     struct slice host = {0};
     uint16_t port = 0;
+    bool has_address = find_leader_address(f, &host, &port);
 
-    if (r->version < 16 || leader < 0 || !control_transport(node->control))
+    if (!has_address && x->leader_epoch >= 0) {
+        x->err = E_NOT_LEADER_OR_FOLLOWER;
         return;
-    /* Only the cluster's loop may use the transport, and tools are served on another loop. */
-    if (r->net->index == CLUSTER_LOOP
-            ? !raft_transport_find_address(control_transport(node->control), leader, &host, &port)
-            : !dial_find_address(r->net, DIAL_CONTROLLERS, leader, &host, &port))
+    }
+    f->out->current_leader.leader_id = x->leader;
+    f->out->current_leader.leader_epoch = x->epoch;
+    if (!has_address || f->r->version < 16)
         return;
-    PROTO_ARRAY_NEW(&r->arena, FetchResponse_NodeEndpoint, out->node_endpoints, 1);
-    out->node_endpoints.v[0].node_id = leader;
-    out->node_endpoints.v[0].host = arena_copy(&r->arena, host);
+    PROTO_ARRAY_NEW(&f->r->arena, FetchResponse_NodeEndpoint, out->node_endpoints, 1);
+    out->node_endpoints.v[0].node_id = x->leader;
+    out->node_endpoints.v[0].host = arena_copy(&f->r->arena, host);
     out->node_endpoints.v[0].port = port;
 }
 
@@ -72,10 +90,8 @@ static void on_fetched(struct observer_fetch *x)
     struct FetchResponse_PartitionData *out = f->out;
     struct quorum_read *read = &x->read;
 
+    name_leader(f);
     out->error_code = err_wire(x->err);
-    out->current_leader.leader_id = x->leader;
-    out->current_leader.leader_epoch = x->epoch;
-    add_leader_endpoint(f->r, x->leader);
     if (!x->err) {
         out->high_watermark = out->last_stable_offset = read->committed;
         out->log_start_offset = read->log_start;

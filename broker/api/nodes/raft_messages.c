@@ -305,6 +305,12 @@ static void on_snapshot_read(struct msg *call)
     p->snapshot_id.epoch = requested->snapshot_id.epoch;
     if (!err)
         err = q->err;
+    if (err && requested->current_leader_epoch >= 0) {
+        /* Without a snapshot id, a Kafka broker returns to Fetch. There it learns of a new leader, and of its address too. */
+        p->snapshot_id.end_offset = p->snapshot_id.epoch = p->current_leader.leader_id = -1;
+        if (q->leader < 0)
+            p->current_leader.leader_epoch = -1;
+    }
     p->error_code = err_wire(err);
     p->size = err ? 0 : q->size;
     p->position = requested->position;

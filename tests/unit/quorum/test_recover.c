@@ -78,6 +78,7 @@ TEST(recover, the_remaining_voter_continues_with_its_log)
     CHECK(vworld_leader(&w) == &w.nodes[1] && w.nodes[1].epoch > x.r.epoch);
     CHECK(all_there(&w, &w.nodes[1]));
     CHECK_EQ(vworld_voters(&w), 1 << 1);
+    CHECK(quorum_view(w.nodes[1].quorum).snapshot > x.r.end);
     CHECK_EQ(quorum_view(w.nodes[1].quorum).kraft_version, 1);
     vworld_write(&w, 20);
     vworld_start(&w, 4);

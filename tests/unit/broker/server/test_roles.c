@@ -240,6 +240,8 @@ TEST_EACH(roles, invalid_fetches, refusals)
     CHECK_EQ(out->error_code, row->error);
     if (row->offset >= 0)
         CHECK_EQ(out->current_leader.leader_id, 1);
+    if (row->leader_epoch >= 0) /* a Kafka broker needs the leader's address too */
+        CHECK_EQ(((const struct FetchResponse *)wait_for(&w, 0))->node_endpoints.n, 1);
     CHECK_EQ(out->records.len, 0);
     world_drop(&w);
 }

@@ -1,0 +1,131 @@
+/* What Kafka needs of weir's voters: files on which its controllers can start, and responses for its brokers. */
+#include "base/call.h"
+#include "quorum/quorum_state.h"
+#include "tests/unit/quorum/voters_world.h"
+#include <stdio.h>
+
+#define KAFKA_STATE VOTERS_DIR "/__cluster_metadata-0/" KAFKA_STATE_FILE
+
+static bool loses_appends(struct vworld *w, int from, int to, struct slice bytes)
+{
+    return vworld_read(w, bytes)->kind_case == QUORUM__MESSAGE__KIND_APPEND;
+}
+
+static bool has_kafka_state(struct vworld *w, int node)
+{
+    return sim_file_size(w->sim, node, KAFKA_STATE) > 0;
+}
+
+/* A voter whose log lacks the epoch of its vote keeps Kafka out of that epoch, also after a power cut. Once the log has caught up, the
+ * file is gone, because weir 0.1.0 would refuse it. */
+TEST(way_back, kafka_does_not_vote_again_in_the_epoch_of_a_vote)
+{
+    char text[200] = "", expected[200];
+    struct vworld w;
+    int old, voter = 0;
+    size_t got;
+
+    vworld_init(&w, 3, 1);
+    vworld_write(&w, 3);
+    vworld_agree(&w);
+    old = vworld_leader(&w)->id;
+    vworld_crash(&w, old, SIM_POWER);
+    w.loses = loses_appends;
+    for (int ms = 0; !voter; ms++) {
+        CHECK(ms < 30000);
+        vworld_run(&w, NS_PER_MS);
+        for (int i = 1; i <= 3; i++)
+            if (i != old && quorum_view(w.nodes[i].quorum).end > quorum_view(w.nodes[i].quorum).committed)
+                voter = 1 + 2 + 3 - old - i; /* node i has won */
+    }
+    (void)snprintf(expected, sizeof(expected),
+                   "{\"writtenBy\":\"weir\",\"leaderId\":-1,\"leaderEpoch\":%d,\"votedId\":-1,"
+                   "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}",
+                   quorum_view(w.nodes[voter].quorum).epoch + 1);
+    vworld_crash(&w, voter, SIM_POWER);
+    CHECK_OK(sim_file_read(w.sim, voter, KAFKA_STATE, 0, text, sizeof(text) - 1, &got));
+    CHECK_STR(text, expected);
+
+    w.loses = NULL;
+    vworld_start(&w, voter);
+    vworld_start(&w, old);
+    vworld_write(&w, 1);
+    vworld_agree(&w);
+    CHECK(!has_kafka_state(&w, 1) && !has_kafka_state(&w, 2) && !has_kafka_state(&w, 3));
+    vworld_drop(&w);
+}
+
+struct reading {
+    struct quorum_read read;
+    struct vnode *node;
+    bool done;
+};
+
+static void on_read(struct msg *call)
+{
+    struct reading *x = container_of(call, struct reading, read.call);
+
+    log_range_drop(&x->read.range);
+    x->done = true;
+}
+
+static void begin_read(struct loop *loop, void *arg)
+{
+    struct reading *x = arg;
+
+    call_begin(loop, &x->read.call, on_read);
+    quorum_read(x->node->quorum, &x->read);
+}
+
+static bool was_read(struct vworld *w, void *arg)
+{
+    return ((struct reading *)arg)->done;
+}
+
+static struct quorum_read read_as_kafka(struct vworld *w, int64_t offset, int32_t last_epoch)
+{
+    struct reading x = {
+        .read = {.offset = offset, .last_epoch = last_epoch, .max_bytes = 1, .truncates = true},
+        .node = vworld_leader(w)};
+
+    CHECK(sim_call(w->sim, x.node->io, LOOP_DISK, begin_read, &x));
+    CHECK(vworld_until(w, was_read, &x));
+    return x.read;
+}
+
+/* A Kafka broker is told where to truncate its uncommitted batches, even if its log is longer than the leader's. */
+TEST(way_back, a_kafka_broker_is_told_where_its_log_diverges)
+{
+    struct vworld w;
+    struct quorum_view old;
+    struct quorum_read r;
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 3);
+    old = quorum_view(vworld_leader(&w)->quorum);
+    vworld_restart_all(&w);
+    r = read_as_kafka(&w, old.end + 100, old.epoch);
+    CHECK(!r.err && r.diverges && !r.needs_snapshot && r.ours_epoch == old.epoch && r.ours_end == old.end);
+    r = read_as_kafka(&w, old.end, old.epoch);
+    CHECK(!r.err && !r.diverges);
+    vworld_drop(&w);
+}
+
+/* If the leader no longer has the epoch in which a Kafka broker's log ends, the broker gets a snapshot, however long its log is. */
+TEST(way_back, a_kafka_broker_that_diverges_before_the_log_gets_a_snapshot)
+{
+    struct vworld w;
+    int32_t old_epoch;
+
+    vworld_init(&w, 1, 1);
+    old_epoch = vworld_leader(&w)->epoch;
+    w.nodes[1].settings.snapshot_bytes = w.nodes[1].settings.segment_bytes =
+        w.nodes[1].settings.retention_bytes = 1000;
+    vworld_restart_all(&w);
+    while (quorum_view(vworld_leader(&w)->quorum).log_start == 0) {
+        CHECK(w.acknowledged < 1000);
+        vworld_write(&w, 5);
+    }
+    CHECK(read_as_kafka(&w, 10000, old_epoch).needs_snapshot);
+    vworld_drop(&w);
+}

@@ -4,13 +4,15 @@ import re
 
 import pytest
 
-from harness import clients, kafka
+from harness import clients, kafka, wire
 from harness.cluster import Cluster
-from harness.node import COMBINED, weir
+from harness.node import COMBINED, CONTROLLER, weir
 from harness.ports import free_port
 from harness.wait import until
 from interop.command_lines import SLOW_JVMS, KafkaTools, WeirScripts, lines_of, wait_metadata_applied
+from migration.production import KAFKA_COMPLAINTS
 from real.controllers import current_quorum, first_number, segments, snapshots
+from real.messages import frame
 
 SNAPSHOT_BYTES = "metadata.log.max.record.bytes.between.snapshots"
 SETTINGS = ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS",
@@ -46,15 +48,37 @@ acls --list
 """
 
 
-def start_weir(directory, voters, kraft_version):
+def start_weir(directory, voters, kraft_version, release="4.4"):
     cluster = Cluster(directory, [COMBINED] * voters, [*SETTINGS, f"default.replication.factor={voters}"])
+    for node in cluster.nodes:
+        node.format_flags = ["--release-version", release]
     if kraft_version == 1:
         first = ",".join(f"{node.id}@{node.controller_address}:{weir('storage', 'random-uuid').stdout.strip()}" for node in cluster.nodes)
         servers = ",".join(node.controller_address for node in cluster.nodes)
         for node in cluster.nodes:
             node.settings += ["controller.quorum.voters", f"controller.quorum.bootstrap.servers={servers}"]
-            node.format_flags = ["--initial-controllers", first]
+            node.format_flags += ["--initial-controllers", first]
     return cluster.start()
+
+
+def start_kafka(nodes, version):
+    for node in nodes:
+        node.settings += [*SLOW_JVMS, f"{SNAPSHOT_BYTES}=100"]
+        node.switch_to(kafka.KafkaProgram(version)).start(wait=False)
+    for node in nodes:
+        node.wait_for_output("Kafka Server started")
+
+
+def check_kafka_continues(cluster, nodes):
+    """Kafka accepts a change, and can write all that it has read to a snapshot."""
+    before = {path for node in nodes for path in snapshots(node)}
+    cluster.weir("topics --create --topic from-kafka --partitions 3 --replication-factor 1")
+    until("each node of Kafka has written a snapshot", lambda: all(set(snapshots(node)) - before for node in nodes))
+    assert not [line for node in nodes for line in node.output().splitlines() if KAFKA_COMPLAINTS.search(line)]
+
+
+def with_kafka(test):
+    return pytest.mark.kafka(pytest.mark.soak(pytest.mark.no_sanitizer(pytest.mark.timeout(900)(test))))
 
 
 def run_lines(tools, cluster, text):
@@ -85,15 +109,13 @@ def write_history(tools, cluster):
     assert all(first_number(snapshots(node)[-1]) <= end for node in cluster.nodes)
 
 
-@pytest.mark.kafka
-@pytest.mark.soak
-@pytest.mark.no_sanitizer
-@pytest.mark.timeout(900)
-@pytest.mark.parametrize("voters, kraft_version", [(1, 0), (3, 0), (3, 1)], ids=["one_fixed", "three_fixed", "three_dynamic"])
-def test_kafka_shows_the_same_metadata_and_continues_the_log(tmp_path, kafka_tools, voters, kraft_version):
+@with_kafka
+@pytest.mark.parametrize("version, release, voters, kraft_version", [
+    ("4.4.0", "4.4", 1, 0), ("4.4.0", "4.4", 3, 1), ("4.3.1", "4.3", 3, 0), ("3.9.1", "3.9", 3, 1), ("3.9.1", "3.5", 1, 0)])
+def test_kafka_shows_the_same_metadata_and_continues_the_log(tmp_path, kafka_tools, version, release, voters, kraft_version):
     """Kafka, started on a metadata log that weir wrote, shows the same topics, settings, ACLs, quotas and SCRAM users. It then accepts a
     change and writes a snapshot of its own."""
-    cluster, tools = start_weir(tmp_path, voters, kraft_version), KafkaTools(kafka_tools, tmp_path)
+    cluster, tools = start_weir(tmp_path, voters, kraft_version, release), KafkaTools(kafka_tools, tmp_path)
     write_history(WeirScripts(tmp_path), cluster)
     before = describe(tools, cluster)
     assert all(word in str(before) for word in ["payments", "zstd", "threads=2", "SHA-256", "SHA-512", "byte_rate", "12.5", "DENY", "READ"])
@@ -101,20 +123,70 @@ def test_kafka_shows_the_same_metadata_and_continues_the_log(tmp_path, kafka_too
 
     for path in snapshots(cluster.nodes[-1]) if voters > 1 else []:  # so that one of Kafka's nodes reads the log from its first batch
         path.unlink()
-    of_weir = {path for node in cluster.nodes for path in snapshots(node)}
     newest = first_number(snapshots(cluster.nodes[0])[-1])
-    for node in cluster.nodes:
-        node.program, node.env = kafka.program, {"LOG4J_LEVEL": "INFO"}
-        node.settings += [*SLOW_JVMS, f"{SNAPSHOT_BYTES}=100"]
-    cluster.start()
-    for node in cluster.nodes:
-        node.wait_for_output("Kafka Server started")
-    assert f"Loading snapshot (OffsetAndEpoch[offset={newest}," in cluster.nodes[0].output()
+    start_kafka(cluster.nodes, version)
+    assert re.search(rf"Loading snapshot \(OffsetAndEpoch.offset={newest},", cluster.nodes[0].output())
     assert describe(tools, cluster) == before
+    check_kafka_continues(cluster, cluster.nodes)
 
-    tools.output("topics --create --topic from-kafka", cluster.bootstrap)
-    until("each node of Kafka has written a snapshot", lambda: all(set(snapshots(node)) - of_weir for node in cluster.nodes))
-    assert not any("Encountered" in line and "fault" in line for node in cluster.nodes for line in node.output().splitlines())
+
+@with_kafka
+@pytest.mark.parametrize("version", [*kafka.OLDER_VERSIONS, kafka.VERSION])
+def test_kafka_starts_after_what_only_weir_can_do(tmp_path, version):
+    """The log has a setting that Kafka lacks, a raised kraft.version, and a recovery from the loss of two voters."""
+    cluster = start_weir(tmp_path, 3, 0, version[:3])
+    survivor = cluster.nodes[0]
+    cluster.weir("topics --create --topic durable --replica-assignment 1 --config log.durable=true")
+    cluster.weir("produce --topic durable", input="kept\n")
+    cluster.weir("configs --alter --group g --add-config consumer.session.timeout.ms=50000")
+    cluster.weir("features upgrade --feature kraft.version=1")
+    wait_endpoints_in_log(cluster)
+    cluster.kill()
+    weir("quorum", "recover", "--config", survivor.config, "--give-up-the-other-voters")
+    start_kafka([survivor], version)
+    assert cluster.weir("consume --topic durable --from-beginning --max-messages 1").stdout == "kept\n"
+    cluster.weir("configs --alter --topic durable --add-config retention.ms=86400000")
+    check_kafka_continues(cluster, [survivor])
+
+
+@with_kafka
+@pytest.mark.parametrize("version", [*kafka.OLDER_VERSIONS, kafka.VERSION])
+def test_kafka_skips_the_epoch_of_a_vote_and_marks_the_directory(tmp_path, version):
+    """tests/unit/quorum/test_way_back.c shows that weir writes these bytes. The cluster has the oldest metadata.version."""
+    cluster = start_weir(tmp_path, 1, 0, "3.3")
+    cluster.weir("topics --create --topic t")
+    cluster.stop()
+    state = segments(cluster.nodes[0])[0].with_name("quorum-state")
+    state.write_text('{"writtenBy":"weir","leaderId":-1,"leaderEpoch":50,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA",'
+                     '"data_version":1}')
+    start_kafka(cluster.nodes, version)
+    assert json.loads(state.read_text())["leaderEpoch"] >= 50 and "weir" not in state.read_text()
+    check_kafka_continues(cluster, cluster.nodes)
+
+
+@with_kafka
+def test_kafka_truncates_what_weir_had_not_committed(tmp_path):
+    cluster = Cluster(tmp_path, [CONTROLLER] * 3, ["quorum.election.ms=3000"]).start()
+    leader = cluster.wait_voters_caught_up()
+    followers = [node for node in cluster.nodes if node is not leader]
+
+    def has_tail():
+        return b"log.cleaner.threads" in segments(leader)[-1].read_bytes()
+
+    def resource(name, value):
+        return dict(Resources=[dict(ResourceType=4, ResourceName="", Configs=[dict(Name=name, Value=value)])])
+
+    for node in followers:
+        node.pause()
+    with wire.Connection(leader.controller_address) as connection:
+        connection.send(frame("IncrementalAlterConfigs", 1, resource("log.cleaner.threads", "2")))
+        until("the leader has stored the change", has_tail)
+    cluster.kill()
+    start_kafka(followers, kafka.VERSION)
+    cluster.active_controller()
+    start_kafka([leader], kafka.VERSION)
+    until("the change is gone", lambda: not has_tail())
+    cluster.wait_voters_caught_up()
 
 
 def endpoints_in_log(node):

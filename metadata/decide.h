@@ -67,6 +67,7 @@ bool broker_is_active(const struct image *tip, int32_t id); /* registered, unfen
 /* Writes the record of a new partition. Its ISR has the healthiest replicas on active brokers. false: there are none. */
 bool partition_emit(const struct image *tip, struct ctl_out *o, struct uuid topic, int32_t index,
                     struct ids replicas, bool glued);
-/* Checks a manual assignment of replicas to a partition that `had` others. factor -1: any number of them. */
+/* Checks a manual assignment of replicas to a partition. `current` has its replicas so far, which may stay on cordoned brokers.
+ * `factor` is the required number of replicas; -1: any. */
 struct api_error check_manual_assignment(const struct image *tip, struct ctl_out *o, struct ids replicas,
-                                         struct ids had, int factor);
+                                         struct ids current, int factor);

@@ -158,8 +158,9 @@ static struct api_error check_downgrade(const struct image *tip, struct slice na
         return API_OK;
     if (slice_eq(name, SLICE(FEATURE_KRAFT)))
         return invalid_level_error(o, name, level, "Can't downgrade the version of this feature.");
-    if (slice_eq(name, SLICE(FEATURE_WEIR)) && level < WEIR_VERSION_TOKENS && tip->tokens.count > 0)
-        return invalid_level_error(o, name, level, "The cluster has delegation tokens. Expire them first.");
+    if (slice_eq(name, SLICE(FEATURE_WEIR)) && level == 0)
+        return invalid_level_error(
+            o, name, level, "Level 0 promises that Kafka can read the metadata log, which is no longer so.");
     if (!slice_eq(name, SLICE(FEATURE_METADATA)))
         return check_downgrade_losses(tip, name, level, type, o);
     if (!metadata_version_downgrade_loses(now, level))
@@ -239,6 +240,8 @@ static void emit_levels(const struct image *tip, const struct UpdateFeaturesRequ
         const struct UpdateFeaturesRequest_FeatureUpdateKey *u = &req->feature_updates.v[i];
 
         if (!feature_find(u->feature) && image_feature_slice(tip, u->feature) == 0) /* it stays disabled */
+            continue;
+        if (slice_eq(u->feature, SLICE(FEATURE_WEIR)) && u->max_version_level == 0)
             continue;
         /* The quorum has this level already. */
         if (slice_eq(u->feature, SLICE(FEATURE_KRAFT)) &&

@@ -2,8 +2,9 @@
  *
  *     metadata.version   Kafka's: 7 is 3.3-IV3, 33 is 4.4-IV2. It decides which records and fields are written,
  *                        and with which levels of the other features a new cluster begins
- *     weir.version       ours, for what an older weir can't read. Level 0 isn't written to the log
- *                        1: delegation tokens. metadata.version allows their records, but 0.1.0 can't replay them
+ *     weir.version       ours, for what Kafka or an older weir can't read. Level 0 isn't written to the log. Kafka stops at any
+ *                        other level, also at one that was lowered again, so there is no way back to 0
+ *                        1: the cluster won't go back to 0.1.0, so it may have delegation tokens (token.h)
  *     kraft.version      whether voters can be added and removed. The quorum's own records hold it
  *                        (metadata/voters.h), and ctl_rules passes it to decisions. A FEATURE record asks for a
  *                        higher level; the leader of the quorum then raises it
@@ -36,10 +37,8 @@ enum {
     METADATA_VERSION_DIRECTORIES = 17, /* 3.7-IV2: the log directories of brokers and replicas */
     METADATA_VERSION_ELR = 23,         /* 4.0-IV1: the lowest level that allows ELR */
     METADATA_VERSION_CORDONED = 30,    /* 4.3-IV0: brokers report their cordoned log directories */
-    METADATA_VERSION_WEIR =
-        31, /* 4.4-IV0: the lowest level at which a new cluster gets a weir.version unasked */
-    METADATA_VERSION_CIDR = 32,       /* 4.4-IV1: the host of an ACL may be a range of addresses */
-    METADATA_VERSION_UNREGISTER = 33, /* 4.4-IV2: controllers can be unregistered */
+    METADATA_VERSION_CIDR = 32,        /* 4.4-IV1: the host of an ACL may be a range of addresses */
+    METADATA_VERSION_UNREGISTER = 33,  /* 4.4-IV2: controllers can be unregistered */
     WEIR_VERSION = 1,
     WEIR_VERSION_TOKENS = 1,
     ELR_VERSION = 1,

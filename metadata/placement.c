@@ -284,7 +284,7 @@ static int compare_int32(const void *a, const void *b)
 }
 
 struct api_error check_manual_assignment(const struct image *tip, struct ctl_out *o, struct ids replicas,
-                                         struct ids had, int factor)
+                                         struct ids current, int factor)
 {
     int32_t *v;
 
@@ -300,7 +300,7 @@ struct api_error check_manual_assignment(const struct image *tip, struct ctl_out
                 o, E_INVALID_REPLICA_ASSIGNMENT,
                 "The manual partition assignment includes broker %d, but no such broker is registered.",
                 v[i]);
-        if (all_cordoned(image_broker(tip, v[i])) && !ids_has(had, v[i]))
+        if (all_cordoned(image_broker(tip, v[i])) && !ids_has(current, v[i]))
             return api_error(o, E_INVALID_REPLICA_ASSIGNMENT,
                              "Broker %d takes no new replicas, because all its log directories are cordoned.",
                              v[i]);

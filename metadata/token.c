@@ -121,6 +121,12 @@ static bool has_room_for_token(const struct image *tip, struct slice requester, 
     return tip->tokens.count + own < TOKENS_MAX;
 }
 
+static bool may_go_back_to_0_1(const struct image *tip, const struct ctl_rules *rules)
+{
+    return !rules->from_kafka && image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_CIDR &&
+           image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_TOKENS;
+}
+
 static enum err make_token(const struct image *tip, const struct token_request *ask, struct ctl_out *o,
                            struct DelegationTokenRecord *t)
 {
@@ -129,7 +135,7 @@ static enum err make_token(const struct image *tip, const struct token_request *
 
     if (image_feature(tip, FEATURE_METADATA) < METADATA_VERSION_TOKENS)
         return E_UNSUPPORTED_VERSION;
-    if (image_feature(tip, FEATURE_WEIR) < WEIR_VERSION_TOKENS)
+    if (may_go_back_to_0_1(tip, o->rules))
         return E_DELEGATION_TOKEN_AUTH_DISABLED;
     uuid_text(ctl_random_uuid(o), id);
     *t = (struct DelegationTokenRecord){

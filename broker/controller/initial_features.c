@@ -6,19 +6,10 @@
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };
 
-/* A node with a new disk writes the file even in an existing cluster, which may still go back to an older weir. But 0.1.0 refuses to
- * start if the file has a higher metadata.version than it knows. So a higher one is stored under a name that 0.1.0 ignores. */
-#define FEATURE_NEWER_METADATA "weir.metadata.version"
+/* A node with a new disk writes the file even in an existing cluster, which may still go back to Kafka or to weir 0.1.0. Both refuse to
+ * start if the file has a metadata.version that they don't know. So levels that 0.1.0 lacks go into a file that neither reads. */
+#define OWN_NAME "weir-bootstrap.checkpoint"
 enum { METADATA_VERSION_OF_0_1 = 30 };
-
-struct initial_features bootstrap_default_features(const struct config *c, int16_t metadata_version)
-{
-    struct initial_features levels = initial_features_of(metadata_version);
-
-    if (config_token_key(c).len && metadata_version >= METADATA_VERSION_WEIR)
-        levels.weir = WEIR_VERSION_TOKENS;
-    return levels;
-}
 
 static void free_image(struct image *i, struct free_list *g)
 {
@@ -38,6 +29,7 @@ static void feature_add(struct image *i, struct free_list *g, const char *name, 
 enum err bootstrap_write(struct io *io, const char *dir, const struct initial_features *features,
                          const struct initial_users *users)
 {
+    bool is_newer = features->metadata > METADATA_VERSION_OF_0_1 || features->weir > 0;
     struct snapshot_writer w;
     struct bytes out;
     struct image *image;
@@ -48,10 +40,6 @@ enum err bootstrap_write(struct io *io, const char *dir, const struct initial_fe
     image = image_new(&g);
     for (int i = 0; i < FEATURE_COUNT; i++)
         feature_add(image, &g, FEATURES[i].name, initial_level(features, &FEATURES[i]));
-    if (features->metadata > METADATA_VERSION_OF_0_1) {
-        feature_add(image, &g, FEATURE_METADATA, METADATA_VERSION_OF_0_1);
-        feature_add(image, &g, FEATURE_NEWER_METADATA, features->metadata);
-    }
     for (int i = 0; i < users->n; i++)
         image_replay(image, &g, &(struct meta_record){.type = RECORD_SCRAM, .scram = users->v[i]});
     image_seal(image);
@@ -61,7 +49,7 @@ enum err bootstrap_write(struct io *io, const char *dir, const struct initial_fe
         ;
     snapshot_end(&w);
     free_image(image, &g);
-    err = whole_file_replace(io, dir, NAME, bytes_slice(&out));
+    err = whole_file_replace(io, dir, is_newer ? OWN_NAME : NAME, bytes_slice(&out));
     bytes_drop(&out);
     return err;
 }
@@ -86,14 +74,13 @@ static void users_read(const struct image *image, struct arena *a, struct initia
                                                        .server_key = arena_copy(a, s->scram.server_key)};
 }
 
-static enum err read_image(struct slice in, struct free_list *g, struct arena *a,
+static enum err read_image(struct slice in, bool is_own, struct free_list *g, struct arena *a,
                            struct initial_features *features, struct initial_users *users)
 {
     struct snapshot_reader r;
     struct image *image;
     enum err err = E_OK, end;
     size_t used;
-    int16_t newer;
 
     snapshot_read_start(&r, g);
     for (; in.len > 0 && !err; in = slice_of(in.p + used, in.len - used)) {
@@ -106,9 +93,8 @@ static enum err read_image(struct slice in, struct free_list *g, struct arena *a
         return err ? err : end;
     for (int i = 0; i < FEATURE_COUNT; i++)
         initial_level_set(features, &FEATURES[i], image_feature(image, FEATURES[i].name));
-    newer = image_feature(image, FEATURE_NEWER_METADATA);
-    if (newer > 0)
-        features->metadata = newer < METADATA_VERSION ? newer : METADATA_VERSION;
+    if (is_own && features->metadata > METADATA_VERSION) /* a later version has formatted this disk */
+        features->metadata = METADATA_VERSION;
     users_read(image, a, users);
     free_image(image, g);
     return err;
@@ -117,7 +103,8 @@ static enum err read_image(struct slice in, struct free_list *g, struct arena *a
 enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct initial_features *features,
                         struct initial_users *users)
 {
-    char *path = path_join(io_heap(io), dir, NAME);
+    char *path = path_join(io_heap(io), dir, NAME), *own_path = path_join(io_heap(io), dir, OWN_NAME);
+    bool is_own;
     struct bytes in;
     struct free_list g;
     enum err err;
@@ -125,15 +112,19 @@ enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct 
     *users = (struct initial_users){0};
     free_list_init(&g, io_heap(io));
     bytes_init(&in, io_heap(io));
-    err = whole_file_read(io, path, BYTES_MAX, &in);
+    err = whole_file_read(io, own_path, BYTES_MAX, &in);
+    is_own = err != E_NOENT;
+    if (!is_own)
+        err = whole_file_read(io, path, BYTES_MAX, &in);
     if (err == E_NOENT) {
         err = E_OK;
     } else if (!err) {
-        err = read_image(bytes_slice(&in), &g, a, features, users);
+        err = read_image(bytes_slice(&in), is_own, &g, a, features, users);
         if (err || features->metadata < METADATA_VERSION_MIN || features->metadata > METADATA_VERSION)
             err = E_MALFORMED;
     }
     bytes_drop(&in);
+    heap_free(io_heap(io), own_path);
     heap_free(io_heap(io), path);
     return err;
 }

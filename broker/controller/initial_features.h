@@ -1,15 +1,13 @@
 /* Reads and writes `bootstrap.checkpoint`: the feature levels (such as metadata.version) and the SCRAM users with which a
  * new cluster begins. `weir format` writes the file beside meta.properties if there are users, or if a level differs from
  * its default. The file has the name that Kafka uses, and the format of a metadata snapshot (metadata/snapshot.h). It is
- * ignored as soon as the metadata log has records.
+ * ignored as soon as the metadata log has records. With levels above those of Kafka 4.3, its name is weir-bootstrap.checkpoint.
  * Loop: a DISK loop. */
 #pragma once
 #include "base/io.h"
 #include "broker/config/config.h"
 #include "metadata/controller.h"
 
-/* The default levels for a node with these settings. Kafka doesn't know weir.version, so it stays 0 unless a setting needs it. */
-struct initial_features bootstrap_default_features(const struct config *c, int16_t metadata_version);
 /* dir: metadata.log.dir, which exists. */
 enum err bootstrap_write(struct io *io, const char *dir, const struct initial_features *features,
                          const struct initial_users *users);

@@ -12,10 +12,10 @@ static bool is_damage(enum err err)
 enum err initial_state_read(struct io *io, const struct config *c, const char *dir, struct arena *a,
                             struct initial_state *out, char *why, size_t why_size)
 {
-    const char *file = "bootstrap.checkpoint";
+    const char *file = "weir-bootstrap.checkpoint or bootstrap.checkpoint";
     enum err err;
 
-    out->features = bootstrap_default_features(c, METADATA_VERSION);
+    out->features = initial_features_of(METADATA_VERSION);
     err = bootstrap_read(io, dir, a, &out->features, &out->users);
     if (!err) {
         file = METADATA_TOPIC

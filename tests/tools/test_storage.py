@@ -49,10 +49,9 @@ def test_a_node_starts_with_an_older_release_version(config, tmp_path):
 @pytest.mark.parametrize("flags, secret, levels", [
     ("", "", {"share": 2, "streams": 1}),
     ("-f share.version=1 -f streams.version=0 -f weir.version=1", "", {"share": 1, "weir": 1}),
-    ("", "s", {"share": 2, "streams": 1, "weir": 1}),
-    ("-f weir.version=0", "s", {"share": 2, "streams": 1}),
+    ("", "s", {"share": 2, "streams": 1}),
     ("-r 4.3", "s", {"share": 1, "streams": 1})])
-def test_a_new_cluster_has_a_weir_version_only_if_it_needs_one(config, tmp_path, flags, secret, levels):
+def test_a_new_cluster_has_a_weir_version_only_if_the_operator_asks(config, tmp_path, flags, secret, levels):
     config.write_text(config.read_text() + f"delegation.token.secret.key={secret}\n")
     weir("format", "-s", *flags.split(), "-t", CLUSTER_ID, "-c", config)
     Process(tmp_path, [WEIR, "server", "--config", config]).start().wait_for_output("ready for clients").stop()

@@ -230,6 +230,8 @@ static void results_print(struct tool *t, const struct updates *u, const struct 
             rows_printf(r, "%s %s %s%s. %s\n", dry ? "Can not" : "Could not", u->verb, u->v[i].name, to, why);
         else
             rows_printf(r, "%s %s %sd%s.\n", u->v[i].name, dry ? "can be" : "was", u->verb, to);
+        if (!code && u->type == UPGRADE && u->v[i].level > 0 && strcmp(u->v[i].name, FEATURE_WEIR) == 0)
+            tool_warn(t, "with " FEATURE_WEIR " above 0, this cluster can never go back to Kafka");
         row_end(r);
     }
     rows_end(r);

@@ -171,7 +171,7 @@ static void start_offset_print(struct dump *d, const char *path)
 {
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path, *dash = strchr(name, '-');
 
-    if (strcmp(name, "bootstrap.checkpoint") == 0)
+    if (strcmp(name, "bootstrap.checkpoint") == 0 || strcmp(name, "weir-bootstrap.checkpoint") == 0)
         rows_printf(&d->t->rows, "KRaft bootstrap snapshot\n");
     else if (strstr(name, ".checkpoint"))
         rows_printf(&d->t->rows, "Snapshot end offset: %lld, epoch: %d\n", atoll(name),

@@ -80,7 +80,7 @@ static bool dir_format(struct tool *t, const struct config *c, const char *dir, 
     static const struct formatted no_voters;
     const struct formatted *first = metadata ? &plan->first : &no_voters;
     struct config_list names = config_list(c, C_controller_listener_names);
-    const struct initial_features usual = bootstrap_default_features(c, METADATA_VERSION);
+    const struct initial_features usual = initial_features_of(METADATA_VERSION);
     struct log_meta meta = *like;
     enum err err = log_dir_make(t->io, dir);
     bool votes;
@@ -219,7 +219,7 @@ static bool features_choose(struct tool *t, const struct config *c, struct initi
     for (int i = 0; i < list->n && !t->ended; i++)
         if (property_parse(&t->arena, list->list[i], &p) && strcmp(p.name, FEATURE_METADATA) == 0 &&
             !flag_given(&t->flags, "release-version"))
-            *out = bootstrap_default_features(c, (int16_t)parse_metadata_level(t, p.value));
+            *out = initial_features_of((int16_t)parse_metadata_level(t, p.value));
     for (int i = 0; i < list->n && !t->ended; i++) {
         if (!property_parse(&t->arena, list->list[i], &p))
             tool_usage(t, "--feature takes name=level, not \"%s\"", list->list[i]);
@@ -319,7 +319,7 @@ void cmd_format(struct tool *t)
     int16_t release = (int16_t)release_level(t);
     if (t->ended || !voter_flags_check(t) || !(c = storage_load_config_from_flags(t)))
         return;
-    plan.features = bootstrap_default_features(c, release);
+    plan.features = initial_features_of(release);
     if (scram_users_parse(t, flag_list(&t->flags, "add-scram"), &plan.users) &&
         initial_voters_from_flags(t, c, &plan.first) && features_choose(t, c, &plan.features) &&
         storage_format(t, c, &plan))

@@ -139,9 +139,8 @@ static bool admin_make(struct server *s, struct initial_users *out)
 /* Formats the log directories. If cluster_id is NULL, uses the id of an already formatted directory, or a new one. */
 static bool format_log_dirs(struct server *s, const char *cluster_id)
 {
-    struct storage_plan plan = {.cluster_id = cluster_id,
-                                .features = bootstrap_default_features(s->config, METADATA_VERSION),
-                                .again = true};
+    struct storage_plan plan = {
+        .cluster_id = cluster_id, .features = initial_features_of(METADATA_VERSION), .again = true};
 
     if (s->presets.kind == NODE_CLUSTER)
         plan.features.kraft = KRAFT_VERSION; /* so that voters can be replaced and added */

@@ -1,7 +1,6 @@
 /* Delegation tokens (metadata/token.h): the controller creates, renews and expires them, and each node describes them. */
 #include "broker/api/cluster.h"
 #include "broker/api/handlers.h"
-#include "broker/net/client_log.h"
 #include "broker/net/long_response.h"
 #include "metadata/mentions.h"
 #include "metadata/token.h"
@@ -63,6 +62,8 @@ static void set_create_error(struct request *r, enum err err)
     out->token_id = out->hmac = SLICE("");
 }
 
+/* Returns true if the names of the owner, the requester and the renewers exceed TOKEN_BYTES_MAX. Any user may ask for a token, so a
+ * large request is refused here, before it takes the control loop's time. */
 static bool is_too_large(const struct request *r, struct slice owner)
 {
     const struct CreateDelegationTokenRequest *in = r->in;
@@ -74,7 +75,6 @@ static bool is_too_large(const struct request *r, struct slice owner)
     return bytes > TOKEN_BYTES_MAX;
 }
 
-/* A user needs no permission for a token of its own. So the size is checked before the controller gets the request. */
 static enum err check_creation(struct request *r, struct slice owner)
 {
     const struct CreateDelegationTokenRequest *in = r->in;
@@ -82,10 +82,6 @@ static enum err check_creation(struct request *r, struct slice owner)
 
     if (err)
         return err;
-    if (image_feature(r->net->image, FEATURE_WEIR) < WEIR_VERSION_TOKENS) {
-        TRACE_CLIENT(r->net->net, r->peer, tokens_need_level);
-        return E_DELEGATION_TOKEN_AUTH_DISABLED;
-    }
     if (is_too_large(r, owner))
         return E_INVALID_REQUEST;
     if (!slice_eq(owner, requester_of(r)) && !authorize(r, OP_CREATE_TOKENS, RES_USER, owner))
@@ -158,7 +154,7 @@ struct listing {
     struct image_tokens walk;
     struct slice requester;
     struct mentions wanted; /* the principals that the request names */
-    int n_wanted;           /* how many of them have been read */
+    int n_wanted;           /* how many of the request's owners are in `wanted`; each step adds one */
 };
 
 static bool is_wanted(const struct listing *l, const struct DelegationTokenRecord *t)

@@ -17,7 +17,6 @@ static int16_t set_weir_version(struct ctl_world *w, int16_t level)
 static void start_with_tokens(struct ctl_world *w)
 {
     ctl_world_start(w);
-    CHECK_EQ(set_weir_version(w, WEIR_VERSION_TOKENS), 0);
     token_index_init(&hmacs, w->arena.heap);
 }
 
@@ -49,18 +48,34 @@ static struct CreateDelegationTokenResponse create(struct ctl_world *w, const ch
     return out;
 }
 
-/* The metadata has no tokens at weir.version 0, because weir 0.1.0 couldn't read it. */
-TEST(token, none_exists_below_its_level)
+static void start_with_levels_of_0_1(struct ctl_world *w)
+{
+    ctl_world_start_empty(w);
+    ctl_world_call(w, decide_bootstrap, &(struct bootstrap){.features.metadata = 30}, NULL, 0);
+    token_index_init(&hmacs, w->arena.heap);
+}
+
+/* A cluster gets no token until it can never go back to weir 0.1.0, which couldn't read it. */
+TEST(token, none_exists_while_the_cluster_may_go_back_to_0_1)
 {
     struct ctl_world w;
-    struct ExpireDelegationTokenRequest expire = {.expiry_time_period_ms = -1};
 
-    start_with_tokens(&w);
-    expire.hmac = create(&w, "User:ann", 0).hmac;
-    CHECK_EQ(set_weir_version(&w, 0), err_wire(E_INVALID_UPDATE_VERSION));
-    call_as(&w, "User:ann", decide_expire_token, &expire, &(struct ExpireDelegationTokenResponse){0});
-    CHECK_EQ(set_weir_version(&w, 0), 0);
+    start_with_levels_of_0_1(&w);
     CHECK_EQ(create(&w, "User:ann", 0).error_code, err_wire(E_DELEGATION_TOKEN_AUTH_DISABLED));
+    CHECK_EQ(set_weir_version(&w, WEIR_VERSION_TOKENS), 0);
+    CHECK_EQ(create(&w, "User:ann", 0).error_code, 0);
+    CHECK_EQ(set_weir_version(&w, 0), err_wire(E_INVALID_UPDATE_VERSION));
+    stop(&w);
+}
+
+/* A cluster that came from Kafka creates tokens at the levels that it had there. */
+TEST(token, a_cluster_from_kafka_needs_no_higher_level)
+{
+    struct ctl_world w;
+
+    start_with_levels_of_0_1(&w);
+    w.rules.from_kafka = true;
+    CHECK_EQ(create(&w, "User:ann", 0).error_code, 0);
     stop(&w);
 }
 

@@ -73,13 +73,13 @@ TEST(bootstrap, stores_the_initial_features)
     CHECK(sim_call(sim, k.io, LOOP_DISK, read_again, &k));
     CHECK(!k.err && k.features.metadata == METADATA_VERSION - 1);
     CHECK(k.features.group == 0 && k.features.transaction == 0 && k.features.elr == ELR_VERSION);
-    size = sim_file_size(sim, 1, DIR "/bootstrap.checkpoint");
+    size = sim_file_size(sim, 1, DIR "/weir-bootstrap.checkpoint");
     CHECK(size > 0);
     for (int64_t at = 17; at < size; at++) { /* no checksum covers the first 17 bytes */
-        CHECK_OK(sim_file_flip(sim, 1, DIR "/bootstrap.checkpoint", at, 1));
+        CHECK_OK(sim_file_flip(sim, 1, DIR "/weir-bootstrap.checkpoint", at, 1));
         CHECK(sim_call(sim, k.io, LOOP_DISK, read_again, &k));
         CHECK(k.err == E_MALFORMED || k.features.metadata == METADATA_VERSION - 1);
-        CHECK_OK(sim_file_flip(sim, 1, DIR "/bootstrap.checkpoint", at, 1));
+        CHECK_OK(sim_file_flip(sim, 1, DIR "/weir-bootstrap.checkpoint", at, 1));
     }
     sim_drop(sim);
 }

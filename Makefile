@@ -12,7 +12,7 @@ BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 
 # The libraries, by their names in pkg-config. Kerberos isn't linked: it is loaded when a setting asks for it.
 PKG_CONFIG ?= pkg-config
-MODULES := libuv libzstd liblz4 snappy zlib libisal jansson libprotobuf-c libpcre2-8 libssl libcrypto
+MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash jansson libprotobuf-c libpcre2-8 libssl libcrypto
 CONSOLE_MODULES := rdkafka libedit
 ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
@@ -22,7 +22,7 @@ REQUIRE = CC='$(CC)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.s
 INSTALL := deploy/packages.sh
 DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libjansson-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
-	librdkafka-dev libedit-dev libkrb5-dev
+	librdkafka-dev libedit-dev libkrb5-dev libxxhash-dev
 # Empty if the system has everything, from whatever source.
 BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))
 

@@ -1,4 +1,4 @@
-/* Compresses and decompresses gzip, snappy, lz4 and zstd as Kafka frames them, and computes CRC-32C.
+/* Compresses and decompresses gzip, snappy, lz4 and zstd as Kafka frames them, and computes CRC-32C and XXH3.
  *
  * A stream is decompressed piece by piece: zstd and gzip in chunks of CHUNK_BYTES, lz4 and snappy in whole
  * blocks.
@@ -25,6 +25,7 @@
 #include <lz4.h>
 #include <lz4hc.h>
 #include <snappy-c.h>
+#include <xxhash.h>
 #include <zlib.h>
 #define ZSTD_STATIC_LINKING_ONLY
 #include <zstd.h>
@@ -243,34 +244,15 @@ static struct slice skip_bytes(struct slice s, size_t n)
     return slice_of(s.p + n, s.len - n);
 }
 
-/* The lz4 frame's checksum, XXH32 with seed 0. */
-static const uint32_t XX[5] = {0x9e3779b1, 0x85ebca77, 0xc2b2ae3d, 0x27d4eb2f, 0x165667b1};
-
-static uint32_t rotl32(uint32_t x, int by)
+uint64_t xxh3_64(struct slice s)
 {
-    return x << by | x >> (32 - by);
+    return XXH3_64bits(s.p, s.len);
 }
 
+/* The lz4 frame's checksum. */
 static uint32_t xxh32(struct slice s)
 {
-    uint32_t h = XX[4], v[4] = {XX[0] + XX[1], XX[1], 0, -XX[0]};
-    const uint8_t *p = s.p;
-    size_t left = s.len;
-
-    if (left >= 16) {
-        for (; left >= 16; p += 16, left -= 16)
-            for (int i = 0; i < 4; i++)
-                v[i] = rotl32(v[i] + get_le32(p + 4 * i) * XX[1], 13) * XX[0];
-        h = rotl32(v[0], 1) + rotl32(v[1], 7) + rotl32(v[2], 12) + rotl32(v[3], 18);
-    }
-    h += (uint32_t)s.len;
-    for (; left >= 4; p += 4, left -= 4)
-        h = rotl32(h + get_le32(p) * XX[2], 17) * XX[3];
-    for (; left > 0; p++, left--)
-        h = rotl32(h + *p * XX[4], 11) * XX[0];
-    h = (h ^ h >> 15) * XX[1];
-    h = (h ^ h >> 13) * XX[2];
-    return h ^ h >> 16;
+    return XXH32(s.p, s.len, 0);
 }
 
 static void gzip_compress(struct codec_cache *c, int level, struct slice in, struct bytes *out)

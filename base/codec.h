@@ -9,6 +9,7 @@ enum codec { CODEC_NONE = 0, CODEC_GZIP = 1, CODEC_SNAPPY = 2, CODEC_LZ4 = 3, CO
 
 /* Pass crc = 0 for the first piece. Uses hardware acceleration if available. */
 uint32_t crc32c(uint32_t crc, const void *p, size_t len);
+uint64_t xxh3_64(struct slice s); /* without a seed */
 
 const char *codec_name(enum codec codec); /* Kafka's names: none, gzip, snappy, lz4, zstd */
 bool codec_find(struct slice name, enum codec *out);

@@ -274,7 +274,7 @@ void consumer_remove(struct step *s, struct group *g, struct consumer *const *go
     for (int32_t i = 0; i < n; i++)
         membership_record_removal(s, &consumer_type, g->id, gone[i]->id);
     patterns_record_unused(s, g->id, cg, gone, n, NULL);
-    consumer_record_group(s, g->id, epoch, topics_hash(s, cg, gone, n, NULL));
+    consumer_record_group(s, g->id, epoch, topics_hash(s, g->consumer, gone, n, NULL));
     if (cg->members.count == (uint32_t)n) /* an empty group needs no assignment */
         membership_record_target_epoch(s, &consumer_type, g->id, epoch, 0);
 }

@@ -87,7 +87,10 @@ void consumer_record_current(struct step *s, struct slice group, const struct co
 
 void consumer_record_end(struct step *s, const struct group *g)
 {
+    struct ConsumerGroupPartitionMetadataKey key = {.group_id = g->id};
+
     patterns_record_unused(s, g->id, g->consumer, NULL, 0, NULL);
+    group_record_add(s, CONSUMER_TOPICS_RECORD, &key, 0, NULL); /* or Kafka would revive the group from it */
     membership_record_end(s, g);
 }
 

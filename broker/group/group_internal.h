@@ -279,6 +279,9 @@ struct consumer_group {
     struct map subscribers; /* regular expression → struct subscribers */
     struct votes votes;
     uint32_t images; /* groups.images when topics_hash was last checked */
+    struct hashed_topics {
+        int64_t fingerprint, hash;
+    } last_hashed; /* metadata_hash.c */
 };
 
 /* Returns NULL if g is NULL or isn't a consumer group. */
@@ -364,6 +367,7 @@ struct consumer {
 
 enum {
     CONSUMER_GROUP_RECORD = 3,
+    CONSUMER_TOPICS_RECORD = 4, /* Kafka 4.0 writes it in place of the hash */
     CONSUMER_MEMBER_RECORD = 5,
     CONSUMER_TARGET_EPOCH_RECORD = 6,
     CONSUMER_TARGET_RECORD = 7,

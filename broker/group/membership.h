@@ -114,12 +114,16 @@ bool membership_is_empty(const struct group *g);
 void membership_loaded(struct step *s, struct group *g);
 void membership_tick(struct step *s, struct group *g);
 
+/* ---- metadata_hash.c ---- */
+
+/* If the hash of its topics changes, a group needs a new target assignment. It may reorder `topics`, which has no duplicates. */
+int64_t metadata_hash(const struct groups *gs, struct consumer_group *cg, const struct image_topic **topics,
+                      int n);
+
 /* ---- membership_topics.c: the topics that members subscribe to ---- */
 
-/* A topic's part of a group's hash. If the hash changes, the group needs a new target assignment. */
-int64_t topic_hash(const struct image_topic *t);
 /* The hash of all topics that members subscribe to, without the members in `gone` and with `m` (unless it is NULL). */
-int64_t topics_hash(const struct step *s, const struct consumer_group *cg, struct consumer *const *gone,
+int64_t topics_hash(const struct step *s, struct consumer_group *cg, struct consumer *const *gone,
                     int32_t gone_n, const struct consumer *m);
 /* True if the group needs a new epoch when `m` replaces `old`, because m's subscription has `changed` or a topic has. Sets *hash then. */
 bool membership_needs_epoch(const struct step *s, struct consumer_group *cg, struct consumer *old,

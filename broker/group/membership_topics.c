@@ -1,31 +1,20 @@
 #include "broker/group/membership.h"
-#include "proto/bigend.h"
 #include <stdlib.h>
 
 /* The topics that the members of a group subscribe to: notices when they change, and prepares them for an assignor. */
 
 /* ---- Hashes ---- */
 
-/* The hash is stored with the epoch and compared by later coordinators, so this function must never change. */
-int64_t topic_hash(const struct image_topic *t)
-{
-    uint8_t bytes[20];
-
-    memcpy(bytes, t->id.b, sizeof(t->id.b));
-    put_be32(bytes + sizeof(t->id.b), t->partitions.count);
-    return (int64_t)map_hash(0, slice_of(bytes, sizeof(bytes)));
-}
-
 static const struct image_topic *find_topic(const struct step *s, struct slice name)
 {
     return group_topic_by_name(s->gs, name);
 }
 
-int64_t topics_hash(const struct step *s, const struct consumer_group *cg, struct consumer *const *gone,
+int64_t topics_hash(const struct step *s, struct consumer_group *cg, struct consumer *const *gone,
                     int32_t gone_n, const struct consumer *m)
 {
     const struct image_topic *t;
-    uint64_t sum = 0;
+    VECTOR(const struct image_topic *) topics = {0};
 
     for (int32_t i = 0; i < gone_n; i++) {
         struct topic_list *l = gone[i]->list;
@@ -41,13 +30,15 @@ int64_t topics_hash(const struct step *s, const struct consumer_group *cg, struc
         map_each (struct subscribed_topic, sub, &cg->topics) {
             t = sub->lists > sub->leaving ? find_topic(s, sub->name) : NULL;
             sub->leaving = 0;
-            sum += t && !(m && topic_names_has(&m->topics, sub->name)) ? (uint64_t)topic_hash(t) : 0;
+            if (t && !(m && topic_names_has(&m->topics, sub->name)))
+                *vector_add(&s->fx->arena, &topics) = t;
         }
     for (int32_t i = 0; m && i < m->topics.n; i++) {
         t = find_topic(s, m->topics.v[i]);
-        sum += t ? (uint64_t)topic_hash(t) : 0;
+        if (t)
+            *vector_add(&s->fx->arena, &topics) = t;
     }
-    return (int64_t)sum;
+    return metadata_hash(s->gs, cg, topics.v, topics.n);
 }
 
 bool membership_needs_epoch(const struct step *s, struct consumer_group *cg, struct consumer *old,

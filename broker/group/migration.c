@@ -160,10 +160,20 @@ static bool record_upgrade(struct step *s, struct group *g)
     return true;
 }
 
+/* A classic group's leader may give a partition to several members. Kafka can't load a consumer group like that. */
+static bool has_shared_partition(const struct consumer_group *cg)
+{
+    map_each (struct held_partition, h, &cg->held)
+        if (h->members > 1)
+            return true;
+    return false;
+}
+
 void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
 {
     struct step_effects *fx = s->fx;
     struct groups *converted; /* a temporary copy with the records applied, for the joining member */
+    struct consumer_group *cg;
     int32_t first;
 
     classic_record_end(s, g);
@@ -177,7 +187,13 @@ void migration_upgrade(struct step *s, struct group *g, struct step_request *r)
     converted = groups_new(s->gs->heap, s->gs->seed, &s->gs->config);
     for (int32_t i = first; i < fx->records.n; i++)
         ASSERT(!groups_replay(converted, fx->records.v[i].key, fx->records.v[i].value));
-    consumer_decide_heartbeat(s, NULL, group_find(converted, g->id)->consumer, r);
+    cg = group_find(converted, g->id)->consumer;
+    if (has_shared_partition(cg)) {
+        group_refuse(r, E_GROUP_ID_NOT_FOUND);
+        group_respond(s, r);
+    } else {
+        consumer_decide_heartbeat(s, NULL, cg, r);
+    }
     s->gs->unfinished.upgraded = s->gs->unfinished.session_member.p != NULL;
     if (s->gs->unfinished.upgraded)
         classic_refuse_waiting(s, g, E_REBALANCE_IN_PROGRESS); /* members that wait must join again */

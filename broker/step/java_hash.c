@@ -54,6 +54,17 @@ size_t java_length(struct slice utf8)
     return n;
 }
 
+void java_add_utf16(struct bytes *to, struct slice utf8)
+{
+    while (utf8.len > 0) {
+        uint32_t c = next_code_point(&utf8);
+        uint32_t units = c < 0x10000 ? c : (0xd800 + ((c - 0x10000) >> 10)) | (0xdc00 + (c & 0x3ff)) << 16;
+
+        for (int i = 0; i < (c < 0x10000 ? 2 : 4); i++)
+            *(uint8_t *)bytes_more(to, 1) = (uint8_t)(units >> 8 * i);
+    }
+}
+
 int32_t java_bucket(struct slice utf8)
 {
     uint32_t h = (uint32_t)java_hash(utf8);

@@ -4,7 +4,8 @@
 #include "base/mem.h"
 
 int32_t java_hash(struct slice utf8);
-size_t java_length(struct slice utf8); /* of the String, in UTF-16 code units */
+size_t java_length(struct slice utf8);                    /* of the String, in UTF-16 code units */
+void java_add_utf16(struct bytes *to, struct slice utf8); /* these code units, in little endian */
 /* The key's bucket in a small HashMap. Such a map lists its keys by bucket. */
 int32_t java_bucket(struct slice utf8);
 

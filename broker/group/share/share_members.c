@@ -181,7 +181,7 @@ void share_remove(struct step *s, struct group *g, struct consumer *const *gone,
 
     for (int32_t i = 0; i < n; i++)
         membership_record_removal(s, &share_type, g->id, gone[i]->id);
-    share_record_group(s, g->id, epoch, topics_hash(s, cg, gone, n, NULL));
+    share_record_group(s, g->id, epoch, topics_hash(s, g->consumer, gone, n, NULL));
     if (cg->members.count == (uint32_t)n)
         membership_record_target_epoch(s, &share_type, g->id, epoch, 0);
 }

@@ -195,7 +195,7 @@ static void restore_states_if_due(struct step *s, const struct group *g, struct 
         return;
     if (sg->restore_due <= s->now.ms) {
         sg->restore_due = s->now.ms + RESTORE_INTERVAL_MS;
-        (void)share_begin_initializing(s, g->id, g->consumer, subscribed, 0, NULL);
+        share_begin_initializing(s, g->id, g->consumer, subscribed, 0, NULL)->restores = true;
     }
     sg->check_due = sg->restore_due;
 }

@@ -1,6 +1,7 @@
 #include "base/growth.h"
 #include "broker/group/streams/streams_heartbeat.h"
 #include "broker/group/streams/streams_internal.h"
+#include <stdlib.h>
 
 /* StreamsGroupHeartbeat (KIP-1071). The first member brings the application's topology. Each heartbeat then has the three steps of
  * consumer.c:
@@ -144,6 +145,27 @@ static struct refusal check_owned_tasks(const struct topology *t, struct streams
 
 /* ---- 1. The member's metadata and the group's epoch ---- */
 
+static int tag_order(const void *left, const void *right)
+{
+    const struct StreamsGroupMemberMetadataValue_KeyValue *a = left, *b = right;
+    int order = slice_cmp(a->key, b->key);
+
+    return order ? order : slice_cmp(a->value, b->value);
+}
+
+/* Kafka stores the tags sorted, and can't load a record that has a key twice. */
+static void normalize_client_tags(member_metadata *m)
+{
+    struct StreamsGroupMemberMetadataValue_KeyValue *tags = m->client_tags.v;
+    int32_t n = 0;
+
+    qsort(tags, (size_t)m->client_tags.n, sizeof(tags[0]), tag_order);
+    for (int32_t i = 0; i < m->client_tags.n; i++)
+        if (n == 0 || !slice_eq(tags[n - 1].key, tags[i].key))
+            tags[n++] = tags[i];
+    m->client_tags.n = n;
+}
+
 /* Keeps the fields that the request omits. */
 static void update_metadata(const struct streams_beat *b, member_metadata *to)
 {
@@ -175,6 +197,8 @@ static void update_metadata(const struct streams_beat *b, member_metadata *to)
         to->client_tags.v[i].key = in->client_tags.v[i].key;
         to->client_tags.v[i].value = in->client_tags.v[i].value;
     }
+    if (in->client_tags.n > 1)
+        normalize_client_tags(to);
 }
 
 /* A static member may restart on another host without a rebalance. These changes do cause one. */
@@ -230,11 +254,30 @@ static bool update_member(struct step *s, struct streams_beat *b)
     return !old || !in->instance_id.p || affects_assignment(&old->streams->stored, &b->extra.stored);
 }
 
+static int64_t hash_topology_topics(struct step *s, struct consumer_group *cg)
+{
+    VECTOR(const struct image_topic *) topics = {0};
+    int64_t hash;
+
+    if (cg && cg->images == s->gs->images)
+        return cg->topics_hash;
+    for (int32_t i = 0; i < s->topology->topics_n; i++) {
+        const struct image_topic *t = group_topic_by_name(s->gs, s->topology->topics[i].name);
+
+        if (t)
+            *vector_add(&s->fx->arena, &topics) = t;
+    }
+    hash = metadata_hash(s->gs, cg, topics.v, topics.n);
+    if (cg && hash == cg->topics_hash)
+        cg->images = s->gs->images;
+    return hash;
+}
+
 static void update_epoch(struct step *s, struct streams_beat *b, bool member_changed)
 {
     const struct topology *t = s->topology;
-    const struct streams_basis now = {t->topics_hash, topology_is_ready(t) ? t->stored.epoch : -1,
-                                      b->settings.standbys};
+    const struct streams_basis now = {hash_topology_topics(s, b->cg),
+                                      topology_is_ready(t) ? t->stored.epoch : -1, b->settings.standbys};
     const struct streams_basis *was = b->cg ? &b->cg->streams->basis : NULL;
 
     if (was && !member_changed && was->topics_hash == now.topics_hash &&

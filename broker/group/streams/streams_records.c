@@ -186,6 +186,7 @@ static void apply_group(struct consumer_group *cg, const struct StreamsGroupMeta
         if (slice_is(v->last_assignment_configs.v[i].key, STANDBYS_KEY))
             (void)slice_int(v->last_assignment_configs.v[i].value, 0, INT32_MAX, &standbys);
     cg->epoch = v->epoch;
+    cg->topics_hash = v->metadata_hash;
     cg->streams->basis =
         (struct streams_basis){v->metadata_hash, v->validated_topology_epoch, (int32_t)standbys};
 }

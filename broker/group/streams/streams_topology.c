@@ -371,17 +371,13 @@ static bool check_internal_sizes(struct topology *t)
 
 void topology_resolve(struct topology *t, const struct image *image)
 {
-    uint64_t hash = 0;
-
     for (int32_t i = 0; i < t->topics_n; i++) {
         struct topology_topic *topic = &t->topics[i];
         const struct image_topic *found = image ? image_topic_by_name(image, topic->name) : NULL;
 
         topic->existing = found ? (int32_t)found->partitions.count : 0;
         topic->required = topic->internal ? topic->internal->partitions : 0;
-        hash += found ? (uint64_t)topic_hash(found) : 0;
     }
-    t->topics_hash = (int64_t)hash;
     t->invalid = NULL;
     t->status = STREAMS_READY;
     if (check_topics_exist(t, STREAMS_MISSING_SOURCE_TOPICS) && size_repartition_topics(t) &&

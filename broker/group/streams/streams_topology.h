@@ -100,7 +100,6 @@ struct topology {
     const char *invalid; /* why the topology can't be used; NULL: it can, once `status` is STREAMS_READY */
     enum streams_status status;
     char detail[TOPOLOGY_DETAIL_MAX]; /* of the status, for the user */
-    int64_t topics_hash;              /* of its existing topics */
 };
 
 /* Makes a deep copy of a message, as a message of another type with the same encoding in version 0. */

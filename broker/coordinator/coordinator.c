@@ -69,6 +69,13 @@ const struct image_partition *coordinator_partition(const struct image *image,
     return topic ? image_partition(topic, key_partition(key, (int32_t)topic->partitions.count)) : NULL;
 }
 
+bool coordinator_is_kafka(const struct image *image, int32_t broker)
+{
+    const struct image_broker *b = image_broker(image, broker);
+
+    return b && !features_are_weirs(b->reg.features, b->reg.n_features);
+}
+
 static struct coordinator_set *set_for_kind(struct serving_loop *owner, const struct coordinator_kind *kind)
 {
     struct coordinator_set *set = owner->coordinators->sets;
@@ -190,8 +197,10 @@ static enum err append_records(struct coordinator *c, const struct step_effects 
     spec.n = fx->records.n;
     spec.producer_id = fx->producer.id;
     spec.producer_epoch = fx->producer.epoch;
-    if (fx->producer.id != -1)
+    if (fx->producer.id != -1) {
         spec.attributes = BATCH_TRANSACTIONAL;
+        spec.base_sequence = 0; /* Kafka can't compact a producer's batch that has no sequence */
+    }
     bytes_init(&batch, c->owner->node->heap);
     batch_build(c->set->codecs, &spec, &batch);
     err = batch_append(c, p, bytes_slice(&batch), 0);

@@ -250,7 +250,7 @@ static void retry_waiting(struct timer *timer)
 
 /* ---- responses ---- */
 
-/* Returns the error for one marker. The response has the order of the request, so the search resumes at *at. */
+/* Returns the error for one marker. A transaction's markers follow each other, so the search resumes at *at. */
 static enum err marker_error(const struct WriteTxnMarkersResponse *out, const struct ending_partition *m,
                              int32_t *at)
 {

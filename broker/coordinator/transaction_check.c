@@ -1,15 +1,35 @@
 #include "broker/coordinator/transaction_check.h"
 #include "base/call.h"
+#include "base/time.h"
 #include "broker/coordinator/coordinator.h"
 #include "broker/node/node.h"
 #include "proto_gen.h"
+#include <stdlib.h>
 
-enum { VERSION_MIN = 4 /* the first version for brokers; it has verify_only */ };
+enum {
+    VERSION_MIN = 4,       /* the first version for brokers; it has verify_only */
+    CHECKS_MAX = 100,      /* of one request */
+    PARTITIONS_MAX = 5000, /* a request takes no more checks once it has this many */
+};
 
+/* All lists of checks have the first check of each chain. */
 struct transaction_checks {
     struct net_loop *net;
     struct channel *channel; /* NULL once stopped */
+    struct list to_kafka;    /* struct check_request.link: at most one for each broker */
+    struct list retrying;    /* checks, in the order of their retry_ns */
+    struct timer retry;
 };
+
+struct check_request {
+    struct list link;
+    struct transaction_checks *all;
+    struct list sent, queued; /* checks: those of this request, and those that wait for its end */
+    struct arena arena;
+    struct node_call call;
+};
+
+static void send_request(struct transaction_checks *cs, int32_t broker, struct list *checks);
 
 /* ---- the response ---- */
 
@@ -26,7 +46,6 @@ static void on_check_completed(struct msg *msg)
 
 static void return_checks(struct transaction_check *first)
 {
-    arena_drop(&first->arena);
     for (struct transaction_check *c = first, *next; c; c = next) {
         next = c->next; /* the serving loop may free c as soon as it is returned */
         loop_return(&c->msg);
@@ -50,41 +69,117 @@ static enum err partition_error(const struct transaction_check *c, int16_t code)
     return err == E_TRANSACTION_ABORTABLE && c->old_client ? E_INVALID_TXN_STATE : err;
 }
 
-/* The response has the partitions in the order of the request. */
-static void read_partition_results(struct transaction_check *c,
-                                   const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result)
+static struct transaction_check *take_check(struct list *checks)
 {
-    int32_t at = 0;
+    struct transaction_check *c = list_first(checks, struct transaction_check, link);
 
-    for (int32_t i = 0; i < result->topic_results.n; i++)
-        for (int32_t j = 0; j < result->topic_results.v[i].results_by_partition.n; j++) {
-            const struct AddPartitionsToTxnResponse_AddPartitionsToTxnPartitionResult *p =
-                &result->topic_results.v[i].results_by_partition.v[j];
+    if (c)
+        list_remove(&c->link);
+    return c;
+}
 
-            for (; c && at == c->partitions_n; at = 0)
-                c = c->next;
-            if (!c || c->partitions[at].id.index != p->partition_index)
-                return;
-            c->partitions[at++].err = partition_error(c, p->partition_error_code);
+static void fail_checks(struct list *checks, enum err err)
+{
+    for (struct transaction_check *c; (c = take_check(checks));) {
+        set_all_errors(c, err);
+        return_checks(c);
+    }
+}
+
+struct partition_result {
+    struct slice topic;
+    int32_t partition;
+    int16_t error_code;
+};
+
+static int result_order(const void *left, const void *right)
+{
+    const struct partition_result *a = left, *b = right;
+
+    if (a->partition != b->partition)
+        return a->partition < b->partition ? -1 : 1;
+    return slice_cmp(a->topic, b->topic);
+}
+
+/* Kafka responds in any order. */
+static void read_partition_results(struct transaction_check *first,
+                                   const struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult *result,
+                                   struct arena *a)
+{
+    VECTOR(struct partition_result) all = {0};
+
+    for (int32_t i = 0; i < result->topic_results.n; i++) {
+        const struct AddPartitionsToTxnResponse_AddPartitionsToTxnTopicResult *t =
+            &result->topic_results.v[i];
+
+        for (int32_t j = 0; j < t->results_by_partition.n; j++)
+            *vector_add(a, &all) =
+                (struct partition_result){t->name, t->results_by_partition.v[j].partition_index,
+                                          t->results_by_partition.v[j].partition_error_code};
+    }
+    if (all.n == 0)
+        return;
+    qsort(all.v, (size_t)all.n, sizeof(all.v[0]), result_order);
+    for (struct transaction_check *c = first; c; c = c->next)
+        for (int32_t i = 0; i < c->partitions_n; i++) {
+            const struct partition_result key = {c->partitions[i].topic, c->partitions[i].id.index, 0};
+            const struct partition_result *found =
+                bsearch(&key, all.v, (size_t)all.n, sizeof(key), result_order);
+
+            if (found)
+                c->partitions[i].err = partition_error(c, found->error_code);
         }
+}
+
+void transaction_check_read(struct transaction_check *first, const struct AddPartitionsToTxnResponse *out,
+                            struct arena *a)
+{
+    if (out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED)) {
+        set_all_errors(first, E_INVALID_TXN_STATE); /* the coordinator refused this broker, not the client */
+        return;
+    }
+    set_all_errors(first, out->error_code ? err_of_wire(out->error_code) : E_UNKNOWN_SERVER_ERROR);
+    for (int32_t i = 0; i < out->results_by_transaction.n; i++)
+        if (slice_eq(out->results_by_transaction.v[i].transactional_id, first->transactional_id))
+            read_partition_results(first, &out->results_by_transaction.v[i], a);
+}
+
+/* Returns true if the check will be sent again, because the producer's previous transaction is still ending. */
+static bool retry_if_concurrent(struct transaction_checks *cs, struct transaction_check *c)
+{
+    int64_t now = loop_now(cs->net->loop);
+
+    if (!c->add || c->partitions_n == 0 || c->partitions[0].err != E_CONCURRENT_TRANSACTIONS ||
+        now >= c->retry_until_ns)
+        return false;
+    c->retry_ns = now + config_int(cs->net->config, C_add_partitions_to_txn_retry_backoff_ms) * NS_PER_MS;
+    if (list_empty(&cs->retrying))
+        timer_set(cs->net->loop, &cs->retry, c->retry_ns);
+    list_add(&cs->retrying, &c->link);
+    return true;
 }
 
 static void on_coordinator_response(struct node_call *call)
 {
-    struct transaction_check *first = container_of(call, struct transaction_check, call);
-    const struct AddPartitionsToTxnResponse *out = call->out;
+    struct check_request *r = container_of(call, struct check_request, call);
+    struct transaction_checks *cs = r->all;
+    bool is_kafka = !list_empty(&r->link);
 
-    if (call->err) {
-        set_all_errors(first, call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE
-                                                                  : E_NETWORK_EXCEPTION);
-    } else if (out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED)) {
-        set_all_errors(first, E_INVALID_TXN_STATE); /* the coordinator refused this broker, not the client */
-    } else {
-        set_all_errors(first, out->error_code ? err_of_wire(out->error_code) : E_UNKNOWN_SERVER_ERROR);
-        if (out->results_by_transaction.n == 1)
-            read_partition_results(first, &out->results_by_transaction.v[0]);
+    list_remove(&r->link);
+    if (call->err || !cs->channel) {
+        list_take(&r->sent, &r->queued);
+        fail_checks(&r->sent,
+                    call->err == E_BROKER_NOT_AVAILABLE ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
     }
-    return_checks(first);
+    for (struct transaction_check *c; (c = take_check(&r->sent));) {
+        transaction_check_read(c, call->out, &r->arena);
+        if (!is_kafka || !retry_if_concurrent(cs, c))
+            return_checks(c);
+    }
+    if (!list_empty(&r->queued))
+        send_request(cs, call->to.node, &r->queued);
+    arena_drop(&r->arena);
+    heap_free(cs->net->node->heap, r);
 }
 
 /* ---- the request ---- */
@@ -107,15 +202,13 @@ static int32_t topics_add(struct arena *a, struct AddPartitionsToTxnRequest_AddP
     return n;
 }
 
-static const void *build_request(struct transaction_check *first)
+/* Returns the number of partitions. */
+static int32_t fill_transaction(struct arena *a,
+                                struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *t,
+                                const struct transaction_check *first)
 {
-    struct arena *a = &first->arena;
-    struct AddPartitionsToTxnRequest *in = proto_new(&AddPartitionsToTxnRequest_type, a, 1);
-    struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction *t;
     int32_t n = 0;
 
-    PROTO_ARRAY_NEW(a, AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction, in->transactions, 1);
-    t = in->transactions.v;
     t->transactional_id = first->transactional_id;
     t->producer_id = first->producer_id;
     t->producer_epoch = first->producer_epoch;
@@ -126,7 +219,51 @@ static const void *build_request(struct transaction_check *first)
     t->topics.n = 0;
     for (const struct transaction_check *c = first; c; c = c->next)
         t->topics.n = topics_add(a, t->topics.v, t->topics.n, c);
-    return in;
+    return n;
+}
+
+static bool has_transactional_id(const struct list *checks, struct slice id)
+{
+    list_each (it, checks)
+        if (slice_eq(container_of(it, struct transaction_check, link)->transactional_id, id))
+            return true;
+    return false;
+}
+
+/* Takes all checks. Those that don't fit into one request wait for its end. A request may name a transactional id only once. */
+static void send_request(struct transaction_checks *cs, int32_t broker, struct list *checks)
+{
+    struct check_request *r = heap_alloc(cs->net->node->heap, sizeof(*r));
+    VECTOR(struct AddPartitionsToTxnRequest_AddPartitionsToTxnTransaction) transactions = {0};
+    struct AddPartitionsToTxnRequest *in;
+    struct transaction_check *c;
+    int32_t n_partitions = 0;
+
+    r->all = cs;
+    arena_init(&r->arena, cs->net->node->heap, SIZE_MAX);
+    list_init(&r->link);
+    list_init(&r->sent);
+    list_init(&r->queued);
+    for (int i = 0; i < CHECKS_MAX && n_partitions < PARTITIONS_MAX && (c = take_check(checks)); i++) {
+        bool waits = has_transactional_id(&r->sent, c->transactional_id);
+
+        list_add(waits ? &r->queued : &r->sent, &c->link);
+        if (!waits)
+            n_partitions += fill_transaction(&r->arena, vector_add(&r->arena, &transactions), c);
+    }
+    list_take(&r->queued, checks);
+    if (coordinator_is_kafka(cs->net->image, broker))
+        list_add(&cs->to_kafka, &r->link);
+    in = proto_new(&AddPartitionsToTxnRequest_type, &r->arena, 1);
+    in->transactions.v = transactions.v;
+    in->transactions.n = transactions.n;
+    r->call = (struct node_call){.to = to_node(broker),
+                                 .api_key = API_AddPartitionsToTxn,
+                                 .version_min = VERSION_MIN,
+                                 .in = in,
+                                 .arena = &r->arena,
+                                 .done = on_coordinator_response};
+    channel_send(cs->channel, &r->call);
 }
 
 /* Returns the broker that coordinates the transactional id, or NULL if its partition has no live leader. */
@@ -145,20 +282,40 @@ static void send_check(struct msg *msg)
     struct transaction_check *c = container_of(msg, struct transaction_check, msg);
     struct transaction_checks *cs = c->owner->net->transaction_checks;
     const struct image_broker *b = find_coordinator_broker(c->owner->image, c->transactional_id);
+    struct list one;
 
-    arena_init(&c->arena, c->owner->node->heap, SIZE_MAX);
     if (!cs->channel || !b) {
         set_all_errors(c, cs->channel ? E_COORDINATOR_NOT_AVAILABLE : E_NETWORK_EXCEPTION);
         return_checks(c);
         return;
     }
-    c->call = (struct node_call){.to = to_node(b->reg.id),
-                                 .api_key = API_AddPartitionsToTxn,
-                                 .version_min = VERSION_MIN,
-                                 .in = build_request(c),
-                                 .arena = &c->arena,
-                                 .done = on_coordinator_response};
-    channel_send(cs->channel, &c->call);
+    if (c->retry_until_ns == 0)
+        c->retry_until_ns =
+            loop_now(cs->net->loop) +
+            config_int(cs->net->config, C_add_partitions_to_txn_retry_backoff_max_ms) * NS_PER_MS;
+    list_each (it, &cs->to_kafka) {
+        struct check_request *r = container_of(it, struct check_request, link);
+
+        if (r->call.to.node == b->reg.id) {
+            list_add(&r->queued, &c->link);
+            return;
+        }
+    }
+    list_init(&one);
+    list_add(&one, &c->link);
+    send_request(cs, b->reg.id, &one);
+}
+
+static void send_retries(struct timer *timer)
+{
+    struct transaction_checks *cs = container_of(timer, struct transaction_checks, retry);
+    struct transaction_check *c;
+
+    while ((c = list_first(&cs->retrying, struct transaction_check, link)) &&
+           c->retry_ns <= loop_now(cs->net->loop))
+        send_check(&take_check(&cs->retrying)->msg);
+    if (c)
+        timer_set(cs->net->loop, &cs->retry, c->retry_ns);
 }
 
 /* Each check of the chain is a call that returns to its own serving loop. The first one takes all of them to its loop. */
@@ -166,6 +323,7 @@ void transaction_check_start(struct transaction_check *first)
 {
     for (struct transaction_check *c = first; c; c = c->next)
         call_begin(c->owner->loop, &c->msg, on_check_completed);
+    first->retry_until_ns = 0;
     loop_post(first->owner->loop, &first->msg, send_check);
 }
 
@@ -176,6 +334,10 @@ struct transaction_checks *transaction_checks_new(struct net_loop *net)
     struct transaction_checks *cs = heap_alloc(net->node->heap, sizeof(*cs));
 
     cs->net = net;
+    list_init(&cs->to_kafka);
+    list_init(&cs->retrying);
+    list_init(&cs->retry.link);
+    cs->retry.fire = send_retries;
     cs->channel = channel_to_brokers(net, "transactions");
     return cs;
 }
@@ -184,6 +346,8 @@ void transaction_checks_stop(struct transaction_checks *cs, struct msg *call)
 {
     channel_stop(cs->channel, call);
     cs->channel = NULL;
+    timer_stop(&cs->retry);
+    fail_checks(&cs->retrying, E_NETWORK_EXCEPTION);
 }
 
 void transaction_checks_drop(struct transaction_checks *cs)

@@ -7,7 +7,8 @@
  *
  * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
  * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
- * that takes too long.
+ * that takes too long. A coordinator that runs Kafka returns that at once, and is asked again for as long.
+ * It gets one request at a time, with all checks that have come since the last one.
  *
  * Loop:   the serving loop of the partitions. The loop of a chain's first check sends the request, on its own connection.
  * Memory: a check is lent until `done`, with all that it points to.
@@ -22,6 +23,7 @@
 #include "broker/peer/channel.h"
 #include "broker/replica/verification.h"
 
+struct AddPartitionsToTxnResponse;
 struct transaction_checks;
 
 struct transaction_check_partition {
@@ -46,12 +48,15 @@ struct transaction_check {
     /* The same transaction's partitions on another serving loop. One request covers the whole chain. */
     struct transaction_check *next;
     /* private */
-    struct arena arena;
-    struct node_call call;
+    struct list link;
+    int64_t retry_ns, retry_until_ns;
     struct msg msg;
 };
 
 void transaction_check_start(struct transaction_check *first);
+/* The part of it that sets `err` of all partitions in the chain. `a` is for temporary memory. */
+void transaction_check_read(struct transaction_check *first, const struct AddPartitionsToTxnResponse *out,
+                            struct arena *a);
 
 /* One for each loop. */
 struct transaction_checks *transaction_checks_new(struct net_loop *net);

@@ -7,8 +7,10 @@
 #include "broker/api/partition_call.h"
 #include "broker/coordinator/coordinator.h"
 #include "proto_gen.h"
+#include <stdlib.h>
 
 typedef struct WriteTxnMarkersRequest_WritableTxnMarker marker_in;
+typedef struct WriteTxnMarkersResponse_WritableTxnMarkerResult marker_out;
 
 struct marker_part {
     struct scatter_item item;
@@ -33,13 +35,9 @@ static void on_marker_replicated(struct hw_wait *w, enum err err)
     part_end(container_of(w, struct marker_part, replicated), err);
 }
 
-/* The sender doesn't expect coordinator errors, so they become NOT_LEADER_OR_FOLLOWER, which it retries. */
 static void on_coordinator_committed(struct coordinator_wait *w, enum err err)
 {
-    bool not_ready = err == E_NOT_COORDINATOR || err == E_COORDINATOR_NOT_AVAILABLE ||
-                     err == E_COORDINATOR_LOAD_IN_PROGRESS;
-
-    part_end(container_of(w, struct marker_part, committed), not_ready ? E_NOT_LEADER_OR_FOLLOWER : err);
+    part_end(container_of(w, struct marker_part, committed), err);
 }
 
 static struct marker marker_from_request(const marker_in *in)
@@ -112,10 +110,29 @@ static void write_partition_marker(struct shard *shard, struct scatter_item *it)
 
 /* ---- on the request's loop ---- */
 
+/* Kafka's coordinator expects only these errors. After any other one, it would never end the transaction. */
+static int16_t error_for_sender(enum err err)
+{
+    static const enum err expected[] = {E_OK,
+                                        E_UNKNOWN_TOPIC_OR_PARTITION,
+                                        E_NOT_ENOUGH_REPLICAS,
+                                        E_NOT_ENOUGH_REPLICAS_AFTER_APPEND,
+                                        E_REQUEST_TIMED_OUT,
+                                        E_KAFKA_STORAGE_ERROR,
+                                        E_INVALID_PRODUCER_EPOCH,
+                                        E_TRANSACTION_COORDINATOR_FENCED,
+                                        E_CLUSTER_AUTHORIZATION_FAILED};
+
+    for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++)
+        if (err_wire(err) == err_wire(expected[i]))
+            return err_wire(err);
+    return err_wire(E_NOT_LEADER_OR_FOLLOWER);
+}
+
 static void respond_with_results(struct scatter *s)
 {
     scatter_each (it, s)
-        container_of(it, struct marker_part, item)->out->error_code = err_wire(it->err);
+        container_of(it, struct marker_part, item)->out->error_code = error_for_sender(it->err);
     request_respond(s->request);
 }
 
@@ -139,7 +156,7 @@ static void add_topic_partitions(struct scatter *s, enum err refused, const mark
         if (!err)
             err = ip ? partition_check_leader(ip, r->net->node->id) : E_UNKNOWN_TOPIC_OR_PARTITION;
         out->partitions.v[i].partition_index = index;
-        out->partitions.v[i].error_code = err_wire(err);
+        out->partitions.v[i].error_code = error_for_sender(err);
         if (err)
             continue;
         part = arena_alloc(&r->arena, sizeof(*part));
@@ -152,10 +169,47 @@ static void add_topic_partitions(struct scatter *s, enum err refused, const mark
     }
 }
 
-void write_txn_markers(struct request *r)
+static int producer_order(const void *left, const void *right)
+{
+    const marker_in *const *a = left, *const *b = right;
+
+    return ((*a)->producer_id > (*b)->producer_id) - ((*a)->producer_id < (*b)->producer_id);
+}
+
+/* Returns the result for each marker, with room for its topics. The markers of one producer share a result, because Kafka's coordinator
+ * reads only one for each producer. */
+static marker_out **add_results(struct request *r)
 {
     const struct WriteTxnMarkersRequest *in = r->in;
     struct WriteTxnMarkersResponse *out = r->out;
+    marker_out **results = arena_alloc(&r->arena, (size_t)in->markers.n * sizeof(results[0]));
+    const marker_in **sorted = arena_alloc(&r->arena, (size_t)in->markers.n * sizeof(sorted[0]));
+
+    for (int32_t i = 0; i < in->markers.n; i++)
+        sorted[i] = &in->markers.v[i];
+    if (in->markers.n > 1)
+        qsort(sorted, (size_t)in->markers.n, sizeof(sorted[0]), producer_order);
+    PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerResult, out->markers, in->markers.n);
+    out->markers.n = 0;
+    for (int32_t i = 0; i < in->markers.n;) {
+        marker_out *result = &out->markers.v[out->markers.n++];
+        int32_t n_topics = 0;
+
+        result->producer_id = sorted[i]->producer_id;
+        for (; i < in->markers.n && sorted[i]->producer_id == result->producer_id; i++) {
+            results[sorted[i] - in->markers.v] = result;
+            n_topics += sorted[i]->topics.n;
+        }
+        result->topics.v =
+            proto_new(&WriteTxnMarkersResponse_WritableTxnMarkerTopicResult_type, &r->arena, n_topics);
+    }
+    return results;
+}
+
+void write_txn_markers(struct request *r)
+{
+    const struct WriteTxnMarkersRequest *in = r->in;
+    marker_out **results = add_results(r);
     struct scatter *s = scatter_new(r, write_partition_marker, shard_release, respond_with_results);
     bool allowed = may(r, OP_CLUSTER_ACTION, RES_CLUSTER, CLUSTER_NAME) ||
                    authorize(r, OP_ALTER, RES_CLUSTER, CLUSTER_NAME);
@@ -163,16 +217,12 @@ void write_txn_markers(struct request *r)
     s->use = FOR_APPENDING;
     if (allowed)
         request_exempt_from_quota(r);
-    PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerResult, out->markers, in->markers.n);
     for (int32_t i = 0; i < in->markers.n; i++) {
         const marker_in *m = &in->markers.v[i];
 
-        out->markers.v[i].producer_id = m->producer_id;
-        PROTO_ARRAY_NEW(&r->arena, WriteTxnMarkersResponse_WritableTxnMarkerTopicResult,
-                        out->markers.v[i].topics, m->topics.n);
         for (int32_t j = 0; j < m->topics.n; j++)
             add_topic_partitions(s, allowed ? E_OK : E_CLUSTER_AUTHORIZATION_FAILED, m, &m->topics.v[j],
-                                 &out->markers.v[i].topics.v[j]);
+                                 &results[i]->topics.v[results[i]->topics.n++]);
     }
     scatter_send(s);
 }

@@ -216,6 +216,7 @@ void add_offsets_to_txn(struct request *r)
     r->state = proto_new(&AddPartitionsToTxnResponse_AddPartitionsToTxnResult_type, &r->arena, 1);
     calls = coordinator_calls_new(r, &transaction_coordinator, respond_add_offsets);
     calls->common.api = API_AddPartitionsToTxn;
+    calls->common.version = r->version < 3 ? r->version : 3; /* later ones stand for transaction.version 2 */
     coordinator_calls_add(calls, in->transactional_id, one, r->state);
     coordinator_calls_send(calls);
 }

@@ -2,7 +2,9 @@
  *
  *     lane.unsent ── send_unsent() ──► state_request.calls ── on_state_response() ──► done()
  *          ▲               │ no coordinator        │ a retriable error
- *          └─ on_timer() ─ share_state_calls.waiting ◄─┘ */
+ *          └─ on_timer() ─ share_state_calls.waiting ◄─┘
+ *
+ * Calls for a Kafka broker stay in state_request.held while an earlier turn's request to it is in flight. */
 #include "broker/coordinator/share_state_calls.h"
 #include "base/call.h"
 #include "base/deadlines.h"
@@ -33,7 +35,8 @@ struct lane {
     struct share_state_calls *all;
     struct channel *channel; /* NULL: nothing was sent yet */
     struct list unsent;
-    struct msg send; /* posted to this loop, so that the calls of one turn share requests */
+    struct list to_kafka; /* struct state_request.link: the last request to each such broker */
+    struct msg send;      /* posted to this loop, so that the calls of one turn share requests */
     bool posted;
     int64_t weight; /* in flight */
 };
@@ -61,10 +64,11 @@ struct pending_state_call {
 };
 
 struct state_request {
+    struct list link;
     struct lane *lane;
     struct arena arena;
     struct node_call call;
-    struct list calls;
+    struct list calls, held;
     int64_t weight;
 };
 
@@ -230,6 +234,8 @@ static void take_result(struct pending_state_call *p, const struct share_entry *
 static void request_free(struct state_request *r)
 {
     r->lane->weight -= r->weight;
+    list_remove(&r->link);
+    list_take(&r->lane->unsent, &r->held);
     send_soon(r->lane);
     arena_drop(&r->arena);
     heap_free(r->lane->all->owner->node->heap, r);
@@ -248,6 +254,8 @@ static void on_state_response(struct node_call *call)
 
         if (e)
             take_result(p, e, &r->arena);
+        else if (call->err == E_UNSUPPORTED_VERSION && call->only_to_weir)
+            finish_call(p, call->err);
         else if (call->err)
             retry_later(p);
         else
@@ -267,7 +275,9 @@ static struct state_request *request_new(struct lane *lane)
         lane->channel = channel_to_brokers(owner->net, "share-state");
     r->lane = lane;
     arena_init(&r->arena, owner->node->heap, SIZE_MAX);
+    list_init(&r->link);
     list_init(&r->calls);
+    list_init(&r->held);
     return r;
 }
 
@@ -328,6 +338,8 @@ static int compare_requests(const struct pending_state_call *a, const struct pen
         return a->broker < b->broker ? -1 : 1;
     if (a->call->type != b->call->type)
         return a->call->type < b->call->type ? -1 : 1;
+    if (a->call->only_to_weir != b->call->only_to_weir)
+        return a->call->only_to_weir ? 1 : -1;
     return slice_cmp(a->call->group_id, b->call->group_id);
 }
 
@@ -373,13 +385,30 @@ static int send_request(struct lane *lane, struct pending_state_call **calls, in
     share_entries_write(entries, api->request, in, &r->arena);
     r->call = (struct node_call){.to = to_node(calls[0]->broker),
                                  .api_key = api->key,
+                                 .only_to_weir = calls[0]->call->only_to_weir,
                                  .in = in,
                                  .arena = &r->arena,
                                  .done = on_state_response};
     if (api->key == API_ReadShareGroupState)
         r->call.response_more = (size_t)entries.n * SHARE_BATCHES_MAX * sizeof(struct share_batch);
+    if ((entries.n == n || calls[entries.n]->broker != calls[0]->broker) &&
+        coordinator_is_kafka(lane->all->owner->image, calls[0]->broker))
+        list_add(&lane->to_kafka, &r->link);
     channel_send(lane->channel, &r->call);
     return entries.n;
+}
+
+static bool hold_if_kafka_is_busy(struct lane *lane, struct pending_state_call *p)
+{
+    list_each (it, &lane->to_kafka) {
+        struct state_request *r = container_of(it, struct state_request, link);
+
+        if (r->call.to.node == p->broker) {
+            list_add(&r->held, &p->link);
+            return true;
+        }
+    }
+    return false;
 }
 
 static void fail_unsent(struct lane *lane)
@@ -413,6 +442,8 @@ static void send_unsent(struct msg *msg)
             retry_later(p);
             continue;
         }
+        if (hold_if_kafka_is_busy(lane, p))
+            continue;
         p->index = calls.n;
         *vector_add(heap, &calls) = p;
         lane->weight += call_weight(p->call);
@@ -436,6 +467,7 @@ struct share_state_calls *share_state_calls_new(struct serving_loop *owner)
     for (int i = 0; i < LANES; i++) {
         all->lanes[i].all = all;
         list_init(&all->lanes[i].unsent);
+        list_init(&all->lanes[i].to_kafka);
     }
     list_init(&all->waiting);
     deadlines_init(&all->deadlines, owner->node->heap);

@@ -14,11 +14,14 @@
  *         back, and a record that is finished stays finished.
  * Always: if a READ or a WRITE succeeds, even a WRITE that changes nothing, then no leader with a later epoch had read the state when the
  *         call started.
+ * Kafka:  its coordinator promises less. A late call may move the start offset back, and a deposed coordinator may respond to a READ.
+ *         Records are then delivered again, but none is lost.
  * Errors: E_COORDINATOR_NOT_AVAILABLE    the timeout has passed, or the broker stops
  *         E_FENCED_LEADER_EPOCH          READ, WRITE: a later leader has read the state
  *         E_FENCED_STATE_EPOCH           INITIALIZE, WRITE: the state has a later state epoch
  *         E_UNKNOWN_TOPIC_OR_PARTITION   the partition doesn't exist
  *         E_INVALID_REQUEST              READ, WRITE: the state isn't initialized, or has been deleted
+ *         E_UNSUPPORTED_VERSION          only_to_weir, and the coordinator runs Kafka
  *         Any other error of the coordinator is passed on. */
 #pragma once
 #include "broker/node/node.h"
@@ -39,6 +42,7 @@ struct share_state_call {
     struct uuid topic_id;
     int32_t partition;
     int32_t timeout_ms; /* 0: request.timeout.ms */
+    bool only_to_weir;  /* Kafka would misunderstand it */
     void (*done)(struct share_state_call *c);
     /* Arguments or results, depending on the type. */
     int32_t state_epoch;

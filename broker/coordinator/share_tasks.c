@@ -33,6 +33,7 @@ static struct share_state_call prepare_call(struct share_state_series *s, int32_
                                      .group_id = task->group_id,
                                      .topic_id = task->partitions.v[i].topic_id,
                                      .partition = task->partitions.v[i].partition,
+                                     .only_to_weir = task->restores,
                                      .state_epoch = task->state_epoch,
                                      .start_offset = task->start_offsets[i]};
 }
@@ -58,7 +59,7 @@ static void store_result(struct share_state_series *s, int32_t i, const struct s
     const struct running_task *t = container_of(s, struct running_task, series);
 
     t->task->results[i] = call->err;
-    if (call->err && call->err != E_FENCED_STATE_EPOCH)
+    if (call->err && call->err != E_FENCED_STATE_EPOCH && call->err != E_UNSUPPORTED_VERSION)
         log_failure(t, call);
 }
 

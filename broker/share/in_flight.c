@@ -457,6 +457,15 @@ void in_flight_end_write(struct in_flight *f)
     settle(f);
 }
 
+void in_flight_write_again(struct in_flight *f)
+{
+    for (int i = 0; i < f->ranges.n; i++)
+        if (f->ranges.v[i].state != DELIVERY_AVAILABLE || f->ranges.v[i].delivery_count > 0) {
+            f->ranges.v[i].storage = RANGE_CHANGED;
+            f->has_changes = true;
+        }
+}
+
 /* ---- dead letters ---- */
 
 const struct record_range *in_flight_next_dead_letters(const struct in_flight *f,

@@ -126,7 +126,8 @@ struct in_flight_write {
     int32_t n_finished;         /* records from `start` on */
 };
 struct in_flight_write in_flight_begin_write(struct in_flight *f);
-void in_flight_end_write(struct in_flight *f); /* it has committed */
+void in_flight_end_write(struct in_flight *f);   /* it has committed */
+void in_flight_write_again(struct in_flight *f); /* the coordinator has forgotten all batches */
 
 /* ---- dead letters ---- */
 

@@ -87,13 +87,15 @@ static void call_coordinator(struct share_partition *sp, enum share_state_call_t
                                    .topic_id = sp->key.id.topic_id,
                                    .partition = sp->key.id.index,
                                    .leader_epoch = sp->leader_epoch,
+                                   .state_epoch = sp->state_epoch,
+                                   .start_offset = sp->stored_start,
                                    .done = on_call_done};
     if (type == SHARE_STATE_WRITE) {
         sp->write = in_flight_begin_write(&sp->in_flight);
         if (sp->phase == SHARE_TRUNCATING)
             *vector_add(sp->all->heap, &sp->write) = share_batch_truncation(sp->in_flight.end);
         sp->stored_start = sp->in_flight.start;
-        c->state_epoch = sp->state_epoch;
+        c->only_to_weir = sp->phase == SHARE_TRUNCATING;
         c->start_offset = sp->stored_start;
         c->delivery_complete_count = sp->write.n_finished;
         c->batches = sp->write.v;
@@ -157,6 +159,8 @@ static enum err apply_response(struct share_partition *sp, const struct share_st
                    : E_FENCED_STATE_EPOCH;
     vector_drop(sp->all->heap, &sp->write);
     in_flight_end_write(&sp->in_flight);
+    if (c->type == SHARE_STATE_INITIALIZE)
+        in_flight_write_again(&sp->in_flight);
     sp->phase = SHARE_ACTIVE;
     return E_OK;
 }
@@ -166,12 +170,15 @@ static void on_call_done(struct share_state_call *c)
     struct share_partition *sp = container_of(c, struct share_partition, call);
     enum err err = c->err ? c->err : apply_response(sp, c);
 
-    if (err == E_INVALID_REQUEST && sp->phase == SHARE_LOADING) {
+    if (err == E_UNSUPPORTED_VERSION && c->only_to_weir) {
+        call_coordinator(sp,
+                         SHARE_STATE_INITIALIZE); /* Kafka can't truncate a state, but it can begin it anew */
+    } else if (err == E_INVALID_REQUEST && sp->phase == SHARE_LOADING) {
         /* Kafka's error if the group was never assigned the partition */
         share_partition_unload(sp, E_UNKNOWN_SERVER_ERROR);
     } else if (err) {
         share_partition_unload(sp, E_NOT_LEADER_OR_FOLLOWER); /* clients try again after this one */
-    } else if (c->type == SHARE_STATE_READ && must_write(sp)) {
+    } else if (c->type != SHARE_STATE_WRITE && must_write(sp)) {
         call_coordinator(sp, SHARE_STATE_WRITE);
     } else {
         end_round(sp);

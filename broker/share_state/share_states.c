@@ -267,6 +267,17 @@ static enum err store_change(const struct decision *d, struct share_entry next)
     return E_OK;
 }
 
+/* Kafka's group coordinator sets a group's offsets without raising the state epoch. Such a request looks like a retry. */
+static bool may_be_reset_by_kafka(const struct decision *d)
+{
+    struct image_brokers all = image_brokers_all(d->ss->image);
+
+    for (const struct image_broker *b; d->in->start_offset >= 0 && (b = image_brokers_next(&all));)
+        if (!features_are_weirs(b->reg.features, b->reg.n_features))
+            return true;
+    return false;
+}
+
 static enum err initialize_state(const struct decision *d)
 {
     const struct share_entry *old = d->stored ? &d->stored->entry : NULL;
@@ -274,7 +285,7 @@ static enum err initialize_state(const struct decision *d)
 
     if (old && next.state_epoch < old->state_epoch)
         return E_FENCED_STATE_EPOCH;
-    if (old && next.state_epoch == old->state_epoch)
+    if (old && next.state_epoch == old->state_epoch && !may_be_reset_by_kafka(d))
         return store_change(d, *old); /* a retry, which must not undo what a leader has written since */
     if (!memory_allows(d, &next))
         return E_COORDINATOR_NOT_AVAILABLE;

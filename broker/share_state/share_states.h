@@ -10,7 +10,7 @@
  *
  * Tasks:  enum share_states_task.
  * Always: 1. Within a state epoch, the start offset never moves back and a finished record stays finished, in whatever order the writes
- *            arrive. The one exception is share_batch_truncation().
+ *            arrive. The exceptions are share_batch_truncation(), and a repeated initialization in a cluster with Kafka brokers.
  *         2. Once a leader has read a state, the reads and writes of earlier leaders are refused.
  *         3. Every request that succeeds, but for a summary, has a record of its own. A deposed coordinator can't commit it.
  *         4. What is stored changes only by records: share_states_appended() and share_states_replay() apply them by the same code. */

@@ -1,20 +1,24 @@
-/* `weir lab`: a cluster on this machine to test applications, failures and upgrades with. Each command prints the list of
- * nodes at its end. */
+/* `weir lab`: a cluster on this machine to test applications, failures, upgrades and the move from Kafka with. Each command
+ * prints the list of nodes at its end. */
 #include "broker/server/secured.h"
 #include "tools/cli/commands.h"
 #include "tools/lab/lab.h"
 #include "tools/roll/roll_run.h"
 #include <signal.h>
+#include <strings.h>
 
 /* clang-format off */
 #define FLAG_PROGRAM {"binary", 0, FLAG_TEXT, "PROGRAM", NULL, NULL, "the program that the nodes run, such as another version of weir; the default is this one"}
 const struct flag flags_lab_start[] = {
-    {"nodes", 0, FLAG_NUMBER, "N", "3", NULL, "the number of nodes of a new cluster"},
+    {"nodes", 0, FLAG_NUMBER, "N", "3", NULL, "the number of brokers of a new cluster"},
+    {"controllers", 0, FLAG_NUMBER, "N", "0", NULL, "the number of separate controllers of a new cluster; with 0, the first three brokers are the controllers too"},
     {"port", 0, FLAG_NUMBER, "PORT", "9092", NULL, "the port of node 1 in a new cluster; each node uses two ports"},
     {"status-port", 0, FLAG_NUMBER, "PORT", NULL, NULL, "the port of node 1's status page in a new cluster; the other nodes take the next ones; the default is 9404, and moves with --port"},
     {"set", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting for all nodes of a new cluster"},
     {"secure", 0, FLAG_BOOL, NULL, NULL, NULL, "a new cluster lets in only clients that log in over TLS, as with `weir server --secure`"},
     {"metadata", 0, FLAG_TEXT, "COPY", NULL, NULL, "start a copy of another cluster from its metadata directory: with the same nodes, topics and settings, but without records"},
+    {"kafka", 0, FLAG_TEXT, "DIR", NULL, NULL, "the nodes run Apache Kafka from this unpacked release, or from this folder of jars; needs Java"},
+    {"as", 0, FLAG_TEXT, "weir|kafka", NULL, NULL, "what the nodes run from now on, with the same directories and settings; those that run the other program are stopped first"},
     FLAG_PROGRAM, FLAG_LAB_DIR, FLAGS_TOOL, {0}};
 const struct flag flags_lab_stop[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
 const struct flag flags_lab_kill[] = {FLAG_LAB_DIR, FLAGS_TOOL, {0}};
@@ -36,13 +40,9 @@ static const char *const states[] = {
 static void status_print(const struct lab *lab)
 {
     static const struct column columns[] = {
-        COLUMN("NODE", "{node}"),
-        COLUMN("STATE", "{state}"),
-        COLUMN("ADDRESS", "{address}"),
-        COLUMN("STATUS PAGE", "{statusPage|-}"),
-        COLUMN("PID", "{pid}"),
-        COLUMN("PROGRAM", "{program}"),
-        {0},
+        COLUMN("NODE", "{node}"),   COLUMN("STATE", "{state}"),     COLUMN("RUNS", "{runs}"),
+        COLUMN("ROLES", "{roles}"), COLUMN("ADDRESS", "{address}"), COLUMN("STATUS PAGE", "{statusPage|-}"),
+        COLUMN("PID", "{pid}"),     COLUMN("PROGRAM", "{program}"), {0},
     };
     static const struct layout layout = {.columns = columns};
     struct rows *r = &lab->t->rows;
@@ -52,13 +52,15 @@ static void status_print(const struct lab *lab)
         row_begin(r, NULL);
         row_int(r, "node", n->id);
         row_str(r, "state", states[n->state]);
-        row_str(r, "address", arena_printf(&lab->t->arena, "127.0.0.1:%u", n->port));
+        row_str(r, "runs", n->runs_kafka ? "Kafka" : "weir");
+        row_str(r, "roles", lab_node_roles(n));
+        row_str(r, "address", arena_printf(&lab->t->arena, "127.0.0.1:%d", n->port + n->controller_only));
         row_str(r, "statusPage", lab_status_page(lab, n));
         if (n->state == PROCESS_GONE)
             row_label(r, "pid", "-");
         else
             row_int(r, "pid", n->pid);
-        row_str(r, "program", n->program);
+        row_str(r, "program", n->runs_kafka ? n->kafka : n->program);
         row_end(r);
     }
     rows_end(r);
@@ -70,28 +72,33 @@ static bool create_lab_from_flags(struct lab *lab)
 {
     struct tool *t = lab->t;
     int64_t n = flag_number(&t->flags, "nodes"), port = flag_number(&t->flags, "port");
-    int64_t page_port = flag_number(&t->flags, "status-port");
+    int64_t page_port = flag_number(&t->flags, "status-port"),
+            controllers = flag_number(&t->flags, "controllers");
     const char *copy = flag_text(&t->flags, "metadata");
 
     if (copy && flag_given(&t->flags, "nodes"))
         tool_usage(t, "--nodes can't be combined with --metadata: the copy says which nodes there are");
     else if (copy && flag_given(&t->flags, "secure"))
         tool_usage(t, "--secure can't be combined with --metadata: the copy has another cluster's passwords");
+    else if ((lab->kafka || controllers) && (copy || flag_given(&t->flags, "secure")))
+        tool_usage(t, "--kafka and --controllers can't be combined with --secure or --metadata");
     else if (n < 1 || n > LAB_NODES_MAX)
         tool_usage(t, "--nodes must be from 1 to %d", LAB_NODES_MAX);
+    else if (controllers < 0 || controllers > LAB_NODES_MAX - n)
+        tool_usage(t, "--controllers must be from 0 to %d", LAB_NODES_MAX - (int)n);
     else if (port < 1 || port > PORT_MAX)
         tool_usage(t, "--port must be from 1 to %d", PORT_MAX);
     else if (flag_given(&t->flags, "status-port") && (page_port < 1 || page_port > PORT_MAX))
         tool_usage(t, "--status-port must be from 1 to %d", PORT_MAX);
     else if (t->flags.n_rest > 0)
         tool_usage(t, "%s has no cluster yet: `weir lab start --nodes 3` creates one", lab->dir);
-    if (t->ended)
+    if (t->ended || !lab_set_never_ran(lab, true))
         return false;
     lab->first_page_port = (uint16_t)(page_port ? page_port : port + PAGE_PORT_DISTANCE);
     if (flag_given(&t->flags, "secure"))
         return lab_create_secure(lab, (int)n, (uint16_t)port, flag_list(&t->flags, "set"));
     return copy ? lab_create_from(lab, copy, (uint16_t)port, flag_list(&t->flags, "set"))
-                : lab_create(lab, (int)n, (uint16_t)port, flag_list(&t->flags, "set"));
+                : lab_create(lab, (int)n, (int)controllers, (uint16_t)port, flag_list(&t->flags, "set"));
 }
 
 static void print_getting_started(const struct lab *lab)
@@ -110,6 +117,12 @@ static void print_getting_started(const struct lab *lab)
         "  weir lab kill %d%s     kills node %d, as in a crash; `weir lab start %d%s` starts it again\n"
         "  weir lab stop%s       stops the cluster; its data stays in %s\n",
         last, where, last, last, where, where, dir);
+    if (lab->v[0].runs_kafka)
+        rows_printf(&lab->t->rows,
+                    "\nTo rehearse the move to weir:\n"
+                    "  weir migrate status --bootstrap-server 127.0.0.1:%u   shows the next step\n"
+                    "  weir lab start N --as weir%s   replaces node N; `--as kafka` undoes that\n",
+                    lab->v[0].port, where);
     if (lab->client)
         rows_printf(&lab->t->rows,
                     "\nOnly clients that log in over TLS are let in. This makes weir's commands connect as "
@@ -120,24 +133,100 @@ static void print_getting_started(const struct lab *lab)
                     at, lab->client);
 }
 
-/* Starts `one`, or with NULL all nodes that don't run. If that fails, it stops them again. */
-static bool start_nodes(struct lab *lab, const struct lab_node *one, const char *program)
+struct selection {
+    struct lab_node *v[LAB_NODES_MAX];
+    int n;
+};
+
+/* The nodes that the command's argument names: an id, `brokers` or `controllers`. Without one, all. */
+static bool select_nodes(struct lab *lab, struct selection *s)
+{
+    const char *word = lab->t->flags.n_rest > 0 ? lab->t->flags.rest[0] : NULL;
+
+    s->n = 0;
+    for (struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+        if (!word || (n->votes && strcmp(word, "controllers") == 0) ||
+            (!n->controller_only && strcmp(word, "brokers") == 0))
+            s->v[s->n++] = n;
+    if (word && s->n == 0)
+        s->v[s->n++] = lab_node_named(lab, word);
+    return !lab->t->ended;
+}
+
+/* What the flags ask the nodes to run. NULL or false: as before. */
+struct programs {
+    const char *weir, *kafka;
+    bool as_weir, as_kafka;
+};
+
+static bool read_programs(struct tool *t, struct programs *p)
+{
+    const char *binary = flag_text(&t->flags, "binary"), *kafka = flag_text(&t->flags, "kafka");
+    const char *as = flag_text(&t->flags, "as");
+
+    *p = (struct programs){.as_weir = as && strcasecmp(as, "weir") == 0,
+                           .as_kafka = as ? strcasecmp(as, "kafka") == 0 : kafka != NULL};
+    if (as && !p->as_weir && !p->as_kafka)
+        tool_usage(t, "--as must be weir or kafka");
+    if (binary && !t->ended)
+        p->weir = lab_resolve_program(t, binary);
+    if (kafka && !t->ended)
+        p->kafka = lab_find_kafka(t, kafka);
+    return !t->ended;
+}
+
+/* Stops the nodes that change between Kafka and weir, and notes what the stopped nodes run next. */
+static bool assign_programs(struct lab *lab, const struct selection *s, const struct programs *p)
+{
+    struct selection changing = {.n = 0};
+    int voters = 0; /* that would go on with the other program */
+    bool has_voter = false;
+
+    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+        voters += n->votes && n->state != PROCESS_GONE && (n->runs_kafka ? p->as_weir : p->as_kafka);
+    for (int i = 0; i < s->n && !lab->t->ended; i++) {
+        struct lab_node *n = s->v[i];
+
+        if (!(n->runs_kafka ? p->as_weir : p->as_kafka))
+            continue;
+        if (p->as_kafka && lab->client)
+            tool_usage(lab->t, "Kafka can't run in a lab that was created with --secure");
+        else if (p->as_kafka && !p->kafka && !n->kafka)
+            tool_usage(lab->t, "node %d has never run Kafka: --kafka DIR names the folder of its jars",
+                       n->id);
+        changing.v[changing.n++] = n;
+        has_voter |= n->votes;
+        voters -= n->votes && n->state != PROCESS_GONE;
+    }
+    if (has_voter && voters > 0 && !lab->t->ended)
+        tool_usage(
+            lab->t,
+            "Kafka's and weir's controllers can't form one quorum: first run `weir lab stop controllers`");
+    if (lab->t->ended || !lab_stop(lab, changing.v, changing.n))
+        return false;
+    for (int i = 0; i < changing.n; i++)
+        changing.v[i]->runs_kafka = p->as_kafka;
+    for (int i = 0; i < s->n; i++)
+        if (s->v[i]->state == PROCESS_GONE) {
+            s->v[i]->program = p->weir ? p->weir : s->v[i]->program;
+            s->v[i]->kafka = p->kafka ? p->kafka : s->v[i]->kafka;
+        }
+    return true;
+}
+
+/* Starts those that don't run. If that fails, it stops them again. */
+static bool start_nodes(struct lab *lab, const struct selection *s)
 {
     struct tool *t = lab->t;
     struct lab_node *started[LAB_NODES_MAX];
     int n_started = 0;
     bool ok = true;
 
-    for (struct lab_node *n = lab->v; ok && n < lab->v + lab->n; n++) {
-        const char *its = program                       ? program
-                          : n->program && n->program[0] ? n->program
-                                                        : lab_resolve_program(t, NULL);
-
-        if ((!one || n == one) && n->state == PROCESS_GONE) {
-            started[n_started++] = n;
-            ok = lab_node_start(lab, n, its);
+    for (int i = 0; ok && i < s->n; i++)
+        if (s->v[i]->state == PROCESS_GONE) {
+            started[n_started++] = s->v[i];
+            ok = lab_node_start(lab, s->v[i]);
         }
-    }
     if (ok && lab_wait_until_ready(lab))
         return true;
     if (lab_stop(lab, started, n_started))
@@ -156,17 +245,18 @@ static bool is_any_node_running(const struct lab *lab)
 
 void cmd_lab_start(struct tool *t)
 {
-    const char *given = flag_text(&t->flags, "binary");
-    const char *program = given ? lab_resolve_program(t, given) : NULL;
     const bool wants_new = flag_given(&t->flags, "nodes") || flag_given(&t->flags, "port") ||
                            flag_given(&t->flags, "status-port") || flag_given(&t->flags, "set") ||
-                           flag_given(&t->flags, "secure") || flag_given(&t->flags, "metadata");
-    struct lab_node *one = NULL;
+                           flag_given(&t->flags, "secure") || flag_given(&t->flags, "metadata") ||
+                           flag_given(&t->flags, "controllers");
+    struct programs programs;
+    struct selection nodes;
     struct lab lab;
 
-    if ((given && !program) || !lab_open(&lab, t))
+    if (!read_programs(t, &programs) || !lab_open(&lab, t))
         return;
-    if (wants_new && lab.never_ran && !is_any_node_running(&lab) && !lab_discard(&lab))
+    lab.kafka = programs.kafka;
+    if ((wants_new || programs.kafka) && lab.never_ran && !is_any_node_running(&lab) && !lab_discard(&lab))
         return;
     if (wants_new && lab.n > 0) {
         tool_usage(t,
@@ -178,12 +268,12 @@ void cmd_lab_start(struct tool *t)
     const bool is_new = lab.n == 0 || lab.never_ran;
     if (lab.n == 0 && !create_lab_from_flags(&lab))
         return;
-    if (t->flags.n_rest > 0 && !(one = lab_node_named(&lab, t->flags.rest[0])))
+    if (!select_nodes(&lab, &nodes) || !assign_programs(&lab, &nodes, &programs))
         return;
     /* The mark is absent while nodes start: after Ctrl-C they keep running, and may get data. */
     if (!lab_set_never_ran(&lab, false))
         return;
-    if (!start_nodes(&lab, one, program)) {
+    if (!start_nodes(&lab, &nodes)) {
         (void)lab_set_never_ran(&lab, is_new);
         return;
     }
@@ -194,16 +284,10 @@ void cmd_lab_start(struct tool *t)
 
 void cmd_lab_stop(struct tool *t)
 {
-    struct lab_node *nodes[LAB_NODES_MAX];
+    struct selection nodes;
     struct lab lab;
 
-    if (!lab_open(&lab, t))
-        return;
-    for (int i = 0; i < lab.n; i++)
-        nodes[i] = &lab.v[i];
-    if (t->flags.n_rest > 0 && !(nodes[0] = lab_node_named(&lab, t->flags.rest[0])))
-        return;
-    if (lab_stop(&lab, nodes, t->flags.n_rest > 0 ? 1 : lab.n))
+    if (lab_open(&lab, t) && select_nodes(&lab, &nodes) && lab_stop(&lab, nodes.v, nodes.n))
         status_print(&lab);
 }
 
@@ -228,13 +312,15 @@ static const char *restart_lab_node(void *arg, int32_t id, struct slice host)
 
     for (int i = 0; i < r->lab.n; i++) {
         struct lab_node *n = &r->lab.v[i];
-        const char *program = r->program ? r->program : n->program;
 
         if (n->id != id)
             continue;
-        rows_printf(&r->lab.t->rows, "It has the port %u, and will run %s.\n", n->port, program);
+        if (r->program)
+            n->program = r->program;
+        rows_printf(&r->lab.t->rows, "It has the port %d, and will run %s.\n", n->port + n->controller_only,
+                    n->runs_kafka ? "Kafka" : n->program);
         tool_flush(r->lab.t);
-        return lab_stop(&r->lab, &n, 1) && lab_node_start(&r->lab, n, program) ? NULL : "see above";
+        return lab_stop(&r->lab, &n, 1) && lab_node_start(&r->lab, n) ? NULL : "see above";
     }
     return "it isn't in this directory";
 }

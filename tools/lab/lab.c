@@ -6,12 +6,16 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum {
     READY_MS = 60000,
+    KAFKA_READY_MS = 240000,
     STOP_MS = 60000,
+    KAFKA_ALONE_MS = 15000, /* how long a broker of Kafka's may try to shut down without a quorum */
     POLL_MS = 50,
+    OF_CONTROLLERS = 2, /* DescribeCluster's endpoint type */
     LOG_BYTES_MAX = 1 << 30,
     AUTHORITY_BYTES_MAX = 1 << 16
 };
@@ -45,7 +49,13 @@ static bool read_node_state_file(struct lab *lab, int32_t id)
         else if (strcmp(name, "votes") == 0)
             n->votes = strcmp(value, "true") == 0;
         else if (strcmp(name, "program") == 0)
-            n->program = value;
+            n->program = *value ? value : NULL;
+        else if (strcmp(name, "controller.only") == 0)
+            n->controller_only = strcmp(value, "true") == 0;
+        else if (strcmp(name, "kafka") == 0)
+            n->kafka = *value ? value : NULL;
+        else if (strcmp(name, "runs") == 0)
+            n->runs_kafka = strcmp(value, "kafka") == 0;
     }
     n->state = process_get_state(n->pid, n->settings);
     lab->n++;
@@ -55,8 +65,10 @@ static bool read_node_state_file(struct lab *lab, int32_t id)
 static bool write_node_state_file(struct lab *lab, const struct lab_node *n)
 {
     struct tool *t = lab->t;
-    const char *text = arena_printf(&t->arena, "port=%u\nvotes=%s\nprogram=%s\npid=%d\n", n->port,
-                                    n->votes ? "true" : "false", n->program ? n->program : "", (int)n->pid);
+    const char *text = arena_printf(
+        &t->arena, "port=%u\nvotes=%s\ncontroller.only=%s\nruns=%s\nkafka=%s\nprogram=%s\npid=%d\n", n->port,
+        n->votes ? "true" : "false", n->controller_only ? "true" : "false", n->runs_kafka ? "kafka" : "weir",
+        n->kafka ? n->kafka : "", n->program ? n->program : "", (int)n->pid);
     enum err err = whole_file_swap(t->io, n->dir, STATE, SLICE(text));
 
     if (err)
@@ -121,12 +133,18 @@ struct lab_node *lab_node_named(struct lab *lab, const char *word)
     return NULL;
 }
 
+const char *lab_node_roles(const struct lab_node *n)
+{
+    return n->controller_only ? "controller" : n->votes ? "broker,controller" : "broker";
+}
+
 const char *lab_bootstrap(const struct lab *lab)
 {
     const char *text = "";
 
     for (int i = 0; i < lab->n; i++)
-        text = arena_printf(&lab->t->arena, "%s%s127.0.0.1:%u", text, i ? "," : "", lab->v[i].port);
+        if (!lab->v[i].controller_only)
+            text = arena_printf(&lab->t->arena, "%s%s127.0.0.1:%u", text, *text ? "," : "", lab->v[i].port);
     return text;
 }
 
@@ -142,7 +160,9 @@ const char *lab_status_page(const struct lab *lab, const struct lab_node *n)
     const char *at =
         tool_read_properties(lab->t, n->settings, &p) ? properties_get(&p, "metrics.listener") : NULL;
 
-    return at && *at ? arena_printf(&lab->t->arena, "http://%s%s", *at == ':' ? "127.0.0.1" : "", at) : NULL;
+    return at && *at && !n->runs_kafka
+               ? arena_printf(&lab->t->arena, "http://%s%s", *at == ':' ? "127.0.0.1" : "", at)
+               : NULL;
 }
 
 const char *lab_resolve_program(struct tool *t, const char *path)
@@ -154,6 +174,33 @@ const char *lab_resolve_program(struct tool *t, const char *path)
     if (!copy)
         tool_usage(t, "%s: %s", path ? path : "/proc/self/exe", strerror(errno));
     return copy;
+}
+
+static const char *log_path(const struct lab *lab, const struct lab_node *n)
+{
+    return arena_printf(&lab->t->arena, "%s/log", n->dir);
+}
+
+/* Returns the last error that the node has logged since its start. Java has the reason in the lines that follow an error. */
+static const char *last_error(struct lab *lab, const struct lab_node *n)
+{
+    struct bytes text;
+    const char *path = log_path(lab, n), *why = NULL;
+
+    bytes_init(&text, lab->t->heap);
+    if (!whole_file_read(lab->t->io, path, LOG_BYTES_MAX, &text) && text.len > n->log_start) {
+        bytes_add(&text, "", 1);
+        for (char *line = strtok((char *)text.p + n->log_start, "\n"); line; line = strtok(NULL, "\n"))
+            if (strstr(line, " ERROR "))
+                why = strstr(line, " ERROR ") + 7;
+            else if (n->runs_kafka && (strstr(line, "Exception: ") || strstr(line, "Error: ")))
+                why = line;
+        why = why ? arena_str(&lab->t->arena, SLICE(why)) : NULL;
+    }
+    bytes_drop(&text);
+    if (why && n->runs_kafka)
+        return arena_printf(&lab->t->arena, "%s; %s has more", why, path);
+    return why ? why : arena_printf(&lab->t->arena, "%s says why", path);
 }
 
 /* ---- new nodes ---- */
@@ -204,43 +251,72 @@ const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nod
     struct arena *a = &lab->t->arena;
     int copies = nodes < 3 ? nodes : 3;
     int min_isr = copies > 2 ? 2 : 1;
-    const char *more = "",
-               *controller = n->votes ? arena_printf(a, ",CONTROLLER://127.0.0.1:%u", n->port + 1) : "";
+    const char *broker = n->controller_only ? ""
+                                            : arena_printf(a, "%s://127.0.0.1:%u",
+                                                           lab->client ? "SASL_SSL" : "PLAINTEXT", n->port);
+    const char *controller =
+        n->votes ? arena_printf(a, "%sCONTROLLER://127.0.0.1:%u", *broker ? "," : "", n->port + 1) : "";
+    const char *more = "";
 
     for (int i = 0; i < sets->n; i++)
         more = arena_printf(a, "%s%s\n", more, sets->list[i]);
     return arena_printf(
         a,
         "# Written by `weir lab start`. A change takes effect when the node restarts.\n"
-        "process.roles=broker%s\nnode.id=%d\nlisteners=%s://127.0.0.1:%u%s\n"
+        "process.roles=%s\nnode.id=%d\nlisteners=%s%s\n"
         "controller.listener.names=CONTROLLER\n%s\nlog.dirs=%s/data\n"
         "metrics.listener=127.0.0.1:%d\n"
         "default.replication.factor=%d\nmin.insync.replicas=%d\n"
         "offsets.topic.replication.factor=%d\ntransaction.state.log.replication.factor=%d\n"
         "transaction.state.log.min.isr=%d\nshare.coordinator.state.topic.replication.factor=%d\n"
         "share.coordinator.state.topic.min.isr=%d\ngroup.initial.rebalance.delay.ms=0\n%s",
-        n->votes ? ",controller" : "", n->id, lab->client ? "SASL_SSL" : "PLAINTEXT", n->port, controller,
-        quorum, n->dir, lab->first_page_port + (int)(n - lab->v), copies, min_isr, copies, copies, min_isr,
-        copies, min_isr, more);
+        lab_node_roles(n), n->id, broker, controller, quorum, n->dir,
+        lab->first_page_port + (int)(n - lab->v), copies, min_isr, copies, copies, min_isr, copies, min_isr,
+        more);
 }
 
-bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *sets)
+/* Kafka formats its nodes itself, so that they have its files and its feature levels. */
+static bool create_kafka_node(struct lab *lab, struct lab_node *n, const struct lab_plan *plan)
+{
+    const char *format[] = {
+        "kafka.tools.StorageTool", "format", "--cluster-id", plan->cluster_id, "--config", n->settings, NULL};
+    enum err err = log_dir_make(lab->t->io, n->dir);
+    char *const *argv;
+
+    n->kafka = lab->kafka;
+    n->runs_kafka = true;
+    if (err)
+        tool_fail(lab->t, "%s: %s", n->dir, err_text(err));
+    if (err || !write_node_files(lab, n, plan->settings) || !(argv = lab_kafka_command(lab, n, format)))
+        return false;
+    int code = process_run(argv, log_path(lab, n));
+    if (code == PROCESS_NOT_RUN)
+        tool_fail(lab->t, "%s can't be run: install Java 17 or newer, or set JAVA_HOME", argv[0]);
+    else if (code)
+        tool_fail(lab->t, "Kafka can't format node %d: %s", n->id, last_error(lab, n));
+    return code == 0;
+}
+
+bool lab_create(struct lab *lab, int brokers, int controllers, uint16_t port, const struct flag_value *sets)
 {
     struct tool *t = lab->t;
     char cluster_id[UUID_TEXT_LEN + 1];
     const char *quorum = "controller.quorum.voters=";
+    const int n = brokers + controllers;
+    const int first_voter = controllers ? brokers : 0, voters_end = controllers ? n : LAB_VOTERS;
 
-    for (int i = 0; i < n && i < LAB_VOTERS; i++)
-        quorum =
-            arena_printf(&t->arena, "%s%s%d@127.0.0.1:%d", quorum, i ? "," : "", i + 1, port + 2 * i + 1);
+    for (int i = first_voter; i < n && i < voters_end; i++)
+        quorum = arena_printf(&t->arena, "%s%s%d@127.0.0.1:%d", quorum, i > first_voter ? "," : "", i + 1,
+                              port + 2 * i + 1);
     storage_random_uuid(t, cluster_id);
     for (int i = 0; i < n; i++) {
         struct lab_node *v = &lab->v[i];
 
-        lab_node_init(lab, v, i + 1, (uint16_t)(port + 2 * i), i < LAB_VOTERS);
+        lab_node_init(lab, v, i + 1, (uint16_t)(port + 2 * i), i >= first_voter && i < voters_end);
+        v->controller_only = i >= brokers;
         const struct lab_plan plan = {.cluster_id = cluster_id,
-                                      .settings = lab_settings_text(lab, v, n, quorum, sets)};
-        if (!lab_node_create(lab, v, &plan))
+                                      .settings = lab_settings_text(lab, v, brokers, quorum, sets)};
+        if (!(lab->kafka ? create_kafka_node(lab, v, &plan) : lab_node_create(lab, v, &plan)))
             return false;
         lab->n = i + 1;
     }
@@ -341,24 +417,57 @@ bool lab_discard(struct lab *lab)
 
 /* ---- processes ---- */
 
-bool lab_node_start(struct lab *lab, struct lab_node *n, const char *program)
+bool lab_node_start(struct lab *lab, struct lab_node *n)
 {
     struct tool *t = lab->t;
-    char *argv[] = {(char *)program, "server", "--config", (char *)n->settings, NULL};
-    int err = process_start(argv, arena_printf(&t->arena, "%s/log", n->dir), &n->pid);
+    struct stat log;
 
+    if (!n->runs_kafka && !n->program && !(n->program = lab_resolve_program(t, NULL)))
+        return false;
+    char *weir[] = {(char *)n->program, "server", "--config", (char *)n->settings, NULL};
+    const char *kafka[] = {"kafka.Kafka", n->settings, NULL};
+    char *const *argv = n->runs_kafka ? lab_kafka_command(lab, n, kafka) : weir;
+    if (!argv)
+        return false;
+    n->log_start = stat(log_path(lab, n), &log) == 0 ? (size_t)log.st_size : 0;
+    int err = process_start(argv, log_path(lab, n), &n->pid);
     if (err) {
-        tool_fail(t, "%s can't be run: %s", program, strerror(err));
+        tool_fail(t, "%s can't be run: %s", argv[0], strerror(err));
         return false;
     }
-    n->program = program;
     n->state = PROCESS_RUNS;
     return write_node_state_file(lab, n);
 }
 
-bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
+struct voter_counts {
+    int all, running;
+};
+
+static struct voter_counts count_voters(const struct lab *lab)
 {
-    int left = n;
+    struct voter_counts c = {0};
+
+    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
+        c.all += n->votes;
+        c.running += n->votes && n->state == PROCESS_RUNS;
+    }
+    return c;
+}
+
+/* Without a quorum, a broker of Kafka's waits five minutes for the permission to shut down. */
+static void kill_waiting_kafka_brokers(struct lab *lab, struct lab_node *const *nodes, int n)
+{
+    for (int i = 0; i < n; i++)
+        if (nodes[i]->runs_kafka && !nodes[i]->controller_only && nodes[i]->state != PROCESS_GONE) {
+            tool_warn(lab->t, "killed node %d: Kafka doesn't shut down without an active controller",
+                      nodes[i]->id);
+            process_signal(nodes[i]->pid, SIGKILL);
+        }
+}
+
+static bool stop_together(struct lab *lab, struct lab_node *const *nodes, int n)
+{
+    int left = n, alone_ms = 0;
 
     for (int i = 0; i < n; i++) {
         if (nodes[i]->state == PROCESS_GONE)
@@ -372,6 +481,9 @@ bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
             nodes[i]->state = process_get_state(nodes[i]->pid, nodes[i]->settings);
             left += nodes[i]->state != PROCESS_GONE;
         }
+        const struct voter_counts voters = count_voters(lab);
+        if (voters.running <= voters.all / 2 && (alone_ms += POLL_MS) == KAFKA_ALONE_MS)
+            kill_waiting_kafka_brokers(lab, nodes, n);
         if (left)
             process_sleep(POLL_MS);
     }
@@ -382,25 +494,18 @@ bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
     return !left;
 }
 
-/* ---- wait until the nodes serve clients ---- */
-
-/* Returns the last error in the node's log. */
-static const char *last_error(struct lab *lab, const struct lab_node *n)
+bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n)
 {
-    struct bytes text;
-    const char *path = arena_printf(&lab->t->arena, "%s/log", n->dir), *why = NULL;
+    struct lab_node *brokers[LAB_NODES_MAX] = {0};
+    int n_brokers = 0;
 
-    bytes_init(&text, lab->t->heap);
-    if (!whole_file_read(lab->t->io, path, LOG_BYTES_MAX, &text)) {
-        bytes_add(&text, "", 1);
-        for (char *line = strtok((char *)text.p, "\n"); line; line = strtok(NULL, "\n"))
-            if (strstr(line, " ERROR "))
-                why = line;
-        why = why ? arena_str(&lab->t->arena, SLICE(strstr(why, " ERROR ") + 7)) : NULL;
-    }
-    bytes_drop(&text);
-    return why ? why : arena_printf(&lab->t->arena, "%s says why", path);
+    for (int i = 0; i < n; i++)
+        if (!nodes[i]->votes)
+            brokers[n_brokers++] = nodes[i];
+    return stop_together(lab, brokers, n_brokers) && stop_together(lab, nodes, n);
 }
+
+/* ---- wait until the nodes serve clients ---- */
 
 /* Checks that no awaited node has ended. Returns false if it has reported an error. */
 static bool nodes_check_alive(struct lab *lab)
@@ -424,56 +529,66 @@ static int serving_count(const struct lab *lab, const struct DescribeClusterResp
     return serve;
 }
 
-/* True if each running node lists all running nodes as brokers. A suspended node is skipped, because it can't respond. */
-static bool are_all_nodes_serving(struct lab *lab, int running)
+/* True if each running broker lists all running brokers, and each separate controller knows the active one. A suspended node is skipped,
+ * because it can't respond. */
+static bool are_all_nodes_serving(struct lab *lab, int brokers)
 {
     struct tool *t = lab->t;
-    struct client_call *calls[LAB_NODES_MAX];
-    int n = 0, complete = 0;
+    struct client_call *calls[LAB_NODES_MAX] = {0};
 
     session_reset_arena(t);
-    for (const struct lab_node *node = lab->v; node < lab->v + lab->n; node++)
-        if (node->state == PROCESS_RUNS) {
-            session_set_node_address(t, node->id, SLICE("127.0.0.1"), node->port);
-            calls[n++] = session_queue_call(t, client_node(node->id), API_DescribeCluster,
-                                            session_request(t, API_DescribeCluster));
+    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+        if (n->state == PROCESS_RUNS) {
+            struct DescribeClusterRequest *in = session_request(t, API_DescribeCluster);
+
+            if (n->controller_only)
+                in->endpoint_type = OF_CONTROLLERS;
+            session_set_node_address(t, n->id, SLICE("127.0.0.1"), n->port + n->controller_only);
+            calls[n - lab->v] = session_queue_call(t, client_node(n->id), API_DescribeCluster, in);
         }
     session_wait(t);
-    for (int i = 0; i < n; i++)
-        complete += !calls[i]->err && serving_count(lab, calls[i]->out) == running;
-    return complete == running;
+    for (int i = 0; i < lab->n; i++) {
+        if (!calls[i])
+            continue;
+        const struct DescribeClusterResponse *out = calls[i]->out;
+        if (calls[i]->err ||
+            (lab->v[i].controller_only ? out->controller_id < 0 : serving_count(lab, out) != brokers))
+            return false;
+    }
+    return true;
 }
 
 bool lab_wait_until_ready(struct lab *lab)
 {
     struct tool *t = lab->t;
-    int running = 0, voters = 0, voters_running = 0;
+    const struct voter_counts voters = count_voters(lab);
+    int brokers = 0, ready_ms = READY_MS;
 
     for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++) {
-        running += n->state == PROCESS_RUNS;
-        voters += n->votes;
-        voters_running += n->votes && n->state == PROCESS_RUNS;
+        brokers += n->state == PROCESS_RUNS && !n->controller_only;
+        if (n->runs_kafka)
+            ready_ms = KAFKA_READY_MS;
     }
-    if (voters_running <= voters / 2) {
+    if (voters.running <= voters.all / 2) {
         if (!nodes_check_alive(lab))
             return false;
         tool_warn(t,
                   "only %d of %d controllers run: the cluster doesn't serve clients until more than half of "
                   "them run",
-                  voters_running, voters);
+                  voters.running, voters.all);
         return true;
     }
     t->timeout_ms = 1000;
     if (!lab_init_client_options(lab))
         return false;
     (void)session_open(t); /* can't fail: the addresses are well-formed */
-    for (int64_t end = io_wall_ms(t->io) + READY_MS; io_wall_ms(t->io) < end; session_pause(t, POLL_MS)) {
+    for (int64_t end = io_wall_ms(t->io) + ready_ms; io_wall_ms(t->io) < end; session_pause(t, POLL_MS)) {
         if (!nodes_check_alive(lab))
             return false;
-        if (are_all_nodes_serving(lab, running))
+        if (are_all_nodes_serving(lab, brokers))
             return true;
     }
     tool_fail(t, "not every node serves clients %d s after the start; the logs in %s/N/log say why",
-              READY_MS / 1000, lab->dir);
+              ready_ms / 1000, lab->dir);
     return false;
 }

@@ -1,7 +1,7 @@
-/* A cluster on this machine to test applications and upgrades with (`weir lab`).
+/* A cluster on this machine to test applications, upgrades and the move from Kafka with (`weir lab`).
  *
  *     DIR/N/server.properties   settings of node N
- *           lab.properties      its port, its program and its process id
+ *           lab.properties      its port, its roles, its programs and its process id
  *           data/               its records and metadata
  *           log                 its log
  *     DIR/client.properties     only in a secure cluster, with the other files of broker/server/secured.h
@@ -23,11 +23,14 @@ struct lab_node {
     const char *dir; /* DIR/N */
     const char
         *settings; /* the path of its server.properties, which identifies its process by the command line */
-    const char *program;
-    uint16_t port; /* for clients; the controller listens on port + 1 */
-    bool votes;
+    const char *program; /* weir's; NULL: it has never run weir */
+    const char *kafka;   /* the folder of Kafka's jars; NULL: it has never run Kafka */
+    bool runs_kafka;     /* now, or else at its next start */
+    uint16_t port;       /* for clients; the controller listens on port + 1 */
+    bool votes, controller_only;
     pid_t pid;
     enum process_state state;
+    size_t log_start; /* the size of its log when this command started it */
 };
 
 struct lab {
@@ -39,6 +42,7 @@ struct lab {
     bool never_ran;     /* its first start has failed, so it has no data to lose */
     /* Only while a cluster is created: the port of the first node's status page. The other nodes take the next ones. */
     uint16_t first_page_port;
+    const char *kafka; /* likewise: the jars that format and run the nodes; NULL: weir does */
 };
 
 #define FLAG_LAB_DIR                                                                                         \
@@ -50,8 +54,9 @@ bool lab_open(struct lab *lab, struct tool *t); /* reads the cluster in --dir */
 /* The node with the id `word`. Returns NULL if it has reported an error. */
 struct lab_node *lab_node_named(struct lab *lab, const char *word);
 
-/* Makes directories and settings for the nodes 1 to n. */
-bool lab_create(struct lab *lab, int n, uint16_t port, const struct flag_value *sets);
+/* Makes directories and settings for the brokers 1 to `brokers`, and for separate controllers with the next ids. With 0 controllers,
+ * the first brokers vote. */
+bool lab_create(struct lab *lab, int brokers, int controllers, uint16_t port, const struct flag_value *sets);
 /* Like lab_create(), with secure=true. */
 bool lab_create_secure(struct lab *lab, int n, uint16_t port, const struct flag_value *sets);
 /* Makes a cluster with the nodes, topics and settings of another one, without its records. `copy` is a copy of the other
@@ -68,14 +73,19 @@ struct lab_plan {
     const char *settings; /* the text of the node's server.properties */
 };
 void lab_node_init(struct lab *lab, struct lab_node *n, int32_t id, uint16_t port, bool votes);
-/* Returns the text of a node's server.properties. `quorum` is the line that names the controllers, `nodes` the size of the
- * cluster, and `sets` the values of --set. */
+/* Returns the text of a node's server.properties. `quorum` is the line that names the controllers, `nodes` the number of
+ * brokers, and `sets` the values of --set. */
 const char *lab_settings_text(struct lab *lab, const struct lab_node *n, int nodes, const char *quorum,
                               const struct flag_value *sets);
 bool lab_node_create(struct lab *lab, struct lab_node *n, const struct lab_plan *plan);
 
-bool lab_node_start(struct lab *lab, struct lab_node *node, const char *program);
-/* Shuts down these nodes, all at the same time. */
+/* Returns the folder of the jars in a release of Kafka, or NULL if it has reported an error. */
+const char *lab_find_kafka(struct tool *t, const char *path);
+/* Returns the command that runs one of Kafka's classes for the node, or NULL if it has reported an error. `words` ends with NULL. */
+char *const *lab_kafka_command(struct lab *lab, const struct lab_node *n, const char *const *words);
+
+bool lab_node_start(struct lab *lab, struct lab_node *node);
+/* Shuts down these nodes: first all that don't vote, because they need the controllers for that, and then the others. */
 bool lab_stop(struct lab *lab, struct lab_node *const *nodes, int n);
 /* Sets t->options for a session with the cluster. */
 bool lab_init_client_options(const struct lab *lab);
@@ -83,7 +93,8 @@ bool lab_init_client_options(const struct lab *lab);
  * sanitizer suspends a process for a moment, also just before it ends with an error. */
 bool lab_wait_until_ready(struct lab *lab);
 
-const char *lab_bootstrap(const struct lab *lab); /* HOST:PORT,… of all nodes */
+const char *lab_node_roles(const struct lab_node *n); /* as in process.roles */
+const char *lab_bootstrap(const struct lab *lab);     /* HOST:PORT,… of all brokers */
 /* The URL of the node's status page, by its settings. NULL: it has none. */
 const char *lab_status_page(const struct lab *lab, const struct lab_node *n);
 const char *lab_resolve_program(struct tool *t,

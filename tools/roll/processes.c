@@ -38,7 +38,7 @@ static int spawn(char *const *argv, const char *output, pid_t *out)
                                          FILE_MODE);
         posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
     }
-    err = posix_spawn(out, argv[0], &files, &how, argv, environ);
+    err = posix_spawnp(out, argv[0], &files, &how, argv, environ);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&how);
     return err;
@@ -59,18 +59,22 @@ int process_start(char *const *argv, const char *output, pid_t *out)
     return err;
 }
 
-int process_run_shell(const char *command)
+int process_run(char *const *argv, const char *output)
 {
-    char *argv[] = {"/bin/sh", "-c", (char *)command, NULL};
     int status;
     pid_t pid;
 
-    if (spawn(argv, NULL, &pid))
-        return 127;
+    if (spawn(argv, output, &pid))
+        return PROCESS_NOT_RUN;
     while (waitpid(pid, &status, 0) < 0)
         if (errno != EINTR)
-            return 127;
+            return PROCESS_NOT_RUN;
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+int process_run_shell(const char *command)
+{
+    return process_run((char *[]){"/bin/sh", "-c", (char *)command, NULL}, NULL);
 }
 
 static size_t read_proc_file(pid_t pid, const char *name, char *to, size_t size)
@@ -92,7 +96,8 @@ static size_t read_proc_file(pid_t pid, const char *name, char *to, size_t size)
 enum process_state process_get_state(pid_t pid, const char *word)
 {
     char text[8192];
-    const char *state;
+    char state;
+    int session, threads;
     size_t len, at = 0;
 
     if (pid <= 0)
@@ -101,11 +106,16 @@ enum process_state process_get_state(pid_t pid, const char *word)
     len = read_proc_file(pid, "cmdline", text, sizeof(text));
     while (at < len && strcmp(text + at, word) != 0)
         at += strlen(text + at) + 1;
-    if (at >= len)
+    if ((len > 0 && at >= len) || !read_proc_file(pid, "stat", text, sizeof(text)))
         return PROCESS_GONE;
-    read_proc_file(pid, "stat", text, sizeof(text)); /* "PID (NAME) STATE …" */
-    state = strrchr(text, ')');
-    return state && (state[2] == 'T' || state[2] == 't') ? PROCESS_PAUSED : PROCESS_RUNS;
+    const char *fields = strrchr(text, ')'); /* "PID (NAME) STATE …" */
+    if (!fields || sscanf(fields, ") %c %*s %*s %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %d",
+                          &state, &session, &threads) != 3)
+        return PROCESS_GONE;
+    /* A process shows no arguments while it starts or exits. Nor does a thread of the kernel, but that leads no session. */
+    if (len == 0 && (session != pid || (state == 'Z' && threads <= 1)))
+        return PROCESS_GONE;
+    return state == 'T' || state == 't' ? PROCESS_PAUSED : PROCESS_RUNS;
 }
 
 bool process_signal(pid_t pid, int signal)

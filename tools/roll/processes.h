@@ -7,12 +7,16 @@
 /* Starts argv[0] in a session of its own, so that it outlives this process. Its output is appended to the file `output`.
  * Returns 0 or an errno. On return, process_get_state() finds the process unless it has ended. */
 int process_start(char *const *argv, const char *output, pid_t *out);
-/* Runs the command in a shell on this terminal and waits for it. Returns its exit code; from 128 on, a signal ended it. */
+/* Runs argv[0] and waits for it. Its output is appended to the file `output`; NULL: it runs on this terminal. Returns its exit code:
+ * PROCESS_NOT_RUN if it can't be run; from 128 on, a signal ended it. */
+enum { PROCESS_NOT_RUN = 127 };
+int process_run(char *const *argv, const char *output);
+/* Runs the command in a shell on this terminal. */
 int process_run_shell(const char *command);
 
 enum process_state { PROCESS_GONE, PROCESS_PAUSED, PROCESS_RUNS };
 /* Returns the state of a process. The kernel may have reused the pid, so a process that doesn't have `word` among its arguments
- * counts as PROCESS_GONE. */
+ * counts as PROCESS_GONE. One that is exiting still runs: it holds its ports and locks until its last thread has ended. */
 enum process_state process_get_state(pid_t pid, const char *word);
 bool process_signal(pid_t pid, int signal);
 void process_sleep(int ms); /* sleeps */

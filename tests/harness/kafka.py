@@ -1,6 +1,7 @@
 """Apache Kafka itself: its broker, its tools, and programs in Java that use its jars. pom.xml has the versions."""
 import fcntl
 import os
+import shutil
 import socket
 import subprocess
 from pathlib import Path
@@ -86,6 +87,14 @@ class KafkaProgram:
         """The JVM maps Kafka's classes from an archive, which halves the processor time of a start."""
         archive = cached(f"classes-{self.version}", [self.class_path], self._archive_classes) / "classes.jsa"
         return java(self.class_path, f"-XX:SharedArchiveFile={archive}", self.logging, *words, heap="512m")
+
+    def release(self):
+        """A directory that has the jars in libs/, like an unpacked release."""
+        def copy_jars(directory):
+            (directory / "libs").mkdir()
+            for jar in self.class_path.split(":"):
+                shutil.copy(jar, directory / "libs")
+        return cached(f"release-{self.version}", [self.class_path], copy_jars)
 
     def _archive_classes(self, directory):
         """Runs a node once to learn which classes it loads."""

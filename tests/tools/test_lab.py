@@ -30,7 +30,7 @@ class Lab(Brokers):
         self.started = self.run("start", "--port", port, "--status-port", port + 2 * nodes, *flags).stdout
 
     def run(self, *words, code=0):
-        return weir("lab", *words, "--dir", self.dir, code=code)
+        return weir("lab", *words, "--dir", self.dir, code=code, timeout=3 * LIMIT)
 
     def create_topic(self, topic, *arguments, **options):
         """Creates a topic, and waits until it is visible on each node."""
@@ -185,3 +185,23 @@ def test_lab_starts_a_copy_of_a_cluster_from_its_metadata(lab, tmp_path):
     description = copy.weir("topics --describe --topic t").stdout
     assert "PartitionCount: 6" in description and "retention.ms=77777777" in description
     copy.run("roll")
+
+
+def test_separate_controllers_are_stopped_and_started_by_their_role(tmp_path):
+    lab = Lab(tmp_path / "lab", 2, "--nodes", 1, "--controllers", 1)
+    assert lab.status("roles") == {1: "broker", 2: "controller"}
+    lab.run("stop", "controllers")
+    assert lab.status("state") == {1: "running", 2: "stopped"}
+    lab.run("start", "controllers")
+    weir("topics", "--create", "--topic", "orders", "-b", lab.status("address")[1])
+
+
+def test_a_change_to_kafka_that_cannot_work_stops_no_node(lab, tmp_path):
+    pids = lab.status("pid")
+    assert "has never run Kafka" in lab.run("start", "--as", "kafka", code=2).stderr
+    assert "has no kafka_2.13" in lab.run("start", "--kafka", tmp_path, code=2).stderr
+    for version, refusal in ("3.8.1", "from 3.9 on"), ("4.4.0", "can't form one quorum"):
+        (tmp_path / version / "libs").mkdir(parents=True)
+        (tmp_path / version / f"libs/kafka_2.13-{version}.jar").touch()
+        assert refusal in lab.run("start", 1, "--kafka", tmp_path / version, code=2).stderr
+    assert lab.status("pid") == pids

@@ -1,6 +1,15 @@
 #include "broker/monitor/cluster_health.h"
 #include "broker/monitor/findings.h"
 
+bool is_registered_as_kafka(const struct image *image, int32_t node)
+{
+    const struct image_broker *b = image_broker(image, node);
+    const struct image_controller *c = image_controller(image, node);
+
+    return b ? !features_are_weirs(b->reg.features, b->reg.n_features)
+             : c && !features_are_weirs(c->reg.features, c->reg.n_features);
+}
+
 bool partition_is_moving(const struct image_partition *p)
 {
     return p->n_adding > 0 || p->n_removing > 0;
@@ -25,6 +34,7 @@ struct cluster_counts cluster_count(const struct image *image)
     brokers = image_brokers_all(image);
     while ((b = image_brokers_next(&brokers))) {
         c.brokers++;
+        c.kafka_brokers += is_registered_as_kafka(image, b->reg.id);
         c.fenced += b->reg.fenced;
     }
     topics = image_topics_from(image, SLICE_NULL);

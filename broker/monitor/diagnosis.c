@@ -189,7 +189,10 @@ static void brokers_check(struct examination *x)
 
     for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++) {
         if (is_broker_down(v, b)) {
-            SUBJECT_PRINTF(x, &down, "%d (%.*s:%d)", b->id, (int)b->host.len, b->host.p, b->port);
+            if (b->host.len == 0) /* Kafka 3.9 doesn't report the address of a fenced broker */
+                SUBJECT_PRINTF(x, &down, "%d", b->id);
+            else
+                SUBJECT_PRINTF(x, &down, "%d (%.*s:%d)", b->id, (int)b->host.len, b->host.p, b->port);
             SUBJECT_PRINTF(x, &down_ids, "%d", b->id);
             blame_broker(x, b, FINDING_BROKER_DOWN);
         } else if (b->hanging_dirs.n > 0) {

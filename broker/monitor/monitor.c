@@ -221,6 +221,8 @@ struct node_query {
     struct node_call call;
     struct status_get *get;
     struct NodeStatusRequest in;
+    enum dial_to to;
+    struct DescribeLogDirsRequest dirs; /* without topics; for a broker of Kafka's */
 };
 
 struct status_get {
@@ -289,9 +291,34 @@ static void count_node_response(struct status_get *g)
     call_group_close(stops);
 }
 
+static void on_kafka_dirs_response(struct node_call *call)
+{
+    struct status_get *g = container_of(call, struct node_query, call)->get;
+
+    if (!call->err)
+        call->out = status_of_kafka_node(&g->arena, call->to.node, call->out);
+    count_node_response(g);
+}
+
+/* A node of Kafka's has no NodeStatus. But it has just responded to ApiVersions, and as a broker it describes its disks. */
 static void on_node_status_response(struct node_call *call)
 {
-    count_node_response(container_of(call, struct node_query, call)->get);
+    struct node_query *q = container_of(call, struct node_query, call);
+
+    if (call->err == E_UNSUPPORTED_VERSION && q->to == DIAL_BROKERS) {
+        *call = (struct node_call){.to = call->to,
+                                   .api_key = API_DescribeLogDirs,
+                                   .in = &q->dirs,
+                                   .arena = call->arena,
+                                   .done = on_kafka_dirs_response};
+        channel_send(q->get->channels[q->to], call);
+        return;
+    }
+    if (call->err == E_UNSUPPORTED_VERSION) {
+        call->err = E_OK;
+        call->out = status_of_kafka_node(call->arena, call->to.node, NULL);
+    }
+    count_node_response(q->get);
 }
 
 static void on_own_report(struct node_report *report)
@@ -311,8 +338,10 @@ static void request_node_status(struct status_get *g, enum dial_to to, int32_t n
     q->in = g->wanted;
     q->in.node_id = node;
     q->get = g;
+    q->to = to;
     q->call = (struct node_call){.to = to_node(node),
                                  .api_key = API_NodeStatus,
+                                 .only_to_weir = true,
                                  .in = &q->in,
                                  .arena = &g->arena,
                                  .response_more = STATUS_BYTES_MAX,
@@ -321,7 +350,7 @@ static void request_node_status(struct status_get *g, enum dial_to to, int32_t n
     channel_send(g->channels[to], &q->call);
 }
 
-static void request_other_nodes(struct status_get *g, const struct image *image)
+static void request_other_nodes(struct status_get *g, const struct image *image, const struct quorum_view *q)
 {
     const int32_t self = g->monitor->node->id;
     struct image_brokers brokers = image_brokers_all(image);
@@ -330,13 +359,18 @@ static void request_other_nodes(struct status_get *g, const struct image *image)
     const struct image_controller *k;
 
     g->queries =
-        arena_alloc(&g->arena, (image->brokers.count + image->controllers.count) * sizeof(*g->queries));
+        arena_alloc(&g->arena, (image->brokers.count + image->controllers.count + (size_t)q->n_voters) *
+                                   sizeof(*g->queries));
     while ((b = image_brokers_next(&brokers)))
         if (b->reg.id != self)
             request_node_status(g, DIAL_BROKERS, b->reg.id);
     while ((k = image_controllers_next(&controllers)))
         if (k->reg.id != self && !image_broker(image, k->reg.id))
             request_node_status(g, DIAL_CONTROLLERS, k->reg.id);
+    /* Controllers register only from metadata.version 3.7-IV0 on. */
+    for (const int32_t *id = q->voters; id < q->voters + q->n_voters; id++)
+        if (*id != self && !image_broker(image, *id) && !image_controller(image, *id))
+            request_node_status(g, DIAL_CONTROLLERS, *id);
 }
 
 static void on_own_status_collected(struct collect_wait *w, struct collection *c)
@@ -346,7 +380,7 @@ static void on_own_status_collected(struct collect_wait *w, struct collection *c
     g->collection = c;
     g->n_pending = 1;
     if (c->numbers.image) /* a node that is starting knows no other nodes yet */
-        request_other_nodes(g, c->numbers.image);
+        request_other_nodes(g, c->numbers.image, &c->numbers.quorum);
     node_report_init(&g->own, g->monitor->node->heap, &g->wanted);
     g->own.done = on_own_report;
     report_numbers(g->monitor, &g->own, c);

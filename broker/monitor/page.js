@@ -125,6 +125,8 @@ function joinShareGroups(nodes) {
   return [...groups.values()].sort((a, b) => b.lag - a.lag || byName(a, b));
 }
 
+const runsKafka = (s, id) => s.nodes.some(n => n.id === id && n.kafka);
+
 // Turns counters into rates, joins the numbers that are spread over the nodes, and extends the graphs.
 function digest(s) {
   const parts = new Map(), next = new Map(); // parts: topic -> its numbers on each node
@@ -133,7 +135,8 @@ function digest(s) {
     next.set(name, value !== null || v.length ? [...v, value].slice(-POINTS) : v);
   };
 
-  s.up = s.nodes.filter(n => !n.error);
+  s.up = s.nodes.filter(n => !n.error && !n.kafka); // the nodes that have numbers
+  s.kafkaBrokers = s.brokers.filter(b => runsKafka(s, b.id)).map(b => b.id);
   for (const n of s.up) {
     const old = latest?.up.find(x => x.id === n.id), seconds = (n.now - old?.now) / 1000;
     addSpeeds(n, old, seconds, [...TRAFFIC, 'requests', 'cpu']);
@@ -148,7 +151,7 @@ function digest(s) {
   for (const t of present([s.topics, s.topic])) {
     const all = parts.get(t.name) ?? [];
     t.speed = addUp(all, TRAFFIC);
-    t.size = sum(all.map(part => part.size)) ?? 0;
+    t.size = sum(all.map(part => part.size)) ?? (s.kafkaBrokers.length ? null : 0);
     for (const k of TRAFFIC) remember(`${k} ${t.name}`, t.speed[k]);
   }
   s.groups = s.up.flatMap(n => n.groups).sort((a, b) => b.lag - a.lag || byName(a, b));
@@ -190,6 +193,13 @@ function findingNotice(s, f) {
     f.effects.length > 0 && el('ul', {}, f.effects.map(e => el('li', {className: KINDS[e.level]}, sentence(e)))), el('p', {}, advice));
 }
 
+function kafkaNotice(s) {
+  const ids = s.kafkaBrokers;
+  return notice('note', ids.length === 1 ? `Broker ${ids[0]} runs Kafka` : `Brokers ${list(ids)} run Kafka`, '',
+    el('p', {}, "Traffic, sizes, groups and clients on this page are only those of weir's brokers. ",
+      'The state of nodes, disks and partitions is that of the whole cluster.'));
+}
+
 // The page of a topic or a group shows only the problems; the overview also says that there are none.
 function drawHealth(s, isOverview) {
   const problems = s.findings.filter(f => f.level !== 'OK');
@@ -197,7 +207,7 @@ function drawHealth(s, isOverview) {
     isOverview && !problems.length && el('div', {className: 'well'}, el('span', {className: 'mark'}),
       el('div', {}, el('b', {}, 'Everything works'), ' ',
         el('span', {}, `${many(s.brokers.length, 'broker')}, ${many(s.topicCount, 'topic')}, ${many(s.partitionCount, 'partition')}`))),
-    (isOverview ? s.findings : problems).map(f => findingNotice(s, f)));
+    (isOverview ? s.findings : problems).map(f => findingNotice(s, f)), s.kafkaBrokers.length > 0 && kafkaNotice(s));
   return problems.length;
 }
 
@@ -233,6 +243,7 @@ function groupTag(s, name, state) {
 
 const heading = (kind, name, ...rest) => el('div', {className: 'heading'},
   el('nav', {}, el('a', {href: '#'}, 'Overview'), ` / ${kind}`), el('h2', {}, el('b', {}, name), ...rest));
+const noGroups = (s, end) => `No group ${s.kafkaBrokers.length ? 'that weir coordinates ' : ''}has committed offsets ${end}.`;
 const message = words => el('p', {className: 'card message'}, words);
 
 // ---- the overview ----
@@ -251,8 +262,9 @@ function brokerCard(s, b) {
     : s.quorum.leader === b.id ? ['', 'active controller'] : ['good', 'up'];
   return el('div', {className: 'card broker'},
     el('h3', {}, `${b.only ? 'Controller' : 'Broker'} ${b.id}`,
+      s.nodes.some(x => x.kafka) && tag('plain', n?.kafka ? 'Kafka' : 'weir'),
       el('span', {className: 'address', title: b.host ?? ''}, b.host ? `${b.host}:${b.port}` : '', b.rack ? `, rack ${b.rack}` : ''), tag(...state)),
-    responds ? el('dl', {},
+    responds && n.kafka ? el('p', {className: 'why'}, "Its numbers are in Kafka's own metrics.") : responds ? el('dl', {},
       row('Leads', `${whole(n.led)} of ${whole(n.replicas)}`), row('Written', rate(n.speed.in, bytes)), row('Read', rate(n.speed.out, bytes)),
       row('Processor', n.speed.cpu === null ? '–' : `${(100 * n.speed.cpu).toFixed(n.speed.cpu < .1 ? 1 : 0)} %`),
       row('Memory', text(bytes(n.memory))), row('Up for', n.started ? span(n.now - n.started) : '–'))
@@ -288,7 +300,7 @@ function topicsSection(s) {
     table([['Name', '', t => topicLink(t.name)], ['Partitions', 'wide', t => whole(t.partitions)], ['Replicas', 'wide', t => t.replicas],
       ['Records', 'wide', t => rate(t.speed.records, count)], ['Written', '', t => rate(t.speed.in, bytes)],
       ['', 'wide drawn', t => graph(series.get(`in ${t.name}`))], ['Read', 'wide', t => rate(t.speed.out, bytes)],
-      ['Size', 'wide', t => text(bytes(t.size))], ['State', '', topicTag]], rows, none));
+      ['Size', 'wide', t => t.size === null ? '–' : text(bytes(t.size))], ['State', '', topicTag]], rows, none));
 }
 
 // Each client reports to one broker of its choice, so the lists of the brokers are added up.
@@ -316,7 +328,7 @@ const shareGroupsSection = s => el('div', {}, s.shareGroups.length > 0 && groups
 function overview(s) {
   return [el('section', {className: 'tiles'}, trafficTiles(s.speed, ''), rateTile('Requests', s.speed.requests, count, 'requests')),
     brokersSection(s), movesSection(s), topicsSection(s),
-    groupsSection(s, 'Consumer groups', s.groups, [], 'No group has committed offsets yet.'), shareGroupsSection(s), clientsSection(s)];
+    groupsSection(s, 'Consumer groups', s.groups, [], noGroups(s, 'yet')), shareGroupsSection(s), clientsSection(s)];
 }
 
 // ---- a topic ----
@@ -351,11 +363,12 @@ function topicPage(s, name) {
   const t = s.topic, groups = s.up.flatMap(n => n.topic?.groups ?? []).sort((a, b) => b.lag - a.lag || byName(a, b));
   if (!t) return [heading('Topic', name), message('There is no such topic.')];
   return [heading('Topic', name, topicTag(t), el('span', {}, `${many(t.partitions, 'partition')} with ${many(t.replicas, 'replica')}`)),
-    el('section', {className: 'tiles'}, trafficTiles(t.speed, ` ${name}`), tile('Size of all replicas', bytes(t.size))),
+    el('section', {className: 'tiles'}, trafficTiles(t.speed, ` ${name}`),
+      tile(s.kafkaBrokers.length ? "Size on weir's brokers" : 'Size of all replicas', bytes(t.size ?? 0))),
     partitionsSection(s, t),
     el('div', {className: 'columns'},
       section('Groups', '', table([['Name', '', g => groupLink(g.name)], ['Lag', '', g => whole(g.lag)],
-        ['State', '', g => groupTag(s, g.name, g.state)]], groups, 'No group has committed offsets for this topic.')),
+        ['State', '', g => groupTag(s, g.name, g.state)]], groups, noGroups(s, 'for this topic'))),
       settingsSection(t))];
 }
 
@@ -363,6 +376,7 @@ function topicPage(s, name) {
 
 function whyNoGroup(s) {
   if (s.group) return `${capital(s.group.error)}.`;
+  if (runsKafka(s, s.coordinator)) return `Its coordinator, broker ${s.coordinator}, runs Kafka. The command weir consumer-groups --describe shows it.`;
   if (s.coordinator >= 0) return `Its coordinator, broker ${s.coordinator}, doesn't report it: ${s.nodes.find(n => n.id === s.coordinator)?.error ?? 'it has just taken over'}.`;
   return s.topics.some(t => t.name === '__consumer_offsets') ? 'Its partition of __consumer_offsets has no leader.' : 'There is no such group.';
 }

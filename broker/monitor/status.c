@@ -271,7 +271,8 @@ static void topic_write(struct json *j, struct arena *a, const struct numbers *n
 
 /* ---- the whole document ---- */
 
-static void nodes_write(struct json *j, const struct node_response *nodes, int n_nodes)
+static void nodes_write(struct json *j, const struct image *image, const struct node_response *nodes,
+                        int n_nodes)
 {
     json_open(j, "nodes", '[');
     for (const struct node_response *r = nodes; r < nodes + n_nodes; r++) {
@@ -284,6 +285,7 @@ static void nodes_write(struct json *j, const struct node_response *nodes, int n
         json_open(j, NULL, '{');
         json_int(j, "id", r->node);
         json_str(j, "error", error);
+        json_bool(j, "kafka", is_registered_as_kafka(image, r->node));
         json_close(j, '}');
     }
     json_close(j, ']');
@@ -313,7 +315,7 @@ static void cluster_write(struct json *j, const struct numbers *n, const struct 
 
         json_int(j, "coordinator", p ? p->leader : -1);
     }
-    nodes_write(j, nodes, n_nodes);
+    nodes_write(j, n->image, nodes, n_nodes);
     arena_drop(&a);
 }
 
@@ -333,6 +335,13 @@ void status_write(struct json *j, const struct numbers *n, const struct health *
 
 /* ---- a node ---- */
 
+static void space_write(struct json *j, int64_t size, int64_t free)
+{
+    json_int(j, "size", size);
+    json_int(j, "free", free);
+    json_bool(j, "short", disk_percent_used(size, free) >= finding_kinds[FINDING_DISK_ALMOST_FULL].limit);
+}
+
 static void dirs_write(struct json *j, const struct numbers *n)
 {
     json_open(j, "dirs", '[');
@@ -342,14 +351,45 @@ static void dirs_write(struct json *j, const struct numbers *n)
         json_bool(j, "offline", n->dirs[i].offline);
         json_bool(j, "full", n->dirs[i].full);
         json_bool(j, "hanging", n->dirs[i].hanging);
-        json_int(j, "size", n->dirs[i].bytes);
-        json_int(j, "free", n->dirs[i].free);
-        json_bool(j, "short",
-                  disk_percent_used(n->dirs[i].bytes, n->dirs[i].free) >=
-                      finding_kinds[FINDING_DISK_ALMOST_FULL].limit);
+        space_write(j, n->dirs[i].bytes, n->dirs[i].free);
         json_close(j, '}');
     }
     json_close(j, ']');
+}
+
+struct NodeStatusResponse *status_of_kafka_node(struct arena *a, int32_t node,
+                                                const struct DescribeLogDirsResponse *dirs)
+{
+    struct NodeStatusResponse *out = arena_alloc(a, sizeof(*out));
+    const int n = dirs ? dirs->results.n : 0;
+    struct bytes text;
+    struct json j = {.out = &text};
+
+    proto_defaults(&NodeStatusResponse_type, out);
+    PROTO_ARRAY_NEW(a, NodeStatusResponse_Dir, out->dirs, n);
+    bytes_init(&text, a->heap);
+    json_open(&j, NULL, '{');
+    json_int(&j, "id", node);
+    json_bool(&j, "kafka", true);
+    json_open(&j, "dirs", '[');
+    for (int i = 0; i < n; i++) {
+        const struct DescribeLogDirsResponse_DescribeLogDirsResult *d = &dirs->results.v[i];
+
+        out->dirs.v[i] = (struct NodeStatusResponse_Dir){.path = d->log_dir,
+                                                         .offline = d->error_code != 0,
+                                                         .total_bytes = d->total_bytes,
+                                                         .usable_bytes = d->usable_bytes};
+        json_open(&j, NULL, '{');
+        status_write_short(&j, "path", d->log_dir);
+        json_bool(&j, "offline", d->error_code != 0);
+        space_write(&j, d->total_bytes, d->usable_bytes);
+        json_close(&j, '}');
+    }
+    json_close(&j, ']');
+    json_close(&j, '}');
+    out->status = arena_copy(a, bytes_slice(&text));
+    bytes_drop(&text);
+    return out;
 }
 
 /* If there are too many topics, those with the most traffic are written. */

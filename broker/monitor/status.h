@@ -6,7 +6,7 @@
  *    "brokers":[{"id":1, "host":"a", "port":9092, "rack":null, "down":false, "leaving":false}],
  *    "topics":[{"name":"a", "partitions":3, "replicas":3, "offline":0, "refusing":0, "behind":0}], "topicCount":1, "partitionCount":3,
  *    "moves":[{"topic":"a", "partition":0, "to":[4], "from":[1]}], "moveCount":1,
- *    "nodes":[{"id":1, …}]}                  from status_write_node(); {"id":2, "error":"…"}: the node doesn't respond
+ *    "nodes":[{"id":1, …}]}                  from status_write_node(); {"id":2, "error":"…", "kafka":false}: the node doesn't respond
  *
  * A voter's lag is -1 except on the active controller. A node that hasn't loaded the metadata writes only the first line.
  * /status.json?topic=a&from=0 adds STATUS_PARTITIONS_MAX partitions, and status_write_replicas() for each node:
@@ -28,6 +28,7 @@ enum { STATUS_TOPICS_MAX = 500, STATUS_MOVES_MAX = 50, STATUS_GROUPS_MAX = 500, 
 enum { STATUS_PARTITIONS_MAX = 100, STATUS_CLIENTS_MAX = 200, STATUS_TEXT_MAX = 256 };
 enum { STATUS_BYTES_MAX = 16 << 20 }; /* of another node's status */
 
+struct DescribeLogDirsResponse;
 struct NodeStatusRequest;
 
 /* Writes the whole document. `wanted` may name a topic or a group. */
@@ -35,6 +36,9 @@ void status_write(struct json *j, const struct numbers *n, const struct health *
                   const struct NodeStatusRequest *wanted, const struct node_response *nodes, int n_nodes);
 /* Writes the numbers of this node into an open object. */
 void status_write_node(struct json *j, const struct numbers *n);
+/* Stands in for the report of a node that runs Kafka: {"id":2, "kafka":true, "dirs":[…]}. `dirs` may be NULL. */
+struct NodeStatusResponse *status_of_kafka_node(struct arena *a, int32_t node,
+                                                const struct DescribeLogDirsResponse *dirs);
 /* Adds the clients that this node knows (telemetry/telemetry.h):
  *   "clients":[{"name":"billing", "software":"librdkafka", "version":"2.15.0", "instances":3, "pushing":3, "idle":MS}], "clientCount":1 */
 void status_write_clients(struct json *j, const struct telemetry *t, int64_t now_ms);

@@ -102,6 +102,44 @@ static void share_groups_print(struct tool *t, struct view *v)
         rows_printf(r, "--json shows all %d share groups\n", v->share_groups.n);
 }
 
+/* Prints a line such as "Kafka runs on: brokers 2, 3; the controllers". */
+static void program_print(struct tool *t, const struct view *v, enum node_program program, const char *key)
+{
+    struct arena *a = session_arena(t);
+    const bool has_controllers = v->controllers_program == program;
+    const char *ids = "";
+    int n = 0;
+
+    rows_begin(&t->rows, key, NULL);
+    for (const struct view_broker *b = v->brokers; b < v->brokers + v->n_brokers; b++)
+        if (b->program == program) {
+            row_int(&t->rows, NULL, b->id);
+            ids = arena_printf(a, "%s%s %d", ids, n++ ? "," : "", b->id);
+        }
+    rows_end(&t->rows);
+    if (n > 0)
+        ids = arena_printf(a, "broker%s%s%s", n == 1 ? "" : "s", ids, has_controllers ? "; " : "");
+    if (n > 0 || has_controllers)
+        screen_print_wrapped(t, arena_printf(a, "%s runs on: %s%s", node_program_name(program), ids,
+                                             has_controllers ? "the controllers" : ""));
+}
+
+/* Says which node runs what, unless all run weir. */
+static void programs_print(struct tool *t, const struct view *v)
+{
+    bool has_kafka_broker = false;
+
+    for (int i = 0; i < v->n_brokers; i++)
+        has_kafka_broker |= v->brokers[i].program == PROGRAM_KAFKA;
+    if (!has_kafka_broker && v->controllers_program != PROGRAM_KAFKA)
+        return;
+    program_print(t, v, PROGRAM_WEIR, "weirBrokers");
+    program_print(t, v, PROGRAM_KAFKA, "kafkaBrokers");
+    row_str(&t->rows, "controllers", node_program_name(v->controllers_program));
+    if (has_kafka_broker && v->share_groups.n > 0)
+        rows_printf(&t->rows, "only weir's brokers report on share groups:\n");
+}
+
 /* The first line begins with the verdict and says the most important thing, because a monitoring system shows only that line. */
 static void findings_print(struct tool *t, struct view *v, const struct diagnosis *d)
 {
@@ -121,6 +159,7 @@ static void findings_print(struct tool *t, struct view *v, const struct diagnosi
     rows_end(r);
     if (worst == VERDICT_WARNING || worst == VERDICT_CRITICAL)
         screen_print_wrapped(t, summary);
+    programs_print(t, v);
     share_groups_print(t, v);
     row_end(r);
 }

@@ -5,6 +5,7 @@
 #include "base/vector.h"
 #include "broker/controller/control.h"
 #include "broker/monitor/group_lag.h"
+#include "broker/monitor/node_report.h"
 #include "broker/monitor/system.h"
 #include "broker/net/net.h"
 #include "broker/registration/ailment_reports.h"
@@ -110,7 +111,7 @@ static void collect_on_control_loop(struct msg *msg)
     s->n_nets = n->n_net;
     s->nets = arena_alloc(&s->arena, (size_t)n->n_net * sizeof(struct net_loop *));
     memcpy(s->nets, n->net, (size_t)n->n_net * sizeof(struct net_loop *));
-    s->quorum = control_quorum_view(n->control);
+    s->quorum = node_report_quorum(n);
     s->lacks_quorum = control_lacks_quorum(n->control, s->loop);
     s->ailments = ailment_reports_summary(n->ailments, &s->arena);
     loop_return(&s->msg);

@@ -72,10 +72,22 @@ static void add_quorum(struct node_report *r, const struct quorum_view *q, bool 
     r->out.voters.n = q->n_voters;
 }
 
+struct quorum_view node_report_quorum(const struct node *node)
+{
+    struct quorum_view q = control_quorum_view(node->control);
+    int n;
+    const struct config_voter *configured = config_voters(node->config, &n);
+
+    if (q.n_voters == 0)
+        for (; q.n_voters < n && q.n_voters < QUORUM_VOTERS_MAX; q.n_voters++)
+            q.voters[q.n_voters] = configured[q.n_voters].id;
+    return q;
+}
+
 void node_report_add_ailments(struct node_report *r, const struct node *node)
 {
     const struct ailment_summary ailments = ailment_reports_summary(node->ailments, &r->arena);
-    const struct quorum_view quorum = control_quorum_view(node->control);
+    const struct quorum_view quorum = node_report_quorum(node);
 
     add_ailments(r, node, loop_now(control_loop(node->control)), &ailments);
     add_quorum(r, &quorum, control_lacks_quorum(node->control, control_loop(node->control)));

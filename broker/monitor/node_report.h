@@ -24,3 +24,5 @@ void node_report_add_ailments(struct node_report *r, const struct node *node);
 /* Adds everything but the lagging groups, and calls r->done, perhaps inside this call. On the monitor's loop `net`.
  * `n` is lent until then. */
 void node_report_add_numbers(struct node_report *r, struct net_loop *net, const struct numbers *n);
+/* On the control loop. Kafka's log names no voters at kraft.version 0; then they are those of controller.quorum.voters. */
+struct quorum_view node_report_quorum(const struct node *node);

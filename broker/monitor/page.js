@@ -274,8 +274,10 @@ function brokerCard(s, b) {
 }
 
 function brokersSection(s) {
-  const controllers = s.quorum.voters.filter(v => !s.brokers.some(b => b.id === v.id)).map(v => ({id: v.id, only: true}));
-  return section('Brokers', s.quorum.leader < 0 ? '' : `node ${s.quorum.leader} is the active controller of ${many(s.quorum.voters.length, 'voter')}`,
+  const controllers = s.nodes.filter(n => !s.brokers.some(b => b.id === n.id) && (!n.error || s.quorum.voters.some(v => v.id === n.id)))
+    .map(n => ({id: n.id, only: true}));
+  const voters = s.quorum.voters.length ? ` of ${many(s.quorum.voters.length, 'voter')}` : '';
+  return section('Brokers', s.quorum.leader < 0 ? '' : `node ${s.quorum.leader} is the active controller${voters}`,
     el('div', {className: 'cards'}, [...s.brokers, ...controllers].sort((a, b) => a.id - b.id).map(b => brokerCard(s, b))));
 }
 

@@ -1,4 +1,5 @@
 #include "broker/monitor/diagnosis.h"
+#include "broker/monitor/status.h"
 #include "tests/check.h"
 #include <proto_gen.h>
 
@@ -349,5 +350,22 @@ TEST(diagnosis, disk_severity_follows_the_thresholds)
                                           ? VERDICT_WARNING
                                           : VERDICT_OK);
     }
+    heap_drop(w->heap);
+}
+
+/* A broker that runs Kafka is no problem in itself, but its failed disk is. */
+TEST(diagnosis, a_broker_of_kafka_is_judged_by_its_disks)
+{
+    struct world *w = world_new();
+    struct DescribeLogDirsResponse_DescribeLogDirsResult dir = {
+        .log_dir = SLICE("/k"), .total_bytes = 100, .usable_bytes = 50};
+    const struct DescribeLogDirsResponse dirs = {.results = {.v = &dir, .n = 1}};
+
+    view_add_status(&w->arena, &w->view, &w->brokers[1], status_of_kafka_node(&w->arena, 2, &dirs));
+    CHECK_EQ(diagnose(&w->arena, &w->view, "").n, 0);
+    dir.error_code = err_wire(E_KAFKA_STORAGE_ERROR);
+    view_add_status(&w->arena, &w->view, &w->brokers[1], status_of_kafka_node(&w->arena, 2, &dirs));
+    const struct diagnosis d = diagnose(&w->arena, &w->view, "");
+    CHECK(d.n == 1 && strcmp(d.v[0].what, "1 directory is offline: /k of broker 2") == 0);
     heap_drop(w->heap);
 }

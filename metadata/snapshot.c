@@ -138,14 +138,29 @@ static enum err read_voters(struct snapshot_reader *r, const struct batch_conten
     return err == E_NOENT ? E_OK : err;
 }
 
+struct batch_content snapshot_skip_header(const struct batch_content *c)
+{
+    struct batch_content rest = *c;
+
+    if (rest.n > 0 && rest.control[0].type == CONTROL_SNAPSHOT_HEADER) {
+        rest.control++;
+        rest.n--;
+    }
+    return rest;
+}
+
 static enum err read_control_batch(struct snapshot_reader *r, const struct batch_content *c)
 {
+    if (!r->header && c->n > 0 && c->control[0].type == CONTROL_SNAPSHOT_HEADER) {
+        const struct batch_content rest = snapshot_skip_header(c);
+        enum err err = read_header(r, c);
+
+        return err || rest.n == 0 ? err : read_voters(r, &rest);
+    }
     if (r->header && r->voters.n == 0 && is_voters_batch(c))
         return read_voters(r, c);
     if (c->n != 1)
         return E_MALFORMED;
-    if (!r->header && c->control[0].type == CONTROL_SNAPSHOT_HEADER)
-        return read_header(r, c);
     if (!r->header || c->control[0].type != CONTROL_SNAPSHOT_FOOTER ||
         r->draft->before /* in a transaction */)
         return E_MALFORMED;

@@ -3,7 +3,7 @@
  *
  *     control batch    SnapshotHeader, version 0. Tagged fields of ours have the Raft index of the last entry, and
  *                      that of the configuration. A snapshot that Kafka wrote has neither
- *     control batch    the voters (voters.h), if there are any
+ *     control batch    the voters (voters.h), if there are any. Kafka puts them into the header's batch
  *     data batches     the image as records (image_records()), at most SNAPSHOT_BATCH_MAX in each; zstd or plain
  *     control batch    SnapshotFooter, version 0
  *
@@ -60,5 +60,7 @@ void snapshot_read_start(struct snapshot_reader *r, struct free_list *fl);
 /* Takes the first batch of `in`. E_TRUNCATED: no whole batch is there; E_CORRUPT_MESSAGE, E_MALFORMED,
  * E_UNSUPPORTED_VERSION. */
 enum err snapshot_read_batch(struct snapshot_reader *r, struct slice in, size_t *used);
+/* Returns the control batch without its first record, if that is a SnapshotHeader. */
+struct batch_content snapshot_skip_header(const struct batch_content *c);
 /* The image, sealed, as of offset - 1; E_TRUNCATED: the footer is missing. Frees what the reader holds. */
 enum err snapshot_read_end(struct snapshot_reader *r, int64_t offset, int32_t epoch, struct image **out);

@@ -353,10 +353,15 @@ struct config_value config_resource_value(const struct config *c, const struct c
     struct config_value v;
     char why[256];
 
-    for (int i = 0; i < n; i++)
-        if (own[i].value.p && slice_is(own[i].name, row->name) &&
-            config_parse(row, own[i].value, a, &v, why, sizeof(why)))
+    for (int i = 0; i < n; i++) {
+        if (!own[i].value.p || !slice_is(own[i].name, row->name))
+            continue;
+        if (config_parse(row, own[i].value, a, &v, why, sizeof(why)))
             return v;
+        /* Kafka 3 allows segments below 1 MiB, and its topics keep them. */
+        if (id == T_segment_bytes && slice_int(slice_trim(own[i].value), 1, INT32_MAX, &v.i))
+            return (struct config_value){.i = v.i};
+    }
     return *value_of(c, id);
 }
 

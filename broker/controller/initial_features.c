@@ -2,6 +2,7 @@
 #include "log/whole_file.h"
 #include "metadata/image_check.h"
 #include "metadata/snapshot.h"
+#include "metadata/topic_name.h"
 
 #define NAME "bootstrap.checkpoint"
 enum { BYTES_MAX = 1 << 20 };
@@ -100,6 +101,25 @@ static enum err read_image(struct slice in, bool is_own, struct free_list *g, st
     return err;
 }
 
+/* Kafka 4.4 formats a disk without bootstrap.checkpoint, and puts its records beside the first voters. formatted_read() reports damage. */
+static enum err read_from_voters_file(struct io *io, const char *dir, struct free_list *g, struct arena *a,
+                                      struct initial_features *features, struct initial_users *users)
+{
+    char *path = path_join(io_heap(io), dir, METADATA_TOPIC "-0/00000000000000000000-0000000000.checkpoint");
+    struct initial_features found;
+    struct bytes in;
+    enum err err;
+
+    bytes_init(&in, io_heap(io));
+    err = whole_file_read(io, path, BYTES_MAX, &in);
+    if (!err && !read_image(bytes_slice(&in), true, g, a, &found, users) &&
+        found.metadata >= METADATA_VERSION_MIN)
+        *features = found;
+    bytes_drop(&in);
+    heap_free(io_heap(io), path);
+    return err == E_NOENT ? E_OK : err;
+}
+
 enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct initial_features *features,
                         struct initial_users *users)
 {
@@ -117,7 +137,7 @@ enum err bootstrap_read(struct io *io, const char *dir, struct arena *a, struct 
     if (!is_own)
         err = whole_file_read(io, path, BYTES_MAX, &in);
     if (err == E_NOENT) {
-        err = E_OK;
+        err = read_from_voters_file(io, dir, &g, a, features, users);
     } else if (!err) {
         err = read_image(bytes_slice(&in), is_own, &g, a, features, users);
         if (err || features->metadata < METADATA_VERSION_MIN || features->metadata > METADATA_VERSION)

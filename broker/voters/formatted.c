@@ -146,10 +146,10 @@ static enum err parse_file(struct slice in, struct arena *a, struct formatted *o
             err = E_MALFORMED;
         if (err || !c.is_control)
             continue;
-        if (c.control[0].type == CONTROL_KRAFT_VERSION)
+        footer = c.control[0].type == CONTROL_SNAPSHOT_FOOTER;
+        c = snapshot_skip_header(&c);
+        if (is_voters_batch(&c))
             err = parse_voters(&c, a, out);
-        else
-            footer = c.control[0].type == CONTROL_SNAPSHOT_FOOTER;
     }
     return !err && !footer ? E_TRUNCATED : err;
 }

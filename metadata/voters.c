@@ -1,6 +1,8 @@
 #include "metadata/voters.h"
 #include "base/check.h"
 #include "base/codec.h"
+#include "base/text.h"
+#include "metadata/image.h"
 #include "proto_gen.h"
 
 enum { KRAFT_VERSION_MAX = 1, ADDED_BIT = 1 << 30 };
@@ -20,6 +22,19 @@ struct voter_endpoint voter_endpoint_of(struct slice listener, struct slice host
         e.port = port;
     }
     return e;
+}
+
+struct voter_endpoint registered_voter_endpoint(const struct image *image, int32_t node, const char *listener)
+{
+    const struct image_controller *found = image_controller(image, node);
+
+    for (int i = 0; found && i < found->reg.n_endpoints; i++) {
+        const struct endpoint *e = &found->reg.endpoints[i];
+
+        if (slice_is_caseless(e->name, listener))
+            return voter_endpoint_of(SLICE(listener), e->host, e->port);
+    }
+    return (struct voter_endpoint){0};
 }
 
 /* ---- lookups ---- */

@@ -34,6 +34,10 @@ struct voter_endpoint {
 };
 /* Returns the zero endpoint if the port is 0, or a name is empty, too long or has a NUL. */
 struct voter_endpoint voter_endpoint_of(struct slice listener, struct slice host, uint16_t port);
+struct image;
+/* Returns the endpoint with which a controller has registered that listener, or the zero endpoint. */
+struct voter_endpoint registered_voter_endpoint(const struct image *image, int32_t node,
+                                                const char *listener);
 
 struct voter {
     int32_t server_id;

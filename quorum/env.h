@@ -12,3 +12,12 @@ struct quorum_env {
     struct quorum_settings settings;
     struct quorum_ops ops;
 };
+
+/* Tells the broker of new voters, and of their addresses. */
+static inline void announce_voters(const struct quorum_ops *ops, const struct voters *v)
+{
+    for (int i = 0; i < v->n && ops->address; i++)
+        ops->address(ops->arg, v->v[i].node, &v->v[i].endpoint);
+    if (ops->voters)
+        ops->voters(ops->arg);
+}

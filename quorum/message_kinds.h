@@ -13,9 +13,13 @@
 #define MESSAGE_VOTE_RESULT(...)   MESSAGE_OF(VOTE_RESULT, VoteResult, vote_result, __VA_ARGS__)
 #define MESSAGE_INSTALL_SNAPSHOT(...)                                                                        \
     MESSAGE_OF(INSTALL_SNAPSHOT, InstallSnapshot, install_snapshot, __VA_ARGS__)
-#define MESSAGE_TIMEOUT_NOW(...) MESSAGE_OF(TIMEOUT_NOW, TimeoutNow, timeout_now, __VA_ARGS__)
-#define MESSAGE_REMOVED(...)     MESSAGE_OF(REMOVED, Removed, removed, __VA_ARGS__)
-#define MESSAGE_EMPTY_DISK(...)  MESSAGE_OF(EMPTY_DISK, EmptyDisk, empty_disk, __VA_ARGS__)
+#define MESSAGE_TIMEOUT_NOW(...)     MESSAGE_OF(TIMEOUT_NOW, TimeoutNow, timeout_now, __VA_ARGS__)
+#define MESSAGE_REMOVED(...)         MESSAGE_OF(REMOVED, Removed, removed, __VA_ARGS__)
+#define MESSAGE_EMPTY_DISK(...)      MESSAGE_OF(EMPTY_DISK, EmptyDisk, empty_disk, __VA_ARGS__)
+#define MESSAGE_TAKEOVER_STATUS(...) MESSAGE_OF(TAKEOVER_STATUS, TakeoverStatus, takeover_status, __VA_ARGS__)
+#define MESSAGE_TAKEOVER_LOG(...)    MESSAGE_OF(TAKEOVER_LOG, TakeoverLog, takeover_log, __VA_ARGS__)
+#define MESSAGE_TAKEOVER_SNAPSHOT(...)                                                                       \
+    MESSAGE_OF(TAKEOVER_SNAPSHOT, TakeoverSnapshot, takeover_snapshot, __VA_ARGS__)
 
 /* protobuf-c spells the name of a kind in three ways. */
 #define MESSAGE_OF(KIND, Kind, kind, ...)                                                                    \

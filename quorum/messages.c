@@ -15,22 +15,25 @@ struct envelope {
     int32_t epoch;
 };
 
-/* Returns false if the message was dropped. */
-static bool send_message(struct messages *m, struct envelope to, Quorum__Message out)
+bool message_send(const struct quorum_env *env, int32_t node, int32_t epoch, Quorum__Message out)
 {
     struct bytes bytes;
     bool sent;
 
-    if (to.node < 0)
-        return false;
-    out.epoch = to.epoch;
-    out.sender = m->core->server_id;
-    out.receiver = to.server;
-    bytes_init(&bytes, m->env->heap);
+    out.epoch = epoch;
+    bytes_init(&bytes, env->heap);
     protobuf_encode(&out.base, &bytes);
-    sent = m->env->ops.send(m->env->ops.arg, to.node, bytes_slice(&bytes));
+    sent = env->ops.send(env->ops.arg, node, bytes_slice(&bytes));
     bytes_drop(&bytes);
     return sent;
+}
+
+/* Returns false if the message was dropped. */
+static bool send_message(struct messages *m, struct envelope to, Quorum__Message out)
+{
+    out.sender = m->core->server_id;
+    out.receiver = to.server;
+    return to.node >= 0 && message_send(m->env, to.node, to.epoch, out);
 }
 
 /* Sends the entries that an append of the library names, in several messages if they are too many for one. They are encoded straight from
@@ -160,6 +163,13 @@ static bool is_possible_entry(const Quorum__Message *in, int64_t index, int32_t 
     return index >= 0 && epoch >= 0 && epoch <= in->epoch;
 }
 
+static bool is_valid_snapshot_piece(const Quorum__Message *in, const Quorum__TakeoverSnapshot *m)
+{
+    return m->end_offset > 0 && m->end_offset <= INT64_MAX / 2 && m->last_epoch > 0 &&
+           m->last_epoch <= in->epoch && m->position >= 0 && m->position < m->size && m->piece.len > 0 &&
+           (int64_t)m->piece.len <= m->size - m->position;
+}
+
 static bool is_valid_message(const Quorum__Message *in, int64_t our_epoch)
 {
     if (in->kind_case == QUORUM__MESSAGE__KIND__NOT_SET) /* a newer kind looks like an unknown field */
@@ -184,6 +194,14 @@ static bool is_valid_message(const Quorum__Message *in, int64_t our_epoch)
         return is_possible_entry(in, in->timeout_now->last_index, in->timeout_now->last_epoch);
     case QUORUM__MESSAGE__KIND_REMOVED:
         return in->removed->voters_index > 0;
+    case QUORUM__MESSAGE__KIND_TAKEOVER_STATUS:
+        return is_possible_entry(in, in->takeover_status->end_offset, in->takeover_status->last_epoch) &&
+               in->takeover_status->voted >= 0 && in->takeover_status->snapshot_position >= 0;
+    case QUORUM__MESSAGE__KIND_TAKEOVER_LOG:
+        return is_possible_entry(in, in->takeover_log->end_offset, in->takeover_log->last_epoch) &&
+               is_possible_entry(in, in->takeover_log->diverging_offset, in->takeover_log->diverging_epoch);
+    case QUORUM__MESSAGE__KIND_TAKEOVER_SNAPSHOT:
+        return is_valid_snapshot_piece(in, in->takeover_snapshot);
     default: /* the other kinds have only flags */
         return true;
     }
@@ -235,6 +253,11 @@ static void notify_if_removed(struct messages *m, int32_t node, int32_t server)
  * EmptyDisk. */
 static bool should_accept_message(struct messages *m, int32_t node, const Quorum__Message *in)
 {
+    if (in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_STATUS) /* its sender has no server id yet */
+        return !m->core->observes;
+    if (in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_LOG ||
+        in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_SNAPSHOT)
+        return false; /* this node's takeover has ended */
     if (in->kind_case == QUORUM__MESSAGE__KIND__NOT_SET || !peers_check_sender(m->peers, node, in->sender))
         return false;
     if (in->kind_case == QUORUM__MESSAGE__KIND_VOTE &&

@@ -20,6 +20,8 @@ struct messages {
     struct peers *peers; /* is updated by each message */
 };
 
+/* Sends a message with the server ids that it has. Returns false if it was dropped. */
+bool message_send(const struct quorum_env *env, int32_t node, int32_t epoch, Quorum__Message out);
 void messages_send(struct messages *m, const struct raft_message *message); /* an effect of the core */
 /* Sends an extra heartbeat, an empty append after entry `at`, to each voter that has stored entry `least`. */
 void messages_send_heartbeats(struct messages *m, uint64_t at, uint64_t least);

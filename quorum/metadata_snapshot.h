@@ -12,6 +12,8 @@
 #include "metadata/snapshot.h"
 #include "metadata/voters.h"
 
+#define METADATA_LOG_NAME "__cluster_metadata-0" /* their directory, in metadata.log.dir */
+
 enum { SNAPSHOT_NAME_LEN = 20 + 1 + 10 + 11 }; /* offset, dash, epoch, ".checkpoint" */
 void metadata_snapshot_name(struct snapshot_id id, char name[SNAPSHOT_NAME_LEN + 1]);
 bool metadata_snapshot_parse(const char *name,

@@ -45,22 +45,25 @@ void opened_drop(struct opened *o, struct free_list *g)
 /* ---- whether this node is a voter ---- */
 
 /* The index in `v` of the voter with this node's directory; -1: there is none. If the directory of a fixed voter isn't recorded yet,
- * the voter counts only if this disk began the log, because the disk may have been emptied since. */
+ * the voter counts only if this disk began the log or has been a voter's, because the disk may have been emptied since. */
 static int find_own_voter(const struct quorum_settings *s, const struct quorum_state *state,
                           const struct voters *v)
 {
     int at = voters_index_by_directory(v, s->node_id, &s->directory_id);
+    bool has_voted = state->founder || (state->epoch > 0 && state->removed_index == 0);
     bool any = s->fixed || s->joins || v->kraft_version == 0;
 
-    if (at >= 0 && any && v->n > 1 && uuid_is_zero(v->v[at].directory_id) && !state->founder)
+    if (at >= 0 && any && v->n > 1 && uuid_is_zero(v->v[at].directory_id) && !has_voted)
         return -1;
     return at;
 }
 
+/* The configuration that has removed this server may name its directory with another server id, if it comes from a takeover. */
 bool opening_names_this_node(const struct quorum_settings *s, const struct quorum_state *state,
                              const struct voters_log *l)
 {
-    return !s->observes && find_own_voter(s, state, &l->now) >= 0 && (int64_t)l->index > state->removed_index;
+    return !s->observes && find_own_voter(s, state, &l->now) >= 0 &&
+           (int64_t)l->index >= state->removed_index;
 }
 
 static enum err fail_inconsistent_voters(struct quorum_files *d, const char *what)
@@ -170,11 +173,26 @@ static void choose_initial_voters(const struct quorum_settings *s, bool begins, 
         first->n = 0;
 }
 
+/* Finds out whether a takeover is permitted. The permission is written again, since it has an epoch and may be only in the page cache. */
+static enum err find_permission(struct quorum_files *d, struct opened *o)
+{
+    struct takeover_permission permission;
+    enum kafka_state_owner owner;
+    enum err err = kafka_state_owner(d->io, d->path, &owner);
+
+    *o = (struct opened){.takes_over = !err && owner == KAFKA_STATE_TAKEOVER};
+    if (o->takes_over && !(err = kafka_state_read(d->io, d->path, &o->epoch, &permission)))
+        err = kafka_state_permit(d->io, d->path, o->epoch, &permission);
+    return quorum_files_record_error(d, err, "looking for Kafka's " KAFKA_STATE_FILE);
+}
+
 enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool begins, struct opened *o)
 {
     struct voters first;
     enum err err;
 
+    if (!d->settings->observes && (find_permission(d, o) || o->takes_over))
+        return d->err;
     choose_initial_voters(d->settings, begins, &first);
     err = opening_read(d, &first, o);
     if (!err && begins) {

@@ -13,6 +13,7 @@ struct opened {
     int32_t epoch;      /* the newest in the log and in weir-quorum-state; 0: there is none */
     bool empty; /* this node observes, and may begin the log with the other fixed voters (initial_voters.h) */
     int64_t log_start;
+    bool takes_over; /* the files are Kafka's, and are to be taken over (takeover.h); nothing was loaded */
 };
 
 /* Reads the snapshot, weir-quorum-state and the log. If there is no log and `first` has voters, begins one with that configuration.

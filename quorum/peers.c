@@ -109,6 +109,19 @@ int64_t peers_timeout_ns(const struct peers *p)
     return (int64_t)TIMEOUT_ELECTIONS * p->env->settings.election_ms * NS_PER_MS;
 }
 
+void peers_describe_voters(const struct peers *p, const struct voters *v, struct quorum_view *out)
+{
+    out->n_voters = v->n;
+    out->kraft_version = v->kraft_version;
+    out->from_kafka = v->from_kafka;
+    for (int i = 0; i < v->n; i++) {
+        out->voters[i] = v->v[i].node;
+        out->progress[i] = p->v[i].progress;
+        out->progress[i].directory_id = v->v[i].directory_id;
+        out->progress[i].votes = v->v[i].role == VOTER_VOTES;
+    }
+}
+
 /* ---- checking senders ---- */
 
 bool peers_check_sender(struct peers *p, int32_t node, int32_t server)

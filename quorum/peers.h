@@ -57,6 +57,7 @@ bool peers_is_responsive(const struct peers *p,
                          int voter); /* it has responded recently, or it is this node */
 /* True if this node was elected less than an election timeout ago, and a voter that may be alive hasn't responded yet. */
 bool peers_is_first_response_pending(const struct peers *p);
+void peers_describe_voters(const struct peers *p, const struct voters *v, struct quorum_view *out);
 
 /* Checks the sender of a message. Returns false if the server id doesn't match that node and its directory. */
 bool peers_check_sender(struct peers *p, int32_t node, int32_t server);

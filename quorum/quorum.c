@@ -5,6 +5,8 @@
  *        ▲                                             │
  *        └────────────── after reopen_storage() ───────────────┘
  *
+ * If the files are Kafka's, the phase is TAKING_OVER instead of RUNNING. Only takeover.c works then, and at its end they are reopened.
+ *
  *  1. No entry is delivered before it has certainly committed.
  *  2. The broker is notified that this node leads only after the barrier of its epoch has been delivered. When this node stops leading,
  *     that is reported before anything else. */
@@ -12,6 +14,7 @@
 #include "quorum/initial_voters.h"
 #include "quorum/membership.h"
 #include "quorum/observer.h"
+#include "quorum/takeover.h"
 #include <stdio.h>
 
 enum {
@@ -30,8 +33,9 @@ struct quorum {
     struct initial_voters initial_voters;
     struct snapshots snapshots;
     struct observer observer;
+    struct takeover takeover;
 
-    enum { OPENING, RUNNING, CLOSED } phase;
+    enum { OPENING, TAKING_OVER, RUNNING, CLOSED } phase;
     struct quorum_view view;    /* leader, epoch and failed */
     uint64_t committed_at_open; /* the last entry that had certainly committed when the files were opened */
     uint64_t voters_reported;   /* index of the configuration that the broker has */
@@ -76,6 +80,7 @@ static void halt_quorum(struct quorum *q)
     timer_stop(&q->commit_timer);
     q->phase = CLOSED;
     q->view.leader = -1;
+    takeover_stop(&q->takeover);
     observer_stop(&q->observer);
     snapshots_cancel_fetch(&q->snapshots);
     delivery_stop_leading(&q->delivery);
@@ -103,6 +108,8 @@ static void continue_closing(struct quorum *q)
     if (q->stopped && q->phase == RUNNING &&
         (!voters_is_only_voter(&q->core.voters.now, q->core.server_id) || !q->delivery.submitted))
         halt_quorum(q);
+    if (q->stopped && q->phase == TAKING_OVER)
+        halt_quorum(q);
     if (q->phase == CLOSED)
         delivery_end_entries(&q->delivery, refusal_error(q));
     if (q->storage_stopping || q->phase != CLOSED || q->storage.writes > 0 || q->later_posted ||
@@ -113,7 +120,8 @@ static void continue_closing(struct quorum *q)
         q->phase = OPENING;
         core_close(&q->core);
         storage_open(&q->storage, q->changes);
-    } else if (q->stopped && q->posted == 0 && (q->view.failed || !snapshots_take_last(&q->snapshots))) {
+    } else if (q->stopped && q->posted == 0 &&
+               (q->view.failed || q->storage.found.takes_over || !snapshots_take_last(&q->snapshots))) {
         q->storage_stopping = true;
         storage_stop(&q->storage, call_begin(q->env.control, &q->gone, free_quorum));
     }
@@ -267,8 +275,8 @@ static void report_voters(struct quorum *q)
     bool changed = q->voters_reported != q->core.voters.index;
 
     q->voters_reported = q->core.voters.index;
-    if (changed && q->env.ops.voters)
-        q->env.ops.voters(q->env.ops.arg);
+    if (changed)
+        announce_voters(&q->env.ops, &q->core.voters.now);
 }
 
 /* Returns the last entry that may be delivered. Everything that an observer has stored is committed. */
@@ -448,17 +456,34 @@ static void on_periodic_tick(struct timer *timer)
     }
 }
 
+/* ---- the takeover from Kafka ---- */
+
+static void on_takeover_ended(struct takeover *t, enum err err, const char *what)
+{
+    struct quorum *q = container_of(t, struct quorum, takeover);
+
+    if (err)
+        on_storage_failed(&q->storage, err, what);
+    else
+        reopen_storage(q, (struct storage_changes){0});
+}
+
 /* ---- messages from other nodes ---- */
 
 static void handle_message(struct quorum *q, int32_t node, struct received *in)
 {
     const Quorum__Message *m = in->message;
     const struct core_event event = {.type = CORE_MESSAGE, .message = &in->raft, .entries = in->entries.v};
+    struct storage_changes changes = {0};
 
     switch (m->kind_case) {
     case QUORUM__MESSAGE__KIND_EMPTY_DISK:
         initial_voters_reported(&q->initial_voters, node,
                                 m->empty_disk->wants_response && is_fixed_voter_without_log(q));
+        break;
+    case QUORUM__MESSAGE__KIND_TAKEOVER_STATUS:
+        if (!q->stopped && takeover_assist(&q->takeover, node, m->takeover_status, &changes.takeover))
+            reopen_storage(q, changes);
         break;
     case QUORUM__MESSAGE__KIND_REMOVED:
         if (membership_accepts_removal(&q->membership, m->epoch, (uint64_t)m->removed->voters_index)) {
@@ -495,6 +520,8 @@ bool quorum_deliver(struct quorum *q, int32_t node, struct slice bytes)
     struct received in;
     bool valid;
 
+    if (q->phase == TAKING_OVER)
+        return takeover_deliver(&q->takeover, node, bytes);
     if (q->phase != RUNNING)
         return true;
     valid = messages_receive(&q->messages, node, bytes, &in);
@@ -521,6 +548,12 @@ void quorum_node_died(struct quorum *q, int32_t node)
 void quorum_node_returned(struct quorum *q, int32_t node)
 {
     peers_set_dead(&q->peers, node, false);
+    takeover_note_connect(&q->takeover, node, E_OK);
+}
+
+void quorum_node_unreachable(struct quorum *q, int32_t node, enum err why)
+{
+    takeover_note_connect(&q->takeover, node, why);
 }
 
 void quorum_fetched(struct quorum *q, const struct quorum_fetched *f)
@@ -655,25 +688,17 @@ void quorum_read(struct quorum *q, struct quorum_read *r)
 
 struct quorum_view quorum_view(const struct quorum *q)
 {
-    const struct voters *v = &q->core.voters.now;
+    const struct voters *v = q->phase == TAKING_OVER ? &q->takeover.election.voters : &q->core.voters.now;
     struct quorum_view view = q->view;
 
     view.committed = q->delivery.reached.offset;
     view.end = entries_end(&q->core.log);
     view.log_start = q->storage.log_start;
     view.snapshot = q->storage.newest.id.offset;
-    view.n_voters = v->n;
-    view.kraft_version = v->kraft_version;
-    view.from_kafka = v->from_kafka;
-    view.observes = q->core.observes;
+    view.observes = q->core.observes || q->phase == TAKING_OVER;
     view.follows_kafka = q->observer.follows_kafka;
     view.removed = q->storage.state.removed_index > 0;
-    for (int i = 0; i < v->n; i++) {
-        view.voters[i] = v->v[i].node;
-        view.progress[i] = q->peers.v[i].progress;
-        view.progress[i].directory_id = v->v[i].directory_id;
-        view.progress[i].votes = v->v[i].role == VOTER_VOTES;
-    }
+    peers_describe_voters(&q->peers, v, &view);
     return view;
 }
 
@@ -688,6 +713,13 @@ static void on_storage_opened(struct storage *s)
     int64_t now = loop_now(q->env.control);
     bool observed = q->core.observes;
 
+    if (o->takes_over) {
+        q->phase = TAKING_OVER;
+        q->voters_reported = UINT64_MAX;
+        takeover_start(&q->takeover);
+        continue_closing(q);
+        return;
+    }
     if (!q->stopped)
         delivery_keep_replaced(&q->delivery, &q->core.log, o->disk.snapshot.id.offset);
     entries_drop(&q->core.log);
@@ -743,6 +775,7 @@ struct quorum *quorum_start(struct io *io, struct loop *control, struct free_lis
                       .storage = &q->storage,
                       .fetched = on_snapshot_fetched},
         .observer = {.env = env, .delivery = &q->delivery, .log = &q->core.log, .snapshots = &q->snapshots},
+        .takeover = {env, &q->peers, &q->snapshots, on_takeover_ended},
         .view.leader = -1,
         .core_timer.fire = on_raft_timeout,
         .ticker.fire = on_periodic_tick,

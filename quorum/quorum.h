@@ -48,6 +48,7 @@ struct quorum_settings {
     struct uuid voter_directories[QUORUM_VOTERS_MAX];
     struct voter_endpoint voter_endpoints[QUORUM_VOTERS_MAX]; /* zero if `fixed` */
     int n_voters;
+    const char *listener; /* the one between controllers; may be NULL. It must outlive the quorum */
     /* true: a new log begins with kraft.version 0. Its voters are those of controller.quorum.voters, the same at every start,
      * until QUORUM_UPGRADE. false: with kraft.version 1, whose voters are added and removed at run time. */
     bool fixed;
@@ -108,6 +109,8 @@ struct quorum_ops {
     /* Returns the endpoint with which a controller has registered, or the zero endpoint. The leader records it in the
      * configuration. It must not call the quorum. May be NULL. */
     struct voter_endpoint (*endpoint)(void *arg, int32_t node);
+    /* The log has this address for a voter. Called before voters(), and must not call the quorum. May be NULL. */
+    void (*address)(void *arg, int32_t node, const struct voter_endpoint *endpoint);
     void *arg;
 };
 
@@ -148,6 +151,8 @@ void quorum_snapshot_piece(struct quorum *q, struct snapshot_id id, int64_t at, 
 /* That node's process has ended for certain (its connections are closed and its port refuses). If it led, the remaining voter
  * with the lowest id stands for election at once. */
 void quorum_node_died(struct quorum *q, int32_t node);
+/* An attempt to connect to that node has failed. E_REFUSED: its port refuses. E_UNSUPPORTED_VERSION: Kafka answers there. */
+void quorum_node_unreachable(struct quorum *q, int32_t node, enum err why);
 /* That node is reachable. */
 void quorum_node_returned(struct quorum *q, int32_t node);
 
@@ -238,7 +243,7 @@ struct quorum_view {
     } progress[QUORUM_VOTERS_MAX]; /* indexed like `voters` */
     int kraft_version;
     bool from_kafka;    /* the cluster was taken over from Kafka */
-    bool observes;      /* this node is an observer */
+    bool observes;      /* this node is an observer, or its takeover has not ended */
     bool follows_kafka; /* the last leader that it has observed is Apache Kafka */
     bool removed;       /* it was a voter, and was removed */
     enum err failed;    /* E_OK: none */

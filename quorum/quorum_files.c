@@ -21,8 +21,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define LOG_NAME  "__cluster_metadata-0"
-#define COPY_NAME LOG_NAME "/weir"
+#define COPY_NAME METADATA_LOG_NAME "/weir"
 enum { FILES_MAX = 8, INDEX_PAGES_MAX = 8, METADATA_SNAPSHOT_KEPT = 2, FIRST_EPOCH = 1 };
 
 /* ---- weir-log-end ---- */
@@ -172,8 +171,8 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
                                  .index_pages_max = INDEX_PAGES_MAX,
                                  .producer_expiration_ms = INT64_MAX};
 
-    *d = (struct quorum_files){.io = io, .settings = settings, .name = LOG_NAME, .reached = -1};
-    d->path = path_join(io_heap(io), settings->dir, LOG_NAME);
+    *d = (struct quorum_files){.io = io, .settings = settings, .name = METADATA_LOG_NAME, .reached = -1};
+    d->path = path_join(io_heap(io), settings->dir, METADATA_LOG_NAME);
     d->codecs = codec_cache_new(io_heap(io));
     env.codecs = d->codecs;
     d->env = log_env_new(&env);
@@ -206,12 +205,14 @@ static enum err avoid_kafka_files(struct quorum_files *d)
 {
     enum err err = kafka_state_owner(d->io, d->path, &d->kafka_state);
 
-    if (err || d->kafka_state != KAFKA_STATE_KAFKA)
+    if (err || d->takes_over || d->kafka_state == KAFKA_STATE_NONE || d->kafka_state == KAFKA_STATE_WEIR)
         return quorum_files_record_error(d, err, "looking for Kafka's " KAFKA_STATE_FILE);
     if (!d->settings->observes)
         return quorum_files_record_error(
             d, E_UNSUPPORTED_VERSION,
-            "opening a metadata log that belongs to Apache Kafka (it has a file " KAFKA_STATE_FILE ")");
+            "opening a metadata log that belongs to Apache Kafka (it has a file " KAFKA_STATE_FILE
+            "; to move this controller to weir, run `weir migrate take-over --config FILE` and start it "
+            "again)");
     heap_free(io_heap(d->io), d->path);
     d->name = COPY_NAME;
     d->path = path_join(io_heap(d->io), d->settings->dir, COPY_NAME);
@@ -229,7 +230,7 @@ enum err quorum_files_load_snapshot(struct quorum_files *d, struct snapshot_id i
 {
     enum err err = metadata_snapshot_load(d->io, d->path, id, part, &d->free_list, image, voters);
 
-    if (err || d->settings->observes || voters_have_raft_place(voters))
+    if (err || d->settings->observes || d->takes_over || voters_have_raft_place(voters))
         return err;
     image_unref(*image, &d->free_list);
     *image = NULL;
@@ -252,7 +253,7 @@ static enum err load_checkpoint(struct quorum_files *d, struct image **image)
         }
         *image = NULL;
         d->voters = (struct voters){0};
-        if (!is_format_error(err))
+        if (!is_format_error(err) || d->takes_over) /* Kafka may be able to read it */
             return err;
         metadata_snapshot_name(list.v[i], name);
         TRACE(d->io, metadata_snapshot_damaged, name, err_text(err));
@@ -291,6 +292,8 @@ static enum err open_log(struct quorum_files *d, const struct quorum_state *stat
     struct log_start from = {.recovery_point = d->newest.offset, .start = -1, .promised = true};
     enum err err;
 
+    if (d->takes_over && d->kafka_state == KAFKA_STATE_KAFKA && save_log_end_offset(d, 0))
+        return d->err; /* Kafka may have truncated the log since weir wrote its end */
     d->least = required_end_offset(d, state);
     from.synced = d->gives_up ? 0 : d->least;
     err = log_open(d->env, log_env_dir(d->env, d->settings->dir), d->name, &topic_id, &d->config, &from,
@@ -377,7 +380,7 @@ enum err quorum_files_load(struct quorum_files *d, const struct voters *first, s
         quorum_files_record_error(d, load_checkpoint(d, image), "loading a checkpoint") || end_file_read(d) ||
         open_log(d, state))
         return d->err;
-    if (log_end(d->log) > 0)
+    if (log_end(d->log) > 0 || d->takes_over)
         return E_OK;
     if (exists)
         return quorum_files_record_error(d, E_CORRUPT_MESSAGE,
@@ -435,10 +438,16 @@ enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id)
                                   "renaming the leader's snapshot"))
         return d->err;
     d->newest = id;
-    if (quorum_files_record_error(d, log_restart_at(d->log, id.offset, io_wall_ms(d->io)),
+    return quorum_files_restart_log(d);
+}
+
+enum err quorum_files_restart_log(struct quorum_files *d)
+{
+    if (save_log_end_offset(d, 0) ||
+        quorum_files_record_error(d, log_restart_at(d->log, d->newest.offset, io_wall_ms(d->io)),
                                   "restarting the metadata log after the leader's snapshot"))
         return d->err;
-    return save_log_end_offset(d, id.offset);
+    return save_log_end_offset(d, d->newest.offset);
 }
 
 /* ---- snapshots ---- */

@@ -35,6 +35,7 @@ struct quorum_files {
     int64_t reached; /* the offset in weir-log-end; -1: none */
     int64_t least;   /* the log must reach this offset, unless `gives_up` is set */
     bool gives_up;   /* set before loading, to accept a log that has lost its end */
+    bool takes_over; /* set before loading, to open Kafka's files (takeover_log.h) */
     bool lacks;      /* the log ends before `least` */
     enum kafka_state_owner kafka_state; /* who wrote the quorum-state that loading found */
     struct free_list free_list;
@@ -73,6 +74,8 @@ enum err quorum_files_sync(struct quorum_files *d);
 enum err quorum_files_truncate(struct quorum_files *d, int64_t offset); /* durable when it returns */
 /* Gives the leader's snapshot, which was fetched completely, its final name, and restarts the log after it. */
 enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id);
+/* Deletes the log, all of which the newest snapshot replaces. */
+enum err quorum_files_restart_log(struct quorum_files *d);
 /* Writes a snapshot in short steps, with the same arguments each time. *more is false at the end. A full disk postpones it, which is
  * no error. */
 enum err quorum_files_snapshot_step(struct quorum_files *d, struct snapshot_id id, const struct image *image,

@@ -17,6 +17,7 @@
  *         read back exactly is damaged and stops the quorum: a node that guessed its vote could vote twice. */
 #pragma once
 #include "base/io.h"
+#include "metadata/voters.h"
 
 #define QUORUM_STATE_FILE "weir-quorum-state"
 
@@ -47,9 +48,26 @@ enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_
 
 #define KAFKA_STATE_FILE "quorum-state"
 
-enum kafka_state_owner { KAFKA_STATE_NONE, KAFKA_STATE_WEIR, KAFKA_STATE_KAFKA };
+enum kafka_state_owner { KAFKA_STATE_NONE, KAFKA_STATE_WEIR, KAFKA_STATE_KAFKA, KAFKA_STATE_TAKEOVER };
 enum err kafka_state_owner(struct io *io, const char *dir, enum kafka_state_owner *out);
 /* Keeps Kafka from voting and leading in `epoch` and before. The file is on disk when it returns. */
 enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch);
 /* Doesn't sync: a file that is back after a power cut only makes Kafka skip an epoch. */
 enum err kafka_state_remove(struct io *io, const char *dir);
+
+/* From the operator's permission until the end of the takeover (takeover.h), the file begins with another field instead of writtenBy:
+ *
+ *     {"takeOver":{"without":[3]},"leaderId":-1,"leaderEpoch":6,…}
+ *
+ * Kafka drops that field too, so a start of Kafka ends the permission. */
+struct takeover_permission {
+    int n_without;
+    int32_t without
+        [VOTERS_MAX]; /* voters that are gone: a silent address of theirs doesn't hold up the takeover */
+};
+/* Like kafka_state_write(), with the permission. */
+enum err kafka_state_permit(struct io *io, const char *dir, int32_t epoch,
+                            const struct takeover_permission *permission);
+/* Reads a file of KAFKA_STATE_KAFKA or KAFKA_STATE_TAKEOVER. *epoch is the last one in which this node may have voted. */
+enum err kafka_state_read(struct io *io, const char *dir, int32_t *epoch,
+                          struct takeover_permission *permission);

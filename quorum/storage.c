@@ -343,6 +343,10 @@ static void open_log_dir(struct storage *s)
         return;
     }
     set_disk_full(s, false);
+    if (s->found.takes_over) { /* which opens the files itself */
+        return_open_result(s, quorum_files_close(&s->files));
+        return;
+    }
     TRACE(s->env->io, quorum_loaded, (long long)log_end(s->files.log), s->found.epoch,
           (long long)s->files.newest.offset);
     return_open_result(s, E_OK);
@@ -370,6 +374,10 @@ static void apply_changes_and_reopen(struct msg *msg)
         record_removal(s);
     if (s->changes.install.offset > 0 && !quorum_files_install(&s->files, s->changes.install))
         TRACE(s->env->io, quorum_installed, (long long)s->changes.install.offset, s->changes.install.epoch);
+    if (s->changes.takeover.n_without > 0)
+        (void)!quorum_files_record_error(
+            &s->files, kafka_state_permit(s->env->io, s->files.path, s->state.epoch, &s->changes.takeover),
+            "writing " KAFKA_STATE_FILE);
     if (quorum_files_close(&s->files))
         return_open_result(s, s->files.err);
     else

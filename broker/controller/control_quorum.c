@@ -250,6 +250,13 @@ static void on_voter_alive(void *arg, int32_t node)
     quorum_node_returned(c->quorum, node);
 }
 
+static void on_voter_unreachable(void *arg, int32_t node, enum err why)
+{
+    const struct control *c = arg;
+
+    quorum_node_unreachable(c->quorum, node, why);
+}
+
 static void on_hello(void *arg, int32_t node, const struct uuid *directory_id)
 {
     const struct control *c = arg;
@@ -353,15 +360,16 @@ static const char *controller_listener(const struct control *c)
 static struct voter_endpoint find_voter_endpoint(void *arg, int32_t node)
 {
     const struct control *c = arg;
-    const struct image_controller *found = image_controller(ctl_image(c->ctl), node);
 
-    for (int i = 0; found && i < found->reg.n_endpoints; i++) {
-        const struct endpoint *e = &found->reg.endpoints[i];
+    return registered_voter_endpoint(ctl_image(c->ctl), node, controller_listener(c));
+}
 
-        if (slice_is_caseless(e->name, controller_listener(c)))
-            return voter_endpoint_of(SLICE(controller_listener(c)), e->host, e->port);
-    }
-    return (struct voter_endpoint){0};
+static void on_voter_address(void *arg, int32_t node, const struct voter_endpoint *endpoint)
+{
+    const struct control *c = arg;
+
+    if (c->transport)
+        raft_transport_set_address(c->transport, node, SLICE(endpoint->host), endpoint->port);
 }
 
 /* ---- start and stop ---- */
@@ -389,8 +397,12 @@ static void transport_start(struct control *c, const struct config_voter *voters
 {
     const struct raft_transport_settings settings = {
         .directory_id = c->settings.metadata_dir_id, .voters = voters, .n_voters = n};
-    const struct raft_transport_ops ops = {
-        .hello = on_hello, .received = on_message, .dead = on_voter_dead, .alive = on_voter_alive, .arg = c};
+    const struct raft_transport_ops ops = {.hello = on_hello,
+                                           .received = on_message,
+                                           .dead = on_voter_dead,
+                                           .alive = on_voter_alive,
+                                           .unreachable = on_voter_unreachable,
+                                           .arg = c};
     const struct formatted *f = c->settings.formatted;
 
     c->transport = raft_transport_start(c->node, c->loop, &settings, &ops);
@@ -418,11 +430,13 @@ void control_quorum_start(struct control *c)
                                    .fetch = on_fetch,
                                    .voters = on_voters_changed,
                                    .endpoint = find_voter_endpoint,
+                                   .address = on_voter_address,
                                    .arg = c};
     struct quorum_settings s = {
         .election_ms = (int32_t)config_int(cfg, C_quorum_election_ms),
         .heartbeat_ms = (int32_t)config_int(cfg, C_quorum_election_ms) / HEARTBEATS,
         .dir = config_metadata_dir(cfg),
+        .listener = controller_listener(c),
         .node_id = c->node->id,
         .directory_id = c->settings.metadata_dir_id,
         .observes = !config_is_controller(cfg),

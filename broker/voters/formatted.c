@@ -4,7 +4,6 @@
 #include "proto_gen.h"
 #include "quorum/metadata_snapshot.h"
 
-#define LOG_NAME "__cluster_metadata-0"
 enum { BYTES_MAX = 1 << 20 };
 
 bool formatted_has_voter(const struct formatted *f, int32_t node, const struct uuid *directory_id)
@@ -60,7 +59,7 @@ static void encode_voters_snapshot(int64_t now_ms, const char *listener, const s
 
 static char *log_path(struct io *io, const char *dir)
 {
-    return path_join(io_heap(io), dir, LOG_NAME);
+    return path_join(io_heap(io), dir, METADATA_LOG_NAME);
 }
 
 enum err formatted_write(struct io *io, const char *dir, const char *listener, const struct formatted *f)

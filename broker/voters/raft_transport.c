@@ -27,12 +27,13 @@ enum { REJECTED_MS = 5000 }; /* until a peer that has rejected this node is dial
 
 /* ---- events from net[0] to the control loop ---- */
 
-enum peer_event_type { EVENT_HELLO, EVENT_UP, EVENT_DOWN, EVENT_DEAD };
+enum peer_event_type { EVENT_HELLO, EVENT_UP, EVENT_DOWN, EVENT_DEAD, EVENT_UNREACHABLE };
 
 struct peer_event {
     struct msg msg;
     struct transport_peer *peer;
     enum peer_event_type event;
+    enum err err; /* of EVENT_UNREACHABLE: why the hello has failed */
     struct uuid directory_id;
 };
 
@@ -61,6 +62,8 @@ static void on_peer_event(struct msg *msg)
         l->ops.alive(l->ops.arg, p->node);
     if (t->event == EVENT_DEAD && !l->stopping)
         l->ops.dead(l->ops.arg, p->node);
+    if (t->event == EVENT_UNREACHABLE && !l->stopping && l->ops.unreachable)
+        l->ops.unreachable(l->ops.arg, p->node, t->err);
     heap_free(l->node->heap, t);
 }
 
@@ -70,6 +73,7 @@ static void event_post(struct transport_peer *p, enum peer_event_type event)
 
     t->peer = p;
     t->event = event;
+    t->err = p->call.err ? p->call.err : E_INVALID_REQUEST; /* the node at the address has rejected it */
     t->directory_id = p->directory_id;
     loop_post(p->transport->control, &t->msg, on_peer_event);
 }
@@ -115,6 +119,7 @@ static void retry_in(struct transport_peer *p, int64_t ms)
 /* The hello has failed, and the caller has set the timer for the next one. */
 static void on_hello_failed(struct transport_peer *p)
 {
+    event_post(p, EVENT_UNREACHABLE);
     p->tries++;
     p->state = TRANSPORT_PEER_IDLE;
     controller_search_schedule(p->transport);
@@ -221,8 +226,12 @@ static void hello_send(struct transport_peer *p, void (*done)(struct node_call *
     timer_stop(&p->backoff.timer);
     arena_reset(&p->arena);
     raft_hello_fill(p->transport, p->node, &p->hello);
-    p->call = (struct node_call){
-        .to = to_node(p->node), .api_key = API_RaftHello, .in = &p->hello, .arena = &p->arena, .done = done};
+    p->call = (struct node_call){.to = to_node(p->node),
+                                 .api_key = API_RaftHello,
+                                 .only_to_weir = true,
+                                 .in = &p->hello,
+                                 .arena = &p->arena,
+                                 .done = done};
     if (peer_address_find(p, &at, &from_others))
         p->call.to = to_node_at(p->node, peer_address_text(&at, &p->arena));
     channel_send(p->transport->messages, &p->call);

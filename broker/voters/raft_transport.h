@@ -45,6 +45,8 @@ struct raft_transport_ops {
     bool (*received)(void *arg, int32_t node, struct slice bytes);
     void (*dead)(void *arg, int32_t node);
     void (*alive)(void *arg, int32_t node); /* it has accepted this node's hello */
+    /* A hello has failed: see quorum_node_unreachable(). May be NULL. */
+    void (*unreachable)(void *arg, int32_t node, enum err why);
     void *arg;
 };
 

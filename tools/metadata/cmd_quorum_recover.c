@@ -171,26 +171,12 @@ static void report_lost_end(struct tool *t, const struct config *c, const struct
     meta_walk_close(&w);
 }
 
-static struct quorum_settings recovery_settings(const struct config *c, const struct log_meta *meta)
-{
-    return (struct quorum_settings){
-        .dir = config_metadata_dir(c),
-        .node_id = meta->node_id,
-        .directory_id = meta->directory_id,
-        .segment_bytes = config_int(c, C_metadata_log_segment_bytes),
-        .segment_ms = config_int(c, C_metadata_log_segment_ms),
-        .retention_bytes = -1,
-        .retention_ms = -1,
-    };
-}
-
 /* The metadata directory must be locked. */
-static void recover_locked(struct tool *t, const struct config *c, const struct log_meta *meta)
+static void recover_locked(struct tool *t, const struct config *c, const struct quorum_settings *settings)
 {
-    const struct quorum_settings settings = recovery_settings(c, meta);
     bool write = flag_given(&t->flags, CONFIRM), ends = flag_given(&t->flags, CONFIRM_END);
     struct recovery r;
-    enum err err = recover(t->io, &settings, (write ? RECOVER_VOTERS : 0) | (ends ? RECOVER_END : 0), &r);
+    enum err err = recover(t->io, settings, (write ? RECOVER_VOTERS : 0) | (ends ? RECOVER_END : 0), &r);
 
     if (err == E_OFFSET_OUT_OF_RANGE && !ends) {
         report_lost_end(t, c, &r);
@@ -199,17 +185,17 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
     }
     if (err == E_INVALID_REQUEST)
         tool_fail(t, "node %d is already the only voter. If its metadata is from a backup, add --" CONFIRM,
-                  meta->node_id);
+                  settings->node_id);
     else if (err == E_UNKNOWN_LEADER_EPOCH)
         tool_fail(t,
                   "%s: the epoch is already %d; a quorum can be recovered only up to epoch %d, because "
                   "epochs end at %d",
-                  settings.dir, r.epoch, RECOVER_EPOCH_MAX, INT32_MAX);
+                  settings->dir, r.epoch, RECOVER_EPOCH_MAX, INT32_MAX);
     else if (err == E_NOENT)
-        tool_fail(t, "%s: there is no metadata log", settings.dir);
+        tool_fail(t, "%s: there is no metadata log", settings->dir);
     else if (err)
         tool_fail(t, "%s: %s; `weir metadata verify %s` shows where. Nothing is lost by trying again", r.what,
-                  err_text(err), settings.dir);
+                  err_text(err), settings->dir);
     if (err)
         return;
     write |= r.lacked || r.alone;
@@ -224,9 +210,9 @@ static void recover_locked(struct tool *t, const struct config *c, const struct 
             r.end);
         return;
     }
-    print_log_summary(t, &r, settings.dir, meta->node_id);
+    print_log_summary(t, &r, settings->dir, settings->node_id);
     if (write)
-        print_next_steps(t, &r, meta->node_id);
+        print_next_steps(t, &r, settings->node_id);
     else
         rows_printf(
             &t->rows,
@@ -242,29 +228,15 @@ void cmd_quorum_recover(struct tool *t)
     struct node_presets presets;
     struct config *c =
         data ? storage_load_node_config(t, &alone, &presets) : storage_load_config_from_flags(t);
-    struct log_meta meta;
-    struct file *lock = NULL;
-    const char *dir;
-    enum err err;
+    struct quorum_settings settings;
+    struct file *lock;
 
     if (!c)
         return;
-    dir = config_metadata_dir(c);
-    err = config_is_controller(c) ? log_dir_lock(t->io, dir, &lock) : E_OK;
-    if (!config_is_controller(c))
-        tool_fail(t, "process.roles: this node isn't a controller");
-    else if (err == E_BUSY)
-        tool_fail(t, "%s: a process uses this directory: stop the node first", dir);
-    else if (err)
-        tool_fail(t, "%s: %s", dir, err_text(err));
-    else if ((err = log_meta_read(t->io, dir, &meta)) != E_OK)
-        tool_fail(t, "%s/meta.properties: %s", dir, err_text(err));
-    else if (meta.node_id != config_int(c, C_node_id))
-        tool_fail(t, "%s: meta.properties says node.id=%d, the settings say %d", dir, meta.node_id,
-                  (int)config_int(c, C_node_id));
-    else
-        recover_locked(t, c, &meta);
-    if (lock)
+    lock = storage_lock_controller(t, c, &settings);
+    if (lock) {
+        recover_locked(t, c, &settings);
         file_unref(lock);
+    }
     config_drop(c);
 }

@@ -2,6 +2,7 @@
  * `format` is in cmd_format.c. This file also loads the settings file for other commands. */
 #include "log/dir.h"
 #include "metadata/features.h"
+#include "quorum/quorum.h"
 #include "tools/cli/commands.h"
 #include "tools/node/storage.h"
 #include <stdlib.h>
@@ -294,4 +295,48 @@ void cmd_storage(struct tool *t)
             return;
         }
     tool_usage(t, "storage takes one of format, info, version-mapping, feature-dependencies, random-uuid");
+}
+
+static struct quorum_settings offline_settings(const struct config *c, const struct log_meta *meta)
+{
+    struct quorum_settings s = {.dir = config_metadata_dir(c),
+                                .node_id = meta->node_id,
+                                .directory_id = meta->directory_id,
+                                .segment_bytes = config_int(c, C_metadata_log_segment_bytes),
+                                .segment_ms = config_int(c, C_metadata_log_segment_ms),
+                                .retention_bytes = -1,
+                                .retention_ms = -1};
+    const struct config_voter *voters = config_voters(c, &s.n_voters);
+
+    s.fixed = s.n_voters > 0;
+    for (int i = 0; i < s.n_voters; i++)
+        s.voters[i] = voters[i].id;
+    return s;
+}
+
+struct file *storage_lock_controller(struct tool *t, const struct config *c, struct quorum_settings *out)
+{
+    const char *dir = config_metadata_dir(c);
+    struct file *lock = NULL;
+    struct log_meta meta;
+    enum err err = config_is_controller(c) ? log_dir_lock(t->io, dir, &lock) : E_OK;
+
+    if (!config_is_controller(c)) {
+        tool_fail(t, "process.roles: this node isn't a controller");
+    } else if (err == E_BUSY) {
+        tool_fail(t, "%s: a process uses this directory: stop the node first", dir);
+    } else if (err) {
+        tool_fail(t, "%s: %s", dir, err_text(err));
+    } else if ((err = log_meta_read(t->io, dir, &meta)) != E_OK) {
+        tool_fail(t, "%s/meta.properties: %s", dir, err_text(err));
+    } else if (meta.node_id != config_int(c, C_node_id)) {
+        tool_fail(t, "%s: meta.properties says node.id=%d, the settings say %d", dir, meta.node_id,
+                  (int)config_int(c, C_node_id));
+    } else {
+        *out = offline_settings(c, &meta);
+        return lock;
+    }
+    if (lock)
+        file_unref(lock);
+    return NULL;
 }

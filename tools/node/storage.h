@@ -31,6 +31,9 @@ void storage_make_standalone_voter(struct tool *t, const struct config *c, struc
 bool storage_format(struct tool *t, const struct config *c, const struct storage_plan *plan);
 /* Returns false if a directory needs formatting. An unreadable directory is ignored here, because the server reports it. */
 bool storage_is_formatted(struct tool *t, const struct config *c);
+/* Locks the metadata directory of a stopped controller, and fills the settings for opening its log. NULL: the error has been reported. */
+struct quorum_settings;
+struct file *storage_lock_controller(struct tool *t, const struct config *c, struct quorum_settings *out);
 void storage_random_uuid(struct tool *t, char text[]); /* never begins with '-' */
 /* Print the feature levels of --release-version, and the features that each --feature depends on. `weir storage` and
  * `weir features` share these. */

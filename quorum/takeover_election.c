@@ -1,0 +1,196 @@
+#include "quorum/takeover_election.h"
+
+enum {
+    TIMEOUT_ELECTIONS =
+        2, /* election timeouts for which a status counts, and a leader or candidate is left alone */
+    ATTEMPTS_MAX = 10, /* each failed election adds one more, for slow disks */
+    /* The first election skips these. A controller that is absent may have told Kafka's brokers of later epochs, and they never go back. */
+    EPOCHS_SKIPPED = 1000,
+    EPOCH_MAX = INT32_MAX - 2 * EPOCHS_SKIPPED
+};
+
+bool log_end_reaches(struct snapshot_id end, struct snapshot_id other)
+{
+    return end.epoch != other.epoch ? end.epoch > other.epoch : end.offset >= other.offset;
+}
+
+/* ---- the other controllers ---- */
+
+static int find_peer(const struct takeover_election *e, int32_t node)
+{
+    for (int i = 0; i < e->n_peers; i++)
+        if (e->peers[i].node == node)
+            return i;
+    return -1;
+}
+
+/* Returns NULL if there are too many. */
+static struct takeover_peer *find_or_add_peer(struct takeover_election *e, int32_t node)
+{
+    int at = find_peer(e, node);
+
+    if (at < 0 && e->n_peers < NODES_MAX)
+        e->peers[at = e->n_peers++] = (struct takeover_peer){.node = node};
+    return at < 0 ? NULL : &e->peers[at];
+}
+
+/* A machine that ran weir and then falls silent has failed. The others go on without it. */
+void election_set_address(struct takeover_election *e, int32_t node, enum address_state state)
+{
+    struct takeover_peer *p = find_or_add_peer(e, node);
+
+    if (p && !(p->address == ADDRESS_HAS_WEIR && state == ADDRESS_SILENT))
+        p->address = state;
+}
+
+int32_t election_find_blocker(const struct takeover_election *e, enum address_state state)
+{
+    for (const struct voter *v = e->voters.v; v < e->voters.v + e->voters.n; v++) {
+        int at = find_peer(e, v->node);
+        bool excused = v->node == e->node;
+
+        for (int i = 0; i < e->permission.n_without && state == ADDRESS_SILENT; i++)
+            excused |= e->permission.without[i] == v->node;
+        if (!excused && (at < 0 ? ADDRESS_SILENT : e->peers[at].address) == state)
+            return v->node;
+    }
+    return -1;
+}
+
+bool election_is_blocked(const struct takeover_election *e)
+{
+    return election_find_blocker(e, ADDRESS_HAS_KAFKA) >= 0 || election_find_blocker(e, ADDRESS_SILENT) >= 0;
+}
+
+/* ---- majorities ---- */
+
+static bool is_voter(const struct takeover_election *e)
+{
+    return voters_index_by_directory(&e->voters, e->node, &e->directory_id) >= 0;
+}
+
+/* Returns NULL unless the voter's directory has sent a status lately. */
+static const struct takeover_status *find_status(const struct takeover_election *e, const struct voter *v,
+                                                 int64_t now_ms)
+{
+    int at = find_peer(e, v->node);
+
+    if (v->node == e->node)
+        return is_voter(e) ? &e->own : NULL;
+    if (at < 0 || e->peers[at].present_until_ms <= now_ms ||
+        voters_index_by_directory(&e->voters, v->node, &e->peers[at].directory_id) < 0)
+        return NULL;
+    return &e->peers[at].status;
+}
+
+bool election_is_present(const struct takeover_election *e, const struct voter *v, int64_t now_ms)
+{
+    return find_status(e, v, now_ms) != NULL;
+}
+
+static bool could_vote_for_us(const struct takeover_election *e, const struct takeover_status *s)
+{
+    return log_end_reaches(e->own.end, s->end);
+}
+
+static bool has_voted_for_us(const struct takeover_election *e, const struct takeover_status *s)
+{
+    return s->epoch == e->own.epoch && s->voted == e->node;
+}
+
+static bool has_our_log(const struct takeover_election *e, const struct takeover_status *s)
+{
+    return s->end.epoch == e->own.epoch && s->end.offset == e->own.end.offset;
+}
+
+static bool holds_for_majority(const struct takeover_election *e, int64_t now_ms,
+                               bool (*holds)(const struct takeover_election *,
+                                             const struct takeover_status *))
+{
+    int n = 0;
+
+    for (int i = 0; i < e->voters.n; i++) {
+        const struct takeover_status *s = find_status(e, &e->voters.v[i], now_ms);
+
+        n += s && holds(e, s);
+    }
+    return n > e->voters.n / 2;
+}
+
+/* ---- events ---- */
+
+static void enter_epoch(struct takeover_election *e, int32_t epoch, bool may_vote)
+{
+    e->own = (struct takeover_status){.epoch = epoch, .voted = -1, .end = e->own.end};
+    e->may_vote = may_vote;
+}
+
+void election_start(struct takeover_election *e, int32_t epoch)
+{
+    enter_epoch(e, epoch, false);
+    e->attempts = 0;
+    e->quiet_until_ms = e->stand_at_ms = 0;
+}
+
+static int64_t timeout_ms(const struct takeover_election *e)
+{
+    return (int64_t)(TIMEOUT_ELECTIONS + e->attempts) * e->election_ms;
+}
+
+void election_postpone(struct takeover_election *e, int64_t now_ms)
+{
+    e->quiet_until_ms = now_ms + timeout_ms(e);
+    e->stand_at_ms = 0;
+}
+
+static void vote_for(struct takeover_election *e, int32_t node, int64_t now_ms)
+{
+    e->own.voted = node;
+    e->may_vote = false;
+    election_postpone(e, now_ms);
+}
+
+void election_receive(struct takeover_election *e, int32_t node, struct uuid directory_id,
+                      const struct takeover_status *status, int64_t now_ms)
+{
+    struct takeover_peer *p = find_or_add_peer(e, node);
+
+    if (!p)
+        return;
+    *p = (struct takeover_peer){node, ADDRESS_HAS_WEIR, directory_id, *status, now_ms + timeout_ms(e)};
+    if (status->epoch > e->own.epoch)
+        enter_epoch(e, status->epoch, true);
+    if (status->epoch < e->own.epoch)
+        return;
+    if (status->leads)
+        election_postpone(e, now_ms);
+    else if (status->voted == node && e->may_vote && log_end_reaches(status->end, e->own.end) &&
+             election_find_blocker(e, ADDRESS_HAS_KAFKA) < 0)
+        vote_for(e, node, now_ms);
+}
+
+/* A node stands only if it could win, so epochs don't rise while the voters wait. The random delay keeps votes from being split. */
+enum election_result election_step(struct takeover_election *e, int64_t now_ms, uint32_t random)
+{
+    if (e->own.leads)
+        return holds_for_majority(e, now_ms, has_our_log) ? ELECTION_COMMITTED : ELECTION_WAITS;
+    if (e->own.voted == e->node && !election_is_blocked(e) &&
+        holds_for_majority(e, now_ms, has_voted_for_us)) {
+        e->own.leads = true;
+        return ELECTION_WON;
+    }
+    if (!(is_voter(e) || e->was_voter) || election_is_blocked(e) || now_ms < e->quiet_until_ms ||
+        e->own.epoch >= EPOCH_MAX || !holds_for_majority(e, now_ms, could_vote_for_us)) {
+        e->stand_at_ms = 0;
+        return ELECTION_WAITS;
+    }
+    if (e->stand_at_ms == 0) /* a former voter lets the others go first */
+        e->stand_at_ms = now_ms + (is_voter(e) ? 0 : timeout_ms(e)) +
+                         (e->voters.n > 1 ? random % (timeout_ms(e) / TIMEOUT_ELECTIONS) : 0);
+    if (now_ms < e->stand_at_ms)
+        return ELECTION_WAITS;
+    enter_epoch(e, e->own.epoch + (e->attempts == 0 ? EPOCHS_SKIPPED : 1), true);
+    vote_for(e, e->node, now_ms);
+    e->attempts += e->attempts < ATTEMPTS_MAX;
+    return ELECTION_STANDS;
+}

@@ -1,0 +1,236 @@
+#include "quorum/takeover_log.h"
+#include "base/check.h"
+#include "base/text.h"
+#include "metadata/image_check.h"
+
+/* ---- the voters ---- */
+
+/* Without kraft.version 1 in its log, Kafka takes the voters from its settings, or from the file of the formatter. */
+static struct voters configured_voters(const struct quorum_settings *s)
+{
+    struct voters v = {.kraft_version = s->fixed ? 0 : 1};
+
+    for (; v.n < s->n_voters && !s->joins; v.n++)
+        v.v[v.n] = (struct voter){.node = s->voters[v.n],
+                                  .directory_id = s->voter_directories[v.n],
+                                  .endpoint = s->voter_endpoints[v.n]};
+    return v;
+}
+
+static void set_voters(struct takeover_log *l, const struct voters *found)
+{
+    const struct quorum_settings *s = l->files.settings;
+    const struct voters next = found->kraft_version > 0 && found->n > 0 ? *found : configured_voters(s);
+
+    l->was_voter = voters_index_by_directory(&l->voters, s->node_id, &s->directory_id) >= 0;
+    l->voters = (struct voters){.kraft_version = next.kraft_version};
+    for (const struct voter *v = next.v; v < next.v + next.n; v++) {
+        if (v->role != VOTER_VOTES)
+            continue;
+        l->voters.v[l->voters.n] = *v;
+        l->voters.v[l->voters.n++].server_id = voter_initial_server_id(v->node);
+    }
+}
+
+/* Kafka lists the listeners of a voter in any order. If the one that was read isn't the one between controllers, the registration has it. */
+static void choose_endpoints(struct takeover_log *l)
+{
+    const char *listener = l->files.settings->listener;
+
+    for (struct voter *v = l->voters.v; v < l->voters.v + l->voters.n && listener; v++) {
+        struct voter_endpoint registered = registered_voter_endpoint(l->draft, v->node, listener);
+
+        if (v->endpoint.port > 0 && registered.port > 0 &&
+            !slice_is_caseless(SLICE(v->endpoint.listener), listener))
+            v->endpoint = registered;
+    }
+}
+
+/* ---- reading ---- */
+
+static enum err replay_entries(struct takeover_log *l, int from)
+{
+    struct quorum_files *d = &l->files;
+    char why[REFUSAL_TEXT_MAX];
+    struct voters voters;
+    struct arena a;
+
+    arena_init(&a, l->entries.heap, SIZE_MAX);
+    for (int i = from; i < l->entries.n && !d->err; i++, arena_reset(&a)) {
+        const struct entry *e = &l->entries.v[i];
+
+        if (e->kind == ENTRY_VOTERS)
+            voters = entry_voters(e, l->entries.heap);
+        if (e->kind == ENTRY_VOTERS || entry_kafka_voters(e, l->entries.heap, &voters))
+            set_voters(l, &voters);
+        (void)!quorum_files_record_error(d, image_replay_batch(l->draft, &d->free_list, e->batch, &a, why),
+                                         why);
+    }
+    arena_drop(&a);
+    if (!d->err)
+        choose_endpoints(l);
+    return d->err;
+}
+
+enum err takeover_log_open(struct takeover_log *l, struct io *io, const struct quorum_settings *settings)
+{
+    static const struct voters no_voters;
+    struct quorum_files *d = &l->files;
+    struct quorum_state state;
+    struct image *image;
+
+    *l = (struct takeover_log){0};
+    entries_init(&l->entries, io_heap(io));
+    quorum_files_init(d, io, settings);
+    d->takes_over = true;
+    if (quorum_files_record_error(d, kafka_state_read(io, d->path, &l->epoch, &l->permission),
+                                  "reading " KAFKA_STATE_FILE))
+        return d->err;
+    (void)!quorum_files_load(d, &no_voters, &image, &state);
+    l->draft = image ? image_draft(image, &d->free_list) : image_new(&d->free_list);
+    if (image)
+        image_unref(image, &d->free_list);
+    entries_restart(&l->entries, 1, d->newest.offset);
+    if (d->err || quorum_files_read_entries(d, d->newest.epoch, &l->entries))
+        return d->err;
+    if (l->epoch < state.epoch)
+        l->epoch = state.epoch;
+    if (l->epoch < takeover_log_end(l).epoch)
+        l->epoch = takeover_log_end(l).epoch;
+    set_voters(l, &d->voters);
+    return replay_entries(l, 0);
+}
+
+enum err takeover_log_close(struct takeover_log *l)
+{
+    entries_drop(&l->entries);
+    if (l->draft)
+        image_unref(l->draft, &l->files.free_list);
+    l->draft = NULL;
+    free_list_drain(&l->files.free_list);
+    return quorum_files_close(&l->files);
+}
+
+static enum err reopen_log(struct takeover_log *l)
+{
+    return takeover_log_close(l) ? l->files.err : takeover_log_open(l, l->files.io, l->files.settings);
+}
+
+struct snapshot_id takeover_log_epoch_end(const struct takeover_log *l, int32_t epoch)
+{
+    for (int i = l->entries.n - 1; i >= 0; i--)
+        if (l->entries.v[i].epoch <= epoch)
+            return (struct snapshot_id){l->entries.v[i].last_offset + 1, l->entries.v[i].epoch};
+    return l->files.newest;
+}
+
+struct snapshot_id takeover_log_end(const struct takeover_log *l)
+{
+    return takeover_log_epoch_end(l, INT32_MAX);
+}
+
+/* ---- changes ---- */
+
+enum err takeover_log_store_epoch(struct takeover_log *l, int32_t epoch)
+{
+    struct quorum_files *d = &l->files;
+
+    ASSERT(epoch >= l->epoch);
+    l->epoch = epoch;
+    return quorum_files_record_error(d, kafka_state_permit(d->io, d->path, epoch, &l->permission),
+                                     "writing " KAFKA_STATE_FILE);
+}
+
+enum err takeover_log_append(struct takeover_log *l, struct slice batches)
+{
+    struct quorum_files *d = &l->files;
+    const int from = l->entries.n;
+
+    if (entries_read(&l->entries, batches, takeover_log_end(l).epoch) != E_EOF ||
+        takeover_log_end(l).epoch > l->epoch)
+        return quorum_files_record_error(d, E_CORRUPT_MESSAGE, "reading the leader's batches");
+    if (replay_entries(l, from) ||
+        quorum_files_record_error(d, quorum_files_append(d, batches), "appending to the metadata log"))
+        return d->err;
+    return quorum_files_sync(d);
+}
+
+enum err takeover_log_begin_epoch(struct takeover_log *l)
+{
+    const struct meta_record abort = {.type = RECORD_ABORT_TRANSACTION,
+                                      .abort_transaction.reason =
+                                          SLICE("its controller doesn't lead any more")};
+    struct batch_place at = {entries_end(&l->entries), l->epoch, io_wall_ms(l->files.io)};
+    struct bytes batches, value;
+    struct arena a;
+    enum err err;
+
+    bytes_init(&batches, l->entries.heap);
+    bytes_init(&value, l->entries.heap);
+    arena_init(&a, l->entries.heap, SIZE_MAX);
+    barrier_write_batch(&at, voter_initial_server_id(l->files.settings->node_id), &l->voters, &a, &batches);
+    if (l->draft->before) {
+        at.base_offset++;
+        record_encode(&abort, &value);
+        batches_write_data(&at, bytes_slice(&value), &value.len, 1, &a, &batches);
+    }
+    err = takeover_log_append(l, bytes_slice(&batches));
+    arena_drop(&a);
+    bytes_drop(&value);
+    bytes_drop(&batches);
+    return err;
+}
+
+enum err takeover_log_truncate(struct takeover_log *l, int64_t offset)
+{
+    if (offset < l->files.newest.offset)
+        return quorum_files_record_error(&l->files, E_OFFSET_OUT_OF_RANGE,
+                                         "following a leader whose log contradicts this node's snapshot");
+    return quorum_files_truncate(&l->files, offset) ? l->files.err : reopen_log(l);
+}
+
+enum err takeover_log_install(struct takeover_log *l, struct snapshot_id id)
+{
+    return quorum_files_install(&l->files, id) ? l->files.err : reopen_log(l);
+}
+
+/* The snapshot is read back before the log is deleted. */
+enum err takeover_log_write_snapshot(struct takeover_log *l)
+{
+    struct quorum_files *d = &l->files;
+    const struct snapshot_id id = takeover_log_end(l);
+    struct metadata_snapshot_writer writer;
+    enum err err = log_sync(&d->log, 1, LOG_SYNC_ALL);
+    bool more = true;
+
+    l->voters.from_kafka = true;
+    l->voters.index = l->voters.configuration_index = id.offset;
+    image_seal(l->draft);
+    metadata_snapshot_start(&writer, d->io, d->path, id, l->draft, &l->voters);
+    while (!err && more)
+        err = metadata_snapshot_write_next(&writer, &more);
+    metadata_snapshot_end(&writer);
+    if (quorum_files_record_error(d, err, "writing a checkpoint") || reopen_log(l))
+        return d->err;
+    return quorum_files_restart_log(d);
+}
+
+/* The vote for itself keeps this node from voting again in the epoch. A controller that isn't a voter counts as removed: it observes, and
+ * keeps its epoch. */
+enum err takeover_log_finish(struct takeover_log *l)
+{
+    struct quorum_files *d = &l->files;
+    struct quorum_state state = {.epoch = l->epoch,
+                                 .voted_id = voter_initial_server_id(d->settings->node_id)};
+
+    if (l->entries.n > 0 || !voters_have_raft_place(&d->voters))
+        return quorum_files_record_error(d, E_CORRUPT_MESSAGE,
+                                         "looking for the snapshot that ends the takeover");
+    if (voters_index_by_directory(&d->voters, d->settings->node_id, &d->settings->directory_id) < 0)
+        state.removed_index = d->voters.configuration_index;
+    if (quorum_files_record_error(d, quorum_state_write(d->io, d->path, &state),
+                                  "writing " QUORUM_STATE_FILE))
+        return d->err;
+    return quorum_files_record_error(d, kafka_state_write(d->io, d->path, l->epoch),
+                                     "writing " KAFKA_STATE_FILE);
+}

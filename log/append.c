@@ -202,6 +202,16 @@ static bool is_next_roll_held_up(const struct log *log, const struct log_append 
             is_roll_due_by_time(log, s, a->now_ms, a->now_ms));
 }
 
+/* Kafka recovers a segment without an index before all others. It then ignores the leader epochs that it finds in earlier segments. */
+static void create_index(struct segment *s)
+{
+    struct file *file;
+    enum err err = segment_file(s, SEGMENT_INDEX, &file);
+
+    if (err)
+        (void)log_handle_error(s->log, err, "indexing");
+}
+
 /* Creates an empty segment file, whose name preserves the end offset across a restart. A power cut may lose records of the old segment and
  * keep the new one. Recovery detects that gap and drops what follows it. A missing first segment would count as damage, so its name has
  * to be on disk before records go into a second one. A loop that may wait calls log_prepare_roll(). On other loops the first segment grows
@@ -242,6 +252,8 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         log->jitter_ms = (int32_t)(random % (uint64_t)log->config->segment_jitter_ms);
     }
     log->env->counters.rolls++;
+    if (old && (log->epochs_dirty || log->saving_epochs))
+        create_index(fresh);
     if (old)
         TRACE(log->env->io, log_rolled, log->name, (long long)base);
     return E_OK;

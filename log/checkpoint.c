@@ -6,7 +6,6 @@
 #include <stdlib.h>
 
 #define CHECKSUM_TOPIC "#crc32c"
-#define CHECKSUM_ROW   CHECKSUM_TOPIC " 0 "
 
 enum { CHECKPOINT_MAX = 1 << 28, KEY_MAX = 300 };
 
@@ -106,15 +105,16 @@ static bool row_parse(struct checkpoint *c, char *line)
     partition = strtol(middle + 1, &end, 10);
     if (*end || end == middle + 1 || partition < 0 || partition > INT32_MAX || middle - line > 249)
         return false;
-    checkpoint_set(c, slice_of(line, (size_t)(middle - line)), (int32_t)partition, offset);
+    if (line[0] != CHECKSUM_TOPIC[0])
+        checkpoint_set(c, slice_of(line, (size_t)(middle - line)), (int32_t)partition, offset);
     return true;
 }
 
 static bool is_checksum_wrong(const char *text)
 {
-    const char *row = strstr(text, CHECKSUM_ROW);
+    const char *row = strstr(text, CHECKSUM_TOPIC " ");
 
-    return row && strtoll(row + strlen(CHECKSUM_ROW), NULL, 10) != crc32c(0, text, (size_t)(row - text));
+    return row && strtoll(strrchr(row, ' '), NULL, 10) != crc32c(0, text, (size_t)(row - text));
 }
 
 static enum err checkpoint_parse(struct checkpoint *c, char *text, size_t len)
@@ -141,15 +141,33 @@ enum err checkpoint_load(struct checkpoint *c, struct io *io, const char *dir, c
 
     bytes_init(&text, c->heap);
     err = whole_file_read(io, path, CHECKPOINT_MAX, &text);
-    if (!err) {
+    if (!err && text.len > 0) {
         *bytes_more(&text, 1) = 0;
         err = is_checksum_wrong((char *)text.p) ? E_CORRUPT_MESSAGE
                                                 : checkpoint_parse(c, (char *)text.p, text.len - 1);
-        checkpoint_remove(c, SLICE(CHECKSUM_TOPIC), 0);
     }
     bytes_drop(&text);
     heap_free(c->heap, path);
     return err == E_NOENT ? E_OK : err;
+}
+
+bool checkpoint_is_kafkas(struct io *io, const char *dir, const char *name)
+{
+    char *path = path_join(io_heap(io), dir, name), end[sizeof(CHECKSUM_TOPIC " 2147483647 4294967295\n")];
+    struct file *file;
+    int64_t size;
+    size_t got;
+    enum err err = file_open(io, path, 0, &file);
+
+    heap_free(io_heap(io), path);
+    if (err)
+        return false;
+    err = file_size(file, &size);
+    if (!err)
+        err = file_read(file, size > (int64_t)sizeof(end) ? size - (int64_t)sizeof(end) : 0, end, sizeof(end),
+                        &got);
+    file_unref(file);
+    return !err && (got == 0 || (end[got - 1] == '\n' && !memchr(end, CHECKSUM_TOPIC[0], got)));
 }
 
 enum err checkpoint_save(const struct checkpoint *c, struct io *io, const char *dir, const char *name)
@@ -162,7 +180,9 @@ enum err checkpoint_save(const struct checkpoint *c, struct io *io, const char *
     map_each (struct checkpoint_row, row, &c->rows)
         bytes_printf(&text, "%.*s %d %" PRId64 "\n", (int)row->topic_len, row->key, row->partition,
                      row->offset);
-    bytes_printf(&text, CHECKSUM_ROW "%" PRIu32 "\n", crc32c(0, text.p, text.len));
+    bytes_printf(&text, CHECKSUM_TOPIC " %" PRIu32 " %" PRIu32 "\n",
+                 strcmp(name, CHECKPOINT_CLEANER) == 0 ? crc32c(0, dir, strlen(dir)) & INT32_MAX : 0,
+                 crc32c(0, text.p, text.len));
     err = whole_file_replace(io, dir, name, bytes_slice(&text));
     bytes_drop(&text);
     return err;

@@ -1,6 +1,7 @@
 #include "log/dir.h"
 #include "base/properties.h"
 #include "base/text.h"
+#include "log/checkpoint.h"
 #include "log/whole_file.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #define LOCK_FILE  ".lock"
 #define CLEAN_FILE ".kafka_cleanshutdown"
 #define BOOT_FILE  "weir-boot-id"
+#define KAFKA_FILE "weir-from-kafka"
 enum { SMALL_MAX = 65536 };
 
 static enum err read_small_file(struct io *io, const char *dir, const char *name, struct bytes *out)
@@ -219,6 +221,26 @@ static void format_boot_id(struct io *io, char out[33])
         snprintf(out + (size_t)2 * i, 3, "%02x", id[i]);
 }
 
+static void find_signs_of_kafka(struct io *io, const char *dir, struct log_dir_last_run *out)
+{
+    struct bytes text;
+
+    for (int i = 0; i < ROWS_TOPICS; i++)
+        out->kafka_checkpoints |= (uint8_t)(checkpoint_is_kafkas(io, dir, checkpoint_names[i]) << i);
+    out->kafka_has_run |= out->kafka_checkpoints != 0;
+    out->kafka_has_ever_run = read_small_file(io, dir, KAFKA_FILE, &text) == E_OK || out->kafka_has_run;
+    bytes_drop(&text);
+}
+
+enum err log_dir_take_from_kafka(struct io *io, const char *dir)
+{
+    char *path = path_join(io_heap(io), dir, CHECKPOINT_TOPICS);
+    enum err err = path_remove(io, path);
+
+    heap_free(io_heap(io), path);
+    return err && err != E_NOENT ? err : whole_file_replace(io, dir, KAFKA_FILE, SLICE(""));
+}
+
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out)
 {
     struct bytes text;
@@ -232,6 +254,7 @@ enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_la
         if (epoch)
             out->broker_epoch = strtoll(epoch + strlen("\"brokerEpoch\":"), NULL, 10);
         id = strstr((char *)text.p, "\"incarnationId\":\"");
+        out->kafka_has_run = !id;
         if (id) {
             id += strlen("\"incarnationId\":\"");
             (void)uuid_parse(slice_of(id, strcspn(id, "\"")), &out->incarnation); /* else it stays zero */
@@ -240,6 +263,7 @@ enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_la
     bytes_drop(&text);
     if (err && err != E_NOENT)
         return err;
+    find_signs_of_kafka(io, dir, out);
     err = read_small_file(io, dir, BOOT_FILE, &text);
     format_boot_id(io, boot);
     out->same_boot = !err && slice_eq(slice_of(text.p, strlen((char *)text.p)), SLICE(boot));

@@ -8,6 +8,7 @@
  *       weir-reserve          space for metadata on a full disk (reserve.h)
  *       weir-boot-id          the kernel's boot id when the last process started
  *       weir-topic-checkpoint which topics the rows of Kafka's checkpoints belong to (checkpoint.h)
+ *       weir-from-kafka       empty: Kafka has used the directory at some time, so indexes may be coarse (segment.h)
  *       <topic>-<n>/          a partition
  *       …-delete/             a partition that is being deleted
  *       …-stray/              a partition that the metadata doesn't place on this node
@@ -63,12 +64,18 @@ struct log_dir_last_run {
     bool clean;     /* it shut down cleanly, so no recovery is needed */
     bool same_boot; /* the page cache outlived the process */
     /* The next two are set after a clean shutdown. That process may have registered without learning its broker epoch. */
-    int64_t broker_epoch;    /* its last known epoch; -1: none */
-    struct uuid incarnation; /* zero: not written */
+    int64_t broker_epoch;      /* its last known epoch; -1: none */
+    struct uuid incarnation;   /* zero: not written */
+    uint8_t kafka_checkpoints; /* a bit for each of checkpoint_names that Kafka has written last */
+    bool kafka_has_run;        /* since weir's last checkpoint */
+    bool kafka_has_ever_run;
 };
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out);
 /* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */
 enum err log_dir_mark_running(struct io *io, const char *dir, const struct log_dir_last_run *past);
+/* Call it before Kafka's checkpoints are replaced. It removes weir-topic-checkpoint, so every partition counts as foreign (log.h) until
+ * weir has loaded it. */
+enum err log_dir_take_from_kafka(struct io *io, const char *dir);
 /* Writes the clean-shutdown marker. Call it after all logs are closed. */
 enum err log_dir_mark_clean(struct io *io, const char *dir, int64_t broker_epoch, struct uuid incarnation);
 

@@ -177,17 +177,17 @@ enum err segment_rename(struct segment *s, const char *suffix)
     enum err err = E_OK;
 
     segment_files_close(s);
-    /* When a suffix is added, the .log is renamed first; when it is removed, last. So no .log ever has older indexes.
-     * The sync after the first rename keeps a power cut from leaving a .log without its aborted transactions. */
+    /* The .log is renamed first, because Kafka deletes the indexes that it finds beside a .log.swap. When a suffix is removed, .txnindex is
+     * next. The sync keeps a power cut from leaving a .log with both indexes, but without its aborted transactions. */
     for (int i = 0; i < SEGMENT_FILES && !err; i++) {
-        enum segment_file kind = *suffix ? (enum segment_file)i : (enum segment_file)(SEGMENT_FILES - 1 - i);
+        enum segment_file kind = (enum segment_file)(*suffix || i == 0 ? i : SEGMENT_FILES - i);
         char *from = segment_path(s, kind, s->suffix);
         char *to = segment_path(s, kind, suffix);
 
         err = path_move(env->io, from, to);
         if (err == E_NOENT)
             err = E_OK;
-        if (!err && i == 0 && s->aborted_n > 0)
+        if (!err && kind == (*suffix ? SEGMENT_LOG : SEGMENT_ABORTED) && s->aborted_n > 0)
             err = log_names_sync(s->log);
         heap_free(env->heap, from);
         heap_free(env->heap, to);

@@ -143,6 +143,7 @@ int64_t log_segment_end(const struct log *log, uint32_t i)
 static enum err write_partition_metadata(struct log *log, const char *path)
 {
     char *name = path_join(log->env->heap, path, METADATA_FILE);
+    char *tmp = path_join(log->env->heap, path, METADATA_FILE ".tmp");
     char id[UUID_TEXT_LEN + 1];
     struct bytes text;
     enum err err;
@@ -150,11 +151,14 @@ static enum err write_partition_metadata(struct log *log, const char *path)
     bytes_init(&text, log->env->heap);
     uuid_text(log->topic_id, id);
     bytes_printf(&text, "version: 0\ntopic_id: %s", id);
-    err = whole_file_create(log->env->io, name, bytes_slice(&text));
+    err = whole_file_create(log->env->io, tmp, bytes_slice(&text));
     if (err == E_EXISTS)
-        err = whole_file_write(log->env->io, name, bytes_slice(&text), false);
+        err = whole_file_write(log->env->io, tmp, bytes_slice(&text), false);
+    if (!err) /* Kafka doesn't start if a killed process has left the file empty */
+        err = path_move(log->env->io, tmp, name);
     log->id_dirty = true;
     bytes_drop(&text);
+    heap_free(log->env->heap, tmp);
     heap_free(log->env->heap, name);
     return err;
 }
@@ -273,6 +277,7 @@ enum err log_load(struct log *log, const struct log_start *from)
     if (from->new_copy || from->recovery_point > log->checkpointed)
         log->checkpointed = from->new_copy ? INT64_MAX : from->recovery_point;
     log->promised = from->promised;
+    log->coarse_indexes = from->past.kafka_has_ever_run;
     log->opening = &start;
     log->end = INT64_MAX; /* until recovery has found the end */
     log->active_ms = io_wall_ms(log->env->io);

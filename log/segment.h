@@ -12,6 +12,9 @@
  * there are INDEX_TAIL_MAX, a sync, a roll or an idle time. Losing them makes a search longer, never wrong. The next row is due by
  * its distance from the last one in the index, so closed files, restarts and truncations don't delay it.
  *
+ * Kafka 3 writes coarse indexes as a follower and when it compacts: one row for all batches of an append, with the position of the first
+ * and the offset of the last. They are used as they are, because rebuilding them would read every byte of a broker.
+ *
  * Suffixes: .deleted: will be deleted soon; .cleaned: compaction is writing it; .swap: it is replacing other
  *           segments.
  * Loop:   the log's.

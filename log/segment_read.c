@@ -8,6 +8,7 @@
 #include "log/log_internal.h"
 
 enum { FIND_AHEAD = sizeof((struct segment_walk *)0)->near, LARGE_BATCH = 8 << 20, SPARSE_BYTES = 128 << 10 };
+enum { COARSE_BYTES = 16 << 20 }; /* more than Kafka's followers fetch at once */
 
 enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahead)
 {
@@ -250,6 +251,11 @@ enum err segment_walk_row(struct segment_walk *w, struct segment *s, int64_t off
     if (err || row.at == 0)
         return err;
     err = read_header_at(w, row.at, &v);
+    for (int64_t end = row.at + COARSE_BYTES;
+         s->log->coarse_indexes && !err && v.last_offset < row.offset && row.at < end;) {
+        row.at += (int64_t)v.len;
+        err = read_header_at(w, row.at, &v);
+    }
     if (!err && v.last_offset == row.offset) {
         w->at = row.at;
         w->next = v.base_offset;
@@ -273,7 +279,7 @@ enum err segment_walk_to(struct segment_walk *w, struct segment *s, int64_t offs
 
 int64_t segment_sparse_bytes(const struct segment *s)
 {
-    return segment_index_interval(s) + SPARSE_BYTES;
+    return segment_index_interval(s) + (s->log->coarse_indexes ? COARSE_BYTES : SPARSE_BYTES);
 }
 
 /* Walks on to the first batch whose last offset is >= `offset`. E_BUSY: it has passed a batch that the index should have had a row for. */

@@ -12,7 +12,8 @@ struct checkpointer {
     struct serving_loop *first;
     struct log_dirs *dirs;
     struct pool_queue metadata_queue;
-    atomic_bool stopping;
+    atomic_bool stopping, hurry_posted;
+    struct msg hurry;
     int n;
     struct dir_checkpoint *v;
 };
@@ -25,6 +26,8 @@ struct dir_checkpoint {
     struct pool_queue *queue;
     struct timer timer;
     bool running;
+    bool hurries;   /* the next one begins at once */
+    bool is_kafkas; /* log_dir_take_from_kafka() is due */
     struct msg *started, *stopped;
 
     struct sync_job sync;       /* sync.job.call is the call */
@@ -53,10 +56,11 @@ static void rows_drop(struct checkpoint rows[ROWS_KINDS])
         checkpoint_drop(&rows[i]);
 }
 
-static enum err rows_save(const struct dir_checkpoint *d)
+static enum err rows_save(struct dir_checkpoint *d)
 {
-    enum err err = E_OK;
+    enum err err = d->is_kafkas ? log_dir_take_from_kafka(d->all->node->io, d->path) : E_OK;
 
+    d->is_kafkas = err != E_OK;
     for (int i = 0; i < ROWS_KINDS && !err; i++)
         err = checkpoint_save(&d->rows[i], d->all->node->io, d->path, checkpoint_names[i]);
     return err;
@@ -73,6 +77,8 @@ static void schedule_next(struct dir_checkpoint *d)
     d->running = false;
     if (d->stopped)
         loop_return(d->stopped);
+    else if (d->hurries)
+        timer_set(first->loop, &d->timer, loop_now(first->loop));
     else
         timer_set(first->loop, &d->timer,
                   loop_now(first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS);
@@ -211,6 +217,7 @@ static void begin_checkpoint(struct timer *t)
     struct dir_checkpoint *d = container_of(t, struct dir_checkpoint, timer);
 
     d->running = true;
+    d->hurries = false;
     d->owner = d->all->first;
     d->changed = !d->saved;
     rows_init(d->rows, d->all->node->heap);
@@ -255,6 +262,24 @@ void checkpointer_start(struct checkpointer *c, struct msg *call)
     call_group_close(g);
 }
 
+static void on_hurry(struct msg *msg)
+{
+    struct checkpointer *c = container_of(msg, struct checkpointer, hurry);
+
+    atomic_store(&c->hurry_posted, false);
+    for (int i = 0; i < c->n; i++) {
+        c->v[i].hurries = true;
+        if (!list_empty(&c->v[i].timer.link))
+            schedule_next(&c->v[i]);
+    }
+}
+
+void checkpointer_hurry(struct checkpointer *c)
+{
+    if (!atomic_exchange(&c->hurry_posted, true))
+        loop_post(c->first->loop, &c->hurry, on_hurry);
+}
+
 void checkpointer_stop(struct checkpointer *c, struct msg *call)
 {
     struct call_group *g = call_group_new(c->node->heap, c->first->loop, call);
@@ -276,6 +301,7 @@ static void add_directory(struct checkpointer *c, int dir, const char *path, str
 
     *d = (struct dir_checkpoint){
         .all = c, .dir = dir, .path = path, .queue = queue, .timer.fire = begin_checkpoint, .saved = true};
+    d->is_kafkas = dir != METADATA_DIR && c->dirs->dirs[dir].past.kafka_has_run;
     list_init(&d->timer.link);
 }
 

@@ -16,6 +16,7 @@ struct checkpointer;
 struct checkpointer *checkpointer_new(struct node *node, struct log_dirs *dirs);
 /* Call it when no log needs a scan any more. Does log_dirs_mark_recovered(), then returns `call`. */
 void checkpointer_start(struct checkpointer *c, struct msg *call);
+void checkpointer_hurry(struct checkpointer *c); /* the next checkpoints begin at once; on any loop */
 void checkpointer_stop(struct checkpointer *c, struct msg *call); /* waits for the jobs in the pool */
 /* Writes the files of one directory after all serving loops have ended. On the control loop. */
 enum err checkpointer_write_last(struct checkpointer *c, int dir);

@@ -138,7 +138,12 @@ static void run_job(struct directory_move *m, move_work_fn work, move_done_fn do
 
 static enum err open_copy(struct directory_move *m, struct log *copy)
 {
-    struct log_start from = {.new_copy = true, .start = -1, .past = {.clean = true, .same_boot = true}};
+    const struct log_dir_last_run *past = &m->store->dirs[m->target->dir].past;
+    struct log_start from = {
+        .new_copy = true,
+        .start = -1,
+        .foreign = past->kafka_has_run,
+        .past = {.clean = true, .same_boot = true, .kafka_has_ever_run = past->kafka_has_ever_run}};
     enum err err = log_load(copy, &from);
 
     m->starts_over = log_damage(copy)->n > 0;

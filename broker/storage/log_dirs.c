@@ -2,6 +2,7 @@
 #include "base/vector.h"
 #include "broker/node/reports.h"
 #include "broker/storage/store_internal.h"
+#include "log/old_format.h"
 #include "log/removals.h"
 #include "log/reserve.h"
 #include "metadata/topic_name.h"
@@ -11,6 +12,34 @@ static enum err refuse(struct log_dirs *all, enum err err, const char *path, con
 {
     snprintf(all->why, sizeof(all->why), "%s: %s", path, text);
     return err;
+}
+
+struct old_formats {
+    int n, format;
+    char first[PARTITION_NAME_SIZE];
+};
+
+static void count_old_format(void *arg, const char *partition, int format)
+{
+    struct old_formats *found = arg;
+
+    if (found->n++ > 0)
+        return;
+    found->format = format;
+    snprintf(found->first, sizeof(found->first), "%s", partition);
+}
+
+static enum err refuse_old_formats(struct log_dirs *all, const char *path)
+{
+    struct old_formats found = {0};
+    enum err err = log_dir_find_old_formats(all->io, path, count_old_format, &found);
+
+    if (found.n == 0)
+        return err;
+    snprintf(all->why, sizeof(all->why),
+             "%s: %s has messages in format %d (partitions with old formats: %d). %s", path, found.first,
+             found.format, found.n, OLD_FORMAT_ADVICE);
+    return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
 }
 
 /* err: the result of locking the directory, or of checking that it could be locked. */
@@ -27,7 +56,9 @@ static enum err read_dir(struct log_dirs *all, struct locked_dir *d, enum err er
         return refuse(all, err, d->path, "not formatted (no meta.properties); `weir format` does that");
     if (err == E_MALFORMED)
         return refuse(all, err, d->path, "meta.properties is damaged: a line is missing or wrong");
-    return err ? err : log_dir_last_run_read(all->io, d->path, &d->past);
+    if (!err)
+        err = log_dir_last_run_read(all->io, d->path, &d->past);
+    return err || !d->past.kafka_has_run ? err : refuse_old_formats(all, d->path);
 }
 
 static enum err lock_and_read_dir(struct log_dirs *all, struct locked_dir *d)
@@ -368,13 +399,14 @@ static void get_rows(const struct search *s, int dir, const struct image_topic *
 
     for (int i = 0; i < ROWS_KINDS; i++)
         rows[i] = checkpoint_get(&s->rows[dir * ROWS_KINDS + i], t->name, index);
-    if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id))
-        rows[ROWS_RECOVERY] = rows[ROWS_START] = rows[ROWS_HW] = rows[ROWS_CLEANED] =
-            -1; /* the rows belong to a deleted topic */
+    for (int i = 0; i < ROWS_TOPICS; i++)
+        if (rows[ROWS_TOPICS] >= 0 && rows[ROWS_TOPICS] != checkpoint_topic(&t->id) &&
+            !(past->kafka_checkpoints & 1 << i))
+            rows[i] = -1; /* the row belongs to a deleted topic */
     if (rows[ROWS_START] < 0 && s->log_dirs->n > 1)
         rows[ROWS_START] = log_start_in_other_dirs(s, t->name, index, checkpoint_topic(&t->id));
-    if (past->clean && uuid_is_zero(past->incarnation))
-        rows[ROWS_TOPICS] = -1; /* Kafka has stopped last, and doesn't write that file */
+    if (past->kafka_has_run)
+        rows[ROWS_TOPICS] = -1;
 }
 
 static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,

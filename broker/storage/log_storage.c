@@ -72,6 +72,11 @@ int64_t log_storage_previous_epoch(const struct log_storage *s)
     return s->previous_epoch;
 }
 
+void store_hurry_checkpoints(struct store *st)
+{
+    checkpointer_hurry(st->storage->checkpointer);
+}
+
 /* ---- recovery after a power cut ---- */
 
 static void on_checkpointer_started(struct msg *call)

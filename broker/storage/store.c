@@ -178,7 +178,8 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
         return false;
     s = stored_add(st, dir, SLICE(name), topic.len, index);
     s->recovery_point = rows[ROWS_RECOVERY] < 0 ? 0 : rows[ROWS_RECOVERY];
-    s->foreign = rows[ROWS_TOPICS] < 0 && (st->dirs[dir].past.clean || rows[ROWS_RECOVERY] >= 0);
+    s->foreign = rows[ROWS_TOPICS] < 0 &&
+                 (st->dirs[dir].past.clean || st->dirs[dir].past.kafka_has_run || rows[ROWS_RECOVERY] >= 0);
     s->start = rows[ROWS_START];
     s->hw = rows[ROWS_HW] < 0 ? 0 : rows[ROWS_HW];
     if (rows[ROWS_CLEANED] >= 0)

@@ -165,6 +165,8 @@ bool store_reindex(void *store, struct log *log); /* log_env_config.needs_reinde
 
 /* ---- checkpoints ---- */
 
+/* Call it when the files have a log start offset of a deleted topic. Kafka would apply it to a new topic of that name, and delete records. */
+void store_hurry_checkpoints(struct store *st);
 void store_mark_rows_stale(struct store *st); /* the files may have rows of replicas that aren't here */
 /* For both, `saved` is true if the rows that were last added for this directory were written. The first returns true if a log or a row may
  * have changed since its last call. The second adds the rows of up to `max` partitions from *at on, and returns true if there are more. */

@@ -13,6 +13,7 @@
  * 3. The later one is on disk, and so is the marker that has committed it. Otherwise a power cut could take both records. */
 #include "log/clean/clean.h"
 #include "base/check.h"
+#include "log/aborted.h"
 #include "log/clean/batch.h"
 #include "log/clean/map.h"
 #include "log/clean/swap.h"
@@ -269,12 +270,25 @@ static enum err begin_group(struct clean *c)
     return clean_swap_begin(view, view->segments[c->segment]->base, &c->fresh);
 }
 
+/* The header of a producer's last batch stays. If that batch was aborted, Kafka's compaction keeps the marker only while .txnindex has its
+ * row. Without the marker, the transaction would stay open on a new replica. */
+static enum err keep_last_aborted_row(struct clean *c, const struct batch_view *marker)
+{
+    const struct producer *p = producers_get(c->rules.producers, marker->producer_id);
+    const struct aborted *a = p ? clean_txns_find_aborted(&c->txns, p->id, producer_last_offset(p)) : NULL;
+
+    return a && a->last == marker->last_offset ? aborted_add(c->fresh, a) : E_OK;
+}
+
 /* Appends the records that compaction keeps to c->out. */
 static enum err copy_batch(struct clean *c, const struct batch_view *v)
 {
     int32_t kept;
-    enum err err = clean_batch(&c->rules, v, clean_txns_visit(&c->txns, v), &c->out, &kept);
+    bool obsolete = clean_txns_visit(&c->txns, v);
+    enum err err = clean_batch(&c->rules, v, obsolete, &c->out, &kept);
 
+    if (!err && !obsolete && v->attributes & BATCH_CONTROL)
+        err = keep_last_aborted_row(c, v);
     if (!err) {
         c->progress.records_read += v->count;
         c->progress.records_kept += kept;

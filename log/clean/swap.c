@@ -219,7 +219,25 @@ static enum err remove_swap_indexes(struct io *io, const char *dir, const struct
     return err;
 }
 
-enum err clean_swap_recover(struct io *io, const char *path)
+/* Kafka may replace a segment by several, and renames the first one last. So a .swap after a .cleaned is part of an unfinished set. */
+static enum err remove_unfinished_swaps(struct io *io, const char *dir, struct names *l)
+{
+    bool is_unfinished = false;
+    enum err err = E_OK;
+
+    for (int i = 0; i < l->n && !err; i++) {
+        is_unfinished |= ends_with(l->v[i], ".log.cleaned");
+        if (!is_unfinished || !ends_with(l->v[i], ".log.swap"))
+            continue;
+        err = remove_file_if_exists(io, dir, l->v[i]);
+        if (!err)
+            err = dir_sync(io, dir);
+        l->v[i][0] = 0;
+    }
+    return err;
+}
+
+enum err clean_swap_recover(struct io *io, const char *path, bool foreign)
 {
     struct names l = {0};
     bool found = false;
@@ -227,6 +245,8 @@ enum err clean_swap_recover(struct io *io, const char *path)
 
     arena_init(&l.arena, io_heap(io), SIZE_MAX);
     err = dir_list(io, path, collect_file_name, &l);
+    if (!err && foreign)
+        err = remove_unfinished_swaps(io, path, &l);
     for (int i = 0; i < l.n && !err; i++)
         if (ends_with(l.v[i], ".cleaned")) {
             err = remove_file_if_exists(io, path, l.v[i]);

@@ -25,4 +25,4 @@ enum err clean_swap_install(struct log *log, uint32_t first, uint32_t n, struct 
 /* Deletes the files of a segment that isn't installed, and frees it. If a .swap file may remain, the directory goes offline. */
 void clean_swap_discard(struct segment *fresh);
 /* Call at startup, before listing the segments in `path`. Deletes .cleaned files and completes interrupted swaps. It is idempotent. */
-enum err clean_swap_recover(struct io *io, const char *path);
+enum err clean_swap_recover(struct io *io, const char *path, bool foreign);

@@ -27,13 +27,11 @@ void clean_txns_sort(struct clean_txns *t)
         qsort(t->aborted.v, (size_t)t->aborted.n, sizeof(*t->aborted.v), compare_producer_and_offset);
 }
 
-bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *v)
+const struct aborted *clean_txns_find_aborted(const struct clean_txns *t, int64_t producer_id, int64_t offset)
 {
-    const struct aborted batch = {.producer_id = v->producer_id, .first = v->base_offset};
+    const struct aborted batch = {.producer_id = producer_id, .first = offset};
     int low = 0, high = t->aborted.n;
 
-    if (!(v->attributes & BATCH_TRANSACTIONAL) || v->attributes & BATCH_CONTROL)
-        return false;
     while (low < high) { /* find the last transaction that begins at or before the batch */
         int mid = low + (high - low) / 2;
 
@@ -42,8 +40,15 @@ bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *
         else
             high = mid;
     }
-    return low > 0 && t->aborted.v[low - 1].producer_id == v->producer_id &&
-           t->aborted.v[low - 1].last > v->base_offset;
+    if (low == 0 || t->aborted.v[low - 1].producer_id != producer_id || t->aborted.v[low - 1].last <= offset)
+        return NULL;
+    return &t->aborted.v[low - 1];
+}
+
+bool clean_txns_is_aborted(const struct clean_txns *t, const struct batch_view *v)
+{
+    return v->attributes & BATCH_TRANSACTIONAL && !(v->attributes & BATCH_CONTROL) &&
+           clean_txns_find_aborted(t, v->producer_id, v->base_offset);
 }
 
 static int find_open_transaction(const struct clean_txns *t, int64_t producer_id)

@@ -2,7 +2,7 @@
  * Compaction passes it each batch, from the log's start on.
  *
  *  - Records of aborted transactions are removed, wherever they are. All of them lie below the last stable
- *    offset, where each transaction has ended. So a compacted segment needs no .txnindex.
+ *    offset, where each transaction has ended. So no reader needs the .txnindex of a compacted segment.
  *  - A marker is obsolete when the log no longer has any batch of its transaction. The marker
  *    then gets a delete horizon, as a tombstone does, and is removed after that time. So a consumer that has
  *    read the records still has time to read the marker.
@@ -21,6 +21,9 @@ struct clean_txns {
 void clean_txns_init(struct clean_txns *t, struct heap *h);
 void clean_txns_drop(struct clean_txns *t);
 void clean_txns_sort(struct clean_txns *t); /* call after filling t->aborted for the next segment */
+/* The producer's aborted transaction that has this offset before its marker; or NULL. */
+const struct aborted *clean_txns_find_aborted(const struct clean_txns *t, int64_t producer_id,
+                                              int64_t offset);
 bool clean_txns_is_aborted(const struct clean_txns *t,
                            const struct batch_view *v); /* true: an aborted data batch */
 /* Call for each batch in order. Returns true for a batch of an aborted transaction, and for an obsolete marker. */

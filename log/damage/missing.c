@@ -162,7 +162,8 @@ static enum err accept_foreign_gap(struct log *log, uint32_t i, const struct log
     struct offset_range gap = {.end = log_batches_end(log, i)};
     enum err err;
 
-    if (i + 1 == log->segments_n || (!log->opening->past.clean && gap.end > log->opening->recovery_point))
+    if (i + 1 == log->segments_n || (!log->opening->past.clean && !log->config->cleanup_compact &&
+                                     gap.end > log->opening->recovery_point))
         return E_OK;
     err = segment_find_end(log->segments[i], &gap.first);
     if (err || gap.first >= gap.end || ranges_next(&listing->lost_bases, gap.first).first < gap.end ||

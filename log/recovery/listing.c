@@ -113,12 +113,12 @@ static void on_index_listed(struct listing *l, const char *name, int64_t base, e
     }
 }
 
-/* A gap's file is useless once no segment follows the gap, or none precedes it. */
+/* A gap's file is useless once no segment follows the gap, or none precedes it. Kafka may have filled the gap after a truncation. */
 static void on_gap_listed(struct listing *l, const char *name, struct offset_range gap)
 {
     const struct segment *next = find_segment_with_base(l->log, gap.end);
 
-    if (next && next != l->log->segments[0])
+    if (next && next != l->log->segments[0] && !l->log->opening->foreign)
         log_add_gap(l->log, gap);
     else
         bytes_add(&l->remove, name, strlen(name) + 1);

@@ -269,6 +269,8 @@ static bool follows_unsynced_gap(const struct log *log, uint32_t i, int64_t next
 {
     const struct log_start *from = log->opening;
 
+    if (from->foreign && log->config->cleanup_compact) /* Kafka compacts beyond its recovery point */
+        return false;
     return !from->past.same_boot && next < log_batches_end(log, i - 1) &&
            (next >= from->recovery_point || log->promised) && !ranges_contain(log_damage(log), next);
 }
@@ -506,6 +508,42 @@ enum err log_rebuild_aborted(struct segment *s)
 
 /* ---- the recovery as a whole ---- */
 
+/* Kafka extends an index to segment.index.bytes while it appends to the segment or recovers it. */
+static enum err check_left_open_by_kafka(struct segment *s, bool *is_open)
+{
+    const struct log *log = s->log;
+    struct index_row last;
+    enum err err = s->no_index ? E_OK : index_load_row_counts(s);
+
+    if (err || s->no_index || s->index_n == 0 ||
+        (!log->opening->foreign && s->index_n != (uint32_t)log->config->segment_index_bytes / INDEX_ROW))
+        return err;
+    err = index_get(s, s->index_n - 1, &last);
+    *is_open |= !err && last.at == 0;
+    return err;
+}
+
+/* Kafka may have been killed before it wrote any checkpoint, and then only its open indexes show that it has run. Its recovery point names
+ * just a segment: Kafka truncates before it lowers the point, and its recovery empties that segment's .txnindex first. */
+static enum err detect_killed_kafka(struct log *log)
+{
+    struct log_start *from = log->opening;
+    struct segment *s = log_segment_at(log, from->recovery_point);
+    bool is_open = false;
+    enum err err;
+
+    if (from->past.clean || log->promised || log->segments_n == 0)
+        return E_OK;
+    err = check_left_open_by_kafka(log_active(log), &is_open);
+    if (!err && s)
+        err = check_left_open_by_kafka(s, &is_open);
+    from->foreign |= is_open;
+    if (err || !is_open || !s || s->base == from->recovery_point)
+        return err;
+    from->recovery_point = s->base;
+    return log_limit_before_removal(log, s->base); /* the scan trims the indexes */
+}
+
 static enum err rebuild_missing_indexes(struct log *log, uint32_t n)
 {
     enum err err = E_OK;
@@ -718,7 +756,7 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
 {
     char *path = log_path(log);
     struct log_listing listing = {0};
-    enum err err = clean_swap_recover(log->env->io, path);
+    enum err err = clean_swap_recover(log->env->io, path, from->foreign);
 
     if (!err)
         err = log_damage_load(log, path);
@@ -727,6 +765,8 @@ enum err log_recover(struct log *log, const struct log_start *from, enum err (*v
     log->dir_exists = err != E_NOENT;
     if (!err)
         err = verify(log);
+    if (!err)
+        err = detect_killed_kafka(log);
     if (!err || !log->dir_exists)
         err = recover_listed_files(log, path, &listing);
     log_listing_drop(log, &listing);

@@ -86,6 +86,7 @@ struct follower_job {
 static void stream_continue(struct fetch_stream *s);
 static void on_job_ended(struct msg *call);
 static void schedule_check(struct fetchers *f);
+static struct channel *get_or_open_channel(const struct fetch_stream *s);
 
 /* ---- joining and leaving streams ---- */
 
@@ -160,7 +161,8 @@ static void on_retry_due(struct timer *t)
 static bool is_stale_metadata_error(enum err err)
 {
     return err == E_NOT_LEADER_OR_FOLLOWER || err == E_UNKNOWN_LEADER_EPOCH || err == E_FENCED_LEADER_EPOCH ||
-           err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION || err == E_REPLICA_NOT_AVAILABLE;
+           err == E_UNKNOWN_TOPIC_ID || err == E_UNKNOWN_TOPIC_OR_PARTITION ||
+           err == E_REPLICA_NOT_AVAILABLE || err == E_INCONSISTENT_TOPIC_ID;
 }
 
 static void back_off(struct partitions *ps, struct partition *p, enum err err)
@@ -244,7 +246,8 @@ static void job_start(struct partitions *ps, struct partition *p, struct followe
         leave_stream(p);
     else
         move_to_end(&p->following.stream->working, p);
-    follower_work_start(ps, p, &job->work, call_begin(ps->owner->loop, &job->call, on_job_ended));
+    follower_work_start(ps, p, &job->work, get_or_open_channel(&p->following.leader->streams[STREAM_FRESH]),
+                        call_begin(ps->owner->loop, &job->call, on_job_ended));
 }
 
 static enum err apply_or_start_job(struct partitions *ps, struct partition *p,
@@ -349,7 +352,7 @@ static void on_partition_response(struct fetch_stream *s, const struct uuid *top
     if (p->following.job) /* the response names it twice */
         return;
     /* Without a session, those that got records go last, so that all are served in turn. */
-    if (s->kind == STREAM_STEADY || in->records.len > 0)
+    if (s->session_epoch > 0 || in->records.len > 0)
         move_to_end(&s->changed, p);
     if (p->following.sent_offset == follower_fetch_offset(p))
         place_partition(s->ps, p, apply_or_start_job(s->ps, p, in));
@@ -371,6 +374,8 @@ static void apply_response(struct fetch_stream *s, const struct FetchResponse *o
 
     s->session = s->kind == STREAM_STEADY ? out->session_id : 0;
     s->session_epoch = has_session ? s->session_epoch + 1 : 0;
+    if (!has_session) /* the leader's cache of sessions may be full */
+        list_take(&s->changed, &s->unchanged);
     for (int i = 0; i < out->responses.n; i++)
         for (int j = 0; j < out->responses.v[i].partitions.n; j++)
             on_partition_response(s, &out->responses.v[i].topic_id, &out->responses.v[i].partitions.v[j]);

@@ -1,10 +1,13 @@
+#include "broker/peer/channel.h"
 #include "broker/replica/partitions_internal.h"
 #include "log/damage/suspect.h"
+#include "log/old_format.h"
 #include "proto_gen.h"
 
 void follower_begin_epoch(struct partition *p)
 {
-    p->follower = (struct partition_follower){.leader_hw = -1, .leader_start = -1, .lags = true};
+    p->follower =
+        (struct partition_follower){.leader_hw = -1, .leader_start = -1, .asked_start = -1, .lags = true};
 }
 
 /* That is the log's end, unless an empty log was restarted at a batch that begins before the leader's start. */
@@ -65,6 +68,10 @@ static bool plan_truncation_of_future_epoch(struct partitions *ps, struct partit
 static enum err plan_restart(struct partitions *ps, struct partition *p, int64_t start,
                              struct follower_work *work)
 {
+    if (start < 0) { /* Kafka sends no offsets with an error */
+        work->kind = WORK_ASK_START;
+        return E_OK;
+    }
     if (start <= log_end(p->log) && epochs_latest(log_epochs(p->log)) >= 0)
         return E_OFFSET_OUT_OF_RANGE;
     TRACE(ps->io, follower_restarts, log_name(p->log), (long long)start, (long long)log_end(p->log),
@@ -136,17 +143,19 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {
     const int64_t offset = follower_fetch_offset(p);
+    const int64_t start = in->log_start_offset >= 0 ? in->log_start_offset : p->follower.asked_start;
     enum err err = in->error_code ? err_of_wire(in->error_code) : E_OK;
 
     *work = (struct follower_work){.kind = WORK_NONE};
+    p->follower.asked_start = -1;
     if (!p->follower.agrees && in->diverging_epoch.epoch < 0 && (!err || err == E_CORRUPT_MESSAGE)) {
         p->follower.agrees = true; /* the leader looks for a divergence before it reads */
         repair_retry(ps, p);
     }
     if (err == E_OFFSET_OUT_OF_RANGE && plan_truncation_of_future_epoch(ps, p, work))
         return E_OK;
-    if (err == E_OFFSET_OUT_OF_RANGE && in->log_start_offset >= 0)
-        return plan_restart(ps, p, in->log_start_offset, work);
+    if (err == E_OFFSET_OUT_OF_RANGE)
+        return plan_restart(ps, p, start, work);
     if (err)
         return err;
     if (in->diverging_epoch.epoch >= 0) {
@@ -155,6 +164,8 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     }
     p->follower.leader_hw = in->high_watermark;
     p->follower.leader_start = in->log_start_offset < offset ? in->log_start_offset : offset;
+    if (is_old_format(in->records))
+        return E_UNSUPPORTED_FOR_MESSAGE_FORMAT;
     if (in->records.len > 0) {
         *work = plan_work_before_append(ps, p, in->records);
         if (work->kind != WORK_NONE)
@@ -172,12 +183,73 @@ uint64_t partitions_replicated_bytes(const struct partitions *ps)
     return ps->follower.replicated_bytes;
 }
 
-/* ---- work in the pool ---- */
+/* ---- asking for the leader's log start offset ---- */
 
-void follower_work_start(struct partitions *ps, struct partition *p, const struct follower_work *work,
-                         struct msg *call)
+struct start_query {
+    struct node_call call;
+    struct heap *heap;
+    struct arena arena;
+    struct follower_work *work;
+    struct msg *done;
+};
+
+static void on_start_listed(struct node_call *call)
 {
-    if (work->kind == WORK_PREPARE)
+    struct start_query *q = container_of(call, struct start_query, call);
+    const struct ListOffsetsResponse *out = call->out;
+
+    q->work->err = call->err ? call->err : E_OFFSET_OUT_OF_RANGE;
+    if (out && out->topics.n == 1 && out->topics.v[0].partitions.n == 1) {
+        const struct ListOffsetsResponse_ListOffsetsPartitionResponse *found = out->topics.v[0].partitions.v;
+
+        q->work->offset = found->offset;
+        if (found->error_code)
+            q->work->err = err_of_wire(found->error_code);
+        else if (found->offset >= 0)
+            q->work->err = E_OK;
+    }
+    loop_return(q->done);
+    arena_drop(&q->arena);
+    heap_free(q->heap, q);
+}
+
+static void ask_for_start(struct partitions *ps, const struct partition *p, struct follower_work *work,
+                          struct channel *to_leader, struct msg *done)
+{
+    enum { EARLIEST = -2, VERSION_WITH_EPOCH = 4 };
+    const struct image_topic *topic = image_topic_by_id(ps->owner->image, p->id.topic_id);
+    struct start_query *q = heap_alloc(ps->heap, sizeof(*q));
+    struct ListOffsetsRequest_ListOffsetsPartition *asked;
+    struct ListOffsetsRequest *in;
+
+    *q = (struct start_query){.heap = ps->heap, .work = work, .done = done};
+    arena_init(&q->arena, ps->heap, SIZE_MAX);
+    in = proto_new(&ListOffsetsRequest_type, &q->arena, 1);
+    in->replica_id = p->rep.self;
+    PROTO_ARRAY_NEW(&q->arena, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
+    PROTO_ARRAY_NEW(&q->arena, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].name = arena_copy(&q->arena, topic->name);
+    asked = in->topics.v[0].partitions.v;
+    asked->partition_index = p->id.index;
+    asked->current_leader_epoch = p->rep.leader_epoch;
+    asked->timestamp = EARLIEST;
+    q->call = (struct node_call){.to = to_node(p->rep.leader),
+                                 .api_key = API_ListOffsets,
+                                 .version_min = VERSION_WITH_EPOCH,
+                                 .in = in,
+                                 .arena = &q->arena,
+                                 .done = on_start_listed};
+    channel_send(to_leader, &q->call);
+}
+
+/* ---- work ---- */
+
+void follower_work_start(struct partitions *ps, struct partition *p, struct follower_work *work,
+                         struct channel *to_leader, struct msg *call)
+{
+    if (work->kind == WORK_ASK_START)
+        ask_for_start(ps, p, work, to_leader, call);
+    else if (work->kind == WORK_PREPARE)
         partition_prepare(ps, &p->id, FOR_APPENDING, call);
     else if (work->kind == WORK_FLUSH)
         partition_flush(ps, p, call);
@@ -201,6 +273,10 @@ static bool has_worked(struct partitions *ps, const struct partition *p, const s
 
 enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work)
 {
+    if (work->kind == WORK_ASK_START) {
+        p->follower.asked_start = work->err ? -1 : work->offset;
+        return work->err;
+    }
     if (!has_worked(ps, p, work))
         return log_directory(p->log)->full ? E_FULL : E_KAFKA_STORAGE_ERROR;
     return follow_leader_offsets(ps, p);

@@ -7,12 +7,14 @@
 #include "base/io.h"
 
 struct FetchResponse_PartitionData;
+struct channel;
 struct partition;
 struct partitions;
 
 struct follower_work {
-    enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_TRUNCATE, WORK_RESTART } kind;
-    int64_t offset; /* WORK_TRUNCATE, WORK_RESTART */
+    enum { WORK_NONE, WORK_PREPARE, WORK_FLUSH, WORK_TRUNCATE, WORK_RESTART, WORK_ASK_START } kind;
+    int64_t offset; /* WORK_TRUNCATE, WORK_RESTART; the result of WORK_ASK_START */
+    enum err err;   /* of WORK_ASK_START */
     /* The response's records aren't appended yet. After the work, apply the response again or fetch them again. */
     bool precedes_append;
 };
@@ -26,7 +28,8 @@ bool follower_agrees_with_leader(const struct partition *p); /* as far as its lo
 /* Applies the response to a request with follower_fetch_offset(), as far as that needs no `work`. */
 enum err follower_apply(struct partitions *ps, struct partition *p,
                         const struct FetchResponse_PartitionData *in, struct follower_work *work);
-void follower_work_start(struct partitions *ps, struct partition *p, const struct follower_work *work,
-                         struct msg *call);
+/* `work` is lent until `call` returns. */
+void follower_work_start(struct partitions *ps, struct partition *p, struct follower_work *work,
+                         struct channel *to_leader, struct msg *call);
 /* Call it when `call` has returned, if the partition is still there and has the same leader epoch. Returns the work's result. */
 enum err follower_work_end(struct partitions *ps, struct partition *p, const struct follower_work *work);

@@ -54,6 +54,7 @@ struct loop_verification {
 struct partition_follower {
     /* ---- follower.c's own ---- */
     int64_t leader_hw, leader_start; /* from the last good response; -1: unknown */
+    int64_t asked_start;             /* from ListOffsets, for the next response; -1: none */
     bool lags;
     bool agrees; /* the leader has found no divergence in this epoch */
 };

@@ -2,6 +2,7 @@
 #include "broker/node/reports.h"
 #include "broker/peer/backoff.h"
 #include "broker/peer/channel.h"
+#include "broker/replica/kafka_source.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/storage/tasks.h"
 #include "log/clean/clean.h"
@@ -53,6 +54,8 @@ struct repairer {
     struct node_call call;
     struct arena arena;
     bool is_calling;
+    void (*on_read)(struct node_call *call);
+    const struct ReadReplicaRequest *read;
     struct log_job job;
 
     /* The pass. */
@@ -134,6 +137,42 @@ static int64_t high_watermark_for_source(const struct repairer *rr, const struct
     return partition_agrees_with_leader(p) && has_all_committed(rr->ps, p, rr->source) ? p->rep.hw : -1;
 }
 
+/* Kafka can't be asked to hold its compaction. But it keeps a tombstone for delete.retention.ms after it has removed the values, so pieces
+ * that are read within half that time belong to one generation. */
+static void on_fetched_from_kafka(struct node_call *call)
+{
+    struct repairer *rr = container_of(call, struct repairer, call);
+    const struct partition *p = round_partition(rr);
+    struct ReadReplicaResponse *out = p && !call->err ? kafka_source_response(&rr->arena, call->out) : NULL;
+
+    if (out)
+        out->generation = (loop_now(rr->ps->owner->loop) - rr->began) / NS_PER_MS /
+                          (log_settings(p->log)->delete_retention_ms / 2 + 1);
+    call->out = out;
+    rr->on_read(call);
+}
+
+/* Kafka doesn't tell whether its log agrees with the leader's, so only a member of the ISR or the ELR will do. */
+static void fetch_if_source_is_kafka(struct node_call *call)
+{
+    struct repairer *rr = container_of(call, struct repairer, call);
+    const struct partition *p = round_partition(rr);
+
+    if (call->err != E_UNSUPPORTED_VERSION || !p || !is_damaged(p) ||
+        !has_all_committed(rr->ps, p, rr->source)) {
+        rr->on_read(call);
+        return;
+    }
+    *call = (struct node_call){.to = call->to,
+                               .api_key = API_Fetch,
+                               .version_min = KAFKA_SOURCE_VERSION_MIN,
+                               .in = kafka_source_request(&rr->arena, rr->read),
+                               .arena = &rr->arena,
+                               .records_max = call->records_max,
+                               .done = on_fetched_from_kafka};
+    channel_send(rr->channel, call);
+}
+
 static void read_from_source(struct repairer *rr, struct partition *p, int64_t offset,
                              void (*done)(struct node_call *))
 {
@@ -161,7 +200,10 @@ static void read_from_source(struct repairer *rr, struct partition *p, int64_t o
                                   .in = in,
                                   .arena = &rr->arena,
                                   .records_max = (size_t)io_memory_max(rr->ps->io) / LARGE_BATCH_SHARE,
-                                  .done = done};
+                                  .only_to_weir = true,
+                                  .done = fetch_if_source_is_kafka};
+    rr->read = in;
+    rr->on_read = done;
     rr->is_calling = true;
     channel_send(rr->channel, &rr->call);
 }
@@ -169,11 +211,10 @@ static void read_from_source(struct repairer *rr, struct partition *p, int64_t o
 /* Returns NULL if the call has failed. */
 static const struct ReadReplicaResponse *take_response(struct repairer *rr)
 {
-    const struct ReadReplicaRequest *in = rr->call.in;
     const struct ReadReplicaResponse *out = rr->call.err ? NULL : rr->call.out;
 
     rr->is_calling = false;
-    if (out && !out->error_code && out->end_offset > in->offset)
+    if (out && !out->error_code && out->end_offset > rr->read->offset)
         return out;
     rr->has_failed = true;
     return NULL;

@@ -21,8 +21,11 @@ static struct throttle_rate leader_rate(const struct config *config)
 static void follower_begin(struct request *r, struct fetch_reader *reader)
 {
     const struct FetchRequest *in = r->in;
+    /* Before metadata.version 3.5, Kafka's followers send no broker epoch. */
+    const struct image_broker *assumed =
+        r->version < 15 ? image_broker(r->net->image, reader->replica) : NULL;
 
-    reader->replica_epoch = r->version >= 15 ? in->replica_state.replica_epoch : -1;
+    reader->replica_epoch = assumed ? assumed->reg.epoch : in->replica_state.replica_epoch;
     /* Aligns the deadlines of one follower's fetches, so that one wake-up of a loop serves several. That shortens the first waits. */
     if (in->max_wait_ms > 0)
         reader->deadline -= (reader->deadline + (int64_t)reader->replica * STAGGER_NS) %

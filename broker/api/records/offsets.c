@@ -34,6 +34,7 @@ struct list_shard {
     struct scatter_item *next;      /* the first unfinished item */
     struct timestamp_search search; /* for `next` */
     struct msg step;
+    bool is_for_follower; /* Kafka's ask for the log's end after OFFSET_OUT_OF_RANGE, and truncate there */
 };
 
 static bool is_timestamp_supported(int64_t timestamp, int16_t version)
@@ -60,7 +61,9 @@ static enum err find_partition_offset(struct list_shard *l, struct partition *p,
     struct log_at at = {.offset = -1, .timestamp = -1, .leader_epoch = -1};
     enum err err = E_OK, not_known = E_OK;
 
-    if (!replication_hw_known(partition_replication(p)))
+    if (l->is_for_follower)
+        end = log_end(partition_log(p));
+    else if (!replication_hw_known(partition_replication(p)))
         not_known = version >= 5 ? E_OFFSET_NOT_AVAILABLE : E_LEADER_NOT_AVAILABLE;
 
     switch (part->timestamp) {
@@ -226,6 +229,7 @@ void list_offsets(struct request *r)
         struct list_shard *l = shard->state;
 
         l->shard = shard;
+        l->is_for_follower = in->replica_id >= 0;
         l->search = (struct timestamp_search){.owner = shard->owner,
                                               .user = user,
                                               .deadline = r->received_at + SEARCH_MS * NS_PER_MS,

@@ -61,13 +61,13 @@ def test_a_kafka_broker_lives_under_weirs_controllers(tmp_path, version):
         clients.wait_known(cluster, topic)
         old.start()
     cluster.weir("produce --topic a", input="kept\n")
-    assert not any(f"broker {theirs.id} of epoch" in node.output(ever=True) for node in cluster.controllers)
 
     ours.stop()  # its controlled shutdown waits for the offset that Kafka's broker reports
     ours.start()
     clients.wait_in_sync(cluster, "a")
     theirs.stop()
-    assert "The controller has asked us to exit controlled shutdown" in theirs.output()
+    until("the broker has left", lambda: theirs.id not in clients.broker_ids(cluster))
+    assert not any(f"broker {theirs.id} of epoch" in node.output(ever=True) for node in cluster.controllers), "it was found dead"
 
     append_uncommitted_tail(theirs)
     theirs.data.joinpath(".kafka_cleanshutdown").unlink()

@@ -145,6 +145,8 @@ def test_kafka_starts_after_what_only_weir_can_do(tmp_path, version):
     weir("quorum", "recover", "--config", survivor.config, "--give-up-the-other-voters")
     start_kafka([survivor], version)
     assert cluster.weir("consume --topic durable --from-beginning --max-messages 1").stdout == "kept\n"
+    if version.startswith("3."):  # it changes no other setting of a topic that has an unknown one
+        cluster.weir("configs --alter --topic durable --delete-config log.durable")
     cluster.weir("configs --alter --topic durable --add-config retention.ms=86400000")
     check_kafka_continues(cluster, [survivor])
 

@@ -2,6 +2,7 @@
  * share cost nothing. Also lists an image as metadata records, and computes its hash from them. */
 #include "base/map.h"
 #include "metadata/kinds/kinds.h"
+#include <stdlib.h>
 
 /* ---- what changed ---- */
 
@@ -115,6 +116,53 @@ bool image_records_next(struct image_records *w, struct meta_record *out)
 
 /* ---- comparing ---- */
 
+/* Endpoints and feature ranges both begin with their name. */
+static int compare_names(const void *a, const void *b)
+{
+    return slice_cmp(*(const struct slice *)a, *(const struct slice *)b);
+}
+_Static_assert(offsetof(struct endpoint, name) == 0 && offsetof(struct feature_range, name) == 0,
+               "compare_names()");
+
+static int compare_uuids(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(struct uuid));
+}
+
+static const void *sorted_copy(struct arena *a, const void *v, int n, size_t size,
+                               int (*compare)(const void *, const void *))
+{
+    void *copy;
+
+    if (n < 2)
+        return v;
+    copy = memcpy(arena_alloc(a, (size_t)n * size), v, (size_t)n * size);
+    qsort(copy, (size_t)n, size, compare);
+    return copy;
+}
+#define SORT(a, v, n, compare) ((v) = sorted_copy(a, v, n, sizeof(*(v)), compare))
+
+/* Kafka's snapshots have the lists of a registration in another order than its log. */
+static void encode_for_comparison(struct meta_record *r, struct bytes *out)
+{
+    struct record_register_broker *b = &r->register_broker;
+    struct record_register_controller *c = &r->register_controller;
+    struct arena a;
+
+    arena_init(&a, out->heap, SIZE_MAX);
+    if (r->type == RECORD_REGISTER_BROKER) {
+        SORT(&a, b->endpoints, b->n_endpoints, compare_names);
+        SORT(&a, b->features, b->n_features, compare_names);
+        SORT(&a, b->dirs.v, b->dirs.n, compare_uuids);
+        SORT(&a, b->cordoned.v, b->cordoned.n, compare_uuids);
+    } else if (r->type == RECORD_REGISTER_CONTROLLER) {
+        SORT(&a, c->endpoints, c->n_endpoints, compare_names);
+        SORT(&a, c->features, c->n_features, compare_names);
+    }
+    record_encode(r, out);
+    arena_drop(&a);
+}
+
 bool image_equal(const struct image *x, const struct image *y, struct heap *h)
 {
     struct image_records wx = image_records(x), wy = image_records(y);
@@ -127,10 +175,10 @@ bool image_equal(const struct image *x, const struct image *y, struct heap *h)
     for (bool more = true; more && equal; bx.len = by.len = 0) {
         more = image_records_next(&wx, &r);
         if (more)
-            record_encode(&r, &bx);
+            encode_for_comparison(&r, &bx);
         equal = image_records_next(&wy, &r) == more;
         if (equal && more)
-            record_encode(&r, &by);
+            encode_for_comparison(&r, &by);
         equal = equal && slice_eq(bytes_slice(&bx), bytes_slice(&by));
     }
     bytes_drop(&bx);

@@ -1,7 +1,8 @@
 /* An observer: a node that keeps a copy of the metadata log without voting. It uses the same files as a voter, and the broker gets the same
  * callbacks in the same order. But it fetches the log, and the raft library doesn't run.
  *
- *  1. Only committed batches arrive, so nothing in this log is ever truncated. A response that contradicts it stops the node.
+ *  1. Only committed batches arrive: the fetch client drops the others that Kafka sends. So nothing in this log is ever truncated.
+ *     A response that contradicts it stops the node.
  *  2. The broker gets a batch only when the batch is on this node's disk. So after a restart the node still has everything that its broker
  *     has acted on.
  *  3. One thing at a time: a fetch, a response being written or delivered, a snapshot, or a pause. So the offset of a fetch is the end of

@@ -114,7 +114,7 @@ def test_a_broker_never_applies_what_kafka_has_not_committed(tmp_path, version):
 @pytest.mark.parametrize("version, release", [("3.9.1", "3.3"), ("3.9.1", "3.9"), ("4.3.1", "4.3"), (kafka.VERSION, "4.4")])
 def test_a_broker_forwards_requests_and_reports_its_state(tmp_path, version, release):
     cluster = mixed_cluster(tmp_path, version, settings=["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-                                                         "super.users=User:ANONYMOUS"])
+                                                         "super.users=User:ANONYMOUS", "metadata.log.max.record.bytes.between.snapshots=500"])
     one, two, controller = cluster.nodes
     controller.format_flags = ["--release-version", release]
     cluster.start()
@@ -148,6 +148,8 @@ def test_a_broker_forwards_requests_and_reports_its_state(tmp_path, version, rel
     one.stop()
     assert re.search(r"broker 1 (to shut down has been granted|has requested and been granted an immediate)", controller.output())
     assert " ERROR " not in controller.output()
+    controller.kill()
+    weir("metadata", "verify", controller.data / METADATA_LOG)  # weir's replay of the log gives each of Kafka's snapshots
 
 
 def test_the_controller_sees_the_clients_principal_through_tls_and_sasl(tmp_path):

@@ -526,3 +526,33 @@ TEST(observer, it_stops_while_no_leader_responds)
     CHECK(oworld_stop(&w));
     oworld_drop(&w);
 }
+
+static void from_a_leader_that_commits_nothing(struct observer_world *w, struct quorum_fetched *f)
+{
+    f->leader = WORLD_NODE_ID + 1;
+    f->epoch += 5;
+}
+
+static void from_kafka(struct observer_world *w, struct quorum_fetched *f)
+{
+    f->from_kafka = w->under_kafka = true;
+}
+
+/* An observer follows Kafka's leader even if the last leader before it had a higher epoch, which no committed batch has. */
+TEST(observer, kafka_may_continue_with_a_lower_epoch)
+{
+    struct observer_world w;
+
+    oworld_init(&w, 2);
+    oworld_write(&w, 5);
+    CHECK(oworld_start(&w));
+    caught_up(&w);
+    w.tamper = from_a_leader_that_commits_nothing;
+    oworld_write(&w, 5);
+    CHECK(oworld_follow(&w));
+    CHECK_EQ(w.leader, WORLD_NODE_ID + 1);
+    w.tamper = from_kafka;
+    oworld_write(&w, 5);
+    caught_up(&w);
+    oworld_drop(&w);
+}

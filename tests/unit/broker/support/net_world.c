@@ -139,8 +139,9 @@ static void start_run(struct loop *loop, void *arg)
 {
     static const struct config_listener plain = {.name = "PLAINTEXT"};
     struct net_world *w = arg;
-    struct listener_open at = {
-        .config = &plain, .at = sim_addr(NET_WORLD_NODE, NET_WORLD_PORT), .serve = test_serve};
+    struct listener_open at = {.config = &plain,
+                               .at = sim_addr(NET_WORLD_NODE, NET_WORLD_PORT),
+                               .serve = w->serve ? w->serve : test_serve};
 
     char why[300];
     int n;
@@ -161,7 +162,7 @@ static void start_run(struct loop *loop, void *arg)
     w->node.heap = io_heap(w->io);
     w->node.pool = pool_start(w->io);
     w->node.lost_brokers = lost_brokers_new(w->node.heap);
-    w->shared = w->node.net_shared = net_shared_new(&w->node, &w->limits, test_serve);
+    w->shared = w->node.net_shared = net_shared_new(&w->node, &w->limits, at.serve);
     for (int i = 0; i < NET_WORLD_LOOPS; i++) {
         struct net_loop *l = &w->loops[i];
 

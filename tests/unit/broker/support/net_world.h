@@ -34,8 +34,9 @@ struct net_world {
     int n_held;
     int n_closed;
     int n_ran;
-    void (*run)(struct request *r);      /* the body of the test's Metadata handler */
-    void (*versions)(struct request *r); /* replaces the ApiVersions handler, if set */
+    void (*run)(struct request *r);              /* the body of the test's Metadata handler */
+    void (*versions)(struct request *r);         /* replaces the ApiVersions handler, if set */
+    const struct handler *(*serve)(int16_t key); /* replaces all handlers, if set before net_world_start() */
     struct io *peers[8];
     void *test; /* free for the test's use */
 };

@@ -1,8 +1,10 @@
+#include "broker/controller/initial_features.h"
 #include "broker/voters/formatted.h"
 #include "log/whole_file.h"
 #include "quorum/metadata_snapshot.h"
 #include "tests/check.h"
 #include "tests/sim/sim.h"
+#include "tests/wire/kafka_metadata.h"
 #include <stdio.h>
 
 #define DIR       "data"
@@ -86,5 +88,35 @@ TEST(formatted, initial_voters_are_read_back)
     CHECK_OK(sim_file_put(sim, 1, FILE_NAME, bytes, (size_t)size - 75)); /* the footer */
     CHECK(sim_call(sim, k.io, LOOP_DISK, read_voters, &k));
     CHECK_EQ(k.err, E_TRUNCATED);
+    sim_drop(sim);
+}
+
+static void check_features_of_kafka_4(struct loop *loop, void *arg)
+{
+    struct fixture *k = arg;
+    struct initial_features features = {0};
+    struct initial_users users;
+    struct arena a;
+
+    arena_init(&a, io_heap(k->io), SIZE_MAX);
+    CHECK_OK(bootstrap_read(k->io, DIR, &a, &features, &users));
+    CHECK(features.metadata == 33 && features.transaction == 2);
+    arena_drop(&a);
+}
+
+/* A disk that Kafka has formatted gives its first voters and its first feature levels. */
+TEST(formatted, kafkas_files_are_read)
+{
+    struct sim_options o = sim_plain(1);
+    struct sim *sim = sim_new_with(&o);
+    struct fixture k = {.io = sim_node(sim, 1)};
+
+    CHECK_OK(sim_file_put(sim, 1, FILE_NAME, KAFKA_3_CHECKPOINT, sizeof(KAFKA_3_CHECKPOINT) - 1));
+    CHECK(sim_call(sim, k.io, LOOP_DISK, read_voters, &k));
+    CHECK(!k.err && k.f.n == 1 && k.f.v[0].node == 3);
+    CHECK_OK(sim_file_put(sim, 1, FILE_NAME, KAFKA_4_CHECKPOINT, sizeof(KAFKA_4_CHECKPOINT) - 1));
+    CHECK(sim_call(sim, k.io, LOOP_DISK, read_voters, &k));
+    CHECK(!k.err && k.f.n == 0);
+    CHECK(sim_call(sim, k.io, LOOP_DISK, check_features_of_kafka_4, &k));
     sim_drop(sim);
 }

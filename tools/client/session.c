@@ -29,6 +29,8 @@ struct session {
     struct slice host;
     uint16_t port;
     enum err err;
+    int32_t watched; /* only the loop uses it */
+    _Atomic bool reconnected;
 };
 
 /* ---- the NET loop ---- */
@@ -51,6 +53,24 @@ static void on_call_done(struct client_call *call)
     }
     if (--s->pending == 0)
         wake_main_thread(s);
+}
+
+static void on_connection_ready(void *arg, int32_t node, const struct ApiVersionsResponse *has)
+{
+    struct session *s = arg;
+
+    (void)has;
+    if (node == s->watched)
+        s->reconnected = true;
+}
+
+static void watch_node_on_loop(struct msg *msg)
+{
+    struct session *s = container_of(msg, struct session, msg);
+
+    s->watched = s->node;
+    s->reconnected = false;
+    wake_main_thread(s);
 }
 
 static void create_client_on_loop(struct msg *msg)
@@ -196,6 +216,8 @@ bool session_open(struct tool *t)
     ASSERT(sem_init(&s->loop_done, 0, 0) == 0);
     tool_start_net_loop(t);
     t->world->interruptible(t->world->arg);
+    t->options.ready = on_connection_ready;
+    t->options.ready_arg = s;
     t->session = s;
     t->cleanup = close_session;
     t->cleanup_arg = s;
@@ -362,6 +384,17 @@ void session_set_node_address(struct tool *t, int32_t node, struct slice host, u
 void session_forget_leaders(struct tool *t)
 {
     run_on_loop(t->session, forget_leaders_on_loop);
+}
+
+void session_watch_node(struct tool *t, int32_t node)
+{
+    t->session->node = node;
+    run_on_loop(t->session, watch_node_on_loop);
+}
+
+bool session_has_reconnected(struct tool *t)
+{
+    return t->session->reconnected;
 }
 
 void session_pause(struct tool *t, int ms)

@@ -45,11 +45,14 @@ static const char *run_restart_command(void *arg, int32_t id, struct slice host)
 {
     struct tool *t = arg;
     const char *command = expand_restart_command(t, flag_text(&t->flags, "exec"), id, host);
+    const bool needs_host = strstr(flag_text(&t->flags, "exec"), "{host}") != NULL;
     int code;
 
-    if (!is_shell_safe(host))
+    if (needs_host && host.len == 0)
+        return "it is down, and the cluster doesn't say what its {host} is. Run your command for it by hand";
+    if (needs_host && !is_shell_safe(host))
         return "its host name has characters that have a special meaning in a shell";
-    code = process_run_shell(command);
+    code = process_run_shell(arena_printf(&t->arena, "exec >&2; %s", command)); /* stdout may be JSON */
     return code ? arena_printf(&t->arena, "`%s` exited with code %d", command, code) : NULL;
 }
 
@@ -63,9 +66,22 @@ static const char *shell_quote(struct tool *t, const char *text)
     return arena_printf(&t->arena, "%s'", out);
 }
 
-void cmd_roll(struct tool *t)
+void roll_use_exec(struct tool *t, const char *command, struct roll_options *o)
 {
     const char *exec = flag_text(&t->flags, "exec"), *config = flag_text(&t->flags, "command-config");
+
+    o->restart = run_restart_command;
+    o->arg = t;
+    if (exec)
+        o->again = arena_printf(&t->arena, "weir %s --bootstrap-server %s%s%s%s --timeout %d --exec %s",
+                                command, t->options.bootstrap, config ? " --command-config " : "",
+                                config ? config : "", o->allow_unavailable ? " --allow-unavailable" : "",
+                                (int)(o->timeout_ms / 1000), shell_quote(t, exec));
+}
+
+void cmd_roll(struct tool *t)
+{
+    const char *exec = flag_text(&t->flags, "exec");
     struct roll_options o;
 
     t->world->interruptible(t->world->arg);
@@ -78,12 +94,6 @@ void cmd_roll(struct tool *t)
             "--dry-run only prints the order");
         return;
     }
-    o.restart = run_restart_command;
-    o.arg = t;
-    if (exec)
-        o.again = arena_printf(&t->arena, "weir roll --bootstrap-server %s%s%s%s --timeout %d --exec %s",
-                               t->options.bootstrap, config ? " --command-config " : "", config ? config : "",
-                               o.allow_unavailable ? " --allow-unavailable" : "", (int)(o.timeout_ms / 1000),
-                               shell_quote(t, exec));
+    roll_use_exec(t, "roll", &o);
     roll_run(t, &o);
 }

@@ -12,6 +12,13 @@ bool roll_makes_unavailable(const struct view_partition *p, int32_t node)
     return view_replica(p, node) && p->n - 1 < effective_min_isr(p);
 }
 
+static bool is_half_replaced(const struct roll *r, const struct view *v, int32_t id)
+{
+    const struct view_broker *b = view_broker(v, id);
+
+    return r->program && b && b->fenced;
+}
+
 /* The next node to restart: the one with the lowest id, but the active controller last. -1: no node is left. */
 static int32_t choose_next_node(const struct roll *r, const struct view *v)
 {
@@ -20,6 +27,8 @@ static int32_t choose_next_node(const struct roll *r, const struct view *v)
     for (int i = 0; i < r->n_left; i++) {
         int32_t id = r->left[i];
 
+        if (is_half_replaced(r, v, id))
+            return id;
         if (id != v->controller && (best < 0 || id < best))
             best = id;
     }
@@ -94,18 +103,58 @@ static bool partitions_allow_restart(const struct view *v, int32_t id, struct ro
     return true;
 }
 
+/* A broker that doesn't respond may have been killed a moment ago, whatever the ISR says. */
+static bool replaced_brokers_allow_restart(const struct roll *r, const struct view *v, int32_t id,
+                                           struct roll_step *out)
+{
+    for (const struct view_partition *p = v->partitions; r->program && p < v->partitions + v->n_partitions;
+         p++) {
+        if (!view_replica(p, id))
+            continue;
+        for (const struct view_replica *other = p->v; other < p->v + p->n; other++) {
+            const struct view_broker *b = view_broker(v, other->broker);
+
+            if (!b || b->id == id || b->program != (other->in_sync ? PROGRAM_UNKNOWN : r->program))
+                continue;
+            snprintf(out->why, sizeof(out->why), "node %d, which has a replica of %.*s-%d too, %s", b->id,
+                     (int)p->topic.len, p->topic.p, p->id,
+                     other->in_sync ? "doesn't respond" : "isn't in its ISR yet");
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- is the node back? ---- */
+
+static bool has_new_process(const struct roll *r, const struct view_broker *b, struct roll_step *out)
+{
+    const bool has_epochs = r->epoch >= 0 && b->epoch >= 0;
+
+    if (r->program && b->program != r->program) {
+        if (b->program)
+            snprintf(out->why, sizeof(out->why), "node %d still runs %s", b->id,
+                     node_program_name(b->program));
+        else
+            snprintf(out->why, sizeof(out->why), "node %d isn't back as %s (its log may say why)", b->id,
+                     node_program_name(r->program));
+        return false;
+    }
+    if (has_epochs && !r->program ? b->epoch != r->epoch : r->from_new_process)
+        return true;
+    snprintf(out->why, sizeof(out->why), "node %d hasn't registered again%s", b->id,
+             !b->fenced && (has_epochs || b->program) ? ", and its old process still runs" : "");
+    return false;
+}
 
 static bool is_restarted_node_ready(const struct roll *r, const struct view *v, struct roll_step *out)
 {
     const struct view_broker *b = view_broker(v, r->restarting);
     const struct view_voter *voter = view_voter(v, r->restarting);
+    const struct view_broker unlisted = {.id = r->restarting, .epoch = -1, .fenced = true};
 
-    if (r->epoch >= 0 && (!b || b->epoch == r->epoch || b->epoch < 0)) {
-        snprintf(out->why, sizeof(out->why), "node %d hasn't registered again%s", r->restarting,
-                 b && b->epoch == r->epoch && !b->fenced ? ", and its old process still runs" : "");
+    if (r->is_broker && !has_new_process(r, b ? b : &unlisted, out))
         return false;
-    }
     if (voter ? voter->caught_up_ms < r->since_ms : !b) {
         snprintf(out->why, sizeof(out->why), "node %d hasn't caught up with the metadata", r->restarting);
         return false;
@@ -145,11 +194,15 @@ void roll_next(struct roll *r, const struct view *v, struct roll_step *out)
         return;
     }
     out->node = choose_next_node(r, v);
-    if (!quorum_allows_restart(v, out->node, out) || !partitions_allow_restart(v, out->node, out))
+    if (!is_half_replaced(r, v, out->node) &&
+        (!quorum_allows_restart(v, out->node, out) || !partitions_allow_restart(v, out->node, out) ||
+         !replaced_brokers_allow_restart(r, v, out->node, out)))
         return;
     b = view_broker(v, out->node);
     r->restarting = out->node;
     r->epoch = b ? b->epoch : -1;
     r->since_ms = -1;
+    r->is_broker = b != NULL;
+    r->from_new_process = false;
     out->action = ROLL_RESTART;
 }

@@ -9,6 +9,10 @@
  *    two controllers needs all of them, so waiting for a majority would be in vain.
  * 3. A node is back when it has caught up with the metadata after its restart. A broker has also registered again (a
  *    new broker epoch), is unfenced, which needs current metadata, and is in the ISR of all its partitions.
+ * 4. Kafka reports no broker epochs. Without them, only a view from the restarted broker itself counts, over a new connection. Others
+ *    may still show a killed process as unfenced and in sync, but a new process responds only after it has registered.
+ * 5. If the restarts change the program, a broker is back only if it responds as that program. Such a roll may continue an interrupted
+ *    one. So a fenced broker comes first and needs no checks, and the next one waits until the replaced ones are in sync.
  *
  * The caller passes a new view again and again, and gives up if the roll makes no progress for too long. step.why says what
  * the roll is waiting for. */
@@ -25,8 +29,11 @@ struct roll {
     int32_t left[ROLL_NODES_MAX]; /* nodes that haven't been restarted yet */
     int n_left;
     int32_t restarting; /* the node that is restarting; -1: none */
-    int64_t epoch;      /* its broker epoch before the restart */
-    int64_t since_ms;   /* the time of the first view after the restart; -1: none yet */
+    bool is_broker;
+    int64_t epoch;             /* its broker epoch before the restart */
+    int64_t since_ms;          /* the time of the first view after the restart; -1: none yet */
+    enum node_program program; /* what the nodes must run afterwards; unknown: any */
+    bool from_new_process;     /* the caller sets this for a view as in rule 4 */
 };
 
 enum roll_action { ROLL_WAIT, ROLL_RESTART, ROLL_FINISHED };

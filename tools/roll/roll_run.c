@@ -42,15 +42,30 @@ static void remember_broker_addresses(struct run *r)
 
         while (i < r->sources.n && r->sources.v[i].id != b->id)
             i++;
-        if (i == r->sources.n && i < ROLL_NODES_MAX)
+        if (i == r->sources.n && i < ROLL_NODES_MAX && b->host.len)
             *vector_add(&r->t->arena, &r->sources) =
                 (struct source){b->id, arena_copy(&r->t->arena, b->host), (uint16_t)b->port};
     }
 }
 
+/* Switches to the restarted broker once it has responded as the new program, or on a new connection (rule 4 in roll.h). */
+static void prefer_restarted_broker(struct run *r)
+{
+    const struct view_broker *b = view_broker(&r->view, r->roll.restarting);
+
+    r->roll.from_new_process = false;
+    for (int i = 0; b && b->program && i < r->sources.n; i++)
+        if (r->sources.v[i].id == b->id &&
+            (r->o->program ? b->program == r->o->program : session_has_reconnected(r->t))) {
+            r->source = i;
+            r->roll.from_new_process = true;
+        }
+}
+
 /* Reads a new view. On failure, returns false with the reason in r->why, and the next call tries another broker. */
 static bool view_update(struct run *r)
 {
+    prefer_restarted_broker(r);
     session_reset_arena(r->t);
     r->why =
         view_poll(r->t, r->source < 0 ? client_any() : client_node(r->sources.v[r->source].id), &r->view);
@@ -74,8 +89,9 @@ static bool has_node(const struct view *v, int32_t id)
 static struct slice node_host(const struct view *v, int32_t id)
 {
     const struct view_broker *b = view_broker(v, id);
+    const struct view_voter *voter = view_voter(v, id);
 
-    return b ? b->host : view_voter(v, id)->host;
+    return voter && (!b || !b->host.len) ? voter->host : b->host;
 }
 
 static void node_add(struct roll *roll, int32_t id)
@@ -171,7 +187,8 @@ static void plan_print(struct run *r)
     for (int i = 0; i < n; i++) {
         struct slice host = node_host(&r->view, order[i]);
 
-        rows_printf(rows, "%d. node %d, %.*s%s\n", i + 1, order[i], (int)host.len, host.p,
+        rows_printf(rows, "%d. node %d%s%.*s%s\n", i + 1, order[i], host.len ? ", " : "", (int)host.len,
+                    host.p,
                     order[i] == r->view.controller          ? ", the active controller"
                     : roll_is_node_down(&r->view, order[i]) ? ", which is down"
                                                             : "");
@@ -188,16 +205,24 @@ static void fail_with_resume_hint(struct run *r, const char *what, const char *w
 
     for (int i = 0; i < r->roll.n_left; i++)
         left = arena_printf(&r->t->arena, "%s%s%d", left, i ? "," : "", r->roll.left[i]);
-    tool_fail(r->t, "the roll has stopped: %s%s. To resume it, run:\n  %s --nodes %s", what, why, r->o->again,
-              left);
+    tool_fail(r->t, "the %s has stopped: %s%s. To resume it, run:\n  %s --nodes %s",
+              r->o->program ? "replacement" : "roll", what, why, r->o->again, left);
+    if (r->o->program && r->roll.restarting >= 0)
+        tool_warn(r->t, "To undo this step instead, stop %s on node %d, and start %s there.",
+                  node_program_name(r->o->program), r->roll.restarting,
+                  r->o->program == PROGRAM_WEIR ? "Kafka" : "weir");
 }
 
-static void print_node_is_back(struct tool *t, int32_t id, int64_t ms)
+static void print_node_is_back(struct tool *t, int32_t id, enum node_program program, int64_t ms)
 {
     row_begin(&t->rows, NULL);
     row_int(&t->rows, "node", id);
     row_number(&t->rows, "seconds", (double)ms / 1000, 1);
-    row_print(&t->rows, "Node {node} is back after {seconds} s.\n");
+    if (program)
+        row_str(&t->rows, "program", node_program_name(program));
+    row_print(&t->rows, program
+                            ? "Node {node} runs {program}, and its replicas are in sync, after {seconds} s.\n"
+                            : "Node {node} is back after {seconds} s.\n");
     row_end(&t->rows);
     tool_flush(t);
 }
@@ -211,7 +236,9 @@ static bool restart_node(struct run *r, int32_t id)
         return false;
     }
     struct slice host = node_host(&r->view, id);
-    rows_printf(&r->t->rows, "Restarting node %d, %.*s.\n", id, (int)host.len, host.p);
+    rows_printf(&r->t->rows, "Restarting node %d%s%.*s%s%s.\n", id, host.len ? ", " : "", (int)host.len,
+                host.p, r->o->program ? ", as " : "", r->o->program ? node_program_name(r->o->program) : "");
+    session_watch_node(r->t, id);
     tool_flush(r->t);
     why = r->o->restart(r->o->arg, id, host);
     if (why)
@@ -233,9 +260,10 @@ static void restart_all_nodes(struct run *r)
         if (seen)
             roll_next(&r->roll, &r->view, &step);
         if (restarting >= 0 && r->roll.restarting != restarting)
-            print_node_is_back(t, restarting, io_wall_ms(t->io) - began);
+            print_node_is_back(t, restarting, r->o->program, io_wall_ms(t->io) - began);
         if (seen && step.action == ROLL_FINISHED) {
-            rows_printf(&t->rows, "The rolling restart is complete.\n");
+            if (!r->o->program)
+                rows_printf(&t->rows, "The rolling restart is complete.\n");
             return;
         }
         if (seen && step.action == ROLL_RESTART) {
@@ -274,28 +302,27 @@ static bool wait_for_first_view(struct run *r)
         }
         session_pause(r->t, POLL_MS);
     }
-    for (int i = 0; i < r->view.n_brokers; i++)
-        if (r->view.brokers[i].epoch >= 0)
-            return true;
-    tool_fail(r->t, "`weir roll` works only with weir: these brokers don't report their registrations, so it "
-                    "couldn't see "
-                    "whether a node is back");
-    return false;
+    return true;
+}
+
+bool roll_connect(struct tool *t)
+{
+    t->options.timeout_ns = REQUEST_TIMEOUT_MS * NS_PER_MS;
+    if (!session_open(t))
+        tool_usage(t,
+                   "--bootstrap-server takes host:port, or several of them separated by commas, not \"%s\"",
+                   t->options.bootstrap);
+    /* Only a cluster that can be reached is waited for. */
+    return !t->ended &&
+           session_send(t, client_any(), API_DescribeCluster, session_request(t, API_DescribeCluster));
 }
 
 void roll_run(struct tool *t, const struct roll_options *o)
 {
-    struct run r = {.t = t, .o = o, .source = -1, .roll = {.restarting = -1, .since_ms = -1}};
+    struct run r = {
+        .t = t, .o = o, .source = -1, .roll = {.restarting = -1, .since_ms = -1, .program = o->program}};
 
-    t->options.timeout_ns = REQUEST_TIMEOUT_MS * NS_PER_MS;
-    if (!session_open(t)) {
-        tool_usage(t,
-                   "--bootstrap-server takes host:port, or several of them separated by commas, not \"%s\"",
-                   t->options.bootstrap);
-        return;
-    }
-    /* Only a cluster that can be reached is waited for. */
-    if (!session_send(t, client_any(), API_DescribeCluster, session_request(t, API_DescribeCluster)))
+    if (!t->session && !roll_connect(t))
         return;
     if (!wait_for_first_view(&r) || !nodes_choose(&r))
         return;

@@ -10,14 +10,19 @@ struct roll_options {
     const char *nodes; /* the ids of the nodes to restart, "2,3"; NULL: all */
     bool dry_run;      /* only print the order, and the topics that would be unavailable */
     bool allow_unavailable;
-    int64_t timeout_ms; /* for each step */
-    const char *again;  /* the command line that resumes the roll, without --nodes */
+    enum node_program program; /* what the nodes must run afterwards; unknown: any */
+    int64_t timeout_ms;        /* for each step */
+    const char *again;         /* the command line that resumes the roll, without --nodes */
     /* Restarts a node and waits until that is done. Returns NULL, or why it failed. */
     const char *(*restart)(void *arg, int32_t id, struct slice host);
     void *arg;
 };
 
+/* Starts a session with t->options, as roll_run() does if there is none. Returns false if it has reported an error. */
+bool roll_connect(struct tool *t);
 void roll_run(struct tool *t, const struct roll_options *o);
+/* Lets the roll restart nodes by the flag --exec, if that was given. command: the words after "weir", for o->again. */
+void roll_use_exec(struct tool *t, const char *command, struct roll_options *o);
 
 /* clang-format off */
 #define FLAGS_ROLL                                                                                                       \

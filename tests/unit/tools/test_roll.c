@@ -152,3 +152,65 @@ TEST(tools_roll, waits_for_a_majority_of_controllers)
     c.roll.n_left = 1;
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 4);
 }
+
+/* Kafka reports no broker epochs, and may show a killed broker as in sync. So only a view from the new process ends the wait. */
+TEST(tools_roll, without_epochs_waits_for_a_view_from_the_new_process)
+{
+    struct cluster c;
+
+    cluster_init(&c);
+    c.brokers[1].epoch = -1;
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 2);
+    CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "hasn't registered again"));
+    c.roll.from_new_process = true;
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
+}
+
+static void replacement_init(struct cluster *c)
+{
+    cluster_init(c);
+    c->roll.program = PROGRAM_WEIR;
+    for (int i = 0; i < NODES; i++)
+        c->brokers[i].program = PROGRAM_KAFKA;
+}
+
+/* A broker that has restarted as the old program doesn't count as replaced. */
+TEST(tools_roll, waits_for_the_new_program)
+{
+    struct cluster c;
+
+    replacement_init(&c);
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 2);
+    restart_finish(&c, 2);
+    c.roll.from_new_process = true;
+    CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "still runs Kafka"));
+    c.brokers[1].program = PROGRAM_WEIR;
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
+}
+
+/* A broker that is down is replaced first, even if its partitions are short of replicas. */
+TEST(tools_roll, replaces_a_fenced_broker_first)
+{
+    struct cluster c;
+
+    replacement_init(&c);
+    c.brokers[2].fenced = true;
+    isr_set(&c, 1);
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
+}
+
+/* After an interruption, no broker stops while the previous one is silent or catches up, even if min.insync.replicas allows it. */
+TEST(tools_roll, waits_for_a_broker_that_an_earlier_run_has_replaced)
+{
+    struct cluster c;
+
+    replacement_init(&c);
+    c.partition.min_isr = 1;
+    c.brokers[2].program = PROGRAM_UNKNOWN;
+    CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "doesn't respond"));
+    c.brokers[2].program = PROGRAM_WEIR;
+    isr_set(&c, 2);
+    CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "isn't in its ISR"));
+    isr_set(&c, COPIES);
+    CHECK(next(&c) == ROLL_RESTART && c.step.node == 2);
+}

@@ -31,14 +31,19 @@ static void name_machine_for_config(void *arg, char *to, size_t capacity)
     host_full_name(((struct tool *)arg)->io, to, capacity);
 }
 
-struct config *storage_load_node_config(struct tool *t, const struct node_source *node,
-                                        struct node_presets *presets)
+struct config_world storage_config_world(struct tool *t)
 {
-    struct config_world world = {.env = getenv_for_config,
+    return (struct config_world){.env = getenv_for_config,
                                  .read = read_file_for_config,
                                  .warn = print_config_warning,
                                  .machine_name = name_machine_for_config,
                                  .arg = t};
+}
+
+struct config *storage_load_node_config(struct tool *t, const struct node_source *node,
+                                        struct node_presets *presets)
+{
+    struct config_world world = storage_config_world(t);
     struct config_load from = {.world = &world,
                                .path = node->path,
                                .sets = node->sets,

@@ -156,6 +156,30 @@ struct local_node *local_nodes_find(struct tool *t)
     return first;
 }
 
+int local_kafka_arguments(struct tool *t, const char *settings, char ***out)
+{
+    struct stat wanted, its;
+    DIR *dir = stat(settings, &wanted) == 0 ? opendir("/proc") : NULL;
+    int found = 0;
+
+    for (struct dirent *e; dir && !found && (e = readdir(dir));) {
+        const int pid = atoi(e->d_name), n = pid > 0 ? read_command_line(t, pid, out) : 0;
+
+        for (int i = 1; i < n; i++) {
+            const char *file = (*out)[i];
+
+            if (strcmp((*out)[i - 1], "kafka.Kafka") == 0 &&
+                stat(*file == '/' ? file : arena_printf(&t->arena, "/proc/%d/cwd/%s", pid, file), &its) ==
+                    0 &&
+                its.st_dev == wanted.st_dev && its.st_ino == wanted.st_ino)
+                found = n;
+        }
+    }
+    if (dir)
+        closedir(dir);
+    return found;
+}
+
 /* ---- its ports ---- */
 
 /* `table` is one of the kernel's lists of TCP sockets. */

@@ -13,6 +13,8 @@ struct local_node {
 
 /* NULL: no node runs here, or its process belongs to another user. */
 struct local_node *local_nodes_find(struct tool *t);
+/* Finds the JVM that runs Apache Kafka with this settings file. Returns the number of its arguments; 0: there is none. */
+int local_kafka_arguments(struct tool *t, const char *settings, char ***out);
 /* True if one of the addresses, HOST:PORT,…, is of this machine and has a port on which the node listens. The node needn't respond. */
 bool local_node_listens_at(struct tool *t, const struct local_node *node, const char *addresses);
 /* Appends the node's last log lines, at most `max` bytes, from its log file or from the journal. */

@@ -7,6 +7,8 @@
 #include "metadata/controller.h"
 #include "tools/cli/tool.h"
 
+/* The files and the environment of this process, for config_load(). Warnings go to stderr. */
+struct config_world storage_config_world(struct tool *t);
 /* Loads the settings of a node, and fills in its presets (node_presets.h), which are also returned in `presets`. NULL after
  * tool_fail(). */
 struct config *storage_load_node_config(struct tool *t, const struct node_source *from,

@@ -1,0 +1,133 @@
+"""`weir migrate` and `weir roll` with real Kafka nodes."""
+import json
+import os
+import subprocess
+
+import pytest
+
+from harness import clients, kafka
+from harness.cleanup import at_end
+from harness.cluster import Cluster
+from harness.node import BROKER, COMBINED, CONTROLLER, WEIR, weir, weir_program
+from harness.wait import until
+
+pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
+VERSIONS = pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
+SMALL = ["log.cleaner.dedupe.buffer.size=2097152"]
+
+
+def run_with_exec(cluster, command, action):
+    """Runs a command whose --exec calls action(node). Returns the ids of those nodes, the exit code, and the output."""
+    process = subprocess.Popen([WEIR, *command.split(), "--bootstrap-server", cluster.bootstrap, "--exec", "echo exec {id}; read done"],
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    at_end(process.kill)
+    ids, output = [], ""
+    for line in process.stdout:
+        output += line
+        print(line, end="")
+        if line.startswith("exec "):
+            ids.append(int(line.split()[1]))
+            action(cluster.node(ids[-1]))
+            print(file=process.stdin, flush=True)
+    return ids, process.wait(), output
+
+
+def restart_as(program):
+    def restart(node):
+        if node.alive():
+            node.stop()
+        node.switch_to(program).start(wait=False)
+    return restart
+
+
+def wait_status(cluster, phase, programs):
+    def status():
+        done = cluster.weir("migrate status --json", code=None)
+        assert done.returncode == 0, done.stderr
+        seen = json.loads(done.stdout)
+        assert (seen["phase"], {node["node"]: node["program"] for node in seen["nodes"]}) == (phase, dict(enumerate(programs, 1)))
+        return seen
+    return until(f"the phase is {phase}", status, ignore=(AssertionError,))
+
+
+def findings(done, level):
+    return "\n".join(f"{f['what']} {f['subjects']}" for f in json.loads(done.stdout)["findings"] if f["level"] == level)
+
+
+@VERSIONS
+def test_brokers_are_replaced_one_at_a_time_and_return_also_after_an_interruption(tmp_path, version):
+    program = kafka.KafkaProgram(version)
+    cluster = Cluster(tmp_path, [CONTROLLER, BROKER, BROKER], SMALL, program).start()
+    wait_status(cluster, "kafka", ["Kafka"] * 3)
+    clients.create_topic(cluster, "t", 2, replicas=2)
+    cluster.weir("produce --topic t", input="first\n")
+    assert cluster.json("migrate check")["blockers"] == 0
+
+    assert "node 2 still runs Kafka" in cluster.weir("migrate run --exec true --timeout 2", code=1).stderr
+    assert run_with_exec(cluster, "migrate run", restart_as(weir_program))[:2] == ([2], 0)
+    assert "returns node 2 to Kafka" in wait_status(cluster, "mixed", ["Kafka", "weir", "Kafka"])["undo"]
+
+    ids, code, output = run_with_exec(cluster, "migrate run --timeout 2", lambda node: node.kill())
+    assert (ids, code) == ([3], 1) and "To undo this step instead, stop weir on node 3" in output
+    assert run_with_exec(cluster, "migrate run --all", restart_as(weir_program))[:2] == ([3], 0)
+    assert "Stop Kafka on node 1" in wait_status(cluster, "brokers-replaced", ["Kafka", "weir", "weir"])["next"]
+    assert run_with_exec(cluster, "migrate run", None)[:2] == ([], 0)
+
+    cluster.node(3).stop()
+    assert run_with_exec(cluster, "migrate back", restart_as(program))[:2] == ([3, 2], 0)
+    wait_status(cluster, "kafka", ["Kafka"] * 3)
+    assert cluster.weir("consume --topic t --from-beginning --max-messages 1").stdout == "first\n"
+
+
+def test_status_follows_the_takeover(tmp_path):
+    cluster = Cluster(tmp_path, [CONTROLLER, BROKER], SMALL, kafka.program)
+    controller, broker = cluster.nodes
+    broker.switch_to(weir_program)
+    cluster.start()
+    wait_status(cluster, "brokers-replaced", ["Kafka", "weir"])
+    assert json.loads(weir("migrate", "check", "--config", controller.config, "--json").stdout)["blockers"] == 0
+    controller.stop()
+    assert "weir migrate take-over" in wait_status(cluster, "takeover", [None, "weir"])["next"]
+    weir("migrate", "take-over", "--config", controller.config)
+    controller.switch_to(weir_program).start()
+    assert "Stop weir on node 1" in wait_status(cluster, "weir", ["weir", "weir"])["undo"]
+
+
+@VERSIONS
+def test_roll_waits_for_a_killed_kafka_broker_although_it_still_seems_in_sync(tmp_path, version):
+    cluster = Cluster(tmp_path, [COMBINED, BROKER], SMALL, kafka.KafkaProgram(version)).start()
+    wait_status(cluster, "kafka", ["Kafka"] * 2)
+    clients.create_topic(cluster, "t", replicas=2)
+    assert "its old process still runs" in cluster.weir("roll --exec true --timeout 2", code=1).stderr
+
+    def kill_and_start(node):
+        assert all("Enabling request processing" in other.output() for other in cluster.nodes)
+        node.kill()
+        node.start(wait=False)
+    assert run_with_exec(cluster, "roll", kill_and_start)[:2] == ([2, 1], 0)
+
+
+@VERSIONS
+def test_check_finds_obstacles_in_the_cluster_and_on_the_machine_while_kafka_runs(tmp_path, version):
+    jaas = tmp_path / "jaas.conf"
+    jaas.write_text('KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b"; };\n')
+    flag = f"-Djava.security.auth.login.config={jaas}"
+    program = kafka.KafkaProgram(version)
+    program.server = lambda config: program.java(flag, "kafka.Kafka", config)
+    cluster = Cluster(tmp_path, [COMBINED], [*SMALL, "num.io.threads=3", "plugin.secret=hush"], program).start()
+    wait_status(cluster, "kafka", ["Kafka"])
+    clients.create_topic(cluster, "lonely")
+
+    done = cluster.weir("migrate check --json")
+    assert all(word in findings(done, "WARNING") for word in ("lonely", "plugin.secret", "broker.heartbeat.interval.ms: 200"))
+    assert "num.io.threads" in findings(done, "NOTE") and not findings(done, "UNCHECKED")
+    print(cluster.weir("migrate check").stdout)
+
+    on_machine = ["migrate", "check", "--config", cluster.node(1).config, "--json"]
+    assert "JAAS file" in findings(weir(*on_machine, code=1), "BLOCKER")
+    done = weir(*on_machine, env={**os.environ, "KAFKA_OPTS": flag})
+    assert not findings(done, "UNCHECKED") and "hush" not in done.stdout
+
+    cluster.weir("configs --alter --entity-type brokers --entity-name 1 --add-config listener.name.plaintext.ssl.keystore.type=BCFKS")
+    until("the dynamic setting is a blocker",
+          lambda: "ssl.keystore.type" in findings(cluster.weir("migrate check --json", code=None), "BLOCKER"))

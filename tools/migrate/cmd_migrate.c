@@ -1,0 +1,284 @@
+/* `weir migrate check`, `status`, `run` and `back`. They store nothing: each begins by asking the nodes what they run. */
+#include "base/time.h"
+#include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
+#include "tools/migrate/inspect.h"
+#include "tools/roll/roll_run.h"
+
+enum {
+    TIMEOUT_MS = 5000,
+    SETTLE_MS = 30000, /* longer than Kafka takes to fence a killed broker, or to elect a controller */
+    POLL_MS = 500,
+    LABEL_WIDTH = 11,
+    SUBJECTS_SHOWN = 20
+};
+
+/* clang-format off */
+const struct flag flags_migrate_check[] = {
+    {"config", 0, FLAG_TEXT, "FILE", NULL, NULL, "check this machine instead of the cluster: Kafka's server.properties and its directories; run it as Kafka's user"},
+    FLAGS_CLIENT, {0}};
+const struct flag flags_migrate_status[] = {FLAG_CONTROLLERS, FLAGS_CLIENT, {0}};
+const struct flag flags_migrate_run[] = {
+    {"exec", 0, FLAG_TEXT, "COMMAND", NULL, NULL, "the command that stops Kafka on a broker and starts weir; {host} and {id} are replaced; it must do no harm if either has happened already"},
+    {"all", 0, FLAG_BOOL, NULL, NULL, NULL, "don't stop after the first broker"},
+    FLAGS_ROLL, FLAGS_CLIENT, {0}};
+const struct flag flags_migrate_back[] = {
+    {"exec", 0, FLAG_TEXT, "COMMAND", NULL, NULL, "the command that stops weir on a broker and starts Kafka; {host} and {id} are replaced; it must do no harm if either has happened already"},
+    FLAGS_ROLL, FLAGS_CLIENT, {0}};
+/* clang-format on */
+
+/* ---- check ---- */
+
+static void print_indented(struct tool *t, const char *mark, const char *text)
+{
+    const char *label = arena_printf(&t->arena, "%*s%s ", LABEL_WIDTH, "", mark);
+
+    screen_print_labeled(t, label, (int)strlen(label), text);
+}
+
+static void obstacle_print(struct tool *t, const struct obstacle *x)
+{
+    static const char *const levels[OBSTACLE_LEVELS] = {"BLOCKER", "WARNING", "UNCHECKED", "NOTE"};
+    struct arena *a = &t->arena;
+    struct rows *r = &t->rows;
+    const char *names = NULL;
+
+    row_begin(r, NULL);
+    row_str(r, "level", levels[x->level]);
+    row_str(r, "what", x->what);
+    screen_print_labeled(t, arena_printf(a, "%s:", levels[x->level]), LABEL_WIDTH,
+                         arena_printf(a, "%s.", x->what));
+    row_str(r, "kind", x->kind);
+    rows_begin(r, "subjects", NULL);
+    for (int i = 0; i < x->subjects.n; i++) {
+        row_str(r, NULL, x->subjects.v[i]);
+        if (i < SUBJECTS_SHOWN)
+            names = names ? arena_printf(a, "%s, %s", names, x->subjects.v[i]) : x->subjects.v[i];
+    }
+    rows_end(r);
+    if (x->subjects.n > SUBJECTS_SHOWN)
+        names = arena_printf(a, "%s, and %d more that --json lists", names, x->subjects.n - SUBJECTS_SHOWN);
+    if (names)
+        print_indented(t, "-", arena_printf(a, "%s%s %s", x->kind, x->subjects.n > 1 ? "s" : "", names));
+    row_str(r, "next", x->next);
+    print_indented(t, "->", x->next);
+    row_end(r);
+}
+
+/* Prints the obstacles up to that level, the worst first. */
+static void obstacles_print(struct tool *t, const struct obstacles *o, enum obstacle_level last)
+{
+    row_begin(&t->rows, NULL);
+    row_int(&t->rows, "blockers", obstacles_count(o, OBSTACLE_BLOCKER));
+    row_int(&t->rows, "warnings", obstacles_count(o, OBSTACLE_WARNING));
+    row_int(&t->rows, "unchecked", obstacles_count(o, OBSTACLE_UNCHECKED));
+    rows_begin(&t->rows, "findings", NULL);
+    for (enum obstacle_level level = OBSTACLE_BLOCKER; level <= last; level++)
+        for (int i = 0; i < o->n; i++)
+            if (o->v[i].level == level)
+                obstacle_print(t, &o->v[i]);
+    rows_end(&t->rows);
+    row_end(&t->rows);
+}
+
+void cmd_migrate_check(struct tool *t)
+{
+    const char *path = flag_text(&t->flags, "config");
+    const bool asks_cluster = !path || flag_given(&t->flags, "bootstrap-server");
+    struct obstacles o = {.arena = &t->arena};
+    struct migration m;
+
+    t->timeout_ms = TIMEOUT_MS;
+    t->world->interruptible(t->world->arg);
+    if ((path && !inspect_machine(t, path, &o)) ||
+        (asks_cluster && (!session_begin(t) || !inspect_nodes(t, &m))))
+        return;
+    if (asks_cluster)
+        inspect_cluster(t, &m, &o);
+    obstacles_print(t, &o, OBSTACLE_NOTE);
+    t->exit = obstacles_count(&o, OBSTACLE_BLOCKER) ? EXIT_FAILED : EXIT_OK;
+    rows_printf(&t->rows, "%s", o.n ? "\n" : "");
+    screen_print_wrapped(
+        t, arena_printf(&t->arena, "%s %s",
+                        t->exit ? "Don't replace a node until the blockers are gone."
+                        : obstacles_count(&o, OBSTACLE_UNCHECKED)
+                            ? "No blocker was found, but not everything could be checked."
+                            : "No blocker was found.",
+                        asks_cluster
+                            ? "Also run `weir migrate check --config server.properties` on each machine."
+                            : "`weir migrate check --bootstrap-server HOST:PORT` checks the cluster."));
+}
+
+/* ---- status ---- */
+
+static void nodes_print(struct tool *t, const struct migration *m)
+{
+    static const char *const states[] = {"up", "down", "no response"};
+    static const struct column columns[] = {COLUMN("NODE", "{node|?}"),
+                                            COLUMN("ADDRESS", "{address|?}"),
+                                            COLUMN("ROLES", "{roles}"),
+                                            COLUMN("RUNS", "{program|?}"),
+                                            COLUMN("IN-SYNC", "{inSync}"),
+                                            COLUMN("STATE", "{state}"),
+                                            {0}};
+    static const struct layout layout = {.columns = columns};
+    struct rows *r = &t->rows;
+
+    rows_begin(r, "nodes", &layout);
+    for (int i = 0; i < m->nodes.n; i++) {
+        const struct migration_node *n = &m->nodes.v[i];
+
+        row_begin(r, NULL);
+        row_optional(r, "node", n->id >= 0, n->id);
+        row_str(r, "address",
+                n->host.len ? arena_printf(&t->arena, "%.*s:%d", (int)n->host.len, n->host.p, n->port)
+                            : NULL);
+        row_str(r, "roles", !n->is_broker ? "controller" : n->is_controller ? "broker,controller" : "broker");
+        row_str(r, "program", node_program_name(n->program));
+        row_int(r, "replicas", n->replicas);
+        row_int(r, "replicasInSync", n->replicas_in_sync);
+        row_label(r, "inSync", n->is_broker ? "%d of %d" : "-", n->replicas_in_sync, n->replicas);
+        row_str(r, "state", states[n->state]);
+        if (n->id >= 0 && n->id == m->view.controller)
+            row_label(r, "state", "%s, active", states[n->state]);
+        row_end(r);
+    }
+    rows_end(r);
+}
+
+static void status_print(struct tool *t, const struct migration *m)
+{
+    const struct migration_advice advice = migration_advise(&t->arena, m);
+    struct rows *r = &t->rows;
+
+    row_begin(r, NULL);
+    row_str(r, "phase", advice.phase);
+    row_optional(r, "activeController", m->view.controller >= 0, m->view.controller);
+    nodes_print(t, m);
+    row_str(r, "summary", advice.summary);
+    row_str(r, "next", advice.next);
+    row_str(r, "undo", advice.undo);
+    rows_printf(r, "\n");
+    screen_print_wrapped(t, advice.summary);
+    screen_print_labeled(t, "Next:", sizeof("Next:"), advice.next);
+    screen_print_labeled(t, "Undo:", sizeof("Undo:"), advice.undo);
+    row_end(r);
+}
+
+/* To a user without the permission, the cluster would seem to have no controllers. */
+static bool inspect_all_nodes(struct tool *t, struct migration *m)
+{
+    session_reset_arena(t);
+    if (inspect_nodes(t, m) && m->view.forbidden)
+        tool_fail(t, "this user may not describe the cluster; `weir migrate` needs the permissions Describe "
+                     "and DescribeConfigs on the cluster and on all topics");
+    return !t->ended;
+}
+
+void cmd_migrate_status(struct tool *t)
+{
+    struct migration m;
+
+    t->timeout_ms = TIMEOUT_MS;
+    if (!session_begin(t))
+        return;
+    if (inspect_all_nodes(t, &m))
+        status_print(t, &m);
+    else if (!session_is_controller(t) && !m.view.forbidden)
+        tool_warn(t, "If that broker is being replaced, ask another one. Brokers that are controllers too "
+                     "don't respond during the takeover: ask them with --bootstrap-controller.");
+}
+
+/* ---- run and back ---- */
+
+/* Returns false if it has reported an error. Sets o->nodes; NULL: no broker is left. */
+static bool brokers_choose(struct tool *t, struct roll_options *o, struct ids only, struct migration *m)
+{
+    const bool all = o->program == PROGRAM_KAFKA || flag_given(&t->flags, "all");
+    const int64_t end = session_now(t) + (o->timeout_ms < SETTLE_MS ? o->timeout_ms : SETTLE_MS) * NS_PER_MS;
+
+    for (bool first = true; inspect_all_nodes(t, m); first = false) {
+        const struct migration_choice choice = migration_choose(&t->arena, m, o->program, only, all);
+
+        o->nodes = choice.nodes;
+        if (!choice.refusal)
+            return true;
+        if (!choice.may_pass || session_now(t) > end) {
+            tool_fail(t, "nothing was changed, because %s", choice.refusal);
+            break;
+        }
+        if (first)
+            tool_warn(t, "Waiting, because %s.", choice.refusal);
+        session_pause(t, POLL_MS);
+    }
+    return false;
+}
+
+static bool check_has_no_blockers(struct tool *t, const struct migration *m)
+{
+    struct obstacles o = {.arena = &t->arena};
+
+    inspect_cluster(t, m, &o);
+    if (obstacles_count(&o, OBSTACLE_BLOCKER)) {
+        obstacles_print(t, &o, OBSTACLE_BLOCKER);
+        tool_fail(t, "nothing was changed, because `weir migrate check` finds blockers");
+    }
+    return !t->ended;
+}
+
+static void replace_brokers(struct tool *t, enum node_program program)
+{
+    const bool forward = program == PROGRAM_WEIR;
+    struct roll_options o;
+    struct migration m;
+    int32_t *only = NULL, n_only = 0;
+
+    if (!roll_parse_flags(t, &o) || !tool_read_client_options(t, "bootstrap-server"))
+        return;
+    if (o.nodes && (!ids_parse(&t->arena, o.nodes, ',', &only, &n_only) || n_only == 0))
+        tool_usage(t, "--nodes must be ids of brokers, separated by commas, not \"%s\"", o.nodes);
+    else if (!flag_given(&t->flags, "exec") && !o.dry_run)
+        tool_usage(
+            t, "the command that replaces a broker is missing, such as %s; --dry-run only prints the order",
+            forward ? EXEC_TO_WEIR : EXEC_TO_KAFKA);
+    if (t->ended)
+        return;
+    o.program = program;
+    roll_use_exec(t, forward ? "migrate run" : "migrate back", &o);
+    if (!roll_connect(t))
+        tool_warn(t, "If that broker is being replaced, name another one in --bootstrap-server.");
+    if (t->ended || !brokers_choose(t, &o, (struct ids){only, n_only}, &m))
+        return;
+    if (!o.nodes) {
+        rows_printf(&t->rows, "There is no broker for this command to replace.\n\n");
+        status_print(t, &m);
+        return;
+    }
+    if (forward && !check_has_no_blockers(t, &m))
+        return;
+    if (m.view.unlisted_replicas)
+        tool_warn(
+            t, "The brokers seem to have topics that this user can't see. Their replicas aren't waited for.");
+    roll_run(t, &o);
+    if (t->ended || o.dry_run || !inspect_all_nodes(t, &m))
+        return;
+    screen_print_wrapped(
+        t,
+        arena_printf(
+            &t->arena,
+            "A restarted broker leads its partitions again after the next election of preferred leaders. To "
+            "have that now, run `weir leader-election%s --election-type preferred --all-topic-partitions`.",
+            m.flags));
+    rows_printf(&t->rows, "\n");
+    status_print(t, &m);
+}
+
+void cmd_migrate_run(struct tool *t)
+{
+    replace_brokers(t, PROGRAM_WEIR);
+}
+
+void cmd_migrate_back(struct tool *t)
+{
+    replace_brokers(t, PROGRAM_KAFKA);
+}

@@ -1,0 +1,371 @@
+#include "tools/migrate/migration.h"
+#include "base/text.h"
+#include "metadata/features.h"
+#include "metadata/image.h"
+
+#define TAKE_OVER "run `weir migrate take-over --config server.properties` as Kafka's user, and start weir"
+
+struct migration_node *migration_node(const struct migration *m, int32_t id)
+{
+    for (int i = 0; id >= 0 && i < m->nodes.n; i++)
+        if (m->nodes.v[i].id == id)
+            return &m->nodes.v[i];
+    return NULL;
+}
+
+struct slice migration_setting(const struct migration_node *n, const char *name)
+{
+    for (int i = 0; n->settings && i < n->settings->configs.n; i++)
+        if (slice_is(n->settings->configs.v[i].name, name))
+            return n->settings->configs.v[i].value;
+    return SLICE_NULL;
+}
+
+int migration_feature_level(const struct migration *m, const char *feature)
+{
+    int level = 0;
+
+    for (int i = 0; i < m->nodes.n; i++) {
+        const struct ApiVersionsResponse *has = m->nodes.v[i].versions;
+
+        for (int k = 0; has && k < has->finalized_features.n; k++)
+            if (slice_is(has->finalized_features.v[k].name, feature) &&
+                has->finalized_features.v[k].max_version_level > level)
+                level = has->finalized_features.v[k].max_version_level;
+    }
+    return level;
+}
+
+const char *migration_node_name(struct arena *a, const struct migration_node *n)
+{
+    return n->id >= 0 ? arena_printf(a, "%d", n->id)
+                      : arena_printf(a, "%s:%d", arena_str(a, n->host), n->port);
+}
+
+/* ---- which node runs what ---- */
+
+struct node_set {
+    int n;
+    const char *names; /* "1, 2" */
+    const char *text;  /* "nodes 1, 2" */
+};
+
+struct census {
+    struct arena *a;
+    const struct migration *m;
+    /* By program. A node that is both counts as a controller. */
+    struct node_set brokers[PROGRAM_WEIR + 1], controllers[PROGRAM_WEIR + 1];
+    struct node_set all_controllers, controllers_down, combined;
+    bool has_quorum;
+};
+
+static void set_add(struct arena *a, struct node_set *s, const struct migration_node *n)
+{
+    s->names = arena_printf(a, "%s%s%s", s->n ? s->names : "", s->n ? ", " : "", migration_node_name(a, n));
+    s->text = arena_printf(a, "node%s %s", s->n ? "s" : "", s->names);
+    s->n++;
+}
+
+static struct census census_take(struct arena *a, const struct migration *m)
+{
+    struct census c = {
+        .a = a, .m = m, .has_quorum = m->view.controller >= 0, .all_controllers.text = "all controllers"};
+
+    for (int i = 0; i < m->nodes.n; i++) {
+        const struct migration_node *n = &m->nodes.v[i];
+
+        set_add(a, n->is_controller ? &c.controllers[n->program] : &c.brokers[n->program], n);
+        if (n->is_controller)
+            set_add(a, &c.all_controllers, n);
+        if (n->is_controller && n->state != MIGRATION_NODE_RUNS)
+            set_add(a, &c.controllers_down, n);
+        if (n->is_controller && n->is_broker)
+            set_add(a, &c.combined, n);
+    }
+    return c;
+}
+
+/* ---- the steps, in words ---- */
+
+static const char *closed_way_text(const struct census *c)
+{
+    const int level = migration_feature_level(c->m, FEATURE_WEIR);
+
+    return level > 0 ? arena_printf(c->a,
+                                    "weir.version is %d, so Kafka can't read the metadata any more. Only a "
+                                    "copy to a new cluster leads back to Kafka, for example with MirrorMaker",
+                                    level)
+                     : NULL;
+}
+
+static const char *outage_text(const struct census *c)
+{
+    if (c->combined.n == 0)
+        return "The brokers go on serving meanwhile, but no partition can change its leader.";
+    if (c->combined.n == c->m->view.n_brokers)
+        return "The cluster serves no clients meanwhile.";
+    return arena_printf(c->a, "Partitions with a replica on %s can't be written meanwhile.",
+                        c->combined.text);
+}
+
+static const char *check_text(const struct census *c)
+{
+    return arena_printf(
+        c->a,
+        "Run `weir migrate check%s`, and `weir migrate check --config server.properties` on each machine.",
+        c->m->flags);
+}
+
+static const char *take_over_text(const struct census *c)
+{
+    if (c->controllers_down.n)
+        return arena_printf(
+            c->a,
+            "Start Kafka on %s, so that all controllers have the metadata before weir takes over. If you are "
+            "stopping them for the takeover, stop the others too; then on each, " TAKE_OVER ".",
+            c->controllers_down.text);
+    return arena_printf(c->a, "Stop Kafka on %s. %s " TAKE_OVER ". %s", c->all_controllers.text,
+                        c->all_controllers.n == 1 ? "There," : "When all have stopped, on each of them",
+                        outage_text(c));
+}
+
+static const char *controllers_back_text(const struct census *c)
+{
+    const int level = migration_feature_level(c->m, FEATURE_METADATA);
+    const char *version = level >= METADATA_VERSION_MIN && level <= METADATA_VERSION
+                              ? arena_printf(c->a, ", in a version that knows metadata.version %s",
+                                             metadata_version_name(level))
+                              : "";
+
+    return arena_printf(c->a, "Stop weir on %s. %s start Kafka there%s.", c->all_controllers.text,
+                        c->all_controllers.n == 1 ? "Then" : "When all have stopped,", version);
+}
+
+static const char *brokers_back_text(const struct census *c)
+{
+    if (c->brokers[PROGRAM_WEIR].n == 0)
+        return "There is nothing to undo.";
+    return arena_printf(c->a, "`weir migrate back%s --exec COMMAND` returns %s to Kafka.", c->m->flags,
+                        c->brokers[PROGRAM_WEIR].text);
+}
+
+/* ---- the phases ---- */
+
+static struct migration_advice advise_split_controllers(const struct census *c)
+{
+    const char *kafka = c->controllers[PROGRAM_KAFKA].text, *weir = c->controllers[PROGRAM_WEIR].text;
+
+    return (struct migration_advice){
+        "takeover",
+        arena_printf(
+            c->a,
+            "The controllers are split: Kafka runs on %s, and weir on %s. The two can't form one quorum.",
+            kafka, weir),
+        arena_printf(c->a, "Stop Kafka on %s. On each controller that doesn't run weir yet, " TAKE_OVER ".",
+                     kafka),
+        arena_printf(c->a, "Stop weir on %s. Then start Kafka on each controller that doesn't run it.",
+                     weir)};
+}
+
+static struct migration_advice advise_without_quorum(const struct census *c)
+{
+    const struct node_set *missing = &c->controllers[PROGRAM_UNKNOWN],
+                          *kafka = &c->controllers[PROGRAM_KAFKA];
+    const bool has_weir = c->controllers[PROGRAM_WEIR].n > 0;
+    struct migration_advice out = {
+        "takeover",
+        "No controller leads, so no partition can change its leader. That is expected while the controllers "
+        "are being replaced.",
+        .undo = "Stop weir on all controllers where it runs. Then start Kafka on all of them."};
+
+    if (c->brokers[PROGRAM_KAFKA].n && !has_weir)
+        return (struct migration_advice){"no-quorum",
+                                         "No controller leads, so no partition can change its leader.",
+                                         "Start the controllers again, with the program that they ran. Stop "
+                                         "no broker until one of them leads.",
+                                         brokers_back_text(c)};
+    if (kafka->n)
+        out.next = arena_printf(
+            c->a, "To go on to weir, stop Kafka on %s too. Then on each controller, " TAKE_OVER ".",
+            kafka->text);
+    else if (has_weir && !missing->n)
+        out.next = "All controllers run weir. If none leads within seconds, their logs say what they are "
+                   "waiting for.";
+    else
+        out.next = arena_printf(
+            c->a,
+            "To go on to weir, make sure that Kafka has stopped on %s. Unless weir runs there, " TAKE_OVER
+            ". Its log says what it is waiting for.",
+            missing->n ? missing->text : "all controllers");
+    return out;
+}
+
+static struct migration_advice advise_missing_brokers(const struct census *c)
+{
+    const char *missing = c->brokers[PROGRAM_UNKNOWN].text;
+
+    return (struct migration_advice){
+        "unknown",
+        arena_printf(c->a, "There is no response from %s, so a replacement may be unfinished.", missing),
+        arena_printf(c->a,
+                     "If %s should be running, read the log there. `weir migrate run%s --exec COMMAND` "
+                     "starts weir on a broker that is down before it stops any other. `weir cluster "
+                     "unregister` removes a broker that is gone for good.",
+                     missing, c->m->flags),
+        arena_printf(c->a, "If you were replacing %s, stop the new program there, and start the old one.",
+                     missing)};
+}
+
+static struct migration_advice advise_kafka_brokers(const struct census *c)
+{
+    const struct node_set *kafka = &c->brokers[PROGRAM_KAFKA], *weir = &c->brokers[PROGRAM_WEIR];
+    const char *run = arena_printf(c->a, "`weir migrate run%s --exec COMMAND`", c->m->flags);
+
+    if (c->controllers[PROGRAM_WEIR].n)
+        return (struct migration_advice){
+            "mixed", arena_printf(c->a, "The controllers run weir, but Kafka still runs on %s.", kafka->text),
+            arena_printf(c->a, "%s replaces the next broker.", run), controllers_back_text(c)};
+    if (weir->n == 0)
+        return (struct migration_advice){
+            "kafka", "All brokers run Kafka.",
+            arena_printf(c->a, "%s Then %s replaces the first broker.", check_text(c), run),
+            brokers_back_text(c)};
+    return (struct migration_advice){
+        "mixed",
+        arena_printf(c->a, "weir runs on %d of %d brokers. The cluster may stay like this.", weir->n,
+                     c->m->view.n_brokers),
+        arena_printf(c->a,
+                     "Watch %s for as long as you like. Then %s replaces the next broker, and with --all "
+                     "each one that is left.",
+                     weir->text, run),
+        brokers_back_text(c)};
+}
+
+static struct migration_advice advise_weir(const struct census *c)
+{
+    struct migration_advice out = {"weir", "All nodes run weir.",
+                                   "Nothing is left to do. The way back stays open while weir.version is 0.",
+                                   arena_printf(c->a, "%s %s", controllers_back_text(c), outage_text(c))};
+
+    if (c->brokers[PROGRAM_WEIR].n)
+        out.undo = arena_printf(c->a, "%s After that, %s", out.undo, brokers_back_text(c));
+    if (c->controllers_down.n) {
+        out.phase = "takeover";
+        out.summary = arena_printf(c->a, "A controller of weir leads, but the cluster lacks %s.",
+                                   c->controllers_down.text);
+        out.next = arena_printf(c->a, "Start weir on %s. If Kafka ran there last, stop it, " TAKE_OVER ".",
+                                c->controllers_down.text);
+    }
+    return out;
+}
+
+struct migration_advice migration_advise(struct arena *a, const struct migration *m)
+{
+    const struct census c = census_take(a, m);
+    const bool weir_controls = c.controllers[PROGRAM_WEIR].n > 0,
+               kafka_controls = c.controllers[PROGRAM_KAFKA].n > 0;
+
+    if (closed_way_text(&c))
+        return (struct migration_advice){
+            "final", "The move is complete, and final.",
+            "Nothing is left to do. `weir status` shows whether the cluster is healthy.",
+            arena_printf(a, "There is none: %s.", closed_way_text(&c))};
+    if (weir_controls && kafka_controls)
+        return advise_split_controllers(&c);
+    if (!c.has_quorum)
+        return advise_without_quorum(&c);
+    if (m->view.n_brokers == 0)
+        return (struct migration_advice){
+            "unknown", arena_printf(a, "Controller %d leads.", m->view.controller),
+            "That depends on the brokers: ask one with --bootstrap-server.",
+            weir_controls ? controllers_back_text(&c) : "The controllers have nothing to undo."};
+    if (c.brokers[PROGRAM_UNKNOWN].n)
+        return advise_missing_brokers(&c);
+    if (c.brokers[PROGRAM_KAFKA].n)
+        return advise_kafka_brokers(&c);
+    if (weir_controls)
+        return advise_weir(&c);
+    if (!kafka_controls)
+        return (struct migration_advice){"unknown", "No node has said which program the controllers run.",
+                                         "Ask them with --bootstrap-controller.",
+                                         "That depends on the controllers."};
+    if (c.brokers[PROGRAM_WEIR].n == 0)
+        return (struct migration_advice){
+            "kafka",
+            m->nodes.n == 1
+                ? "The only node runs Kafka."
+                : "The cluster runs Kafka. Each broker is a controller too, so all are replaced at once.",
+            arena_printf(a, "%s %s", check_text(&c), take_over_text(&c)), brokers_back_text(&c)};
+    return (struct migration_advice){"brokers-replaced",
+                                     "Only the controllers still run Kafka. The cluster may stay like this.",
+                                     take_over_text(&c), brokers_back_text(&c)};
+}
+
+/* ---- the brokers to replace ---- */
+
+static struct migration_choice find_refusal(const struct census *c, enum node_program program,
+                                            struct ids only)
+{
+    struct migration_choice out = {0};
+
+    if (program == PROGRAM_KAFKA && closed_way_text(c))
+        out.refusal = arena_printf(c->a, "the way back is closed: %s", closed_way_text(c));
+    else if (program == PROGRAM_KAFKA && c->controllers[PROGRAM_WEIR].n)
+        out.refusal = arena_printf(c->a, "the controllers run weir, and they go back first. %s %s",
+                                   controllers_back_text(c), outage_text(c));
+    else if (!c->has_quorum)
+        out = (struct migration_choice){
+            .refusal = "no controller leads; `weir migrate status` says what to do", .may_pass = true};
+    for (int i = 0; i < only.n && !out.refusal; i++) {
+        const struct migration_node *n = migration_node(c->m, only.v[i]);
+
+        if (!n)
+            out.refusal = arena_printf(c->a, "the cluster has no node %d", only.v[i]);
+        else if (n->is_controller)
+            out.refusal = arena_printf(c->a,
+                                       "node %d is a controller, and all controllers are replaced together; "
+                                       "`weir migrate status` says how",
+                                       n->id);
+    }
+    for (int i = 0; i < c->m->nodes.n && !out.refusal; i++) {
+        const struct migration_node *n = &c->m->nodes.v[i];
+
+        if (n->program == program || (only.n && !ids_has(only, n->id)))
+            continue;
+        if (n->has_damage)
+            out.refusal = arena_printf(
+                c->a, "node %d has damaged records, which Kafka can't repair; `weir scrub` says what to do",
+                n->id);
+        else if (n->moves_between_dirs)
+            out.refusal = arena_printf(
+                c->a, "node %d is moving replicas between its directories; let that finish first", n->id);
+        else if (only.n == 0 && n->is_broker && n->state == MIGRATION_NODE_UNREACHABLE)
+            out = (struct migration_choice){
+                .refusal = arena_printf(c->a,
+                                        "node %d doesn't respond at %s:%d, although it isn't fenced; this "
+                                        "command must reach each broker to see what it runs",
+                                        n->id, arena_str(c->a, n->host), n->port),
+                .may_pass = true};
+    }
+    return out;
+}
+
+struct migration_choice migration_choose(struct arena *a, const struct migration *m,
+                                         enum node_program program, struct ids only, bool all)
+{
+    const struct census c = census_take(a, m);
+    const enum node_program order[] = {PROGRAM_UNKNOWN,
+                                       program == PROGRAM_WEIR ? PROGRAM_KAFKA : PROGRAM_WEIR};
+    struct migration_choice out = find_refusal(&c, program, only);
+
+    for (int k = 0; k < 2 && !out.refusal; k++)
+        for (int i = 0; i < m->nodes.n; i++) {
+            const struct migration_node *n = &m->nodes.v[i];
+
+            if (!n->is_controller && n->program == order[k] &&
+                (only.n ? ids_has(only, n->id) : all || !out.nodes))
+                out.nodes =
+                    out.nodes ? arena_printf(a, "%s,%d", out.nodes, n->id) : arena_printf(a, "%d", n->id);
+        }
+    return out;
+}

@@ -71,7 +71,7 @@ struct fetchers {
     bool stopping;
 };
 
-/* Work in the pool that must end before the partition is fetched again. */
+/* Work in the pool, or a call to the leader, that must end before the partition is fetched again. */
 struct follower_job {
     struct msg call;
     struct partitions *ps;

@@ -162,7 +162,7 @@ void sim_name(struct sim *s, int node, enum err found, int64_t takes_ns);
 void sim_heal(struct sim *s);                       /* ends all partitions and resets all link settings */
 void sim_reset(struct sim *s, int a, int b);        /* resets every connection between them */
 int sim_connections(const struct sim *s, int node); /* that are open at this node */
-/* A tap sees the bytes that `from` passes to its kernel, in order. dialler: `from` opened the connection. */
+/* A tap sees the bytes that `from` passes to its kernel, in order, and may change them. dialler: `from` opened the connection. */
 typedef void (*sim_tap)(void *arg, uint64_t conn, int from, int to, uint16_t port, bool dialler,
                         struct slice bytes);
 void sim_tap_set(struct sim *s, sim_tap tap, void *arg);

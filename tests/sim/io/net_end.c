@@ -93,11 +93,13 @@ static bool out_copy(struct end *e, struct pipe *q, const struct part *part)
             p = part->mem.p + e->skip;
         else if (file_send(part->file, part->at + (int64_t)e->skip, chunk, n) < n)
             return false;
-        queue_add(q, p, n);
-        world_fold_bytes(e->conn->s, p, n);
-        if (e->conn->s->tap)
+        if (e->conn->s->tap) {
+            p = memmove(chunk, p, n);
             e->conn->s->tap(e->conn->s->tap_arg, e->conn->id, e->node, other(e)->node, e->conn->port,
                             e->side == 0, slice_of(p, n));
+        }
+        queue_add(q, p, n);
+        world_fold_bytes(e->conn->s, p, n);
         e->skip += n;
         e->sock->sent += (int64_t)n;
     }

@@ -211,3 +211,28 @@ TEST(clean_txns, damaged_txn_index_is_rebuilt)
 {
     in_sim(damaged_txn_index);
 }
+
+static void abort_last_batch(struct loop *loop, void *arg)
+{
+    struct txn_world *t = arg;
+    struct bytes b;
+
+    CHECK_OK(clean_world_open(&t->w, t->w.io));
+    append_transaction(t, false);
+    append_record(t, 1, 1);
+    bytes_init(&b, io_heap(t->w.io));
+    marker_build(&(struct marker){.producer_id = 9, .producer_epoch = t->epoch}, t->w.now_ms, &b);
+    append(t, &b);
+    CHECK_OK(log_roll_durably(t->w.log));
+    for (int i = 0; i < 2; i++) {
+        clean_all(t);
+        CHECK_EQ(t->w.log->segments[0]->aborted_n, 1);
+    }
+    CHECK_OK(clean_world_close(&t->w));
+}
+
+/* An aborted transaction keeps its row in .txnindex while it has its producer's last batch. Otherwise Kafka would remove the marker. */
+TEST(clean_txns, the_last_aborted_batch_keeps_its_row)
+{
+    in_sim(abort_last_batch);
+}

@@ -98,6 +98,7 @@ static int64_t list_offset(struct fixture *b, int64_t timestamp, bool committed)
     struct arena *a = &b->w->requests[0].arena;
     const struct ListOffsetsResponse *out;
 
+    in->replica_id = -1;
     in->isolation_level = committed;
     PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
     in->topics.v[0].name = SLICE("t");

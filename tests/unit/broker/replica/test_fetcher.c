@@ -433,3 +433,66 @@ TEST(fetcher, gives_up_a_connection_that_stays_silent_after_a_cut)
     CHECK_EQ(three_nodes_replica_size(&w, follower, 0), three_nodes_replica_size(&w, LEADER, 0));
     three_nodes_drop(&w);
 }
+
+/* ---- beside Kafka ---- */
+
+enum { DELETED = 5, APPENDED = 9 };
+
+/* Blanks the offsets that come with OFFSET_OUT_OF_RANGE, as Kafka does. */
+static void hide_offsets(void *n_hidden, uint64_t conn, int from, int to, uint16_t port, bool dialler,
+                         struct slice bytes)
+{
+    const uint8_t error_and_offsets[] = {0, 1, [9] = APPENDED, [17] = APPENDED, [25] = DELETED};
+    uint8_t *found =
+        dialler ? NULL : memmem(bytes.p, bytes.len, error_and_offsets, sizeof(error_and_offsets));
+
+    if (found)
+        memset(found + 2, 0xff, sizeof(error_and_offsets) - 2);
+    *(int *)n_hidden += found != NULL;
+}
+
+/* If OFFSET_OUT_OF_RANGE comes without the leader's log start offset, the follower asks for it. */
+TEST(fetcher, asks_kafka_for_its_log_start_offset)
+{
+    struct world w;
+    int n_hidden = 0;
+
+    world_init(&w, 1, "retention.ms", "-1");
+    produce(&w, 0, -1, APPENDED - 1);
+    delete_records(&w, DELETED);
+    sim_tap_set(w.nodes.sim, hide_offsets, &n_hidden);
+    CHECK_EQ(three_nodes_reassign(&w.nodes, 0, (struct ids){(const int32_t[]){1, 2, 3}, 3}), 0);
+    three_nodes_wait_reassigned(&w.nodes, 0);
+    CHECK(n_hidden > 0);
+    CHECK_EQ(three_nodes_log_count(&w.nodes, 2, TR_follower_failed), 0);
+    world_drop(&w);
+}
+
+static int64_t list_latest_offset(struct world *w, int32_t replica)
+{
+    struct ListOffsetsRequest *in = wire_in(&w->nodes.requests[LEADER], API_ListOffsets);
+    struct arena *a = &w->nodes.requests[LEADER].arena;
+    const struct ListOffsetsResponse *out;
+
+    in->replica_id = replica;
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsTopic, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    PROTO_ARRAY_NEW(a, ListOffsetsRequest_ListOffsetsPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].partitions.v[0].timestamp = -1;
+    out = three_nodes_request(&w->nodes, LEADER, in);
+    return out->topics.v[0].partitions.v[0].offset;
+}
+
+/* The latest offset is the log's end for a follower, and the high watermark for a consumer. */
+TEST(fetcher, a_follower_is_told_the_end_of_the_log)
+{
+    struct world w;
+
+    world_init(&w, 1, "min.insync.replicas", "2");
+    sim_pause(w.nodes.sim, FOLLOWER + 1, true);
+    produce(&w, 0, 1, 3);
+    CHECK_EQ(list_latest_offset(&w, -1), 1);
+    CHECK_EQ(list_latest_offset(&w, FOLLOWER + 1), 4);
+    sim_pause(w.nodes.sim, FOLLOWER + 1, false);
+    world_drop(&w);
+}

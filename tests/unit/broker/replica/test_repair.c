@@ -411,3 +411,30 @@ TEST(replica_repair, a_replica_is_removed_at_any_moment_of_its_repair)
         three_nodes_drop(&c.nodes);
     }
 }
+
+static void disguise_as_kafka(void *n_disguised, uint64_t conn, int from, int to, uint16_t port, bool dialler,
+                              struct slice bytes)
+{
+    char *feature = dialler || port != WEIR_NODE_PORT
+                        ? NULL
+                        : memmem(bytes.p, bytes.len, FEATURE_WEIR, strlen(FEATURE_WEIR));
+
+    if (feature)
+        feature[0] = 'x';
+    *(int *)n_disguised += feature != NULL;
+}
+
+/* If the other replicas are Kafka's, the repair reads them with Fetch. */
+TEST(replica_repair, kafka_is_a_source)
+{
+    struct cluster c;
+    int n_disguised = 0;
+
+    cluster_init(&c, 1, 3);
+    sim_tap_set(c.nodes.sim, disguise_as_kafka, &n_disguised);
+    flip_batch(&c, 0, 2);
+    restart(&c, 0);
+    CHECK(sim_run(c.nodes.sim, are_all_whole, &c, WAIT_MS * NS_PER_MS));
+    CHECK(n_disguised > 0);
+    three_nodes_drop(&c.nodes);
+}

@@ -1,0 +1,101 @@
+/* A node on log directories that Kafka has used, or will use. */
+#include "log/checkpoint.h"
+#include "tests/unit/broker/support/node_world.h"
+
+#define SEGMENT "/data/0/t-0/00000000000000000000.log"
+enum { EARLIEST = -2, TEXT_SIZE = 256 };
+
+/* The topic t has ten records, and the node is stopped. */
+static struct node_world *stopped_node(int n_dirs)
+{
+    struct node_world *w = node_world_new(1, n_dirs, NULL, 0);
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 10})->error_code, 0);
+    node_world_stop(w);
+    return w;
+}
+
+static void put_text(struct node_world *w, const char *path, const char *text)
+{
+    CHECK_OK(sim_file_put(w->sim, 1, path, text, strlen(text)));
+}
+
+static char *read_text(struct node_world *w, const char *path, char text[TEXT_SIZE])
+{
+    size_t len;
+
+    CHECK_OK(sim_file_read(w->sim, 1, path, 0, text, TEXT_SIZE - 1, &len));
+    text[len] = 0;
+    return text;
+}
+
+/* If a topic was created again while Kafka ran, Kafka's log start offset holds, whatever weir-topic-checkpoint says. */
+TEST(kafka_directories, a_stale_topic_checkpoint_does_not_count)
+{
+    struct node_world *w = stopped_node(1);
+
+    put_text(w, "/data/0/" CHECKPOINT_TOPICS, "0\n1\nt 0 12345\n");
+    put_text(w, "/data/0/" CHECKPOINT_LOG_START, "0\n1\nt 0 4\n");
+    for (int i = 0; i < 2; i++) {
+        node_world_start(w);
+        CHECK_EQ(node_offset(w, "t", 0, EARLIEST), 4);
+        node_world_stop(w);
+    }
+    CHECK_EQ(sim_file_size(w->sim, 1, "/data/0/weir-from-kafka"), 0);
+    node_world_drop(w);
+}
+
+/* The log start offset of a deleted topic leaves the checkpoint at once. Kafka would apply it to a new topic of that name. */
+TEST(kafka_directories, a_deleted_topic_leaves_no_log_start_offset)
+{
+    struct node_world *w = stopped_node(1);
+    struct DeleteTopicsRequest *in;
+    char text[TEXT_SIZE];
+
+    put_text(w, "/data/0/" CHECKPOINT_LOG_START, "0\n1\nt 0 4\n");
+    node_world_start(w);
+    in = node_in(w, 0, API_DeleteTopics);
+    in->timeout_ms = 5000;
+    PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
+    in->topics.v[0].name = SLICE("t");
+    (void)node_request(w, 0, -1, in);
+    node_run(w, 1000);
+    CHECK(!strstr(read_text(w, "/data/0/" CHECKPOINT_LOG_START, text), "t 0"));
+    node_world_drop(w);
+}
+
+/* No two directories have the same partition in cleaner-offset-checkpoint, not even in the row of the checksum. */
+TEST(kafka_directories, cleaner_checkpoints_share_no_row)
+{
+    struct node_world *w = stopped_node(2);
+    char one[TEXT_SIZE], other[TEXT_SIZE];
+
+    *strrchr(read_text(w, "/data/0/" CHECKPOINT_CLEANER, one), ' ') = 0;
+    *strrchr(read_text(w, "/data/1/" CHECKPOINT_CLEANER, other), ' ') = 0;
+    CHECK(strcmp(one, other) != 0);
+    node_world_drop(w);
+}
+
+/* A node refuses to start on messages in an old format, names the partition, and leaves the files as they are. */
+TEST(kafka_directories, old_message_formats_stop_the_start)
+{
+    /* Written by Kafka 3.9: the value "v" without a key. */
+    static const char format_0[] =
+        "\0\0\0\0\0\0\0\0\0\0\0\x0f\xd2\x0c\xbf\xf5\0\0\xff\xff\xff\xff\0\0\0\x01\x76";
+    static const char format_1[] =
+        "\0\0\0\0\0\0\0\0\0\0\0\x17\x52\x48\x8c\x6a\x01\0\0\0\0\0\0\0\0\x05\xff\xff\xff\xff\0\0\0\x01\x76";
+    const struct slice messages[] = {slice_of(format_0, sizeof(format_0) - 1),
+                                     slice_of(format_1, sizeof(format_1) - 1)};
+    struct node_world *w = stopped_node(1);
+
+    put_text(w, "/data/0/" CHECKPOINT_CLEANER, "");
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(sim_file_put(w->sim, 1, SEGMENT, messages[i].p, messages[i].len));
+        CHECK(!node_world_try(w));
+        CHECK(strstr(w->whole->text, i ? "t-0 has messages in format 1" : "t-0 has messages in format 0"));
+        CHECK_EQ(sim_file_size(w->sim, 1, SEGMENT), messages[i].len);
+        CHECK(sim_file_size(w->sim, 1, "/data/0/.kafka_cleanshutdown") > 0);
+    }
+    node_world_drop(w);
+}

@@ -1,0 +1,215 @@
+/* A partition's files as Kafka leaves them, and as Kafka needs them. tests/migration/test_data.py has the real Kafka. */
+#include "log/clean/swap.h"
+#include "log/damage/scrub.h"
+#include "log/log_internal.h"
+#include "log/old_format.h"
+#include "log/whole_file.h"
+#include "proto/bigend.h"
+#include "tests/unit/log/log_world.h"
+#include <stdlib.h>
+
+#define DIR WORLD_DIR "/" WORLD_LOG
+enum { INDEX_BYTES = 4096 };
+
+struct run {
+    struct log_world w;
+    struct sim *sim;
+    struct io *io;
+    void (*fn)(struct run *r);
+    char path[96];
+};
+
+static void run_one(struct loop *loop, void *arg)
+{
+    ((struct run *)arg)->fn(arg);
+}
+
+static void on_disk_loop(void (*fn)(struct run *r))
+{
+    struct run *r = calloc(1, sizeof(*r));
+
+    r->fn = fn;
+    r->sim = sim_new(1);
+    r->io = sim_node(r->sim, 1);
+    world_config(&r->w);
+    r->w.config.segment_index_bytes = INDEX_BYTES;
+    CHECK(sim_call(r->sim, r->io, LOOP_DISK, run_one, r));
+    sim_drop(r->sim);
+    free(r);
+}
+
+static const char *path_of(struct run *r, int64_t base, const char *suffix)
+{
+    (void)snprintf(r->path, sizeof(r->path), DIR "/%020lld%s", (long long)base, suffix);
+    return r->path;
+}
+
+static void resize(struct run *r, const char *path, int64_t size)
+{
+    struct file *file;
+
+    CHECK_OK(file_open(r->io, path, FILE_WRITE | FILE_CREATE, &file));
+    CHECK_OK(file_resize(file, size));
+    file_unref(file);
+}
+
+static void start_and_fill(struct run *r, int batches)
+{
+    CHECK_OK(world_start(&r->w, r->io));
+    while (r->w.n < batches)
+        CHECK_OK(world_append(&r->w));
+    CHECK_OK(world_sync(&r->w, LOG_SYNC_ALL));
+}
+
+/* Ends the process, and leaves the active segment's indexes as a killed Kafka does. */
+static void end_like_kafka(struct run *r)
+{
+    int64_t base = log_active(r->w.log)->base;
+
+    world_drop(&r->w);
+    resize(r, path_of(r, base, ".index"), INDEX_BYTES);
+    resize(r, path_of(r, base, ".timeindex"), INDEX_BYTES - INDEX_BYTES % TIME_ROW);
+}
+
+static void open_with_coarse_index(struct run *r)
+{
+    struct log_world *w = &r->w;
+    uint8_t rows[INDEX_BYTES];
+    struct log_scrub scrub;
+    size_t len;
+    enum err err;
+
+    w->config.segment_bytes = 1 << 20;
+    start_and_fill(r, 100);
+    CHECK_OK(world_stop(w));
+    CHECK_OK(sim_file_read(r->sim, 1, path_of(r, 0, ".index"), 0, rows, sizeof(rows), &len));
+    len = len / INDEX_ROW / 4 * INDEX_ROW;
+    for (size_t at = 0; at < len; at += INDEX_ROW) { /* one row for four */
+        put_be32(rows + at, get_be32(rows + 4 * at + 3 * (size_t)INDEX_ROW));
+        put_be32(rows + at + 4, get_be32(rows + 4 * at + 4));
+    }
+    CHECK_OK(whole_file_write(r->io, r->path, slice_of(rows, len), false));
+    CHECK_OK(log_dir_take_from_kafka(r->io, WORLD_DIR));
+    CHECK_OK(world_start(w, r->io));
+    world_verify(w);
+    log_scrub_init(&scrub, w->log, 0, INT32_MAX);
+    err = log_task_run(&scrub.task, WORLD_T0);
+    CHECK(!err && !scrub.wrong_index && scrub.next == log_end(w->log));
+    CHECK_EQ(log_env_counters(w->env)->recovered_bytes, 0);
+    CHECK_OK(world_stop(w));
+}
+
+/* An index with one row for several batches is used as it is: no start, read or scrub rebuilds it. */
+TEST(kafka_files, coarse_indexes_are_used_as_they_are)
+{
+    on_disk_loop(open_with_coarse_index);
+}
+
+static void open_with_gap(struct run *r)
+{
+    struct log_world *w = &r->w;
+    int64_t base;
+
+    w->config.cleanup_compact = true;
+    start_and_fill(r, 50);
+    base = w->log->segments[1]->base;
+    end_like_kafka(r);
+    resize(r, path_of(r, base, ".log"), 0);
+    CHECK_OK(path_remove(r->io, WORLD_DIR "/weir-boot-id"));
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(world_start(w, r->io));
+        CHECK(log_end(w->log) == w->base[w->n] && log_damage(w->log)->n == 0);
+        world_drop(w);
+    }
+}
+
+/* Kafka may compact beyond its recovery point. After it was killed, such a gap neither ends the log nor is damage. */
+TEST(kafka_files, a_gap_after_the_recovery_point_loses_nothing)
+{
+    on_disk_loop(open_with_gap);
+}
+
+static void open_after_interrupted_work(struct run *r)
+{
+    struct log_world *w = &r->w;
+    int64_t size;
+
+    w->transactions = true;
+    w->config.segment_bytes = 1 << 20;
+    start_and_fill(r, 60);
+    size = log_size(w->log);
+    CHECK_OK(world_append(w));
+    CHECK_OK(world_sync(w, LOG_SYNC_ALL));
+    CHECK_OK(world_checkpoint(w));
+    end_like_kafka(r);
+    resize(r, path_of(r, 0, ".log"), size);
+    resize(r, path_of(r, 0, ".txnindex"), 0);
+    w->n--;
+    for (int i = 0; i < 2; i++) {
+        CHECK_OK(world_start(w, r->io));
+        CHECK(log_end(w->log) == w->base[w->n] && log_damage(w->log)->n == 0);
+        CHECK(sim_file_size(r->sim, 1, path_of(r, 0, ".txnindex")) > 0);
+        world_verify_aborted(w, 0, 1 << 20);
+        world_drop(w);
+    }
+}
+
+/* Kafka may be killed after it has truncated a log or emptied a .txnindex, and before any checkpoint. No aborted record shows then, and no
+ * offset counts as lost. */
+TEST(kafka_files, the_recovery_point_of_a_killed_kafka_proves_nothing)
+{
+    on_disk_loop(open_after_interrupted_work);
+}
+
+static void recover_half_a_split(struct run *r)
+{
+    start_and_fill(r, 5);
+    CHECK_OK(world_stop(&r->w));
+    resize(r, path_of(r, 0, ".log.cleaned"), 0);
+    resize(r, path_of(r, 3, ".log.swap"), 0);
+    CHECK_OK(clean_swap_recover(r->io, DIR, true));
+    CHECK_OK(world_start(&r->w, r->io));
+    world_verify(&r->w);
+    CHECK_OK(world_stop(&r->w));
+}
+
+/* If Kafka was replacing a segment by several and hadn't finished them all, the old one stays. */
+TEST(kafka_files, an_unfinished_split_is_undone)
+{
+    on_disk_loop(recover_half_a_split);
+}
+
+static void roll_in_new_epoch(struct run *r)
+{
+    start_and_fill(r, 1);
+    r->w.terms++;
+    while (r->w.log->segments_n == 1)
+        CHECK_OK(world_append(&r->w));
+    CHECK(sim_file_size(r->sim, 1, path_of(r, log_active(r->w.log)->base, ".index")) >= 0);
+    world_drop(&r->w);
+}
+
+/* While leader epochs are unsaved, a new segment has an index at once, so that Kafka would recover the segments in their order. */
+TEST(kafka_files, a_segment_after_unsaved_epochs_has_an_index)
+{
+    on_disk_loop(roll_in_new_epoch);
+}
+
+static void flip_magic_bytes(struct run *r)
+{
+    for (int i = 0; i < 200; i++) {
+        struct bytes batch;
+
+        bytes_init(&batch, io_heap(r->io));
+        world_batch(io_heap(r->io), i, 0, &batch);
+        batch.p[BATCH_MAGIC_AT] = (uint8_t)(i % 2);
+        CHECK(!is_old_format(bytes_slice(&batch)));
+        bytes_drop(&batch);
+    }
+}
+
+/* A batch with a damaged magic byte doesn't count as a message in an old format. */
+TEST(kafka_files, damage_is_no_old_format)
+{
+    on_disk_loop(flip_magic_bytes);
+}

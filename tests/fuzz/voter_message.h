@@ -31,6 +31,13 @@ static struct slice make_voter_message(struct maker *m)
         MESSAGE_VOTE_RESULT(.granted = flag, .pre_vote = other_flag),
         MESSAGE_INSTALL_SNAPSHOT(.last_index = index, .last_epoch = epoch, .end_offset = other_index),
         MESSAGE_TIMEOUT_NOW(.last_index = index, .last_epoch = epoch),
+        MESSAGE_TAKEOVER_STATUS(.end_offset = index, .last_epoch = epoch, .leads = flag,
+                                .blocked = other_flag, .snapshot_source = 1, .snapshot_offset = other_index,
+                                .snapshot_position = number),
+        MESSAGE_TAKEOVER_LOG(.end_offset = index, .last_epoch = epoch, .batches = entry,
+                             .diverging_offset = other_index),
+        MESSAGE_TAKEOVER_SNAPSHOT(.end_offset = index, .last_epoch = epoch, .position = number,
+                                  .size = (int64_t)batch.len, .piece = entry, .ends_takeover = flag),
         MESSAGE_REMOVED(.voters_index = index),
         MESSAGE_EMPTY_DISK(.wants_response = flag)};
     Quorum__Message message = kinds[between(m, 0, COUNT(kinds) - 1)];

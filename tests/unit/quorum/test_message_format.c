@@ -33,6 +33,17 @@ static const struct {
     {MESSAGE_TIMEOUT_NOW(.last_index = 5, .last_epoch = 4), BYTES(HEADER "\x4a\x04\x08\x05\x10\x04")},
     {MESSAGE_REMOVED(.voters_index = 5), BYTES(HEADER "\x52\x02\x08\x05")},
     {MESSAGE_EMPTY_DISK(.wants_response = true), BYTES(HEADER "\x5a\x02\x08\x01")},
+    {MESSAGE_TAKEOVER_STATUS(.end_offset = 5, .last_epoch = 4, .has_voted = true, .voted = 2, .leads = true),
+     BYTES(HEADER "\x62\x0a\x08\x05\x10\x04\x18\x01\x20\x02\x28\x01")},
+    {MESSAGE_TAKEOVER_STATUS(.blocked = true, .snapshot_source = 2, .snapshot_offset = 3,
+                             .snapshot_position = 4),
+     BYTES(HEADER "\x62\x08\x30\x01\x38\x02\x40\x03\x48\x04")},
+    {MESSAGE_TAKEOVER_LOG(.end_offset = 5, .last_epoch = 4, .batches = {1, (uint8_t *)"z"},
+                          .diverging_epoch = 3, .diverging_offset = 2),
+     BYTES(HEADER "\x6a\x0b\x08\x05\x10\x04\x1a\x01z\x20\x03\x28\x02")},
+    {MESSAGE_TAKEOVER_SNAPSHOT(.end_offset = 5, .last_epoch = 4, .position = 2, .size = 3,
+                               .piece = {1, (uint8_t *)"z"}, .ends_takeover = true),
+     BYTES(HEADER "\x72\x0d\x08\x05\x10\x04\x18\x02\x20\x03\x2a\x01z\x30\x01")},
 };
 
 static bool is_encoded_as(struct heap *h, const Quorum__Message *m, struct slice expected)

@@ -1,0 +1,393 @@
+/* The takeover from Kafka's controllers. weir writes the logs here, and a quorum-state of Kafka's then makes them Kafka's. The simulator's
+ * scenario has the logs that only Kafka writes. */
+#include "quorum/takeover.h"
+#include "tests/unit/quorum/voters_world.h"
+
+#define LOG_DIR VOTERS_DIR "/" METADATA_LOG_NAME
+#define STATE_0                                                                                              \
+    "{\"clusterId\":\"\",\"leaderId\":1,\"leaderEpoch\":70,\"votedId\":-1,\"appliedOffset\":0,"              \
+    "\"currentVoters\":[{\"voterId\":1}],\"data_version\":0}"
+#define STATE_1                                                                                              \
+    "{\"leaderId\":1,\"leaderEpoch\":70,\"votedId\":-1,\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\","     \
+    "\"data_version\":1}"
+
+struct permit {
+    struct vnode *node;
+    struct takeover_permission permission;
+    enum err err;
+};
+
+static void permit_run(struct loop *loop, void *arg)
+{
+    struct permit *p = arg;
+    struct takeover_report report;
+
+    p->err = takeover_permit(p->node->io, &p->node->settings, &p->permission, &report);
+}
+
+/* without: a node id, or 0. */
+static enum err permit(struct vworld *w, int i, int without)
+{
+    struct permit p = {.node = &w->nodes[i], .permission = {without > 0, {without}}};
+
+    vworld_crash(w, i, SIM_PROCESS);
+    p.node->io = sim_node(w->sim, i);
+    CHECK(sim_call(w->sim, p.node->io, LOOP_DISK, permit_run, &p));
+    vworld_crash(w, i, SIM_PROCESS);
+    return p.err;
+}
+
+static void run_kafka(struct vworld *w, int i, const char *state)
+{
+    vworld_crash(w, i, SIM_PROCESS);
+    CHECK_OK(sim_file_put(w->sim, i, LOG_DIR "/" KAFKA_STATE_FILE, state, strlen(state)));
+}
+
+struct addresses {
+    struct vnode *node;
+    enum err of_stopped;
+};
+
+static void addresses_run(struct loop *loop, void *arg)
+{
+    const struct addresses *a = arg;
+
+    for (int k = 1; k <= VWORLD_NODES; k++)
+        if (!vnode_up(&a->node->world->nodes[k]))
+            quorum_node_unreachable(a->node->quorum, k, a->of_stopped);
+        else if (k != a->node->id)
+            quorum_node_returned(a->node->quorum, k);
+}
+
+/* Tells each running node what it finds at the others' addresses. */
+static void report_addresses(struct vworld *w, enum err of_stopped)
+{
+    for (int i = 1; i <= VWORLD_NODES; i++)
+        if (vnode_up(&w->nodes[i]))
+            (void)!sim_call(w->sim, w->nodes[i].io, LOOP_DISK, addresses_run,
+                            &(struct addresses){&w->nodes[i], of_stopped});
+}
+
+static void start_after_kafka(struct vworld *w, int i, int without)
+{
+    run_kafka(w, i, STATE_1);
+    CHECK_OK(permit(w, i, without));
+    vworld_start(w, i);
+}
+
+static void take_over(struct vworld *w, int i)
+{
+    start_after_kafka(w, i, 0);
+    report_addresses(w, E_REFUSED);
+}
+
+static void kill_all(struct vworld *w)
+{
+    for (int i = 1; i <= VWORLD_NODES; i++)
+        vworld_crash(w, i, SIM_PROCESS);
+}
+
+static void start_three(struct vworld *w, bool fixed)
+{
+    (fixed ? vworld_init_fixed : vworld_init)(w, 3, 1);
+    for (int i = 1; i <= 3; i++)
+        vworld_start(w, i);
+    vworld_write(w, 5);
+    vworld_agree(w);
+}
+
+static void check_quorum_works(struct vworld *w)
+{
+    vworld_write(w, 2);
+    vworld_agree(w);
+}
+
+static void check_nothing_begins(struct vworld *w)
+{
+    vworld_run(w, 10 * NS_PER_S);
+    for (int i = 1; i <= VWORLD_NODES; i++)
+        CHECK(!vnode_up(&w->nodes[i]) || (!w->nodes[i].failed && quorum_view(w->nodes[i].quorum).observes));
+}
+
+static const struct {
+    bool fixed;
+} quorums[] = {{true}, {false}};
+
+/* ---- the permission ---- */
+
+static const struct {
+    const char *text;
+    enum err err;
+} states[] = {{STATE_0, E_OK},
+              {STATE_1, E_OK},
+              {"", E_CORRUPT_MESSAGE},
+              {"{\"leaderId\":1,\"leaderEpoch\":7", E_CORRUPT_MESSAGE},
+              {"{\"leaderEpoch\":-7}", E_CORRUPT_MESSAGE},
+              {"{\"leaderEpoch\":7000000000}", E_CORRUPT_MESSAGE},
+              {"{\"takeOver\":{\"without\":[1,2,3,4,5,6,7,8]},\"leaderEpoch\":7}", E_CORRUPT_MESSAGE}};
+
+/* The permission keeps Kafka's epoch however often it is given, and a damaged quorum-state gets none. */
+TEST_EACH(takeover, the_permission_keeps_kafkas_epoch, states)
+{
+    static const char golden[] =
+        "{\"takeOver\":{\"without\":[3]},\"leaderId\":-1,\"leaderEpoch\":71,\"votedId\":-1,"
+        "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}";
+    char text[256] = "";
+    struct vworld w;
+    size_t got;
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 1);
+    run_kafka(&w, 1, row->text);
+    CHECK_EQ(permit(&w, 1, 0), row->err);
+    CHECK_EQ(permit(&w, 1, 3), row->err);
+    CHECK_OK(sim_file_read(w.sim, 1, LOG_DIR "/" KAFKA_STATE_FILE, 0, text, sizeof(text) - 1, &got));
+    CHECK(strcmp(text, row->err ? row->text : golden) == 0);
+    vworld_drop(&w);
+}
+
+/* Neither weir's own directory nor an empty log of Kafka's gets the permission. */
+TEST(takeover, only_a_log_of_kafkas_gets_the_permission)
+{
+    struct vworld w;
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 1);
+    CHECK_EQ(permit(&w, 1, 0), E_EXISTS);
+    run_kafka(&w, 2, STATE_1);
+    CHECK_EQ(permit(&w, 2, 0), E_NOENT);
+    vworld_drop(&w);
+}
+
+/* A snapshot that weir can't read keeps its name, because Kafka may need it. */
+TEST(takeover, an_unreadable_snapshot_is_left_to_kafka)
+{
+    static const char path[] = LOG_DIR "/00000000000000000002-0000000001.checkpoint";
+    struct vworld w;
+    size_t got;
+    char byte;
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 1);
+    run_kafka(&w, 1, STATE_1);
+    CHECK_OK(sim_file_put(w.sim, 1, path, "?", 1));
+    CHECK(permit(&w, 1, 0) != E_OK);
+    CHECK_OK(sim_file_read(w.sim, 1, path, 0, &byte, 1, &got));
+    vworld_drop(&w);
+}
+
+/* ---- when it begins ---- */
+
+static const struct {
+    enum err third;
+    int without;
+    bool begins;
+} addresses[] = {{E_REFUSED, 0, true},
+                 {E_REQUEST_TIMED_OUT, 0, false},
+                 {E_REQUEST_TIMED_OUT, 3, true},
+                 {E_UNSUPPORTED_VERSION, 0, false},
+                 {E_UNSUPPORTED_VERSION, 3, false}};
+
+/* Two voters take over if the third one's port refuses, or if it is silent and the operator has named it. They never do while it runs Kafka. */
+TEST_EACH(takeover, it_waits_while_kafka_may_run, addresses)
+{
+    struct vworld w;
+
+    start_three(&w, true);
+    kill_all(&w);
+    start_after_kafka(&w, 1, row->without);
+    start_after_kafka(&w, 2, row->without);
+    report_addresses(&w, row->third);
+    (row->begins ? check_quorum_works : check_nothing_begins)(&w);
+    vworld_drop(&w);
+}
+
+/* One log and an empty disk are no majority. The empty disk becomes a voter after the takeover. */
+TEST(takeover, an_empty_disk_does_not_count)
+{
+    struct vworld w;
+
+    start_three(&w, true);
+    kill_all(&w);
+    vworld_new_disk(&w, 3);
+    vworld_start(&w, 3);
+    take_over(&w, 1);
+    check_nothing_begins(&w);
+    take_over(&w, 2);
+    check_quorum_works(&w);
+    vworld_drop(&w);
+}
+
+/* ---- what it keeps ---- */
+
+/* The log with the later epoch wins over a longer one with an uncommitted tail, also if it takes many messages to copy it. */
+TEST_EACH(takeover, the_newest_log_wins_and_not_the_longest, quorums)
+{
+    struct vworld w;
+    int longest;
+
+    start_three(&w, row->fixed);
+    longest = vworld_leader(&w)->id;
+    w.isolated[longest] = true;
+    vworld_submit(&w, &w.nodes[longest], VWORLD_FLIGHT);
+    w.padding = 200000;
+    vworld_write(&w, 4);
+    w.padding = 0;
+    vworld_agree(&w);
+    kill_all(&w);
+    w.isolated[longest] = false;
+    take_over(&w, longest);
+    take_over(&w, longest % 3 + 1);
+    check_quorum_works(&w);
+    CHECK(!image_topic_by_name(w.nodes[longest].committed, SLICE("topic-000005")));
+    CHECK(w.nodes[longest].epoch > 70);
+    vworld_drop(&w);
+}
+
+/* A late voter joins even if only one of the two that took over is alive. */
+TEST_EACH(takeover, a_late_voter_restores_the_majority, quorums)
+{
+    struct vworld w;
+
+    start_three(&w, row->fixed);
+    kill_all(&w);
+    take_over(&w, 1);
+    take_over(&w, 2);
+    check_quorum_works(&w);
+    vworld_crash(&w, 1, SIM_PROCESS);
+    take_over(&w, 3);
+    check_quorum_works(&w);
+    vworld_drop(&w);
+}
+
+/* Kafka was started by mistake on one of the two voters with the last commits. They survive although the other one is down. */
+TEST_EACH(takeover, a_voter_of_weirs_takes_part_if_it_is_needed, quorums)
+{
+    struct vworld w;
+
+    start_three(&w, row->fixed);
+    vworld_crash(&w, 3, SIM_PROCESS);
+    vworld_write(&w, 5);
+    kill_all(&w);
+    vworld_start(&w, 3);
+    take_over(&w, 2);
+    check_quorum_works(&w);
+    vworld_start(&w, 1);
+    check_quorum_works(&w);
+    vworld_drop(&w);
+}
+
+/* A voter on which Kafka was started by mistake rejoins a working quorum without a new takeover. */
+TEST(takeover, a_working_quorum_takes_a_voter_back)
+{
+    struct vworld w;
+
+    start_three(&w, true);
+    vworld_crash(&w, 3, SIM_PROCESS);
+    vworld_write(&w, 1);
+    take_over(&w, 3);
+    check_quorum_works(&w);
+    CHECK_EQ(quorum_view(w.nodes[1].quorum).log_start, 0);
+    vworld_drop(&w);
+}
+
+/* A voter that was added later has another server id after a takeover. It votes again although it has missed that takeover. */
+TEST(takeover, an_added_voter_may_miss_it)
+{
+    char why[QUORUM_WHY_MAX];
+    struct vworld w;
+
+    vworld_init(&w, 2, 1);
+    vworld_start(&w, 3);
+    check_quorum_works(&w);
+    CHECK_OK(vworld_change(&w, QUORUM_ADD, 3, 5, why));
+    check_quorum_works(&w);
+    kill_all(&w);
+    take_over(&w, 1);
+    take_over(&w, 2);
+    vworld_leader(&w);
+    vworld_start(&w, 3);
+    check_quorum_works(&w);
+    vworld_crash(&w, 1, SIM_PROCESS);
+    check_quorum_works(&w);
+    vworld_drop(&w);
+}
+
+/* Observers have the voters' Raft indexes after a takeover, whether they ran weir or Kafka. So they can become voters. */
+TEST(takeover, observers_can_become_voters_afterwards)
+{
+    char why[QUORUM_WHY_MAX];
+    struct vworld w;
+
+    vworld_init(&w, 1, 1);
+    vworld_start(&w, 2);
+    vworld_start(&w, 3);
+    check_quorum_works(&w);
+    take_over(&w, 1);
+    take_over(&w, 2);
+    check_quorum_works(&w);
+    CHECK_OK(vworld_change(&w, QUORUM_ADD, 2, 5, why));
+    CHECK_OK(vworld_change(&w, QUORUM_ADD, 3, 5, why));
+    vworld_crash(&w, 1, SIM_PROCESS);
+    check_quorum_works(&w);
+    vworld_drop(&w);
+}
+
+/* ---- the election alone ---- */
+
+static struct takeover_election election_of_three(void)
+{
+    struct takeover_election e = {
+        .node = 1,
+        .election_ms = 100,
+        .own.end = {10, 4},
+        .voters = {.n = 3, .v = {{.node = 1}, {.node = 2}, {.node = 3, .directory_id.b = {3}}}}};
+
+    election_start(&e, 5);
+    election_set_address(&e, 2, ADDRESS_REFUSES);
+    election_set_address(&e, 3, ADDRESS_REFUSES);
+    return e;
+}
+
+static void receive_status(struct takeover_election *e, int node, int32_t epoch, int voted,
+                           struct snapshot_id end)
+{
+    election_receive(e, node, (struct uuid){{9}},
+                     &(struct takeover_status){.epoch = epoch, .voted = voted, .end = end}, 1);
+}
+
+/* A node votes once in an epoch, never in the one from its disk, and only for a log that is as new as its own. */
+TEST(takeover, a_node_votes_by_rafts_rules)
+{
+    struct takeover_election e = election_of_three();
+
+    receive_status(&e, 2, 5, 2, e.own.end);
+    CHECK_EQ(e.own.voted, -1);
+    receive_status(&e, 2, 6, 2, (struct snapshot_id){9, 4});
+    receive_status(&e, 2, 6, 2, (struct snapshot_id){99, 3});
+    CHECK_EQ(e.own.voted, -1);
+    receive_status(&e, 3, 6, 3, e.own.end);
+    receive_status(&e, 2, 6, 2, e.own.end);
+    CHECK_EQ(e.own.voted, 3);
+}
+
+/* The takeover commits when a majority has the whole log with the barrier. Node 3 has another directory than the voter, and never counts. */
+TEST(takeover, it_commits_with_the_whole_log_on_a_majority)
+{
+    struct takeover_election e = election_of_three();
+
+    receive_status(&e, 2, 5, -1, e.own.end);
+    CHECK_EQ(election_step(&e, 1, 0), ELECTION_STANDS);
+    receive_status(&e, 3, e.own.epoch, 1, e.own.end);
+    CHECK_EQ(election_step(&e, 1, 0), ELECTION_WAITS);
+    receive_status(&e, 2, e.own.epoch, 1, e.own.end);
+    CHECK_EQ(election_step(&e, 1, 0), ELECTION_WON);
+    e.own.end = (struct snapshot_id){12, e.own.epoch};
+    receive_status(&e, 3, e.own.epoch, 1, e.own.end);
+    receive_status(&e, 2, e.own.epoch, 1, (struct snapshot_id){12, 3});
+    CHECK_EQ(election_step(&e, 1, 0), ELECTION_WAITS);
+    receive_status(&e, 2, e.own.epoch, 1, (struct snapshot_id){11, e.own.epoch});
+    CHECK_EQ(election_step(&e, 1, 0), ELECTION_WAITS);
+    receive_status(&e, 2, e.own.epoch, 1, e.own.end);
+    CHECK_EQ(election_step(&e, 1, 0), ELECTION_COMMITTED);
+}

@@ -106,6 +106,9 @@ static enum err determine_role(struct quorum_files *d, bool fetches, struct open
     bool named = opening_names_this_node(s, &o->state, &o->disk.voters);
     bool elsewhere = at < 0 && voters_index_by_node(v, s->node_id) >= 0;
 
+    /* weir begins a log with its voters, and a voter stores an epoch before the batches of that epoch. */
+    if (!s->observes && ((o->last > 0 && v->n == 0) || (!clean && o->epoch > o->state.epoch)))
+        return quorum_files_record_error(d, E_UNSUPPORTED_VERSION, KAFKA_STATE_MISSING);
     o->disk.observes = s->observes || (clean && !named);
     if (s->observes && !clean)
         return fail_inconsistent_voters(

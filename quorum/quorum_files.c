@@ -210,9 +210,8 @@ static enum err avoid_kafka_files(struct quorum_files *d)
     if (!d->settings->observes)
         return quorum_files_record_error(
             d, E_UNSUPPORTED_VERSION,
-            "opening a metadata log that belongs to Apache Kafka (it has a file " KAFKA_STATE_FILE
-            "; to move this controller to weir, run `weir migrate take-over --config FILE` and start it "
-            "again)");
+            "this metadata log belongs to Apache Kafka. To move this controller to weir, run `weir migrate "
+            "take-over --config FILE`, and start it again");
     heap_free(io_heap(d->io), d->path);
     d->name = COPY_NAME;
     d->path = path_join(io_heap(d->io), d->settings->dir, COPY_NAME);
@@ -234,7 +233,7 @@ enum err quorum_files_load_snapshot(struct quorum_files *d, struct snapshot_id i
         return err;
     image_unref(*image, &d->free_list);
     *image = NULL;
-    return E_MALFORMED;
+    return E_INCONSISTENT_VOTER_SET;
 }
 
 /* Loads the newest intact snapshot. *image stays NULL if there is none. */
@@ -251,6 +250,8 @@ static enum err load_checkpoint(struct quorum_files *d, struct image **image)
             d->newest = list.v[i];
             return E_OK;
         }
+        if (err == E_INCONSISTENT_VOTER_SET)
+            return quorum_files_record_error(d, E_UNSUPPORTED_VERSION, KAFKA_STATE_MISSING);
         *image = NULL;
         d->voters = (struct voters){0};
         if (!is_format_error(err) || d->takes_over) /* Kafka may be able to read it */

@@ -6,7 +6,7 @@ import pytest
 from harness import kafka
 from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED, CONTROLLER, weir, weir_program
-from real.controllers import FREQUENT_SNAPSHOTS, create_topics, snapshots, wait_for_topics, wait_for_voters
+from real.controllers import FREQUENT_SNAPSHOTS, METADATA_LOG, create_topics, snapshots, wait_for_topics, wait_for_voters
 
 pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
 SETTINGS = ["log.cleaner.dedupe.buffer.size=2000000", "initial.broker.registration.timeout.ms=600000", "quorum.election.ms=1000",
@@ -70,6 +70,10 @@ def test_a_single_node_moves_twice_and_needs_the_permission_each_time(tmp_path, 
     node.switch_to(program).start().wait_for_output("Kafka Server started")
     create_topics(node, "kafka2")
     node.stop()
+    state = node.data / METADATA_LOG / "quorum-state"
+    state.rename(tmp_path / state.name)  # deleting the file is no way around the refusal
+    assert_weir_refuses(node)
+    (tmp_path / state.name).rename(state)
     permit(node)
     node.start().wait_for_output("Kafka Server started")  # which ends the permission
     node.kill()
@@ -89,7 +93,7 @@ def test_two_of_three_voters_take_over_once_kafka_has_stopped_and_the_third_join
     lagging.wait_for_output("finished catching up")
     lagging.kill()
     topics = [f"kafka{i}" for i in range(10)]
-    create_topics(broker, *topics, partitions=20)
+    create_topics(broker, *topics, partitions=1000)  # the snapshot takes several messages
     newest.wait_until("it has a snapshot", lambda: snapshots(newest))
     newest.kill()
     for node in start_weir(lagging), start_weir(newest):

@@ -333,6 +333,49 @@ TEST(takeover, observers_can_become_voters_afterwards)
     vworld_drop(&w);
 }
 
+/* ---- faults ---- */
+
+static bool has_loaded_or_failed(struct vworld *w, void *arg)
+{
+    const struct vnode *n = arg;
+
+    return !vnode_up(n) || n->failed || n->committed;
+}
+
+static const struct {
+    int node; /* 1 leads the takeover, and 2 follows */
+    enum sim_fault fault;
+} faults[] = {{1, SIM_CRASH_POWER}, {1, SIM_FULL}, {2, SIM_CRASH_POWER}, {2, SIM_EIO}};
+
+/* Whichever file call of a takeover fails or ends in a crash, the next start completes it and keeps what had committed. */
+TEST_EACH(takeover, it_survives_a_fault_at_each_file_call, faults)
+{
+    bool struck = true;
+
+    for (int64_t nth = 1; struck; nth++) {
+        struct vworld w;
+        struct vnode *n = &w.nodes[row->node];
+        int64_t before;
+
+        start_three(&w, true);
+        vworld_crash(&w, 2, SIM_PROCESS);
+        vworld_write(&w, 2);
+        kill_all(&w);
+        take_over(&w, 3 - row->node);
+        take_over(&w, row->node);
+        before = sim_file_calls(w.sim, n->id);
+        sim_fail_at(w.sim, n->id, nth, row->fault);
+        CHECK(vworld_until(&w, has_loaded_or_failed, n));
+        struck = sim_file_calls(w.sim, n->id) - before >= nth;
+        sim_fail_at(w.sim, n->id, 0, row->fault);
+        vworld_stop(&w, n->id);
+        vworld_start(&w, n->id);
+        report_addresses(&w, E_REFUSED);
+        check_quorum_works(&w);
+        vworld_drop(&w);
+    }
+}
+
 /* ---- the election alone ---- */
 
 static struct takeover_election election_of_three(void)

@@ -62,7 +62,7 @@ class Machine:
 
     def _power_off(self):
         if self.init and self.nspawn.alive():
-            print(self.sh("journalctl --no-pager -n 60 -u weir", code=None))  # shown if the test has failed
+            print(self.sh("journalctl --no-pager -n 60 -u 'weir*' -u 'kafka*'", code=None))  # shown if the test has failed
             os.kill(int(self.init), signal.SIGKILL)
             self.nspawn.wait()
         self.nspawn.kill()

@@ -22,6 +22,8 @@ ONE_MACHINE = ("On one machine", "Connect an application", "Kill a node of the l
 SINGLE_NODE = ("Run a single node", "Grow from one node to three")
 THREE_MACHINES = [heading for heading in MANUAL if heading == "Connect an application" or heading not in ONE_MACHINE + SINGLE_NODE]
 OTHER_PAGES = sorted(set((ROOT / "docs").glob("*.md")) - {ROOT / "docs/manual.md"})
+# test_from_kafka.py runs the other sections of from-kafka.md.
+WITHOUT_KAFKA = ("Move the applications", "Use weir's tools with Kafka")
 ORDERS = ["first order", "second order"]
 
 
@@ -126,7 +128,9 @@ def test_a_reader_with_three_machines_is_stuck_nowhere_and_loses_no_record(machi
         if has_orders:
             operator.check_orders()
     for page in OTHER_PAGES:
-        for lines in documents.sections(page.read_text()).values():
+        for heading, lines in documents.sections(page.read_text()).items():
+            if page.name == "from-kafka.md" and heading not in WITHOUT_KAFKA:
+                continue
             operator.follow(lines)
             if documents.prompted(lines):
                 operator.wait_healthy()

@@ -33,7 +33,6 @@ COMBINED = {"Prepare the machines": "kafka", "Check the cluster": "kafka", "Comb
 SINGLE = {"A single node": "weir", "Bring the single Kafka node back": "kafka"}
 LAB = "Rehearse at your desk"
 
-JAVA = " ".join(kafka.java("'/opt/kafka/libs/*'", heap="512m")).replace("java", "/opt/java/bin/java", 1)
 UNIT = """[Service]
 User=kafka
 ExecStart={java} kafka.Kafka {config}
@@ -51,13 +50,16 @@ def with_kafka(test):
 
 
 def kafka_layer():
-    """A layer of a file system with /opt/java and /opt/kafka."""
-    java, release = Path(shutil.which("java")).resolve().parents[1], kafka.program.release()
+    """A layer of a file system with /opt/java, and with the jars and the archive of classes at the paths that they have here."""
+    java = Path(shutil.which("java")).resolve().parents[1]
+    files = re.findall(r"/[^ :]+\.(?:jar|jsa)\b", " ".join(kafka.program.java()))
 
     def copy(directory):
         shutil.copytree(java, directory / "opt/java", ignore=lambda at, names: [name for name in names if not Path(at, name).exists()])
-        shutil.copytree(release, directory / "opt/kafka")
-    return cached("kafka-layer", [str(java), kafka.program.class_path], copy)
+        for path in files:
+            Path(f"{directory}{path}").parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy2(path, f"{directory}{path}")
+    return cached("kafka-layer", [str(java), files], copy)
 
 
 def write_file(machine, path, text):
@@ -67,7 +69,7 @@ def write_file(machine, path, text):
 
 
 def install_kafka(machine, machines, separate):
-    first = 10 if separate else 0
+    java, first = "/opt/java/bin/" + " ".join(kafka.program.java()), 10 if separate else 0
     common = ["controller.quorum.voters=" + ",".join(f"{first + m.id}@{m.name}:9093" for m in machines),
               "controller.listener.names=CONTROLLER", f"offsets.topic.replication.factor={len(machines)}",
               "offsets.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0"]
@@ -81,8 +83,8 @@ def install_kafka(machine, machines, separate):
         config = f"/etc/kafka/{name}.properties"
         write_file(machine, config, "\n".join([*common, f"process.roles={roles}", f"node.id={node_id}", f"listeners={listeners}",
                                                f"log.dirs=/var/lib/kafka/{directory}\n"]))
-        write_file(machine, f"/etc/systemd/system/{service}.service", UNIT.format(java=JAVA, config=config))
-        machine.sh(f"sudo -u kafka {JAVA} kafka.tools.StorageTool format -t {CLUSTER_ID} -c {config}")
+        write_file(machine, f"/etc/systemd/system/{service}.service", UNIT.format(java=java, config=config))
+        machine.sh(f"sudo -u kafka {java} kafka.tools.StorageTool format -t {CLUSTER_ID} -c {config}")
     for path, text in DROP_INS:
         write_file(machine, path, textwrap.dedent(text))
     machine.sh(f"systemctl enable --now {' '.join(node[0] for node in nodes)}")
@@ -147,10 +149,10 @@ def test_a_reader_moves_to_weir_and_back_and_loses_no_record(steps, package):
 
 
 @with_kafka
-def test_a_reader_rehearses_in_the_lab_and_loses_no_record(package):
-    layer = kafka_layer()
+def test_a_reader_rehearses_in_the_lab_and_loses_no_record(package, tmp_path):
+    (tmp_path / "kafka").symlink_to(kafka.program.release())
     operator = KafkaOperator(Machines(0, None, package), package)
-    run("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={layer}/opt:/opt", "/opt")
+    run("mount", "-t", "overlay", "overlay", "-o", f"lowerdir={tmp_path}:/opt", "/opt")
     at_end(lambda: operator.shell("weir lab stop"))
     programs = []
     for where, command in documents.prompted(PAGE[LAB]):

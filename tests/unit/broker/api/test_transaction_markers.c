@@ -68,6 +68,25 @@ TEST(txn_markers, may_be_sent_twice)
     node_world_drop(w);
 }
 
+/* The markers of one producer share a result, because Kafka's coordinator would overlook all but the last. */
+TEST(txn_markers, have_one_result_for_each_producer)
+{
+    struct node_world *w = node_world_new(2, 1, NULL, 0);
+    const struct WriteTxnMarkersResponse *out;
+    struct WriteTxnMarkersRequest *in;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    in = markers_in(&w->requests[0], "t", 3, 1);
+    in->markers.v[1].producer_id = 2;
+    in->markers.v[2].topics.v[0].name = SLICE("missing");
+    out = node_request(w, 0, 1, in);
+    CHECK(out->markers.n == 2 && out->markers.v[0].topics.n == 2);
+    CHECK_EQ(error_of(out, 0, 0), 0);
+    CHECK_EQ(out->markers.v[0].topics.v[1].partitions.v[0].error_code,
+             err_wire(E_UNKNOWN_TOPIC_OR_PARTITION));
+    node_world_drop(w);
+}
+
 /* A marker with an old coordinator epoch or an old producer epoch is refused. */
 TEST(txn_markers, with_old_epochs_are_refused)
 {

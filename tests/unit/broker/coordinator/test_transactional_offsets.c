@@ -188,3 +188,17 @@ TEST(txn_offsets, survive_a_crash)
     CHECK_EQ(fetch_when_stable(w), 6);
     node_world_drop(w);
 }
+
+/* A transaction's offsets are stored with sequence 0, because Kafka can't compact them without one. */
+TEST(txn_offsets, have_a_sequence)
+{
+    struct node_world *w = world_new(1);
+    const struct FetchResponse_PartitionData *fetched;
+    struct batch_view batch;
+
+    CHECK_EQ(commit(w, 5, init(w), "t", 1), 0);
+    fetched = node_fetched(node_request(w, 0, 12, node_fetch_in(w, 0, "__consumer_offsets", 0, 0, 0, 0)));
+    CHECK_OK(batch_view(fetched->records, &batch));
+    CHECK(batch.producer_id >= 0 && batch.base_sequence == 0);
+    node_world_drop(w);
+}

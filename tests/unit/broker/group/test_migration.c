@@ -337,3 +337,28 @@ TEST(consumer_group, an_upgrade_without_memory_changes_nothing)
     CHECK_STR(group_type(&w), "classic");
     group_world_drop(&w);
 }
+
+/* A classic group in which two members have the same partition isn't upgraded, because Kafka couldn't load the result. */
+TEST(consumer_group, a_partition_with_two_owners_prevents_the_upgrade)
+{
+    struct group_client c[CLIENTS], joiner = {.id = "new", .topics = 1};
+    struct slice record, second;
+    struct group_world w;
+    uint8_t *found;
+
+    group_world_init(&w);
+    w.config.upgrade = true;
+    group_world_topic(&w, "a", CLIENTS);
+    for (int i = 0; i < CLIENTS; i++)
+        c[i] = (struct group_client){.id = "", .classic = true};
+    run_until_assigned(&w, c, CLIENTS);
+    record = w.log[w.log_n - 1].value;
+    second = classic_assignment(&w, 1, CLIENTS, CLIENTS);
+    found = memmem(record.p, record.len, second.p, second.len);
+    CHECK(found);
+    memcpy(found, classic_assignment(&w, 0, CLIENTS, CLIENTS).p, second.len);
+    group_world_failover(&w);
+    CHECK_EQ(group_client_heartbeat(&w, &joiner), err_wire(E_GROUP_ID_NOT_FOUND));
+    CHECK_STR(group_type(&w), "classic");
+    group_world_drop(&w);
+}

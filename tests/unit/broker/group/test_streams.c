@@ -607,3 +607,39 @@ TEST(streams_group, records_have_golden_bytes)
     }
     group_world_drop(&app.w);
 }
+
+/* A group that release 0.1.0 has stored, with its own hash of the topics, keeps its epoch. */
+TEST(streams_group, hash_of_release_0_1_0_is_accepted)
+{
+    struct application app;
+
+    application_init(&app, 1);
+    settle(&app, 1);
+    memcpy(app.w.log[2].value.p + 6, "\x20\x5c\xbd\x06\x37\x42\x6e\x6a", 8);
+    group_world_failover(&app.w);
+    CHECK_OK(beat(&app, &app.threads[0]));
+    CHECK_EQ(app.threads[0].epoch, 2);
+    group_world_drop(&app.w);
+}
+
+/* Client tags are stored sorted and without repeated keys, as in Kafka. So their order in a heartbeat changes nothing. */
+TEST(streams_group, client_tags_are_a_map)
+{
+    struct StreamsGroupHeartbeatRequest_KeyValue tags[] = {
+        {SLICE("z"), SLICE("")}, {SLICE("a"), SLICE("")}, {SLICE("z"), SLICE("")}};
+    struct StreamsGroupHeartbeatRequest *in;
+    struct application app;
+    int n_records;
+
+    application_init(&app, 1);
+    in = heartbeat_of(&app, &app.threads[0]);
+    in->client_tags.v = tags;
+    in->client_tags.n = 3;
+    (void)send_heartbeat(&app, in);
+    n_records = app.w.log_n;
+    in->client_tags.v = tags + 1;
+    in->client_tags.n = 2;
+    (void)send_heartbeat(&app, in);
+    CHECK(n_records > 0 && app.w.log_n == n_records);
+    group_world_drop(&app.w);
+}

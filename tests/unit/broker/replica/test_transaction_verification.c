@@ -1,4 +1,5 @@
 /* A partition accepts transactional records only after the coordinator has confirmed that the partition is in the transaction. */
+#include "broker/coordinator/transaction_check.h"
 #include "broker/replica/partitions_internal.h"
 #include "broker/replica/verification.h"
 #include "tests/unit/broker/support/node_world.h"
@@ -110,6 +111,56 @@ TEST(verification, one_request_covers_partitions_on_several_loops)
     for (int i = 0; i < PARTITIONS; i++)
         CHECK_EQ(out->responses.v[0].partition_responses.v[i].error_code, 0);
     node_world_drop(w);
+}
+
+/* Checks that wait because Kafka's coordinator has a request in flight are all sent afterwards. */
+TEST(verification, checks_queue_up_for_kafka)
+{
+    enum { PARTITIONS = 4 };
+    const char *sets[] = {"transaction.state.log.num.partitions=1", "num.serving.threads=1"};
+    struct node_world *w = node_world_new(5, PARTITIONS, sets, 2);
+    const struct txn_producer p = producer_new(w);
+    const struct node_batch b = {.producer_id = p.id, .epoch = p.epoch, .n = 1, .transactional_id = "x"};
+    const void *in;
+
+    CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
+    node_pose_as_kafka(w);
+    for (int i = 0; i < PARTITIONS; i++) {
+        node_produce_make(w, i, "t", i, -1, &b, &in);
+        node_send(w, i, VERSION_2, in);
+    }
+    for (int i = 0; i < PARTITIONS; i++) {
+        const struct ProduceResponse *out = node_wait(w, i, 5000);
+
+        CHECK(out && out->responses.v[0].partition_responses.v[0].error_code == 0);
+    }
+    node_world_drop(w);
+}
+
+/* Each partition gets its own result, in whatever order the coordinator responds. One without a result isn't confirmed. */
+TEST(verification, results_may_come_in_any_order)
+{
+    struct AddPartitionsToTxnResponse_AddPartitionsToTxnPartitionResult of_a[] =
+        {{1, 0}, {0, err_wire(E_TRANSACTION_ABORTABLE)}},
+                                                                        of_b[] = {{0, 0}};
+    struct AddPartitionsToTxnResponse_AddPartitionsToTxnTopicResult topics[] = {
+        {SLICE("b"), {of_b, 1}}, {SLICE("a"), {of_a, 2}}, {SLICE("c"), {of_b, 1}}};
+    struct AddPartitionsToTxnResponse_AddPartitionsToTxnResult results[] = {{SLICE("other"), {topics + 2, 1}},
+                                                                            {SLICE("x"), {topics, 2}}};
+    const struct AddPartitionsToTxnResponse out = {.results_by_transaction = {results, 2}};
+    struct transaction_check_partition p[] = {{.topic = SLICE("a")},
+                                              {.topic = SLICE("a"), .id.index = 1},
+                                              {.topic = SLICE("b")},
+                                              {.topic = SLICE("c")}};
+    struct transaction_check check = {.transactional_id = SLICE("x"), .partitions = p, .partitions_n = 4};
+    struct heap *heap = heap_new(true);
+    struct arena arena;
+
+    arena_init(&arena, heap, SIZE_MAX);
+    transaction_check_read(&check, &out, &arena);
+    CHECK(p[0].err == E_TRANSACTION_ABORTABLE && !p[1].err && !p[2].err &&
+          p[3].err == E_UNKNOWN_SERVER_ERROR);
+    heap_drop(heap);
 }
 
 /* transaction.partition.verification.enable=false turns off the check that a written partition belongs to the transaction. This holds for

@@ -184,6 +184,22 @@ TEST(in_flight, stored_state_is_not_trusted)
     world_drop(w);
 }
 
+/* After the coordinator has begun a state anew, the next write has all that was loaded, up to the log's end. */
+TEST(in_flight, loaded_state_can_be_written_again)
+{
+    static const struct share_batch stored[] = {{2, 2, DELIVERY_AVAILABLE, 3},
+                                                {5, 15, DELIVERY_ACKNOWLEDGED, 1}};
+    struct world *w = world_new(20, 10);
+    struct in_flight_write write;
+
+    in_flight_load(&w->f, 0, stored, 2, 10);
+    in_flight_write_again(&w->f);
+    CHECK(w->f.has_changes);
+    write = in_flight_begin_write(&w->f);
+    CHECK(write.n == 2 && write.v[0].delivery_count == 3 && write.v[1].last_offset == 9);
+    world_drop(w);
+}
+
 /* ---- a model with one entry for each record ---- */
 
 enum { RECORDS = 120 };

@@ -216,3 +216,21 @@ TEST(share_states, merge_agrees_with_a_table_of_records)
     }
     world_drop(&w);
 }
+
+/* An initialization in the same state epoch is a retry, unless Kafka's group coordinator may have sent it to set the offset. */
+TEST(share_states, kafka_sets_offsets_within_a_state_epoch)
+{
+    struct world w;
+
+    world_init(&w, 0);
+    CHECK_OK(REQUEST(&w, Initialize, .state_epoch = 3, .start_offset = 8));
+    CHECK_OK(REQUEST(&w, Initialize, .state_epoch = 3, .start_offset = 4));
+    CHECK_OK(REQUEST(&w, Read));
+    CHECK_EQ(w.out.start_offset, 8);
+    node_pose_as_kafka(w.node);
+    CHECK_OK(REQUEST(&w, Initialize, .state_epoch = 3, .start_offset = 4));
+    CHECK_OK(REQUEST(&w, Initialize, .state_epoch = 3, .start_offset = -1));
+    CHECK_OK(REQUEST(&w, Read));
+    CHECK_EQ(w.out.start_offset, 4);
+    world_drop(&w);
+}

@@ -356,3 +356,10 @@ void node_skip_damage(struct node_world *w, const char *topic)
     in->last_offset = INT32_MAX;
     CHECK_EQ(((const struct ScrubResponse *)node_request(w, 0, -1, in))->error_code, 0);
 }
+
+void node_pose_as_kafka(struct node_world *w)
+{
+    const struct node *node = w->whole->node;
+
+    ((struct image_broker *)image_broker(node->serving->v[0]->image, node->id))->reg.n_features = 0;
+}

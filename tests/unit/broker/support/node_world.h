@@ -67,5 +67,7 @@ int node_records(struct node_world *w, const struct FetchResponse_PartitionData 
                  int first);
 /* Gives up the damaged offsets of a topic's partition 0, as `weir scrub --skip` does. */
 void node_skip_damage(struct node_world *w, const char *topic);
+/* Removes weir's feature from the node's registration, so that it takes itself for a Kafka broker. */
+void node_pose_as_kafka(struct node_world *w);
 int64_t node_offset(struct node_world *w, const char *topic, int partition,
                     int64_t timestamp); /* -1: LATEST */

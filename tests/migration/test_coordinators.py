@@ -58,7 +58,8 @@ class MixedCluster(Cluster):
         for key_type in range(len(self.coordinator_topics)):
             self.call(WEIR, "FindCoordinator", 6, {"keyType": key_type, "coordinatorKeys": ["g:AAAAAAAAAAAAAAAAAAAAAg:0"]})
         for topic, partitions in {**PARTITIONS, LETTERS: 1}.items():
-            created = self.call(KAFKA, "CreateTopics", 7, {"topics": [{"name": topic, "numPartitions": partitions, "replicationFactor": 2}]})
+            created = self.call(KAFKA, "CreateTopics", 7,
+                                {"topics": [{"name": topic, "numPartitions": partitions, "replicationFactor": 2}]})
             self.client.topic_ids[topic] = created["topics"][0]["topicId"]
         for topic in (GROUPS, TRANSACTIONS):
             self.configure(TOPIC_CONFIG, topic, {"segment.ms": "1000", "min.cleanable.dirty.ratio": "0"})
@@ -100,7 +101,8 @@ class MixedCluster(Cluster):
     def end_offset(self, topic, isolation=0):
         partitions = [{"partitionIndex": p, "timestamp": -1} for p in range(PARTITIONS.get(topic, 1))]
         body = {"replicaId": -1, "isolationLevel": isolation, "topics": [{"name": topic, "partitions": partitions}]}
-        response = self.call(topic, "ListOffsets", 5, body, retry={"NOT_LEADER_OR_FOLLOWER", "OFFSET_NOT_AVAILABLE", "UNKNOWN_TOPIC_OR_PARTITION"})
+        response = self.call(topic, "ListOffsets", 5, body,
+                             retry={"NOT_LEADER_OR_FOLLOWER", "OFFSET_NOT_AVAILABLE", "UNKNOWN_TOPIC_OR_PARTITION"})
         return sum(p["offset"] for p in response["topics"][0]["partitions"])
 
     def produce(self, partitions, count=1, transactional_id=None, options=None, **fields):
@@ -305,7 +307,8 @@ def state_beyond_the_log(c, name):
     if c.leaders["queue"] == WEIR:
         call("Initialize", stateEpoch=1, startOffset=6)
         call("Read")
-        call("Write", stateEpoch=1, startOffset=6, stateBatches=[{"firstOffset": 8, "lastOffset": 20, "deliveryState": 2, "deliveryCount": 1}])
+        call("Write", stateEpoch=1, startOffset=6,
+             stateBatches=[{"firstOffset": 8, "lastOffset": 20, "deliveryState": 2, "deliveryCount": 1}])
         assert consume(c, name, {}) == {6: 1, 7: 1}
         yield
         assert consume(c, name, {}) == {6: 2, 7: 2}

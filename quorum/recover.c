@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "metadata/image_check.h"
 #include "quorum/opening.h"
+#include "quorum/takeover_log.h"
 
 enum {
     BATCH_RECORDS = 100,
@@ -191,6 +192,35 @@ static void rewrite(struct quorum_files *d, struct opened *o, struct recovery *o
         write_snapshot(d, o, v);
 }
 
+/* Rule 5. Without `confirmed` it only inspects. */
+static enum err end_takeover_alone(struct io *io, const struct quorum_settings *s, bool confirmed,
+                                   struct recovery *out)
+{
+    struct takeover_log l;
+    enum err err = takeover_log_open(&l, io, s);
+
+    if (!err) {
+        *out = (struct recovery){.voters = l.voters,
+                                 .log_start = log_start(l.files.log),
+                                 .end = takeover_log_end(&l).offset,
+                                 .epoch = l.epoch,
+                                 .committed = l.files.newest.offset,
+                                 .votes =
+                                     voters_index_by_directory(&l.voters, s->node_id, &s->directory_id) >= 0};
+        if (out->end == 0 || l.voters.n == 0)
+            err = E_NOENT;
+        else if (l.epoch > RECOVER_EPOCH_MAX)
+            err = E_UNKNOWN_LEADER_EPOCH;
+    }
+    if (!err && confirmed && !takeover_log_store_epoch(&l, l.epoch + 2 * RECOVER_EPOCHS) &&
+        !takeover_log_begin_epoch(&l) && !(err = takeover_log_write_snapshot(&l)))
+        err = takeover_log_finish(&l);
+    (void)!quorum_files_record_error(&l.files, err, "ending the takeover from Kafka");
+    err = takeover_log_close(&l);
+    memcpy(out->what, l.files.what, sizeof(out->what));
+    return err;
+}
+
 enum err recover(struct io *io, const struct quorum_settings *settings, int gives_up, struct recovery *out)
 {
     struct quorum_files d;
@@ -199,6 +229,12 @@ enum err recover(struct io *io, const struct quorum_settings *settings, int give
 
     *out = (struct recovery){0};
     quorum_files_init(&d, io, settings);
+    if (!kafka_state_owner(io, d.path, &d.kafka_state) && d.kafka_state == KAFKA_STATE_TAKEOVER &&
+        ((err = end_takeover_alone(io, settings, gives_up & RECOVER_VOTERS, out)) ||
+         !(gives_up & RECOVER_VOTERS))) {
+        (void)!quorum_files_close(&d); /* nothing was opened */
+        return err;
+    }
     d.gives_up = gives_up & RECOVER_END;
     err = inspect_metadata_log(&d, &o, out);
     out->reached = d.least;

@@ -188,8 +188,13 @@ static bool advance_takeover(struct takeover *t)
             (void)!takeover_log_begin_epoch(&t->log);
             break;
         case ELECTION_COMMITTED:
-            if (!takeover_log_write_snapshot(&t->log))
+            err = takeover_log_write_snapshot(&t->log);
+            if (!err) {
                 finish_takeover(t);
+            } else if (err == E_FULL) {
+                TRACE(t->env->io, metadata_snapshot_postponed, err_text(err));
+                election_resign(e, now_ms(t));
+            }
         }
     }
     takeover_stop(t);

@@ -143,6 +143,13 @@ void election_postpone(struct takeover_election *e, int64_t now_ms)
     e->stand_at_ms = 0;
 }
 
+void election_resign(struct takeover_election *e, int64_t now_ms)
+{
+    enter_epoch(e, e->own.epoch, false);
+    e->attempts = ATTEMPTS_MAX;
+    election_postpone(e, now_ms);
+}
+
 static void vote_for(struct takeover_election *e, int32_t node, int64_t now_ms)
 {
     e->own.voted = node;

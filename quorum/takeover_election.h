@@ -62,6 +62,8 @@ bool election_is_present(const struct takeover_election *e, const struct voter *
 void election_receive(struct takeover_election *e, int32_t node, struct uuid directory_id,
                       const struct takeover_status *status, int64_t now_ms);
 void election_postpone(struct takeover_election *e, int64_t now_ms);
+/* This leader can't finish. It leaves the next elections to the others for a while. */
+void election_resign(struct takeover_election *e, int64_t now_ms);
 
 enum election_result {
     ELECTION_WAITS,

@@ -210,6 +210,8 @@ enum err takeover_log_write_snapshot(struct takeover_log *l)
     while (!err && more)
         err = metadata_snapshot_write_next(&writer, &more);
     metadata_snapshot_end(&writer);
+    if (err == E_FULL)
+        return reopen_log(l) ? d->err : E_FULL;
     if (quorum_files_record_error(d, err, "writing a checkpoint") || reopen_log(l))
         return d->err;
     return quorum_files_restart_log(d);

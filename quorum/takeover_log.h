@@ -33,7 +33,8 @@ enum err takeover_log_begin_epoch(struct takeover_log *l);
 enum err takeover_log_truncate(struct takeover_log *l, int64_t offset);
 /* Replaces the log with a snapshot that has been fetched and checked. */
 enum err takeover_log_install(struct takeover_log *l, struct snapshot_id id);
-/* Replaces the log, all of which has committed, with the first snapshot that has Raft indexes. */
+/* Replaces the log, all of which has committed, with the first snapshot that has Raft indexes. If there is no space for the
+ * snapshot, it returns E_FULL without keeping that error. */
 enum err takeover_log_write_snapshot(struct takeover_log *l);
 /* Makes the directory weir's. It must hold a snapshot with Raft indexes, and nothing after it. */
 enum err takeover_log_finish(struct takeover_log *l);

@@ -1,5 +1,6 @@
 /* The takeover from Kafka's controllers. weir writes the logs here, and a quorum-state of Kafka's then makes them Kafka's. The simulator's
  * scenario has the logs that only Kafka writes. */
+#include "quorum/recover.h"
 #include "quorum/takeover.h"
 #include "tests/unit/quorum/voters_world.h"
 
@@ -374,6 +375,43 @@ TEST_EACH(takeover, it_survives_a_fault_at_each_file_call, faults)
         check_quorum_works(&w);
         vworld_drop(&w);
     }
+}
+
+static void inspect_run(struct loop *loop, void *arg)
+{
+    struct vnode *n = arg;
+    struct recovery r;
+
+    CHECK_OK(recover(n->io, &n->settings, 0, &r));
+    CHECK(r.votes && r.voters.n == 3 && r.epoch == 70);
+}
+
+static void recover_run(struct loop *loop, void *arg)
+{
+    struct vnode *n = arg;
+    struct recovery r;
+
+    inspect_run(loop, n); /* the first inspection has changed nothing */
+    CHECK_OK(recover(n->io, &n->settings, RECOVER_VOTERS, &r));
+}
+
+/* If the other voters are lost for good during a takeover, `weir quorum recover` continues from the last one. */
+TEST_EACH(takeover, the_last_voter_can_be_recovered, quorums)
+{
+    struct vworld w;
+    struct vnode *n = &w.nodes[1];
+
+    start_three(&w, row->fixed);
+    kill_all(&w);
+    take_over(&w, 1);
+    check_nothing_begins(&w);
+    kill_all(&w);
+    n->io = sim_node(w.sim, 1);
+    CHECK(sim_call(w.sim, n->io, LOOP_DISK, inspect_run, n) &&
+          sim_call(w.sim, n->io, LOOP_DISK, recover_run, n));
+    vworld_start(&w, 1);
+    check_quorum_works(&w);
+    vworld_drop(&w);
 }
 
 /* ---- the election alone ---- */

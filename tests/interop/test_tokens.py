@@ -212,7 +212,7 @@ def test_upgraded_cluster_has_tokens_once_the_level_is_raised(tmp_path):
     node.format_flags = ["--release-version", "4.3"]
     s = Tokens(node.start())
     assert s.ask("ann", CREATE)["errorCode"] == "DELEGATION_TOKEN_AUTH_DISABLED"
-    advice = until("the log says what to do", lambda: re.search(r"allow tokens with: weir (.*=1)", node.output()))
+    advice = until("the log says what to do", lambda: re.search(r"allow tokens with: weir (.*)", node.output()))
     node.weir(advice[1], *login_file(tmp_path / "admin", "PLAIN", f'{PLAIN} username="admin" password="admin"'))
     s.create("ann")
     cluster.stop()

@@ -29,6 +29,11 @@ def append_uncommitted_tail(node):
             segment.write(struct.pack(">q", last.end + i * (last.end - last.first)) + last.data[8:])
 
 
+def succeeds(node, api, version, request):
+    with wire.Connection(node.bootstrap) as connection:
+        return errors(response(api, version, connection.exchange(frame(api, version, request)))) <= {0}
+
+
 def fail_over(cluster):
     leader = cluster.wait_voters_caught_up()
     leader.kill()
@@ -45,6 +50,7 @@ def test_a_kafka_broker_lives_under_weirs_controllers(tmp_path, version):
     for node in cluster.nodes:
         node.settings += ["controller.quorum.voters", "controller.quorum.bootstrap.servers=" + ",".join(node.voters.values())]
         node.format_flags = ["--release-version", version[:3], *["--initial-controllers", voters] * (node.roles == CONTROLLER)]
+    theirs.settings += [f"log.dirs={theirs.data},{theirs.dir}/second"]
     for node in *cluster.controllers, ours:
         node.start(wait=False)
     ours.wait_ready()
@@ -55,12 +61,13 @@ def test_a_kafka_broker_lives_under_weirs_controllers(tmp_path, version):
 
     for topic in "a", "b", "c":
         old = fail_over(cluster)
-        with wire.Connection(theirs.bootstrap) as connection:
-            request = dict(Topics=[dict(Name=topic, NumPartitions=2, ReplicationFactor=2)], timeoutMs=60000)
-            assert errors(response("CreateTopics", 7, connection.exchange(frame("CreateTopics", 7, request)))) <= {0}
+        request = dict(Topics=[dict(Name=topic, NumPartitions=2, ReplicationFactor=2)], timeoutMs=60000)
+        assert succeeds(theirs, "CreateTopics", 7, request)
         clients.wait_known(cluster, topic)
         old.start()
     cluster.weir("produce --topic a", input="kept\n")
+    assert succeeds(theirs, "DescribeQuorum", 2, dict(Topics=[dict(TopicName="__cluster_metadata", Partitions=[dict(PartitionIndex=0)])]))
+    until("the broker has producer ids", lambda: succeeds(theirs, "InitProducerId", 2, dict(TransactionalId=None)))
 
     ours.stop()  # its controlled shutdown waits for the offset that Kafka's broker reports
     ours.start()
@@ -95,7 +102,7 @@ def test_delegation_tokens_work_at_each_step_there_and_back(tmp_path):
         node.switch_to(program).start()
         client = tokens.Tokens(broker)
         client.wait_until_known(token)
-        client.require("Metadata", 12, {"topics": []}, connection=client.log_in(token))
+        assert client.exchange("Metadata", 12, {"topics": []}, connection=client.log_in(token))["brokers"]
         assert client.ask("ann", tokens.RENEW, hmac=token["hmac"], renewPeriodMs=tokens.HOUR)["errorCode"] == "NONE"
         client.remove("ann", token)
         token = client.create("ann")

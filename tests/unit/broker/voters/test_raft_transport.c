@@ -2,6 +2,7 @@
  * has a transport without a node, tests/real/test_quorum.py has real processes. */
 #include "base/trace.h"
 #include "broker/controller/control.h"
+#include "broker/voters/metadata_messages.h"
 #include "broker/voters/raft_transport.h"
 #include "tests/check.h"
 #include "tests/sim/clients/connection.h"
@@ -619,4 +620,34 @@ TEST(raft_transport, an_isolated_leader_refuses_requests)
         sim_crash(t.sim, INTRUDER, SIM_PROCESS);
         three_drop(&t);
     }
+}
+
+/* Only the leader serves a fetch that names its epoch, as those of Kafka's brokers do. Each voter sends the leader's address. */
+TEST(raft_transport, a_kafka_broker_is_sent_to_the_leader)
+{
+    struct three t;
+
+    three_init(&t, 8);
+    CHECK(wait_for_agreement(&t, 5000));
+    int l = leader(&t);
+
+    for (int i = 0; i < 3; i++) {
+        struct intruder s = {.sim = t.sim, .whole = t.v[i]};
+        const struct FetchResponse *out;
+        struct FetchRequest *in;
+
+        CHECK(sim_run(t.sim, weir_node_ready, t.v[i], 5000 * NS_PER_MS));
+        intruder_connect(&s);
+        in = wire_in(&s.request, API_Fetch);
+        *in = *metadata_fetch_request(&s.request.arena, &(struct metadata_reader){.node = 9}, 0, 0, 1000);
+        in->topics.v[0].partitions.v[0].current_leader_epoch =
+            control_quorum_view(t.v[l]->node->control).epoch;
+        out = intruder_request(&s, in);
+        CHECK_EQ(out->responses.v[0].partitions.v[0].error_code,
+                 i == l ? 0 : err_wire(E_NOT_LEADER_OR_FOLLOWER));
+        CHECK(out->node_endpoints.n == 1 && out->node_endpoints.v[0].node_id == l + 1);
+        wire_request_drop(&s.request);
+        sim_crash(t.sim, INTRUDER, SIM_PROCESS);
+    }
+    three_drop(&t);
 }

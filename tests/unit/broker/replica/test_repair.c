@@ -248,6 +248,34 @@ TEST(replica_repair, a_leader_without_epochs_is_repaired_from_its_follower)
     three_nodes_drop(&c.nodes);
 }
 
+/* The previous leader is back from a power cut, so it is in neither the ISR nor the ELR. It still keeps the only copy of the batches that
+ * the new leader has lost together with their epoch, and supplies them. */
+TEST(replica_repair, a_leader_without_epochs_is_repaired_from_the_previous_leader)
+{
+    struct cluster c;
+    int64_t size;
+
+    cluster_init(&c, 1, 2);
+    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
+    three_nodes_set(&c.nodes, "retention.ms", "-1");
+    restart(&c, 0);
+    three_nodes_run(&c.nodes, 5000);
+    three_nodes_produce(&c.nodes, 1, c.topic, 0, 1); /* in a new epoch */
+    three_nodes_run(&c.nodes, 130000);
+    size = three_nodes_replica_size(&c.nodes, 1, 0);
+    weir_node_crash(c.nodes.v[1], SIM_POWER);
+    crash_all(&c);
+    CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES));
+    CHECK_OK(sim_file_remove(c.nodes.sim, 1, "/data/0/t-0/leader-epoch-checkpoint"));
+    weir_node_start(c.nodes.v[2]);
+    start_and_run(&c, 0);
+    start_and_run(&c, 1);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 0);
+    CHECK_EQ(three_nodes_replica_size(&c.nodes, 1, 0), size);
+    CHECK(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired) > 0);
+    three_nodes_drop(&c.nodes);
+}
+
 /* Returns the error of a consumer's fetch from node 0. */
 static enum err fetch_error(struct cluster *c, int64_t offset)
 {

@@ -170,3 +170,6 @@ void sim_tap_set(struct sim *s, sim_tap tap, void *arg);
 /* A callback for every line that any node logs. */
 typedef void (*sim_log_hook)(void *arg, int node, struct slice line);
 void sim_log_hook_set(struct sim *s, sim_log_hook log_hook, void *arg);
+/* A callback after each path_move() and path_remove(), which sees the disk as a kill would leave it. `path` is the old name. */
+typedef void (*sim_path_hook)(void *arg, int node, const char *path);
+void sim_path_hook_set(struct sim *s, sim_path_hook path_hook, void *arg);

@@ -109,7 +109,7 @@ void *caller_request(struct caller *c, int node, int version, const void *in)
 
     ASSERT(node >= 1 && node <= c->n);
     if (!w->open) {
-        struct addr to = sim_addr(node, 9092);
+        struct addr to = sim_addr(node, c->port ? c->port : 9092);
 
         c->dials = w;
         if (!w->dialled)

@@ -480,6 +480,8 @@ enum err path_move(struct io *io, const char *from, const char *to)
 
     if (!outcome.err)
         outcome.err = disk_move(disk_of(io), from, to);
+    if (io->s->path_hook)
+        io->s->path_hook(io->s->path_hook_arg, io->node, from);
     return call_end(io, outcome, outcome.err);
 }
 
@@ -493,6 +495,8 @@ enum err path_remove(struct io *io, const char *path)
     if (names > 0 && (outcome.err || outcome.half))
         names = (int64_t)sim_below(io->s, (uint64_t)names);
     err = disk_remove(disk_of(io), path, names);
+    if (io->s->path_hook)
+        io->s->path_hook(io->s->path_hook_arg, io->node, path);
     return call_end(io, outcome, outcome.err ? outcome.err : err);
 }
 

@@ -417,6 +417,12 @@ struct slice io_recent_log(struct io *io, struct arena *a)
     return arena_copy(a, bytes_slice(&io->recent_log));
 }
 
+void sim_path_hook_set(struct sim *s, sim_path_hook path_hook, void *arg)
+{
+    s->path_hook = path_hook;
+    s->path_hook_arg = arg;
+}
+
 void sim_log_hook_set(struct sim *s, sim_log_hook log_hook, void *arg)
 {
     s->log_hook = log_hook;

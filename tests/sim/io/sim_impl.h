@@ -80,6 +80,8 @@ struct sim {
     void *tap_arg;
     sim_log_hook log_hook;
     void *log_hook_arg;
+    sim_path_hook path_hook;
+    void *path_hook_arg;
 };
 
 /* One run of a node, from its start to its exit or crash. */

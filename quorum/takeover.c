@@ -37,7 +37,7 @@ enum err takeover_permit(struct io *io, const struct quorum_settings *settings,
         out->voters = log.voters;
         log.permission = *permission;
         unsupported = image_unsupported_feature(log.draft);
-        if (out->end.offset == 0 && owner == KAFKA_STATE_KAFKA)
+        if (out->end.offset == 0 && owner == KAFKA_STATE_KAFKA && (settings->fixed || settings->joins))
             (void)!quorum_files_record_error(&log.files, E_NOENT, "looking for the metadata log");
         else if (unsupported)
             refuse_feature(&log.files, unsupported);

@@ -161,6 +161,8 @@ enum err takeover_log_begin_epoch(struct takeover_log *l)
                                       .abort_transaction.reason =
                                           SLICE("its controller doesn't lead any more")};
     struct batch_place at = {entries_end(&l->entries), l->epoch, io_wall_ms(l->files.io)};
+    const int32_t node = l->files.settings->node_id;
+    struct voters named = l->voters;
     struct bytes batches, value;
     struct arena a;
     enum err err;
@@ -168,7 +170,11 @@ enum err takeover_log_begin_epoch(struct takeover_log *l)
     bytes_init(&batches, l->entries.heap);
     bytes_init(&value, l->entries.heap);
     arena_init(&a, l->entries.heap, SIZE_MAX);
-    barrier_write_batch(&at, voter_initial_server_id(l->files.settings->node_id), &l->voters, &a, &batches);
+    if (voters_index_by_node(&named, node) < 0 &&
+        named.n < VOTERS_MAX) /* it leads although it has been removed */
+        named.v[named.n++] =
+            (struct voter){.server_id = voter_initial_server_id(node), .node = node, .role = VOTER_SPARE};
+    barrier_write_batch(&at, voter_initial_server_id(node), &named, &a, &batches);
     if (l->draft->before) {
         at.base_offset++;
         record_encode(&abort, &value);

@@ -1,5 +1,6 @@
 /* `weir migrate take-over`: permits weir to take over the metadata log of a stopped Kafka controller (quorum/takeover.h). */
 #include "base/text.h"
+#include "broker/voters/formatted.h"
 #include "quorum/takeover.h"
 #include "tools/cli/commands.h"
 #include "tools/node/storage.h"
@@ -101,7 +102,15 @@ void cmd_migrate_take_over(struct tool *t)
         return;
     lock = become_owner(t, config_metadata_dir(c)) ? storage_lock_controller(t, c, &settings) : NULL;
     if (lock) {
-        permit(t, &settings, &permission);
+        struct formatted first;
+        enum err err = settings.fixed ? E_OK : formatted_read(t->io, settings.dir, &first);
+
+        settings.joins =
+            !err && !settings.fixed && !formatted_has_voter(&first, settings.node_id, &settings.directory_id);
+        if (err)
+            tool_fail(t, "%s: reading the initial voters: %s", settings.dir, err_text(err));
+        else
+            permit(t, &settings, &permission);
         file_unref(lock);
     }
     config_drop(c);

@@ -159,6 +159,8 @@ static void run_take_over_command(struct loop *loop, void *arg)
     struct machine *m = arg;
     const struct quorum_settings settings = {.dir = METADATA_DIR,
                                              .node_id = m->id,
+                                             .fixed = !m->w->tree.is_dynamic,
+                                             .joins = !(m->w->tree.root.voters >> m->id & 1),
                                              .directory_id = m->w->kafka.v[m->id].directory_id,
                                              .segment_bytes = 1 << 20,
                                              .segment_ms = INT32_MAX};
@@ -384,9 +386,12 @@ static void create_nodes(struct world *w)
         arena_printf(a, "metadata.log.max.record.bytes.between.snapshots=%d", 500 + random_up_to(w, 5000));
     sets[n++] = arena_printf(a, "metadata.log.segment.ms=%d", 500 + random_up_to(w, 10000));
     sets[n++] = arena_printf(a, "metadata.max.retention.bytes=%d", one_in(w, 2) ? -1 : random_up_to(w, 2000));
-    for (int i = 1; i <= w->n; i++)
-        w->nodes[i] =
-            weir_node_new_as(w->s, i, is_combined ? WEIR_NODE_BOTH : WEIR_NODE_CONTROLLER, 1, sets, n);
+    for (int i = 1; i <= w->n; i++) {
+        sets[n] = arena_printf(a, "advertised.listeners=PLAINTEXT://10.0.0.%d:%d,CONTROLLER://10.0.0.%d:%d",
+                               i, WEIR_NODE_PORT, i, WEIR_NODE_CONTROL_PORT);
+        w->nodes[i] = weir_node_new_as(w->s, i, is_combined ? WEIR_NODE_BOTH : WEIR_NODE_CONTROLLER, 1, sets,
+                                       n + is_combined);
+    }
     w->nodes[w->broker] = weir_node_new_as(w->s, w->broker, WEIR_NODE_BROKER, 1, sets, n);
 }
 

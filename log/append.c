@@ -151,11 +151,12 @@ static bool roll_needs_sync(const struct log *log)
 
 enum err log_prepare_roll(struct log *log)
 {
+    bool syncs_records = log->env->config.syncs_before_roll && log->synced < log->end;
     enum err err;
 
-    if (!roll_needs_sync(log))
+    if (!roll_needs_sync(log) && !syncs_records)
         return E_OK;
-    err = log_names_sync(log);
+    err = syncs_records && segment_sync(log_active(log)) ? E_IO : log_names_sync(log);
     log->first_name_unsynced = err != E_OK;
     return err ? log_handle_error(log, err, "rolling a segment") : E_OK;
 }

@@ -32,6 +32,8 @@ struct log_env_config {
     int64_t segments_max;
     /* For a serving loop. log_append() waits for no sync: the owner syncs when log_sync_due() says so. Reads return E_COLD or E_BUSY. */
     bool never_wait;
+    /* A segment is on disk before the next one exists, so a power cut leaves no gap. Not with `never_wait`. */
+    bool syncs_before_roll;
     bool silent;       /* failed directories aren't logged here; the owner does it (log_dir.why) */
     int64_t keep_free; /* appends that would leave fewer free bytes on the disk get E_FULL; 0: no limit */
     /* Called once for each directory that goes offline. May be NULL. */

@@ -167,6 +167,7 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
 {
     struct log_env_config env = {.io = io,
                                  .silent = true,
+                                 .syncs_before_roll = true, /* Kafka wouldn't notice a gap */
                                  .files_max = FILES_MAX,
                                  .index_pages_max = INDEX_PAGES_MAX,
                                  .producer_expiration_ms = INT64_MAX};

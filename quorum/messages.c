@@ -250,11 +250,11 @@ static void notify_if_removed(struct messages *m, int32_t node, int32_t server)
 }
 
 /* Returns true if the message is of a known kind, for this server, and from a server that may send it. An observer accepts only
- * EmptyDisk. */
+ * EmptyDisk and TakeoverStatus. */
 static bool should_accept_message(struct messages *m, int32_t node, const Quorum__Message *in)
 {
     if (in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_STATUS) /* its sender has no server id yet */
-        return !m->core->observes;
+        return true;
     if (in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_LOG ||
         in->kind_case == QUORUM__MESSAGE__KIND_TAKEOVER_SNAPSHOT)
         return false; /* this node's takeover has ended */

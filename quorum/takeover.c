@@ -372,7 +372,8 @@ static bool may_take_part(const struct core *c)
     const struct voters *v = &c->voters.now;
     const int at = voters_index_by_server(v, c->server_id);
 
-    return core_last_index(c) > 1 && (v->kraft_version > 0 || (at >= 0 && v->v[at].role == VOTER_VOTES));
+    return !c->observes && core_last_index(c) > 1 &&
+           (v->kraft_version > 0 || (at >= 0 && v->v[at].role == VOTER_VOTES));
 }
 
 bool takeover_assist(struct takeover *t, int32_t node, const Quorum__TakeoverStatus *status,

@@ -16,7 +16,8 @@
  *     formatted as a dynamic voter does: the others know that directory by its id.
  *  4. When a majority has the leader's whole log, the leader replaces the log with a snapshot. Its Raft index is its end offset.
  *  5. Every other node ends its takeover with the snapshot of any of weir's voters, if that is at least as new as its own whole log. A voter
- *     takes a new snapshot for that if it must. Late nodes join in the same way.
+ *     takes a new snapshot for that if it must. Late nodes join in the same way. Controllers that only observe help too, because an
+ *     old log may name none of today's voters.
  *  6. So none of weir's voters has a batch from before the last takeover that it knows of. Whoever lags behind that, voter or observer,
  *     gets a snapshot, and with it the new indexes.
  *  7. A voter of weir's that has no leader, and no snapshot for rule 5, takes part in the takeover, because the majority may need it.

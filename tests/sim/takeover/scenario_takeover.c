@@ -423,6 +423,8 @@ void scenario_takeover(struct sim *s)
             finish_takeover(w, one_in(w, 2));
     }
     finish_takeover(w, false);
+    if (one_in(w, 4)) /* every voter must really vote now */
+        finish_takeover(w, true);
     for (int i = 1; i <= w->broker; i++)
         weir_node_crash(w->nodes[i], SIM_POWER);
     judge_check_disks(&w->judge);

@@ -83,7 +83,7 @@ bool storage_hangs(struct storage *s, int64_t least_ns)
 /* The log on disk ends in this epoch. If quorum-state can't be removed, the next write tries again. */
 static void note_stored_epoch(struct storage *s, int32_t epoch)
 {
-    if (epoch < s->state.epoch)
+    if (epoch < s->state.epoch || epoch <= 0) /* Kafka may have voted with an empty log */
         return;
     s->closed_epoch = epoch;
     if (s->has_kafka_state && !kafka_state_remove(s->env->io, s->files.path))

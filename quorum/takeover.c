@@ -37,8 +37,12 @@ enum err takeover_permit(struct io *io, const struct quorum_settings *settings,
         out->voters = log.voters;
         log.permission = *permission;
         unsupported = image_unsupported_feature(log.draft);
-        if (out->end.offset == 0 && owner == KAFKA_STATE_KAFKA && (settings->fixed || settings->joins))
-            (void)!quorum_files_record_error(&log.files, E_NOENT, "looking for the metadata log");
+        if (out->end.offset == 0 && log.voters.n == 1)
+            (void)!quorum_files_record_error(&log.files, E_NOENT,
+                                             "looking for the only voter's metadata log");
+        else if (out->end.offset == 0 && (settings->fixed || settings->joins))
+            (void)!quorum_files_record_error(&log.files, kafka_state_write(io, log.files.path, log.epoch),
+                                             "writing " KAFKA_STATE_FILE);
         else if (unsupported)
             refuse_feature(&log.files, unsupported);
         else
@@ -382,8 +386,10 @@ bool takeover_assist(struct takeover *t, int32_t node, const Quorum__TakeoverSta
     const struct snapshot_id theirs = {status->end_offset, status->last_epoch};
     const struct snapshot_id newest = t->snapshots->storage->newest.id;
     const struct voters *v = &t->peers->core->voters.now;
+    /* An observer never follows rule 7, so with an equal snapshot it would call a voter back from there again and again. */
+    const bool withholds = t->peers->core->observes && is_same_place(newest, theirs);
 
-    if (newest.offset > 0 && log_end_reaches(newest, theirs)) {
+    if (newest.offset > 0 && log_end_reaches(newest, theirs) && !withholds) {
         send_snapshot_piece(t->env, newest, node, status, newest.epoch, true);
         return false;
     }

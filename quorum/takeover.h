@@ -12,8 +12,8 @@
  *  2. No node stands for election while Kafka answers at a voter's address. Nor does it while an address is silent, unless the operator
  *     has named that voter. No data depends on this rule. It keeps a mistake from taking the majority away from Kafka for good.
  *  3. The election is Raft's (takeover_election.h). The winner appends a barrier. The others truncate what differs from its log, and copy
- *     the rest. An empty disk is in none of the three states, so it takes no part. But the empty log of a directory that was
- *     formatted as a dynamic voter does: the others know that directory by its id.
+ *     the rest. An empty disk is in none of the three states, so it takes no part; it only keeps Kafka's epoch. But if it was
+ *     formatted as a dynamic voter it votes, because the others know that directory by its id. It never stands.
  *  4. When a majority has the leader's whole log, the leader replaces the log with a snapshot. Its Raft index is its end offset.
  *  5. Every other node ends its takeover with the snapshot of any of weir's voters, if that is at least as new as its own whole log. A voter
  *     takes a new snapshot for that if it must. Late nodes join in the same way. Controllers that only observe help too, because an
@@ -48,7 +48,7 @@ struct takeover_report {
 /* Checks that weir can read the whole log, and permits the takeover. It may be repeated. settings: dir, node_id, directory_id, the fixed
  * voters if there are any, `joins`, and those of the log's segments.
  * E_EXISTS  the directory isn't Kafka's
- * E_NOENT   Kafka has run on it, but it is an empty disk (rule 3) */
+ * E_NOENT   Kafka has run on it, but the log of this only voter is empty */
 enum err takeover_permit(struct io *io, const struct quorum_settings *settings,
                          const struct takeover_permission *permission, struct takeover_report *out);
 

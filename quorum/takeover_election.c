@@ -187,7 +187,8 @@ enum election_result election_step(struct takeover_election *e, int64_t now_ms, 
         return ELECTION_WON;
     }
     if (!(is_voter(e) || e->was_voter) || election_is_blocked(e) || now_ms < e->quiet_until_ms ||
-        e->own.epoch >= EPOCH_MAX || !holds_for_majority(e, now_ms, could_vote_for_us)) {
+        e->own.end.offset == 0 || e->own.epoch >= EPOCH_MAX ||
+        !holds_for_majority(e, now_ms, could_vote_for_us)) {
         e->stand_at_ms = 0;
         return ELECTION_WAITS;
     }

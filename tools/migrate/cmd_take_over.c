@@ -51,6 +51,8 @@ static void print_permission(struct tool *t, const struct quorum_settings *s, co
     rows_printf(&t->rows,
                 "weir may take over %s/" METADATA_LOG_NAME ", which ends at offset %" PRId64 ", epoch %d.\n",
                 s->dir, r->end.offset, r->end.epoch);
+    if (r->end.offset == 0)
+        rows_printf(&t->rows, "This log is empty. weir copies the metadata from the other controllers.\n");
     rows_printf(&t->rows, "Next: start weir here, with the same properties.\n");
     if (r->voters.n > 1) {
         rows_printf(&t->rows, "Do the same on the other controllers. The voters are nodes");
@@ -68,16 +70,10 @@ static void permit(struct tool *t, const struct quorum_settings *s,
     struct takeover_report r;
     enum err err = takeover_permit(t->io, s, permission, &r);
 
-    if (err == E_NOENT)
-        tool_fail(t,
-                  "%s/" METADATA_LOG_NAME
-                  " has no metadata. If this disk is new, delete the file " KAFKA_STATE_FILE
-                  " there and start weir: it copies the metadata once the other controllers have taken over",
-                  s->dir);
-    else if (err && err != E_EXISTS)
+    if (err && err != E_EXISTS) {
         tool_fail(t, "%s: %s. The directory is still Kafka's", r.what, err_text(err));
-    if (err && err != E_EXISTS)
         return;
+    }
     row_begin(&t->rows, NULL);
     row_bool(&t->rows, "takesOver", !err);
     row_int(&t->rows, "logEnd", r.end.offset);
@@ -107,6 +103,8 @@ void cmd_migrate_take_over(struct tool *t)
 
         settings.joins =
             !err && !settings.fixed && !formatted_has_voter(&first, settings.node_id, &settings.directory_id);
+        for (int i = 0; !err && !settings.fixed && i < first.n; i++)
+            settings.voters[settings.n_voters++] = first.v[i].node;
         if (err)
             tool_fail(t, "%s: reading the initial voters: %s", settings.dir, err_text(err));
         else

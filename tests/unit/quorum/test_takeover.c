@@ -147,7 +147,7 @@ TEST_EACH(takeover, the_permission_keeps_kafkas_epoch, states)
     vworld_drop(&w);
 }
 
-/* Neither weir's own directory nor an empty log of Kafka's gets the permission. */
+/* Neither weir's own directory nor the empty log of an only voter gets the permission. */
 TEST(takeover, only_a_log_of_kafkas_gets_the_permission)
 {
     struct vworld w;
@@ -155,8 +155,9 @@ TEST(takeover, only_a_log_of_kafkas_gets_the_permission)
     vworld_init(&w, 1, 1);
     vworld_write(&w, 1);
     CHECK_EQ(permit(&w, 1, 0), E_EXISTS);
-    run_kafka(&w, 2, STATE_1);
-    CHECK_EQ(permit(&w, 2, 0), E_NOENT);
+    CHECK_OK(sim_file_remove(w.sim, 1, LOG_DIR));
+    run_kafka(&w, 1, STATE_1);
+    CHECK_EQ(permit(&w, 1, 0), E_NOENT);
     vworld_drop(&w);
 }
 

@@ -37,15 +37,26 @@ void judge_check_disks(struct judge *j)
 {
     const struct kafka *k = j->kafka;
     struct log_tree *t = k->tree;
+    int32_t epoch_max = 0;
 
     for (int i = 1; i <= k->n; i++)
         j->logs[i] = k->v[i].io ? k->v[i].log : log_tree_read_log(t, i, METADATA_LOG);
+    for (int i = 0; i < t->batches.n; i++) {
+        struct tree_batch *b = t->batches.v[i];
+
+        /* An only voter's batches, after a power cut. */
+        b->is_lost |=
+            !b->by_kafka && b->voters == 1u << b->leader && b->epoch > j->logs[b->leader].last->epoch;
+        if (!b->is_lost && b->epoch > epoch_max)
+            epoch_max = b->epoch;
+    }
     for (int i = 1; i <= k->n; i++) {
         SIM_CHECK(log_tree_contains(j->logs[i].last, t->committed) || !could_be_elected(j, i, INT32_MAX),
                   "Kafka could elect node %d, which lacks the committed offset %lld", i,
                   (long long)t->committed->end - 1);
-        SIM_CHECK(j->logs[i].last->epoch == t->epoch_max || !could_be_elected(j, i, t->epoch_max),
-                  "Kafka could elect node %d as a second leader of epoch %d", i, t->epoch_max);
+        SIM_CHECK(j->was_disk_full || j->logs[i].last->epoch == epoch_max ||
+                      !could_be_elected(j, i, epoch_max),
+                  "Kafka could elect node %d as a second leader of epoch %d", i, epoch_max);
     }
     for (; j->n_judged < t->batches.n; j->n_judged++) {
         struct tree_batch *b = t->batches.v[j->n_judged];
@@ -103,7 +114,8 @@ void judge_on_path(void *judge, int node, const char *path)
 {
     struct judge *j = judge;
 
-    if (node <= j->kafka->n && (strstr(path, ".log") || strstr(path, ".checkpoint") || strstr(path, "/quorum-state")))
+    if (node <= j->kafka->n &&
+        (strstr(path, ".log") || strstr(path, ".checkpoint") || strstr(path, "/quorum-state")))
         judge_check_disks(j);
 }
 

@@ -14,14 +14,15 @@ struct judge {
     int64_t started_at[CONTROLLERS_MAX + 2]; /* of the program on each machine; the last one is the broker */
     int64_t image_ends[CONTROLLERS_MAX + 2];
     struct stored_log logs[CONTROLLERS_MAX + 1]; /* as of the last check */
-    int n_judged;                                /* of the tree's batches */
+    bool was_disk_full; /* such a voter may have voted without a trace in Kafka's quorum-state */
+    int n_judged;       /* of the tree's batches */
 };
 
 /* Call it before a program starts, and before Kafka stops. */
 void judge_check_disks(struct judge *j);
 void judge_on_start(struct judge *j, int node);
 void judge_on_line(void *judge, int node, struct slice line); /* a sim_log_hook */
-void judge_on_path(void *judge, int node, const char *path); /* a sim_path_hook */
+void judge_on_path(void *judge, int node, const char *path);  /* a sim_path_hook */
 /* A client has been told that the marker was stored. */
 void judge_check_stored(const struct judge *j, const char *marker);
 /* A client has read these markers from the broker. Returns the last offset before which they were the committed ones. */

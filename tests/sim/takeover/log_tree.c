@@ -40,7 +40,7 @@ static struct tree_batch *find_batch(const struct log_tree *t, int32_t epoch, in
     for (int i = 0; i < t->batches.n; i++) {
         struct tree_batch *b = t->batches.v[i];
 
-        if (b->epoch == epoch && b->previous->end <= offset && offset < b->end)
+        if (b->epoch == epoch && !b->is_lost && b->previous->end <= offset && offset < b->end)
             return b;
     }
     return NULL;
@@ -107,7 +107,7 @@ struct tree_batch *log_tree_add(struct log_tree *t, struct tree_batch *previous,
               "a log has a gap or a lower epoch after offset %lld of epoch %d", (long long)previous->end - 1,
               previous->epoch);
     for (int i = 0; i < t->batches.n; i++)
-        SIM_CHECK(t->batches.v[i]->epoch != v.leader_epoch ||
+        SIM_CHECK(t->batches.v[i]->epoch != v.leader_epoch || t->batches.v[i]->is_lost ||
                       (previous->epoch == v.leader_epoch && t->batches.v[i]->end <= previous->end),
                   "epoch %d has two histories; the second reaches offset %lld", v.leader_epoch,
                   (long long)v.base_offset);
@@ -116,15 +116,13 @@ struct tree_batch *log_tree_add(struct log_tree *t, struct tree_batch *previous,
     b->previous = previous;
     b->sibling = previous->child;
     b->child = NULL;
-    b->by_kafka = false;
+    b->by_kafka = b->is_lost = false;
     b->end = v.last_offset + 1;
     b->epoch = v.leader_epoch;
     b->bytes = arena_copy(&t->arena, bytes);
     b->image_hash = b->snapshot_hash = 0;
     replay_batches(t, b, bytes);
     previous->child = *vector_add(t->heap, &t->batches) = b;
-    if (b->epoch > t->epoch_max)
-        t->epoch_max = b->epoch;
     return b;
 }
 
@@ -177,6 +175,12 @@ static struct tree_batch *find_previous(const struct log_tree *t, const struct b
     return b ? b->previous : log_tree_prefix(t->committed, v->base_offset);
 }
 
+/* No CRC covers the offset, which a power cut may leave as zeros. */
+static bool is_torn(const struct reader *r, const struct batch_view *v)
+{
+    return !batch_crc_ok(v) || (r->log.last && v->base_offset < r->log.last->end);
+}
+
 static void read_segment(struct reader *r, const char *path, int64_t base)
 {
     struct slice rest = log_tree_read_file(r->t, &r->arena, r->node, path);
@@ -186,7 +190,7 @@ static void read_segment(struct reader *r, const char *path, int64_t base)
         r->log.last = NULL;
     if (!r->log.last)
         r->log.start = base;
-    while (rest.len > 0 && !(r->is_torn = batch_next(&rest, &v) || !batch_crc_ok(&v)))
+    while (rest.len > 0 && !(r->is_torn = batch_next(&rest, &v) || is_torn(r, &v)))
         r->log.last = log_tree_add(r->t, r->log.last ?: find_previous(r->t, &v), slice_of(v.p, v.len));
 }
 

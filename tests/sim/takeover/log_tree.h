@@ -24,6 +24,7 @@ struct tree_batch {
     int32_t epoch;
     int32_t leader; /* of that epoch */
     bool by_kafka;
+    bool is_lost; /* no other node has seen it, so its epoch may be used again */
     struct slice bytes;
     /* The metadata after this batch. */
     uint32_t voters;      /* a bit for each node id */
@@ -44,7 +45,6 @@ struct log_tree {
     struct tree_batch root;
     VECTOR(struct tree_batch *) batches;
     struct tree_batch *committed;
-    int32_t epoch_max; /* of all batches */
 };
 
 /* What Kafka finds in a directory when it starts. */

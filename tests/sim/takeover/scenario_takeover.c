@@ -27,9 +27,11 @@ struct world {
     struct judge judge;
     struct caller writer, reader;
     int markers_sent, marker_stored;
-    int64_t read_end; /* the reader has checked the broker's metadata up to here */
-    int absent;       /* the voter that the operator doesn't wait for; 0: none */
-    int64_t goal;     /* of the current sim_run() */
+    int64_t read_end;   /* the reader has checked the broker's metadata up to here */
+    int absent;         /* the voter that the operator doesn't wait for; 0: none */
+    bool is_last_trip;  /* Kafka won't start again */
+    bool had_empty_log; /* on a fixed voter, which then votes only some time after the takeover */
+    int64_t goal;       /* of the current sim_run() */
 };
 
 static bool one_in(const struct world *w, int n)
@@ -180,15 +182,24 @@ static bool give_permission(struct world *w, int i)
         return false;
     sim_note(w->s, "node %d: weir migrate take-over, without %d: %s", i, w->absent, err_text(m.err));
     sim_crash(w->s, i, one_in(w, 4) ? SIM_POWER : SIM_PROCESS);
-    if (m.err == E_NOENT)
-        (void)!sim_file_remove(w->s, i, METADATA_LOG "/quorum-state");
-    return m.err == E_OK || m.err == E_EXISTS || m.err == E_NOENT;
+    return m.err == E_OK || m.err == E_EXISTS;
+}
+
+static bool choose_full_disk(struct world *w)
+{
+    bool is_full = w->is_last_trip && one_in(w, 2);
+
+    w->judge.was_disk_full |= is_full;
+    return is_full;
 }
 
 static void fail_a_file_call(struct world *w, int i, int within)
 {
-    sim_fail_at(w->s, i, random_up_to(w, within),
-                (enum sim_fault)sim_below(w->s, one_in(w, 4) ? SIM_FULL + 1 : SIM_EIO));
+    enum sim_fault fault = one_in(w, 2) ? SIM_CRASH_PROCESS : SIM_CRASH_POWER;
+
+    if (one_in(w, 6))
+        fault = choose_full_disk(w) ? SIM_FULL : SIM_EIO;
+    sim_fail_at(w->s, i, random_up_to(w, within), fault);
 }
 
 static void switch_to_weir(struct world *w, int i, bool with_faults)
@@ -239,7 +250,7 @@ static void cause_fault(struct world *w, int i)
         break;
     case 6:
         if (runs_weir)
-            (one_in(w, 2) ? fault_disk_fill : fault_disk_slow)(w->s, i);
+            (choose_full_disk(w) ? fault_disk_fill : fault_disk_slow)(w->s, i);
         break;
     case 7:
     case 8:
@@ -308,6 +319,9 @@ static void move_to_kafka(struct world *w, bool everywhere)
         kafka_run(&w->kafka, random_up_to(w, 20 * w->n));
         (void)sim_run(w->s, NULL, NULL, (int64_t)sim_below(w->s, 400 * NS_PER_MS));
     }
+    judge_check_disks(&w->judge);
+    for (int i = 1; i <= w->n; i++)
+        w->had_empty_log |= !w->tree.is_dynamic && w->judge.logs[i].last->end == 0;
 }
 
 static bool has_stored_a_marker(void *arg)
@@ -353,8 +367,7 @@ static void finish_takeover(struct world *w, bool without_one)
     sim_calm(w->s);
     judge_check_disks(&w->judge);
     for (int i = 1; i <= w->n; i++)
-        without_one &=
-            __builtin_popcount(w->judge.logs[i].last->voters) >= 3 && w->judge.logs[i].last->end > 0;
+        without_one &= __builtin_popcount(w->judge.logs[i].last->voters) >= 3 && !w->had_empty_log;
     w->absent = without_one ? random_up_to(w, w->n) : 0;
     sim_note(w->s, "the faults end; absent: %d", w->absent);
     for (int i = 1; i <= w->n && without_one; i++) {
@@ -418,6 +431,7 @@ void scenario_takeover(struct sim *s)
     caller_start(&w->reader, s, clients, loop, w->broker, read_markers);
     for (int trip = 0, trips = random_up_to(w, 3); trip < trips; trip++) {
         move_to_kafka(w, trip == 0 || one_in(w, 3));
+        w->is_last_trip = trip == trips - 1;
         move_to_weir(w);
         if (one_in(w, 3))
             finish_takeover(w, one_in(w, 2));

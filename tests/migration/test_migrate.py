@@ -10,6 +10,7 @@ from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED, CONTROLLER, WEIR, weir, weir_program
 from harness.wait import until
+from migration.production import SecureCluster
 
 pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
 VERSIONS = pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
@@ -79,18 +80,34 @@ def test_brokers_are_replaced_one_at_a_time_and_return_also_after_an_interruptio
     assert cluster.weir("consume --topic t --from-beginning --max-messages 1").stdout == "first\n"
 
 
+def test_run_finds_a_broker_that_is_down_although_kafka_3_does_not_list_it(tmp_path):
+    cluster = Cluster(tmp_path, [COMBINED, BROKER], SMALL, kafka.KafkaProgram("3.9.1")).start()
+    wait_status(cluster, "kafka", ["Kafka"] * 2)
+    clients.create_topic(cluster, "t", replicas=2)
+    cluster.node(2).stop()
+    wait_status(cluster, "unknown", ["Kafka", None])
+    print(cluster.weir("status", code=None).stdout)
+    assert "Run your command for it by hand" in cluster.weir("migrate run", "--exec", "true {host}", code=1).stderr
+    assert run_with_exec(cluster, "migrate run", restart_as(weir_program))[:2] == ([2], 0)
+
+
 def test_status_follows_the_takeover(tmp_path):
-    cluster = Cluster(tmp_path, [CONTROLLER, BROKER], SMALL, kafka.program)
-    controller, broker = cluster.nodes
+    cluster = Cluster(tmp_path, [CONTROLLER, CONTROLLER, BROKER], SMALL, kafka.program)
+    first, second, broker = cluster.nodes
     broker.switch_to(weir_program)
     cluster.start()
-    wait_status(cluster, "brokers-replaced", ["Kafka", "weir"])
-    assert json.loads(weir("migrate", "check", "--config", controller.config, "--json").stdout)["blockers"] == 0
-    controller.stop()
-    assert "weir migrate take-over" in wait_status(cluster, "takeover", [None, "weir"])["next"]
-    weir("migrate", "take-over", "--config", controller.config)
-    controller.switch_to(weir_program).start()
-    assert "Stop weir on node 1" in wait_status(cluster, "weir", ["weir", "weir"])["undo"]
+    wait_status(cluster, "brokers-replaced", ["Kafka", "Kafka", "weir"])
+
+    def take_over(node):
+        weir("migrate", "take-over", "--config", node.config)
+        node.switch_to(weir_program).start(wait=False)
+    first.stop()
+    take_over(first)
+    assert "Stop Kafka on node 2" in wait_status(cluster, "takeover", ["weir", "Kafka", "weir"])["next"]
+    second.stop()
+    assert "Kafka has stopped on node 2" in wait_status(cluster, "takeover", ["weir", None, "weir"])["next"]
+    take_over(second)
+    assert "Stop weir on nodes 1, 2" in wait_status(cluster, "weir", ["weir"] * 3)["undo"]
 
 
 @VERSIONS
@@ -119,7 +136,7 @@ def test_check_finds_obstacles_in_the_cluster_and_on_the_machine_while_kafka_run
     clients.create_topic(cluster, "lonely")
 
     done = cluster.weir("migrate check --json")
-    assert all(word in findings(done, "WARNING") for word in ("lonely", "plugin.secret", "broker.heartbeat.interval.ms: 200"))
+    assert all(word in findings(done, "WARNING") for word in ("lonely", "plugin.secret", "broker.heartbeat.interval.ms is 200"))
     assert "num.io.threads" in findings(done, "NOTE") and not findings(done, "UNCHECKED")
     print(cluster.weir("migrate check").stdout)
 
@@ -131,3 +148,25 @@ def test_check_finds_obstacles_in_the_cluster_and_on_the_machine_while_kafka_run
     cluster.weir("configs --alter --entity-type brokers --entity-name 1 --add-config listener.name.plaintext.ssl.keystore.type=BCFKS")
     until("the dynamic setting is a blocker",
           lambda: "ssl.keystore.type" in findings(cluster.weir("migrate check --json", code=None), "BLOCKER"))
+
+
+def test_a_secure_cluster_has_no_blockers_and_check_says_what_a_user_may_not_see(tmp_path):
+    """Its quorum is dynamic, and the client can't use the controller's port."""
+    cluster = SecureCluster(tmp_path, [CONTROLLER, BROKER], "4.3.1").configure(dynamic_voters=True).start()
+    wait_status(cluster, "kafka", [None, "Kafka"])
+    cluster.weir("topics --create --topic t")
+    done = cluster.weir("migrate check --json")
+    print(cluster.weir("migrate check").stdout)
+    assert "A controller doesn't respond" in findings(done, "UNCHECKED") and "doesn't know" not in findings(done, "WARNING")
+    for node in cluster.nodes:
+        print(weir("migrate", "check", "--config", node.config).stdout)
+    assert "This user can't see" in findings(cluster.weir("migrate check --json", user="app"), "UNCHECKED")
+    assert "may not describe" in cluster.weir("migrate run --exec false", user="app", code=1).stderr
+
+    assert "--allow-unavailable" in cluster.weir("migrate run --exec false", code=1).stderr
+    command = f"migrate run --allow-unavailable --command-config {cluster.properties['admin']}"
+    assert run_with_exec(cluster, command, restart_as(weir_program))[:2] == ([2], 0)
+    wait_status(cluster, "brokers-replaced", ["Kafka", "weir"])
+    cluster.node(1).stop()
+    until("the takeover is under way", lambda: cluster.json("migrate status")["phase"] == "takeover")
+    print(cluster.weir("migrate status").stdout)

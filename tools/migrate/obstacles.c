@@ -10,8 +10,9 @@ enum {
     FETCH_OF_KAFKA_3_9 = 17, /* nodes of weir need this version from each other */
     FETCH_MIN = 4,           /* Kafka 4.0 has dropped the versions below */
     RECENT_MAX = 1024,       /* how far back obstacle_add() looks for a repetition */
-    /* From docs/limits.md. The counts are half of what fits into 8 GB. */
+    /* From docs/limits.md and compatibility.md. MANY is half of what fits into 8 GB. */
     REPLICAS_MAX = 64,
+    TOPIC_PARTITIONS_MAX = 65536,
     LARGE_BATCH_MIB = 32,
     MANY_PARTITIONS = 250000,
     MANY_GROUPS = 50000,
@@ -170,11 +171,11 @@ static void check_default(struct obstacles *o, const struct setting *s)
     const char *theirs = config_normalize(row, s->value, o->arena, why, sizeof(why));
     if (ours && theirs && strcmp(ours, theirs) != 0)
         obstacle_add(
-            o, OBSTACLE_WARNING,
-            (struct subject){"setting",
-                             arena_printf(o->arena, "%s: %s instead of %s", s->name, ours, theirs)},
-            "To keep Kafka's value, write it into server.properties. `weir settings NAME` explains each.",
-            "weir has other defaults than this Kafka");
+            o, OBSTACLE_WARNING, NO_SUBJECT,
+            arena_printf(o->arena,
+                         "If you want Kafka's value, write it into server.properties. What it means: %s",
+                         config_doc(row, o->arena)),
+            "The default of %s is %s in weir, and %s in this Kafka", s->name, ours, theirs);
 }
 
 /* ---- the settings of a node together ---- */
@@ -468,6 +469,9 @@ static void check_partition(struct obstacles *o, const struct view_partition *p)
     if (view_count_in_sync(p) < p->n)
         obstacle_add(o, OBSTACLE_WARNING, topic, "Let them catch up first; `weir status` says more.",
                      "Some replicas aren't in sync");
+    if (p->id >= TOPIC_PARTITIONS_MAX)
+        obstacle_add(o, OBSTACLE_BLOCKER, topic, "Copy its records to smaller topics, and delete it.",
+                     "weir supports at most %d partitions in a topic", TOPIC_PARTITIONS_MAX);
     if (p->n > REPLICAS_MAX)
         obstacle_add(o, OBSTACLE_BLOCKER, topic, "Remove replicas with `weir reassign-partitions`.",
                      "weir supports at most %d replicas of a partition", REPLICAS_MAX);

@@ -136,7 +136,7 @@ static bool has_new_process(const struct roll *r, const struct view_broker *b, s
             snprintf(out->why, sizeof(out->why), "node %d still runs %s", b->id,
                      node_program_name(b->program));
         else
-            snprintf(out->why, sizeof(out->why), "node %d isn't back as %s (its log may say why)", b->id,
+            snprintf(out->why, sizeof(out->why), "node %d hasn't come back as %s", b->id,
                      node_program_name(r->program));
         return false;
     }

@@ -208,9 +208,11 @@ static void fail_with_resume_hint(struct run *r, const char *what, const char *w
     tool_fail(r->t, "the %s has stopped: %s%s. To resume it, run:\n  %s --nodes %s",
               r->o->program ? "replacement" : "roll", what, why, r->o->again, left);
     if (r->o->program && r->roll.restarting >= 0)
-        tool_warn(r->t, "To undo this step instead, stop %s on node %d, and start %s there.",
-                  node_program_name(r->o->program), r->roll.restarting,
-                  r->o->program == PROGRAM_WEIR ? "Kafka" : "weir");
+        tool_warn(
+            r->t,
+            "The node's log may say more. To undo this step instead, stop %s on node %d, and start %s there.",
+            node_program_name(r->o->program), r->roll.restarting,
+            r->o->program == PROGRAM_WEIR ? "Kafka" : "weir");
 }
 
 static void print_node_is_back(struct tool *t, int32_t id, enum node_program program, int64_t ms)

@@ -191,7 +191,7 @@ static const struct {
     {CONFIG_FROM_TOPIC, "max.message.bytes", "100000000", OBSTACLE_WARNING, "limits"},
     {CONFIG_FROM_DYNAMIC_DEFAULT, "metric.reporters", "x.Y", OBSTACLE_WARNING, "plug-in"},
     {CONFIG_FROM_FILE, "vendor.license", "x", OBSTACLE_WARNING, "doesn't know"},
-    {CONFIG_FROM_DEFAULT, "broker.heartbeat.interval.ms", "2000", OBSTACLE_WARNING, "other defaults"},
+    {CONFIG_FROM_DEFAULT, "broker.heartbeat.interval.ms", "2000", OBSTACLE_WARNING, "200 in weir"},
     {CONFIG_FROM_FILE, "num.io.threads", "3", OBSTACLE_NOTE, "no effect"},
 };
 

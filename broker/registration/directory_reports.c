@@ -4,6 +4,7 @@
 #include "broker/node/reports.h"
 #include "broker/peer/backoff.h"
 #include "broker/registration/ailment_reports.h"
+#include "metadata/change.h"
 #include "proto_gen.h"
 
 struct directory_reports {
@@ -65,9 +66,6 @@ static void on_response(struct control_call *c)
     bool is_current = d->sent_epoch == d->broker_epoch; /* else the broker has registered again meanwhile */
     enum err err = c->err ? c->err : err_of_wire(*d->response_err);
 
-    /* Kafka says this if the cluster's metadata.version has no directories. */
-    if (!c->err && err == E_UNSUPPORTED_VERSION && c->api_key == API_AssignReplicasToDirs)
-        err = E_OK;
     d->sending_cordoned = false;
     if (is_current && (err == E_STALE_BROKER_EPOCH || err == E_BROKER_ID_NOT_REGISTERED))
         d->broker_epoch = -1; /* the controller doesn't know this registration: wait for the next one */
@@ -213,6 +211,8 @@ static void send_next_report(struct directory_reports *d)
     if (d->n_in_flight > 0 || d->sending_cordoned || d->broker_epoch < 0 || d->stopped)
         return;
     arena_reset(&d->arena);
+    if (!directories_recorded(control_image(d->node->control))) /* Kafka's controller would log an error */
+        reports_drop(d, &d->choices, list_length_up_to(&d->choices, INT32_MAX));
     if (!list_empty(&d->failures))
         send_failures(d);
     else if (!list_empty(&d->choices))

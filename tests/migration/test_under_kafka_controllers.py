@@ -80,6 +80,7 @@ def test_brokers_serve_through_elections_and_without_any_controller(tmp_path, ve
     cluster = mixed_cluster(tmp_path, version, controllers=3, dynamic=dynamic).start()
     clients.create_topic(cluster, "t", PARTITIONS, replicas=2)
     load = Load(cluster, "t").start()
+    load.wait_acked()  # a producer needs a controller to get its id
     cluster.active_controller().kill()
     clients.create_topic(cluster, "after-election", replicas=2)
     for node in cluster.controllers:
@@ -137,7 +138,7 @@ def test_a_broker_forwards_requests_and_reports_its_state(tmp_path, version, rel
     load.wait_acked()
     two.start()
     clients.wait_in_sync(cluster, "t")
-    one.weir("leader-election --election-type preferred --all-topic-partitions")
+    one.weir("leader-election --election-type preferred --topic t --partition 0")
     end_and_check(cluster, load)
     if release >= "4.3":
         two.weir("configs --alter --broker 2 --add-config cordoned.log.dirs=*")
@@ -168,7 +169,7 @@ def test_the_controller_sees_the_clients_principal_through_tls_and_sasl(tmp_path
 
 @static_and_dynamic
 def test_a_running_broker_of_a_weir_cluster_follows_kafkas_controller(tmp_path, dynamic):
-    """Kafka then starts on the broker's directories too."""
+    """Kafka then starts on the directories of another broker. After a takeover, fast fencing works again."""
     cluster = mixed_cluster(tmp_path, dynamic=dynamic, settings=FREQUENT_SNAPSHOTS)
     one, two, controller = cluster.nodes
     controller.switch_to(weir_program)
@@ -180,3 +181,12 @@ def test_a_running_broker_of_a_weir_cluster_follows_kafkas_controller(tmp_path, 
     assert "broker 2 to shut down has been granted" in controller.output()
     start_as_kafka(two, kafka.VERSION)
     clients.wait_in_sync(cluster, "before")
+    two.stop()
+    two.switch_to(weir_program).start()
+    controller.kill()
+    weir("migrate", "take-over", "--config", controller.config)
+    controller.settings.append("broker.session.timeout.ms=600000")
+    controller.switch_to(weir_program).start()
+    clients.create_topic(cluster, "again", replicas=2)
+    two.kill()
+    until("the dead broker is fenced", lambda: list(clients.broker_ids(one)) == [one.id])

@@ -6,6 +6,9 @@ import pytest
 from harness import kafka
 from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED, CONTROLLER, weir, weir_program
+from harness.ports import free_port
+from harness.wait import until
+from migration.production import SecureCluster
 from real.controllers import FREQUENT_SNAPSHOTS, METADATA_LOG, create_topics, snapshots, wait_for_topics, wait_for_voters
 
 pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
@@ -155,4 +158,29 @@ def test_a_silent_voter_holds_up_the_takeover_until_it_is_named_and_an_observer_
     weir("metadata-quorum", "--bootstrap-server", broker.bootstrap, "--command-config", observer.config, "add-controller")
     create_topics(broker, "weir")  # which needs three of the four voters
     wait_for_topics([broker], ["kafka", "weir"])
+    cluster.stop()
+
+
+def test_combined_nodes_take_over_through_the_first_of_two_controller_listeners_with_tls_and_sasl(tmp_path):
+    cluster = SecureCluster(tmp_path, [COMBINED] * 3, kafka.VERSION, SETTINGS).configure(dynamic_voters=True)
+    for node in cluster.nodes:
+        node.settings += [
+            f"listeners=CLIENTS://{node.bootstrap},CONTROLLER://{node.controller_address},P://{node.host}:{free_port()}",
+            "controller.listener.names=CONTROLLER,P",  # Kafka's hash map puts P first
+            "listener.security.protocol.map=CONTROLLER:SASL_SSL,CLIENTS:SASL_SSL,P:PLAINTEXT", "sasl.mechanism.controller.protocol=PLAIN",
+            "listener.name.controller.sasl.enabled.mechanisms=PLAIN", "listener.name.controller.plain.sasl.jaas.config="
+            'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="secret" user_admin="secret";']
+    first, second, third = cluster.start().nodes
+    for node in cluster.nodes:
+        node.wait_for_output("Kafka Server started")
+    cluster.weir("topics --create --topic kafka --replication-factor 3")
+    until("the voters have recorded both listeners", lambda: cluster.weir("metadata-quorum describe --status").stdout.count("P://") >= 2)
+    first.kill()
+    second.kill()
+    for node in start_weir(first), start_weir(second):
+        node.wait_for_output(f"waits for node {third.id}, where Kafka's controller still runs")
+    third.kill()
+    start_weir(third)
+    cluster.start().weir("topics --create --topic weir --replication-factor 3")
+    until("both topics are listed", lambda: cluster.weir("topics --list").stdout.split() == ["kafka", "weir"])
     cluster.stop()

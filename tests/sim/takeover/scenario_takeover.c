@@ -285,11 +285,13 @@ static void move_to_weir(struct world *w)
     int late = one_in(w, 3) ? random_up_to(w, w->n) : 0, fault_rarity = random_up_to(w, 5);
 
     w->absent = one_in(w, 2) ? late : 0;
+    if (late && w->kafka.v[late].io && !sim_paused(w->s, late) && one_in(w, 2))
+        sim_pause(w->s, late, true);
     for (int rounds = random_up_to(w, 24); rounds > 0; rounds--) {
         if (one_in(w, 3))
             sim_heal(w->s);
         for (int i = 1; i <= w->broker; i++) {
-            if (one_in(w, 4))
+            if (one_in(w, i == late ? 20 : 4))
                 fault_over(w->s, i);
             if (i != late && !one_in(w, 3))
                 switch_to_weir(w, i, true);

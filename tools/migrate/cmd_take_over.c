@@ -98,12 +98,12 @@ void cmd_migrate_take_over(struct tool *t)
         return;
     lock = become_owner(t, config_metadata_dir(c)) ? storage_lock_controller(t, c, &settings) : NULL;
     if (lock) {
-        struct formatted first;
+        struct formatted first = {0};
         enum err err = settings.fixed ? E_OK : formatted_read(t->io, settings.dir, &first);
 
         settings.joins =
             !err && !settings.fixed && !formatted_has_voter(&first, settings.node_id, &settings.directory_id);
-        for (int i = 0; !err && !settings.fixed && i < first.n; i++)
+        for (int i = 0; !err && i < first.n; i++)
             settings.voters[settings.n_voters++] = first.v[i].node;
         if (err)
             tool_fail(t, "%s: reading the initial voters: %s", settings.dir, err_text(err));

@@ -1,5 +1,6 @@
 /* What Kafka needs of weir's voters: files on which its controllers can start, and responses for its brokers. */
 #include "base/call.h"
+#include "quorum/quorum_files.h"
 #include "quorum/quorum_state.h"
 #include "tests/unit/quorum/voters_world.h"
 #include <stdio.h>
@@ -128,4 +129,45 @@ TEST(way_back, a_kafka_broker_that_diverges_before_the_log_gets_a_snapshot)
     }
     CHECK(read_as_kafka(&w, 10000, old_epoch).needs_snapshot);
     vworld_drop(&w);
+}
+
+/* Appends two batches without a sync. Their timestamps put them into two segments. */
+static void append_across_a_roll(struct loop *loop, void *io)
+{
+    const struct quorum_settings settings = {.dir = "/meta", .segment_bytes = 1 << 20, .segment_ms = 1000};
+    const struct voters voters = {.n = 1, .v[0] = {.server_id = 2, .node = 1}};
+    struct quorum_files files;
+    struct quorum_state state;
+    struct image *image;
+    struct bytes batches;
+    struct arena a;
+
+    arena_init(&a, io_heap(io), SIZE_MAX);
+    bytes_init(&batches, io_heap(io));
+    barrier_write_batch(&(struct batch_place){1, 2, 1}, 2, &voters, &a, &batches);
+    barrier_write_batch(&(struct batch_place){2, 3, io_wall_ms(io) + 5000}, 2, &voters, &a, &batches);
+    CHECK_OK(dir_make(io, settings.dir));
+    CHECK_OK(dir_sync(io, "/"));
+    quorum_files_init(&files, io, &settings);
+    CHECK_OK(quorum_files_load(&files, &voters, &image, &state));
+    CHECK_OK(quorum_files_append(&files, bytes_slice(&batches)));
+}
+
+/* A power cut never shortens a segment that has a successor, because Kafka would start on the log with that gap. */
+TEST(way_back, a_power_cut_leaves_no_gap_between_segments)
+{
+    static const char first[] = "/meta/" METADATA_LOG_NAME "/00000000000000000000.log";
+
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct sim *s = sim_new(seed);
+        struct io *io = sim_node(s, 1);
+        int64_t size;
+
+        CHECK(sim_call(s, io, LOOP_DISK, append_across_a_roll, io));
+        CHECK(sim_file_size(s, 1, "/meta/" METADATA_LOG_NAME "/00000000000000000002.log") > 0);
+        size = sim_file_size(s, 1, first);
+        sim_crash(s, 1, SIM_POWER);
+        CHECK_EQ(sim_file_size(s, 1, first), size);
+        sim_drop(s);
+    }
 }

@@ -166,7 +166,7 @@ def test_combined_nodes_take_over_through_the_first_of_two_controller_listeners_
     for node in cluster.nodes:
         node.settings += [
             f"listeners=CLIENTS://{node.bootstrap},CONTROLLER://{node.controller_address},P://{node.host}:{free_port()}",
-            "controller.listener.names=CONTROLLER,P",  # Kafka's hash map puts P first
+            "controller.listener.names=CONTROLLER,P",
             "listener.security.protocol.map=CONTROLLER:SASL_SSL,CLIENTS:SASL_SSL,P:PLAINTEXT", "sasl.mechanism.controller.protocol=PLAIN",
             "listener.name.controller.sasl.enabled.mechanisms=PLAIN", "listener.name.controller.plain.sasl.jaas.config="
             'org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="secret" user_admin="secret";']

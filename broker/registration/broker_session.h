@@ -22,7 +22,7 @@
  * 7. A broker that an image newly shows as fenced sends a heartbeat at once, so that it is unfenced again.
  * 8. A change of its ailments makes a heartbeat due, at most every SESSION_AILMENTS_MS. Rule 4 doesn't hold for an ailing broker.
  * 9. Apache Kafka's controllers know of a broker only by these heartbeats. So they get them every kafka_heartbeat_ms, and even the only
- *    broker tells them that it leaves: otherwise they would refuse its next start until the session has timed out.
+ *    broker tells them that it leaves: otherwise they would name it as a leader until the session has timed out.
  * Times are milliseconds of one monotonic clock. */
 #pragma once
 #include "base/err.h"

@@ -149,6 +149,25 @@ def test_a_reader_moves_to_weir_and_back_and_loses_no_record(steps, package):
 
 
 @with_kafka
+def test_either_service_stops_the_other_and_kafkas_files_may_be_under_home(package):
+    machines = Machines(1, f"{kafka_layer()}:{debian.system_for(package)}", package)
+    machine, operator = machines[0], KafkaOperator(machines, package)
+    machine.sh("mkdir /home/kafka && ln -s /home/kafka /var/lib/kafka")
+    install_kafka(machine, machines, separate=False)
+    machine.sh(f"echo ProtectHome=read-only >>{DROP_INS[0][0]}")
+    machine.install(package)
+    operator.type("desk", f"export WEIR_BOOTSTRAP_SERVERS={machines.bootstrap}")
+    operator.check_orders()
+    machine.sh("systemctl start weir", code=1)
+    until("weir names the command", lambda: "weir migrate take-over" in machine.sh("journalctl -u weir"))
+    machine.sh("weir migrate take-over --config /etc/kafka/server.properties")  # as root
+    for service in "weir", "kafka":
+        machine.sh(f"systemctl start {service}")
+        operator.check_orders()
+        assert services(machine, "is-active") == {service}
+
+
+@with_kafka
 def test_a_reader_rehearses_in_the_lab_and_loses_no_record(package, tmp_path):
     (tmp_path / "kafka").symlink_to(kafka.program.release())
     operator = KafkaOperator(Machines(0, None, package), package)

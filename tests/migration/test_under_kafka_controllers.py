@@ -144,8 +144,8 @@ def test_a_broker_forwards_requests_and_reports_its_state(tmp_path, version, rel
         two.weir("configs --alter --broker 2 --add-config cordoned.log.dirs=*")
         fresh = (f"f{i}" for i in itertools.count())
         until("the cordoned broker gets no replica", lambda: one.weir(
-            "topics --create --replication-factor 2 --topic", next(fresh), code=None).returncode)
-        one.weir("topics --create --replication-factor 1 --topic", next(fresh))
+            f"topics --create --replication-factor 2 --topic {next(fresh)}", code=None).returncode == 1)
+        one.weir(f"topics --create --replication-factor 1 --topic {next(fresh)}")
     two.stop()
     one.stop()
     assert re.search(r"broker 1 (to shut down has been granted|has requested and been granted an immediate)", controller.output())

@@ -19,10 +19,11 @@
 
 bool features_are_weirs(const struct feature_range *features, int n)
 {
+    struct program_signs signs = {0};
+
     for (int i = 0; i < n; i++)
-        if (slice_eq(features[i].name, SLICE(FEATURE_WEIR)))
-            return true;
-    return false;
+        program_signs_note(&signs, features[i].name, features[i].max);
+    return program_signs_show_weir(&signs);
 }
 
 /* Both messages have the same fields in structs of different names. */

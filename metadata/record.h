@@ -178,5 +178,5 @@ enum err record_of_message(const struct record_message *m, struct arena *a, stru
 /* Appends Kafka's name of the type, "TOPIC_RECORD". */
 void record_message_name(const struct record_message *m, struct bytes *out);
 
-/* True if weir has registered with these features, false if Apache Kafka has: only weir supports weir.version. */
+/* True if weir has registered with these features, false if Apache Kafka has (program_signs in features.h). */
 bool features_are_weirs(const struct feature_range *features, int n);

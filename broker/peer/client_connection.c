@@ -210,10 +210,12 @@ size_t call_response_max(const struct client_call *call, size_t request_bytes)
 
 bool peer_is_weir(const struct ApiVersionsResponse *has)
 {
+    struct program_signs signs = {0};
+
     for (int i = 0; i < has->supported_features.n; i++)
-        if (slice_eq(has->supported_features.v[i].name, SLICE(FEATURE_WEIR)))
-            return true;
-    return false;
+        program_signs_note(&signs, has->supported_features.v[i].name,
+                           has->supported_features.v[i].max_version);
+    return program_signs_show_weir(&signs);
 }
 
 const struct ApiVersionsResponse *client_call_versions(const struct client_call *call)

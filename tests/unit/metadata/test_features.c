@@ -422,3 +422,17 @@ TEST(features, release_determines_the_feature_levels)
     CHECK(initial_features_of(30).share == 1 && initial_features_of(31).share == 2);
     CHECK(initial_features_of(METADATA_VERSION).weir == 0);
 }
+
+/* weir 0.1.0 counts as weir, although it doesn't list weir.version. Kafka 4.3 and 4.0, whose features are nearly the same, don't. */
+TEST(features, the_first_release_is_not_taken_for_kafka)
+{
+    struct feature_range v[] = {{SLICE(FEATURE_ELR), 0, 1},         {SLICE(FEATURE_GROUP), 0, 1},
+                                {SLICE(FEATURE_KRAFT), 0, 1},       {SLICE(FEATURE_METADATA), 7, 30},
+                                {SLICE(FEATURE_TRANSACTION), 0, 2}, {SLICE(FEATURE_SHARE), 0, 1},
+                                {SLICE(FEATURE_STREAMS), 0, 1}};
+
+    CHECK(features_are_weirs(v, 5));
+    CHECK(!features_are_weirs(v, 7));
+    v[3].max = 25;
+    CHECK(!features_are_weirs(v, 5));
+}

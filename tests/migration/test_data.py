@@ -136,7 +136,8 @@ class Pair:
 
     def check_quiet(self):
         for node in self.cluster.nodes:
-            assert not [line for line in node.output(ever=True).splitlines() if FALSE_ALARMS.search(line) or KAFKA_COMPLAINTS.search(line)]
+            lines = [line for line in node.output(ever=True).splitlines() if "record size 0" not in line]  # a preallocated file after a kill
+            assert not [line for line in lines if FALSE_ALARMS.search(line) or KAFKA_COMPLAINTS.search(line)]
 
 
 @pytest.mark.parametrize("version", [*kafka.OLDER_VERSIONS, kafka.VERSION])
@@ -220,8 +221,8 @@ def two_brokers(directory, version, *format_flags):
 
 def append_as_leader(node, value):
     with wire.Connection(node.bootstrap) as connection:
-        request = wire.produce("t", wire.batch([wire.record(0, value)]), acks=1)
-        until(f"broker {node.id} leads", lambda: wire.produce_error(connection.exchange(request)) == 0)
+        request = wire.produce("t", wire.batch(wire.record(0, value)), acks=1)
+        until(f"broker {node.id} leads", lambda: wire.produce_error(connection.exchange(request))[0] == 0)
 
 
 @pytest.mark.parametrize("version, release", [("3.9.1", "3.3"), (kafka.VERSION, "4.4")])

@@ -78,7 +78,8 @@ def install_kafka(machine, machines, separate):
     if separate:
         nodes = [("kafka", "server", "broker", machine.id, broker, "data"),
                  ("kafka-controller", "controller", "controller", first + machine.id, controller, "metadata")]
-    machine.sh("useradd --system kafka && install -d -m 700 -o kafka -g kafka /var/lib/kafka && install -d -m 750 -g kafka /etc/kafka")
+    machine.sh("id kafka || useradd --system kafka")
+    machine.sh("install -d -m 700 -o kafka -g kafka /var/lib/kafka && install -d -m 750 -g kafka /etc/kafka")
     for service, name, roles, node_id, listeners, directory in nodes:
         config = f"/etc/kafka/{name}.properties"
         write_file(machine, config, "\n".join([*common, f"process.roles={roles}", f"node.id={node_id}", f"listeners={listeners}",
@@ -152,7 +153,7 @@ def test_a_reader_moves_to_weir_and_back_and_loses_no_record(steps, package):
 def test_either_service_stops_the_other_and_kafkas_files_may_be_under_home(package):
     machines = Machines(1, f"{kafka_layer()}:{debian.system_for(package)}", package)
     machine, operator = machines[0], KafkaOperator(machines, package)
-    machine.sh("mkdir /home/kafka && ln -s /home/kafka /var/lib/kafka")
+    machine.sh("useradd --system --create-home kafka && ln -s ~kafka /var/lib/kafka")
     install_kafka(machine, machines, separate=False)
     machine.sh(f"echo ProtectHome=read-only >>{DROP_INS[0][0]}")
     machine.install(package)

@@ -288,6 +288,30 @@ static int64_t required_end_offset(const struct quorum_files *d, const struct qu
     return d->reached > d->newest.offset ? d->reached : d->newest.offset;
 }
 
+/* Writes the batches after weir-log-end again. Their sync may have failed in a process that couldn't truncate them any more. Then they are
+ * only in the page cache, and no later sync would store them. */
+static enum err rewrite_unsynced_batches(struct quorum_files *d)
+{
+    const struct log_limits limits = {.up_to = log_end(d->log), .max_bytes = INT32_MAX, .min_one = true};
+    int64_t offset = d->reached > d->newest.offset ? d->reached : d->newest.offset;
+    struct log_range r;
+    enum err err = E_OK;
+
+    while (!err && offset < limits.up_to && !(err = log_read(d->log, offset, &limits, &r)) && r.len > 0) {
+        struct slice batch = {.p = heap_alloc(io_heap(d->io), r.first_len)};
+
+        err = file_read(r.file, r.at, batch.p, r.first_len, &batch.len);
+        if (!err)
+            err = file_write(r.file, r.at, &batch, 1);
+        if (!err && r.len == r.first_len) /* the last batch of its segment */
+            err = file_sync(&r.file, 1);
+        offset = r.first_end;
+        heap_free(io_heap(d->io), batch.p);
+        log_range_drop(&r);
+    }
+    return err;
+}
+
 static enum err open_log(struct quorum_files *d, const struct quorum_state *state)
 {
     static const struct uuid topic_id = {.b[15] = 1}; /* Kafka's id for the metadata topic */
@@ -305,6 +329,8 @@ static enum err open_log(struct quorum_files *d, const struct quorum_state *stat
         err = log_restart_at(d->log, from.recovery_point, io_wall_ms(d->io));
     if (!err && log_start(d->log) > from.recovery_point)
         err = E_OFFSET_OUT_OF_RANGE;
+    if (!err && d->reached > 0)
+        err = rewrite_unsynced_batches(d);
     if (!err)
         err = log_sync(&d->log, 1, LOG_SYNC_DATA); /* a snapshot syncs the indexes below it */
     if (quorum_files_record_error(

@@ -1,5 +1,6 @@
 /* A metadata log that has lost segments, or the end of one. */
 #include "base/trace.h"
+#include "quorum/quorum_files.h"
 #include "quorum/recover.h"
 #include "tests/unit/quorum/quorum_world.h"
 #include "tests/unit/quorum/voters_world.h"
@@ -249,5 +250,48 @@ TEST(lost_end, an_interrupted_recovery_never_rejoins_the_old_quorum)
         if (!w.nodes[1].leads)
             vworld_crash(&w, 1, SIM_PROCESS);
         vworld_drop(&w);
+    }
+}
+
+/* Loads the log. If it is new, appends a batch whose sync fails, and leaves it there. */
+static void load_and_fail_a_sync(struct loop *loop, void *io)
+{
+    const struct quorum_settings settings = {
+        .dir = "/meta", .segment_bytes = 1 << 20, .segment_ms = INT32_MAX};
+    const struct voters voters = {.n = 1, .v[0] = {.server_id = 2, .node = 1}};
+    const bool is_new = dir_make(io, settings.dir) == E_OK;
+    struct quorum_files files;
+    struct quorum_state state;
+    struct image *image;
+    struct bytes batch;
+    struct arena a;
+
+    CHECK_OK(dir_sync(io, "/"));
+    quorum_files_init(&files, io, &settings);
+    CHECK_OK(quorum_files_load(&files, &voters, &image, &state));
+    if (is_new) {
+        arena_init(&a, io_heap(io), SIZE_MAX);
+        bytes_init(&batch, io_heap(io));
+        barrier_write_batch(&(struct batch_place){1, 1, 1}, 2, &voters, &a, &batch);
+        CHECK_OK(quorum_files_append(&files, bytes_slice(&batch)));
+        sim_fail_at(sim_of(io), 1, 1, SIM_EIO);
+        CHECK(log_sync(&files.log, 1, LOG_SYNC_DATA) != E_OK);
+    }
+    CHECK_EQ(log_end(files.log), 2);
+}
+
+/* A process is killed after a failed sync. What the next one loads from the page cache survives a power cut. */
+TEST(lost_end, a_batch_that_is_loaded_after_a_failed_sync_stays)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct sim *s = sim_new(seed);
+
+        for (int start = 0; start < 3; start++) {
+            struct io *io = sim_node(s, 1);
+
+            CHECK(sim_call(s, io, LOOP_DISK, load_and_fail_a_sync, io));
+            sim_crash(s, 1, start == 0 ? SIM_PROCESS : SIM_POWER);
+        }
+        sim_drop(s);
     }
 }

@@ -397,9 +397,10 @@ static void recheck_disk_space(struct timer *timer)
 {
     struct storage *s = container_of(timer, struct storage, retry);
 
-    if (s->unopened) {
+    if (!s->files.env) { /* closed: for lack of space, after a failure, or for a takeover */
         s->watching = false;
-        open_log_dir(s);
+        if (s->unopened)
+            open_log_dir(s);
         return;
     }
     quorum_files_check_reserve(&s->files);

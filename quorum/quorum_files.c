@@ -459,9 +459,26 @@ enum err quorum_files_truncate(struct quorum_files *d, int64_t offset)
 }
 
 /* The next start can continue after a crash at any step: weir-log-end is 0 until the log has been restarted, so any log end is accepted. */
+/* A start checks the log from the snapshot's end on, and takes a batch across that offset for damage. Such a batch can't have committed. */
+static enum err truncate_batch_across(struct quorum_files *d, int64_t offset)
+{
+    struct log_range r;
+    int64_t base;
+    enum err err;
+
+    if (d->err || offset <= log_start(d->log) || offset >= log_end(d->log))
+        return d->err;
+    err = log_read(d->log, offset, &(struct log_limits){.up_to = log_end(d->log), .min_one = true}, &r);
+    if (err)
+        return quorum_files_record_error(d, err, "reading the metadata log");
+    base = r.len > 0 ? r.base_offset : offset;
+    log_range_drop(&r);
+    return base < offset ? quorum_files_truncate(d, base) : E_OK;
+}
+
 enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id)
 {
-    if (d->err || save_log_end_offset(d, 0) ||
+    if (truncate_batch_across(d, id.offset) || save_log_end_offset(d, 0) ||
         quorum_files_record_error(d, metadata_snapshot_part_finish(d->io, d->path, id),
                                   "renaming the leader's snapshot"))
         return d->err;

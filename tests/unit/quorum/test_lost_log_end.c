@@ -295,3 +295,33 @@ TEST(lost_end, a_batch_that_is_loaded_after_a_failed_sync_stays)
         sim_drop(s);
     }
 }
+
+/* Installs a snapshot that ends inside the log's second batch. Its file is missing, so that fails at the rename. */
+static void install_inside_a_batch(struct loop *loop, void *io)
+{
+    const struct quorum_settings settings = {
+        .dir = "/meta", .segment_bytes = 1 << 20, .segment_ms = INT32_MAX};
+    const struct voters voters = {.n = 1, .kraft_version = 1, .v[0] = {.server_id = 2, .node = 1}};
+    struct quorum_files files;
+    struct quorum_state state;
+    struct image *image;
+
+    CHECK_OK(dir_make(io, settings.dir));
+    quorum_files_init(&files, io, &settings);
+    CHECK_OK(quorum_files_load(&files, &voters, &image, &state));
+    CHECK_OK(quorum_files_append_voters(&files, &voters, 1, 1));
+    CHECK_EQ(log_end(files.log), 4);
+    CHECK_EQ(quorum_files_install(&files, (struct snapshot_id){3, 2}), E_NOENT);
+    CHECK_EQ(log_end(files.log), 2);
+}
+
+/* A batch across the end of the leader's snapshot is gone before that snapshot counts. After a kill it would stop the start. */
+TEST(lost_end, a_batch_across_a_fetched_snapshot_is_truncated_first)
+{
+    struct sim *s = sim_new(1);
+    struct io *io = sim_node(s, 1);
+
+    CHECK(sim_call(s, io, LOOP_DISK, install_inside_a_batch, io));
+    sim_crash(s, 1, SIM_PROCESS);
+    sim_drop(s);
+}

@@ -49,7 +49,7 @@ integration: packages integration-build ## real faults, clients of five language
 asan: packages asan-build ## the tests of real processes that are marked `asan`, and a few seeds, with sanitizers (ONLY=word)
 	V=asan $(call pytest,$(JOBS),asan and not soak) tests
 
-quiet: packages integration-build ## the tests that measure processor time; run nothing beside them
+quiet: packages integration-build ## the tests that measure processor time or need all of it; run nothing beside them
 	$(call pytest,0,quiet and not soak) tests
 
 deploy-test: packages integration-build deb ## the package, the manual and an upgrade, on machines with systemd (needs root)

@@ -34,7 +34,8 @@ DESCRIPTIONS = ["topics --describe", "configs --describe --entity-type topics", 
                 "features describe", "groups --list", "consumer-groups --describe --group idle0",
                 *(f"get-offsets --topic still --time {moment}" for moment in ("earliest", "latest", "max-timestamp", "1"))]
 # What Kafka logs when it can't use something that another node has written or sent.
-KAFKA_COMPLAINTS = re.compile(r"Encountered .*fault|Failed to load metadata from|Error loading (offsets|transactions)|Replaying record .* failed"
+KAFKA_COMPLAINTS = re.compile(r"Encountered .*fault|Failed to load metadata from(?!.*no longer the leader)"
+                              r"|Error loading (offsets|transactions)|Replaying record .* failed"
                               r"|CorruptRecordException|InvalidRequestException|as uncleanable|Stopping serving (logs|replicas)")
 
 

@@ -12,16 +12,17 @@ static bool is_damage(enum err err)
 enum err initial_state_read(struct io *io, const struct config *c, const char *dir, struct arena *a,
                             struct initial_state *out, char *why, size_t why_size)
 {
-    const char *file = "weir-bootstrap.checkpoint or bootstrap.checkpoint";
+    const char *file =
+        METADATA_TOPIC "-0/00000000000000000000-0000000000.checkpoint, which `weir format` wrote to name the "
+                       "initial voters,";
     enum err err;
 
     out->features = initial_features_of(METADATA_VERSION);
-    err = bootstrap_read(io, dir, a, &out->features, &out->users);
+    /* This file comes first, because bootstrap_read() may read it too, and an error must name it. */
+    err = formatted_read(io, dir, &out->voters);
     if (!err) {
-        file = METADATA_TOPIC
-            "-0/00000000000000000000-0000000000.checkpoint, which `weir format` wrote to name the "
-            "initial voters,";
-        err = formatted_read(io, dir, &out->voters);
+        file = "weir-bootstrap.checkpoint or bootstrap.checkpoint";
+        err = bootstrap_read(io, dir, a, &out->features, &out->users);
     }
     if (err)
         snprintf(why, why_size, "%s: %s %s", dir, file, is_damage(err) ? "is damaged" : "can't be read");

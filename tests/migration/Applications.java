@@ -114,7 +114,7 @@ class Applications {
         builder.stream("numbers", Consumed.with(text, text)).groupBy((key, n) -> n.substring(n.length() - 1), Grouped.with(text, text))
             .count().toStream().mapValues(String::valueOf).to(group, Produced.with(text, text));
         var streams = new KafkaStreams(builder.build(), settings(Map.of("application.id", group, "group.protocol", group.split("-")[1],
-            "processing.guarantee", "exactly_once_v2", "state.dir", "state", "replication.factor", 3, "commit.interval.ms", 500,
+            "processing.guarantee", "exactly_once_v2", "state.dir", group, "replication.factor", 3, "commit.interval.ms", 500,
             "statestore.cache.max.bytes", 0, "transaction.timeout.ms", 60_000)));
         streams.setUncaughtExceptionHandler(Applications::fail);
         streams.start();

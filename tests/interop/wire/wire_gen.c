@@ -40,6 +40,7 @@ static void without_ours(const struct proto_type *t, void *msg)
 
         r->servers.n = 0;
         r->awaited_node_id = -1;
+        r->from_kafka = false;
     }
     if (t == &SnapshotHeaderRecord_type) {
         struct SnapshotHeaderRecord *r = msg;

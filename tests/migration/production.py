@@ -142,7 +142,8 @@ class Production:
 
     def audit(self):
         """No record, offset, setting or right has changed. The transactions that were open can still end."""
-        assert not self.describe() ^ self.description
+        now = self.describe()
+        assert now == self.description, f"gone: {sorted(self.description - now)}\nnew: {sorted(now - self.description)}"
         assert self.cluster.weir("topics", "--list", user="stranger").stdout.split() == []
         refused = self.cluster.weir("topics", "--create", "--topic", "forbidden", user="stranger", code=1)
         assert "uthoriz" in refused.stdout + refused.stderr

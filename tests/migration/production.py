@@ -136,7 +136,7 @@ class Production:
     def describe(self):
         """The words of each line, without leaders, ISRs, lags, and what a node could support."""
         text = "".join(self.cluster.weir(line).stdout for line in DESCRIPTIONS)
-        text = re.sub(r"Leader: \S+|Isr: .*|Supported\w+: \S+|Epoch: \d+|Feature: .*Level: 0\b.*|synonyms=.*", "", text)
+        text = re.sub(r"Leader: \S+|Isr: .*|Supported.*(?=Finalized)|Epoch: \d+|Feature: .*Level: 0\b.*|synonyms=.*", "", text)
         text = re.sub(r"(?m)^(idle0 +\S+ +\d+ +\d+).*", r"\1", text)
         return {" ".join(sorted(re.findall(r"[^\s,]+", line))) for line in text.splitlines()}
 

@@ -88,7 +88,7 @@ class SecureCluster(Cluster):
         """Name of a partition -> its directories on all brokers."""
         found = collections.defaultdict(list)
         for path in (path for node in self.brokers for path in node.data.glob("[ab]/*")):
-            if re.fullmatch(r"[\w-]+-\d+", path.name) and path.name != METADATA_LOG:
+            if re.fullmatch(r"[\w-]+-\d+", path.name) and path.is_dir() and path.name != METADATA_LOG:
                 found[path.name].append(path)
         return found
 

@@ -1,6 +1,6 @@
 /* Judges takeovers from the disks and from weir's log lines. log_tree.h has the rules for single batches and snapshots.
  *
- * Always: what weir shows in an image counts as committed, and images of the same offset are equal;
+ * Always: all metadata that a weir node has applied counts as committed; nodes at the same offset have the same metadata;
  *         if Kafka started now, on any of the machines, it could elect no leader that lacks committed metadata, and none for an epoch
  *         that has had one;
  *         a takeover doesn't change who votes;

@@ -127,7 +127,7 @@ static const struct {
               {"{\"leaderEpoch\":7000000000}", E_CORRUPT_MESSAGE},
               {"{\"takeOver\":{\"without\":[1,2,3,4,5,6,7,8]},\"leaderEpoch\":7}", E_CORRUPT_MESSAGE}};
 
-/* The permission keeps Kafka's epoch however often it is given, and a damaged quorum-state gets none. */
+/* Permitting a takeover, even repeatedly, doesn't change Kafka's epoch. It fails if quorum-state is damaged. */
 TEST_EACH(takeover, the_permission_keeps_kafkas_epoch, states)
 {
     static const char golden[] =

@@ -5,12 +5,14 @@ import pytest
 
 from harness import kafka
 from harness.node import COMBINED, weir_program
+from harness.wait import until
 from migration.production import SEPARATE, Production, SecureCluster, say
 from real.random_requests import seeded_random
 
 pytestmark = [pytest.mark.kafka, pytest.mark.no_sanitizer, pytest.mark.timeout(1800)]
 CLUSTERS = pytest.mark.parametrize("version, voters", [("3.9.1", "fixed"), ("4.3.1", "dynamic"), (kafka.VERSION, "fixed"),
                                                        (kafka.VERSION, "dynamic")])
+TAKEOVER_STEPS = ["taking over from Kafka", "leads the takeover", "has taken over from Kafka"]
 
 
 def kill_and_restart(production, node):
@@ -45,16 +47,19 @@ def end_controllers(production, rng):
 
 
 def take_over_with_kills(production, nodes, rng):
-    """Each kill comes when its victim has printed a few more lines, which is at some step of the takeover."""
-    production.replace(nodes[:2], weir_program)
-    for node in [*nodes[:2], *nodes]:
-        if not node.popen:
-            production.replace([node], weir_program)
-        lines = rng.randint(1, 6)
-        node.wait_until("it gets on", lambda: node.output().count("\n") >= lines or node.is_ready())
+    """Two nodes begin, and the third joins late. At each step, the first node that reaches it is killed and started again."""
+    def kill_at(step, candidates):
+        def reached():
+            return [node for node in candidates if any(text in node.output(ever=True) for text in TAKEOVER_STEPS[step:])]
+        node = rng.choice(until(f"a node prints {TAKEOVER_STEPS[step]!r}", reached, longest_pause=0.001))
         node.kill()
-        say(f"weir is killed on {node.id} after: {node.output().splitlines()[-1][:150]}")
+        say(f"weir is killed on {node.id} after: {node.output(ever=True).splitlines()[-1][:150]}")
         node.start(wait=False)
+
+    for starting in nodes[:2], nodes[2:]:
+        production.replace(starting, weir_program)
+        for step in range(len(TAKEOVER_STEPS)):
+            kill_at(step, starting)
     production.wait_healed()
 
 

@@ -7,6 +7,8 @@
 #include "metadata/change.h"
 #include "proto_gen.h"
 
+enum { FLUSH_TIMEOUT_S = 5 };
+
 struct directory_reports {
     struct node *node;
     struct loop *control;
@@ -18,10 +20,11 @@ struct directory_reports {
         reported; /* failures that the controller knows; it forgets them when the broker registers again */
     struct uuids cordoned;     /* to be reported; n is -1 if there is nothing to report */
     struct timer report_timer; /* runs while failed directories are unreported */
+    struct timer flush_timer;  /* runs during directory_reports_flush() */
     /* number of reports in the request that is in progress; they are the first ones of their list */
     int n_in_flight;
     bool sending_failures, sending_cordoned;
-    bool stopped;
+    bool flushing, stopped;
     struct backoff backoff;
     struct arena arena;
     struct broker_heartbeat heartbeat;
@@ -49,6 +52,15 @@ static void on_report_timeout(struct timer *timer)
     d->ops.failed(
         d->ops.arg, E_REQUEST_TIMED_OUT,
         "a failed log directory could not be reported to the controller within log.dir.failure.timeout.ms");
+}
+
+static void end_flush(struct timer *timer)
+{
+    struct directory_reports *d = container_of(timer, struct directory_reports, flush_timer);
+
+    d->flushing = false;
+    timer_stop(timer);
+    d->ops.flushed(d->ops.arg);
 }
 
 static void mark_failures_reported(struct directory_reports *d, int n)
@@ -82,6 +94,8 @@ static void on_response(struct control_call *c)
     } else if (!d->stopped) {
         backoff_wait(&d->backoff, d->control);
     }
+    if (d->flushing && !d->stopped && (err || list_empty(&d->choices)))
+        end_flush(&d->flush_timer);
 }
 
 static void on_retry(struct timer *timer)
@@ -250,6 +264,7 @@ struct directory_reports *directory_reports_new(struct node *node, struct loop *
     d->control = control;
     d->ops = *ops;
     d->report_timer.fire = on_report_timeout;
+    d->flush_timer.fire = end_flush;
     d->broker_epoch = -1;
     d->cordoned.n = -1;
     backoff_init(&d->backoff, on_retry);
@@ -283,11 +298,21 @@ void report_directories_cordoned(struct directory_reports *d, const struct uuid 
     send_next_report(d);
 }
 
+void directory_reports_flush(struct directory_reports *d)
+{
+    d->flushing = true;
+    if (list_empty(&d->choices) || d->broker_epoch < 0 || d->stopped)
+        end_flush(&d->flush_timer);
+    else
+        timer_set(d->control, &d->flush_timer, loop_now(d->control) + FLUSH_TIMEOUT_S * NS_PER_S);
+}
+
 void directory_reports_stop(struct directory_reports *d)
 {
     d->stopped = true;
     backoff_reset(&d->backoff);
     timer_stop(&d->report_timer);
+    timer_stop(&d->flush_timer);
 }
 
 void directory_reports_drop(struct directory_reports *d)

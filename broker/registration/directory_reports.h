@@ -17,6 +17,7 @@ enum { DIRECTORY_REPORTS_MAX = 1000 };
 struct directory_reports;
 struct directory_reports_ops {
     void (*failed)(void *arg, enum err err, const char *what);
+    void (*flushed)(void *arg); /* see directory_reports_flush() */
     void *arg;
 };
 struct directory_reports *directory_reports_new(struct node *node, struct loop *control,
@@ -26,6 +27,9 @@ void directory_reports_set_epoch(struct directory_reports *d, int64_t broker_epo
 /* Sends the controller the ids of all cordoned directories, because they differ from those in the
  * metadata. */
 void report_directories_cordoned(struct directory_reports *d, const struct uuid *dirs, int n);
+/* Call it before a clean stop. An operator may remove a directory next, and only the metadata tells which partitions it had.
+ * `flushed` is called, perhaps inline, when the controller has all choices, a request has failed, or 5 s have passed. */
+void directory_reports_flush(struct directory_reports *d);
 /* Sends nothing more. A request in progress ends with control_end_calls(). */
 void directory_reports_stop(struct directory_reports *d);
 void directory_reports_drop(struct directory_reports *d);

@@ -133,7 +133,7 @@ static void on_ready(void *arg)
 
 static void on_left_cluster(void *arg)
 {
-    server_stop(arg, "asked to");
+    directory_reports_flush(((struct server *)arg)->directory_reports);
 }
 
 static void on_registration_failed(void *arg, enum err err, const char *what)

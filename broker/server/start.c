@@ -226,6 +226,12 @@ static void on_dir_failed(void *arg, enum err err, const char *what)
     server_fail(arg, err, what, NULL);
 }
 
+/* The last step of a controlled shutdown. */
+static void on_dirs_reported(void *arg)
+{
+    server_stop(arg, "asked to");
+}
+
 /* An error of the metadata directory, at the start or later. The advice depends on whether the disk has
  * failed. */
 static void on_metadata_dir_failed(void *arg, enum err err, const char *what)
@@ -476,7 +482,8 @@ struct node *server_start(struct io *io, const struct server_options *options)
     s->control_loop = loop_start(io, LOOP_DISK, "control");
     n->pool = pool_start(io);
     s->directory_reports = directory_reports_new(
-        n, s->control_loop, &(struct directory_reports_ops){.failed = on_dir_failed, .arg = s});
+        n, s->control_loop,
+        &(struct directory_reports_ops){.failed = on_dir_failed, .flushed = on_dirs_reported, .arg = s});
     n->lost_brokers = lost_brokers_new(n->heap);
     s->isr_changes = isr_changes_new(n, s->control_loop);
     n->isr_inbox = isr_changes_inbox(s->isr_changes);

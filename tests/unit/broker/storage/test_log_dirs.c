@@ -58,6 +58,22 @@ TEST(dirs, are_reported_when_a_partition_is_created)
     node_world_drop(w);
 }
 
+/* A clean stop waits until the metadata has the directory of each new partition, even if the metadata's disk is slow. */
+TEST(dirs, are_reported_before_a_clean_stop)
+{
+    struct node_world *w = node_world_new(1, 3, NULL, 0);
+
+    sim_disk_slow(w->sim, 1, "/data/0/__cluster_metadata-0", 300 * NS_PER_MS, SIM_FOREVER);
+    CHECK_EQ(node_topic(w, "t", PARTITIONS, NULL, 0), 0);
+    CHECK_EQ(append(w, "t", 0), 0);
+    CHECK_EQ(dir_of(w, "t", 0), -1);
+    node_world_stop(w);
+    node_world_start(w);
+    for (int p = 0; p < PARTITIONS; p++)
+        CHECK(dir_of(w, "t", p) >= 0);
+    node_world_drop(w);
+}
+
 /* Returns how many partitions DescribeLogDirs lists, and their total size. Checks that each is in the directory that the metadata
  * names. */
 static int count_described(struct node_world *w, int64_t *bytes)

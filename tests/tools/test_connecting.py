@@ -1,5 +1,6 @@
 """What commands do when a bootstrap server hangs, and what they say when they can't connect."""
 import os
+import ctypes
 import re
 import socket
 import time
@@ -104,6 +105,14 @@ def test_each_mistake_has_its_own_sentence(ports, command, listener, host, clien
     assert error.startswith("weir: " + sentence.format(address)) and error.count("\n") == 1
     assert "WRONG" not in error
     assert re.search(r"[.;] (Check|check|Choose|Connect|Give|Name|Set) ", error), "it names the next step"
+
+
+def test_a_failed_scram_login_of_an_old_librdkafka_says_that_kafka_4_refuses_it(tmp_path):
+    node = Ports(tmp_path)
+    node.settings.append("sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256")
+    flags = node.start().client("SASL_SSL", mechanism="SCRAM-SHA-256")
+    error = weir(*CLIENTS["consume"], "-b", node.address("SASL_SSL"), *flags, code=1).stderr
+    assert ("Kafka 4" in error) == (ctypes.CDLL("librdkafka.so.1").rd_kafka_version() < 0x02060100)
 
 
 @pytest.mark.asan

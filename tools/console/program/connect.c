@@ -93,6 +93,16 @@ static int on_certificate(rd_kafka_t *rk, const char *broker, int32_t id, int *v
     return *verdict == 0;
 }
 
+/* Before 2.6.1, librdkafka repeats its nonce in SCRAM's last message. weir and Kafka 3.9 tolerate that. */
+static bool has_faulty_scram(const struct console *c)
+{
+    char mechanism[32] = "";
+    size_t size = sizeof(mechanism);
+
+    (void)rd_kafka_conf_get(rd_kafka_conf(c->rk), "sasl.mechanisms", mechanism, &size);
+    return rd_kafka_version() < 0x02060100 && strstr(mechanism, "SCRAM");
+}
+
 /* Fails with the error that tells the most. */
 static void fail_to_connect(struct console *c)
 {
@@ -106,6 +116,12 @@ static void fail_to_connect(struct console *c)
             best = c->connect_errors.v[i];
     best.has_others = is_list && c->connect_errors.n > 0;
     console_fail(c, "%s", connect_advice(&c->arena, &best, false));
+    if (best.problem == CONNECT_LOGIN_FAILED && has_faulty_scram(c))
+        console_warn("weir", arena_printf(&c->arena,
+                                          "if that server is Kafka 4, the password may be right: it refuses "
+                                          "all SCRAM logins of librdkafka before 2.6.1, and this command "
+                                          "uses %s. Use Kafka's own command, or another sasl.mechanism",
+                                          rd_kafka_version_str()));
 }
 
 /* ---- the client ---- */

@@ -38,11 +38,12 @@ def test_a_broker_stays_unfenced_while_two_voters_take_over_without_a_silent_one
 
 
 @pytest.mark.no_sanitizer  # the leak check needs to trace the process, which it can't after a change of user
-def test_the_files_keep_the_owner_of_the_directory(tmp_path):
+def test_the_files_keep_the_owner_of_the_metadata_log(tmp_path):
     node, = Cluster(tmp_path, [CONTROLLER]).start().nodes
     give_to_kafka(node)
     owner = os.geteuid() or 12345
-    for path in node.data, *node.data.rglob("*"):
+    node.data.chmod(0o777)  # like a mount point that belongs to root
+    for path in node.data.rglob("*"):
         os.chown(path, owner, -1)
     assert "weir may take over" in permit(node, "--set", "log.dirs=/proc/self/cwd", cwd=node.data).stdout
     assert {path.stat().st_uid for path in node.data.rglob("*")} == {owner}

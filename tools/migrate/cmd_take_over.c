@@ -33,9 +33,10 @@ static bool parse_permission(struct tool *t, struct takeover_permission *out)
     return true;
 }
 
-/* Root continues as the directory's owner. Otherwise neither weir nor Kafka could write to the files that this command creates. */
-static bool become_owner(struct tool *t, const char *dir)
+/* Root continues as the owner of the metadata log. Otherwise neither weir nor Kafka could write to the files that this command creates. */
+static bool become_owner(struct tool *t, const char *metadata_dir)
 {
+    const char *dir = arena_printf(&t->arena, "%s/" METADATA_LOG_NAME, metadata_dir);
     struct stat st;
 
     if (geteuid() != 0 || stat(dir, &st) != 0 || st.st_uid == 0)

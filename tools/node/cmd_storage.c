@@ -327,7 +327,8 @@ struct file *storage_lock_controller(struct tool *t, const struct config *c, str
     enum err err = config_is_controller(c) ? log_dir_lock(t->io, dir, &lock) : E_OK;
 
     if (!config_is_controller(c)) {
-        tool_fail(t, "process.roles: this node isn't a controller");
+        tool_fail(t, "process.roles: this node isn't a controller. Only controllers need this command; give "
+                     "it a controller's settings");
     } else if (err == E_BUSY) {
         tool_fail(t, "%s: a process uses this directory: stop the node first", dir);
     } else if (err) {

@@ -1,6 +1,5 @@
 """`weir migrate` and `weir roll` with real Kafka nodes."""
 import json
-import os
 import subprocess
 
 import pytest
@@ -11,6 +10,7 @@ from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED, CONTROLLER, WEIR, weir, weir_program
 from harness.wait import until
 from migration.production import SecureCluster
+from tools.test_migrate import check_cluster, check_machine
 
 pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.no_sanitizer, pytest.mark.timeout(900)]
 VERSIONS = pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
@@ -51,10 +51,6 @@ def wait_status(cluster, phase, programs):
     return until(f"the phase is {phase}", status, ignore=(AssertionError,))
 
 
-def findings(done, level):
-    return "\n".join(f"{f['what']} {f['subjects']}" for f in json.loads(done.stdout)["findings"] if f["level"] == level)
-
-
 @VERSIONS
 def test_brokers_are_replaced_one_at_a_time_and_return_also_after_an_interruption(tmp_path, version):
     program = kafka.KafkaProgram(version)
@@ -62,7 +58,7 @@ def test_brokers_are_replaced_one_at_a_time_and_return_also_after_an_interruptio
     wait_status(cluster, "kafka", ["Kafka"] * 3)
     clients.create_topic(cluster, "t", 2, replicas=2)
     cluster.weir("produce --topic t", input="first\n")
-    assert cluster.json("migrate check")["blockers"] == 0
+    check_cluster(cluster)
 
     assert "node 2 still runs Kafka" in cluster.weir("migrate run --exec true --timeout 2", code=1).stderr
     assert run_with_exec(cluster, "migrate run", restart_as(weir_program))[:2] == ([2], 0)
@@ -103,9 +99,9 @@ def test_status_follows_the_takeover(tmp_path):
         node.switch_to(weir_program).start(wait=False)
     first.stop()
     take_over(first)
-    assert "Stop Kafka on node 2" in wait_status(cluster, "takeover", ["weir", "Kafka", "weir"])["next"]
+    assert "stop Kafka on node 2" in wait_status(cluster, "takeover", ["weir", "Kafka", "weir"])["next"]
     second.stop()
-    assert "Kafka has stopped on node 2" in wait_status(cluster, "takeover", ["weir", None, "weir"])["next"]
+    assert "ran last on node 2" in wait_status(cluster, "no-quorum", ["weir", None, "weir"])["next"]
     take_over(second)
     assert "Stop weir on nodes 1, 2" in wait_status(cluster, "weir", ["weir"] * 3)["undo"]
 
@@ -124,43 +120,17 @@ def test_roll_waits_for_a_killed_kafka_broker_although_it_still_seems_in_sync(tm
     assert run_with_exec(cluster, "roll", kill_and_start)[:2] == ([2, 1], 0)
 
 
-@VERSIONS
-def test_check_finds_obstacles_in_the_cluster_and_on_the_machine_while_kafka_runs(tmp_path, version):
-    jaas = tmp_path / "jaas.conf"
-    jaas.write_text('KafkaServer { org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b"; };\n')
-    flag = f"-Djava.security.auth.login.config={jaas}"
-    program = kafka.KafkaProgram(version)
-    program.server = lambda config: program.java(flag, "kafka.Kafka", config)
-    cluster = Cluster(tmp_path, [COMBINED], [*SMALL, "num.io.threads=3", "plugin.secret=hush"], program).start()
-    wait_status(cluster, "kafka", ["Kafka"])
-    clients.create_topic(cluster, "lonely")
-
-    done = cluster.weir("migrate check --json")
-    assert all(word in findings(done, "WARNING") for word in ("lonely", "plugin.secret", "broker.heartbeat.interval.ms is 200"))
-    assert "num.io.threads" in findings(done, "NOTE") and not findings(done, "UNCHECKED")
-    print(cluster.weir("migrate check").stdout)
-
-    on_machine = ["migrate", "check", "--config", cluster.node(1).config, "--json"]
-    assert "JAAS file" in findings(weir(*on_machine, code=1), "BLOCKER")
-    done = weir(*on_machine, env={**os.environ, "KAFKA_OPTS": flag})
-    assert not findings(done, "UNCHECKED") and "hush" not in done.stdout
-
-    cluster.weir("configs --alter --entity-type brokers --entity-name 1 --add-config listener.name.plaintext.ssl.keystore.type=BCFKS")
-    until("the dynamic setting is a blocker",
-          lambda: "ssl.keystore.type" in findings(cluster.weir("migrate check --json", code=None), "BLOCKER"))
-
-
 def test_a_secure_cluster_has_no_blockers_and_check_says_what_a_user_may_not_see(tmp_path):
     """Its quorum is dynamic, and the client can't use the controller's port."""
     cluster = SecureCluster(tmp_path, [CONTROLLER, BROKER], "4.3.1").configure(dynamic_voters=True).start()
     wait_status(cluster, "kafka", [None, "Kafka"])
     cluster.weir("topics --create --topic t")
-    done = cluster.weir("migrate check --json")
-    print(cluster.weir("migrate check").stdout)
-    assert "A controller doesn't respond" in findings(done, "UNCHECKED") and "doesn't know" not in findings(done, "WARNING")
+    assert "doesn't know" not in check_cluster(cluster, UNCHECKED=["A controller doesn't respond"])
     for node in cluster.nodes:
-        print(weir("migrate", "check", "--config", node.config).stdout)
-    assert "This user can't see" in findings(cluster.weir("migrate check --json", user="app"), "UNCHECKED")
+        check_machine(node)
+    check_cluster(cluster, user="app", UNCHECKED=["This user can't see", "settings of a node can't be read"])
+    done = cluster.weir("produce --topic t", input="first\n", code=None)
+    assert done.returncode == 0 or "refuses all SCRAM logins of librdkafka before 2.6.1" in done.stderr
     assert "may not describe" in cluster.weir("migrate run --exec false", user="app", code=1).stderr
 
     assert "--allow-unavailable" in cluster.weir("migrate run --exec false", code=1).stderr
@@ -168,5 +138,4 @@ def test_a_secure_cluster_has_no_blockers_and_check_says_what_a_user_may_not_see
     assert run_with_exec(cluster, command, restart_as(weir_program))[:2] == ([2], 0)
     wait_status(cluster, "brokers-replaced", ["Kafka", "weir"])
     cluster.node(1).stop()
-    until("the takeover is under way", lambda: cluster.json("migrate status")["phase"] == "takeover")
-    print(cluster.weir("migrate status").stdout)
+    until("no controller leads", lambda: cluster.json("migrate status")["phase"] == "no-quorum")

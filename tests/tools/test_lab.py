@@ -141,6 +141,11 @@ def test_roll_refuses_to_make_a_topic_unavailable(lab):
     assert lab.status("pid") == pids
 
 
+def test_roll_refuses_a_command_that_is_the_same_for_two_nodes(lab):
+    assert "would be the same for nodes" in lab.weir("roll --allow-unavailable", "--exec", "false {host}", code=1).stderr
+    assert "`false 127.0.0.1` exited" in lab.weir("roll --allow-unavailable --nodes 1", "--exec", "false {host}", code=1).stderr
+
+
 def test_roll_names_a_node_that_is_down_and_says_why_it_waits(lab):
     lab.create_topic("t", 1, replicas=3, config={"min.insync.replicas": "2"})
     lab.run("kill", 3)

@@ -1,5 +1,6 @@
 """`weir migrate`, as far as it needs no Kafka. tests/migration/test_migrate.py has the rest."""
 import json
+import os
 import struct
 import zlib
 
@@ -21,28 +22,50 @@ def member(tmp_path):
     return member
 
 
-def blockers(member):
+def assert_findings(done, expected):
+    """expected: level -> words that its findings contain. The exit code must be that of the worst of these levels."""
+    assert done.returncode == (1 if "BLOCKER" in expected else 3 if "UNCHECKED" in expected else 0), done.stdout + done.stderr
+    findings = json.loads(done.stdout)["findings"]
+    for level, words in expected.items():
+        text = "\n".join(f"{f['what']}: {' '.join(f['subjects'])}" for f in findings if f["level"] == level and f["next"])
+        assert [word for word in words if word not in text] == [], done.stdout
+    return done.stdout
+
+
+def check_machine(member, env=None, **expected):
     member.write_config()
-    done = weir("migrate", "check", "--config", member.config, "--json", code=None)
-    found = [f for f in json.loads(done.stdout)["findings"] if f["level"] == "BLOCKER"]
-    assert done.returncode == bool(found) and all(f["next"] for f in found)
-    return found
+    return assert_findings(weir("migrate", "check", "--config", member.config, "--json", env=env, code=None), expected)
+
+
+def check_cluster(brokers, user=None, **expected):
+    def check():
+        return assert_findings(brokers.weir("migrate check --json", code=None, **({"user": user} if user else {})), expected)
+    return until("the check has these findings", check, ignore=(AssertionError,))
 
 
 def test_check_changes_no_file(member):
     def files():
         return {path: path.stat().st_mtime_ns for path in [member.data, *member.data.rglob("*")]}
     before = files()
-    assert blockers(member) == [] and files() == before
+    check_machine(member, UNCHECKED=["No Kafka runs here"])
+    assert files() == before
 
 
 @pytest.mark.parametrize("setting, words", [
     ("process.roles", "ZooKeeper"), ("create.topic.policy.class.name=com.example.Policy", "Java classes"),
+    ("zookeeper.metadata.migration.enable=true", "isn't finished"), ("group.share.persister.class.name=com.example.Store", "share groups"),
     ("remote.log.storage.system.enable=true", "tiered storage"), ("log.dirs=/nowhere", "weir wouldn't start")])
 def test_check_names_the_setting_that_stands_in_the_way(member, setting, words):
     member.settings.append(setting)
-    [found] = blockers(member)
-    assert words in found["what"]
+    check_machine(member, BLOCKER=[words])
+
+
+def test_check_says_that_it_cannot_read_a_segment(member):
+    segment = member.data / "a-0" / f"{0:020}.log"
+    segment.parent.mkdir()
+    segment.symlink_to(segment)  # not even root can open that
+    member.settings.append(f"log.dirs={os.path.relpath(member.data)}")
+    check_machine(member, BLOCKER=["weir wouldn't start"], UNCHECKED=["The message formats can't be read"], WARNING=["A relative path"])
 
 
 def test_check_lists_each_partition_with_an_old_message_format(member):
@@ -50,7 +73,26 @@ def test_check_lists_each_partition_with_an_old_message_format(member):
     for name in "a-0", "b-0":
         (member.data / name).mkdir()
         (member.data / name / f"{0:020}.log").write_bytes(struct.pack(">qiI", 0, 4 + len(body), zlib.crc32(body)) + body)
-    assert [found["subjects"] for found in blockers(member)] == [["a-0", "b-0"]]
+    check_machine(member, BLOCKER=["old format 1: a-0 b-0"])
+
+
+def test_check_warns_of_topics_and_is_incomplete_while_a_broker_is_down(tmp_path):
+    cluster = Cluster(tmp_path, [COMBINED, BROKER]).start()
+    clients.create_topic(cluster, "single", assignment=[[1]], config={"max.message.bytes": "100000000"})
+    clients.create_topic(cluster, "pair", replicas=2, config={"min.insync.replicas": "2"})
+    check_cluster(cluster, WARNING=["one replica", "is replaced: pair", "max.message.bytes"])
+    cluster.node(2).stop()
+    check_cluster(cluster, UNCHECKED=["A node is down: 2"], WARNING=["aren't in sync: pair"])
+    assert "No blocker" not in cluster.weir("migrate check", code=3).stdout
+
+
+def test_no_broker_is_replaced_by_a_user_who_cannot_see_all_topics(tmp_path):
+    cluster = Cluster(tmp_path, [COMBINED], ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                                             "allow.everyone.if.no.acl.found=true"]).start()
+    cluster.weir("produce --topic hidden", input="first\n")
+    cluster.weir("acls --add --topic hidden --allow-principal User:other --operation All")
+    check_cluster(cluster, UNCHECKED=["topics that this user can't see"])
+    assert "topics that this user can't see" in cluster.weir("migrate run --exec false --timeout 1", code=1).stderr
 
 
 def test_back_refuses_under_the_controllers_of_weir_and_says_when_the_way_is_closed(node):

@@ -50,6 +50,14 @@ void screen_print_labeled(struct tool *t, const char *label, int width, const ch
     bytes_drop(&safe);
 }
 
+void screen_print_item(struct tool *t, int indent, const char *mark, const char *text)
+{
+    char label[64];
+
+    snprintf(label, sizeof(label), "%*s%s ", indent, "", mark);
+    screen_print_labeled(t, label, (int)strlen(label), text);
+}
+
 void screen_print_wrapped(struct tool *t, const char *text)
 {
     text_print_wrapped(text, 0, screen_width(t), rows_text_buffer(&t->rows));

@@ -32,13 +32,6 @@ static const char *cluster_summary_text(struct tool *t, const struct view *v)
                         v->n_partitions == 1 ? "" : "s", text_of_bytes(session_arena(t), bytes));
 }
 
-static void print_indented(struct tool *t, const char *mark, const char *text)
-{
-    const char *label = arena_printf(session_arena(t), "%*s%s ", LABEL_WIDTH, "", mark);
-
-    screen_print_labeled(t, label, (int)strlen(label), text);
-}
-
 static void finding_print(struct tool *t, const struct finding *f)
 {
     const char *level = f->level == VERDICT_OK ? "NOTE" : verdict_name(f->level);
@@ -51,11 +44,11 @@ static void finding_print(struct tool *t, const struct finding *f)
     rows_begin(r, "effects", NULL);
     for (int i = 0; i < f->effects.n; i++) {
         row_str(r, NULL, f->effects.v[i].what);
-        print_indented(t, "-", f->effects.v[i].what);
+        screen_print_item(t, LABEL_WIDTH, "-", f->effects.v[i].what);
     }
     rows_end(r);
     row_str(r, "next", f->next);
-    print_indented(t, "->", f->next);
+    screen_print_item(t, LABEL_WIDTH, "->", f->next);
     row_end(r);
 }
 

@@ -107,8 +107,11 @@ static void print_getting_started(const struct lab *lab)
     const char *where =
         flag_given(&lab->t->flags, "dir") ? arena_printf(&lab->t->arena, " --dir %s", dir) : "";
     const char *page = lab_status_page(lab, &lab->v[0]);
-    int last = lab->v[lab->n - 1].id;
+    int last = 0; /* of the brokers */
 
+    for (int i = 0; i < lab->n; i++)
+        if (!lab->v[i].controller_only)
+            last = lab->v[i].id;
     rows_printf(&lab->t->rows, "\nClients connect to %s\n", at);
     if (page)
         rows_printf(&lab->t->rows, "The status page is at %s\n", page);
@@ -175,33 +178,42 @@ static bool read_programs(struct tool *t, struct programs *p)
     return !t->ended;
 }
 
+static bool has_other_program(const struct lab_node *n, const struct programs *p)
+{
+    return n->runs_kafka ? p->as_weir : p->as_kafka;
+}
+
+/* True if a selected voter would start beside a running voter that keeps the other program. */
+static bool would_split_quorum(const struct lab *lab, const struct selection *s, const struct programs *p)
+{
+    if (s->n > 1 || !s->v[0]->votes) /* a selection of several nodes has all voters or none */
+        return false;
+    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
+        if (n != s->v[0] && n->votes && n->state != PROCESS_GONE && has_other_program(n, p))
+            return true;
+    return false;
+}
+
 /* Stops the nodes that change between Kafka and weir, and notes what the stopped nodes run next. */
 static bool assign_programs(struct lab *lab, const struct selection *s, const struct programs *p)
 {
     struct selection changing = {.n = 0};
-    int voters = 0; /* that would go on with the other program */
-    bool has_voter = false;
 
-    for (const struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
-        voters += n->votes && n->state != PROCESS_GONE && (n->runs_kafka ? p->as_weir : p->as_kafka);
     for (int i = 0; i < s->n && !lab->t->ended; i++) {
         struct lab_node *n = s->v[i];
 
-        if (!(n->runs_kafka ? p->as_weir : p->as_kafka))
+        if (!has_other_program(n, p))
             continue;
         if (p->as_kafka && lab->client)
             tool_usage(lab->t, "Kafka can't run in a lab that was created with --secure");
         else if (p->as_kafka && !p->kafka && !n->kafka)
             tool_usage(lab->t, "node %d has never run Kafka: --kafka DIR names the folder of its jars",
                        n->id);
+        else if (would_split_quorum(lab, s, p))
+            tool_usage(lab->t, "Kafka's and weir's controllers can't form one quorum: first run `weir lab "
+                               "stop controllers`");
         changing.v[changing.n++] = n;
-        has_voter |= n->votes;
-        voters -= n->votes && n->state != PROCESS_GONE;
     }
-    if (has_voter && voters > 0 && !lab->t->ended)
-        tool_usage(
-            lab->t,
-            "Kafka's and weir's controllers can't form one quorum: first run `weir lab stop controllers`");
     if (lab->t->ended || !lab_stop(lab, changing.v, changing.n))
         return false;
     for (int i = 0; i < changing.n; i++)
@@ -230,8 +242,7 @@ static bool start_nodes(struct lab *lab, const struct selection *s)
     if (ok && lab_wait_until_ready(lab))
         return true;
     if (lab_stop(lab, started, n_started))
-        tool_warn(t, "No node that this command started runs any more. Remove the cause, and run it again.\n"
-                     "If a port is in use, stop the program that has it, such as the node of `make run`.");
+        tool_warn(t, "No node that this command started runs any more. Remove the cause, and run it again.");
     return false;
 }
 
@@ -306,7 +317,7 @@ struct lab_roll {
     const char *program; /* NULL: the program that the node runs already */
 };
 
-static const char *restart_lab_node(void *arg, int32_t id, struct slice host)
+static const char *restart_lab_node(void *arg, int32_t id)
 {
     struct lab_roll *r = arg;
 

@@ -512,8 +512,12 @@ static bool nodes_check_alive(struct lab *lab)
 {
     for (struct lab_node *n = lab->v; n < lab->v + lab->n; n++)
         if (n->state == PROCESS_RUNS && process_get_state(n->pid, n->settings) == PROCESS_GONE) {
+            const char *why = last_error(lab, n);
+
             n->state = PROCESS_GONE;
-            tool_fail(lab->t, "node %d has ended: %s", n->id, last_error(lab, n));
+            tool_fail(lab->t, "node %d has ended: %s", n->id, why);
+            if (strstr(why, "in use"))
+                tool_warn(lab->t, "Stop the program that has the port, such as the node of `make run`.");
             return false;
         }
     return true;

@@ -29,13 +29,6 @@ const struct flag flags_migrate_back[] = {
 
 /* ---- check ---- */
 
-static void print_indented(struct tool *t, const char *mark, const char *text)
-{
-    const char *label = arena_printf(&t->arena, "%*s%s ", LABEL_WIDTH, "", mark);
-
-    screen_print_labeled(t, label, (int)strlen(label), text);
-}
-
 static void obstacle_print(struct tool *t, const struct obstacle *x)
 {
     static const char *const levels[OBSTACLE_LEVELS] = {"BLOCKER", "WARNING", "UNCHECKED", "NOTE"};
@@ -59,9 +52,10 @@ static void obstacle_print(struct tool *t, const struct obstacle *x)
     if (x->subjects.n > SUBJECTS_SHOWN)
         names = arena_printf(a, "%s, and %d more that --json lists", names, x->subjects.n - SUBJECTS_SHOWN);
     if (names)
-        print_indented(t, "-", arena_printf(a, "%s%s %s", x->kind, x->subjects.n > 1 ? "s" : "", names));
+        screen_print_item(t, LABEL_WIDTH, "-",
+                          arena_printf(a, "%s%s %s", x->kind, x->subjects.n > 1 ? "s" : "", names));
     row_str(r, "next", x->next);
-    print_indented(t, "->", x->next);
+    screen_print_item(t, LABEL_WIDTH, "->", x->next);
     row_end(r);
 }
 
@@ -96,17 +90,17 @@ void cmd_migrate_check(struct tool *t)
     if (asks_cluster)
         inspect_cluster(t, &m, &o);
     obstacles_print(t, &o, OBSTACLE_NOTE);
-    t->exit = obstacles_count(&o, OBSTACLE_BLOCKER) ? EXIT_FAILED : EXIT_OK;
+    t->exit = obstacles_count(&o, OBSTACLE_BLOCKER)     ? EXIT_FAILED
+              : obstacles_count(&o, OBSTACLE_UNCHECKED) ? EXIT_UNCHECKED
+                                                        : EXIT_OK;
     rows_printf(&t->rows, "%s", o.n ? "\n" : "");
-    screen_print_wrapped(
-        t, arena_printf(&t->arena, "%s %s",
-                        t->exit ? "Don't replace a node until the blockers are gone."
-                        : obstacles_count(&o, OBSTACLE_UNCHECKED)
-                            ? "No blocker was found, but not everything could be checked."
-                            : "No blocker was found.",
-                        asks_cluster
-                            ? "Also run `weir migrate check --config server.properties` on each machine."
-                            : "`weir migrate check --bootstrap-server HOST:PORT` checks the cluster."));
+    screen_print_wrapped(t, t->exit == EXIT_FAILED ? "Don't replace a node until the blockers are gone."
+                            : t->exit == EXIT_UNCHECKED
+                                ? "The check is incomplete: what is UNCHECKED may hide a blocker."
+                                : "No blocker was found.");
+    screen_print_wrapped(t, asks_cluster
+                                ? "Also run `weir migrate check --config server.properties` on each machine."
+                                : "`weir migrate check --bootstrap-server HOST:PORT` checks the cluster.");
 }
 
 /* ---- status ---- */
@@ -165,14 +159,30 @@ static void status_print(struct tool *t, const struct migration *m)
     row_end(r);
 }
 
-/* To a user without the permission, the cluster would seem to have no controllers. */
+/* Like inspect_nodes(), but fails if the cluster would only seem to have no controllers. */
 static bool inspect_all_nodes(struct tool *t, struct migration *m)
 {
     session_reset_arena(t);
-    if (inspect_nodes(t, m) && m->view.forbidden)
+    if (!inspect_nodes(t, m))
+        return false;
+    if (m->uses_zookeeper)
+        tool_fail(t, "Kafka runs with ZooKeeper; `weir migrate check` says what to do");
+    else if (m->view.forbidden)
         tool_fail(t, "this user may not describe the cluster; `weir migrate` needs the permissions Describe "
                      "and DescribeConfigs on the cluster and on all topics");
     return !t->ended;
+}
+
+/* True if no controller leads although most of them run, as just after their start. */
+static bool is_electing(const struct migration *m)
+{
+    int controllers = 0, running = 0;
+
+    for (int i = 0; i < m->nodes.n; i++) {
+        controllers += m->nodes.v[i].is_controller;
+        running += m->nodes.v[i].is_controller && m->nodes.v[i].state == MIGRATION_NODE_RUNS;
+    }
+    return m->view.controller < 0 && running > controllers / 2;
 }
 
 void cmd_migrate_status(struct tool *t)
@@ -182,28 +192,32 @@ void cmd_migrate_status(struct tool *t)
     t->timeout_ms = TIMEOUT_MS;
     if (!session_begin(t))
         return;
-    if (inspect_all_nodes(t, &m))
+    const int64_t end = session_now(t) + TIMEOUT_MS * NS_PER_MS;
+    while (inspect_all_nodes(t, &m) && is_electing(&m) && session_now(t) < end)
+        session_pause(t, POLL_MS);
+    if (!t->ended)
         status_print(t, &m);
-    else if (!session_is_controller(t) && !m.view.forbidden)
+    else if (!session_is_controller(t) && !m.view.forbidden && !m.uses_zookeeper)
         tool_warn(t, "If that broker is being replaced, ask another one. Brokers that are controllers too "
                      "don't respond during the takeover: ask them with --bootstrap-controller.");
 }
 
 /* ---- run and back ---- */
 
-/* Returns false if it has reported an error. Sets o->nodes; NULL: no broker is left. */
-static bool brokers_choose(struct tool *t, struct roll_options *o, struct ids only, struct migration *m)
+/* Sets o->nodes to the brokers to replace, which may be none. Returns false if it has reported an error. */
+static bool brokers_choose(struct tool *t, struct roll_options *o, struct migration *m)
 {
     const bool all = o->program == PROGRAM_KAFKA || flag_given(&t->flags, "all");
     const int64_t end = session_now(t) + (o->timeout_ms < SETTLE_MS ? o->timeout_ms : SETTLE_MS) * NS_PER_MS;
 
     for (bool first = true; inspect_all_nodes(t, m); first = false) {
-        const struct migration_choice choice = migration_choose(&t->arena, m, o->program, only, all);
+        const struct migration_choice choice = migration_choose(&t->arena, m, o, all);
 
-        o->nodes = choice.nodes;
-        if (!choice.refusal)
+        if (!choice.refusal) {
+            o->nodes = (struct ids){choice.brokers.v, choice.brokers.n};
             return true;
-        if (!choice.may_pass || session_now(t) > end) {
+        }
+        if (!choice.is_temporary || session_now(t) > end) {
             tool_fail(t, "nothing was changed, because %s", choice.refusal);
             break;
         }
@@ -222,6 +236,8 @@ static bool check_has_no_blockers(struct tool *t, const struct migration *m)
     if (obstacles_count(&o, OBSTACLE_BLOCKER)) {
         obstacles_print(t, &o, OBSTACLE_BLOCKER);
         tool_fail(t, "nothing was changed, because `weir migrate check` finds blockers");
+    } else if (obstacles_count(&o, OBSTACLE_UNCHECKED)) {
+        tool_warn(t, "Not everything could be checked; `weir migrate check` lists it.");
     }
     return !t->ended;
 }
@@ -231,34 +247,30 @@ static void replace_brokers(struct tool *t, enum node_program program)
     const bool forward = program == PROGRAM_WEIR;
     struct roll_options o;
     struct migration m;
-    int32_t *only = NULL, n_only = 0;
 
     if (!roll_parse_flags(t, &o) || !tool_read_client_options(t, "bootstrap-server"))
         return;
-    if (o.nodes && (!ids_parse(&t->arena, o.nodes, ',', &only, &n_only) || n_only == 0))
-        tool_usage(t, "--nodes must be ids of brokers, separated by commas, not \"%s\"", o.nodes);
-    else if (!flag_given(&t->flags, "exec") && !o.dry_run)
+    if (!flag_given(&t->flags, "exec") && !o.dry_run) {
         tool_usage(
-            t, "the command that replaces a broker is missing, such as %s; --dry-run only prints the order",
-            forward ? EXEC_TO_WEIR : EXEC_TO_KAFKA);
-    if (t->ended)
+            t,
+            "the command that replaces a broker is missing, such as --exec 'ssh {host} \"sudo systemctl "
+            "disable --now %s && sudo systemctl enable --now %s\"'; --dry-run only prints the order",
+            forward ? "kafka" : "weir", forward ? "weir" : "kafka");
         return;
+    }
     o.program = program;
     roll_use_exec(t, forward ? "migrate run" : "migrate back", &o);
     if (!roll_connect(t))
         tool_warn(t, "If that broker is being replaced, name another one in --bootstrap-server.");
-    if (t->ended || !brokers_choose(t, &o, (struct ids){only, n_only}, &m))
+    if (t->ended || !brokers_choose(t, &o, &m))
         return;
-    if (!o.nodes) {
+    if (o.nodes.n == 0) {
         rows_printf(&t->rows, "There is no broker for this command to replace.\n\n");
         status_print(t, &m);
         return;
     }
     if (forward && !check_has_no_blockers(t, &m))
         return;
-    if (m.view.unlisted_replicas)
-        tool_warn(
-            t, "The brokers seem to have topics that this user can't see. Their replicas aren't waited for.");
     roll_run(t, &o);
     if (t->ended || o.dry_run || !inspect_all_nodes(t, &m))
         return;

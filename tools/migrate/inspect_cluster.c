@@ -83,6 +83,7 @@ static void brokers_add(struct arena *a, struct migration *m)
                                     .is_broker = true,
                                     .is_controller = view_voter(v, b->id) != NULL,
                                     .program = b->program,
+                                    .dirs_unknown = b->program && b->silent,
                                     .state = b->program  ? MIGRATION_NODE_RUNS
                                              : b->fenced ? MIGRATION_NODE_DOWN
                                                          : MIGRATION_NODE_UNREACHABLE};
@@ -175,10 +176,8 @@ static bool inspect_controllers(struct tool *t, struct migration *m)
     else if (out && out->error_code == err_wire(E_CLUSTER_AUTHORIZATION_FAILED))
         tool_fail(t, "the controllers don't describe the cluster to this user");
     else if (responses && call->connect_error && call->connect_error->problem == CONNECT_WANTS_LOGIN)
-        tool_warn(
-            t,
-            "A controller has closed the connection, as it does until it has had a leader. If it needs a "
-            "login instead, give --command-config: one may lead although it is said below that none does.");
+        tool_warn(t, "A controller has closed the connection. Either it hasn't had a leader yet, or it needs "
+                     "a login. In that case, give --command-config, and don't trust the lines below.");
     return !t->ended;
 }
 
@@ -189,6 +188,13 @@ bool inspect_nodes(struct tool *t, struct migration *m)
     *m = (struct migration){.flags = tool_connection_flags(t, a)};
     if (session_is_controller(t))
         return inspect_controllers(t, m);
+    const struct client_call *versions = view_queue_versions(t, client_any());
+    session_wait(t);
+    if (!tool_response_or_fail(t, versions))
+        return false;
+    m->uses_zookeeper = view_program_of(versions) == PROGRAM_KAFKA && versions_show_zookeeper(versions->out);
+    if (m->uses_zookeeper) /* it may be too old for the other requests */
+        return true;
     if (!survey_cluster(t, &m->view))
         return false;
     if (m->view.n_brokers == 0 || m->view.n_brokers > NODES_MAX) {

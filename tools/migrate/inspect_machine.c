@@ -29,9 +29,10 @@ static struct config *inspect_settings(struct tool *t, const char *path, struct 
                      "The directories, keys and logins weren't looked at");
     for (struct slice rest = bytes_slice(&why), line; slice_cut(&rest, '\n', &line);)
         if (line.len)
-            obstacle_add(o, OBSTACLE_BLOCKER, NO_SUBJECT,
-                         "weir doesn't start with that. Change the file, and see that Kafka works like that.",
-                         "%.*s", (int)line.len, line.p);
+            obstacle_add(
+                o, OBSTACLE_BLOCKER, NO_SUBJECT,
+                "weir doesn't start with that. Change the file, and try the change with Kafka first.", "%.*s",
+                (int)line.len, line.p);
     bytes_drop(&why);
     return c;
 }

@@ -2,8 +2,23 @@
 #include "base/text.h"
 #include "metadata/features.h"
 #include "metadata/image.h"
+#include "tools/roll/roll_run.h"
 
-#define TAKE_OVER "run `weir migrate take-over --config server.properties` as Kafka's user, and start weir"
+#define NO_LEADER "No controller leads, so no partition can change its leader."
+#define TAKE_OVER "run `weir migrate take-over --config FILE` as Kafka's user, and start weir"
+
+struct ApiVersionsResponse_ApiVersion versions_of_api(const struct ApiVersionsResponse *has, int16_t key)
+{
+    for (int i = 0; i < has->api_keys.n; i++)
+        if (has->api_keys.v[i].api_key == key)
+            return has->api_keys.v[i];
+    return (struct ApiVersionsResponse_ApiVersion){.max_version = -1};
+}
+
+bool versions_show_zookeeper(const struct ApiVersionsResponse *has)
+{
+    return versions_of_api(has, API_DescribeQuorum).max_version < 0;
+}
 
 struct migration_node *migration_node(const struct migration *m, int32_t id)
 {
@@ -55,7 +70,7 @@ struct census {
     const struct migration *m;
     /* By program. A node that is both counts as a controller. */
     struct node_set brokers[PROGRAM_WEIR + 1], controllers[PROGRAM_WEIR + 1];
-    struct node_set all_controllers, controllers_down, combined;
+    struct node_set all_controllers, controllers_down, combined, catching_up;
     bool has_quorum;
 };
 
@@ -81,6 +96,8 @@ static struct census census_take(struct arena *a, const struct migration *m)
             set_add(a, &c.controllers_down, n);
         if (n->is_controller && n->is_broker)
             set_add(a, &c.combined, n);
+        if (n->replicas_in_sync < n->replicas && n->state == MIGRATION_NODE_RUNS)
+            set_add(a, &c.catching_up, n);
     }
     return c;
 }
@@ -124,6 +141,11 @@ static const char *take_over_text(const struct census *c)
             "Start Kafka on %s, so that all controllers have the metadata before weir takes over. If you are "
             "stopping them for the takeover, stop the others too; then on each, " TAKE_OVER ".",
             c->controllers_down.text);
+    if (c->catching_up.n)
+        return arena_printf(c->a,
+                            "Wait until all replicas on %s are in sync. Then this command says how to "
+                            "replace the controllers.",
+                            c->catching_up.text);
     return arena_printf(c->a, "Stop Kafka on %s. %s " TAKE_OVER ". %s", c->all_controllers.text,
                         c->all_controllers.n == 1 ? "There," : "When all have stopped, on each of them",
                         outage_text(c));
@@ -161,42 +183,36 @@ static struct migration_advice advise_split_controllers(const struct census *c)
             c->a,
             "The controllers are split: Kafka runs on %s, and weir on %s. The two can't form one quorum.",
             kafka, weir),
-        arena_printf(c->a, "Stop Kafka on %s. On each controller that doesn't run weir yet, " TAKE_OVER ".",
-                     kafka),
-        arena_printf(c->a, "Stop weir on %s. Then start Kafka on each controller that doesn't run it.",
-                     weir)};
+        arena_printf(
+            c->a,
+            "To go on to weir: stop Kafka on %s. On each controller that doesn't run weir yet, " TAKE_OVER
+            ".",
+            kafka),
+        arena_printf(
+            c->a,
+            "To go back to Kafka: stop weir on %s. Then start Kafka on each controller that doesn't run it.",
+            weir)};
 }
 
 static struct migration_advice advise_without_quorum(const struct census *c)
 {
-    const struct node_set *missing = &c->controllers[PROGRAM_UNKNOWN],
-                          *kafka = &c->controllers[PROGRAM_KAFKA];
-    const bool has_weir = c->controllers[PROGRAM_WEIR].n > 0;
+    const struct node_set *missing = &c->controllers_down;
     struct migration_advice out = {
-        "takeover",
-        "No controller leads, so no partition can change its leader. That is expected while the controllers "
-        "are being replaced.",
-        .undo = "Stop weir on all controllers where it runs. Then start Kafka on all of them."};
+        "no-quorum", NO_LEADER " Stop no broker now.",
+        .undo = "An outage needs no undo. To go back to Kafka's controllers, unless you have raised "
+                "weir.version: stop weir on all controllers, and only then start Kafka on them."};
 
-    if (c->brokers[PROGRAM_KAFKA].n && !has_weir)
-        return (struct migration_advice){"no-quorum",
-                                         "No controller leads, so no partition can change its leader.",
-                                         "Start the controllers again, with the program that they ran. Stop "
-                                         "no broker until one of them leads.",
-                                         brokers_back_text(c)};
-    if (kafka->n)
-        out.next = arena_printf(
-            c->a, "To go on to weir, stop Kafka on %s too. Then on each controller, " TAKE_OVER ".",
-            kafka->text);
-    else if (has_weir && !missing->n)
-        out.next = "All controllers run weir. If none leads within seconds, their logs say what they are "
-                   "waiting for.";
-    else
-        out.next = arena_printf(
-            c->a,
-            "To go on to weir, make sure that Kafka has stopped on %s. Unless weir runs there, " TAKE_OVER
-            ". Its log says what it is waiting for.",
-            missing->n ? missing->text : "all controllers");
+    if (c->all_controllers.n && !missing->n) {
+        out.next = "All controllers run. If none leads within a minute, their logs say what they wait for.";
+        return out;
+    }
+    out.next = arena_printf(c->a, "If this is an outage, start the program that ran last on %s.",
+                            missing->n ? missing->text : "each controller");
+    if (c->brokers[PROGRAM_KAFKA].n == 0 || c->controllers[PROGRAM_WEIR].n)
+        out.next = arena_printf(c->a,
+                                "%s If you are moving the controllers to weir, stop Kafka on all of them. "
+                                "Then on each where weir doesn't run, " TAKE_OVER ".",
+                                out.next);
     return out;
 }
 
@@ -250,11 +266,12 @@ static struct migration_advice advise_weir(const struct census *c)
     if (c->brokers[PROGRAM_WEIR].n)
         out.undo = arena_printf(c->a, "%s After that, %s", out.undo, brokers_back_text(c));
     if (c->controllers_down.n) {
-        out.phase = "takeover";
-        out.summary = arena_printf(c->a, "A controller of weir leads, but the cluster lacks %s.",
+        out.phase = "unknown";
+        out.summary = arena_printf(c->a, "weir has taken over the quorum, but there is no response from %s.",
                                    c->controllers_down.text);
-        out.next = arena_printf(c->a, "Start weir on %s. If Kafka ran there last, stop it, " TAKE_OVER ".",
-                                c->controllers_down.text);
+        out.next = arena_printf(
+            c->a, "Start weir on %s. If it says that the metadata log belongs to Kafka, " TAKE_OVER " again.",
+            c->controllers_down.text);
     }
     return out;
 }
@@ -265,6 +282,10 @@ struct migration_advice migration_advise(struct arena *a, const struct migration
     const bool weir_controls = c.controllers[PROGRAM_WEIR].n > 0,
                kafka_controls = c.controllers[PROGRAM_KAFKA].n > 0;
 
+    if (closed_way_text(&c) && !c.has_quorum)
+        return (struct migration_advice){"no-quorum", NO_LEADER,
+                                         "Start weir on each controller where it doesn't run.",
+                                         arena_printf(a, "There is none: %s.", closed_way_text(&c))};
     if (closed_way_text(&c))
         return (struct migration_advice){
             "final", "The move is complete, and final.",
@@ -303,69 +324,82 @@ struct migration_advice migration_advise(struct arena *a, const struct migration
 
 /* ---- the brokers to replace ---- */
 
-static struct migration_choice find_refusal(const struct census *c, enum node_program program,
-                                            struct ids only)
+/* Each of these two returns why no broker may be replaced, or NULL. */
+static const char *find_lasting_refusal(const struct census *c, const struct roll_options *o)
 {
-    struct migration_choice out = {0};
-
-    if (program == PROGRAM_KAFKA && closed_way_text(c))
-        out.refusal = arena_printf(c->a, "the way back is closed: %s", closed_way_text(c));
-    else if (program == PROGRAM_KAFKA && c->controllers[PROGRAM_WEIR].n)
-        out.refusal = arena_printf(c->a, "the controllers run weir, and they go back first. %s %s",
-                                   controllers_back_text(c), outage_text(c));
-    else if (!c->has_quorum)
-        out = (struct migration_choice){
-            .refusal = "no controller leads; `weir migrate status` says what to do", .may_pass = true};
-    for (int i = 0; i < only.n && !out.refusal; i++) {
-        const struct migration_node *n = migration_node(c->m, only.v[i]);
+    if (o->program == PROGRAM_KAFKA && closed_way_text(c))
+        return arena_printf(c->a, "the way back is closed: %s", closed_way_text(c));
+    if (o->program == PROGRAM_KAFKA && c->controllers[PROGRAM_WEIR].n)
+        return arena_printf(c->a, "the controllers run weir, and they go back first. %s %s",
+                            controllers_back_text(c), outage_text(c));
+    for (int i = 0; i < o->nodes.n; i++) {
+        const struct migration_node *n = migration_node(c->m, o->nodes.v[i]);
 
         if (!n)
-            out.refusal = arena_printf(c->a, "the cluster has no node %d", only.v[i]);
-        else if (n->is_controller)
-            out.refusal = arena_printf(c->a,
-                                       "node %d is a controller, and all controllers are replaced together; "
-                                       "`weir migrate status` says how",
-                                       n->id);
+            return arena_printf(c->a, "the cluster has no node %d", o->nodes.v[i]);
+        if (n->is_controller)
+            return arena_printf(c->a,
+                                "node %d is a controller, and all controllers are replaced together; "
+                                "`weir migrate status` says how",
+                                n->id);
     }
-    for (int i = 0; i < c->m->nodes.n && !out.refusal; i++) {
+    for (int i = 0; i < c->m->nodes.n; i++) {
         const struct migration_node *n = &c->m->nodes.v[i];
 
-        if (n->program == program || (only.n && !ids_has(only, n->id)))
+        if (n->program == o->program || (o->nodes.n && !ids_has(o->nodes, n->id)))
             continue;
         if (n->has_damage)
-            out.refusal = arena_printf(
+            return arena_printf(
                 c->a, "node %d has damaged records, which Kafka can't repair; `weir scrub` says what to do",
                 n->id);
-        else if (n->moves_between_dirs)
-            out.refusal = arena_printf(
+        if (n->moves_between_dirs)
+            return arena_printf(
                 c->a, "node %d is moving replicas between its directories; let that finish first", n->id);
-        else if (only.n == 0 && n->is_broker && n->state == MIGRATION_NODE_UNREACHABLE)
-            out = (struct migration_choice){
-                .refusal = arena_printf(c->a,
-                                        "node %d doesn't respond at %s:%d, although it isn't fenced; this "
-                                        "command must reach each broker to see what it runs",
-                                        n->id, arena_str(c->a, n->host), n->port),
-                .may_pass = true};
     }
-    return out;
+    return NULL;
+}
+
+static const char *find_temporary_refusal(const struct census *c, const struct roll_options *o)
+{
+    if (!c->has_quorum)
+        return "no controller leads; `weir migrate status` says what to do";
+    for (int i = 0; i < c->m->nodes.n; i++) {
+        const struct migration_node *n = &c->m->nodes.v[i];
+
+        if (n->is_broker && n->state == MIGRATION_NODE_UNREACHABLE && o->nodes.n == 0)
+            return arena_printf(c->a,
+                                "node %d doesn't respond at %s:%d, although it isn't fenced; this "
+                                "command must reach each broker to see what it runs",
+                                n->id, arena_str(c->a, n->host), n->port);
+        if (n->is_broker && n->program == PROGRAM_KAFKA && !n->settings && o->program == PROGRAM_WEIR)
+            return arena_printf(c->a,
+                                "the settings of node %d can't be checked; that needs the permission "
+                                "DescribeConfigs on the cluster",
+                                n->id);
+    }
+    if (c->m->view.unlisted_replicas && !o->allow_unavailable)
+        return "the brokers have topics that this user can't see, which may become unavailable; give it the "
+               "permission Describe on all topics, or accept that with --allow-unavailable";
+    return NULL;
 }
 
 struct migration_choice migration_choose(struct arena *a, const struct migration *m,
-                                         enum node_program program, struct ids only, bool all)
+                                         const struct roll_options *o, bool all)
 {
     const struct census c = census_take(a, m);
     const enum node_program order[] = {PROGRAM_UNKNOWN,
-                                       program == PROGRAM_WEIR ? PROGRAM_KAFKA : PROGRAM_WEIR};
-    struct migration_choice out = find_refusal(&c, program, only);
+                                       o->program == PROGRAM_WEIR ? PROGRAM_KAFKA : PROGRAM_WEIR};
+    struct migration_choice out = {.refusal = find_lasting_refusal(&c, o)};
 
+    if (!out.refusal)
+        out = (struct migration_choice){.refusal = find_temporary_refusal(&c, o), .is_temporary = true};
     for (int k = 0; k < 2 && !out.refusal; k++)
         for (int i = 0; i < m->nodes.n; i++) {
             const struct migration_node *n = &m->nodes.v[i];
 
             if (!n->is_controller && n->program == order[k] &&
-                (only.n ? ids_has(only, n->id) : all || !out.nodes))
-                out.nodes =
-                    out.nodes ? arena_printf(a, "%s,%d", out.nodes, n->id) : arena_printf(a, "%d", n->id);
+                (o->nodes.n ? ids_has(o->nodes, n->id) : all || out.brokers.n == 0))
+                *vector_add(a, &out.brokers) = n->id;
         }
     return out;
 }

@@ -2,6 +2,9 @@
  *
  *     kafka ──► mixed ──► brokers-replaced ──► takeover ──► weir ──► final
  *
+ * At any point, the phase may be no-quorum, or unknown because a node doesn't respond. No node can tell whether that is a step of the
+ * move or an outage, so the advice must be safe in both cases.
+ *
  * 1. Nodes that are only brokers are replaced first, one at a time. On the way back they come last.
  * 2. All controllers are replaced together, also those that are brokers too, because the two programs can't form one quorum.
  * 3. A broker that is down may be in the middle of its replacement. It comes before all others, in both directions.
@@ -11,6 +14,8 @@
 #pragma once
 #include "broker/monitor/cluster_view.h"
 #include "proto_gen.h"
+
+struct roll_options;
 
 enum migration_state {
     MIGRATION_NODE_RUNS,
@@ -26,17 +31,23 @@ struct migration_node {
     enum migration_state state;
     enum node_program program;
     int replicas, replicas_in_sync;
+    bool dirs_unknown;                          /* it responds, but hasn't described its log directories */
     bool has_damage, moves_between_dirs;        /* one of its replicas does */
     const struct ApiVersionsResponse *versions; /* NULL: it hasn't responded */
     const struct DescribeConfigsResponse_DescribeConfigsResult
-        *settings; /* NULL: the same, or it has refused */
+        *settings; /* NULL: it hasn't responded, or has refused */
 };
 
 struct migration {
-    struct view view; /* has no brokers if only the controllers were asked */
+    bool uses_zookeeper; /* then nothing else is known */
+    struct view view;    /* has no brokers if only the controllers were asked */
     VECTOR(struct migration_node) nodes;
     const char *flags; /* for the commands in advice: how to reach the cluster, each flag after a blank */
 };
+
+/* max_version -1: the node lacks that API. */
+struct ApiVersionsResponse_ApiVersion versions_of_api(const struct ApiVersionsResponse *has, int16_t key);
+bool versions_show_zookeeper(const struct ApiVersionsResponse *has);
 
 /* NULL: there is no such node. */
 struct migration_node *migration_node(const struct migration *m, int32_t id);
@@ -48,22 +59,15 @@ int migration_feature_level(const struct migration *m, const char *feature);
 const char *migration_node_name(struct arena *a, const struct migration_node *n);
 
 struct migration_advice {
-    const char *
-        phase; /* one of the above; "no-quorum" for an outage; "unknown" if the nodes that would tell haven't responded */
-    const char *summary, *next, *undo;
+    const char *phase, *summary, *next, *undo;
 };
 struct migration_advice migration_advise(struct arena *a, const struct migration *m);
 
 struct migration_choice {
-    const char *nodes;   /* the brokers to replace, as "2,3"; NULL: none */
+    VECTOR(int32_t) brokers;
     const char *refusal; /* why none may be replaced, and what to do; NULL: they may */
-    bool may_pass;       /* the refusal may end by itself within seconds */
+    bool is_temporary;   /* the refusal may end by itself within seconds */
 };
-/* Chooses the brokers that don't run `program` yet: of those in `only` if it has any, else all of them or the first. */
+/* Chooses brokers that don't run o->program yet: those in o->nodes if it has any, else all of them or only the first. */
 struct migration_choice migration_choose(struct arena *a, const struct migration *m,
-                                         enum node_program program, struct ids only, bool all);
-
-#define EXEC_TO_WEIR                                                                                         \
-    "--exec 'ssh {host} \"sudo systemctl disable --now kafka && sudo systemctl enable --now weir\"'"
-#define EXEC_TO_KAFKA                                                                                        \
-    "--exec 'ssh {host} \"sudo systemctl disable --now weir && sudo systemctl enable --now kafka\"'"
+                                         const struct roll_options *o, bool all);

@@ -2,6 +2,7 @@
 #include "broker/config/rows.h"
 #include "broker/security/jaas.h"
 #include "metadata/features.h"
+#include "metadata/topic_name.h"
 #include "tools/roll/roll.h"
 #include <ctype.h>
 #include <stdarg.h>
@@ -20,11 +21,13 @@ enum {
 };
 
 #define ZOOKEEPER_ADVICE                                                                                     \
-    "Move the cluster to KRaft with Kafka 3.9, up to the last step of Kafka's guide, which removes the "     \
-    "zookeeper.* settings."
+    "Move the cluster to KRaft with Kafka 3.9, remove the zookeeper.* settings, and run this check again. "  \
+    "Or copy the cluster with MirrorMaker."
 #define TIERED_ADVICE                                                                                        \
     "Turn it off for each topic, which gives up the records that are only in remote storage, and then on "   \
     "the nodes. To keep those records, move with MirrorMaker instead."
+#define TOPIC_SETTINGS_ADVICE                                                                                \
+    "Run the check again, as a user with the permission DescribeConfigs on all topics."
 #define MEMORY_ADVICE "Compare the machines' memory with docs/limits.md."
 
 /* ---- the list ---- */
@@ -99,7 +102,7 @@ static const struct config_row *row_of(const struct setting *s)
 static const char *removal_advice(struct arena *a, const struct setting *s)
 {
     if (s->source == CONFIG_FROM_FILE)
-        return "Change or remove it in server.properties, and see that Kafka works like that.";
+        return "Change or remove it in server.properties, and try that with Kafka first.";
     return arena_printf(
         a, "Change it, or remove it: `weir configs --alter --entity-type %s --delete-config %s`.",
         s->source == CONFIG_FROM_TOPIC            ? "topics --entity-name TOPIC"
@@ -315,32 +318,24 @@ void obstacles_of_jvm(struct obstacles *o, const char *const *words, int n, cons
 
 /* ---- versions ---- */
 
-static struct ApiVersionsResponse_ApiVersion api_versions(const struct ApiVersionsResponse *has, int16_t key)
+static void add_zookeeper(struct obstacles *o, struct subject node)
 {
-    for (int i = 0; i < has->api_keys.n; i++)
-        if (has->api_keys.v[i].api_key == key)
-            return has->api_keys.v[i];
-    return (struct ApiVersionsResponse_ApiVersion){.max_version = -1};
-}
-
-static bool uses_zookeeper(const struct migration_node *n)
-{
-    return n->versions && api_versions(n->versions, API_DescribeQuorum).max_version < 0;
+    obstacle_add(o, OBSTACLE_BLOCKER, node, ZOOKEEPER_ADVICE,
+                 "Kafka runs with ZooKeeper, and weir needs KRaft");
 }
 
 static bool is_kafka_3(const struct migration_node *n)
 {
-    return n->versions && api_versions(n->versions, API_Fetch).min_version < FETCH_MIN;
+    return n->versions && versions_of_api(n->versions, API_Fetch).min_version < FETCH_MIN;
 }
 
 static void check_versions(struct obstacles *o, const struct migration_node *n)
 {
     const struct ApiVersionsResponse *has = n->versions;
 
-    if (uses_zookeeper(n))
-        obstacle_add(o, OBSTACLE_BLOCKER, of_node(o, n), ZOOKEEPER_ADVICE,
-                     "Kafka runs with ZooKeeper, and weir needs KRaft");
-    if (api_versions(has, API_Fetch).max_version < FETCH_OF_KAFKA_3_9)
+    if (versions_show_zookeeper(has))
+        add_zookeeper(o, of_node(o, n));
+    if (versions_of_api(has, API_Fetch).max_version < FETCH_OF_KAFKA_3_9)
         obstacle_add(o, OBSTACLE_BLOCKER, of_node(o, n),
                      "Upgrade all brokers and controllers to Kafka 3.9 or later.", "Kafka is older than 3.9");
     else if (n->is_broker && is_kafka_3(n))
@@ -421,11 +416,13 @@ static void check_early_access(struct obstacles *o, const struct migration *m, c
 static void check_node(struct obstacles *o, const struct migration *m, const struct migration_node *n)
 {
     if (n->state == MIGRATION_NODE_DOWN) {
-        obstacle_add(o, OBSTACLE_WARNING, of_node(o, n),
-                     "Start it, or remove it from the cluster if it is gone for good.",
-                     "A node is down, so it wasn't checked");
+        obstacle_add(o, OBSTACLE_UNCHECKED, of_node(o, n),
+                     "Start it, or remove it from the cluster if it is gone for good.", "A node is down");
         return;
     }
+    if (n->dirs_unknown && !m->view.forbidden)
+        obstacle_add(o, OBSTACLE_UNCHECKED, of_node(o, n), "Run the check again; `weir status` says more.",
+                     "A broker doesn't describe its log directories");
     if (n->settings)
         check_voter_list(o, &m->view, n);
     if (n->program == PROGRAM_WEIR)
@@ -449,7 +446,16 @@ static void check_node(struct obstacles *o, const struct migration *m, const str
                                     "is closed to clients");
 }
 
-static void check_partition(struct obstacles *o, const struct view_partition *p)
+/* Kafka accepts some assignments by hand that weir refuses in its metadata. */
+static bool is_assignment_valid(const struct view *v, const struct view_partition *p)
+{
+    for (int r = 0; r < p->n && r < REPLICAS_MAX; r++)
+        if (p->v[r].broker < 0 || view_replica(p, p->v[r].broker) != &p->v[r])
+            return false;
+    return p->n > 0 && (p->id == 0 || (p->id > 0 && view_partition(v, p->topic, p->id - 1)));
+}
+
+static void check_partition(struct obstacles *o, const struct view *v, const struct view_partition *p)
 {
     const struct subject topic = of_topic(o, p->topic);
 
@@ -466,12 +472,19 @@ static void check_partition(struct obstacles *o, const struct view_partition *p)
                      "--allow-unavailable`.",
                      "A topic whose min.insync.replicas needs all replicas can't be written while one of its "
                      "brokers is replaced");
+    else if (p->min_isr == 0)
+        obstacle_add(o, OBSTACLE_UNCHECKED, topic, TOPIC_SETTINGS_ADVICE,
+                     "min.insync.replicas of a topic can't be read");
     if (view_count_in_sync(p) < p->n)
         obstacle_add(o, OBSTACLE_WARNING, topic, "Let them catch up first; `weir status` says more.",
                      "Some replicas aren't in sync");
     if (p->id >= TOPIC_PARTITIONS_MAX)
         obstacle_add(o, OBSTACLE_BLOCKER, topic, "Copy its records to smaller topics, and delete it.",
                      "weir supports at most %d partitions in a topic", TOPIC_PARTITIONS_MAX);
+    if (slice_is(p->topic, METADATA_TOPIC) || !is_assignment_valid(v, p))
+        obstacle_add(o, OBSTACLE_BLOCKER, topic, "Copy its records to a new topic, and delete it.",
+                     "A topic has a gap in its partition numbers, an invalid list of replicas, or the "
+                     "name " METADATA_TOPIC);
     if (p->n > REPLICAS_MAX)
         obstacle_add(o, OBSTACLE_BLOCKER, topic, "Remove replicas with `weir reassign-partitions`.",
                      "weir supports at most %d replicas of a partition", REPLICAS_MAX);
@@ -480,24 +493,24 @@ static void check_partition(struct obstacles *o, const struct view_partition *p)
 void obstacles_of_cluster(struct obstacles *o, const struct migration *m)
 {
     const struct view *v = &m->view;
-    bool has_zookeeper = false;
 
-    for (int i = 0; i < m->nodes.n; i++) {
-        check_node(o, m, &m->nodes.v[i]);
-        has_zookeeper |= uses_zookeeper(&m->nodes.v[i]);
+    if (m->uses_zookeeper) {
+        add_zookeeper(o, NO_SUBJECT);
+        return;
     }
+    for (int i = 0; i < m->nodes.n; i++)
+        check_node(o, m, &m->nodes.v[i]);
     if (v->forbidden)
         obstacle_add(o, OBSTACLE_UNCHECKED, NO_SUBJECT,
                      "Run the check as a user with the permission Describe on the cluster and on all topics.",
                      "This user can't see the controllers, and perhaps not all topics");
-    else if (v->controller < 0 && !has_zookeeper)
+    else if (v->controller < 0)
         obstacle_add(o, OBSTACLE_BLOCKER, NO_SUBJECT, "`weir migrate status` says what to do.",
                      "No controller leads");
     if (v->unlisted_replicas)
         obstacle_add(
             o, OBSTACLE_UNCHECKED, NO_SUBJECT,
-            "Use the permission Describe on all topics. Without it, `weir migrate run` can't wait for their "
-            "replicas.",
+            "Run the check again, as a user with the permission Describe on all topics.",
             "The brokers have topics that this user can't see, or that were just created or deleted");
     if (v->n_voters > CONFIG_VOTERS_MAX)
         obstacle_add(o, OBSTACLE_BLOCKER, NO_SUBJECT,
@@ -511,7 +524,7 @@ void obstacles_of_cluster(struct obstacles *o, const struct migration *m)
         obstacle_add(o, OBSTACLE_WARNING, NO_SUBJECT, MEMORY_ADVICE,
                      "The cluster has %d partitions, and weir limits the memory for them", v->n_partitions);
     for (int i = 0; i < v->n_partitions; i++)
-        check_partition(o, &v->partitions[i]);
+        check_partition(o, v, &v->partitions[i]);
 }
 
 void obstacles_of_topic(struct obstacles *o,
@@ -521,8 +534,7 @@ void obstacles_of_topic(struct obstacles *o,
     int64_t bytes;
 
     if (topic->error_code && topic->error_code != err_wire(E_UNKNOWN_TOPIC_OR_PARTITION))
-        obstacle_add(o, OBSTACLE_UNCHECKED, owner,
-                     "Run the check as a user with the permission DescribeConfigs on all topics.",
+        obstacle_add(o, OBSTACLE_UNCHECKED, owner, TOPIC_SETTINGS_ADVICE,
                      "The settings of a topic can't be read (%s)", err_wire_name(topic->error_code));
     for (int i = 0; i < topic->configs.n; i++) {
         const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c = &topic->configs.v[i];

@@ -133,7 +133,7 @@ static bool has_new_process(const struct roll *r, const struct view_broker *b, s
 
     if (r->program && b->program != r->program) {
         if (b->program)
-            snprintf(out->why, sizeof(out->why), "node %d still runs %s", b->id,
+            snprintf(out->why, sizeof(out->why), "node %d still runs %s, although --exec has ended", b->id,
                      node_program_name(b->program));
         else
             snprintf(out->why, sizeof(out->why), "node %d hasn't come back as %s", b->id,
@@ -143,7 +143,8 @@ static bool has_new_process(const struct roll *r, const struct view_broker *b, s
     if (has_epochs && !r->program ? b->epoch != r->epoch : r->from_new_process)
         return true;
     snprintf(out->why, sizeof(out->why), "node %d hasn't registered again%s", b->id,
-             !b->fenced && (has_epochs || b->program) ? ", and its old process still runs" : "");
+             !r->program && !b->fenced && (has_epochs || b->program) ? ", and its old process still runs"
+                                                                     : "");
     return false;
 }
 

@@ -1,6 +1,8 @@
 #include "tools/roll/roll_run.h"
 #include "base/time.h"
-#include <stdlib.h>
+#include "metadata/image.h"
+#include "tools/cli/lists.h"
+#include "tools/roll/processes.h"
 
 enum { POLL_MS = 200, SILENT_WAIT_MS = 5000, REQUEST_TIMEOUT_MS = 5000 };
 
@@ -23,7 +25,14 @@ struct run {
 
 bool roll_parse_flags(struct tool *t, struct roll_options *out)
 {
-    *out = (struct roll_options){.nodes = flag_text(&t->flags, "nodes"),
+    const char *nodes = flag_text(&t->flags, "nodes");
+    int32_t *ids = NULL, n = 0;
+
+    if (nodes && !ids_parse(&t->arena, nodes, ',', &ids, &n)) {
+        tool_usage(t, "--nodes must be ids of nodes, separated by commas, not \"%s\"", nodes);
+        return false;
+    }
+    *out = (struct roll_options){.nodes = {ids, n},
                                  .dry_run = flag_given(&t->flags, "dry-run"),
                                  .allow_unavailable = flag_given(&t->flags, "allow-unavailable"),
                                  .timeout_ms = flag_number(&t->flags, "timeout") * 1000};
@@ -94,38 +103,118 @@ static struct slice node_host(const struct view *v, int32_t id)
     return voter && (!b || !b->host.len) ? voter->host : b->host;
 }
 
-static void node_add(struct roll *roll, int32_t id)
-{
-    if (id >= 0 && roll->n_left < ROLL_NODES_MAX)
-        roll->left[roll->n_left++] = id;
-}
-
 static bool nodes_choose(struct run *r)
 {
     const struct view *v = &r->view;
-    const char *text = r->o->nodes;
+    const struct ids only = r->o->nodes;
 
-    for (int i = 0; !text && i < v->n_voters; i++)
-        node_add(&r->roll, v->voters[i].id);
-    for (int i = 0; !text && i < v->n_brokers; i++)
-        if (!view_voter(v, v->brokers[i].id))
-            node_add(&r->roll, v->brokers[i].id);
-    while (text && *text) {
-        char *end;
-        long id = strtol(text, &end, 10);
+    for (int i = 0; i < (only.n ? only.n : v->n_voters + v->n_brokers) && !r->t->ended; i++) {
+        const int32_t id = only.n            ? only.v[i]
+                           : i < v->n_voters ? v->voters[i].id
+                                             : v->brokers[i - v->n_voters].id;
 
-        if (end == text || (*end && *end != ',')) {
-            tool_usage(r->t, "--nodes must be ids of nodes, separated by commas, not \"%s\"", r->o->nodes);
+        if (id < 0 || ids_has((struct ids){r->roll.left, r->roll.n_left}, id))
+            continue;
+        if (!has_node(v, id))
+            tool_fail(r->t, "the cluster has no node %d", id);
+        else if (r->roll.n_left == ROLL_NODES_MAX)
+            tool_fail(r->t, "one command restarts at most %d nodes; choose them with --nodes",
+                      ROLL_NODES_MAX);
+        else
+            r->roll.left[r->roll.n_left++] = id;
+    }
+    return !r->t->ended;
+}
+
+/* ---- --exec ---- */
+
+/* The host name comes from the cluster and becomes part of a shell command, so it must not contain anything special. */
+static bool is_shell_safe(struct slice host)
+{
+    for (size_t i = 0; i < host.len; i++)
+        if (!strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:_-", host.p[i]) ||
+            !host.p[i])
             return false;
+    return host.len > 0 && host.p[0] != '-';
+}
+
+static const char *expand_restart_command(struct tool *t, const char *text, int32_t id, struct slice host)
+{
+    struct bytes out;
+    char *command;
+
+    bytes_init(&out, t->heap);
+    while (*text) {
+        if (strncmp(text, "{host}", 6) == 0) {
+            bytes_add(&out, host.p, host.len);
+            text += 6;
+        } else if (strncmp(text, "{id}", 4) == 0) {
+            bytes_printf(&out, "%d", id);
+            text += 4;
+        } else {
+            bytes_add(&out, text++, 1);
         }
-        if (!has_node(v, (int32_t)id)) {
-            tool_fail(r->t, "the cluster has no node %ld", id);
-            return false;
-        }
-        node_add(&r->roll, (int32_t)id);
-        text = *end ? end + 1 : end;
+    }
+    command = arena_str(&t->arena, bytes_slice(&out));
+    bytes_drop(&out);
+    return command;
+}
+
+static const char *run_restart_command(struct run *r, int32_t id, struct slice host)
+{
+    struct arena *a = &r->t->arena;
+
+    if (strstr(r->o->exec, "{host}") && !is_shell_safe(host))
+        return host.len ? "its host name has characters that have a special meaning in a shell"
+                        : "the cluster doesn't say what its {host} is. Run your command for it by hand";
+    const char *command = expand_restart_command(r->t, r->o->exec, id, host);
+    const int code = process_run_shell(arena_printf(a, "exec >&2; %s", command)); /* stdout may be JSON */
+    return code ? arena_printf(a, "`%s` exited with code %d", command, code) : NULL;
+}
+
+/* With the same command for two nodes, one of them would restart after the checks for the other. */
+static bool check_commands_differ(struct run *r)
+{
+    const int32_t *ids = r->roll.left;
+
+    if (!r->o->exec || !strstr(r->o->exec, "{host}") || strstr(r->o->exec, "{id}"))
+        return true;
+    for (int i = 0; i < r->roll.n_left; i++) {
+        const struct slice host = node_host(&r->view, ids[i]);
+
+        for (int k = 0; k < i && host.len; k++)
+            if (slice_eq(host, node_host(&r->view, ids[k]))) {
+                tool_fail(
+                    r->t,
+                    "nothing was restarted, because --exec would be the same for nodes %d and %d, which both "
+                    "have the host %.*s. Use {id} in it, or choose nodes on different hosts with --nodes",
+                    ids[k], ids[i], (int)host.len, host.p);
+                return false;
+            }
     }
     return true;
+}
+
+/* Quotes a text for the shell. */
+static const char *shell_quote(struct tool *t, const char *text)
+{
+    const char *out = "'";
+
+    for (; *text; text++)
+        out = arena_printf(&t->arena, *text == '\'' ? "%s'\\''" : "%s%c", out, *text);
+    return arena_printf(&t->arena, "%s'", out);
+}
+
+void roll_use_exec(struct tool *t, const char *command, struct roll_options *o)
+{
+    const char *exec = flag_text(&t->flags, "exec"), *config = flag_text(&t->flags, "command-config");
+
+    o->exec = exec;
+    if (exec)
+        o->again = arena_printf(&t->arena, "weir %s --bootstrap-server %s%s%s%s --timeout %d --exec %s",
+                                command, t->options.bootstrap, config ? " --command-config " : "",
+                                config ? config : "", o->allow_unavailable ? " --allow-unavailable" : "",
+                                (int)(o->timeout_ms / 1000), shell_quote(t, exec));
 }
 
 /* ---- what would be unavailable ---- */
@@ -208,11 +297,11 @@ static void fail_with_resume_hint(struct run *r, const char *what, const char *w
     tool_fail(r->t, "the %s has stopped: %s%s. To resume it, run:\n  %s --nodes %s",
               r->o->program ? "replacement" : "roll", what, why, r->o->again, left);
     if (r->o->program && r->roll.restarting >= 0)
-        tool_warn(
-            r->t,
-            "The node's log may say more. To undo this step instead, stop %s on node %d, and start %s there.",
-            node_program_name(r->o->program), r->roll.restarting,
-            r->o->program == PROGRAM_WEIR ? "Kafka" : "weir");
+        tool_warn(r->t,
+                  "The node's log may say more. To undo this step instead, stop %s on node %d if it runs, "
+                  "and start %s there.",
+                  node_program_name(r->o->program), r->roll.restarting,
+                  r->o->program == PROGRAM_WEIR ? "Kafka" : "weir");
 }
 
 static void print_node_is_back(struct tool *t, int32_t id, enum node_program program, int64_t ms)
@@ -242,9 +331,9 @@ static bool restart_node(struct run *r, int32_t id)
                 host.p, r->o->program ? ", as " : "", r->o->program ? node_program_name(r->o->program) : "");
     session_watch_node(r->t, id);
     tool_flush(r->t);
-    why = r->o->restart(r->o->arg, id, host);
+    why = r->o->exec ? run_restart_command(r, id, host) : r->o->restart(r->o->arg, id);
     if (why)
-        fail_with_resume_hint(r, arena_printf(&r->t->arena, "node %d wasn't restarted: ", id), why);
+        fail_with_resume_hint(r, arena_printf(&r->t->arena, "the restart of node %d has failed: ", id), why);
     return !why;
 }
 
@@ -252,8 +341,9 @@ static void restart_all_nodes(struct run *r)
 {
     struct tool *t = r->t;
     struct roll_step step = {.action = ROLL_WAIT};
-    int64_t began = io_wall_ms(t->io);
-    int64_t explained = -1; /* equals `began` once the reason for this wait has been printed */
+    int64_t restart_began = 0;
+    int64_t began = io_wall_ms(t->io); /* of this wait; the time that --exec takes doesn't count */
+    int64_t explained = -1;            /* equals `began` once the reason for this wait has been printed */
     int32_t restarting = -1;
 
     for (;;) {
@@ -262,7 +352,7 @@ static void restart_all_nodes(struct run *r)
         if (seen)
             roll_next(&r->roll, &r->view, &step);
         if (restarting >= 0 && r->roll.restarting != restarting)
-            print_node_is_back(t, restarting, r->o->program, io_wall_ms(t->io) - began);
+            print_node_is_back(t, restarting, r->o->program, io_wall_ms(t->io) - restart_began);
         if (seen && step.action == ROLL_FINISHED) {
             if (!r->o->program)
                 rows_printf(&t->rows, "The rolling restart is complete.\n");
@@ -270,9 +360,10 @@ static void restart_all_nodes(struct run *r)
         }
         if (seen && step.action == ROLL_RESTART) {
             restarting = step.node;
-            began = io_wall_ms(t->io);
+            restart_began = io_wall_ms(t->io);
             if (!restart_node(r, restarting))
                 return;
+            began = io_wall_ms(t->io);
             continue;
         }
         if (restarting !=
@@ -281,7 +372,7 @@ static void restart_all_nodes(struct run *r)
             began = io_wall_ms(t->io);
         }
         if (io_wall_ms(t->io) - began > r->o->timeout_ms) {
-            fail_with_resume_hint(r, arena_printf(&t->arena, "for %d s, ", (int)(r->o->timeout_ms / 1000)),
+            fail_with_resume_hint(r, arena_printf(&t->arena, "after %d s, ", (int)(r->o->timeout_ms / 1000)),
                                   seen ? step.why : r->why);
             return;
         }
@@ -326,7 +417,7 @@ void roll_run(struct tool *t, const struct roll_options *o)
 
     if (!t->session && !roll_connect(t))
         return;
-    if (!wait_for_first_view(&r) || !nodes_choose(&r))
+    if (!wait_for_first_view(&r) || !nodes_choose(&r) || !check_commands_differ(&r))
         return;
     if (o->dry_run) {
         plan_print(&r);

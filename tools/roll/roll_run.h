@@ -7,14 +7,16 @@
 #include "tools/roll/roll.h"
 
 struct roll_options {
-    const char *nodes; /* the ids of the nodes to restart, "2,3"; NULL: all */
-    bool dry_run;      /* only print the order, and the topics that would be unavailable */
+    struct ids nodes; /* the nodes to restart; none: all */
+    bool dry_run;     /* only print the order, and the topics that would be unavailable */
     bool allow_unavailable;
     enum node_program program; /* what the nodes must run afterwards; unknown: any */
     int64_t timeout_ms;        /* for each step */
     const char *again;         /* the command line that resumes the roll, without --nodes */
+    const char
+        *exec; /* the shell command that restarts a node, with {host} and {id}; NULL: `restart` does it */
     /* Restarts a node and waits until that is done. Returns NULL, or why it failed. */
-    const char *(*restart)(void *arg, int32_t id, struct slice host);
+    const char *(*restart)(void *arg, int32_t id);
     void *arg;
 };
 

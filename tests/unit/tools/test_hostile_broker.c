@@ -28,13 +28,16 @@ struct run {
     int argc;
     char *argv[WORDS_MAX];
     char words[512];
-    char error[512]; /* the last line on stderr */
+    char error[512];     /* the last line on stderr */
+    const char *awaited; /* words on stdout; NULL once they were printed */
 };
 
 static void on_write(void *arg, int fd, struct slice bytes)
 {
     struct run *r = arg;
 
+    if (fd == 1 && r->awaited && bytes.len && memmem(bytes.p, bytes.len, r->awaited, strlen(r->awaited)))
+        r->awaited = NULL;
     if (fd == 2)
         snprintf(r->error, sizeof(r->error), "%.*s", (int)bytes.len, bytes.p);
 }
@@ -217,6 +220,7 @@ static const struct {
     {"roll --exec true --dry-run" BROKER},
     {"migrate check" BROKER},
     {"migrate status" BROKER},
+    {"migrate status" CONTROLLER},
     {"migrate run --dry-run --timeout 1" BROKER},
     {"log-dirs --describe" BROKER},
     {"api-versions" BROKER},
@@ -357,6 +361,85 @@ TEST(hostile_broker, a_plan_counts_the_replicas_of_a_move_that_has_just_ended)
 
     has_move_ended = false;
     CHECK_EQ(run_command(&run, &broker, "drain 1 --dry-run" BROKER), EXIT_OK);
+}
+
+static const char *advertised_host;
+
+static void advertise_host(int16_t key, void *response, struct arena *a)
+{
+    struct DescribeClusterResponse *cluster = response;
+    struct DescribeQuorumResponse *quorum = response;
+
+    if (key == API_DescribeCluster) {
+        cluster->brokers.v[0].broker_id = 77;
+        cluster->brokers.v[0].host = SLICE(advertised_host);
+        cluster->brokers.v[0].is_fenced = true;
+    } else if (key == API_DescribeQuorum) {
+        quorum->topics.n = quorum->topics.v[0].partitions.n = 1;
+        struct DescribeQuorumResponse_PartitionData *q = quorum->topics.v[0].partitions.v;
+        q->leader_id = q->current_voters.v[0].replica_id;
+        q->current_voters.v[0].last_fetch_timestamp = 1;
+    }
+}
+
+static const struct {
+    const char *host;
+} HOSTS[] = {{"a;false"}, {"$(false)"}, {"a b"}, {"a\nfalse"}, {"a'"}, {"-oProxyCommand"}, {"root@a"}};
+
+/* A broker can't smuggle a command or an option into --exec by its host name. */
+TEST_EACH(hostile_broker, a_special_host_name_never_reaches_the_shell, HOSTS)
+{
+    struct hostile_broker broker = {.edit = advertise_host};
+    struct run run = {0};
+
+    advertised_host = row->host;
+    CHECK_EQ(run_command(&run, &broker, "roll --nodes 77 --exec false{host}" BROKER), EXIT_FAILED);
+    CHECK(strstr(run.error, "special meaning in a shell") != NULL);
+}
+
+static void exceed_limits(int16_t key, void *response, struct arena *a)
+{
+    static int32_t replicas[65];
+    struct MetadataResponse *metadata = response;
+    struct DescribeQuorumResponse *quorum = response;
+    struct ListGroupsResponse *groups = response;
+
+    if (key == API_Metadata && metadata->topics.n > 0) {
+        struct MetadataResponse_MetadataResponsePartition *p = metadata->topics.v[0].partitions.v;
+
+        p->partition_index = 65536;
+        p->replica_nodes.v = replicas;
+        p->replica_nodes.n = 65;
+    } else if (key == API_DescribeQuorum) {
+        quorum->topics.n = quorum->topics.v[0].partitions.n = 1;
+        PROTO_ARRAY_NEW(a, DescribeQuorumResponse_ReplicaState,
+                        quorum->topics.v[0].partitions.v[0].current_voters, 99);
+    } else if (key == API_ListGroups) {
+        PROTO_ARRAY_NEW(a, ListGroupsResponse_ListedGroup, groups->groups, 50001);
+    } else if (key == API_DescribeLogDirs) {
+        ((struct DescribeLogDirsResponse *)response)->error_code = err_wire(E_UNKNOWN_SERVER_ERROR);
+    }
+}
+
+static const struct {
+    const char *words;
+} LIMITS[] = {{"partitions in a topic"},
+              {"replicas of a partition"},
+              {"has 99 voters"},
+              {"being reassigned"},
+              {"a gap in its partition numbers"},
+              {"more than 50000 groups"},
+              {"doesn't describe its log directories"},
+              {"min.insync.replicas of a topic can't be read"}};
+
+/* `weir migrate check` reports what no small real cluster can show: sizes beyond weir's limits, odd topics, and missing responses. */
+TEST_EACH(hostile_broker, migrate_check_reports_an_extreme_cluster, LIMITS)
+{
+    struct hostile_broker broker = {.edit = exceed_limits};
+    struct run run = {.awaited = row->words};
+
+    CHECK_EQ(run_command(&run, &broker, "migrate check" BROKER), EXIT_FAILED);
+    CHECK(!run.awaited);
 }
 
 static void without_scrub(int16_t key, void *response, struct arena *a)

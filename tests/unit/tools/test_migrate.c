@@ -1,7 +1,9 @@
 /* The decisions of `weir migrate`: the phase and its advice, the brokers to replace, and the obstacles. */
 #include "base/properties.h"
 #include "tests/check.h"
+#include "tools/metadata/words.h"
 #include "tools/migrate/obstacles.h"
+#include "tools/roll/roll_run.h"
 #include <ctype.h>
 
 struct world {
@@ -86,12 +88,13 @@ static const struct {
     {"Xk", "kafka", "Stop Kafka on node 1. There, run `weir migrate take-over", "nothing to undo"},
     {"Xk xk xk", "kafka", "serves no clients", "nothing to undo"},
     {"Xk ck bw", "brokers-replaced", "a replica on node 1 can't be written", "returns node 3"},
-    {"c? bk bw", "no-quorum", "Start the controllers again", "returns node 3"},
-    {"c? c? ck bw", "takeover", "stop Kafka on node 3 too", "start Kafka"},
-    {"cw c? c? bw", "takeover", "Kafka has stopped on nodes 2, 3", "start Kafka"},
-    {"cw cw cw bw", "takeover", "their logs say", "start Kafka"},
-    {"cw Ck ck bw", "takeover", "Stop Kafka on nodes 2, 3", "Stop weir on node 1"},
-    {"Cw cw c- bw", "takeover", "Start weir on node 3", "Stop weir on nodes 1, 2, 3"},
+    {"c? bk bw", "no-quorum", "outage, start the program that ran last on node 1", "needs no undo"},
+    {"c? c? ck bw", "no-quorum", "If you are moving the controllers to weir, stop Kafka", "start Kafka"},
+    {"cw c? c? bw", "no-quorum", "outage, start the program that ran last on nodes 2, 3", "needs no undo"},
+    {"cw cw cw bw", "no-quorum", "their logs say", "needs no undo"},
+    {"ck ck ck bw", "no-quorum", "their logs say", "needs no undo"},
+    {"cw Ck ck bw", "takeover", "stop Kafka on nodes 2, 3", "stop weir on node 1"},
+    {"Cw cw c- bw", "unknown", "Start weir on node 3", "Stop weir on nodes 1, 2, 3"},
     {"Cw bk", "mixed", "replaces the next broker", "Stop weir on node 1"},
     {"Cw bw", "weir", "Nothing is left", "metadata.version 3.9-IV0"},
 };
@@ -106,6 +109,29 @@ TEST_EACH(tools_migrate, advises_in_each_phase, PHASES)
     CHECK_STR(advice.phase, row->phase);
     check_has(advice.next, row->next);
     check_has(advice.undo, row->undo);
+    world_drop(&w);
+}
+
+/* No replica can join an ISR without a controller, so the controllers stop only when the last broker has caught up. */
+TEST(tools_migrate, advises_the_takeover_only_when_all_replicas_are_in_sync)
+{
+    struct world w;
+
+    world_init(&w, "Ck bw");
+    w.m.nodes.v[1].replicas = 1;
+    check_has(migration_advise(&w.arena, &w.m).next, "Wait until all replicas on node 2");
+    world_drop(&w);
+}
+
+/* Once the way back is closed, the advice for an outage names only weir. */
+TEST(tools_migrate, advises_in_an_outage_after_the_way_back_is_closed)
+{
+    struct world w;
+
+    world_init(&w, "c? bw");
+    w.feature.name = SLICE("weir.version");
+    check_has(migration_advise(&w.arena, &w.m).next, "Start weir");
+    check_has(migration_advise(&w.arena, &w.m).undo, "There is none");
     world_drop(&w);
 }
 
@@ -136,13 +162,31 @@ TEST_EACH(tools_migrate, chooses_the_brokers_to_replace, CHOICES)
     struct world w;
 
     world_init(&w, row->nodes);
-    const struct migration_choice c =
-        migration_choose(&w.arena, &w.m, row->program, (struct ids){&row->only, row->only > 0}, row->all);
-    CHECK_STR(c.nodes ? c.nodes : "", row->chosen ? row->chosen : "");
+    const struct roll_options o = {.program = row->program, .nodes = {&row->only, row->only > 0}};
+    const struct migration_choice c = migration_choose(&w.arena, &w.m, &o, row->all);
+    CHECK_STR(meta_ids_text((struct ids){c.brokers.v, c.brokers.n}, &w.arena),
+              row->chosen ? row->chosen : "none");
     if (row->refusal)
         check_has(c.refusal, row->refusal);
     else
         CHECK(!c.refusal);
+    world_drop(&w);
+}
+
+static const char *refusal(struct world *w, enum node_program program)
+{
+    return migration_choose(&w->arena, &w->m, &(struct roll_options){.program = program}, true).refusal;
+}
+
+/* Settings that can't be read may hide a blocker. That doesn't matter on the way back. */
+TEST(tools_migrate, replaces_no_broker_without_seeing_its_settings)
+{
+    struct world w;
+
+    world_init(&w, "Ck bk bw");
+    w.m.nodes.v[1].settings = NULL;
+    check_has(refusal(&w, PROGRAM_WEIR), "DescribeConfigs");
+    CHECK(!refusal(&w, PROGRAM_KAFKA));
     world_drop(&w);
 }
 
@@ -153,9 +197,9 @@ TEST(tools_migrate, keeps_a_broker_that_repairs_or_moves_replicas)
 
     world_init(&w, "Ck bw");
     w.m.nodes.v[1].moves_between_dirs = true;
-    check_has(migration_choose(&w.arena, &w.m, PROGRAM_KAFKA, (struct ids){0}, true).refusal, "directories");
+    check_has(refusal(&w, PROGRAM_KAFKA), "directories");
     w.m.nodes.v[1].has_damage = true;
-    check_has(migration_choose(&w.arena, &w.m, PROGRAM_KAFKA, (struct ids){0}, true).refusal, "damaged");
+    check_has(refusal(&w, PROGRAM_KAFKA), "damaged");
     world_drop(&w);
 }
 

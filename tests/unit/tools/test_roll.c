@@ -185,6 +185,9 @@ TEST(tools_roll, waits_for_the_new_program)
     c.roll.from_new_process = true;
     CHECK(next(&c) == ROLL_WAIT && strstr(c.step.why, "still runs Kafka"));
     c.brokers[1].program = PROGRAM_WEIR;
+    c.roll.from_new_process = false;
+    CHECK(next(&c) == ROLL_WAIT && !strstr(c.step.why, "still runs"));
+    c.roll.from_new_process = true;
     CHECK(next(&c) == ROLL_RESTART && c.step.node == 3);
 }
 

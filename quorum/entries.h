@@ -20,7 +20,7 @@ struct entry {
 };
 
 struct voters entry_voters(const struct entry *e, struct heap *h); /* decodes an entry of kind ENTRY_VOTERS */
-/* Returns true, and sets *out, if Kafka's controllers name their voters in this entry. Its kind is never ENTRY_VOTERS. */
+/* Decodes the voters from a control batch that Kafka has written. Returns false for any other entry, also for weir's ENTRY_VOTERS. */
 bool entry_kafka_voters(const struct entry *e, struct heap *h, struct voters *out);
 
 struct entries {

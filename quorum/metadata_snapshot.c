@@ -162,20 +162,22 @@ enum err metadata_snapshot_open(struct io *io, const char *dir, struct snapshot_
 /* ---- from another voter ---- */
 
 enum err metadata_snapshot_part_write(struct io *io, const char *dir, struct snapshot_id id, int64_t at,
-                                      struct slice bytes)
+                                      int64_t size, struct slice bytes)
 {
     struct file *file;
-    int64_t size;
+    int64_t written, bytes_free, bytes_total;
     enum err err = open_with_suffix(io, dir, id, PART, FILE_WRITE | FILE_CREATE, &file);
 
     if (err)
         return err;
     if (at == 0)
         err = file_resize(file, 0);
+    if (!err && at == 0 && !path_space(io, dir, &bytes_free, &bytes_total) && size > bytes_free)
+        err = E_FULL;
     if (!err)
-        err = file_size(file, &size);
+        err = file_size(file, &written);
     if (!err)
-        err = size == at ? file_write(file, at, &bytes, 1) : E_OFFSET_OUT_OF_RANGE;
+        err = written == at ? file_write(file, at, &bytes, 1) : E_OFFSET_OUT_OF_RANGE;
     file_unref(file);
     return err;
 }

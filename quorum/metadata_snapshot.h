@@ -41,9 +41,10 @@ enum err metadata_snapshot_rename(struct io *io, const char *dir, struct snapsho
 enum err metadata_snapshot_open(struct io *io, const char *dir, struct snapshot_id id, struct file **out);
 
 /* Writes a piece of a snapshot that is being fetched. The temporary file always has the same name, and a piece at position 0 truncates
- * it. The caller validates the complete file by loading it; metadata_snapshot_part_finish() then renames it durably. */
+ * it. The caller validates the complete file by loading it; metadata_snapshot_part_finish() then renames it durably.
+ * `size` is that of the whole snapshot. If it exceeds the free space, the first piece fails with E_FULL, so that no peer fills the disk. */
 enum err metadata_snapshot_part_write(struct io *io, const char *dir, struct snapshot_id id, int64_t at,
-                                      struct slice bytes);
+                                      int64_t size, struct slice bytes);
 enum err metadata_snapshot_part_finish(struct io *io, const char *dir, struct snapshot_id id);
 
 struct metadata_snapshot_writer {

@@ -176,7 +176,7 @@ static void choose_initial_voters(const struct quorum_settings *s, bool begins, 
         first->n = 0;
 }
 
-/* Finds out whether a takeover is permitted. The permission is written again, since it has an epoch and may be only in the page cache. */
+/* Finds out whether `weir migrate take-over` has run. If so, quorum-state is written again, because its epoch may be only in the page cache. */
 static enum err find_permission(struct quorum_files *d, struct opened *o)
 {
     struct takeover_permission permission;
@@ -206,6 +206,8 @@ enum err opening_load_and_choose_role(struct quorum_files *d, bool fetches, bool
         err = determine_role(d, fetches, o);
     if (!err && !o->disk.observes)
         err = write_initial_voter_state(d, o);
+    if (!err && !o->disk.observes)
+        kafka_state_reserve_space(d->io, d->path);
     o->disk.epoch = o->state.epoch;
     o->disk.voted = o->state.voted_id > 0 ? o->state.voted_id : 0;
     if (err)

@@ -172,7 +172,7 @@ void quorum_stop(struct quorum *q, struct msg *stopped)
 static void on_entries_stored(struct storage_write *w);
 
 /* Returns true if another node's log may get batches of this epoch because of this node's vote. */
-static bool has_given_away_epoch(const struct core *c)
+static bool may_others_store_epoch(const struct core *c)
 {
     return core_leads(c) ? c->voters.now.n > 1 : core_voted(c) > 0 && core_voted(c) != c->server_id;
 }
@@ -189,7 +189,7 @@ static void apply_effects(struct quorum *q, const struct core_effects *fx)
         q->effect_err = storage_write_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core));
         q->effect_what = "writing weir-quorum-state";
     }
-    if (!q->effect_err && has_given_away_epoch(&q->core)) {
+    if (!q->effect_err && may_others_store_epoch(&q->core)) {
         q->effect_err = storage_close_epoch_to_kafka(&q->storage);
         q->effect_what = "writing " KAFKA_STATE_FILE;
     }

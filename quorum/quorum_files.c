@@ -212,7 +212,7 @@ static enum err avoid_kafka_files(struct quorum_files *d)
         return quorum_files_record_error(
             d, E_UNSUPPORTED_VERSION,
             "this metadata log belongs to Apache Kafka. To move this controller to weir, run `weir migrate "
-            "take-over --config FILE`, and start it again");
+            "take-over --config FILE`, and start it again.");
     heap_free(io_heap(d->io), d->path);
     d->name = COPY_NAME;
     d->path = path_join(io_heap(d->io), d->settings->dir, COPY_NAME);
@@ -458,7 +458,6 @@ enum err quorum_files_truncate(struct quorum_files *d, int64_t offset)
     return quorum_files_record_error(d, log_truncate(d->log, offset), "truncating the metadata log");
 }
 
-/* The next start can continue after a crash at any step: weir-log-end is 0 until the log has been restarted, so any log end is accepted. */
 /* A start checks the log from the snapshot's end on, and takes a batch across that offset for damage. Such a batch can't have committed. */
 static enum err truncate_batch_across(struct quorum_files *d, int64_t offset)
 {
@@ -476,6 +475,7 @@ static enum err truncate_batch_across(struct quorum_files *d, int64_t offset)
     return base < offset ? quorum_files_truncate(d, base) : E_OK;
 }
 
+/* The next start can continue after a crash at any step: weir-log-end is 0 until the log has been restarted, so any log end is accepted. */
 enum err quorum_files_install(struct quorum_files *d, struct snapshot_id id)
 {
     if (truncate_batch_across(d, id.offset) || save_log_end_offset(d, 0) ||

@@ -5,10 +5,11 @@
  *         <offset>.log, its indexes, …    the log, as Kafka writes it (log/README.md, metadata/voters.h)
  *         <offset>-<epoch>.checkpoint     snapshots, which Kafka reads (metadata_snapshot.h)
  *         weir-quorum-state               epoch and vote (quorum_state.h)
+ *         weir-*.next                     space for storing a vote on a full disk (quorum_state.h)
  *         weir-log-end                    how far the log was synced (quorum_files.c)
  *
  * Kafka writes a file named quorum-state at each start (quorum_state.h). A directory in which Kafka wrote that file belongs to Kafka,
- * and weir changes none of its files. A controller refuses to start on it, until the operator permits the takeover (takeover.h).
+ * and weir changes none of its files. A controller refuses to start on it, until `weir migrate take-over` has run (takeover.h).
  * A node that is only a broker keeps its own copy of the metadata in the subdirectory weir/, with the same layout.
  *
  * Loop:   one DISK loop for all of it.
@@ -23,8 +24,8 @@
 
 /* What a controller says of Kafka's log or snapshot if Kafka's quorum-state has been deleted. */
 #define KAFKA_STATE_MISSING                                                                                  \
-    "opening metadata that Apache Kafka has written, without Kafka's file " KAFKA_STATE_FILE                 \
-    ". Start and stop Kafka here once, then run `weir migrate take-over --config FILE`"
+    "Apache Kafka has written this metadata, but its file " KAFKA_STATE_FILE                                 \
+    " is missing. Start and stop Kafka here once, then run `weir migrate take-over --config FILE`."
 
 struct quorum_files {
     struct io *io;
@@ -59,8 +60,8 @@ void quorum_files_init(struct quorum_files *d, struct io *io, const struct quoru
  * with the configuration `first`, if it has voters. */
 enum err quorum_files_load(struct quorum_files *d, const struct voters *first, struct image **image,
                            struct quorum_state *state);
-/* metadata_snapshot_load() for this node. A snapshot without a place in Raft's log, such as Kafka's, is
- * E_INCONSISTENT_VOTER_SET for a controller that isn't taking over. */
+/* Calls metadata_snapshot_load(). A controller needs the Raft indexes that only weir's snapshots have, except during a takeover. If they
+ * are missing, this returns E_INCONSISTENT_VOTER_SET. */
 enum err quorum_files_load_snapshot(struct quorum_files *d, struct snapshot_id id, bool part,
                                     struct image **image, struct voters *voters);
 /* Appends a configuration and syncs. */

@@ -4,8 +4,54 @@
 #include "log/whole_file.h"
 #include <stdio.h>
 
-#define FIELDS "{\"version\":1,\"epoch\":%d,\"votedServerId\":%d,\"removedIndex\":%lld,\"founder\":%d"
+#define FIELDS             "{\"version\":1,\"epoch\":%d,\"votedServerId\":%d,\"removedIndex\":%lld,\"founder\":%d"
+#define QUORUM_STATE_SPARE QUORUM_STATE_FILE ".next"
+#define KAFKA_STATE_SPARE  "weir-kafka-state.next"
 enum { STATE_MAX = 512 };
+
+/* ---- both files ---- */
+
+/* The caller drops *text, even after an error. */
+static enum err read_state_file(struct io *io, const char *dir, const char *name, struct bytes *text)
+{
+    char *path = path_join(io_heap(io), dir, name);
+    enum err err;
+
+    bytes_init(text, io_heap(io));
+    err = whole_file_read(io, path, STATE_MAX, text);
+    heap_free(io_heap(io), path);
+    return err;
+}
+
+/* A spare file holds one block of the disk. Nobody reads it. */
+static void make_spare_file(struct io *io, const char *dir, const char *spare)
+{
+    char *path = path_join(io_heap(io), dir, spare), blanks[STATE_MAX];
+
+    memset(blanks, ' ', sizeof(blanks));
+    (void)!whole_file_write(io, path, slice_of(blanks, sizeof(blanks)), false);
+    heap_free(io_heap(io), path);
+}
+
+/* Overwrites the spare file and renames it, which works on a full disk too. */
+static enum err replace_state_file(struct io *io, const char *dir, const char *name, const char *spare,
+                                   struct slice text)
+{
+    char *from = path_join(io_heap(io), dir, spare), *to = path_join(io_heap(io), dir, name);
+    enum err err = whole_file_write(io, from, text, true);
+
+    if (!err)
+        err = path_move(io, from, to);
+    if (!err)
+        err = dir_sync(io, dir);
+    if (!err)
+        make_spare_file(io, dir, spare);
+    heap_free(io_heap(io), from);
+    heap_free(io_heap(io), to);
+    return err;
+}
+
+/* ---- weir-quorum-state ---- */
 
 void quorum_state_encode(const struct quorum_state *s, struct bytes *out)
 {
@@ -42,40 +88,24 @@ enum err quorum_state_decode(struct slice text, struct quorum_state *out)
 
 enum err quorum_state_read(struct io *io, const char *dir, struct quorum_state *out)
 {
-    char *path = path_join(io_heap(io), dir, QUORUM_STATE_FILE);
     struct bytes text;
-    enum err err;
+    enum err err = read_state_file(io, dir, QUORUM_STATE_FILE, &text);
 
-    bytes_init(&text, io_heap(io));
-    err = whole_file_read(io, path, STATE_MAX, &text);
-    if (err == E_MALFORMED)
-        err = E_CORRUPT_MESSAGE;
     if (!err)
         err = quorum_state_decode(bytes_slice(&text), out);
     bytes_drop(&text);
-    heap_free(io_heap(io), path);
-    return err;
+    return err == E_MALFORMED ? E_CORRUPT_MESSAGE : err;
 }
 
 enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_state *s)
 {
-    char *path = path_join(io_heap(io), dir, QUORUM_STATE_FILE),
-         *next = path_join(io_heap(io), dir, QUORUM_STATE_FILE ".next");
     struct bytes text;
     enum err err;
 
     bytes_init(&text, io_heap(io));
     quorum_state_encode(s, &text);
-    err = whole_file_write(io, next, bytes_slice(&text), true);
-    if (!err)
-        err = path_move(io, next, path);
-    if (!err)
-        err = dir_sync(io, dir);
-    if (!err)
-        (void)!whole_file_write(io, next, bytes_slice(&text), false); /* reserves space for the next write */
+    err = replace_state_file(io, dir, QUORUM_STATE_FILE, QUORUM_STATE_SPARE, bytes_slice(&text));
     bytes_drop(&text);
-    heap_free(io_heap(io), next);
-    heap_free(io_heap(io), path);
     return err;
 }
 
@@ -83,6 +113,7 @@ enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_
 
 #define WRITTEN_BY_WEIR "{\"writtenBy\":\"weir\","
 #define TAKE_OVER       "{\"takeOver\":{\"without\":["
+#define VOTER_ID        "\"voterId\":"
 #define LEADER_EPOCH    "\"leaderEpoch\":"
 
 static bool begins_with(struct slice text, const char *start)
@@ -92,49 +123,57 @@ static bool begins_with(struct slice text, const char *start)
 
 enum err kafka_state_owner(struct io *io, const char *dir, enum kafka_state_owner *out)
 {
-    char *path = path_join(io_heap(io), dir, KAFKA_STATE_FILE);
     struct bytes text;
-    enum err err;
+    enum err err = read_state_file(io, dir, KAFKA_STATE_FILE, &text);
 
-    bytes_init(&text, io_heap(io));
-    err = whole_file_read(io, path, STATE_MAX, &text);
     *out = err == E_NOENT ? KAFKA_STATE_NONE : KAFKA_STATE_KAFKA;
     if (!err && begins_with(bytes_slice(&text), WRITTEN_BY_WEIR))
         *out = KAFKA_STATE_WEIR;
     if (!err && begins_with(bytes_slice(&text), TAKE_OVER))
         *out = KAFKA_STATE_TAKEOVER;
     bytes_drop(&text);
-    heap_free(io_heap(io), path);
     return err == E_NOENT || err == E_MALFORMED ? E_OK : err;
 }
 
-static enum err write_kafka_state(struct io *io, const char *dir, const char *first_field, int32_t epoch)
+/* `text` has the first field. It is dropped here. */
+static enum err write_kafka_state(struct io *io, const char *dir, struct bytes *text, int32_t epoch)
 {
-    char text[STATE_MAX];
+    enum err err;
 
-    (void)snprintf(text, sizeof(text),
-                   "%s\"leaderId\":-1," LEADER_EPOCH "%d,\"votedId\":-1,"
-                   "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}",
-                   first_field, epoch < INT32_MAX ? epoch + 1 : epoch);
-    return whole_file_replace(io, dir, KAFKA_STATE_FILE, SLICE(text));
+    bytes_printf(text,
+                 "\"leaderId\":-1," LEADER_EPOCH "%d,\"votedId\":-1,"
+                 "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}",
+                 epoch < INT32_MAX ? epoch + 1 : epoch);
+    err = replace_state_file(io, dir, KAFKA_STATE_FILE, KAFKA_STATE_SPARE, bytes_slice(text));
+    if (err == E_FULL) /* the previous write has used up the spare file */
+        err = replace_state_file(io, dir, KAFKA_STATE_FILE, QUORUM_STATE_SPARE, bytes_slice(text));
+    bytes_drop(text);
+    return err;
 }
 
 enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch)
 {
-    return write_kafka_state(io, dir, WRITTEN_BY_WEIR, epoch);
+    struct bytes text;
+
+    bytes_init(&text, io_heap(io));
+    bytes_printf(&text, WRITTEN_BY_WEIR);
+    return write_kafka_state(io, dir, &text, epoch);
 }
 
 enum err kafka_state_permit(struct io *io, const char *dir, int32_t epoch,
                             const struct takeover_permission *permission)
 {
-    char field[STATE_MAX / 2] = TAKE_OVER;
-    size_t len = strlen(field);
+    struct bytes text;
 
+    bytes_init(&text, io_heap(io));
+    bytes_printf(&text, TAKE_OVER);
     for (int i = 0; i < permission->n_without; i++)
-        len +=
-            (size_t)snprintf(field + len, sizeof(field) - len, "%s%d", i ? "," : "", permission->without[i]);
-    (void)snprintf(field + len, sizeof(field) - len, "]},");
-    return write_kafka_state(io, dir, field, epoch);
+        bytes_printf(&text, "%s%d", i ? "," : "", permission->without[i]);
+    bytes_printf(&text, "],\"voters\":[");
+    for (int i = 0; i < permission->n_voters; i++)
+        bytes_printf(&text, "%s{" VOTER_ID "%d}", i ? "," : "", permission->voters[i]);
+    bytes_printf(&text, "]},");
+    return write_kafka_state(io, dir, &text, epoch);
 }
 
 /* Reads a number that isn't negative, and the comma after it if there is one. */
@@ -160,6 +199,12 @@ static bool parse_kafka_state(const char *text, int32_t *epoch, struct takeover_
     at += strlen(LEADER_EPOCH);
     if (!parse_number(&at, epoch))
         return false;
+    for (at = text; (at = strstr(at, VOTER_ID));) {
+        at += strlen(VOTER_ID);
+        if (permission->n_voters == VOTERS_MAX ||
+            !parse_number(&at, &permission->voters[permission->n_voters++]))
+            return false;
+    }
     if (!begins_with(SLICE(text), TAKE_OVER))
         return true;
     for (at = text + strlen(TAKE_OVER); *at != ']';)
@@ -172,19 +217,20 @@ static bool parse_kafka_state(const char *text, int32_t *epoch, struct takeover_
 enum err kafka_state_read(struct io *io, const char *dir, int32_t *epoch,
                           struct takeover_permission *permission)
 {
-    char *path = path_join(io_heap(io), dir, KAFKA_STATE_FILE);
     struct bytes text;
-    enum err err;
+    enum err err = read_state_file(io, dir, KAFKA_STATE_FILE, &text);
 
     *permission = (struct takeover_permission){0};
-    bytes_init(&text, io_heap(io));
-    err = whole_file_read(io, path, STATE_MAX, &text);
     bytes_add(&text, "", 1);
     if (!err && !parse_kafka_state((const char *)text.p, epoch, permission))
         err = E_CORRUPT_MESSAGE;
     bytes_drop(&text);
-    heap_free(io_heap(io), path);
     return err;
+}
+
+void kafka_state_reserve_space(struct io *io, const char *dir)
+{
+    make_spare_file(io, dir, KAFKA_STATE_SPARE);
 }
 
 enum err kafka_state_remove(struct io *io, const char *dir)
@@ -193,5 +239,6 @@ enum err kafka_state_remove(struct io *io, const char *dir)
     enum err err = path_remove(io, path);
 
     heap_free(io_heap(io), path);
+    kafka_state_reserve_space(io, dir);
     return err == E_NOENT ? E_OK : err;
 }

@@ -50,22 +50,29 @@ enum err quorum_state_write(struct io *io, const char *dir, const struct quorum_
 
 enum kafka_state_owner { KAFKA_STATE_NONE, KAFKA_STATE_WEIR, KAFKA_STATE_KAFKA, KAFKA_STATE_TAKEOVER };
 enum err kafka_state_owner(struct io *io, const char *dir, enum kafka_state_owner *out);
+/* Creates weir-kafka-state.next, if it can. That file holds the space that kafka_state_write() needs on a full disk. */
+void kafka_state_reserve_space(struct io *io, const char *dir);
 /* Keeps Kafka from voting and leading in `epoch` and before. The file is on disk when it returns. */
 enum err kafka_state_write(struct io *io, const char *dir, int32_t epoch);
 /* Doesn't sync: a file that is back after a power cut only makes Kafka skip an epoch. */
 enum err kafka_state_remove(struct io *io, const char *dir);
 
-/* From the operator's permission until the end of the takeover (takeover.h), the file begins with another field instead of writtenBy:
+/* By running `weir migrate take-over`, the operator permits weir to change Kafka's files. The command stores this permission as the first
+ * field of quorum-state, where it stays until the takeover ends (takeover.h):
  *
- *     {"takeOver":{"without":[3]},"leaderId":-1,"leaderEpoch":6,…}
+ *     {"takeOver":{"without":[3],"voters":[{"voterId":1},{"voterId":2},{"voterId":3}]},"leaderId":-1,"leaderEpoch":6,…}
  *
- * Kafka drops that field too, so a start of Kafka ends the permission. */
+ *     without  the voters that the operator has declared gone. The takeover doesn't wait for a response from their addresses
+ *     voters   Kafka's field currentVoters: the controller.quorum.voters with which Kafka ran. Empty in a dynamic quorum
+ *
+ * Kafka drops this field too. So after each start of Kafka, the operator must run the command again. */
 struct takeover_permission {
     int n_without;
-    int32_t without
-        [VOTERS_MAX]; /* voters that are gone: a silent address of theirs doesn't hold up the takeover */
+    int32_t without[VOTERS_MAX];
+    int n_voters;
+    int32_t voters[VOTERS_MAX];
 };
-/* Like kafka_state_write(), with the permission. */
+/* Like kafka_state_write(), with the field takeOver instead of writtenBy. */
 enum err kafka_state_permit(struct io *io, const char *dir, int32_t epoch,
                             const struct takeover_permission *permission);
 /* Reads a file of KAFKA_STATE_KAFKA or KAFKA_STATE_TAKEOVER. *epoch is the last one in which this node may have voted. */

@@ -156,7 +156,7 @@ static struct voters single_voter_configuration(const struct quorum_files *d)
     return v;
 }
 
-/* Rule 5. `voters` is the first entry that was appended. */
+/* Rule 6. `voters` is the first entry that was appended. */
 static void write_snapshot(struct quorum_files *d, struct opened *o, struct voters voters)
 {
     struct image *image;

@@ -16,7 +16,7 @@
  *  4. Logs, brokers and clients may have leader epochs, partition epochs and producer ids from the lost part. So all of these are
  *     raised beyond what it can have reached. Broker epochs aren't: a broker whose epoch is unknown registers again.
  *  5. If the majority was lost during a takeover from Kafka (takeover.h), this node first ends the takeover from its own log.
- *  5. A snapshot covers the new configuration. Kafka 3.9 refuses a log in which several voters leave at once.
+ *  6. A snapshot covers the new configuration. Kafka 3.9 refuses a log in which several voters leave at once.
  *
  * Loop: a DISK loop, or a thread without one. */
 #pragma once

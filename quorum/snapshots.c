@@ -158,12 +158,12 @@ void snapshots_on_piece(struct snapshots *s, struct snapshot_id id, int64_t at, 
         f->piece.at != at)
         return;
     if (err || bytes.len == 0 || size <= at || (int64_t)bytes.len > size - at ||
-        (f->size && f->size != size)) {
+        (at > 0 && f->piece.size != size)) {
         abandon_fetch(s, err ? err : E_MALFORMED);
         return;
     }
     f->state = FETCH_WRITING;
-    f->size = size;
+    f->piece.size = size;
     f->piece.bytes = heap_copy(s->env->heap, bytes);
     f->piece.last = at + (int64_t)bytes.len == size;
     storage_write_piece(s->storage, &f->piece, on_piece_written);

@@ -23,8 +23,7 @@ struct snapshots {
     struct snapshot_fetch {
         enum { FETCH_NONE, FETCH_REQUESTED, FETCH_WRITING, FETCH_CANCELLED /* while writing */ } state;
         int32_t node;
-        uint64_t index; /* the index of the snapshot's last entry; 0 on an observer */
-        int64_t size;
+        uint64_t index;             /* the index of the snapshot's last entry; 0 on an observer */
         struct storage_piece piece; /* the next one */
     } fetch;
 };

@@ -208,14 +208,11 @@ enum err storage_write_vote(struct storage *s, int32_t epoch, int32_t voted)
 
 enum err storage_close_epoch_to_kafka(struct storage *s)
 {
-    enum err err;
-
     if (s->closed_epoch >= s->state.epoch)
         return E_OK;
     s->closed_epoch = s->state.epoch;
     s->has_kafka_state = true;
-    err = kafka_state_write(s->env->io, s->files.path, s->state.epoch);
-    return err == E_FULL ? E_OK : err; /* a voter with a full disk must still vote for its successor */
+    return kafka_state_write(s->env->io, s->files.path, s->state.epoch);
 }
 
 /* ---- snapshots ---- */
@@ -261,7 +258,7 @@ static void write_fetched_snapshot_piece(struct msg *msg)
     struct image *image = NULL;
     struct voters voters;
 
-    p->err = metadata_snapshot_part_write(s->env->io, s->files.path, p->id, p->at, p->bytes);
+    p->err = metadata_snapshot_part_write(s->env->io, s->files.path, p->id, p->at, p->size, p->bytes);
     if (!p->err && p->last)
         p->err = quorum_files_load_snapshot(&s->files, p->id, true, &image, &voters);
     if (image)

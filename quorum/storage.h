@@ -34,7 +34,7 @@ struct storage_piece {
     struct msg call;
     struct storage *storage;
     struct snapshot_id id;
-    int64_t at;
+    int64_t at, size; /* the position of the piece, and the size of the file */
     struct slice bytes;
     bool last; /* the last piece; the complete file is then validated by loading it */
     enum err err;
@@ -72,7 +72,7 @@ struct storage {
     struct msg fail, end_waits;
     bool open_succeeded;
     int32_t closed_epoch; /* Kafka would not vote in this epoch or before */
-    bool has_kafka_state; /* it takes quorum-state to tell Kafka so */
+    bool has_kafka_state; /* weir's version of Kafka's quorum-state is on disk */
     const struct image *image;
     struct core_snapshot snapshot;
     bool snapshot_good;

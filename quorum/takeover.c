@@ -4,11 +4,12 @@
 
 enum {
     COPY_BYTES = 256 << 10, /* of batches or of a snapshot in one message, unless a single batch is larger */
+    FETCH_RETRY_MS = 2000,
     EXPLAIN_FIRST_MS = 2000,
     EXPLAIN_AGAIN_MS = 10000
 };
 
-/* ---- the permission ---- */
+/* ---- `weir migrate take-over` ---- */
 
 static void refuse_feature(struct quorum_files *d, const struct image_feature *f)
 {
@@ -35,7 +36,8 @@ enum err takeover_permit(struct io *io, const struct quorum_settings *settings,
     if (!takeover_log_open(&log, io, settings)) {
         out->end = takeover_log_end(&log);
         out->voters = log.voters;
-        log.permission = *permission;
+        log.permission.n_without = permission->n_without;
+        memcpy(log.permission.without, permission->without, sizeof(permission->without));
         unsupported = image_unsupported_feature(log.draft);
         if (out->end.offset == 0 && log.voters.n == 1)
             (void)!quorum_files_record_error(&log.files, E_NOENT,
@@ -281,6 +283,22 @@ static enum err check_fetched_snapshot(struct takeover *t, struct snapshot_id id
     return ends_takeover && !voters_have_raft_place(&voters) ? E_MALFORMED : E_OK;
 }
 
+/* One source is used at a time, and it may begin again with a newer snapshot. */
+static bool is_next_piece(const struct takeover_fetch *f, int32_t node, const Quorum__TakeoverSnapshot *m)
+{
+    if (f->position > 0 && node != f->source)
+        return false;
+    if (is_same_place(f->id, (struct snapshot_id){m->end_offset, m->last_epoch}))
+        return m->position == f->position && m->size == f->size;
+    return m->position == 0;
+}
+
+/* The source of a failed fetch waits longer than the others, because its file may be damaged. */
+static bool is_backing_off(const struct takeover *t, int32_t node)
+{
+    return now_ms(t) < t->retry_at_ms - (node == t->failed_source ? 0 : FETCH_RETRY_MS / 2);
+}
+
 /* Returns true if the piece was stored. Whether the snapshot may replace the log is decided anew for each piece. */
 static bool receive_snapshot_piece(struct takeover *t, int32_t node, const Quorum__Message *in)
 {
@@ -291,26 +309,30 @@ static bool receive_snapshot_piece(struct takeover *t, int32_t node, const Quoru
     struct takeover_fetch *f = &t->fetch;
     enum err err;
 
-    if (!replaces || id.offset < t->log.files.newest.offset || (f->position > 0 && f->source != node) ||
-        m->position != (is_same_place(f->id, id) ? f->position : 0))
+    if (!replaces || id.offset < t->log.files.newest.offset || !is_next_piece(f, node, m) ||
+        is_backing_off(t, node))
         return false;
     if (m->position == 0)
         TRACE(t->env->io, quorum_install, (long long)id.offset, id.epoch, node);
     election_postpone(&t->election, now_ms(t));
-    *f = (struct takeover_fetch){node, id, m->position + (int64_t)m->piece.len, t->election.quiet_until_ms};
-    err = metadata_snapshot_part_write(t->env->io, t->log.files.path, id, m->position,
+    *f = (struct takeover_fetch){node, id, m->position + (int64_t)m->piece.len, m->size,
+                                 t->election.quiet_until_ms};
+    err = metadata_snapshot_part_write(t->env->io, t->log.files.path, id, m->position, m->size,
                                        slice_of(m->piece.data, m->piece.len));
     if (!err && f->position < m->size)
         return true;
     *f = (struct takeover_fetch){0};
-    if (err || (err = check_fetched_snapshot(t, id, m->ends_takeover)))
+    if (err || (err = check_fetched_snapshot(t, id, m->ends_takeover))) {
         TRACE(t->env->io, quorum_install_failed, (long long)id.offset, err_text(err));
-    else if (!takeover_log_install(&t->log, id) && m->ends_takeover)
+        t->failed_source = node;
+        t->retry_at_ms = now_ms(t) + FETCH_RETRY_MS;
+    } else if (!takeover_log_install(&t->log, id) && m->ends_takeover) {
         finish_takeover(t);
+    }
     return !err;
 }
 
-/* A status is sent at once only if it has changed. So the copy of a message that the ticker has caused gets no response. */
+/* This node responds only if its status has changed. Otherwise each duplicate that the ticker causes would begin another stream of messages. */
 static void handle_message(struct takeover *t, int32_t node, const Quorum__Message *in)
 {
     const struct takeover_status before = t->election.own, *own = &t->election.own;
@@ -369,8 +391,8 @@ void takeover_note_connect(struct takeover *t, int32_t node, enum err result)
 
 /* ---- after this node's own takeover ---- */
 
-/* A log of one batch is an empty disk that has written the first configuration. The new disk of a fixed voter is as good as empty until it
- * votes, and Kafka's rules can't tell it from the old one. */
+/* Returns true if this node may follow rule 7. A log that has only the first configuration counts as empty. A fixed voter's new disk must
+ * have become a voter first, because Kafka's rules would take it for the old disk. */
 static bool may_take_part(const struct core *c)
 {
     const struct voters *v = &c->voters.now;
@@ -386,7 +408,7 @@ bool takeover_assist(struct takeover *t, int32_t node, const Quorum__TakeoverSta
     const struct snapshot_id theirs = {status->end_offset, status->last_epoch};
     const struct snapshot_id newest = t->snapshots->storage->newest.id;
     const struct voters *v = &t->peers->core->voters.now;
-    /* An observer never follows rule 7, so with an equal snapshot it would call a voter back from there again and again. */
+    /* The sender may have this very snapshot, and be following rule 7. An observer must not end that again and again. */
     const bool withholds = t->peers->core->observes && is_same_place(newest, theirs);
 
     if (newest.offset > 0 && log_end_reaches(newest, theirs) && !withholds) {

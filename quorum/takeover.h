@@ -48,6 +48,7 @@ struct takeover_report {
 /* Checks that weir can read the whole log, and permits the takeover. It may be repeated. settings: dir, node_id, directory_id, the fixed
  * voters if there are any, `joins`, and those of the log's segments.
  * E_EXISTS  the directory isn't Kafka's
+ * E_INCONSISTENT_VOTER_SET  Kafka ran with other fixed voters
  * E_NOENT   Kafka has run on it, but the log of this only voter is empty */
 enum err takeover_permit(struct io *io, const struct quorum_settings *settings,
                          const struct takeover_permission *permission, struct takeover_report *out);
@@ -69,8 +70,11 @@ struct takeover {
         int32_t source;
         struct snapshot_id id;
         int64_t position; /* 0: no snapshot is being fetched */
+        int64_t size;
         int64_t expires_ms;
     } fetch;
+    int32_t failed_source; /* of the last fetch that has failed */
+    int64_t retry_at_ms;
     struct timer ticker;
     int64_t explain_at_ms;
 };

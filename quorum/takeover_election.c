@@ -1,10 +1,11 @@
 #include "quorum/takeover_election.h"
 
 enum {
-    TIMEOUT_ELECTIONS =
-        2, /* election timeouts for which a status counts, and a leader or candidate is left alone */
+    /* For this many election timeouts a status stays valid, and nobody stands against a leader or a candidate. */
+    TIMEOUT_ELECTIONS = 2,
     ATTEMPTS_MAX = 10, /* each failed election adds one more, for slow disks */
-    /* The first election skips these. A controller that is absent may have told Kafka's brokers of later epochs, and they never go back. */
+    /* The first election skips this many epochs. An absent controller may have told Kafka's brokers of a later epoch than the others
+     * know, and those brokers never accept a lower one. */
     EPOCHS_SKIPPED = 1000,
     EPOCH_MAX = INT32_MAX - 2 * EPOCHS_SKIPPED
 };

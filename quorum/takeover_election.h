@@ -37,8 +37,8 @@ struct takeover_election {
     int32_t election_ms;
     struct takeover_permission permission;
     struct voters voters;
-    bool
-        was_voter; /* before the newest change of the voters; the others may need its log to commit that change */
+    /* This node was a voter before the last change of the voters. The others may need its log to commit that change. */
+    bool was_voter;
 
     struct takeover_status own;
     struct takeover_peer peers[NODES_MAX];

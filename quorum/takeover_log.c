@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "metadata/image_check.h"
+#include <stdio.h>
 
 /* ---- the voters ---- */
 
@@ -20,8 +21,10 @@ static struct voters configured_voters(const struct quorum_settings *s)
 static void set_voters(struct takeover_log *l, const struct voters *found)
 {
     const struct quorum_settings *s = l->files.settings;
-    const struct voters next = found->kraft_version > 0 && found->n > 0 ? *found : configured_voters(s);
+    struct voters next;
 
+    l->names_voters = found->kraft_version > 0 && found->n > 0;
+    next = l->names_voters ? *found : configured_voters(s);
     l->was_voter = voters_index_by_directory(&l->voters, s->node_id, &s->directory_id) >= 0;
     l->voters = (struct voters){.kraft_version = next.kraft_version};
     for (const struct voter *v = next.v; v < next.v + next.n; v++) {
@@ -32,7 +35,24 @@ static void set_voters(struct takeover_log *l, const struct voters *found)
     }
 }
 
-/* Kafka lists the listeners of a voter in any order. If the one that was read isn't the one between controllers, the registration has it. */
+/* With other voters than Kafka had, a minority of Kafka's voters could take over, and lose what the majority has committed. */
+static enum err check_configured_voters(struct takeover_log *l)
+{
+    const struct takeover_permission *p = &l->permission;
+    char what[200] = "controller.quorum.voters must name the same nodes as under Kafka:";
+    bool same = p->n_voters == l->voters.n;
+
+    for (int i = 0; i < p->n_voters; i++) {
+        same &= voters_index_by_node(&l->voters, p->voters[i]) >= 0;
+        snprintf(what + strlen(what), sizeof(what) - strlen(what), "%s %d", i ? "," : "", p->voters[i]);
+    }
+    if (same || p->n_voters == 0 || l->names_voters)
+        return E_OK;
+    return quorum_files_record_error(&l->files, E_INCONSISTENT_VOTER_SET, what);
+}
+
+/* Kafka's log lists all listeners of a voter, in any order, and weir reads only one. If that isn't the listener between controllers, the
+ * voter's registration has the right one. */
 static void choose_endpoints(struct takeover_log *l)
 {
     const char *listener = l->files.settings->listener;
@@ -98,7 +118,7 @@ enum err takeover_log_open(struct takeover_log *l, struct io *io, const struct q
     if (l->epoch < takeover_log_end(l).epoch)
         l->epoch = takeover_log_end(l).epoch;
     set_voters(l, &d->voters);
-    return replay_entries(l, 0);
+    return replay_entries(l, 0) ? d->err : check_configured_voters(l);
 }
 
 enum err takeover_log_close(struct takeover_log *l)
@@ -224,20 +244,22 @@ enum err takeover_log_write_snapshot(struct takeover_log *l)
 }
 
 /* The vote for itself keeps this node from voting again in the epoch. A controller that isn't a voter counts as removed: it observes, and
- * keeps its epoch. */
+ * keeps its epoch. Older snapshots are deleted, because no start can fall back on them: the log after them is gone. */
 enum err takeover_log_finish(struct takeover_log *l)
 {
     struct quorum_files *d = &l->files;
     struct quorum_state state = {.epoch = l->epoch,
                                  .voted_id = voter_initial_server_id(d->settings->node_id)};
+    int64_t oldest;
 
     if (l->entries.n > 0 || !voters_have_raft_place(&d->voters))
         return quorum_files_record_error(d, E_CORRUPT_MESSAGE,
                                          "looking for the snapshot that ends the takeover");
     if (voters_index_by_directory(&d->voters, d->settings->node_id, &d->settings->directory_id) < 0)
         state.removed_index = d->voters.configuration_index;
-    if (quorum_files_record_error(d, quorum_state_write(d->io, d->path, &state),
-                                  "writing " QUORUM_STATE_FILE))
+    if (quorum_files_record_error(d, metadata_snapshot_prune(d->io, d->path, 1, &oldest),
+                                  "deleting old checkpoints") ||
+        quorum_files_write_state(d, &state))
         return d->err;
     return quorum_files_record_error(d, kafka_state_write(d->io, d->path, l->epoch),
                                      "writing " KAFKA_STATE_FILE);

@@ -9,11 +9,12 @@
 
 struct takeover_log {
     struct quorum_files files;
-    struct takeover_permission permission;
+    struct takeover_permission permission; /* what `weir migrate take-over` has stored */
     int32_t epoch;          /* as stored: the last one in which this directory may have voted */
     struct entries entries; /* after the newest snapshot */
     struct image *draft;
     struct voters voters; /* those that vote, as Kafka would find them */
+    bool names_voters;    /* the log has them; otherwise they come from the settings */
     bool was_voter;       /* this node was one before their last change */
 };
 
@@ -25,7 +26,8 @@ struct snapshot_id takeover_log_end(const struct takeover_log *l);
 /* Returns where the last batch of `epoch` or an earlier one ends, with its epoch. That is the snapshot's end if no entry is so old. */
 struct snapshot_id takeover_log_epoch_end(const struct takeover_log *l, int32_t epoch);
 
-enum err takeover_log_store_epoch(struct takeover_log *l, int32_t epoch); /* together with the permission */
+/* Writes the epoch and l->permission to Kafka's quorum-state. */
+enum err takeover_log_store_epoch(struct takeover_log *l, int32_t epoch);
 /* Appends the leader's batches, which must continue the log. */
 enum err takeover_log_append(struct takeover_log *l, struct slice batches);
 /* Appends the barrier of the stored epoch, and aborts an open transaction, because no snapshot may end inside of one. */

@@ -5,8 +5,10 @@ import pytest
 
 from harness.cluster import Cluster
 from harness.node import BROKER, CONTROLLER
+from harness.wait import until
 from migration.test_takeover import assert_weir_refuses, permit, start_weir
 from real.controllers import METADATA_LOG, all_output, create_topics, wait_for_topics
+from real.single_records import produce, read_values
 
 KAFKA_STATE = '{"leaderId":3,"leaderEpoch":1,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}'
 
@@ -34,6 +36,24 @@ def test_a_broker_stays_unfenced_while_two_voters_take_over_without_a_silent_one
     wait_for_topics([broker], ["before", "after"])
     cluster.wait_voters_caught_up()
     assert " fenced" not in all_output(cluster.nodes)
+    cluster.stop()
+
+
+def test_a_broker_that_misses_a_deletion_and_the_takeover_never_serves_the_old_records(tmp_path):
+    """The snapshot doesn't prove the deletion, so the broker keeps the records in a stray directory."""
+    cluster = Cluster(tmp_path, [CONTROLLER, BROKER, BROKER]).start()
+    controller, absent, other = cluster.nodes
+    for topic in "kept", "deleted":
+        absent.weir(f"topics --create --topic {topic} --replica-assignment {absent.id}")
+        until("the broker leads", lambda: produce(absent, topic, b"old")[0] == 0)
+    absent.stop()
+    other.weir("topics --delete --topic deleted")
+    give_to_kafka(controller)
+    start_weir(controller).wait_ready()
+    absent.start().weir(f"topics --create --topic deleted --replica-assignment {absent.id}")
+    until("the broker leads", lambda: produce(absent, "deleted", b"new")[0] == 0)
+    assert read_values(absent, "deleted") == [b"new"] and read_values(absent, "kept") == [b"old"]
+    until("the old directory is set aside", lambda: list(absent.data.glob("deleted-0.*-stray")))
     cluster.stop()
 
 

@@ -1,5 +1,6 @@
 /* `weir migrate take-over`: permits weir to take over the metadata log of a stopped Kafka controller (quorum/takeover.h). */
 #include "base/text.h"
+#include "base/trace.h"
 #include "broker/voters/formatted.h"
 #include "quorum/takeover.h"
 #include "tools/cli/commands.h"
@@ -97,6 +98,7 @@ void cmd_migrate_take_over(struct tool *t)
 
     if (!c)
         return;
+    trace_logger_set(io_trace(t->io), TRACE_ROOT, TRACE_WARN);
     lock = become_owner(t, config_metadata_dir(c)) ? storage_lock_controller(t, c, &settings) : NULL;
     if (lock) {
         struct formatted first = {0};

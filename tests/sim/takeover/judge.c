@@ -54,8 +54,7 @@ void judge_check_disks(struct judge *j)
         SIM_CHECK(log_tree_contains(j->logs[i].last, t->committed) || !could_be_elected(j, i, INT32_MAX),
                   "Kafka could elect node %d, which lacks the committed offset %lld", i,
                   (long long)t->committed->end - 1);
-        SIM_CHECK(j->was_disk_full || j->logs[i].last->epoch == epoch_max ||
-                      !could_be_elected(j, i, epoch_max),
+        SIM_CHECK(j->logs[i].last->epoch == epoch_max || !could_be_elected(j, i, epoch_max),
                   "Kafka could elect node %d as a second leader of epoch %d", i, epoch_max);
     }
     for (; j->n_judged < t->batches.n; j->n_judged++) {

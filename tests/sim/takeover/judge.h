@@ -14,8 +14,7 @@ struct judge {
     int64_t started_at[CONTROLLERS_MAX + 2]; /* of the program on each machine; the last one is the broker */
     int64_t image_ends[CONTROLLERS_MAX + 2];
     struct stored_log logs[CONTROLLERS_MAX + 1]; /* as of the last check */
-    bool was_disk_full; /* such a voter may have voted without a trace in Kafka's quorum-state */
-    int n_judged;       /* of the tree's batches */
+    int n_judged;                                /* of the tree's batches */
 };
 
 /* Call it before a program starts, and before Kafka stops. */

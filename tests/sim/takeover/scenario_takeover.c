@@ -29,7 +29,6 @@ struct world {
     int markers_sent, marker_stored;
     int64_t read_end;   /* the reader has checked the broker's metadata up to here */
     int absent;         /* the voter that the operator doesn't wait for; 0: none */
-    bool is_last_trip;  /* Kafka won't start again */
     bool had_empty_log; /* on a fixed voter, which then votes only some time after the takeover */
     int64_t goal;       /* of the current sim_run() */
 };
@@ -159,16 +158,18 @@ static void start_without_permission(struct world *w, int i)
 static void run_take_over_command(struct loop *loop, void *arg)
 {
     struct machine *m = arg;
-    const struct quorum_settings settings = {.dir = METADATA_DIR,
-                                             .node_id = m->id,
-                                             .fixed = !m->w->tree.is_dynamic,
-                                             .joins = !(m->w->tree.root.voters >> m->id & 1),
-                                             .directory_id = m->w->kafka.v[m->id].directory_id,
-                                             .segment_bytes = 1 << 20,
-                                             .segment_ms = INT32_MAX};
+    struct quorum_settings settings = {.dir = METADATA_DIR,
+                                       .node_id = m->id,
+                                       .fixed = !m->w->tree.is_dynamic,
+                                       .joins = !(m->w->tree.root.voters >> m->id & 1),
+                                       .directory_id = m->w->kafka.v[m->id].directory_id,
+                                       .segment_bytes = 1 << 20,
+                                       .segment_ms = INT32_MAX};
     const struct takeover_permission permission = {.n_without = m->w->absent > 0, .without = {m->w->absent}};
     struct takeover_report report;
 
+    for (int i = 1; i <= m->w->n && settings.fixed; i++)
+        settings.voters[settings.n_voters++] = i;
     m->err = takeover_permit(m->io, &settings, &permission, &report);
 }
 
@@ -185,20 +186,12 @@ static bool give_permission(struct world *w, int i)
     return m.err == E_OK || m.err == E_EXISTS;
 }
 
-static bool choose_full_disk(struct world *w)
-{
-    bool is_full = w->is_last_trip && one_in(w, 2);
-
-    w->judge.was_disk_full |= is_full;
-    return is_full;
-}
-
 static void fail_a_file_call(struct world *w, int i, int within)
 {
     enum sim_fault fault = one_in(w, 2) ? SIM_CRASH_PROCESS : SIM_CRASH_POWER;
 
     if (one_in(w, 6))
-        fault = choose_full_disk(w) ? SIM_FULL : SIM_EIO;
+        fault = one_in(w, 2) ? SIM_FULL : SIM_EIO;
     sim_fail_at(w->s, i, random_up_to(w, within), fault);
 }
 
@@ -250,7 +243,7 @@ static void cause_fault(struct world *w, int i)
         break;
     case 6:
         if (runs_weir)
-            (choose_full_disk(w) ? fault_disk_fill : fault_disk_slow)(w->s, i);
+            (one_in(w, 2) ? fault_disk_fill : fault_disk_slow)(w->s, i);
         break;
     case 7:
     case 8:
@@ -433,7 +426,6 @@ void scenario_takeover(struct sim *s)
     caller_start(&w->reader, s, clients, loop, w->broker, read_markers);
     for (int trip = 0, trips = random_up_to(w, 3); trip < trips; trip++) {
         move_to_kafka(w, trip == 0 || one_in(w, 3));
-        w->is_last_trip = trip == trips - 1;
         move_to_weir(w);
         if (one_in(w, 3))
             finish_takeover(w, one_in(w, 2));

@@ -63,7 +63,7 @@ static void compare_file(void *arg, const char *path, bool is_dir, int64_t size)
     uint8_t got[4096], want[4096];
     size_t len = 0, n = 0;
 
-    if (strcmp(name, "weir-quorum-state.next") == 0) /* only reserves space */
+    if (strstr(name, ".next")) /* only reserves space */
         return;
     CHECK(!is_dir && size <= (int64_t)sizeof(got));
     CHECK_OK(sim_file_read(c->w->sim, WORLD_NODE, path, 0, got, (size_t)size, &len));

@@ -1,13 +1,15 @@
 /* The takeover from Kafka's controllers. weir writes the logs here, and a quorum-state of Kafka's then makes them Kafka's. The simulator's
  * scenario has the logs that only Kafka writes. */
+#include "base/trace.h"
 #include "quorum/recover.h"
 #include "quorum/takeover.h"
 #include "tests/unit/quorum/voters_world.h"
+#include <stdio.h>
 
 #define LOG_DIR VOTERS_DIR "/" METADATA_LOG_NAME
 #define STATE_0                                                                                              \
     "{\"clusterId\":\"\",\"leaderId\":1,\"leaderEpoch\":70,\"votedId\":-1,\"appliedOffset\":0,"              \
-    "\"currentVoters\":[{\"voterId\":1}],\"data_version\":0}"
+    "\"currentVoters\":[{\"voterId\":1},{\"voterId\":2},{\"voterId\":3}],\"data_version\":0}"
 #define STATE_1                                                                                              \
     "{\"leaderId\":1,\"leaderEpoch\":70,\"votedId\":-1,\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\","     \
     "\"data_version\":1}"
@@ -114,26 +116,27 @@ static const struct {
     bool fixed;
 } quorums[] = {{true}, {false}};
 
-/* ---- the permission ---- */
+/* ---- `weir migrate take-over` ---- */
 
 static const struct {
     const char *text;
     enum err err;
-} states[] = {{STATE_0, E_OK},
-              {STATE_1, E_OK},
-              {"", E_CORRUPT_MESSAGE},
-              {"{\"leaderId\":1,\"leaderEpoch\":7", E_CORRUPT_MESSAGE},
-              {"{\"leaderEpoch\":-7}", E_CORRUPT_MESSAGE},
-              {"{\"leaderEpoch\":7000000000}", E_CORRUPT_MESSAGE},
-              {"{\"takeOver\":{\"without\":[1,2,3,4,5,6,7,8]},\"leaderEpoch\":7}", E_CORRUPT_MESSAGE}};
+    const char *voters;
+} states[] = {{STATE_0, E_OK, "{\"voterId\":1},{\"voterId\":2},{\"voterId\":3}"},
+              {STATE_1, E_OK, ""},
+              {"", E_CORRUPT_MESSAGE, ""},
+              {"{\"leaderId\":1,\"leaderEpoch\":7", E_CORRUPT_MESSAGE, ""},
+              {"{\"leaderEpoch\":-7}", E_CORRUPT_MESSAGE, ""},
+              {"{\"leaderEpoch\":7000000000}", E_CORRUPT_MESSAGE, ""},
+              {"{\"takeOver\":{\"without\":[1,2,3,4,5,6,7,8]},\"leaderEpoch\":7}", E_CORRUPT_MESSAGE, ""}};
 
 /* Permitting a takeover, even repeatedly, doesn't change Kafka's epoch. It fails if quorum-state is damaged. */
 TEST_EACH(takeover, the_permission_keeps_kafkas_epoch, states)
 {
     static const char golden[] =
-        "{\"takeOver\":{\"without\":[3]},\"leaderId\":-1,\"leaderEpoch\":71,\"votedId\":-1,"
+        "{\"takeOver\":{\"without\":[3],\"voters\":[%s]},\"leaderId\":-1,\"leaderEpoch\":71,\"votedId\":-1,"
         "\"votedDirectoryId\":\"AAAAAAAAAAAAAAAAAAAAAA\",\"data_version\":1}";
-    char text[256] = "";
+    char text[256] = "", expected[256];
     struct vworld w;
     size_t got;
 
@@ -143,7 +146,8 @@ TEST_EACH(takeover, the_permission_keeps_kafkas_epoch, states)
     CHECK_EQ(permit(&w, 1, 0), row->err);
     CHECK_EQ(permit(&w, 1, 3), row->err);
     CHECK_OK(sim_file_read(w.sim, 1, LOG_DIR "/" KAFKA_STATE_FILE, 0, text, sizeof(text) - 1, &got));
-    CHECK(strcmp(text, row->err ? row->text : golden) == 0);
+    snprintf(expected, sizeof(expected), golden, row->voters);
+    CHECK_STR(text, row->err ? row->text : expected);
     vworld_drop(&w);
 }
 
@@ -158,6 +162,26 @@ TEST(takeover, only_a_log_of_kafkas_gets_the_permission)
     CHECK_OK(sim_file_remove(w.sim, 1, LOG_DIR));
     run_kafka(&w, 1, STATE_1);
     CHECK_EQ(permit(&w, 1, 0), E_NOENT);
+    vworld_drop(&w);
+}
+
+/* One of Kafka's three fixed voters can't take over alone because its settings name only itself. Both the command and the server refuse. */
+TEST(takeover, the_fixed_voters_must_be_those_that_kafka_had)
+{
+    struct vworld w;
+    struct vnode *n = &w.nodes[1];
+
+    start_three(&w, true);
+    kill_all(&w);
+    run_kafka(&w, 1, STATE_0);
+    CHECK_OK(permit(&w, 1, 0));
+    n->settings.n_voters = 1;
+    n->settings.voters[0] = 1;
+    vworld_start(&w, 1);
+    vworld_run(&w, NS_PER_S);
+    CHECK_EQ(n->failed, E_INCONSISTENT_VOTER_SET);
+    run_kafka(&w, 1, STATE_0);
+    CHECK_EQ(permit(&w, 1, 0), E_INCONSISTENT_VOTER_SET);
     vworld_drop(&w);
 }
 
@@ -332,6 +356,129 @@ TEST(takeover, observers_can_become_voters_afterwards)
     CHECK_OK(vworld_change(&w, QUORUM_ADD, 3, 5, why));
     vworld_crash(&w, 1, SIM_PROCESS);
     check_quorum_works(&w);
+    vworld_drop(&w);
+}
+
+static void register_two_listeners(struct loop *loop, void *arg)
+{
+    const struct vnode *n = arg;
+    const struct endpoint endpoints[] = {{.name = SLICE("ADMIN"), .host = SLICE("a"), .port = 1},
+                                         {.name = SLICE("CONTROLLER"), .host = SLICE("c"), .port = 2}};
+    const struct meta_record r = {.type = RECORD_REGISTER_CONTROLLER,
+                                  .register_controller = {.id = 1, .endpoints = endpoints, .n_endpoints = 2}};
+    struct takeover_log l;
+    struct bytes value, batches;
+    struct batch_place at;
+    struct arena a;
+
+    arena_init(&a, io_heap(n->io), SIZE_MAX);
+    bytes_init(&value, a.heap);
+    bytes_init(&batches, a.heap);
+    CHECK_OK(takeover_log_open(&l, n->io, &n->settings));
+    at = (struct batch_place){takeover_log_end(&l).offset, l.epoch, 1};
+    record_encode(&r, &value);
+    batches_write_data(&at, bytes_slice(&value), &value.len, 1, &a, &batches);
+    at.base_offset++;
+    l.voters.v[0].endpoint = voter_endpoint_of(SLICE("ADMIN"), SLICE("a"), 1);
+    voters_write_batch(&at, &l.voters, &a, &batches);
+    CHECK_OK(takeover_log_append(&l, bytes_slice(&batches)));
+    CHECK_EQ(l.voters.v[0].endpoint.port, 2);
+}
+
+/* If the log has another listener of a voter, the takeover finds the one between controllers in the voter's registration. */
+TEST(takeover, voters_are_reached_on_the_listener_between_controllers)
+{
+    struct vworld w;
+    struct vnode *n = &w.nodes[1];
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 1);
+    run_kafka(&w, 1, STATE_1);
+    n->settings.listener = "CONTROLLER";
+    n->io = sim_node(w.sim, 1);
+    CHECK(sim_call(w.sim, n->io, LOOP_DISK, register_two_listeners, n));
+    kill_all(&w);
+    vworld_drop(&w);
+}
+
+/* ---- snapshots ---- */
+
+/* Nodes 1 and 2 have taken over. Their snapshot has three pieces. */
+static void take_over_with_a_large_snapshot(struct vworld *w)
+{
+    start_three(w, true);
+    vworld_crash(w, 3, SIM_PROCESS);
+    w->padding = 200000;
+    w->random_padding = true;
+    vworld_write(w, 3);
+    w->padding = 0;
+    kill_all(w);
+    take_over(w, 1);
+    take_over(w, 2);
+    check_quorum_works(w);
+}
+
+static bool cuts_off_first_source(struct vworld *w, int from, int to, struct slice bytes)
+{
+    const Quorum__Message *m = vworld_read(w, bytes);
+
+    if (m->kind_case != QUORUM__MESSAGE__KIND_TAKEOVER_SNAPSHOT || m->takeover_snapshot->position == 0)
+        return false;
+    w->isolated[from] = true;
+    w->loses = NULL;
+    return true;
+}
+
+/* If a voter fails while it sends a snapshot of several pieces, the snapshot is fetched from another one. */
+TEST(takeover, a_large_snapshot_survives_the_loss_of_its_source)
+{
+    struct vworld w;
+
+    take_over_with_a_large_snapshot(&w);
+    w.loses = cuts_off_first_source;
+    take_over(&w, 3);
+    vworld_run(&w, 5 * NS_PER_S);
+    CHECK(w.isolated[1] || w.isolated[2]);
+    check_quorum_works(&w);
+    vworld_drop(&w);
+}
+
+/* A snapshot that is too large for the disk fills neither the disk nor the node's log. It is fetched once there is space. */
+TEST(takeover, a_snapshot_that_does_not_fit_is_not_fetched)
+{
+    struct vworld w;
+
+    take_over_with_a_large_snapshot(&w);
+    CHECK_OK(sim_file_remove(w.sim, 3, VOTERS_DIR "/weir-reserve"));
+    sim_disk_limit(w.sim, 3, 400000);
+    take_over(&w, 3);
+    vworld_run(&w, 5 * NS_PER_S);
+    CHECK(sim_disk_used(w.sim, 3) < 100000);
+    CHECK(trace_count(io_trace(w.nodes[3].io), TR_quorum_install_failed) < 10);
+    sim_disk_limit(w.sim, 3, -1);
+    check_quorum_works(&w);
+    vworld_drop(&w);
+}
+
+static void count_snapshot(void *count, const char *path, bool is_dir, int64_t size)
+{
+    *(int *)count += strstr(path, ".checkpoint") != NULL;
+}
+
+/* The takeover deletes the older snapshots, because the log that continues them is gone. */
+TEST(takeover, it_leaves_one_snapshot)
+{
+    struct vworld w;
+    int count = 0;
+
+    vworld_init(&w, 1, 1);
+    for (int i = 0; i < 2; i++) {
+        vworld_write(&w, 1);
+        take_over(&w, 1);
+    }
+    check_quorum_works(&w);
+    sim_files(w.sim, 1, LOG_DIR, count_snapshot, &count);
+    CHECK_EQ(count, 1);
     vworld_drop(&w);
 }
 

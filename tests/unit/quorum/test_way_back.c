@@ -56,6 +56,33 @@ TEST(way_back, kafka_does_not_vote_again_in_the_epoch_of_a_vote)
     vworld_drop(&w);
 }
 
+static void vote_on_a_full_disk(struct loop *loop, void *arg)
+{
+    const struct vnode *n = arg;
+
+    for (int32_t epoch = 8; epoch <= 11; epoch++) {
+        CHECK_OK(quorum_state_write(n->io, VOTERS_DIR "/" METADATA_LOG_NAME,
+                                    &(struct quorum_state){.epoch = epoch}));
+        CHECK_OK(kafka_state_write(n->io, VOTERS_DIR "/" METADATA_LOG_NAME, epoch));
+    }
+}
+
+/* A voter has reserved the space to store its votes for Kafka too, in any number of elections. */
+TEST(way_back, votes_are_stored_for_kafka_on_a_full_disk)
+{
+    struct vworld w;
+
+    vworld_init(&w, 1, 1);
+    vworld_write(&w, 1);
+    vworld_stop(&w, 1);
+    w.nodes[1].io = sim_node(w.sim, 1);
+    sim_disk_limit(w.sim, 1, sim_disk_used(w.sim, 1));
+    CHECK(sim_call(w.sim, w.nodes[1].io, LOOP_DISK, vote_on_a_full_disk, &w.nodes[1]));
+    vworld_crash(&w, 1, SIM_POWER);
+    CHECK(has_kafka_state(&w, 1));
+    vworld_drop(&w);
+}
+
 struct reading {
     struct quorum_read read;
     struct vnode *node;

@@ -617,6 +617,8 @@ static void add_padding(const struct vnode *n, struct bytes *out)
     char *text = heap_alloc(io_heap(n->io), (size_t)n->world->padding);
 
     memset(text, 'f', (size_t)n->world->padding);
+    if (n->world->random_padding)
+        io_random(n->io, text, (size_t)n->world->padding);
     snprintf(user, sizeof(user), "%lld", (long long)n->next);
     r.scram.name = SLICE(user);
     r.scram.salt = slice_of(text, (size_t)n->world->padding);

@@ -78,6 +78,7 @@ struct vworld {
     bool eager;                        /* submit another entry as soon as one commits */
     int attempted, acknowledged;       /* topics */
     int padding;                       /* extra bytes in each entry */
+    bool random_padding;               /* a snapshot can't compress them */
 };
 
 static inline bool vnode_up(const struct vnode *n)

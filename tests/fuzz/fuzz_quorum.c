@@ -1,5 +1,6 @@
 /* Fuzzes a voter's metadata directory by corrupting its files: segments, indexes, a snapshot and weir-quorum-state. Recovering and
- * opening it must succeed or return an error. An opened log is replayed, truncated, appended to and closed.
+ * opening it must succeed or return an error. An opened log is replayed, truncated, appended to and closed. With TAKE_OVER the
+ * directory is Kafka's: it also has a quorum-state, and the takeover runs on it, with messages that are generated from the input.
  *
  * The input is a byte of flags, followed by edits (files.h).
  *
@@ -10,10 +11,11 @@
 #include "metadata/image_check.h"
 #include "quorum/quorum_files.h"
 #include "quorum/recover.h"
+#include "quorum/takeover.h"
 #include <stdio.h>
 
-enum { NODE = 1, BATCHES = 12, SNAPSHOT_AT = 6 };
-enum { REPAIR = 1, REWRITE = 2, REPAIR_STATE = 4 };
+enum { NODE = 1, BATCHES = 12, SNAPSHOT_AT = 6, MESSAGES = 12 };
+enum { REPAIR = 1, REWRITE = 2, REPAIR_STATE = 4, TAKE_OVER = 8 };
 #define DIR "/m"
 #define CRC ",\"crc32c\":\""
 
@@ -31,6 +33,10 @@ static const struct quorum_settings settings = {.dir = DIR,
 struct quorum_fuzz {
     struct io *io;
     uint8_t flags;
+    struct test_random random;
+    struct slice snapshot; /* the edited file */
+    struct takeover takeover;
+    bool ended;
 };
 
 /* ---- the log ---- */
@@ -55,26 +61,31 @@ static void record_make(int i, struct meta_record *r)
     }
 }
 
-/* Appends batch i. The first two create topics, and the others alternately set and remove a setting. */
-static enum err append(struct quorum_files *d, int i)
+/* Encodes batch i. The first two create topics, and the others alternately set and remove a setting. */
+static struct bytes make_batch(struct io *io, int i, struct batch_place at)
 {
-    struct batch_place at = {.base_offset = log_end(d->log), .epoch = 1 + i / 5, .now_ms = 1000 + i};
     struct bytes out, values;
     struct meta_record r;
     struct arena a;
     size_t end;
-    enum err err;
 
-    bytes_init(&out, io_heap(d->io));
-    bytes_init(&values, io_heap(d->io));
-    arena_init(&a, io_heap(d->io), SIZE_MAX);
+    bytes_init(&out, io_heap(io));
+    bytes_init(&values, io_heap(io));
+    arena_init(&a, io_heap(io), SIZE_MAX);
     record_make(i > 1 ? 2 + i % 2 : i, &r);
     record_encode(&r, &values);
     end = values.len;
     batches_write_data(&at, bytes_slice(&values), &end, 1, &a, &out);
-    err = quorum_files_append(d, bytes_slice(&out));
     arena_drop(&a);
     bytes_drop(&values);
+    return out;
+}
+
+static enum err append(struct quorum_files *d, int i)
+{
+    struct bytes out = make_batch(d->io, i, (struct batch_place){log_end(d->log), 1 + i / 5, 1000 + i});
+    enum err err = quorum_files_append(d, bytes_slice(&out));
+
     bytes_drop(&out);
     return err;
 }
@@ -124,6 +135,8 @@ static void snapshot(struct quorum_files *d)
     bool more = true;
 
     ASSERT(quorum_files_sync(d) == E_OK && replay(d, &image) == E_OK);
+    d->voters.configuration_index = 1;
+    d->voters.index = SNAPSHOT_AT + 2;
     while (more)
         ASSERT(quorum_files_snapshot_step(d, (struct snapshot_id){log_end(d->log), 1 + SNAPSHOT_AT / 5},
                                           image, &d->voters, &more) == E_OK);
@@ -152,6 +165,8 @@ static void make(struct loop *loop, void *arg)
         if (i == SNAPSHOT_AT)
             snapshot(&d);
     }
+    ASSERT(kafka_state_permit(f->io, d.path, now.epoch,
+                              &(struct takeover_permission){2, {2, 3}, 3, {1, 2, 3}}) == E_OK);
     ASSERT(quorum_files_close(&d) == E_OK);
 }
 
@@ -169,6 +184,76 @@ static const struct stored *whole(int *n)
     }
     *n = all.n;
     return all.v;
+}
+
+/* ---- the takeover ---- */
+
+static bool one_in(struct quorum_fuzz *f, int n)
+{
+    return test_random_below(&f->random, (uint64_t)n) == 0;
+}
+
+static int64_t usual_or_odd(struct quorum_fuzz *f, int64_t usual)
+{
+    const int64_t odd[] = {-1, 0, 1, usual - 1, usual + 1, usual / 2, INT32_MAX, INT64_MAX / 2, INT64_MAX};
+
+    return one_in(f, 6) ? odd[test_random_below(&f->random, sizeof(odd) / sizeof(odd[0]))] : usual;
+}
+
+static void deliver_message(struct quorum_fuzz *f)
+{
+    const struct takeover_status *own = &f->takeover.election.own;
+    const int64_t end = usual_or_odd(f, own->end.offset), size = (int64_t)f->snapshot.len;
+    const int32_t last = (int32_t)usual_or_odd(f, own->end.epoch), node = 2 + one_in(f, 2);
+    struct bytes batch = make_batch(f->io, one_in(f, 8) ? 0 : 2,
+                                    (struct batch_place){own->end.offset, own->epoch, 1}),
+                 bytes;
+    const Quorum__Message kinds[] = {
+        MESSAGE_TAKEOVER_STATUS(.end_offset = end, .last_epoch = last, .has_voted = true,
+                                .voted = one_in(f, 4) ? node : NODE, .leads = one_in(f, 8),
+                                .snapshot_source = NODE, .snapshot_offset = usual_or_odd(f, SNAPSHOT_AT + 3),
+                                .snapshot_position = usual_or_odd(f, 0)),
+        MESSAGE_TAKEOVER_LOG(.end_offset = end, .last_epoch = last,
+                             .batches = {one_in(f, 2) ? 0 : batch.len - one_in(f, 8), batch.p},
+                             .diverging_epoch = (int32_t)usual_or_odd(f, own->end.epoch),
+                             .diverging_offset = usual_or_odd(f, own->end.offset - 1)),
+        MESSAGE_TAKEOVER_SNAPSHOT(.end_offset = end, .last_epoch = last, .position = usual_or_odd(f, 0),
+                                  .size = usual_or_odd(f, size), .piece = {f->snapshot.len, f->snapshot.p},
+                                  .ends_takeover = one_in(f, 4))};
+    Quorum__Message message = kinds[one_in(f, 2) ? 0 : 1 + one_in(f, 2)];
+
+    message.epoch = (int32_t)usual_or_odd(f, own->epoch);
+    bytes_init(&bytes, batch.heap);
+    protobuf_encode(&message.base, &bytes);
+    (void)takeover_deliver(&f->takeover, node, bytes_slice(&bytes));
+    bytes_drop(&bytes);
+    bytes_drop(&batch);
+}
+
+static bool drop_message(void *arg, int32_t node, struct slice bytes)
+{
+    return false;
+}
+
+static void on_takeover_ended(struct takeover *t, enum err err, const char *what)
+{
+    container_of(t, struct quorum_fuzz, takeover)->ended = true;
+}
+
+static void take_over(struct loop *loop, struct quorum_fuzz *f)
+{
+    struct quorum_env env = {
+        .io = f->io, .heap = io_heap(f->io), .control = loop, .settings = settings, .ops.send = drop_message};
+    const struct peers peers = {
+        .env = &env, .nodes = {{.id = 2, .directory_id = {{2}}}, {.id = 3, .directory_id = {{3}}}}};
+
+    env.settings.election_ms =
+        one_in(f, 2) ? 1 : settings.election_ms; /* 1: this node stands for election at once */
+    f->takeover = (struct takeover){.env = &env, .peers = &peers, .ended = on_takeover_ended};
+    takeover_start(&f->takeover);
+    for (int i = 0; i < MESSAGES && !f->ended; i++)
+        deliver_message(f);
+    takeover_stop(&f->takeover);
 }
 
 /* ---- using the files as a start does ---- */
@@ -194,6 +279,8 @@ static void run(struct loop *loop, void *arg)
     struct quorum_files d;
     struct image *image = NULL;
 
+    if (f->flags & TAKE_OVER)
+        take_over(loop, f);
     (void)(recover(f->io, &settings, false, &result) == E_OK);
     if (f->flags & REWRITE)
         (void)(recover(f->io, &settings, true, &result) == E_OK);
@@ -250,6 +337,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
     files = whole(&n);
     sim = sim_new(1);
     f = (struct quorum_fuzz){.io = sim_node(sim, NODE), .flags = data[0]};
+    test_random_init(&f.random, crc32c(0, data, len));
     for (int i = 0; i < n; i++) {
         size_t size;
         uint8_t *p = stored_edited(files, i, n, slice_of(data + 1, len - 1), &size);
@@ -258,11 +346,16 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t len)
         if ((data[0] & REPAIR_STATE) && strstr(files[i].path, "weir-quorum-state"))
             repair_state_checksum(p, size);
         planted_bug(files[i].path, p, size);
-        ASSERT(sim_file_put(sim, NODE, files[i].path, p, size) == E_OK);
-        free(p);
+        if ((data[0] & TAKE_OVER) || !strstr(files[i].path, "/" KAFKA_STATE_FILE))
+            ASSERT(sim_file_put(sim, NODE, files[i].path, p, size) == E_OK);
+        if (strstr(files[i].path, ".checkpoint"))
+            f.snapshot = slice_of(p, size);
+        else
+            free(p);
     }
     ASSERT(sim_call(sim, f.io, LOOP_DISK, run, &f));
     sim_drop(sim);
+    free(f.snapshot.p);
     return 0;
 }
 

@@ -40,7 +40,7 @@ bool utf8_ok(struct slice text)
     bool ok = true;
 
     while (p < end && ok)
-        p += scan_sequence(p, end, &ok);
+        p += *p < 0x80 ? 1 : scan_sequence(p, end, &ok);
     return ok;
 }
 
@@ -76,6 +76,16 @@ static uint32_t decode_code_point(const uint8_t *p, size_t n)
     for (size_t i = 1; i < n; i++)
         c = c << 6 | (p[i] & 0x3f);
     return c;
+}
+
+uint32_t utf8_next(struct slice *rest)
+{
+    const uint8_t *p = rest->p;
+    bool ok;
+    size_t n = scan_sequence(p, p + rest->len, &ok);
+
+    *rest = slice_of(p + n, rest->len - n);
+    return ok ? decode_code_point(p, n) : 0xfffd;
 }
 
 static bool is_printable(uint32_t c)

@@ -5,6 +5,8 @@
 bool utf8_ok(struct slice text);
 /* Replaces each invalid sequence by U+FFFD, as Java does. */
 void utf8_add(struct bytes *out, struct slice text);
+/* Takes one character from `rest`, which isn't empty. An invalid sequence gives U+FFFD. */
+uint32_t utf8_next(struct slice *rest);
 /* Writes one character, and returns its length: 4 at most. */
 size_t utf8_encode(uint8_t *to, uint32_t c);
 /* Returns how many bytes at the beginning of `text` are safe to show on a terminal: valid UTF-8 without control characters, line

@@ -1,31 +1,10 @@
 #include "broker/step/java_hash.h"
-
-/* Decodes a non-ASCII code point. Like Java, it returns one U+FFFD for the longest valid prefix of an invalid sequence, and for an
- * encoded surrogate. */
-static uint32_t next_beyond_ascii(struct slice *rest)
-{
-    uint8_t first = rest->p[0];
-    size_t len = first >= 0xc2 && first < 0xe0    ? 2
-                 : first >= 0xe0 && first < 0xf0  ? 3
-                 : first >= 0xf0 && first <= 0xf4 ? 4
-                                                  : 0;
-    uint8_t low = first == 0xe0 ? 0xa0 : first == 0xf0 ? 0x90 : 0x80, high = first == 0xf4 ? 0x8f : 0xbf;
-    uint32_t c = len > 1 ? first & (0x7fu >> len) : first;
-    size_t read = 1;
-
-    for (; read < len && read < rest->len && rest->p[read] >= low && rest->p[read] <= high; read++) {
-        c = c << 6 | (rest->p[read] & 0x3f);
-        low = 0x80;
-        high = 0xbf;
-    }
-    *rest = slice_of(rest->p + read, rest->len - read);
-    return read < len || len == 0 || (c >= 0xd800 && c < 0xe000) ? 0xfffd : c;
-}
+#include "base/utf8.h"
 
 static inline uint32_t next_code_point(struct slice *rest)
 {
     if (*rest->p >= 0x80)
-        return next_beyond_ascii(rest);
+        return utf8_next(rest);
     rest->len--;
     return *rest->p++;
 }

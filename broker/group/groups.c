@@ -305,6 +305,7 @@ void groups_appended(void *core, struct step_effects *fx, enum err err, struct s
     struct step s = {.gs = gs, .now = now, .fx = fx};
 
     if (err) {
+        list_take(&fx->responses_committed, &fx->again);
         step_fail(fx, group_refuse, err);
         if (gs->unfinished.deletes_topic)
             gs->deletion_due = now.ms + DELETION_RETRY_MS;
@@ -354,13 +355,13 @@ static void handle_join_group(struct step *s, struct step_request *r)
         classic_join_refuse(s, r, in->member_id, err);
         return;
     }
-    if (!g) {
-        g = group_new(s->gs, in->group_id, s->now.wall_ms);
-    } else if (creates) {
+    if (g && creates) { /* a join can't be undone, so the tombstones must be in the log first */
         g->type->record_end(s, g);
-        group_clear(s->gs, g);
-        g->classic.state_since_ms = s->now.wall_ms;
+        list_add(&s->fx->again, &r->link);
+        return;
     }
+    if (!g)
+        g = group_new(s->gs, in->group_id, s->now.wall_ms);
     g->type->join(s, g, r);
     if (creates) /* so that the next coordinator knows the group, too */
         classic_record_group(s, g, false);

@@ -220,9 +220,12 @@ struct group_request *group_world_send(struct group_world *w, int16_t api, int16
         a->r.out = w->next_out;
     w->next_out = NULL;
     w->sent++;
-    step_effects_reset(&w->fx);
-    groups_request(w->groups, &a->r, w->now, &w->fx);
-    finish_step(w);
+    do {
+        list_init(&w->fx.again);
+        step_effects_reset(&w->fx);
+        groups_request(w->groups, &a->r, w->now, &w->fx);
+        finish_step(w);
+    } while (!list_empty(&w->fx.again));
     tick(w);
     return a;
 }

@@ -4,7 +4,7 @@
  *          ▲               │ no coordinator        │ a retriable error
  *          └─ on_timer() ─ share_state_calls.waiting ◄─┘
  *
- * Calls for a Kafka broker stay in state_request.held while an earlier turn's request to it is in flight. */
+ * While a request to a Kafka broker is in flight, later calls for that broker wait in its state_request.held. */
 #include "broker/coordinator/share_state_calls.h"
 #include "base/call.h"
 #include "base/deadlines.h"
@@ -375,6 +375,7 @@ static int send_request(struct lane *lane, struct pending_state_call **calls, in
     struct slice group_id = arena_copy(&r->arena, calls[0]->call->group_id);
     void *in = proto_new(api->request, &r->arena, 1);
     struct share_entries entries = {0};
+    bool is_last_for_broker;
 
     for (int i = 0; i < n && r->weight < REQUEST_WEIGHT && compare_requests(calls[0], calls[i]) == 0; i++) {
         *vector_add(&r->arena, &entries) = make_entry(calls[i]->call, group_id, &r->arena);
@@ -391,8 +392,8 @@ static int send_request(struct lane *lane, struct pending_state_call **calls, in
                                  .done = on_state_response};
     if (api->key == API_ReadShareGroupState)
         r->call.response_more = (size_t)entries.n * SHARE_BATCHES_MAX * sizeof(struct share_batch);
-    if ((entries.n == n || calls[entries.n]->broker != calls[0]->broker) &&
-        coordinator_is_kafka(lane->all->owner->image, calls[0]->broker))
+    is_last_for_broker = entries.n == n || calls[entries.n]->broker != calls[0]->broker;
+    if (is_last_for_broker && coordinator_is_kafka(lane->all->owner->image, calls[0]->broker))
         list_add(&lane->to_kafka, &r->link);
     channel_send(lane->channel, &r->call);
     return entries.n;

@@ -12,7 +12,7 @@ enum {
     PARTITIONS_MAX = 5000, /* a request takes no more checks once it has this many */
 };
 
-/* All lists of checks have the first check of each chain. */
+/* In each list of checks, a chain is represented by its first check. */
 struct transaction_checks {
     struct net_loop *net;
     struct channel *channel; /* NULL once stopped */

@@ -7,8 +7,9 @@
  *
  * The coordinator is the leader of the transactional id's partition of __transaction_state. If the producer's
  * last transaction is still ending, the coordinator waits for that. It returns CONCURRENT_TRANSACTIONS if
- * that takes too long. A coordinator that runs Kafka returns that at once, and is asked again for as long.
- * It gets one request at a time, with all checks that have come since the last one.
+ * that takes too long. Kafka's coordinator returns that error at once, so the check is retried, for up to
+ * add.partitions.to.txn.retry.backoff.max.ms. A Kafka broker gets one request at a time,
+ * with all checks that have come since the last one.
  *
  * Loop:   the serving loop of the partitions. The loop of a chain's first check sends the request, on its own connection.
  * Memory: a check is lent until `done`, with all that it points to.
@@ -54,7 +55,7 @@ struct transaction_check {
 };
 
 void transaction_check_start(struct transaction_check *first);
-/* The part of it that sets `err` of all partitions in the chain. `a` is for temporary memory. */
+/* Sets `err` of all partitions in the chain from the coordinator's response. `a` is for temporary memory. */
 void transaction_check_read(struct transaction_check *first, const struct AddPartitionsToTxnResponse *out,
                             struct arena *a);
 

@@ -171,8 +171,8 @@ static void on_call_done(struct share_state_call *c)
     enum err err = c->err ? c->err : apply_response(sp, c);
 
     if (err == E_UNSUPPORTED_VERSION && c->only_to_weir) {
-        call_coordinator(sp,
-                         SHARE_STATE_INITIALIZE); /* Kafka can't truncate a state, but it can begin it anew */
+        /* Kafka can't truncate a state, so the leader initializes it and then writes what remains. */
+        call_coordinator(sp, SHARE_STATE_INITIALIZE);
     } else if (err == E_INVALID_REQUEST && sp->phase == SHARE_LOADING) {
         /* Kafka's error if the group was never assigned the partition */
         share_partition_unload(sp, E_UNKNOWN_SERVER_ERROR);

@@ -11,8 +11,8 @@ struct groups;
 
 struct share_task {
     struct slice group_id;
-    bool restores; /* it must not change a state that exists, which Kafka's coordinator would do */
     bool deletes;  /* the state of the partitions; false: it initializes them */
+    bool restores; /* it initializes only states that are missing; Kafka's share coordinator can't do that */
     int32_t state_epoch;
     struct assignment partitions;
     int64_t *start_offsets; /* for each partition; -1: share.auto.offset.reset applies */

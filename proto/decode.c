@@ -1,5 +1,6 @@
 /* Decodes messages by their tables. After the first error the input counts as empty, so every later read fails too. A loop therefore needs
  * only one error check per iteration. */
+#include "base/utf8.h"
 #include "proto/bigend.h"
 #include "proto/field.h"
 #include "proto/varint.h"
@@ -11,6 +12,7 @@ struct dec {
     enum err err;
     int version;
     bool flexible;
+    bool repairs_strings;
 };
 
 static void decode_struct(struct dec *d, const struct proto_type *t, void *msg);
@@ -90,11 +92,30 @@ static void fail_unless_nullable(struct dec *d, const struct proto_field *f)
         fail_decoding(d, E_MALFORMED);
 }
 
+enum err proto_repair_string(struct arena *a, struct slice *s)
+{
+    struct bytes valid;
+    uint8_t *copy;
+    enum err err;
+
+    if (s->len == 0 || utf8_ok(*s))
+        return E_OK;
+    bytes_init(&valid, a->heap);
+    utf8_add(&valid, *s);
+    copy = arena_alloc(a, valid.len);
+    err = !copy ? E_NOMEM : valid.len > PROTO_STRING_MAX ? E_MALFORMED : E_OK;
+    if (!err)
+        *s = slice_of(memcpy(copy, valid.p, valid.len), valid.len);
+    bytes_drop(&valid);
+    return err;
+}
+
 /* `nullable` is false for the elements of an array. */
 static void decode_slice(struct dec *d, const struct proto_field *f, bool nullable, struct slice *out)
 {
     bool compact = d->flexible && !(f->flags & PROTO_NEVER_COMPACT);
     int64_t len = take_length(d, compact, f->kind == PROTO_STRING ? 2 : 4);
+    enum err err;
 
     *out = SLICE_NULL;
     if (d->err)
@@ -107,8 +128,11 @@ static void decode_slice(struct dec *d, const struct proto_field *f, bool nullab
         fail_unless_nullable(d, f);
     else
         fail_decoding(d, E_MALFORMED);
-    if (f->kind != PROTO_RECORDS && len >= PROTO_ELEMENT_BYTES)
-        (void)charge_elements(d, len / PROTO_ELEMENT_BYTES);
+    if (f->kind == PROTO_STRING && d->repairs_strings && !d->err &&
+        (err = proto_repair_string(d->arena, out)))
+        fail_decoding(d, err);
+    if (f->kind != PROTO_RECORDS && out->len >= PROTO_ELEMENT_BYTES)
+        (void)charge_elements(d, (int64_t)(out->len / PROTO_ELEMENT_BYTES));
 }
 
 static void decode_value(struct dec *d, const struct proto_field *f, bool nullable, void *at)
@@ -302,15 +326,12 @@ static void decode_struct(struct dec *d, const struct proto_type *t, void *msg)
         decode_tags(d, t, msg);
 }
 
-enum err proto_decode_limited(const struct proto_type *t, int version, struct slice in, struct arena *a,
-                              int64_t elements, void *msg, size_t *used)
+static enum err decode_message(struct dec d, const struct proto_type *t, int version, struct slice in,
+                               void *msg, size_t *used)
 {
-    struct dec d = {.p = in.p,
-                    .end = in.len ? in.p + in.len : in.p,
-                    .arena = a,
-                    .elements = elements,
-                    .version = version};
-
+    d.p = in.p;
+    d.end = in.len ? in.p + in.len : in.p;
+    d.version = version;
     *used = 0;
     if (!proto_in(t->versions, version))
         return E_UNSUPPORTED_VERSION;
@@ -322,10 +343,18 @@ enum err proto_decode_limited(const struct proto_type *t, int version, struct sl
     return E_OK;
 }
 
+enum err proto_decode_from_client(const struct proto_type *t, int version, struct slice in, struct arena *a,
+                                  int64_t elements, void *msg, size_t *used)
+{
+    const struct dec d = {.arena = a, .elements = elements, .repairs_strings = a != NULL};
+
+    return decode_message(d, t, version, in, msg, used);
+}
+
 enum err proto_decode_prefix(const struct proto_type *t, int version, struct slice in, struct arena *a,
                              void *msg, size_t *used)
 {
-    return proto_decode_limited(t, version, in, a, INT64_MAX, msg, used);
+    return decode_message((struct dec){.arena = a, .elements = INT64_MAX}, t, version, in, msg, used);
 }
 
 enum err proto_decode(const struct proto_type *t, int version, struct slice in, struct arena *a, void *msg)

@@ -31,8 +31,8 @@ enum err proto_request_header(struct slice frame, struct proto_request *out)
     out->api = proto_api(out->key);
     if (!out->api)
         return E_INVALID_REQUEST;
-    err = proto_decode_limited(&RequestHeader_type, request_header_version(out->api, out->version), frame,
-                               NULL, HEADER_ELEMENTS_MAX, &h, &used);
+    err = proto_decode_from_client(&RequestHeader_type, request_header_version(out->api, out->version), frame,
+                                   NULL, HEADER_ELEMENTS_MAX, &h, &used);
     if (err)
         return err;
     out->correlation_id = h.correlation_id;
@@ -45,8 +45,8 @@ enum err proto_request_body(const struct proto_request *r, struct arena *a, void
 {
     size_t used;
 
-    return proto_decode_limited(r->api->request, r->version, r->body, a,
-                                r->elements_max ? r->elements_max : INT64_MAX, msg, &used);
+    return proto_decode_from_client(r->api->request, r->version, r->body, a,
+                                    r->elements_max ? r->elements_max : INT64_MAX, msg, &used);
 }
 
 /* Fills in the frame's length prefix, which includes the parts left out in `cuts`. On an error, removes the frame from `out`. */
@@ -153,16 +153,27 @@ enum err proto_record_type(struct slice topic, struct slice key, const struct pr
     return *out ? E_OK : E_UNSUPPORTED_VERSION;
 }
 
+/* Release 0.1.0 has stored the strings of clients without repairing them. */
+static enum err read_after_prefix(const struct proto_type *t, int version, struct slice in, struct arena *a,
+                                  void *out)
+{
+    size_t used;
+    enum err err =
+        proto_decode_from_client(t, version, slice_of(in.p + 2, in.len - 2), a, INT64_MAX, out, &used);
+
+    return !err && used != in.len - 2 ? E_MALFORMED : err;
+}
+
 enum err proto_record_key_read(const struct proto_record *r, struct slice key, struct arena *a, void *out)
 {
     if (key.len < 2)
         return E_TRUNCATED;
-    return proto_decode(r->key, 0, slice_of(key.p + 2, key.len - 2), a, out);
+    return read_after_prefix(r->key, 0, key, a, out);
 }
 
 enum err proto_record_value_read(const struct proto_record *r, struct slice value, struct arena *a, void *out)
 {
     if (value.len < 2)
         return E_TRUNCATED;
-    return proto_decode(r->value, (int16_t)get_be16(value.p), slice_of(value.p + 2, value.len - 2), a, out);
+    return read_after_prefix(r->value, (int16_t)get_be16(value.p), value, a, out);
 }

@@ -1,7 +1,7 @@
 /* Encodes and decodes all messages of the protocol. gen.py generates a table that describes each message.
  *
- * Memory: decode doesn't copy: strings, bytes and records point into the input; arrays come from the arena. Encode
- *         borrows the message for the call only.
+ * Memory: decode doesn't copy: strings, bytes and records point into the input; arrays and repaired strings come from the
+ *         arena. Encode borrows the message for the call only.
  * Always: no input makes decode read outside of it, allocate more than the arena allows or recurse deeper than
  *         the schema. Every decoded message can be encoded again. Unknown tagged fields are dropped.
  * Null:   a slice with p == NULL, an array with n == -1, a nullable struct's pointer that is NULL.
@@ -133,9 +133,13 @@ enum err proto_decode(const struct proto_type *t, int version, struct slice in, 
 /* Like proto_decode(), but allows trailing bytes, and sets *used to the message's size. */
 enum err proto_decode_prefix(const struct proto_type *t, int version, struct slice in, struct arena *a,
                              void *msg, size_t *used);
-/* Like proto_decode_prefix(), with a limit on the number of elements (see proto_request.elements_max). */
-enum err proto_decode_limited(const struct proto_type *t, int version, struct slice in, struct arena *a,
-                              int64_t elements, void *msg, size_t *used);
+/* Replaces invalid UTF-8 as Kafka does, in a copy from the arena. Otherwise weir could store two names that are one name to Kafka, or a
+ * name that is too long for it. E_MALFORMED: the result has more than 32767 bytes. E_NOMEM: the arena's limit. */
+enum err proto_repair_string(struct arena *a, struct slice *s);
+/* Like proto_decode_prefix(), for what a client has sent. It limits the number of elements (see proto_request.elements_max), and repairs
+ * all strings unless `a` is NULL. */
+enum err proto_decode_from_client(const struct proto_type *t, int version, struct slice in, struct arena *a,
+                                  int64_t elements, void *msg, size_t *used);
 
 /* The parts that proto_encode() leaves out of its output, in the order of the message. The caller sends each of them
  * where it belongs: before the byte `at` of the output. Begin with {.arena = …}; without an arena records
@@ -182,7 +186,7 @@ struct proto_request {
     const struct proto_api *api;
     int16_t key, version;
     int32_t correlation_id;
-    struct slice client_id; /* may be null */
+    struct slice client_id; /* may be null; not repaired */
     struct slice body;
     /* The caller may limit the body's elements. Each array element and each tagged field counts as one, and so does each
      * PROTO_ELEMENT_BYTES of a string or of bytes other than records. Too many give E_NOMEM. 0: no limit. */

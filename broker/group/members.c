@@ -222,9 +222,9 @@ static bool add_subscribed_topics(struct arena *arena, struct slice metadata, st
     struct ConsumerProtocolSubscription in;
     size_t used;
 
-    if (metadata.len < 2 || proto_decode_limited(&ConsumerProtocolSubscription_type, 0,
-                                                 slice_of(metadata.p + 2, metadata.len - 2), arena,
-                                                 NESTED_ELEMENTS_MAX, &in, &used))
+    if (metadata.len < 2 || proto_decode_from_client(&ConsumerProtocolSubscription_type, 0,
+                                                     slice_of(metadata.p + 2, metadata.len - 2), arena,
+                                                     NESTED_ELEMENTS_MAX, &in, &used))
         return false;
     for (int32_t i = 0; i < in.topics.n; i++)
         (void)map_put(topics, in.topics.v[i], topics);

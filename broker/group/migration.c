@@ -26,10 +26,10 @@ static bool read_subscription(struct arena *a, struct slice metadata,
     size_t used;
 
     return version >= 0 &&
-           !proto_decode_limited(&ConsumerProtocolSubscription_type,
-                                 version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX,
-                                 slice_of(metadata.p + 2, metadata.len - 2), a, NESTED_ELEMENTS_MAX, out,
-                                 &used);
+           !proto_decode_from_client(&ConsumerProtocolSubscription_type,
+                                     version < PROTOCOL_VERSION_MAX ? version : PROTOCOL_VERSION_MAX,
+                                     slice_of(metadata.p + 2, metadata.len - 2), a, NESTED_ELEMENTS_MAX, out,
+                                     &used);
 }
 
 /* Parses a classic assignment. Returns false if it is malformed, or has user data of a custom assignor, which would be lost. */
@@ -44,8 +44,8 @@ static bool read_assignment(const struct step *s, struct slice bytes, int32_t ep
     if (bytes.len == 0)
         return true;
     if (bytes.len < 2 ||
-        proto_decode_limited(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2), a,
-                             NESTED_ELEMENTS_MAX, &in, &used) ||
+        proto_decode_from_client(&ConsumerProtocolAssignment_type, 0, slice_of(bytes.p + 2, bytes.len - 2), a,
+                                 NESTED_ELEMENTS_MAX, &in, &used) ||
         in.user_data.len > 0)
         return false;
     for (int32_t i = 0; i < in.assigned_partitions.n; i++)

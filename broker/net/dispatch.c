@@ -13,6 +13,8 @@ enum err request_decode_body(struct net_request *q, struct proto_request *head)
 
     head->elements_max = of_cluster ? CLUSTER_ELEMENTS_MAX : CLIENT_ELEMENTS_MAX;
     err = proto_request_body(head, &q->decoded, in);
+    if (!err)
+        err = proto_repair_string(&q->decoded, &r->client_id);
     r->in = in;
     r->out = proto_new(r->handler->out, &r->arena, 1);
     return !err && allowance_exceeded(&q->allowance) ? E_NOMEM : err;

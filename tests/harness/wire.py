@@ -8,7 +8,7 @@ import zlib
 
 from harness.wait import LIMIT
 
-PRODUCE, FETCH, METADATA, API_VERSIONS, CREATE_TOPICS, DESCRIBE_QUORUM = 0, 1, 3, 18, 19, 55
+PRODUCE, FETCH, METADATA, FIND_COORDINATOR, JOIN_GROUP, API_VERSIONS, CREATE_TOPICS, DESCRIBE_QUORUM = 0, 1, 3, 10, 11, 18, 19, 55
 
 
 @functools.cache
@@ -46,11 +46,14 @@ def batch(records, codec=0, count=None, last=None, crc=None, length=None, magic=
 
 
 def text(s):
-    return struct.pack(">h", len(s)) + s.encode()
+    if s is None:
+        return struct.pack(">h", -1)
+    data = s if isinstance(s, bytes) else s.encode()
+    return struct.pack(">h", len(data)) + data
 
 
-def request(key, version, body, correlation=1, flexible=False):
-    head = struct.pack(">hhi", key, version, correlation) + text("bad day") + (b"\0" if flexible else b"")
+def request(key, version, body, correlation=1, flexible=False, client_id="bad day"):
+    head = struct.pack(">hhi", key, version, correlation) + text(client_id) + (b"\0" if flexible else b"")
     return struct.pack(">i", len(head) + len(body)) + head + body
 
 
@@ -62,6 +65,11 @@ def produce(topic, data, acks=-1, partition=0, version=7):
 def fetch(topic, offset=0, most=1 << 20, wait=0, partition=0):
     return request(FETCH, 4, struct.pack(">iiiib", -1, wait, 1, most, 0) + struct.pack(">i", 1) + text(topic) +
                    struct.pack(">iiqi", 1, partition, offset, most))
+
+
+def join_group(group, instance, client_id):
+    body = text(group) + struct.pack(">ii", 900000, 900000) + text("") + text(instance) + text("type")
+    return request(JOIN_GROUP, 5, body + struct.pack(">i", 1) + text("protocol") + bytes(4), client_id=client_id)
 
 
 def produce_error(response):

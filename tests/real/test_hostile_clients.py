@@ -229,3 +229,13 @@ def test_tls_on_a_plaintext_listener_is_named_in_the_log(node):
     """The first bytes of a TLS handshake aren't reported as the size of a request."""
     send_and_close(node.bootstrap, bytes.fromhex("1603010200") + bytes(512), 1)
     until("the log names TLS", lambda: "the client seems to use TLS" in node.output())
+
+
+def test_invalid_client_id_is_repaired(node):
+    """A member id begins with the client id, and is stored. Invalid UTF-8 is replaced in it, as in Kafka."""
+    with wire.Connection(node.bootstrap) as c:
+        def join():
+            c.exchange(wire.request(wire.FIND_COORDINATOR, 0, wire.text("g")))
+            response = c.exchange(wire.join_group("g", None, b"z\xfcrich"))
+            return b"rich-" in response and response
+        assert "z\ufffdrich-".encode() in until("the coordinator issues a member id", join)

@@ -555,24 +555,10 @@ void obstacles_of_topic(struct obstacles *o,
     }
 }
 
-/* Kafka stores U+FFFD for each invalid byte of an id, and weir takes the bytes as they come. */
-static void check_id(struct obstacles *o, struct slice id)
-{
-    if (id.len && memmem(id.p, id.len, "\xef\xbf\xbd", 3))
-        obstacle_add(o, OBSTACLE_WARNING, (struct subject){"id", arena_str(o->arena, id)},
-                     "Give its clients a valid id first.",
-                     "A group id or transactional id seems to be invalid UTF-8, so weir wouldn't find its "
-                     "offsets or its transaction");
-}
-
 void obstacles_of_coordinators(struct obstacles *o, const struct migration_node *n,
                                const struct ListGroupsResponse *groups,
                                const struct ListTransactionsResponse *transactions)
 {
-    for (int i = 0; groups && i < groups->groups.n; i++)
-        check_id(o, groups->groups.v[i].group_id);
-    for (int i = 0; transactions && i < transactions->transaction_states.n; i++)
-        check_id(o, transactions->transaction_states.v[i].transactional_id);
     if (!groups || groups->error_code || !transactions || transactions->error_code)
         obstacle_add(o, OBSTACLE_UNCHECKED, of_node(o, n), "Run the check again.",
                      "Groups and transactional ids can't be counted now");

@@ -47,6 +47,36 @@ TEST(proto, request_frames_round_trip)
     heap_drop(w.heap);
 }
 
+static enum err decode_group_id(struct world *w, struct slice *id)
+{
+    struct HeartbeatRequest in = {.group_id = *id, .member_id = SLICE("")};
+    struct proto_request r;
+    enum err err;
+
+    w->out.len = 0;
+    CHECK_OK(proto_request_frame(proto_api(API_Heartbeat), 4, 1, SLICE_NULL, &in, &w->out, NULL));
+    CHECK_OK(proto_request_header(unframe(bytes_slice(&w->out)), &r));
+    err = proto_request_body(&r, &w->arena, &in);
+    *id = in.group_id;
+    return err;
+}
+
+/* Invalid UTF-8 in a request is replaced as in Kafka. A string that becomes too long to be stored makes the request malformed. */
+TEST(proto, strings_of_requests_are_repaired)
+{
+    uint8_t invalid[INT16_MAX / 3 + 1];
+    struct slice id = SLICE("z\xfcrich");
+    struct world w;
+
+    world_init(&w);
+    CHECK_OK(decode_group_id(&w, &id));
+    CHECK(slice_eq(id, SLICE("z\xef\xbf\xbdrich")));
+    memset(invalid, 0xff, sizeof(invalid));
+    CHECK_OK(decode_group_id(&w, &(struct slice){invalid, sizeof(invalid) - 1}));
+    CHECK_EQ(decode_group_id(&w, &(struct slice){invalid, sizeof(invalid)}), E_MALFORMED);
+    heap_drop(w.heap);
+}
+
 /* For an unsupported version, the correlation id and client id are still decoded, so that the broker can respond. An unknown API key is
  * rejected. */
 TEST(proto, header_of_an_unsupported_request_is_decoded)

@@ -84,3 +84,15 @@ TEST(kafka_records, offsets_of_all_versions_are_loaded)
     }
     group_world_drop(&w);
 }
+
+/* An offset that release 0.1.0 has stored under an id with invalid UTF-8 is found under the repaired id, as in Kafka. */
+TEST(kafka_records, stored_ids_are_repaired)
+{
+    uint8_t key[] = {0, 1, 0, 1, 0xfc, 0, 1, 't', 0, 0, 0, 0}, value[20] = {[9] = 42};
+    struct group_world w;
+
+    group_world_init(&w);
+    CHECK_OK(groups_replay(w.groups, slice_of(key, sizeof(key)), slice_of(value, sizeof(value))));
+    CHECK_EQ(group_world_committed(&w, "\xef\xbf\xbd", "t", 0), 42);
+    group_world_drop(&w);
+}

@@ -27,6 +27,7 @@ GROUPS, TRANSACTIONS, SHARES, LETTERS = "__consumer_offsets", "__transaction_sta
 PARTITIONS = {"orders": 3, "events": 3, "queue": 1}
 NEVER_MS, QUEUE_RECORDS, TRANSACTIONAL, TOPIC_CONFIG, GROUP_CONFIG = 900000, 10, 0x10, 2, 32
 ACCEPT, RELEASE, REJECT = 1, 2, 3
+LATEST, EARLIEST, TWO_PRUNINGS_S = -1, -2, 120
 SETTINGS = [*(f"{topic}.{setting}" for topic in ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
               for setting in ("num.partitions=1", "replication.factor=2")),
             *(f"group.{kind}.{setting}" for kind in ("consumer", "share", "streams")
@@ -96,10 +97,11 @@ class MixedCluster(Cluster):
             self.call(node, "Metadata", 12, {"topics": [{"name": topic} for topic in leaders], "allowAutoTopicCreation": False}, is_known,
                       retry={"UNKNOWN_TOPIC_OR_PARTITION"})
         for topic in leaders:
-            self.end_offset(topic)
+            self.list_offset(topic)
 
-    def end_offset(self, topic, isolation=0):
-        partitions = [{"partitionIndex": p, "timestamp": -1} for p in range(PARTITIONS.get(topic, 1))]
+    def list_offset(self, topic, isolation=0, timestamp=LATEST):
+        """Returns the sum over the topic's partitions."""
+        partitions = [{"partitionIndex": p, "timestamp": timestamp} for p in range(PARTITIONS.get(topic, 1))]
         body = {"replicaId": -1, "isolationLevel": isolation, "topics": [{"name": topic, "partitions": partitions}]}
         response = self.call(topic, "ListOffsets", 5, body,
                              retry={"NOT_LEADER_OR_FOLLOWER", "OFFSET_NOT_AVAILABLE", "UNKNOWN_TOPIC_OR_PARTITION"})
@@ -199,6 +201,18 @@ def classic_group(c, name):
     yield
     assert c.committed(name) == 5
     yield from deletion(c, name)
+
+
+def invalid_names(c, name):
+    """Both kinds replace invalid UTF-8, so all these joins are those of one static member in one group."""
+    group = name + "\ufffd"
+    for invalid in (b"\xfe", b"\xff", b"\xe2\x82"):
+        c.committed(group)  # waits for the coordinator
+        with wire.Connection(c.node(c.leaders[GROUPS]).bootstrap) as connection:
+            assert connection.exchange(wire.join_group(name.encode() + invalid, invalid, invalid))[8:14] == struct.pack(">hi", 0, 1)
+        [member] = c.call(GROUPS, "DescribeGroups", 4, {"groups": [group]})["groups"][0]["members"]
+        c.call(GROUPS, "SyncGroup", 3, {"groupId": group, "generationId": 1, "memberId": member["memberId"]})
+        yield
 
 
 def consumer_group(c, name):
@@ -320,10 +334,10 @@ def dead_letter(c, name):
     c.configure(GROUP_CONFIG, name, {"errors.deadletterqueue.topic.name": LETTERS})
     set_start_offset(c, name, 9)
     yield
-    before = c.end_offset(LETTERS)
+    before = c.list_offset(LETTERS)
     consume(c, name, {9: REJECT})
     until("the record is archived", lambda: share_lag(c, name) == 0)
-    until("its letter is written", lambda: c.end_offset(LETTERS) == before + 1)
+    until("its letter is written", lambda: c.list_offset(LETTERS) == before + 1)
 
 
 # ---- Transactions ----
@@ -407,15 +421,22 @@ def check_concurrent_producers(c):
         producer.end(commit=True)
 
 
-def check_prepared_transactions(c):
-    """One kind decides a commit while a partition's leader is paused. The other kind completes it."""
+def start_lone_leader(c):
+    """Starts the third broker, with the only replica of the topic "lone"."""
     third = c.node(THIRD).switch_to(weir_program).start()
     c.call(KAFKA, "CreateTopics", 7, {"topics": [{"name": "lone", "numPartitions": -1, "replicationFactor": -1,
                                                   "assignments": [{"partitionIndex": 0, "brokerIds": [THIRD]}]}]})
     c.leaders["lone"] = THIRD
+    c.list_offset("lone")  # waits until it leads
+    return third
+
+
+def check_prepared_transactions(c):
+    """One kind decides a commit while a partition's leader is paused. The other kind completes it."""
+    third = start_lone_leader(c)
     for first, second in itertools.permutations((KAFKA, WEIR)):
         c.move({TRANSACTIONS: first})
-        start = c.end_offset("lone")
+        start = c.list_offset("lone")
         producer = Producer(c, f"prepared-{first}")
         producer.PARTITIONS = {"lone": [0]}
         producer.write(1, [0])
@@ -425,7 +446,13 @@ def check_prepared_transactions(c):
         producer.wait_for_state("PrepareCommit")
         third.resume()
         producer.wait_for_state("CompleteCommit")
-        assert c.end_offset("lone", isolation=1) > start and c.committed(producer.name) == 1
+        assert c.list_offset("lone", isolation=1) > start and c.committed(producer.name) == 1
+
+
+def stop_and_check_output(c):
+    c.node(WEIR).stop()
+    complaints = re.compile(f"{KAFKA_COMPLAINTS.pattern}|IllegalStateException|Unknown message key|can't be decoded")
+    assert not [line for node in c.nodes for line in node.output().splitlines() if complaints.search(line)][:3]
 
 
 def is_compacted(node, topic):
@@ -437,7 +464,7 @@ def is_compacted(node, topic):
 def test_coordinators_move(tmp_path, version, transaction_version):
     """No member rebalances, no offset or acknowledgement changes, each transaction ends as decided, and both brokers load every record."""
     c = MixedCluster(tmp_path, version, transaction_version)
-    stories = [classic_group, transactions]
+    stories = [classic_group, invalid_names, transactions]
     stories += [] if c.is_kafka_3 else [consumer_group, upgrade_and_downgrade, streams_group, share_group, state_beyond_the_log]
     stories += [dead_letter] if version >= "4.4" else []
     placements, running = list(itertools.product((KAFKA, WEIR), repeat=3)), []
@@ -452,11 +479,48 @@ def test_coordinators_move(tmp_path, version, transaction_version):
             break
     check_concurrent_producers(c)
     check_prepared_transactions(c)
-    until("no transaction is open", lambda: all(c.end_offset(topic, isolation=1) == c.end_offset(topic) for topic in PARTITIONS))
+    until("no transaction is open", lambda: all(c.list_offset(topic, isolation=1) == c.list_offset(topic) for topic in PARTITIONS))
     if c.is_kafka_3:
         for kind in ("Consumer", "Share", "Streams"):
             c.call(WEIR, f"{kind}GroupHeartbeat", 1, {"groupId": "g"}, lambda response: response["errorCode"] == "UNSUPPORTED_VERSION")
     c.node(THIRD).stop()
-    c.node(WEIR).stop()
-    complaints = re.compile(f"{KAFKA_COMPLAINTS.pattern}|IllegalStateException|Unknown message key|can't be decoded")
-    assert not [line for node in c.nodes for line in node.output().splitlines() if complaints.search(line)][:3]
+    stop_and_check_output(c)
+
+
+def test_kafka_loads_share_state_that_weir_has_pruned(tmp_path):
+    """No acknowledgement or delivery count is lost, although the records that stored them are gone."""
+    c = MixedCluster(tmp_path, kafka.VERSION, 2)
+    c.move(dict.fromkeys([*c.coordinator_topics, "queue"], WEIR))
+    for group in ("idle", "busy", "deleted"):
+        set_start_offset(c, group, 6)
+        consume(c, group, {6: ACCEPT, 8: ACCEPT})
+    c.call(GROUPS, "DeleteGroups", 2, {"groupsNames": ["deleted"]})
+    end = c.list_offset(SHARES)
+    until("weir has pruned the log", lambda: c.list_offset(SHARES, timestamp=EARLIEST) >= end, TWO_PRUNINGS_S + LIMIT, longest_pause=2)
+    assert consume(c, "busy", {7: ACCEPT}) == {7: 2, 9: 2}
+    c.move(dict.fromkeys([*c.coordinator_topics, "queue"], KAFKA))
+    assert c.list_offset(SHARES, timestamp=EARLIEST) >= end
+    assert (share_lag(c, "idle"), share_lag(c, "busy"), share_lag(c, "deleted")) == (2, 1, -1)
+    assert consume(c, "idle", {}) == {7: 2, 9: 2}
+    assert consume(c, "busy", {}) == {9: 3}
+    stop_and_check_output(c)
+
+
+@pytest.mark.parametrize("version, kafka_state", [("3.9.1", "PrepareAbort"), ("4.4.0", "CompleteAbort")])
+def test_marker_for_a_partition_without_leader(tmp_path, version, kafka_state):
+    """weir waits for a leader. Kafka 4.4 skips the marker, as docs/compatibility.md warns."""
+    c = MixedCluster(tmp_path, version, 0)
+    third = start_lone_leader(c)
+    for coordinator, state in (WEIR, "PrepareAbort"), (KAFKA, kafka_state):
+        c.move({TRANSACTIONS: coordinator, GROUPS: coordinator})
+        producer = Producer(c, f"leaderless-{coordinator}")
+        producer.PARTITIONS = {"lone": [0]}
+        producer.write(1, [0])
+        third.stop()
+        c.call(coordinator, "Metadata", 12, {"topics": [{"name": "lone"}]},
+               lambda response: response["topics"][0]["partitions"][0]["leaderId"] == -1)
+        producer.end(commit=False)
+        producer.wait_for_state(state)
+        third.start()
+        producer.wait_for_state("CompleteAbort")
+        assert (c.list_offset("lone", isolation=1) == c.list_offset("lone")) == (state == "PrepareAbort")

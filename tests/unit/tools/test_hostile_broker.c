@@ -442,6 +442,23 @@ TEST_EACH(hostile_broker, migrate_check_reports_an_extreme_cluster, LIMITS)
     CHECK(!run.awaited);
 }
 
+static void elect_late(int16_t key, void *response, struct arena *a)
+{
+    if (key == API_DescribeCluster)
+        ((struct DescribeClusterResponse *)response)->controller_id = refusals_left-- > 0 ? -1 : 1;
+}
+
+/* Just after the controllers have started, `weir migrate status` waits for their election instead of reporting an outage. */
+TEST(hostile_broker, migrate_status_waits_for_an_election)
+{
+    struct hostile_broker broker = {.edit = elect_late};
+    struct run run = {.awaited = "Controller 1 leads"};
+
+    refusals_left = 3;
+    CHECK_EQ(run_command(&run, &broker, "migrate status" CONTROLLER), EXIT_OK);
+    CHECK(!run.awaited);
+}
+
 static void without_scrub(int16_t key, void *response, struct arena *a)
 {
     struct ApiVersionsResponse *out = response;

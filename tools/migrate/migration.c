@@ -316,7 +316,8 @@ struct migration_advice migration_advise(struct arena *a, const struct migration
             m->nodes.n == 1
                 ? "The only node runs Kafka."
                 : "The cluster runs Kafka. Each broker is a controller too, so all are replaced at once.",
-            arena_printf(a, "%s %s", check_text(&c), take_over_text(&c)), brokers_back_text(&c)};
+            arena_printf(a, "%s Remove what blocks the move. %s", check_text(&c), take_over_text(&c)),
+            brokers_back_text(&c)};
     return (struct migration_advice){"brokers-replaced",
                                      "Only the controllers still run Kafka. The cluster may stay like this.",
                                      take_over_text(&c), brokers_back_text(&c)};

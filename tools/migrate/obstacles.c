@@ -246,8 +246,11 @@ static void check_node_settings(struct obstacles *o, const struct migration_node
 
     for (int i = 0; i < n->settings->configs.n; i++) {
         const struct DescribeConfigsResponse_DescribeConfigsResourceResult *c = &n->settings->configs.v[i];
+        /* Kafka has replaced each ${...} in the value, but not in its synonym. */
+        const bool refers = c->config_source != CONFIG_FROM_FILE && c->synonyms.n > 0 &&
+                            c->synonyms.v[0].value.len && config_has_reference(c->synonyms.v[0].value);
         const struct setting s = {node, (enum config_source)c->config_source, arena_str(o->arena, c->name),
-                                  c->value};
+                                  refers ? c->synonyms.v[0].value : c->value};
 
         if (s.source == CONFIG_FROM_DEFAULT) {
             check_default(o, &s);

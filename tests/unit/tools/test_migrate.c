@@ -277,6 +277,21 @@ TEST_EACH(tools_migrate, judges_versions, VERSIONS)
     end_with(&w, OBSTACLE_BLOCKER, row->words);
 }
 
+/* Kafka shows that a dynamic setting refers to a config provider only in the setting's synonym. */
+TEST(tools_migrate, finds_a_config_provider_behind_a_resolved_value)
+{
+    struct DescribeConfigsResponse_DescribeConfigsSynonym raw = {.name = SLICE("ssl.keystore.location"),
+                                                                 .value = SLICE("${env:A}")};
+    struct world w;
+
+    world_init(&w, "Xk");
+    setting_put(&w, CONFIG_FROM_DYNAMIC_BROKER, "ssl.keystore.location", "/keys");
+    w.entries[1].synonyms.v = &raw;
+    w.entries[1].synonyms.n = 1;
+    obstacles_of_cluster(&w.o, &w.m);
+    end_with(&w, OBSTACLE_BLOCKER, "config provider");
+}
+
 /* A list of voters that lacks one gets a warning. */
 TEST(tools_migrate, finds_an_incomplete_list_of_voters)
 {

@@ -118,6 +118,20 @@ uint64_t core_match(const struct core *c, int32_t server)
     return raft_match_index(&c->raft, (raft_id)server, &index) ? 0 : index;
 }
 
+bool core_vote_affects_others(const struct core *c)
+{
+    return core_leads(c) ? c->voters.now.n > 1 : core_voted(c) > 0 && core_voted(c) != c->server_id;
+}
+
+bool core_is_in_election(const struct core *c)
+{
+    if (c->observes || c->voters.now.n == 1)
+        return false;
+    if (core_leads(c))
+        return core_committed(c) < core_barrier(c);
+    return core_voted(c) > 0 && core_position_after(c, core_last_index(c)).epoch < core_epoch(c);
+}
+
 bool core_is_transferring(const struct core *c)
 {
     return raft_transferee(&c->raft) != 0;

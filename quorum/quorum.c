@@ -171,12 +171,6 @@ void quorum_stop(struct quorum *q, struct msg *stopped)
 
 static void on_entries_stored(struct storage_write *w);
 
-/* Returns true if another node's log may get batches of this epoch because of this node's vote. */
-static bool may_others_store_epoch(const struct core *c)
-{
-    return core_leads(c) ? c->voters.now.n > 1 : core_voted(c) > 0 && core_voted(c) != c->server_id;
-}
-
 static void apply_effects(struct quorum *q, const struct core_effects *fx)
 {
     const struct entries *log = &q->core.log;
@@ -189,7 +183,7 @@ static void apply_effects(struct quorum *q, const struct core_effects *fx)
         q->effect_err = storage_write_vote(&q->storage, core_epoch(&q->core), core_voted(&q->core));
         q->effect_what = "writing weir-quorum-state";
     }
-    if (!q->effect_err && may_others_store_epoch(&q->core)) {
+    if (!q->effect_err && core_vote_affects_others(&q->core)) {
         q->effect_err = storage_close_epoch_to_kafka(&q->storage);
         q->effect_what = "writing " KAFKA_STATE_FILE;
     }
@@ -646,6 +640,12 @@ void quorum_confirm(struct quorum *q, struct quorum_confirm *c)
     delivery_await_confirm(&q->delivery, c);
     q->confirm_requested = true;
     schedule_deferred_work(q);
+}
+
+bool quorum_leave_elections(struct quorum *q)
+{
+    q->messages.abstains = q->phase != RUNNING || !core_is_in_election(&q->core);
+    return q->messages.abstains;
 }
 
 void quorum_end_waits(struct quorum *q)

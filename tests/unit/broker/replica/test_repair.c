@@ -223,26 +223,37 @@ TEST_EACH(replica_repair, unregistering_a_dead_eligible_replica_ends_the_wait_fo
     three_nodes_drop(&c.nodes);
 }
 
+static void init_with_two_epochs(struct cluster *c)
+{
+    cluster_init(c, 1, 2);
+    three_nodes_set(&c->nodes, "min.insync.replicas", "2");
+    three_nodes_set(&c->nodes, "retention.ms", "-1");
+    restart(c, 0);
+    three_nodes_run(&c->nodes, 5000);
+    three_nodes_produce(&c->nodes, 1, c->topic, 0, 1); /* in a new epoch */
+    three_nodes_run(&c->nodes, 130000);
+}
+
+/* Node 0 loses its leader epochs and all batches but the first. It starts before node 1, so it leads. */
+static void start_without_last_epoch(struct cluster *c)
+{
+    CHECK_OK(sim_file_cut(c->nodes.sim, 1, SEGMENT, (int64_t)c->len / BATCHES));
+    CHECK_OK(sim_file_remove(c->nodes.sim, 1, "/data/0/t-0/leader-epoch-checkpoint"));
+    weir_node_start(c->nodes.v[2]);
+    start_and_run(c, 0);
+    start_and_run(c, 1);
+}
+
 /* A leader has lost its last batches and leader-epoch-checkpoint, so it doesn't know the follower's last epoch. That isn't taken for a
  * divergence: the follower supplies what it has, even if it is too damaged to be elected. */
 TEST(replica_repair, a_leader_without_epochs_is_repaired_from_its_follower)
 {
     struct cluster c;
 
-    cluster_init(&c, 1, 2);
-    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
-    three_nodes_set(&c.nodes, "retention.ms", "-1");
-    restart(&c, 0);
-    three_nodes_run(&c.nodes, 5000);
-    three_nodes_produce(&c.nodes, 1, c.topic, 0, 1); /* in a new epoch */
-    three_nodes_run(&c.nodes, 130000);
+    init_with_two_epochs(&c);
     crash_all(&c);
     flip_batch(&c, 1, BATCHES - 1);
-    CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES));
-    CHECK_OK(sim_file_remove(c.nodes.sim, 1, "/data/0/t-0/leader-epoch-checkpoint"));
-    weir_node_start(c.nodes.v[2]);
-    start_and_run(&c, 0);
-    start_and_run(&c, 1);
+    start_without_last_epoch(&c);
     CHECK(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired) > 0);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 0);
     three_nodes_drop(&c.nodes);
@@ -255,21 +266,11 @@ TEST(replica_repair, a_leader_without_epochs_is_repaired_from_the_previous_leade
     struct cluster c;
     int64_t size;
 
-    cluster_init(&c, 1, 2);
-    three_nodes_set(&c.nodes, "min.insync.replicas", "2");
-    three_nodes_set(&c.nodes, "retention.ms", "-1");
-    restart(&c, 0);
-    three_nodes_run(&c.nodes, 5000);
-    three_nodes_produce(&c.nodes, 1, c.topic, 0, 1); /* in a new epoch */
-    three_nodes_run(&c.nodes, 130000);
+    init_with_two_epochs(&c);
     size = three_nodes_replica_size(&c.nodes, 1, 0);
     weir_node_crash(c.nodes.v[1], SIM_POWER);
     crash_all(&c);
-    CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES));
-    CHECK_OK(sim_file_remove(c.nodes.sim, 1, "/data/0/t-0/leader-epoch-checkpoint"));
-    weir_node_start(c.nodes.v[2]);
-    start_and_run(&c, 0);
-    start_and_run(&c, 1);
+    start_without_last_epoch(&c);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 0);
     CHECK_EQ(three_nodes_replica_size(&c.nodes, 1, 0), size);
     CHECK(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired) > 0);

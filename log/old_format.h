@@ -10,6 +10,6 @@
 /* True if `bytes` begin with a whole message in an old format. A batch whose magic byte is damaged isn't one. */
 bool is_old_format(struct slice bytes);
 
-/* Calls `each` for every partition whose oldest message has an old format. It reads only that message, because a topic's format only rises. */
+/* Calls `each` once for every partition that has an old message. For most partitions it reads only the leader epochs and one header. */
 typedef void (*old_format_cb)(void *arg, const char *partition, int format);
 enum err log_dir_find_old_formats(struct io *io, const char *dir, old_format_cb each, void *arg);

@@ -1,5 +1,6 @@
 #include "log/recovery/torn.h"
 #include "base/check.h"
+#include "log/old_format.h"
 #include "proto/batch.h"
 
 enum { SECTOR = 512, AHEAD_MAX = INT32_MAX };
@@ -61,6 +62,8 @@ static bool looks_partly_written(struct slice rest, const struct tail *t)
     struct batch_view v;
     enum err err = batch_head(rest, &v);
 
+    if (is_old_format(rest))
+        return false;
     if (rest.len < BATCH_HEAD)
         return true;
     if (!t->may_have_holes && valid_batch_follows(rest, t->next))
@@ -79,12 +82,11 @@ enum err tail_check_torn(struct heap *h, const struct tail *t, bool *torn)
 {
     size_t len = t->size - t->at < TORN_READ_BYTES ? (size_t)(t->size - t->at) : TORN_READ_BYTES, got;
     uint8_t *buf = heap_alloc(h, BATCH_HEAD);
-    struct batch_view v;
     enum err err;
 
     ASSERT(t->size > t->at);
     err = file_read(t->file, t->at, buf, len < BATCH_HEAD ? len : BATCH_HEAD, &got);
-    if (!err && (!t->may_have_holes || !batch_head(slice_of(buf, got), &v))) {
+    if (!err && (!t->may_have_holes || !is_all_zero(slice_of(buf, got)))) {
         buf = heap_resize(h, buf, len);
         err = file_read(t->file, t->at, buf, len, &got);
     }

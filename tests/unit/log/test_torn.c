@@ -131,3 +131,16 @@ TEST(torn, flipped_bit_in_the_last_batch_is_not_torn)
     }
     world_drop(&w);
 }
+
+/* A message in an old format is never truncated, although it may be shorter than the header of a batch. */
+TEST(torn, old_message_is_not_torn)
+{
+    static const uint8_t message[] =
+        "\0\0\0\0\0\0\0\0\0\0\0\x0f\xd2\x0c\xbf\xf5\0\0\xff\xff\xff\xff\0\0\0\x01\x76";
+    struct torn_world w;
+
+    world_init(&w);
+    w.from = 0;
+    CHECK(!torn(&w, message, sizeof(message) - 1));
+    world_drop(&w);
+}

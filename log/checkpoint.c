@@ -14,13 +14,6 @@ const char *const checkpoint_names[ROWS_KINDS] = {
     [ROWS_CLEANED] = CHECKPOINT_CLEANER,   [ROWS_TOPICS] = CHECKPOINT_TOPICS,
 };
 
-struct checkpoint_row {
-    int64_t offset;
-    int32_t partition;
-    uint32_t topic_len;
-    char key[]; /* topic-partition */
-};
-
 void checkpoint_init(struct checkpoint *c, struct heap *h, uint64_t seed)
 {
     c->heap = h;

@@ -27,6 +27,13 @@
 enum { ROWS_RECOVERY, ROWS_START, ROWS_HW, ROWS_CLEANED, ROWS_TOPICS, ROWS_KINDS };
 extern const char *const checkpoint_names[ROWS_KINDS];
 
+struct checkpoint_row {
+    int64_t offset;
+    int32_t partition;
+    uint32_t topic_len;
+    char key[]; /* topic-partition */
+};
+
 struct checkpoint {
     struct heap *heap;
     struct map rows; /* by "topic-partition" */

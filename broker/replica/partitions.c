@@ -235,12 +235,13 @@ static void on_truncated(struct log_job *job, enum err err)
 
     if (p) {
         p->n_truncations--;
-        store_truncated(t->ps->store, p->open);
+        store_truncated(t->ps->store, p->open, t->call);
         if (replication_follow_leader_hw(&p->rep, log_start(p->log))) /* it may lead from now on */
             partition_hw_rose(t->ps, p);
         partition_apply_metadata(t->ps, p);
+    } else {
+        loop_return(t->call);
     }
-    loop_return(t->call);
     heap_free(t->ps->heap, t);
 }
 

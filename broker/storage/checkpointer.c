@@ -12,8 +12,7 @@ struct checkpointer {
     struct serving_loop *first;
     struct log_dirs *dirs;
     struct pool_queue metadata_queue;
-    atomic_bool stopping, hurry_posted;
-    struct msg hurry;
+    atomic_bool stopping;
     int n;
     struct dir_checkpoint *v;
 };
@@ -26,7 +25,11 @@ struct dir_checkpoint {
     struct pool_queue *queue;
     struct timer timer;
     bool running;
-    bool hurries;   /* the next one begins at once */
+    int64_t due;       /* of the next regular checkpoint; 0: not set */
+    bool is_started;   /* by checkpointer_start() */
+    bool is_requested; /* by checkpointer_request() */
+    atomic_bool is_request_posted;
+    struct msg request;
     bool is_kafkas; /* log_dir_take_from_kafka() is due */
     struct msg *started, *stopped;
 
@@ -66,7 +69,29 @@ static enum err rows_save(struct dir_checkpoint *d)
     return err;
 }
 
+/* Takes the call to the next loop for `visit`. After the last one, it goes to the first for `then`. */
+static void visit_next_loop(struct dir_checkpoint *d, msg_fn visit, msg_fn then)
+{
+    const struct serving_loops *serving = d->all->node->serving;
+    int next = d->owner->index + 1;
+
+    d->at = 0;
+    d->owner = serving->v[next % serving->n];
+    loop_post(d->owner->loop, &d->sync.job.call, next < serving->n ? visit : then);
+}
+
 /* ---- on the first serving loop: the end ---- */
+
+static void mark_recovered(struct pool_job *job)
+{
+    struct dir_checkpoint *d = checkpoint_of(&job->call);
+    enum err err = log_dirs_mark_recovered(d->all->dirs, d->dir);
+
+    if (err)
+        TRACE(d->all->node->io, checkpoint_failed, d->path, err_text(err));
+}
+
+static void on_marked_recovered(struct msg *call);
 
 static void schedule_next(struct dir_checkpoint *d)
 {
@@ -74,14 +99,44 @@ static void schedule_next(struct dir_checkpoint *d)
     int64_t ms = config_int(first->config, C_log_flush_offset_checkpoint_interval_ms);
     int64_t starts_ms = config_int(first->config, C_log_flush_start_offset_checkpoint_interval_ms);
 
-    d->running = false;
-    if (d->stopped)
+    timer_stop(&d->timer);
+    d->running = d->started != NULL;
+    if (d->is_started && !d->due)
+        d->due = loop_now(first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS;
+    if (d->started)
+        pool_call(first->loop, d->queue, &d->sync.job, mark_recovered, on_marked_recovered);
+    else if (d->stopped)
         loop_return(d->stopped);
-    else if (d->hurries)
-        timer_set(first->loop, &d->timer, loop_now(first->loop));
-    else
-        timer_set(first->loop, &d->timer,
-                  loop_now(first->loop) + (starts_ms < ms ? starts_ms : ms) * NS_PER_MS);
+    else if (d->is_requested || d->due)
+        timer_set(first->loop, &d->timer, d->is_requested ? loop_now(first->loop) : d->due);
+}
+
+static void on_marked_recovered(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    loop_return(d->started);
+    d->started = NULL;
+    schedule_next(d);
+}
+
+/* ---- 4. tell the loops ---- */
+
+static void on_loops_told(struct msg *call)
+{
+    schedule_next(checkpoint_of(call));
+}
+
+static void tell_loops(struct msg *call)
+{
+    struct dir_checkpoint *d = checkpoint_of(call);
+
+    if (!d->changed) {
+        schedule_next(d);
+        return;
+    }
+    stale_rows_end_checkpoint(&d->owner->store->dirs[d->dir].stale_rows, !d->err);
+    visit_next_loop(d, tell_loops, on_loops_told);
 }
 
 /* If a checkpoint can't be written, the directory has failed. If the disk is only full, the next checkpoint tries again. */
@@ -95,7 +150,7 @@ static void on_files_written(struct msg *call)
         TRACE(st->io, checkpoint_failed, d->path, err_text(d->err));
     else if (d->err)
         log_dir_fail(st->env, st->dirs[d->dir].log_dir, d->err, "saving checkpoints");
-    schedule_next(d);
+    tell_loops(call);
 }
 
 /* ---- 3. write the files ---- */
@@ -116,21 +171,11 @@ static void begin_writing(struct msg *call)
 
     if (d->stopped || (d->dir != METADATA_DIR && store_dir_is_offline(c->first->store, d->dir))) {
         rows_drop(d->rows);
-        schedule_next(d);
+        d->err = E_CANCELED;
+        tell_loops(call);
     } else {
         pool_call(c->first->loop, d->queue, &d->sync.job, write_files, on_files_written);
     }
-}
-
-/* Takes the call to the next loop for `visit`. After the last one, it goes to the first for `then`. */
-static void visit_next_loop(struct dir_checkpoint *d, msg_fn visit, msg_fn then)
-{
-    const struct serving_loops *serving = d->all->node->serving;
-    int next = d->owner->index + 1;
-
-    d->at = 0;
-    d->owner = serving->v[next % serving->n];
-    loop_post(d->owner->loop, &d->sync.job.call, next < serving->n ? visit : then);
 }
 
 /* ---- 2. add the rows ---- */
@@ -202,7 +247,7 @@ static void sync_if_changed(struct msg *call)
 {
     struct dir_checkpoint *d = checkpoint_of(call);
 
-    if (store_begin_checkpoint(d->owner->store, d->dir, d->saved)) {
+    if (store_begin_checkpoint(d->owner->store, d->dir)) {
         d->changed = true;
         sync_next_logs(call);
     } else {
@@ -215,33 +260,21 @@ static void sync_if_changed(struct msg *call)
 static void begin_checkpoint(struct timer *t)
 {
     struct dir_checkpoint *d = container_of(t, struct dir_checkpoint, timer);
+    const bool is_regular = d->due && d->due <= loop_now(d->all->first->loop);
 
+    if (is_regular)
+        d->due = 0;
     d->running = true;
-    d->hurries = false;
     d->owner = d->all->first;
-    d->changed = !d->saved;
+    d->changed = !d->saved || d->is_requested;
+    d->is_requested = false;
     rows_init(d->rows, d->all->node->heap);
     if (d->dir == METADATA_DIR)
         begin_writing(&d->sync.job.call);
-    else
+    else if (is_regular)
         sync_if_changed(&d->sync.job.call);
-}
-
-static void mark_recovered(struct pool_job *job)
-{
-    struct dir_checkpoint *d = checkpoint_of(&job->call);
-    enum err err = log_dirs_mark_recovered(d->all->dirs, d->dir);
-
-    if (err)
-        TRACE(d->all->node->io, checkpoint_failed, d->path, err_text(err));
-}
-
-static void on_marked_recovered(struct msg *call)
-{
-    struct dir_checkpoint *d = checkpoint_of(call);
-
-    loop_return(d->started);
-    schedule_next(d);
+    else
+        add_rows(&d->sync.job.call);
 }
 
 void checkpointer_start(struct checkpointer *c, struct msg *call)
@@ -251,33 +284,29 @@ void checkpointer_start(struct checkpointer *c, struct msg *call)
     for (int i = 0; i < c->n && !atomic_load(&c->stopping); i++) {
         struct dir_checkpoint *d = &c->v[i];
 
-        if (d->dir == METADATA_DIR || !log_dirs_must_recover(c->dirs)) {
+        d->is_started = true;
+        if (d->dir != METADATA_DIR && log_dirs_must_recover(c->dirs))
+            d->started = call_group_add(g, NULL);
+        if (!d->running)
             schedule_next(d);
-            continue;
-        }
-        d->running = true;
-        d->started = call_group_add(g, NULL);
-        pool_call(c->first->loop, d->queue, &d->sync.job, mark_recovered, on_marked_recovered);
     }
     call_group_close(g);
 }
 
-static void on_hurry(struct msg *msg)
+static void on_request(struct msg *msg)
 {
-    struct checkpointer *c = container_of(msg, struct checkpointer, hurry);
+    struct dir_checkpoint *d = container_of(msg, struct dir_checkpoint, request);
 
-    atomic_store(&c->hurry_posted, false);
-    for (int i = 0; i < c->n; i++) {
-        c->v[i].hurries = true;
-        if (!list_empty(&c->v[i].timer.link))
-            schedule_next(&c->v[i]);
-    }
+    atomic_store(&d->is_request_posted, false);
+    d->is_requested = true;
+    if (!d->running && !atomic_load(&d->all->stopping))
+        schedule_next(d);
 }
 
-void checkpointer_hurry(struct checkpointer *c)
+void checkpointer_request(struct checkpointer *c, int dir)
 {
-    if (!atomic_exchange(&c->hurry_posted, true))
-        loop_post(c->first->loop, &c->hurry, on_hurry);
+    if (!atomic_exchange(&c->v[dir].is_request_posted, true))
+        loop_post(c->first->loop, &c->v[dir].request, on_request);
 }
 
 void checkpointer_stop(struct checkpointer *c, struct msg *call)

@@ -673,6 +673,11 @@ static void cancel_move(struct directory_move *m)
 
 /* ---- a move begins ---- */
 
+static void on_stale_rows_replaced(struct msg *call)
+{
+    run_job(container_of(call, struct directory_move, job.call), open_copy, enter_next_phase);
+}
+
 /* `name` is that of an intact copy, or NULL. */
 static void move_begin(struct store *st, struct open_log *o, int dir, const char *name)
 {
@@ -692,7 +697,8 @@ static void move_begin(struct store *st, struct open_log *o, int dir, const char
     list_add(&m->target->moves, &m->link);
     o->move = m;
     st->moves->n_moves++;
-    run_job(m, open_copy, enter_next_phase);
+    m->busy = true;
+    stale_rows_replace(st, dir, o->stored, call_begin(st->owner->loop, &m->job.call, on_stale_rows_replaced));
 }
 
 void directory_move_start(struct move_request *r, struct open_log *o)

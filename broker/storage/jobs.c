@@ -66,9 +66,11 @@ static void work_on_lent_log(struct pool_job *pool)
     struct log_job *job = container_of(pool, struct log_job, pool);
 
     job->err = log_is_loaded(job->lent) ? E_OK : store_read_files(job->store->io, job->lent, &job->from);
-    if (!job->err)
+    if (!job->err && !job->from.new_copy)
         job->err = job->work(job, job->lent);
 }
+
+static void on_log_reserved(struct msg *call);
 
 static void on_work_done(struct msg *call)
 {
@@ -78,8 +80,13 @@ static void on_work_done(struct msg *call)
 
     log_env_join(job->fork);
     if (job->from.new_copy) { /* the checkpoint files may have the rows of the directory that was set aside */
-        o->stored->recovery_point = log_is_loaded(o->log) ? INT64_MAX : 0;
+        stale_rows_add_above(st, o->stored, 0, 0);
+        o->stored->recovery_point = o->stored->hw = 0;
         o->stored->start = -1;
+    }
+    if (job->from.new_copy && !job->err) { /* its own work is still to do */
+        on_log_reserved(call);
+        return;
     }
     if (o->user)
         st->ops->log_synced(st->owner, o->user);
@@ -87,7 +94,7 @@ static void on_work_done(struct msg *call)
     retention_files_renamed(st->retention);
 }
 
-static void on_log_reserved(struct msg *call)
+static void begin_job(struct msg *call)
 {
     struct log_job *job = container_of(call, struct log_job, pool.call);
     struct store *st = job->store;
@@ -102,6 +109,18 @@ static void on_log_reserved(struct msg *call)
     job->lent = log_lend(job->open->log, job->fork);
     pool_call(st->owner->loop, store_queue(st, job->open, job->queue), &job->pool, work_on_lent_log,
               on_work_done);
+}
+
+static void on_log_reserved(struct msg *call)
+{
+    struct log_job *job = container_of(call, struct log_job, pool.call);
+    struct store *st = job->store;
+    const struct stored_partition *s = job->open->stored;
+
+    if (stale_rows_have(st, s->dir, s))
+        stale_rows_replace(st, s->dir, s, call_begin(st->owner->loop, call, begin_job));
+    else
+        begin_job(call);
 }
 
 void store_run(struct store *st, struct open_log *o, struct log_job *job)

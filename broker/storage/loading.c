@@ -51,7 +51,7 @@ struct open_log *open_log_new(struct store *st, struct stored_partition *s, cons
 {
     const struct image_partition *ip = image_partition(topic, s->index);
     /* A replica may have been here before, unless its partition is new. The checkpoint files may still have its rows. */
-    bool new_copy = s->fresh && st->dirs[s->dir].stale_rows != STALE_NONE && ip && ip->partition_epoch > 0;
+    bool new_copy = s->fresh && stale_rows_have(st, s->dir, s) && ip && ip->partition_epoch > 0;
     struct open_log *o = heap_alloc(st->heap, sizeof(*o));
 
     *o = (struct open_log){.store = st, .stored = s, .topic_id = topic->id};

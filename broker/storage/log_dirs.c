@@ -487,8 +487,22 @@ static void checkpoints_open(struct search *s)
         if (err)
             TRACE(all->io, checkpoint_unreadable, dir->path, name, err_text(err));
         for (int k = 0; k < s->node->serving->n && s->rows[i].rows.count > 0; k++)
-            store_mark_rows_stale(s->node->serving->v[k]->store);
+            store_offsets_changed(s->node->serving->v[k]->store);
     }
+}
+
+/* Finds the rows that no partition has taken. kind: ROWS_START or ROWS_RECOVERY. */
+static void find_stale_rows(const struct search *s, int kind)
+{
+    for (int dir = 0; dir < s->log_dirs->n; dir++)
+        map_each (struct checkpoint_row, row, &s->rows[dir * ROWS_KINDS + kind].rows) {
+            const struct slice topic = slice_of(row->key, row->topic_len);
+            struct store *st = store_for_partition(s, topic, row->partition);
+            const struct stored_partition *p = store_find(st, topic, row->partition);
+
+            if (row->offset > 0 && (!p || row->offset > (kind == ROWS_START ? p->start : p->recovery_point)))
+                stale_rows_add(st, topic, row->partition);
+        }
 }
 
 static void checkpoints_drop(struct search *s)
@@ -631,6 +645,8 @@ void log_dirs_find_partitions(struct log_dirs *all, struct node *node, const str
                 adopt_misplaced(&s, &s.misplaced.v[i]);
     if (all_read) /* else it may be the directory that can't be read, which was logged */
         find_missing_dirs(&s);
+    find_stale_rows(&s, ROWS_START);
+    find_stale_rows(&s, ROWS_RECOVERY);
     checkpoints_drop(&s);
     arena_drop(&s.arena);
 }

@@ -63,18 +63,17 @@ void log_storage_find_partitions(struct log_storage *s, const struct image *imag
 {
     s->checkpointer = checkpointer_new(s->node, s->dirs);
     log_dirs_find_partitions(s->dirs, s->node, image);
-    for (int i = 0; i < s->node->serving->n; i++)
-        scrubber_load(s->node->serving->v[i]->store->scrubber);
+    for (int i = 0; i < s->node->serving->n; i++) {
+        struct store *st = s->node->serving->v[i]->store;
+
+        st->checkpointer = s->checkpointer;
+        scrubber_load(st->scrubber);
+    }
 }
 
 int64_t log_storage_previous_epoch(const struct log_storage *s)
 {
     return s->previous_epoch;
-}
-
-void store_hurry_checkpoints(struct store *st)
-{
-    checkpointer_hurry(st->storage->checkpointer);
 }
 
 /* ---- recovery after a power cut ---- */
@@ -167,6 +166,8 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
     struct call_group *g = call_group_new(st->heap, owner->loop, call);
 
     store_stop_loading(st);
+    for (int i = 0; i < st->n_dirs; i++)
+        stale_rows_stop(&st->dirs[i].stale_rows);
     if (owner->index == 0)
         checkpointer_stop(st->storage->checkpointer, call_group_add(g, NULL));
     flusher_stop(st->flusher, call_group_add(g, NULL));

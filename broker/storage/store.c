@@ -157,8 +157,8 @@ static struct stored_partition *stored_add_fresh(struct store *st, int dir, stru
 
 void store_forget(struct store *st, struct stored_partition *s)
 {
-    if (!s->fresh)
-        store_mark_rows_stale(st);
+    st->dirty |= !s->fresh;
+    stale_rows_add_above(st, s, 0, 0);
     store_leave_backlog(st, s);
     scrubber_forget(st->scrubber, s);
     map_remove(&st->partitions, s->name);
@@ -284,10 +284,12 @@ void store_appended(struct store *st, struct open_log *o)
     flush_schedule(o);
 }
 
-void store_truncated(struct store *st, struct open_log *o)
+void store_truncated(struct store *st, struct open_log *o, struct msg *call)
 {
     cleaner_track_log(st->cleaner, o);
     st->dirty = true;
+    stale_rows_add_above(st, o->stored, log_start(o->log), log_end(o->log));
+    stale_rows_replace(st, o->stored->dir, o->stored, call);
 }
 
 void store_offsets_changed(struct store *st)
@@ -342,14 +344,7 @@ int64_t checkpoint_topic(const struct uuid *topic_id)
     return (int64_t)(head & INT64_MAX);
 }
 
-void store_mark_rows_stale(struct store *st)
-{
-    for (int i = 0; i < st->n_dirs; i++)
-        st->dirs[i].stale_rows = STALE_SOME;
-    st->dirty = true;
-}
-
-bool store_begin_checkpoint(struct store *st, int dir, bool saved)
+bool store_begin_checkpoint(struct store *st, int dir)
 {
     struct store_dir *d = &st->dirs[dir];
     bool changed = d->changed || st->dirty;
@@ -357,8 +352,6 @@ bool store_begin_checkpoint(struct store *st, int dir, bool saved)
     for (int i = 0; i < st->n_dirs; i++)
         st->dirs[i].changed |= st->dirty;
     st->dirty = d->changed = false;
-    if (d->stale_rows == STALE_BEING_REPLACED && saved)
-        d->stale_rows = STALE_NONE;
     return changed;
 }
 
@@ -383,6 +376,7 @@ static void add_partition_rows(struct store *st, struct stored_partition *s, int
      * its old directory's file was written and before its new one's, the records that were deleted stay deleted. */
     if (start >= 0)
         checkpoint_set(&rows[ROWS_START], s->topic, s->index, start);
+    s->start = start;
     topic_row_add(st, s, &rows[ROWS_TOPICS]);
     if (s->dir != dir)
         return;
@@ -403,8 +397,8 @@ static void add_partition_rows(struct store *st, struct stored_partition *s, int
 bool store_add_rows(struct store *st, int dir, bool saved, struct checkpoint rows[ROWS_KINDS], uint32_t *at,
                     int max)
 {
-    if (*at == 0 && st->dirs[dir].stale_rows == STALE_SOME)
-        st->dirs[dir].stale_rows = STALE_BEING_REPLACED;
+    if (*at == 0)
+        stale_rows_begin_checkpoint(&st->dirs[dir].stale_rows);
     for (int i = 0; i < max; i++) {
         struct stored_partition *s = map_next(&st->partitions, at);
 
@@ -527,6 +521,7 @@ struct store *store_new(struct log_storage *storage, struct serving_loop *owner,
                                          .queues = &queues[i * DIR_WORK_KINDS],
                                          .id = dir->meta.directory_id,
                                          .failure_known = ATOMIC_FLAG_INIT};
+        checkpoint_init(&st->dirs[i].stale_rows.replaced_by, st->heap, 0);
         list_init(&st->dirs[i].backlog);
         list_init(&st->dirs[i].unloading);
         if (dir->offline)
@@ -560,6 +555,8 @@ void store_drop(struct store *st)
     found_copies_drop(st->found_copies);
     log_env_drop(st->env);
     codec_cache_drop(st->codecs);
+    for (int i = 0; i < st->n_dirs; i++)
+        checkpoint_drop(&st->dirs[i].stale_rows.replaced_by);
     heap_free(st->heap, st->dirs);
     heap_free(st->heap, st);
 }

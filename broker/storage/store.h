@@ -63,7 +63,8 @@ void store_appended(struct store *st, struct open_log *o);
 /* Has the pool sync the records that the log has now (flush.h). Returns `call`, which may be NULL, when they are on disk, or the sync has
  * failed, or the log is gone. */
 void store_flush(struct store *st, struct open_log *o, struct msg *call);
-void store_truncated(struct store *st, struct open_log *o);
+/* Returns `call` when the checkpoint files have no offset beyond what is left of the log (stale_rows.h). */
+void store_truncated(struct store *st, struct open_log *o, struct msg *call);
 void store_offsets_changed(
     struct store *st); /* a high watermark has changed, so the next checkpoint must be written */
 /* Moves the log's start up to `offset`, and has the segments before it deleted soon. */

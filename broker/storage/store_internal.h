@@ -12,6 +12,7 @@
 #include "broker/storage/move_requests.h"
 #include "broker/storage/retention.h"
 #include "broker/storage/scrubber.h"
+#include "broker/storage/stale_rows.h"
 #include "broker/storage/store.h"
 #include "broker/storage/tasks.h"
 #include "log/checkpoint.h"
@@ -26,8 +27,7 @@ struct store_dir {
     struct pool_queue *queues; /* one for each enum dir_work */
     bool close_failed;
     bool changed; /* since its last checkpoint began */
-    /* Whether the checkpoint files may have rows of replicas that aren't here. */
-    enum { STALE_NONE, STALE_BEING_REPLACED, STALE_SOME } stale_rows;
+    struct stale_rows stale_rows;
     atomic_flag failure_known; /* set by the loop that posts `failure`, or by this one */
     struct msg failure;
     struct list backlog;   /* stored_partition.backlog: partitions to load in the background */
@@ -49,7 +49,7 @@ struct stored_partition {
     bool closed;            /* by store_close() */
     bool retention_due;     /* maintenance.c waits for its load */
     int64_t recovery_point; /* while it is open: as the checkpoint file has it */
-    int64_t start;
+    int64_t start;          /* the same */
     int64_t hw;
     struct open_log *open;    /* NULL: not loaded, and the offsets above are current */
     struct open_log *opening; /* its load has begun, or has failed */
@@ -83,7 +83,8 @@ struct open_log {
 
 struct store {
     struct log_storage *storage;
-    struct dir_watch *watch; /* of the node; log_storage.c sets it */
+    struct dir_watch *watch;           /* of the node; log_storage.c sets it */
+    struct checkpointer *checkpointer; /* the same */
     struct serving_loop *owner;
     struct io *io;
     struct heap *heap;
@@ -165,12 +166,10 @@ bool store_reindex(void *store, struct log *log); /* log_env_config.needs_reinde
 
 /* ---- checkpoints ---- */
 
-/* Call it when the files have a log start offset of a deleted topic. Kafka would apply it to a new topic of that name, and delete records. */
-void store_hurry_checkpoints(struct store *st);
-void store_mark_rows_stale(struct store *st); /* the files may have rows of replicas that aren't here */
-/* For both, `saved` is true if the rows that were last added for this directory were written. The first returns true if a log or a row may
- * have changed since its last call. The second adds the rows of up to `max` partitions from *at on, and returns true if there are more. */
-bool store_begin_checkpoint(struct store *st, int dir, bool saved);
+/* Returns true if a log or a row may have changed since the last call. */
+bool store_begin_checkpoint(struct store *st, int dir);
+/* Adds the rows of up to `max` partitions from *at on, and returns true if there are more. saved: the rows that were last added for this
+ * directory were written. */
 bool store_add_rows(struct store *st, int dir, bool saved, struct checkpoint rows[ROWS_KINDS], uint32_t *at,
                     int max);
 int64_t checkpoint_topic(const struct uuid *topic_id); /* the number that CHECKPOINT_TOPICS has for a topic */

@@ -294,9 +294,6 @@ static void remove_partition(struct store *st, const struct image_topic *topic, 
         heap_free(st->heap, s);
         return;
     }
-    if (!st->stopping && (s->open ? log_start(o->log) : s->start) > 0 &&
-        !image_topic_by_id(st->owner->image, topic->id))
-        store_hurry_checkpoints(st);
     if (!o)
         o = open_log_new(st, s, topic);
     cleaner_forget(st->cleaner, s);

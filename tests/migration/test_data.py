@@ -162,6 +162,31 @@ def test_each_program_starts_on_what_the_other_has_left(tmp_path, version):
 
 
 @pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
+def test_kafka_keeps_a_new_topic_that_has_the_name_of_a_deleted_one(tmp_path, version):
+    """weir is killed before its first regular checkpoint. Its unsynced indexes and snapshots are as a power cut may leave them."""
+    pair = Pair(tmp_path, version, weir_program)
+    pair.create("t", [[2]])
+    pair.write("t")
+    pair.delete_records("t")
+    pair.end("stop")
+    pair.peer.weir("topics", "--delete", "--topic", "t")
+    pair.expected.clear()
+    pair.start(weir_program)
+    pair.create("t", [[2]], {"segment.ms": "1"})
+    pair.replace_producer()
+    pair.write("t")
+    pair.write("t")
+    pair.end("kill")
+    for pattern in "*.snapshot", "*.index", "*.timeindex", "*.txnindex":
+        paths = sorted(pair.directories("t")[0].glob(pattern))
+        assert len(paths) > 1
+        for i, path in enumerate(paths):
+            path.write_bytes(bytes(path.stat().st_size * (i % 2)))
+    pair.start(pair.kafka)
+    pair.check()
+
+
+@pytest.mark.parametrize("version", ["3.9.1", kafka.VERSION])
 def test_a_damaged_replica_is_repaired_from_kafka(tmp_path, version):
     """Whether Kafka leads or follows, and also in a compacted topic."""
     pair = Pair(tmp_path, version, weir_program)

@@ -295,6 +295,47 @@ TEST(replica_log, a_follower_wakes_consumers)
     three_nodes_drop(&w);
 }
 
+static bool has_recovery_point(struct three_nodes *w, const char *row)
+{
+    char text[128] = "";
+    size_t len;
+
+    return !sim_file_read(w->sim, 1, "/data/0/recovery-point-offset-checkpoint", 0, text, sizeof(text) - 1,
+                          &len) &&
+           strstr(text, row);
+}
+
+static bool are_replicas_of_one_size(void *w)
+{
+    return three_nodes_replica_size(w, 0, 0) == three_nodes_replica_size(w, 1, 0);
+}
+
+/* A follower that has truncated below its recovery point lowers it in the checkpoint before it appends. Kafka wouldn't recover the new
+ * batches otherwise. */
+TEST(replica_log, lowers_its_recovery_point_before_it_replaces_records)
+{
+    struct uuid topic;
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 2, sets, 1);
+    topic = three_nodes_topic(&w, 1, 2, "unclean.leader.election.enable", "true");
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    three_nodes_produce(&w, 0, topic, 0, 9);
+    three_nodes_run(&w, 70000);
+    CHECK(has_recovery_point(&w, "t 0 9"));
+    weir_node_crash(w.v[0], SIM_PROCESS);
+    weir_node_start(w.v[1]);
+    three_nodes_run(&w, 20000);
+    CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
+    three_nodes_run(&w, 1000);
+    three_nodes_produce(&w, 1, topic, 0, 1);
+    weir_node_start(w.v[0]);
+    CHECK(sim_run(w.sim, are_replicas_of_one_size, &w, 20 * NS_PER_S));
+    CHECK(has_recovery_point(&w, "t 0 0"));
+    CHECK(sim_run(w.sim, weir_node_up, w.v[0], 20 * NS_PER_S));
+    three_nodes_drop(&w);
+}
+
 /* All nodes lose power at once, and the leader stays down. A follower takes over, and both followers keep their flushed records. */
 TEST(replica_log, survives_a_power_cut_if_the_leader_is_gone)
 {

@@ -3,7 +3,7 @@
 #include "tests/unit/broker/support/node_world.h"
 
 #define SEGMENT "/data/0/t-0/00000000000000000000.log"
-enum { EARLIEST = -2, TEXT_SIZE = 256 };
+enum { LATEST = -1, EARLIEST = -2, TEXT_SIZE = 256 };
 
 /* The topic t has ten records, and the node is stopped. */
 static struct node_world *stopped_node(int n_dirs)
@@ -46,22 +46,58 @@ TEST(kafka_directories, a_stale_topic_checkpoint_does_not_count)
     node_world_drop(w);
 }
 
-/* The log start offset of a deleted topic leaves the checkpoint at once. Kafka would apply it to a new topic of that name. */
-TEST(kafka_directories, a_deleted_topic_leaves_no_log_start_offset)
+static void delete_topic(struct node_world *w)
 {
-    struct node_world *w = stopped_node(1);
-    struct DeleteTopicsRequest *in;
-    char text[TEXT_SIZE];
+    struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);
 
-    put_text(w, "/data/0/" CHECKPOINT_LOG_START, "0\n1\nt 0 4\n");
-    node_world_start(w);
-    in = node_in(w, 0, API_DeleteTopics);
     in->timeout_ms = 5000;
     PROTO_ARRAY_NEW(&w->requests[0].arena, DeleteTopicsRequest_DeleteTopicState, in->topics, 1);
     in->topics.v[0].name = SLICE("t");
     (void)node_request(w, 0, -1, in);
-    node_run(w, 1000);
-    CHECK(!strstr(read_text(w, "/data/0/" CHECKPOINT_LOG_START, text), "t 0"));
+}
+
+/* Sees the disk when the new partition.metadata gets its name. */
+static void check_no_old_offsets(void *w, int node, const char *path)
+{
+    char text[TEXT_SIZE];
+
+    if (!strstr(path, "t-0/partition.metadata"))
+        return;
+    CHECK(!strstr(read_text(w, "/data/0/" CHECKPOINT_LOG_START, text), "t 0 4"));
+    CHECK(!strstr(read_text(w, "/data/0/" CHECKPOINT_RECOVERY, text), "t 0 10"));
+}
+
+static const enum deletion {
+    WHILE_RUNNING,
+    BEFORE_A_KILL,
+    BEFORE_A_POWER_CUT,
+    UNNOTICED
+} deletions[] = {WHILE_RUNNING, BEFORE_A_KILL, BEFORE_A_POWER_CUT, UNNOTICED};
+
+/* The offsets of a deleted topic leave the checkpoints before a new topic of that name has files. Neither Kafka nor weir applies them to it
+ * after a kill. */
+TEST_EACH(kafka_directories, a_new_topic_never_meets_the_offsets_of_a_deleted_one, deletions)
+{
+    struct node_world *w = stopped_node(1);
+
+    put_text(w, "/data/0/" CHECKPOINT_LOG_START, "0\n1\nt 0 4\n");
+    if (*row == UNNOTICED)
+        put_text(w, "/data/0/t-0/partition.metadata", "version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAZA");
+    sim_path_hook_set(w->sim, check_no_old_offsets, w);
+    node_world_start(w);
+    if (*row != UNNOTICED) {
+        delete_topic(w);
+        CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    }
+    if (*row == BEFORE_A_KILL || *row == BEFORE_A_POWER_CUT) {
+        node_world_crash(w, *row == BEFORE_A_KILL ? SIM_PROCESS : SIM_POWER);
+        node_world_start(w);
+    }
+    CHECK_EQ(node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 6})->error_code, 0);
+    node_world_crash(w, SIM_PROCESS);
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "t", 0, EARLIEST), 0);
+    CHECK_EQ(node_offset(w, "t", 0, LATEST), 6);
     node_world_drop(w);
 }
 
@@ -77,14 +113,14 @@ TEST(kafka_directories, cleaner_checkpoints_share_no_row)
     node_world_drop(w);
 }
 
+/* Written by Kafka 3.9: the value "v" without a key. */
+static const char format_0[] = "\0\0\0\0\0\0\0\0\0\0\0\x0f\xd2\x0c\xbf\xf5\0\0\xff\xff\xff\xff\0\0\0\x01\x76";
+static const char format_1[] =
+    "\0\0\0\0\0\0\0\0\0\0\0\x17\x52\x48\x8c\x6a\x01\0\0\0\0\0\0\0\0\x05\xff\xff\xff\xff\0\0\0\x01\x76";
+
 /* A node refuses to start on messages in an old format, names the partition, and leaves the files as they are. */
 TEST(kafka_directories, old_message_formats_stop_the_start)
 {
-    /* Written by Kafka 3.9: the value "v" without a key. */
-    static const char format_0[] =
-        "\0\0\0\0\0\0\0\0\0\0\0\x0f\xd2\x0c\xbf\xf5\0\0\xff\xff\xff\xff\0\0\0\x01\x76";
-    static const char format_1[] =
-        "\0\0\0\0\0\0\0\0\0\0\0\x17\x52\x48\x8c\x6a\x01\0\0\0\0\0\0\0\0\x05\xff\xff\xff\xff\0\0\0\x01\x76";
     const struct slice messages[] = {slice_of(format_0, sizeof(format_0) - 1),
                                      slice_of(format_1, sizeof(format_1) - 1)};
     struct node_world *w = stopped_node(1);
@@ -97,5 +133,25 @@ TEST(kafka_directories, old_message_formats_stop_the_start)
         CHECK_EQ(sim_file_size(w->sim, 1, SEGMENT), messages[i].len);
         CHECK(sim_file_size(w->sim, 1, "/data/0/.kafka_cleanshutdown") > 0);
     }
+    node_world_drop(w);
+}
+
+static const char *const epochs_after_old_message[] = {"0\n0\n", "0\n1\n5 11\n"};
+
+/* An old message also stops the start if it follows newer batches. Kafka has then forgotten the leader epochs before it. */
+TEST_EACH(kafka_directories, an_old_message_after_newer_batches_stops_the_start, epochs_after_old_message)
+{
+    struct node_world *w = stopped_node(1);
+    char bytes[1024];
+    size_t len;
+
+    CHECK_OK(sim_file_read(w->sim, 1, SEGMENT, 0, bytes, sizeof(bytes) - sizeof(format_1), &len));
+    memcpy(bytes + len, format_1, sizeof(format_1));
+    bytes[len + 7] = 10; /* its offset */
+    CHECK_OK(sim_file_put(w->sim, 1, SEGMENT, bytes, len + sizeof(format_1) - 1));
+    put_text(w, "/data/0/t-0/leader-epoch-checkpoint", *row);
+    put_text(w, "/data/0/" CHECKPOINT_CLEANER, "");
+    CHECK(!node_world_try(w));
+    CHECK(strstr(w->whole->text, "t-0 has messages in format 1"));
     node_world_drop(w);
 }

@@ -8,7 +8,8 @@
  *       weir-reserve          space for metadata on a full disk (reserve.h)
  *       weir-boot-id          the kernel's boot id when the last process started
  *       weir-topic-checkpoint which topics the rows of Kafka's checkpoints belong to (checkpoint.h)
- *       weir-from-kafka       empty: Kafka has used the directory at some time, so indexes may be coarse (segment.h)
+ *       weir-from-kafka       empty: Kafka has used the directory at some time. So indexes may be coarse (segment.h), and
+ *                             partition.metadata is synced at once (log.c)
  *       <topic>-<n>/          a partition
  *       …-delete/             a partition that is being deleted
  *       …-stray/              a partition that the metadata doesn't place on this node

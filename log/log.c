@@ -139,11 +139,13 @@ int64_t log_segment_end(const struct log *log, uint32_t i)
 
 /* ---- open and close ---- */
 
-/* Writes partition.metadata without syncing. The log's first sync includes it, and nothing has to be durable before that. */
+/* Kafka doesn't start on an incomplete partition.metadata. The rename rules that out after a kill, and the sync after a power cut. weir needs
+ * the file only from the log's first sync on, so a directory that Kafka has never used is spared the wait. */
 static enum err write_partition_metadata(struct log *log, const char *path)
 {
     char *name = path_join(log->env->heap, path, METADATA_FILE);
     char *tmp = path_join(log->env->heap, path, METADATA_FILE ".tmp");
+    const bool syncs = log->shared_with_kafka && !log->env->config.never_wait;
     char id[UUID_TEXT_LEN + 1];
     struct bytes text;
     enum err err;
@@ -152,9 +154,9 @@ static enum err write_partition_metadata(struct log *log, const char *path)
     uuid_text(log->topic_id, id);
     bytes_printf(&text, "version: 0\ntopic_id: %s", id);
     err = whole_file_create(log->env->io, tmp, bytes_slice(&text));
-    if (err == E_EXISTS)
-        err = whole_file_write(log->env->io, tmp, bytes_slice(&text), false);
-    if (!err) /* Kafka doesn't start if a killed process has left the file empty */
+    if (err == E_EXISTS || (!err && syncs))
+        err = whole_file_write(log->env->io, tmp, bytes_slice(&text), syncs);
+    if (!err)
         err = path_move(log->env->io, tmp, name);
     log->id_dirty = true;
     bytes_drop(&text);
@@ -277,7 +279,7 @@ enum err log_load(struct log *log, const struct log_start *from)
     if (from->new_copy || from->recovery_point > log->checkpointed)
         log->checkpointed = from->new_copy ? INT64_MAX : from->recovery_point;
     log->promised = from->promised;
-    log->coarse_indexes = from->past.kafka_has_ever_run;
+    log->shared_with_kafka = from->past.kafka_has_ever_run;
     log->opening = &start;
     log->end = INT64_MAX; /* until recovery has found the end */
     log->active_ms = io_wall_ms(log->env->io);

@@ -93,7 +93,7 @@ struct log {
     struct log_start *opening; /* set only while the log is being opened */
     bool loaded;               /* log_load() has succeeded */
     bool is_view;              /* a task's copy of another log (task.h); it rebuilds no index */
-    bool coarse_indexes;       /* it may have some (segment.h) */
+    bool shared_with_kafka;    /* Kafka has used its log directory at some time (dir.h) */
     bool producers_missed;     /* log_producers_incomplete() */
     bool dir_exists;           /* the partition directory exists */
     bool promised;             /* as in struct log_start */

@@ -32,7 +32,7 @@ static enum err check_index_row(struct stretch *x, const struct batch_view *v, i
 
     if (err)
         return err;
-    if (x->s->log->coarse_indexes && row.at <= at) /* segment_walk_row() checks where such a row begins */
+    if (x->s->log->shared_with_kafka && row.at <= at) /* segment_walk_row() checks where such a row begins */
         row.at = row.offset > v->last_offset ? at + (int64_t)v->len : at;
     if (row.offset > v->last_offset && row.at > at)
         return !x->scrub->active && at - x->indexed_at > segment_sparse_bytes(x->s) ? E_MALFORMED : E_OK;

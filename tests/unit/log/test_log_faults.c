@@ -3,6 +3,7 @@
  * After a power cut the log has at least the synced records, and after a process crash at least the appended ones. It never has more than
  * was attempted. Its content and its lookups match the model, and the next append gets the next offset. */
 #include "tests/unit/log/fault_sweep.h"
+#include "tests/unit/log/kafka_rules.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 
@@ -28,6 +29,7 @@ struct fault_run {
     enum op op;
     enum sim_fault fault;
     bool transactions;
+    bool for_kafka;         /* Kafka has used the directory, and its rules are checked after the fault */
     int64_t truncated_to;   /* offset passed to log_truncate(); -1: none */
     int64_t restart_offset; /* offset passed to log_restart_at(); -1: none */
     bool deleted;           /* log_delete() was called */
@@ -39,13 +41,17 @@ static void fault_before(struct sweep *s)
     enum op op = r->op;
     enum sim_fault fault = r->fault;
     bool transactions = r->transactions;
+    bool for_kafka = r->for_kafka;
 
     memset(r, 0, sizeof *r);
     r->transactions = r->w.transactions = transactions;
     r->op = op;
+    r->for_kafka = for_kafka;
     r->fault = fault;
     r->truncated_to = r->restart_offset = -1;
     world_config(&r->w);
+    if (for_kafka)
+        CHECK_OK(sim_file_put(s->sim, 1, WORLD_DIR "/weir-from-kafka", "", 0));
     CHECK_OK(world_start(&r->w, s->io));
     if (op == OP_FIRST_APPEND)
         return;
@@ -63,6 +69,8 @@ static void fault_before(struct sweep *s)
         r->w.terms++;
         r->w.promised = r->w.written = r->w.attempted = r->w.base[r->w.n];
         CHECK_OK(log_truncate(r->w.log, r->w.promised));
+        if (for_kafka) /* as a broker does (stale_rows.h) */
+            CHECK_OK(world_checkpoint(&r->w));
     }
 }
 
@@ -189,6 +197,10 @@ static void fault_after(struct sweep *s)
     } else if (s->acted && w->log) {
         world_drop(w);
     }
+    if (r->for_kafka) {
+        check_kafka_rules(s->io, r->fault == SIM_CRASH_POWER);
+        return;
+    }
     CHECK_OK(world_start(w, s->io));
     check_after_restart(s, r);
     CHECK_OK(world_stop(w));
@@ -239,12 +251,13 @@ static const struct fault_row rows[] = {
     {OP_RECOVER, SIM_EIO, 15},
 };
 
-static void sweep_row(const struct fault_row *row, bool transactions)
+static void sweep_row(const struct fault_row *row, bool transactions, bool for_kafka)
 {
     struct fault_run *r = calloc(1, sizeof *r);
     struct sweep_case c = {.before = fault_before, .act = fault_act, .after = fault_after, .arg = r};
 
     r->op = row->op;
+    r->for_kafka = for_kafka;
     r->fault = row->fault;
     r->transactions = transactions;
     for (uint64_t seed = 0; seed < 2; seed++) {
@@ -260,12 +273,19 @@ static void sweep_row(const struct fault_row *row, bool transactions)
  * and the indexes are correct. */
 TEST_EACH(log_faults, log_survives_a_fault_at_every_file_call, rows)
 {
-    sweep_row(row, false);
+    sweep_row(row, false, false);
 }
 
 /* A crash or disk error is injected at each file operation of a log with transactions. Afterwards the log's list of aborted transactions
  * matches the batches that survived. */
 TEST_EACH(log_faults, transactions_survive_a_fault_at_every_file_call, rows)
 {
-    sweep_row(row, true);
+    sweep_row(row, true, false);
+}
+
+/* Kafka can start on a log whatever file operation a kill or a power cut has interrupted. */
+TEST_EACH(log_faults, kafka_can_start_after_a_crash_at_every_file_call, rows)
+{
+    if (row->fault == SIM_CRASH_PROCESS || row->fault == SIM_CRASH_POWER)
+        sweep_row(row, true, true);
 }

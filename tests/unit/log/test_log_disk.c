@@ -1,4 +1,5 @@
 /* Tests of how often a log syncs, and of what it does when a sync fails. */
+#include "tests/unit/log/kafka_rules.h"
 #include "tests/unit/log/log_world.h"
 #include <stdlib.h>
 
@@ -78,6 +79,34 @@ static void check_id_and_epochs(struct run *r)
     CHECK_EQ(log_end(r->w.log), r->w.base[2]);
     CHECK_EQ(log_epochs(r->w.log)->n, 1);
     CHECK_OK(world_stop(&r->w));
+}
+
+static void append_where_kafka_has_run(struct run *r)
+{
+    CHECK_OK(sim_file_put(r->sim, 1, WORLD_DIR "/weir-from-kafka", "", 0));
+    CHECK_OK(world_start(&r->w, r->io));
+    CHECK_OK(world_append(&r->w));
+    CHECK_OK(dir_sync(r->io, WORLD_DIR "/" WORLD_LOG)); /* a file system may write names before contents */
+    CHECK_OK(dir_sync(r->io, WORLD_DIR));
+}
+
+static void check_for_kafka(struct run *r)
+{
+    check_kafka_rules(r->io, true);
+}
+
+/* In a directory that Kafka has used, a power cut never leaves an incomplete partition.metadata. */
+TEST(log_disk, partition_metadata_is_whole_for_kafka)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        struct run *r = run_new(seed);
+
+        run_step(r, append_where_kafka_has_run);
+        sim_crash(r->sim, 1, SIM_POWER);
+        r->io = sim_node(r->sim, 1);
+        run_step(r, check_for_kafka);
+        run_end(r);
+    }
 }
 
 /* The first append to a partition doesn't sync. The first sync also makes partition.metadata and the leader epochs survive a power cut. */

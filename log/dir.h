@@ -69,7 +69,7 @@ struct log_dir_last_run {
     struct uuid incarnation;   /* zero: not written */
     uint8_t kafka_checkpoints; /* a bit for each of checkpoint_names that Kafka has written last */
     bool kafka_has_run;        /* since weir's last checkpoint */
-    bool kafka_has_ever_run;
+    bool kafka_has_ever_run;   /* on this directory */
 };
 enum err log_dir_last_run_read(struct io *io, const char *dir, struct log_dir_last_run *out);
 /* Durably removes the clean-shutdown marker, and writes the boot id if it has changed. */

@@ -83,7 +83,7 @@ enum dir_work {
     DIR_SYNC,       /* syncs that a request waits for */
     DIR_READ,       /* reads that a request waits for */
     DIR_OPEN,       /* loading a log for a request, truncating one, and rebuilding its indexes */
-    DIR_CREATE,     /* creating the files of a new log, which takes no sync */
+    DIR_CREATE,     /* creating the files of a new log, which takes a sync only where Kafka has run */
     DIR_BACKLOG,    /* loading the logs that no request waits for */
     DIR_BACKGROUND, /* checkpoints, deletions, compaction, moves */
     DIR_WORK_KINDS

@@ -523,8 +523,8 @@ static enum err check_left_open_by_kafka(struct segment *s, bool *is_open)
     return err;
 }
 
-/* Kafka may have been killed before it wrote any checkpoint, and then only its open indexes show that it has run. Its recovery point names
- * just a segment: Kafka truncates before it lowers the point, and its recovery empties that segment's .txnindex first. */
+/* Kafka may have been killed before it wrote any checkpoint, and then only its open indexes show that it has run. The whole segment of its
+ * recovery point is scanned: Kafka may have truncated that segment, or emptied its .txnindex, without lowering the point. */
 static enum err detect_killed_kafka(struct log *log)
 {
     struct log_start *from = log->opening;

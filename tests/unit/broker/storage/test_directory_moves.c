@@ -703,6 +703,29 @@ TEST(directory_moves, deleting_the_copy_spares_a_new_partition_of_that_name)
     node_world_drop(w);
 }
 
+/* A replica doesn't move into a directory whose checkpoint still has the log start offset of a deleted topic with the same name. */
+TEST(directory_moves, the_target_forgets_a_deleted_topic_first)
+{
+    struct node_world *w = world(17, "log.durable=false");
+    char path[64], text[128] = "";
+    size_t len;
+
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 1);
+    delete_before(w, 20);
+    node_run(w, 61000); /* a checkpoint */
+    delete_topic(w);
+    CHECK_EQ(node_topic(w, "t", 1, NULL, 0), 0);
+    append(w, 1);
+    snprintf(path, sizeof(path), "%s/" CHECKPOINT_LOG_START, other_dir(dir_in_metadata(w)));
+    for (int is_moving = 0; is_moving < 2; is_moving++) {
+        CHECK_OK(sim_file_read(w->sim, 1, path, 0, text, sizeof(text) - 1, &len));
+        CHECK_EQ(!memmem(text, len, "t 0 20", 6), is_moving);
+        CHECK_EQ(move_to(w, other_dir(dir_in_metadata(w)), "t"), 0);
+    }
+    node_world_drop(w);
+}
+
 /* AlterReplicaLogDirs returns LOG_DIR_NOT_FOUND for an unknown directory, and UNKNOWN_TOPIC_OR_PARTITION for an unknown topic. */
 TEST(directory_moves, unknown_directory_or_topic_is_refused)
 {

@@ -81,8 +81,11 @@ TEST_EACH(way_back, a_stop_lets_the_election_finish, stops)
     vworld_agree(&w);
     old = vworld_leader(&w)->id;
     vworld_stop(&w, old);
+    w.loses = loses_appends;
     CHECK(vworld_until(&w, has_anyone_voted, NULL));
     first = (old + row->first) % 3 + 1;
+    CHECK(!has_left_elections(&w, &w.nodes[first]));
+    w.loses = NULL;
     CHECK(vworld_until(&w, has_left_elections, &w.nodes[first]));
     vworld_stop(&w, first);
     vworld_stop(&w, 1 + 2 + 3 - old - first);

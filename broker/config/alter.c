@@ -124,7 +124,7 @@ static enum err check_broker_setting(const struct config *c, struct slice resour
     if (row->update == CONFIG_PER_BROKER && resource.len == 0 && !config_is_throttle_rate(id))
         return fail_with_reason(E_INVALID_REQUEST, why, why_size, "%s can be changed for single brokers only",
                                 row->name);
-    verdict = config_judge(row, value, a);
+    verdict = config_judge_change(row, value, a);
     if (!is_accepted(verdict))
         fault = verdict.why;
     else if (row->type == CONFIG_INT && slice_int(slice_trim(value), INT_MIN, INT_MAX, &n))
@@ -158,7 +158,7 @@ static enum err check_non_broker_setting(enum config_resource type, struct slice
                                 config_row(id)->name, longest);
     if (id == G_errors_deadletterqueue_topic_name && slice_is(slice_head(slice_trim(value), 2), "__"))
         return fail_with_reason(bad, why, why_size, "The name of a dead-letter topic must not begin with __");
-    verdict = config_judge(config_row(id), value, a);
+    verdict = config_judge_change(config_row(id), value, a);
     if (is_accepted(verdict))
         return E_OK;
     return fail_with_reason(

@@ -233,7 +233,7 @@ const struct config_peers *config_controllers(const struct config *c)
     return &c->controllers;
 }
 
-static const char *listener_override_text(const struct config *c, const char *listener, const char *setting)
+const char *config_listener_override(const struct config *c, const char *listener, const char *setting)
 {
     size_t prefix = strlen("listener.name."), len = strlen(listener);
 
@@ -252,7 +252,7 @@ static const char *listener_override_text(const struct config *c, const char *li
 
 const char *config_listener_value(const struct config *c, const char *listener, const char *setting)
 {
-    const char *own = listener_override_text(c, listener, setting);
+    const char *own = config_listener_override(c, listener, setting);
     enum config_id id = config_find(CONFIG_BROKER, SLICE(setting));
 
     return own || id == CONFIG_COUNT ? own : c->shown[id];
@@ -353,15 +353,10 @@ struct config_value config_resource_value(const struct config *c, const struct c
     struct config_value v;
     char why[256];
 
-    for (int i = 0; i < n; i++) {
-        if (!own[i].value.p || !slice_is(own[i].name, row->name))
-            continue;
-        if (config_parse(row, own[i].value, a, &v, why, sizeof(why)))
+    for (int i = 0; i < n; i++)
+        if (own[i].value.p && slice_is(own[i].name, row->name) &&
+            config_parse(row, own[i].value, a, &v, why, sizeof(why)))
             return v;
-        /* Kafka 3 allows segments below 1 MiB, and its topics keep them. */
-        if (id == T_segment_bytes && slice_int(slice_trim(own[i].value), 1, INT32_MAX, &v.i))
-            return (struct config_value){.i = v.i};
-    }
     return *value_of(c, id);
 }
 

@@ -123,7 +123,8 @@ static bool add_advertised_address(struct config *c, const char *text, char *why
         l->advertised_port = ep.port;
         return true;
     }
-    if (is_controller_listener(c, name)) /* Kafka ignores it on a node that is only a broker */
+    /* As in Kafka, a node may advertise the listeners of a role that it doesn't have. */
+    if (is_controller_listener(c, name) || !config_is_broker(c))
         return true;
     return fail_with_reason(why, why_size, "advertised.listeners: %s isn't in listeners", name);
 }
@@ -233,7 +234,7 @@ struct config_verdict config_judge_override(struct slice name, struct slice valu
     struct slice listener;
 
     if (row)
-        return config_judge(row, value, a);
+        return config_judge_change(row, value, a);
     if (config_classify_override(name, &listener) ==
         OWN_SECURITY) /* it may be misspelt, and was to protect the listener */
         return (struct config_verdict){SETTING_REFUSED,

@@ -3,6 +3,7 @@
 #include "broker/config/key_file.h"
 #include "broker/config/rows.h"
 #include <stdio.h>
+#include <strings.h>
 
 struct loading {
     const struct config_load *from;
@@ -125,17 +126,22 @@ static bool ends_with_setting(struct slice name)
     return slice_cut(&name, '.', &listener) && name.p && config_find(CONFIG_BROKER, name) != CONFIG_COUNT;
 }
 
-/* True for settings of Kafka 3 that a cluster without ZooKeeper doesn't need. Files that have grown over years still have them. */
+/* True for settings that Kafka 4 has removed. Old files still have them. */
 static bool is_obsolete(const char *name)
 {
     static const char *const begins[] = {"auto.include.jmx.reporter",
                                          "broker.id.generation.enable",
                                          "controlled.shutdown.max.retries",
                                          "controlled.shutdown.retry.backoff.ms",
+                                         "eligible.leader.replicas.enable",
+                                         "group.coordinator.new.enable",
+                                         "group.share.enable",
+                                         "group.share.max.groups",
                                          "inter.broker.protocol.version",
                                          "leader.imbalance.per.broker.percentage",
                                          "log.message.downconversion.enable",
                                          "log.message.format.version",
+                                         "log.message.timestamp.difference.max.ms",
                                          "offsets.commit.required.acks",
                                          "password.encoder.",
                                          "reserved.broker.max.id",
@@ -226,6 +232,41 @@ static void resolve_and_check_together(struct loading *l)
     l->faults++;
 }
 
+/* Kafka 3 has a second name for the key of delegation tokens. Without the key, no token could log in. */
+static void rename_token_key(struct properties *given)
+{
+    const char *name = config_row(C_delegation_token_secret_key)->name;
+
+    if (properties_get(given, name))
+        return;
+    for (int i = 0; i < given->n; i++)
+        if (strcmp(given->v[i].name, "delegation.token.master.key") == 0)
+            given->v[i].name = name;
+}
+
+/* Kafka ignores a plain ssl.client.auth on SASL_SSL listeners. weir applies it, because clusters rely on that since 0.1.0. */
+static void warn_of_client_auth(struct loading *l, const struct property *p)
+{
+    struct arena *a = &l->c->arena;
+
+    if (strcmp(p->name, "ssl.client.auth") != 0 ||
+        strcasecmp(config_str(l->c, C_ssl_client_auth), "none") == 0)
+        return;
+    for (int i = 0; i < l->c->n_listeners; i++) {
+        const struct config_listener *listener = &l->c->listeners[i];
+
+        if (strcmp(listener->protocol, "SASL_SSL") == 0 &&
+            !config_listener_override(l->c, listener->name, p->name))
+            report(
+                l, p, false,
+                arena_printf(a,
+                             "unlike in Kafka, ssl.client.auth also applies to the SASL_SSL listener %s. Set "
+                             "listener.name.NAME.ssl.client.auth for it, with its name in lower case; none "
+                             "gives Kafka's behaviour",
+                             listener->name));
+    }
+}
+
 static void add_settings(struct loading *l)
 {
     bool *used = arena_alloc(&l->c->arena, (size_t)l->given.n + 1);
@@ -237,8 +278,10 @@ static void add_settings(struct loading *l)
     if (l->faults > 0)
         return;
     for (int i = 0; i < l->given.n; i++)
-        if (used[i])
+        if (used[i]) {
             check_listener_exists(l, &l->given.v[i]);
+            warn_of_client_auth(l, &l->given.v[i]);
+        }
 }
 
 enum err config_load(struct heap *h, const struct config_load *from, struct bytes *why, struct config **out)
@@ -252,6 +295,7 @@ enum err config_load(struct heap *h, const struct config_load *from, struct byte
     err = from->path ? read_file(&l) : E_OK;
     if (!err) {
         read_set_arguments(&l, from->sets, from->n_sets);
+        rename_token_key(&l.given);
         add_settings(&l);
         err = l.faults ? E_INVALID_CONFIG : E_OK;
     }

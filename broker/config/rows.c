@@ -7,6 +7,7 @@
 #define ANY                         .min = -INFINITY, .max = INFINITY
 #define AT_LEAST(n)                 .min = (n), .max = INFINITY
 #define BETWEEN(a, b)               .min = (double)(a), .max = (double)(b)
+#define SEGMENT_SIZE                AT_LEAST(1048576), .rules = SMALL_IN_KAFKA_3
 #define RULE(r)                     ANY, .rules = (r)
 #define ONE_OF(w)                   ANY, .words = (w)
 #define ONE_OF_CASELESS(w)          ANY, .words = (w), .rules = CASELESS

@@ -19,10 +19,11 @@ enum config_rule {
     SERVERS = 1 << 8,      /* host:port */
     IP_OVERRIDES = 1 << 9, /* host:count */
     OFFSET_RESET = 1 << 10,
-    CLIENT_MATCH = 1 << 11, /* name=regular expression */
-    ADDRESS = 1 << 12,      /* host:port or :port */
-    OR_EMPTY = 1 << 13,     /* one of the words, or nothing */
-    PRINCIPALS = 1 << 14,   /* type:name;type:name */
+    CLIENT_MATCH = 1 << 11,     /* name=regular expression */
+    ADDRESS = 1 << 12,          /* host:port or :port */
+    OR_EMPTY = 1 << 13,         /* one of the words, or nothing */
+    PRINCIPALS = 1 << 14,       /* type:name;type:name */
+    SMALL_IN_KAFKA_3 = 1 << 15, /* a segment size; the row's minimum applies only to changes */
 };
 
 enum { CONFIG_VOTERS_MAX = 7 };
@@ -93,7 +94,10 @@ struct config_verdict {
     enum config_outcome outcome;
     const char *why; /* a clause for a longer message, without the value; NULL if the setting is used */
 };
+/* For a value in a file or in the metadata. Kafka 3 may have accepted it, so small segments and empty elements of lists are valid. */
 struct config_verdict config_judge(const struct config_row *row, struct slice text, struct arena *a);
+/* For a value that a client wants to set. It must be valid in Kafka 4. */
+struct config_verdict config_judge_change(const struct config_row *row, struct slice text, struct arena *a);
 
 /* True for settings that Kafka can change while a broker runs. Here only the file can change them, for the
  * next start. */
@@ -109,6 +113,8 @@ const struct config_row *config_override_row(
     struct slice name); /* the row of <setting>; NULL: a listener can't have it */
 /* The parsed value of a listener's security setting, as text. NULL: it is invalid, or `name` is another setting. */
 const char *config_normalize_security_override(struct slice name, struct slice value, struct arena *a);
+/* The value of a security setting that is set for this listener alone. NULL: there is none. */
+const char *config_listener_override(const struct config *c, const char *listener, const char *setting);
 /* Judges a name that config_classify_override() knows. It doesn't ask whether the listener exists. */
 struct config_verdict config_judge_override(struct slice name, struct slice value, struct arena *a);
 /* `who` is the `listener` of config_classify_override(). True if this node has that listener, or connects to it on controllers. */

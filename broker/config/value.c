@@ -10,6 +10,17 @@
 #include <stdlib.h>
 #include <strings.h>
 
+enum { KAFKA_3_SEGMENT_BYTES_MIN = 14 };
+
+/* Takes the next element of a list from `rest`, without the spaces around it. Skips empty ones. */
+static bool next_element(struct slice *rest, struct slice *one)
+{
+    while (slice_cut(rest, ',', one))
+        if ((*one = slice_trim(*one)).len > 0)
+            return true;
+    return false;
+}
+
 static bool is_among(const char *words, bool caseless, struct slice s)
 {
     struct slice rest = SLICE(words), word;
@@ -144,7 +155,7 @@ static bool is_host_count(struct slice s)
 
     while (at > 0 && s.p[at - 1] != ':')
         at--;
-    return at > 1 && slice_int(slice_of(s.p + at, s.len - at), 0, INT_MAX, &n);
+    return at > 1 && slice_int(slice_trim(slice_of(s.p + at, s.len - at)), 0, INT_MAX, &n);
 }
 
 static bool are_principals(struct slice rest)
@@ -176,8 +187,8 @@ static const char *string_fault(const struct config_row *row, struct slice s, st
     }
     if (!(row->rules & (PROTOCOL_MAP | IP_OVERRIDES)))
         return element_fault(row, s, 1, heap);
-    while (slice_cut(&rest, ',', &one)) {
-        if ((row->rules & IP_OVERRIDES) && !is_host_count(slice_trim(one)))
+    while (next_element(&rest, &one)) {
+        if ((row->rules & IP_OVERRIDES) && !is_host_count(one))
             return "it must be a list of host:count";
         if ((row->rules & PROTOCOL_MAP) &&
             (!slice_cut(&one, ':', &name) || !one.p || slice_trim(name).len == 0))
@@ -186,34 +197,50 @@ static const char *string_fault(const struct config_row *row, struct slice s, st
     return NULL;
 }
 
+/* Rewrites two spellings of [id@][NAME://]host:port that Kafka accepts: it drops NAME unless the row lists listeners, and puts an IPv6
+ * address into brackets. */
+static struct slice normalize_address(const struct config_row *row, struct slice s, struct arena *a)
+{
+    const char *text = arena_str(a, s), *at = strchr(text, '@'), *name = at ? at + 1 : text;
+    const char *name_end = strstr(name, "://"), *host = name_end ? name_end + strlen("://") : name;
+    const char *port = strrchr(host, ':');
+    const int prefix_len = (int)((row->rules & LISTENERS ? host : name) - text);
+    int colons = 0;
+
+    for (const char *c = host; *c; c++)
+        colons += *c == ':';
+    if (colons > 2 && *host != '[')
+        host = arena_printf(a, "[%.*s]%s", (int)(port - host), host, port);
+    text = arena_printf(a, "%.*s%s", prefix_len, text, host);
+    return SLICE(text);
+}
+
 enum { UNIQUE_MAX = 1000 }; /* each element is compared with all others */
 
 static bool parse_list(const struct config_row *row, struct slice s, struct arena *a, struct config_list *out,
                        const char **fault)
 {
     struct slice rest = s, one;
-    int capacity = 1;
+    int capacity = 0;
     const char **v;
 
     *out = (struct config_list){0};
-    if (s.len == 0) {
+    while (next_element(&rest, &one))
+        capacity++;
+    if (capacity == 0) {
         *fault = "it must not be empty";
         return !(row->rules & FILLED);
     }
-    for (size_t i = 0; i < s.len; i++)
-        capacity += s.p[i] == ',';
     if ((row->rules & UNIQUE) && capacity > UNIQUE_MAX) {
         *fault = "it has too many elements";
         return false;
     }
     v = arena_alloc(a, (size_t)capacity * sizeof(*v));
-    while (slice_cut(&rest, ',', &one)) {
+    while (next_element(&s, &one)) {
         bool twice = false;
-        one = slice_trim(one);
-        if (one.len == 0) {
-            *fault = "its elements must not be empty";
-            return false;
-        }
+
+        if (row->rules & (LISTENERS | VOTERS | SERVERS))
+            one = normalize_address(row, one, a);
         if ((*fault = element_fault(row, one, capacity, a->heap)))
             return false;
         for (int i = 0; i < out->n && (row->rules & UNIQUE); i++)
@@ -236,6 +263,7 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
         [CONFIG_INT] = {"a whole number up to 2147483647", INT32_MIN, INT32_MAX},
         [CONFIG_LONG] = {"a whole number", INT64_MIN, INT64_MAX},
     };
+    const double min = row->rules & SMALL_IN_KAFKA_3 ? KAFKA_3_SEGMENT_BYTES_MIN : row->min;
     double d;
 
     if (row->type == CONFIG_DOUBLE) {
@@ -253,7 +281,7 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
         }
         d = (double)out->i;
     }
-    if (d >= row->min && d <= row->max && (!(row->rules & GZIP_LEVEL) || d == -1 || (d >= 1 && d <= 9)))
+    if (d >= min && d <= row->max && (!(row->rules & GZIP_LEVEL) || d == -1 || (d >= 1 && d <= 9)))
         return true;
     if (row->rules & GZIP_LEVEL)
         snprintf(why, why_size, "it must be between 1 and 9, or -1");
@@ -310,7 +338,7 @@ static const char *builtin_part(const struct config_row *row, struct slice text,
         one = slice_trim(one);
         if (is_among(row->builtin, row->rules & CASELESS, one))
             bytes_printf(&part, "%s%.*s", part.len ? "," : "", (int)one.len, one.p);
-        else
+        else if (one.len > 0 || row->type != CONFIG_LIST)
             *all = false;
     }
     const char *result = arena_str(a, part.len ? bytes_slice(&part) : SLICE(""));
@@ -364,6 +392,24 @@ struct config_verdict config_judge(const struct config_row *row, struct slice te
                                    arena_printf(a, "%s. Leave the setting out%s%s", row->refused,
                                                 row->builtin ? ", or choose from " : "",
                                                 row->builtin ? row->builtin : "")};
+}
+
+static bool has_empty_element(struct slice list)
+{
+    for (struct slice rest = list, one; list.len > 0 && slice_cut(&rest, ',', &one);)
+        if (slice_trim(one).len == 0)
+            return true;
+    return false;
+}
+
+struct config_verdict config_judge_change(const struct config_row *row, struct slice text, struct arena *a)
+{
+    struct config_row strict = *row;
+
+    if (row->type == CONFIG_LIST && !(row->rules & THROTTLED) && has_empty_element(slice_trim(text)))
+        return (struct config_verdict){SETTING_INVALID, "its elements must not be empty"};
+    strict.rules &= ~(unsigned)SMALL_IN_KAFKA_3;
+    return config_judge(&strict, text, a);
 }
 
 /* Java prints a double with the fewest digits that read back the same, and uses 1.0E10 from ten million on. */

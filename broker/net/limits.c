@@ -1,4 +1,5 @@
 /* Computes the network limits from the settings: connections, their rate, their idle time, and request sizes. */
+#include "base/text.h"
 #include "broker/net/internal.h"
 
 enum {
@@ -26,17 +27,12 @@ static void override_add(struct io *io, struct heap *h, struct slice text, struc
     int64_t max = 0;
     enum err err = E_INVALID_CONFIG;
 
-    if (!colon || colon == one || !colon[1])
-        goto out;
-    *colon = 0;
-    for (const char *c = colon + 1; *c; c++) {
-        if (*c < '0' || *c > '9' || (max = max * 10 + (*c - '0')) > INT32_MAX)
-            goto out;
+    if (colon && slice_int(slice_trim(SLICE(colon + 1)), 0, INT32_MAX, &max)) {
+        one[slice_trim(slice_of(one, (size_t)(colon - one))).len] = '\0';
+        err = addr_resolve(io, one, 0, addrs, IP_ADDRS_MAX, &n);
     }
-    err = addr_resolve(io, one, 0, addrs, IP_ADDRS_MAX, &n);
     for (int i = 0; i < n && !err; i++)
         per_ip_add(h, l, &addrs[i], (int32_t)max);
-out:
     if (err)
         TRACE(io, net_override_ignored, one, err_text(err));
     heap_free(h, one);
@@ -79,7 +75,7 @@ static int32_t connections_max(struct io *io, const struct config *c)
 void net_limits_from_config(struct io *io, struct heap *h, const struct config *c, struct net_limits *out)
 {
     int64_t idle_ms = config_int(c, C_connections_max_idle_ms);
-    const char *at = config_str(c, C_max_connections_per_ip_overrides);
+    const char *overrides = config_str(c, C_max_connections_per_ip_overrides);
 
     *out = (struct net_limits){
         .request_bytes_max = (int32_t)config_int(c, C_socket_request_max_bytes),
@@ -91,16 +87,7 @@ void net_limits_from_config(struct io *io, struct heap *h, const struct config *
         .creation_rate = (int32_t)config_int(c, C_max_connection_creation_rate),
     };
     read_listener_limits(c, out);
-    while (at && *at) {
-        size_t len = strcspn(at, ",");
-        struct slice one = slice_of(at, len);
-
-        while (one.len && one.p[0] == ' ')
-            one = slice_of(one.p + 1, one.len - 1);
-        while (one.len && one.p[one.len - 1] == ' ')
-            one.len--;
-        if (one.len)
-            override_add(io, h, one, out);
-        at += len + (at[len] == ',');
-    }
+    for (struct slice rest = SLICE(overrides), one; slice_cut(&rest, ',', &one);)
+        if (slice_trim(one).len > 0)
+            override_add(io, h, slice_trim(one), out);
 }

@@ -1,6 +1,7 @@
 /* One TLS connection between two byte buffers, and the certificates and rules that connections share. OpenSSL reads
  * from and writes to our buffers through a BIO of our own, so it never sees a socket. */
 #include "base/check.h"
+#include "base/text.h"
 #include "base/trace.h"
 #include "broker/config/config.h"
 #include "broker/config/key_file.h"
@@ -276,11 +277,11 @@ static enum err peer_check_set(const struct loading *l, bool server)
     const char *wanted = nonempty_setting(l, "ssl.client.auth");
     int mode = SSL_VERIFY_PEER;
 
-    if (server && (!wanted || strcmp(wanted, "none") == 0))
+    if (server && (!wanted || slice_is_caseless(SLICE(wanted), "none")))
         mode = SSL_VERIFY_NONE;
-    else if (server && strcmp(wanted, "required") == 0)
+    else if (server && slice_is_caseless(SLICE(wanted), "required"))
         mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
-    else if (server && strcmp(wanted, "requested") != 0)
+    else if (server && !slice_is_caseless(SLICE(wanted), "requested"))
         return reject_setting(l, "ssl.client.auth", "it must be required, requested or none");
     SSL_CTX_set_verify(l->ctx, mode, NULL);
     return E_OK;

@@ -7,7 +7,7 @@
 #include "metadata/controller.h"
 #include "tools/cli/tool.h"
 
-/* The files and the environment of this process, for config_load(). Warnings go to stderr. */
+/* Lets config_load() read real files and environment variables, and print its warnings to stderr. */
 struct config_world storage_config_world(struct tool *t);
 /* Loads the settings of a node, and fills in its presets (node_presets.h), which are also returned in `presets`. NULL after
  * tool_fail(). */

@@ -316,6 +316,8 @@ static const struct {
     {"listener.name.plaintext.num.partitions=1", WARNS, "can be set for a single listener"},
     {"listener.name.other.max.connections=1", WARNS, "there is no such listener"},
     {"listener.name.sasl_ssl.ssl.client.auth=required", WARNS, "this node doesn't have that listener"},
+    {SASL_LISTENER "ssl.client.auth=required", WARNS, "also applies to the SASL_SSL listener"},
+    {SASL_LISTENER "ssl.client.auth=required\nlistener.name.sasl_ssl.ssl.client.auth=none", STARTS, NULL},
     {"group.share.max.size=200\nmetric.reporters=\ncreate.topic.policy.class.name=", STARTS, NULL},
     {"principal.builder.class=" SECURITY "authenticator.DefaultKafkaPrincipalBuilder", STARTS, NULL},
     {"listener.name.plaintext.oauthbearer.sasl.server.callback.handler.class=" SECURITY
@@ -453,6 +455,7 @@ TEST(config, conflicting_settings_are_refused)
          "sasl.mechanism.controller.protocol=SCRAM-SHA-256",
          "use PLAIN between them"},
         {"log.dirs=", "must not be empty"},
+        {"log.dirs= , ", "must not be empty"},
         {"min.insync.replicas=0", "at least 1"},
         {"compression.gzip.level=0", "between 1 and 9, or -1"},
         {"log.cleaner.min.cleanable.ratio=1.1", "between 0 and 1"},

@@ -9,6 +9,7 @@
 #include "base/unpacker.h"
 #include "base/version.h"
 #include "broker/api/handlers.h"
+#include "broker/api/transactions/init_producer_id.h"
 #include "broker/node/lost_brokers.h"
 #include "broker/peer/client_security.h"
 #include "broker/peer/dial.h"
@@ -423,6 +424,24 @@ static void accept_clients(struct server *s, struct msg *call)
     loop_return(call);
 }
 
+static void prefetch_ids_on_loop(struct msg *call)
+{
+    producer_ids_prefetch(call_arg(call));
+    loop_return(call);
+}
+
+/* Kafka's controllers may soon be stopped for a takeover. New producers shouldn't have to wait for their ids then. */
+static void prefetch_producer_ids(struct server *s, struct msg *call)
+{
+    struct call_group *g = call_group_new(s->node.heap, s->control_loop, call);
+    const bool is_needed = s->serves && control_quorum_view(s->node.control).follows_kafka;
+
+    for (int i = FIRST_SERVING_LOOP; is_needed && i < s->node.n_net; i++)
+        loop_post(s->node.net[i]->loop, call_group_add(g, s->node.net[i]->producer_ids),
+                  prefetch_ids_on_loop);
+    call_group_close(g);
+}
+
 static void announce_ready(struct server *s, struct msg *call)
 {
     struct addr bound[LISTENERS_MAX];
@@ -447,7 +466,7 @@ static const struct stage START_STAGES[] = {
     /* Join the cluster. The registration names the ports, so they are opened first. */
     {.acceptor = open_client_listeners},
     {.control = server_register},
-    {.acceptor = accept_clients},
+    {.control = prefetch_producer_ids, .acceptor = accept_clients},
     {.control = announce_ready},
     {0},
 };

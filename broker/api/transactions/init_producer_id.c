@@ -93,6 +93,12 @@ static void serve_waiting(struct producer_ids *ids)
         request_id_block(ids);
 }
 
+void producer_ids_prefetch(struct producer_ids *ids)
+{
+    if (ids->next == ids->end && !ids->allocating)
+        request_id_block(ids);
+}
+
 void producer_id_take(struct producer_ids *ids, struct producer_id_wait *w)
 {
     list_add(&ids->waiting, &w->link);

@@ -6,6 +6,8 @@
 
 struct producer_ids *producer_ids_new(struct net_loop *net);
 void producer_ids_drop(struct producer_ids *ids);
+/* Requests the first block now, and not when the first producer needs it. */
+void producer_ids_prefetch(struct producer_ids *ids);
 
 /* `done` runs on this loop, at once or when the controller has responded. E_COORDINATOR_NOT_AVAILABLE: no new block was allocated. */
 struct producer_id_wait {

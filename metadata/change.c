@@ -49,7 +49,7 @@ static bool is_subset(struct ids small, struct ids large)
 
 /* Kafka's DirectoryId: MIGRATING 0, UNASSIGNED 1, LOST 2. */
 const struct uuid DIR_UNASSIGNED = {{[15] = 1}};
-enum { DIR_LOST = 2 };
+const struct uuid DIR_LOST = {{[15] = 2}};
 
 bool directories_recorded(const struct image *i)
 {
@@ -68,7 +68,7 @@ struct uuid directory_for_new_replica(const struct image *tip, int32_t broker)
 bool directory_is_online(const struct image_broker *b, struct uuid dir)
 {
     if (directory_is_reserved(&dir))
-        return dir.b[15] != DIR_LOST;
+        return !uuid_eq(dir, DIR_LOST);
     for (int i = 0; i < b->reg.dirs.n; i++)
         if (uuid_eq(b->reg.dirs.v[i], dir))
             return true;

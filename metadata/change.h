@@ -109,7 +109,7 @@ struct ids ids_copy(struct arena *a, struct ids v);
 /* False while metadata.version is too old: brokers then have no directories, and those of replicas are all zeros. */
 bool directories_recorded(const struct image *i);
 /* The directory of a new replica: known if the broker has only one; else DIR_UNASSIGNED until the broker reports it. */
-extern const struct uuid DIR_UNASSIGNED;
+extern const struct uuid DIR_UNASSIGNED, DIR_LOST;
 struct uuid directory_for_new_replica(const struct image *tip, int32_t broker);
 bool directory_is_online(const struct image_broker *b, struct uuid dir);
 

@@ -33,6 +33,12 @@ void report_directory_failed(struct node *node, struct uuid dir)
     report_directory(node, (struct directory_report){.dir = dir, .failed = true});
 }
 
+void report_resignation(struct node *node, struct partition_id partition, struct uuid dir)
+{
+    report_directory(
+        node, (struct directory_report){.dir = dir, .partition = partition, .step = RESIGNATION_LOSE_DIR});
+}
+
 static void report_ailment(struct node *node, struct ailment_report content)
 {
     struct ailment_report *r = heap_alloc(node->heap, sizeof(*r));

@@ -37,16 +37,22 @@ void report_isr_change(struct isr_change *change, msg_fn done);
 
 /* ---- log directories ---- */
 
+/* The step that a report of report_resignation() takes next (registration/directory_reports.h). */
+enum resignation_step { RESIGNATION_NONE, RESIGNATION_ELECT, RESIGNATION_RESTORE_DIR, RESIGNATION_LOSE_DIR };
+
 /* A one-way report about a log directory. The receiver frees it. */
 struct directory_report {
     struct report report;
     struct uuid dir;
     bool failed;                   /* the directory is offline */
     struct partition_id partition; /* unless `failed`: this broker keeps its replica in the directory */
+    enum resignation_step step;
 };
 
 void report_directory_chosen(struct node *node, struct partition_id partition, struct uuid dir);
 void report_directory_failed(struct node *node, struct uuid dir); /* may be repeated */
+/* Asks Kafka's controllers to take the replica in `dir` out of the ISR. weir's aren't asked: they decide that from the ailments. */
+void report_resignation(struct node *node, struct partition_id partition, struct uuid dir);
 
 /* ---- ailments: each report says that one has begun, changed or ended ---- */
 

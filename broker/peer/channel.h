@@ -63,8 +63,7 @@ struct node_call {
     struct target to;
     int16_t api_key;
     int16_t version_min; /* the highest version that both nodes support is used, if it is at least this */
-    bool
-        only_to_weir; /* Apache Kafka doesn't get the request, and the call ends with E_UNSUPPORTED_VERSION */
+    bool only_to_weir;   /* Kafka doesn't get the request: E_UNSUPPORTED_VERSION */
     const void *in;
     struct arena *arena;
     int64_t timeout_ms;                /* 0: the channel's */

@@ -98,8 +98,7 @@ struct client_call {
     /* filled by client_call_init(); the caller may narrow the versions afterwards */
     const struct proto_api *api;
     int16_t version_min, version_max; /* the highest of these versions that the node supports is used */
-    bool
-        only_to_weir; /* Apache Kafka doesn't get the request, and the call ends with E_UNSUPPORTED_VERSION */
+    bool only_to_weir;                /* Kafka doesn't get the request: E_UNSUPPORTED_VERSION */
     struct client_route route;
     const void *in;
     struct arena *arena;

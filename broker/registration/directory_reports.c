@@ -35,10 +35,9 @@ struct directory_reports {
 
 static void send_next_report(struct directory_reports *d);
 
-/* Removes the first n of a list. */
-static void reports_drop(struct directory_reports *d, struct list *from, int n)
+static void reports_drop(struct directory_reports *d, struct list *from)
 {
-    while (n-- > 0) {
+    while (!list_empty(from)) {
         struct directory_report *t = list_first(from, struct directory_report, report.link);
         list_remove(&t->report.link);
         heap_free(d->node->heap, t);
@@ -72,6 +71,23 @@ static void mark_failures_reported(struct directory_reports *d, int n)
     }
 }
 
+/* A resignation keeps its place until its last step, so that a later choice for its partition can't overtake it. */
+static void finish_choices(struct directory_reports *d, int n)
+{
+    list_each_safe (it, &d->choices) {
+        struct directory_report *t = container_of(it, struct directory_report, report.link);
+
+        if (n-- == 0)
+            break;
+        if (t->step > RESIGNATION_ELECT) {
+            t->step--;
+        } else {
+            list_remove(it);
+            heap_free(d->node->heap, t);
+        }
+    }
+}
+
 static void on_response(struct control_call *c)
 {
     struct directory_reports *d = container_of(c, struct directory_reports, call);
@@ -84,7 +100,7 @@ static void on_response(struct control_call *c)
     else if (is_current && !err && d->sending_failures)
         mark_failures_reported(d, d->n_in_flight);
     else if (is_current && !err) /* the controller refuses only partitions that don't exist any more */
-        reports_drop(d, &d->choices, d->n_in_flight);
+        finish_choices(d, d->n_in_flight);
     if (list_empty(&d->failures))
         timer_stop(&d->report_timer);
     d->n_in_flight = 0;
@@ -194,7 +210,7 @@ static void send_directory_choices(struct directory_reports *d)
         struct AssignReplicasToDirsRequest_DirectoryData *dir = &in->directories.v[at];
         if (at++ == n)
             break;
-        dir->id = t->dir;
+        dir->id = t->step == RESIGNATION_LOSE_DIR ? DIR_LOST : t->dir;
         PROTO_ARRAY_NEW(&d->arena, AssignReplicasToDirsRequest_TopicData, dir->topics, 1);
         dir->topics.v[0].topic_id = t->partition.topic_id;
         PROTO_ARRAY_NEW(&d->arena, AssignReplicasToDirsRequest_PartitionData, dir->topics.v[0].partitions, 1);
@@ -225,8 +241,8 @@ static void send_next_report(struct directory_reports *d)
     if (d->n_in_flight > 0 || d->sending_cordoned || d->broker_epoch < 0 || d->stopped)
         return;
     arena_reset(&d->arena);
-    if (!directories_recorded(control_image(d->node->control))) /* Kafka's controller would log an error */
-        reports_drop(d, &d->choices, list_length_up_to(&d->choices, INT32_MAX));
+    if (!directories_recorded(control_image(d->node->control))) /* the metadata has no place for them */
+        reports_drop(d, &d->choices);
     if (!list_empty(&d->failures))
         send_failures(d);
     else if (!list_empty(&d->choices))
@@ -249,6 +265,10 @@ static void report_receive(struct msg *msg)
     struct directory_report *t = container_of(msg, struct directory_report, report.call);
     struct directory_reports *d = t->report.receiver;
 
+    if (t->step != RESIGNATION_NONE && (d->stopped || !control_quorum_view(d->node->control).follows_kafka)) {
+        heap_free(d->node->heap, t);
+        return;
+    }
     if (t->failed)
         report_timer_start(d);
     list_add(t->failed ? &d->failures : &d->choices, &t->report.link);
@@ -319,9 +339,9 @@ void directory_reports_drop(struct directory_reports *d)
 {
     ASSERT(d->n_in_flight == 0 && !d->sending_cordoned);
     heap_free(d->node->heap, (void *)d->cordoned.v);
-    reports_drop(d, &d->choices, list_length_up_to(&d->choices, INT32_MAX));
-    reports_drop(d, &d->failures, list_length_up_to(&d->failures, INT32_MAX));
-    reports_drop(d, &d->reported, list_length_up_to(&d->reported, INT32_MAX));
+    reports_drop(d, &d->choices);
+    reports_drop(d, &d->failures);
+    reports_drop(d, &d->reported);
     arena_drop(&d->arena);
     heap_free(d->node->heap, d);
 }

@@ -8,7 +8,13 @@
  * 2. A report that failed, for example because a disk is full, is sent again. So are all failures when the broker
  *    registers again, because a registration names the directories that worked at the start.
  * 3. If no controller accepts the report of a failed directory for log.dir.failure.timeout.ms, this node
- *    stops (`failed`), because it would stay the leader of partitions that it can't serve. */
+ *    stops (`failed`), because it would stay the leader of partitions that it can't serve.
+ *
+ * Kafka has no request by which a replica resigns, and a directory that is reported as failed stays so until a restart. So a resignation
+ * is a choice that is sent three times:
+ *   LOSE_DIR     names the directory LOST. Kafka takes the replica out of the ISR, and elects another leader if it has led.
+ *   RESTORE_DIR  names the real directory, so that the replica can lead again. After a kill, the next start does that.
+ *   ELECT        names it once more. If the other replicas have failed meanwhile, Kafka now elects this one. */
 #pragma once
 #include "broker/node/node.h"
 

@@ -50,7 +50,7 @@ static enum err partition_error(const struct AlterPartitionResponse *out, int i)
                                               : E_OK;
 }
 
-/* A controller of Kafka's that finds itself behind this broker says so for each partition. */
+/* If this broker knows newer epochs than Kafka's controller, the controller reports NOT_CONTROLLER for the partition, not for the request. */
 static bool is_from_former_controller(const struct AlterPartitionResponse *out)
 {
     for (int i = 0; i < out->topics.n; i++)

@@ -33,6 +33,8 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
     a->leader_epoch = p->rep.leader_epoch;
     if (!err)
         err = log_append(p->log, a);
+    if (err == E_FULL && log_directory(p->log)->full)
+        isr_resign(ps, p);
     if (err)
         return err;
     if (!a->duplicate) {

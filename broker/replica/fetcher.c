@@ -173,6 +173,8 @@ static void back_off(struct partitions *ps, struct partition *p, enum err err)
 
     if (!is_stale_metadata_error(err) && err != E_FULL) /* a full directory is logged once, by itself */
         TRACE(ps->io, follower_failed, log_name(p->log), p->rep.leader, err_text(err));
+    if (err == E_FULL && log_directory(p->log)->full)
+        isr_resign(ps, p);
     leave_stream(p);
     f->failures += f->failures < INT8_MAX;
     f->retry.fire = on_retry_due;

@@ -13,6 +13,13 @@ static struct partition *find_loaded_partition(struct partitions *ps, const stru
     return partition_find_loaded(ps, &id);
 }
 
+const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p)
+{
+    const struct image_topic *t = image_topic_by_id(ps->owner->image, p->id.topic_id);
+
+    return t ? image_partition(t, p->id.index) : NULL;
+}
+
 /* ---- role, epochs, ISR ---- */
 
 static int64_t min_isr_setting(const struct partitions *ps, struct slice topic)

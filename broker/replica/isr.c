@@ -66,6 +66,31 @@ static void propose_if_due(struct partitions *ps, struct partition *p)
     send_isr(ps, p, true);
 }
 
+/* ---- resigning ---- */
+
+/* If all disks are full, the replicas pass the leadership around. Each does so at most this often. */
+enum { LEADER_RESIGNS_EVERY_MS = 30000 };
+
+/* A leader needs one successor. A follower stays if the ISR would become too small: the high watermark would stand still, so the leader
+ * would add it again at once. */
+void isr_resign(struct partitions *ps, struct partition *p)
+{
+    const struct image_partition *ip = partition_in_image(ps, p);
+    const bool leads = p->rep.role == ROLE_LEADER;
+    struct partition_resignation *r = &p->resignation;
+
+    if (ps->stopping || !ip || ip->partition_epoch < r->next_epoch ||
+        !ids_has(partition_isr(ip), p->rep.self))
+        return;
+    if (partition_isr(ip).n - 1 < (leads ? 1 : p->rep.min_isr) ||
+        (leads && partitions_now_ms(ps) < r->next_leader_ms))
+        return;
+    r->next_epoch = (int64_t)ip->partition_epoch + 1;
+    if (leads)
+        r->next_leader_ms = partitions_now_ms(ps) + LEADER_RESIGNS_EVERY_MS;
+    report_resignation(ps->owner->node, p->id, store_dir_id(ps->store, p->open));
+}
+
 /* ---- the timer that finds followers that have stopped fetching ---- */
 
 static void check_lagging_followers(struct timer *t)

@@ -33,6 +33,11 @@ struct partition_watchers {
     struct list watches[WATCH_KINDS]; /* struct watch.of_partition: those that haven't seen a change yet */
 };
 
+struct partition_resignation {
+    /* ---- isr.c's own ---- */
+    int64_t next_epoch;     /* the first partition epoch in which it may resign again */
+    int64_t next_leader_ms; /* the earliest time at which it may resign as the leader again */
+};
 struct loop_isr {
     /* ---- isr.c's own ---- */
     struct timer timer;
@@ -84,6 +89,7 @@ struct partition {
     struct partition_commit commit;
     struct partition_waits waits;
     struct partition_watchers watchers;
+    struct partition_resignation resignation;
     struct partition_verification verification;
     struct partition_follower follower;
     struct following following;      /* fetcher.c */
@@ -130,6 +136,8 @@ void partition_truncate(struct partitions *ps, struct partition *p, int64_t offs
                         struct msg *call);
 
 /* follow_metadata.c */
+const struct image_partition *partition_in_image(const struct partitions *ps,
+                                                 const struct partition *p); /* or NULL */
 /* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */
 void partition_apply_metadata(struct partitions *ps, struct partition *p);
 
@@ -156,6 +164,8 @@ void watchers_wake_all(struct partition *p); /* must precede the partition's end
 void isr_init(struct partitions *ps);
 void isr_start_lag_timer(struct partitions *ps); /* starts the periodic check for lagging followers */
 void isr_stop(struct partitions *ps);
+/* Call it whenever this replica holds its partition up. It then leaves the ISR, if the other replicas can go on without it. */
+void isr_resign(struct partitions *ps, struct partition *p);
 
 /* verification.c */
 void verifications_init(struct partitions *ps);

@@ -95,17 +95,10 @@ static void note_interruption(struct repairer *rr)
     rr->has_failed = rr->was_interrupted = true;
 }
 
-static const struct image_partition *find_in_image(const struct partitions *ps, const struct partition *p)
-{
-    const struct image_topic *t = image_topic_by_id(ps->owner->image, p->id.topic_id);
-
-    return t ? image_partition(t, p->id.index) : NULL;
-}
-
 /* True for members of the ISR and the ELR. Below the high watermark their logs equal the leader's. */
 static bool has_all_committed(const struct partitions *ps, const struct partition *p, int32_t broker)
 {
-    const struct image_partition *ip = find_in_image(ps, p);
+    const struct image_partition *ip = partition_in_image(ps, p);
 
     return ip && (ids_has(partition_isr(ip), broker) || ids_has(partition_elr(ip), broker));
 }
@@ -627,8 +620,12 @@ void repair_alert_leader(struct partitions *ps, struct partition *p)
 
 void partition_blocks_follower(struct partitions *ps, struct partition *p, int64_t offset)
 {
-    if (p->damaged && p->damaged->reported == REPLICA_DAMAGED && offset >= p->rep.hw)
+    if (!p->damaged || offset < p->rep.hw)
+        return;
+    if (p->damaged->reported == REPLICA_DAMAGED)
         report(p->damaged, REPLICA_BLOCKS_FOLLOWER);
+    if (p->damaged->reported == REPLICA_BLOCKS_FOLLOWER)
+        isr_resign(ps, p);
 }
 
 /* A log that has lost its end in a crash doesn't know how many records it had there, nor which leader epochs began there. A restarted
@@ -643,7 +640,7 @@ bool partition_yields_to_follower(struct partitions *ps, struct partition *p, in
     if (!ranges_contain(log_damage(p->log), end - 1) || (!diverges && end != p->rep.epoch_start))
         return false;
     f = replication_follower(&p->rep, follower);
-    ip = find_in_image(ps, p);
+    ip = partition_in_image(ps, p);
     if (!f || f->in_isr || !ip || partition_elr(ip).n == 0 ||
         (!diverges && ids_has(partition_elr(ip), follower)))
         return false;

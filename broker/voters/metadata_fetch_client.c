@@ -11,8 +11,8 @@
  * 4. A voter is skipped if for LEADERLESS_MS it has known no leader and sent no new records. It may be cut off
  *    from the other voters, or removed from the quorum without knowing it.
  * 5. Of Apache Kafka's voters only the leader serves, and only requests that name its epoch. Each refusal has leader and epoch.
- * 6. Kafka also sends batches that haven't committed. They are dropped, and requested again after a short back-off. So a batch is
- *    judged only by the high watermark of the response that has it, whatever happens to that leader.
+ * 6. Kafka also sends batches that haven't committed. They are dropped, and requested again after a short back-off. They aren't kept
+ *    until the high watermark passes them, because the next leader may replace them.
  * 7. A controller doesn't follow Kafka's voters: the two kinds can't form one quorum. */
 #include "broker/voters/metadata_fetch_client.h"
 #include "base/call.h"
@@ -234,7 +234,8 @@ static void on_repeat(struct timer *timer)
     fetch_send(container_of(timer, struct metadata_fetch_client, repeat.timer));
 }
 
-/* Any of weir's voters can serve, so a slow one is given up early. Kafka's leader has no substitute, and may be too slow to say what it is. */
+/* Each of weir's voters serves fetches, so the timeout is short. Of Kafka's only the leader does, so it gets more time. So does a voter
+ * whose program is still unknown after a failure. */
 static int64_t fetch_timeout_ms(const struct metadata_fetch_client *f, const struct source *s)
 {
     if (s->runs == RUNS_WEIR || (s->runs == RUNS_UNKNOWN && f->backoff.failures == 0))

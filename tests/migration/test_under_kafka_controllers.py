@@ -8,6 +8,7 @@ from confluent_kafka.admin import ConfigResource
 from harness import clients, kafka, wire
 from harness.certificates import Authority
 from harness.cluster import Cluster
+from harness.disks import Tmpfs, full
 from harness.load import PARTITIONS, Load, end_and_check
 from harness.node import BROKER, CONTROLLER, weir, weir_program
 from harness.wait import LIMIT, until
@@ -80,18 +81,19 @@ def test_brokers_serve_through_elections_and_without_any_controller(tmp_path, ve
     cluster = mixed_cluster(tmp_path, version, controllers=3, dynamic=dynamic).start()
     clients.create_topic(cluster, "t", PARTITIONS, replicas=2)
     load = Load(cluster, "t").start()
-    load.wait_acked()  # a producer needs a controller to get its id
     cluster.active_controller().kill()
     clients.create_topic(cluster, "after-election", replicas=2)
     for node in cluster.controllers:
         node.kill()
     load.wait_acked()
+    late = Load(cluster, "t", name="late").start()  # a new producer gets its id without a controller
+    late.wait_acked()
     cluster.start()
     cluster.node(1).kill()
     cluster.node(1).start()
     assert cluster.node(1).output().count("still has a session of broker 1") <= 1
     clients.wait_in_sync(cluster, "t")
-    end_and_check(cluster, load)
+    end_and_check(cluster, load, late)
     assert cluster.node(2).output().count("can't fetch the metadata log") < 20
 
 
@@ -152,6 +154,30 @@ def test_a_broker_forwards_requests_and_reports_its_state(tmp_path, version, rel
     assert " ERROR " not in controller.output()
     controller.kill()
     weir("metadata", "verify", controller.data / METADATA_LOG)  # weir's replay of the log gives each of Kafka's snapshots
+
+
+@pytest.mark.root
+@old_and_new
+def test_replicas_on_a_full_disk_give_way_and_return(tmp_path, version):
+    """Leaders and followers leave the ISR without waiting for a timeout. The only replica of a partition keeps leading."""
+    cluster = mixed_cluster(tmp_path, version, settings=["replica.lag.time.max.ms=600000"])
+    sick, healthy, controller = cluster.nodes
+    with Tmpfs(sick.data, 32) as disk:
+        clients.create_topic(cluster.start(), "t", PARTITIONS, replicas=2)
+        clients.create_topic(cluster, "single", assignment=[[sick.id]] * PARTITIONS)
+        load, single = Load(healthy, "t").start(), Load(healthy, "single").start()
+        load.wait_acked()
+        with full(disk):
+            until("the replicas have left", lambda: all(p.isrs == [healthy.id] for p in clients.partitions(healthy, "t").values()))
+            load.wait_acked()
+            assert all(p.leader == sick.id for p in clients.partitions(healthy, "single").values())
+        clients.wait_in_sync(cluster, "t")
+        healthy.stop()
+        for writer in (load, single):
+            writer.wait_acked()
+            end_and_check(sick, writer)
+        sick.stop()
+    assert " ERROR " not in controller.output()
 
 
 def test_the_controller_sees_the_clients_principal_through_tls_and_sasl(tmp_path):

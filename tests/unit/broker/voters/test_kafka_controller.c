@@ -1,7 +1,9 @@
-/* A whole broker under a scripted controller that has the habits of Apache Kafka's. tests/migration has the real one. */
+/* A whole broker under a scripted controller that behaves like Apache Kafka's. tests/migration has the real one. */
 #include "base/trace.h"
 #include "broker/controller/control.h"
 #include "broker/node/reports.h"
+#include "broker/replica/partitions.h"
+#include "metadata/change.h"
 #include "proto/batch.h"
 #include "tests/sim/node/weir_node.h"
 #include "tests/unit/broker/support/net_world.h"
@@ -21,7 +23,9 @@ struct kafka {
     bool is_weir;
     int duplicates; /* so many registrations are refused */
     int failures;   /* so many requests about partitions fail */
-    int fetches, heartbeats, fast_heartbeats, goodbyes, assignments;
+    int fetches, heartbeats, fast_heartbeats, shutdowns, id_blocks;
+    char assignments[16]; /* a letter for each accepted request: L if it names the directory LOST, else d */
+    struct msg write;
     struct timer idle;
     struct request *waiting;
 };
@@ -121,7 +125,7 @@ static void count_heartbeat(struct kafka *k, const struct BrokerHeartbeatRequest
 {
     k->fast_heartbeats += in->current_metadata_offset < 0;
     k->heartbeats += in->current_metadata_offset >= 0;
-    k->goodbyes += in->want_shut_down;
+    k->shutdowns += in->want_shut_down;
     out->is_fenced = false;
     out->should_shut_down = in->want_shut_down;
     if (in->current_metadata_offset != in->broker_epoch)
@@ -139,10 +143,18 @@ static void accept_unchanged_isr(struct kafka *k, struct AlterPartitionResponse 
     out->topics.v->partitions.v->error_code = err_wire(k->failures-- > 0 ? E_NOT_CONTROLLER : E_OK);
 }
 
-static void count_assignment(struct kafka *k, struct AssignReplicasToDirsResponse *out)
+static void note_assignment(struct kafka *k, const struct AssignReplicasToDirsRequest *in,
+                            struct AssignReplicasToDirsResponse *out)
 {
     out->error_code = err_wire(k->failures-- > 0 ? E_REQUEST_TIMED_OUT : E_OK);
-    k->assignments += !out->error_code;
+    if (!out->error_code && strlen(k->assignments) + 1 < sizeof(k->assignments))
+        strcat(k->assignments, uuid_eq(in->directories.v->id, DIR_LOST) ? "L" : "d");
+}
+
+static void allocate_ids(struct kafka *k, struct AllocateProducerIdsResponse *out)
+{
+    out->producer_id_start = k->id_blocks++;
+    out->producer_id_len = 1;
 }
 
 static void serve(struct request *r);
@@ -151,9 +163,10 @@ static void serve(struct request *r);
     {                                                                                                        \
         API_##Name, ON_EARLY, 0, 0, max, &Name##Request_type, &Name##Response_type, serve                    \
     }
-static const struct handler handlers[] = {
-    ROW(ApiVersions, 4),     ROW(Fetch, 17),         ROW(FetchSnapshot, 1),       ROW(BrokerRegistration, 4),
-    ROW(BrokerHeartbeat, 1), ROW(AlterPartition, 3), ROW(AssignReplicasToDirs, 0)};
+static const struct handler handlers[] = {ROW(ApiVersions, 4),          ROW(Fetch, 17),
+                                          ROW(FetchSnapshot, 1),        ROW(BrokerRegistration, 4),
+                                          ROW(BrokerHeartbeat, 1),      ROW(AlterPartition, 3),
+                                          ROW(AssignReplicasToDirs, 0), ROW(AllocateProducerIds, 0)};
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
 static void list_versions(const struct kafka *k, struct ApiVersionsResponse *out, struct arena *a)
@@ -185,8 +198,10 @@ static void serve(struct request *r)
         count_heartbeat(k, r->in, r->out);
     else if (key == API_AlterPartition)
         accept_unchanged_isr(k, r->out, &r->arena);
+    else if (key == API_AllocateProducerIds)
+        allocate_ids(k, r->out);
     else
-        count_assignment(k, r->out);
+        note_assignment(k, r->in, r->out);
     request_respond(r);
 }
 
@@ -330,15 +345,37 @@ TEST(kafka_controller, heartbeats_follow_the_controllers_program)
     finish(&k);
 }
 
-/* A broker waits for the session of its killed predecessor, and says so once. When it stops, it ends its own, even as the only broker. */
-TEST(kafka_controller, a_broker_respects_sessions)
+/* A restarted broker tries to register until its old session has ended, and logs that once. */
+TEST(kafka_controller, a_broker_waits_for_its_old_session_to_end)
 {
     struct kafka k = {.duplicates = 8};
 
     start(&k);
     CHECK_EQ(log_count(&k, TR_registration_waits), 1);
     finish(&k);
-    CHECK_EQ(k.goodbyes, 1);
+}
+
+/* Even the only broker tells Kafka's controller that it shuts down. */
+TEST(kafka_controller, the_only_broker_announces_its_shutdown)
+{
+    struct kafka k = {0};
+
+    start(&k);
+    finish(&k);
+    CHECK_EQ(k.shutdowns, 1);
+}
+
+/* Each serving loop has producer ids before a producer asks, so that it needs no controller during a takeover. */
+TEST(kafka_controller, producer_ids_are_fetched_at_the_start)
+{
+    struct kafka k = {0};
+
+    start(&k);
+    net_world_run(k.net, 1000);
+    CHECK_EQ(k.id_blocks, k.broker->node->serving->n);
+    stop_broker(&k);
+    start_broker(&k);
+    finish(&k); /* while the requests are in progress */
 }
 
 static void move_replica_and_back(struct loop *loop, void *arg)
@@ -355,7 +392,7 @@ TEST(kafka_controller, each_move_of_a_replica_is_reported)
     start(&k);
     CHECK(sim_call(k.net->sim, k.broker->io, LOOP_NET, move_replica_and_back, k.broker->node));
     net_world_run(k.net, 2000);
-    CHECK_EQ(k.assignments, 2);
+    CHECK_STR(k.assignments, "dd");
     finish(&k);
 }
 
@@ -386,5 +423,69 @@ TEST(kafka_controller, a_proposal_ends_without_a_new_epoch)
     CHECK(sim_call(k.net->sim, k.broker->io, LOOP_NET, post_proposal, &change));
     net_world_run(k.net, 2000);
     CHECK(change.refused && !change.repeated);
+    finish(&k);
+}
+
+static const struct partition_id PARTITION = {.topic_id = {{7}}};
+
+static void append_partition(struct kafka *k, int isr_size, int32_t epoch)
+{
+    static const int32_t replicas[] = {BROKER, 5};
+
+    append(k, &(struct meta_record){.type = RECORD_PARTITION,
+                                    .partition = {.topic = PARTITION.topic_id,
+                                                  .leader = BROKER,
+                                                  .partition_epoch = epoch,
+                                                  .replicas = {replicas, 2},
+                                                  .isr = {replicas, isr_size}}});
+    k->high_watermark = k->end;
+    net_world_run(k->net, 500);
+}
+
+static struct serving_loop *owner_of_partition(const struct kafka *k)
+{
+    return partition_loop(k->broker->node, SLICE("t"), 0);
+}
+
+/* The log can't create its first segment, so the records don't matter. */
+static void try_append(struct msg *msg)
+{
+    struct partitions *ps = owner_of_partition(container_of(msg, struct kafka, write))->partitions;
+    struct partition *p;
+
+    CHECK(!partition_is_ready(ps, &PARTITION, FOR_APPENDING));
+    CHECK_OK(partition_find(ps, &PARTITION, &p));
+    CHECK_EQ(partition_append(ps, p, &(struct log_append){0}), E_FULL);
+}
+
+static void post_append(struct loop *loop, void *arg)
+{
+    struct kafka *k = arg;
+
+    loop_post(owner_of_partition(k)->loop, &k->write, try_append);
+}
+
+static const struct {
+    bool is_weir;
+    int isr_size;
+    const char *assignments;
+} full_disks[] = {{false, 2, "Ldd"}, {false, 1, ""}, {true, 2, ""}};
+
+/* A leader on a full disk resigns, but only under Kafka's controllers, only if it has a successor, and not again soon. */
+TEST_EACH(kafka_controller, a_leader_on_a_full_disk_resigns, full_disks)
+{
+    struct kafka k = {.is_weir = row->is_weir, .failures = 1};
+
+    start(&k);
+    append(&k, &(struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("t"), PARTITION.topic_id}});
+    for (int32_t epoch = 0; epoch < 4; epoch++) {
+        append_partition(&k, row->isr_size, epoch);
+        sim_disk_limit(k.net->sim, BROKER, 0);
+        CHECK(sim_call(k.net->sim, k.broker->io, LOOP_NET, post_append, &k));
+        net_world_run(k.net, 1000);
+        sim_disk_limit(k.net->sim, BROKER, -1);
+    }
+    CHECK(k.assignments[0] == 'd'); /* the directory that it chose for the new replica */
+    CHECK_STR(k.assignments + 1, row->assignments);
     finish(&k);
 }

@@ -210,7 +210,8 @@ def invalid_names(c, name):
         c.committed(group)  # waits for the coordinator
         with wire.Connection(c.node(c.leaders[GROUPS]).bootstrap) as connection:
             assert connection.exchange(wire.join_group(name.encode() + invalid, invalid, invalid))[8:14] == struct.pack(">hi", 0, 1)
-        [member] = c.call(GROUPS, "DescribeGroups", 4, {"groups": [group]})["groups"][0]["members"]
+        described = c.call(GROUPS, "DescribeGroups", 4, {"groups": [group]}, lambda response: response["groups"][0]["members"])
+        [member] = described["groups"][0]["members"]
         c.call(GROUPS, "SyncGroup", 3, {"groupId": group, "generationId": 1, "memberId": member["memberId"]})
         yield
 
@@ -521,6 +522,7 @@ def test_marker_for_a_partition_without_leader(tmp_path, version, kafka_state):
                lambda response: response["topics"][0]["partitions"][0]["leaderId"] == -1)
         producer.end(commit=False)
         producer.wait_for_state(state)
+        c.call(KAFKA, "UnregisterBroker", 0, {"brokerId": THIRD})  # or its old session would have to time out
         third.start()
         producer.wait_for_state("CompleteAbort")
         assert (c.list_offset("lone", isolation=1) == c.list_offset("lone")) == (state == "PrepareAbort")

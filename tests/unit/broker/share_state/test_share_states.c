@@ -1,6 +1,7 @@
 /* Tests the share coordinator's core. The node is only there for its image, which has the topic "t". */
 #include "broker/share_state/share_states.h"
 #include "tests/unit/broker/support/node_world.h"
+#include <stdio.h>
 
 struct world {
     struct node_world *node;
@@ -130,6 +131,14 @@ TEST(share_states, forged_records_leave_a_valid_state)
     world_drop(&w);
 }
 
+static enum err initialize_group(struct world *w, int number)
+{
+    char id[16];
+
+    snprintf(id, sizeof(id), "%d", number);
+    return REQUEST(w, Initialize, .group_id = SLICE(id));
+}
+
 /* At the memory limit new share partitions are refused, and existing ones go on. */
 TEST(share_states, memory_limit_spares_existing_states)
 {
@@ -141,7 +150,7 @@ TEST(share_states, memory_limit_spares_existing_states)
     world_init(&w, MEMORY);
     CHECK_OK(REQUEST(&w, Initialize));
     for (int i = 0; !err; i++) {
-        err = REQUEST(&w, Initialize, .group_id = slice_of(&i, sizeof(i)));
+        err = initialize_group(&w, i);
         CHECK(heap_used(w.state_heap) < MEMORY);
     }
     CHECK_EQ(err, E_COORDINATOR_NOT_AVAILABLE);
@@ -159,7 +168,7 @@ TEST(share_states, checkpoint_repeats_failed_snapshots)
 
     world_init(&w, 0);
     for (int i = 0; i < STATES; i++)
-        CHECK_OK(REQUEST(&w, Initialize, .group_id = slice_of(&i, sizeof(i))));
+        CHECK_OK(initialize_group(&w, i));
     CHECK_EQ(share_states_prune(w.core, BEGIN, BEGIN), 0);
     for (int step = 0; w.fx.tasks.n == 0; step++) {
         w.append_result = step == 2 ? E_COORDINATOR_NOT_AVAILABLE : E_OK;

@@ -194,6 +194,7 @@ class Transactions(Worker):
     def __init__(self, brokers, topic, name, pause=0):
         super().__init__(name)
         self.brokers, self.topic, self.pause, self.committed, self.failed = brokers, topic, pause, [], []
+        self.on_hold = False  # while it is true, no transaction begins
 
     def _new_producer(self):
         producer = clients.producer(self.brokers, {"transactional.id": self.name, "linger.ms": 0, "transaction.timeout.ms": 30000})
@@ -222,6 +223,8 @@ class Transactions(Worker):
     def run(self):
         producer = None
         while not self.ending.wait(self.pause):
+            if self.on_hold:
+                continue
             self.committed.append(None)
             try:
                 producer = self._new_producer() if producer is None else producer

@@ -46,7 +46,7 @@ class Applications {
         return null;
     }
 
-    /** Writes 0, 1, 2, ... until the file `stop` exists. */
+    /** Writes 0, 1, 2, ... until the file `stop` exists. It pauses while the file `pause` exists. */
     static Void writeNumbers() throws Exception {
         try (var producer = producer(Map.of("delivery.timeout.ms", LONG_MS, "compression.type", "lz4"))) {
             for (int i = 0; !Files.exists(Path.of("stop")); i++) {
@@ -56,7 +56,9 @@ class Applications {
                         fail(error);
                     print("acked", place.partition(), place.offset(), number);
                 });
-                Thread.sleep(100);
+                do
+                    Thread.sleep(100);
+                while (Files.exists(Path.of("pause")));
             }
         }
         System.out.println("stopped");

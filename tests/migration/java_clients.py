@@ -45,6 +45,14 @@ class JavaClients(ClientProgram):
         self.wait_until("two transactions are open", lambda: len(self.events("opened")) == 2 * (self.ended_transactions + 1))
         self._wait_processed(self._records("acked"))
 
+    def pause(self):
+        """The producer pauses, so Streams soon has nothing to commit."""
+        (self.dir / "pause").touch()
+        self._wait_processed(self._records("acked"))
+
+    def resume(self):
+        (self.dir / "pause").unlink()
+
     def end_open_transactions(self):
         """Commits one and aborts the other. Two new ones begin."""
         reader = TopicReader(self.cluster, "held", PARTITIONS)

@@ -1,5 +1,6 @@
 """A Kafka cluster as people run it, its clients, and the checks that hold whichever program each node runs."""
 import collections
+import contextlib
 import itertools
 import re
 import time
@@ -36,7 +37,8 @@ DESCRIPTIONS = ["topics --describe", "configs --describe --entity-type topics", 
 # What Kafka logs when it can't use something that another node has written or sent.
 KAFKA_COMPLAINTS = re.compile(r"Encountered .*fault|Failed to load metadata from(?!.*no longer the leader)"
                               r"|Error loading (offsets|transactions)|Replaying record .* failed"
-                              r"|CorruptRecordException|InvalidRequestException|as uncleanable|Stopping serving (logs|replicas)")
+                              r"|CorruptRecordException|InvalidRequestException|as uncleanable|Stopping serving (logs|replicas)"
+                              r"|likely deleted already and hence can be skipped")
 
 
 def jaas(user):
@@ -121,17 +123,34 @@ class Production:
             return done.returncode and done.stdout + done.stderr
         return done.stdout + done.stderr
 
-    def wait_healed(self):
-        """Waits until all replicas are in sync, each broker leads and coordinates its share, and all clients make progress."""
+    def wait_in_sync(self):
+        """Waits until all replicas are in sync, and each broker leads and coordinates its share."""
         for node in (node for node in self.cluster.nodes if node.popen):
             node.wait_ready() if node.program is weir_program else node.wait_for_output("Kafka Server started")
         until("all replicas are in sync and the preferred ones lead", lambda: not self._troubles(), state=self._troubles, longest_pause=0.5)
+
+    def wait_healed(self):
+        self.wait_in_sync()
         self.wait_progress()
         say("    all is well: " + " ".join(node.program.name for node in self.cluster.nodes))
 
     def wait_progress(self):
         self.librdkafka.wait_progress([offset + 1 for offset in self.librdkafka.group.committed])
         self.java.wait_progress()
+
+    @contextlib.contextmanager
+    def no_transaction_ends(self):
+        """Kafka 4.3 and 4.4 skip the marker of a partition that has no leader, as when a whole cluster starts. So the guide says to stop
+        the applications with transactions then. The two transactions that are held open stay open."""
+        def unfinished():
+            self.java.pause()
+            return re.findall(r"(?m)^(?!held-).*(?:Ongoing|Prepare).*", self.cluster.weir("transactions", "list").stdout)
+
+        self.librdkafka.writer.on_hold = True
+        until("the transactions have ended", lambda: not unfinished(), state=unfinished)
+        yield
+        self.librdkafka.writer.on_hold = False
+        self.java.resume()
 
     def describe(self):
         """The words of each line, without leaders, ISRs, lags, and what a node could support."""

@@ -1,4 +1,5 @@
 """A Kafka cluster becomes weir and then Kafka again, while its clients work. production.py has the cluster and the checks."""
+import contextlib
 import signal
 
 import pytest
@@ -35,15 +36,23 @@ def replace_brokers(production, program, rng):
     production.audit()
 
 
-def end_controllers(production, rng):
-    """One is killed early, so its log is the shortest. Returns the controllers with that one first."""
-    early, stopped, killed = nodes = rng.sample(production.cluster.controllers, 3)
-    early.kill()
+def kill_first_controller(production, rng):
+    """Its log will be the shortest. Returns the controllers with that one first."""
+    nodes = rng.sample(production.cluster.controllers, 3)
+    nodes[0].kill()
     production.wait_progress()
-    stopped.popen.send_signal(signal.SIGTERM)
-    stopped.wait()
-    killed.kill()
     return nodes
+
+
+def end_other_controllers(nodes):
+    nodes[1].popen.send_signal(signal.SIGTERM)
+    nodes[1].wait()
+    nodes[2].kill()
+    return nodes
+
+
+def end_controllers(production, rng):
+    return end_other_controllers(kill_first_controller(production, rng))
 
 
 def take_over_with_kills(production, nodes, rng):
@@ -95,7 +104,10 @@ def test_three_combined_nodes(tmp_path, version, voters):
     kill_and_restart(production, rng.choice(cluster.nodes))
     production.audit()
 
-    production.replace(end_controllers(production, rng), cluster.kafka)
+    nodes = kill_first_controller(production, rng)
+    with contextlib.nullcontext() if cluster.is_kafka_3 else production.no_transaction_ends():
+        production.replace(end_other_controllers(nodes), cluster.kafka)
+        production.wait_in_sync()
     production.wait_healed()
     production.audit()
     production.end_and_check()

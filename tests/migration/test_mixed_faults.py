@@ -11,20 +11,22 @@ import pytest
 
 from harness import clients, kafka
 from harness.disks import Image
-from harness.load import PARTITIONS
+from harness.load import PARTITIONS, Load, end_and_check
 from harness.network import Network
 from harness.node import weir_program
+from harness.wait import until
 from migration.production import SEPARATE, Production, SecureCluster, say
 from real import faults
 from real.controllers import others
 from real.faults import Disk, Partition
 from real.random_requests import seeded_random
-from real.workload import KEYED, OFFSETS, PLAIN, TRANSACTIONAL
+from real.workload import KEYED, LOAD, OFFSETS, PLAIN, TRANSACTIONAL
 
 pytestmark = [pytest.mark.kafka, pytest.mark.soak, pytest.mark.root, pytest.mark.needs("ip"), pytest.mark.no_sanitizer]
 
-FOR_ANY_NODE = ["kill", "restart", "pause", "power_cut", "vanish", "unplug", "cut_from_nodes"]
-FOR_WEIR = ["flip_closed_running", "flip_active_stopped", "remove_segment_stopped", "remove_directory_stopped"]  # Kafka repairs nothing
+FOR_ANY_NODE = ["kill", "restart", "pause", "power_cut", "vanish", "unplug", "cut_from_nodes", "hanging_disk"]
+# Kafka doesn't recover from these by itself.
+FOR_WEIR = ["flip_closed_running", "flip_active_stopped", "remove_segment_stopped", "remove_directory_stopped", "full_disk"]
 FINAL_CHECK_SECONDS = 120
 
 
@@ -49,15 +51,45 @@ class World:
     def directory(self, node, partition):
         return next(node.data.glob(f"[ab]/{partition.topic}-{partition.index}"))
 
-    def _replace(self, nodes):
+    def _cut_power(self, node):
+        node.kill()
+        self.disks[node].top.die()
+        self.disks[node].top.back()
+        faults.draw_boot_id(node)
+
+    def _replace(self, nodes, meanwhile=lambda: None):
         for node in nodes:
-            self.rng.choice([node.kill, node.stop])()
+            name, end = self.rng.choice([("kill", node.kill), ("stop", node.stop), ("power cut", lambda: self._cut_power(node))])
+            say(f"{name}, {node.program.name} on {node.id}")
+            end()
+        meanwhile()
         self.production.replace(nodes, self.cluster.kafka if nodes[0].program is weir_program else weir_program)
 
-    def replace_broker(self):
+    def replace_broker(self, meanwhile=lambda: None):
         """Both kinds remain."""
         brokers = self.cluster.brokers
-        self._replace([self.rng.choice([a for a in brokers if any(a.program is b.program for b in others(brokers, a))])])
+        self._replace([self.rng.choice([a for a in brokers if any(a.program is b.program for b in others(brokers, a))])], meanwhile)
+
+    def recreate_topic_while_broker_is_replaced(self):
+        """The broker's old replicas have the names of the new ones."""
+        def create_and_fill():
+            self.cluster.weir("topics", "--create", "--topic", "again", "--replica-assignment", ",".join(["1:2:3"] * PARTITIONS))
+            loads.append(Load(self.cluster, "again", f"load{len(loads)}", **LOAD).start())
+            loads[-1].wait_acked()
+
+        def delete():
+            self.cluster.weir("topics", "--delete", "--topic", "again")
+            until("the topic is gone", lambda: not any(path for node in self.cluster.brokers if node.alive()
+                                                       for path in node.data.glob("[ab]/again-?")))
+
+        loads = []
+        create_and_fill()
+        loads[0].end()
+        self.replace_broker(meanwhile=lambda: (self.production.wait_progress(), delete(), create_and_fill()))
+        self.production.wait_in_sync()
+        end_and_check(self.cluster, loads[1])
+        self.production.wait_replicas_equal()
+        delete()
 
     def replace_controllers(self):
         self._replace(self.cluster.controllers)
@@ -92,8 +124,8 @@ def test_a_mixed_cluster_heals_after_random_faults(tmp_path, request, capsys):
     end = (request.config.option.until or time.time() + 60 * float(os.environ.get("MINUTES", 10))) - FINAL_CHECK_SECONDS
     with capsys.disabled(), contextlib.ExitStack() as stack:
         world = World(tmp_path, stack, seeded_random())
-        steps = [*[world.replace_broker] * 3, world.replace_controllers, world.move_to_other_directories,
-                 *(lambda name=name: world.inject(name) for name in FOR_ANY_NODE + FOR_WEIR)]
+        steps = [world.replace_broker, world.replace_broker, world.recreate_topic_while_broker_is_replaced, world.replace_controllers,
+                 world.move_to_other_directories, *(lambda name=name: world.inject(name) for name in FOR_ANY_NODE + FOR_WEIR)]
         due = [world.replace_broker]
         while due:
             due.pop()()

@@ -35,6 +35,7 @@ enum {
     METADATA_VERSION_TOKENS = 14,      /* 3.6-IV2: delegation tokens */
     METADATA_VERSION_CONTROLLERS = 15, /* 3.7-IV0: controllers register */
     METADATA_VERSION_DIRECTORIES = 17, /* 3.7-IV2: the log directories of brokers and replicas */
+    METADATA_VERSION_KAFKA_4 = 22,     /* 4.0-IV0: Kafka 3.9 can't run in the cluster */
     METADATA_VERSION_ELR = 23,         /* 4.0-IV1: the lowest level that allows ELR */
     METADATA_VERSION_CORDONED = 30,    /* 4.3-IV0: brokers report their cordoned log directories */
     METADATA_VERSION_CIDR = 32,        /* 4.4-IV1: the host of an ACL may be a range of addresses */

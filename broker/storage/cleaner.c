@@ -283,6 +283,14 @@ static void on_compacted(struct store_task *t, enum err err)
     return_turn(c, !err);
 }
 
+/* Kafka 3.9 never finishes loading a partition of __transaction_state in which a segment ends with an empty batch. Any batch may end a
+ * segment on the follower that copies it. */
+static bool may_be_loaded_by_kafka_3(const struct cleaner *c)
+{
+    return slice_eq(c->busy->stored->topic, SLICE("__transaction_state")) &&
+           image_feature(c->store->owner->image, FEATURE_METADATA) < METADATA_VERSION_KAFKA_4;
+}
+
 static void compact_dirtiest_log(struct msg *call)
 {
     struct cleaner *c = container_of(call, struct cleaner, turn_call);
@@ -296,6 +304,8 @@ static void compact_dirtiest_log(struct msg *call)
     }
     c->clean = clean_new(c->busy->log, &range, offset_map_bytes(c), io_wall_ms(c->store->io));
     clean_set_limits(c->clean, map_load, step_bytes(c));
+    if (may_be_loaded_by_kafka_3(c))
+        clean_leave_no_empty_batches(c->clean);
     c->charged = 0;
     c->task = (struct store_task){
         .task = clean_task(c->clean), .pause_ns = throttle_compaction, .done = on_compacted};

@@ -117,6 +117,30 @@ static bool must_keep_header(const struct clean_rules *rules, const struct batch
                                                        v->last_offset, v->attributes & BATCH_CONTROL);
 }
 
+/* Writes what stays of a batch that has lost all its records. */
+static enum err write_header(const struct clean_rules *rules, const struct batch_view *v, struct bytes *out)
+{
+    struct batch_spec spec;
+    struct record_iter it;
+    struct record first;
+    enum err err;
+
+    copy_header_to_spec(v, &spec);
+    if (!rules->no_empty_batches || v->count == 0) {
+        batch_build(NULL, &spec, out);
+        return E_OK;
+    }
+    record_iter_open(&it, rules->heap, rules->codecs, v, rules->record_max);
+    if (!(err = record_next(&it, &first))) {
+        spec.v = &(struct batch_record){
+            .timestamp = first.timestamp, .key = first.key, .offset_delta = first.offset_delta};
+        spec.n = 1;
+        batch_build(NULL, &spec, out);
+    }
+    record_iter_close(&it);
+    return err;
+}
+
 /* Compacts a transaction marker. If the producer state depends on the marker, its record is kept, so that its epochs stay known. */
 static enum err compact_marker(const struct clean_rules *rules, const struct batch_view *v, bool obsolete,
                                struct bytes *out, int32_t *records)
@@ -152,13 +176,8 @@ enum err clean_batch(const struct clean_rules *rules, const struct batch_view *v
     if (err)
         return err;
     *records = s.stay;
-    if (s.stay == 0) {
-        struct batch_spec empty;
-        copy_header_to_spec(v, &empty);
-        if (must_keep_header(rules, v))
-            batch_build(NULL, &empty, out);
-        return E_OK;
-    }
+    if (s.stay == 0)
+        return must_keep_header(rules, v) ? write_header(rules, v, out) : E_OK;
     if (s.stay == v->count && (!s.tombstones || v->attributes & BATCH_DELETE_HORIZON)) {
         bytes_add(out, v->p, v->len);
         return E_OK;
@@ -192,12 +211,14 @@ static enum err merge_records(struct cursor *a, struct cursor *b, struct batch_b
         err = cursor_advance(b);
     while (!err && (a->record.offset < INT64_MAX || b->record.offset < INT64_MAX)) {
         bool in_a = a->record.offset <= b->record.offset, in_b = b->record.offset <= a->record.offset;
-        const struct record *r = in_a ? &a->record : &b->record;
+        bool only_b_deletes =
+            in_a && in_b && a->record.value.p && !b->record.value.p; /* see write_header() */
+        const struct record *r = in_a && !only_b_deletes ? &a->record : &b->record;
         bool stays = (in_a && in_b) || !r->value.p;
 
         if (stays)
             batch_builder_copy(builder, r);
-        *differs |= stays != in_a;
+        *differs |= stays != in_a || only_b_deletes;
         if (in_a)
             err = cursor_advance(a);
         if (in_b && !err)

@@ -36,7 +36,8 @@ struct clean_rules {
     int64_t upto;    /* where the new segment ends */
     int64_t now_ms;
     int64_t delete_retention_ms;
-    size_t record_max; /* a record that is larger when uncompressed gives E_NOMEM */
+    size_t record_max;     /* a record that is larger when uncompressed gives E_NOMEM */
+    bool no_empty_batches; /* see clean_leave_no_empty_batches() */
 };
 
 /* Appends the compacted batch to `out`, and sets *records to the number kept. `obsolete` is from clean_txns_visit(): the batch is aborted

@@ -467,6 +467,11 @@ void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes)
     c->step_bytes = step_bytes < STEP_BYTES_MIN ? STEP_BYTES_MIN : step_bytes;
 }
 
+void clean_leave_no_empty_batches(struct clean *c)
+{
+    c->rules.no_empty_batches = true;
+}
+
 struct log_task *clean_task(struct clean *c)
 {
     return &c->task;

@@ -38,6 +38,9 @@ void clean_load_timestamps(struct log_task *task, struct log *log);
 struct clean *clean_new(struct log *log, const struct clean_range *range, uint64_t map_bytes, int64_t now_ms);
 /* Sets the maximum load factor of the offset map (capped at 0.9), and the bytes that one step reads instead of CLEAN_STEP_BYTES. */
 void clean_set_limits(struct clean *c, double map_load, int64_t step_bytes);
+/* Where only the header of a batch would stay, a tombstone for its first key stays too. That changes nothing for a reader of the whole log,
+ * because the key has a later record or was deleted. Only for a log without transactions, and with a key in each record. */
+void clean_leave_no_empty_batches(struct clean *c);
 /* Segments that the task has replaced stay compacted, however it ends.
  * E_NOMEM: a record is too large. E_CORRUPT_MESSAGE: a batch is damaged or invalid. A log with log_damage() is never due. */
 struct log_task *clean_task(struct clean *c);

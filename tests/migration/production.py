@@ -10,11 +10,11 @@ from harness.certificates import Authority
 from harness.cluster import Cluster
 from harness.load import PARTITIONS, Load
 from harness.node import BROKER, CONTROLLER, weir, weir_program
-from harness.replica_files import NotWhole, compare_replicas, read_replica
+from harness.replica_files import HEADER_BYTES, NotWhole, compare_replicas, read_replica
 from harness.wait import until
 from migration.java_clients import JavaClients
 from real.controllers import FREQUENT_SNAPSHOTS, METADATA_LOG
-from real.workload import COMPACTED, Workload
+from real.workload import COMPACTED, TRANSACTION_STATE, Workload
 
 SEPARATE = [BROKER] * 3 + [CONTROLLER] * 3
 MECHANISM, USERS = "SCRAM-SHA-256", ("admin", "app", "stranger")
@@ -186,6 +186,8 @@ class Production:
                 raise NotWhole(f"{name} has the directories {directories}")
             replicas = [batches for batches in map(read_replica, directories) if batches]
             compacted = name.startswith(COMPACTED) or "-changelog-" in name
+            if self.cluster.is_kafka_3 and name.startswith(TRANSACTION_STATE):
+                assert all(len(batch.data) > HEADER_BYTES for batch in sum(replicas, [])), f"Kafka 3 may hang at an empty batch of {name}"
             start = 0 if compacted else max(int(min(directory.glob("*.log")).stem) for directory in directories)
             reached.append(max((batches[-1].end for batches in replicas), default=0))
             compare_replicas(directories, start, reached[0], compacted)

@@ -128,6 +128,50 @@ static void check_records(struct fixture *b, const struct batch_view *v, const c
     CHECK_STR(text, want);
 }
 
+/* If empty batches aren't allowed, the last batch of a segment keeps a tombstone, even after the tombstone's delete horizon. */
+TEST(clean_batch, a_tombstone_stays_instead_of_an_empty_batch)
+{
+    struct fixture b;
+    struct batch_view v;
+    int32_t kept;
+
+    fixture_open(&b);
+    b.rules.no_empty_batches = true;
+    b.rules.upto = 12;
+    map_put(&b, "a", 500);
+    v = make_batch(&b, 10, -1, CODEC_NONE, WORDS("a=0", "a=1"));
+    for (int round = 0; round < 4; round++, b.rules.now_ms += 1000) {
+        b.out.len = 0;
+        CHECK_OK(clean_batch(&b.rules, &v, false, &b.out, &kept));
+        b.in.len = 0;
+        bytes_add(&b.in, b.out.p, b.out.len);
+        CHECK_OK(batch_view(bytes_slice(&b.in), &v));
+        CHECK(v.base_offset == 10 && v.last_offset == 11 && batch_crc_ok(&v));
+        check_records(&b, &v, "10:a@2000+0");
+        clean_map_drop(&b.map); /* the later record is no longer in the dirty part */
+        clean_map_open(&b.map, b.heap, 1000, 1 << 20, (const uint64_t[2]){1, 2});
+    }
+    fixture_close(&b);
+}
+
+/* If one copy of a batch has a value and the other the tombstone that has replaced it, the merged batch has the tombstone. */
+TEST(clean_batch, a_merge_prefers_a_tombstone_to_the_value_at_its_offset)
+{
+    struct fixture own, other;
+    struct batch_view value, tombstone, merged;
+
+    fixture_open(&own);
+    fixture_open(&other);
+    value = make_batch(&own, 10, -1, CODEC_NONE, WORDS("a=0"));
+    tombstone = make_batch(&other, 10, -1, CODEC_NONE, WORDS("a"));
+    CHECK_OK(clean_batch_merge(own.heap, (struct codec_cache *[2]){own.codecs, other.codecs}, &value,
+                               &tombstone, &own.out));
+    CHECK_OK(batch_view(bytes_slice(&own.out), &merged));
+    check_records(&own, &merged, "10:a@2000+0");
+    fixture_close(&own);
+    fixture_close(&other);
+}
+
 static const enum codec codecs[] = {CODEC_NONE, CODEC_GZIP, CODEC_SNAPPY, CODEC_LZ4, CODEC_ZSTD};
 /* Compaction removes superseded records and records without a key. The others keep their offset, timestamp and headers, and the batch keeps
  * its codec. */

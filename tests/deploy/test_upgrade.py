@@ -149,11 +149,11 @@ def test_last_release_is_upgraded_and_can_be_brought_back(old_package, machines,
 def test_only_the_operator_raises_the_feature_level_and_can_lower_it_to_go_back(next_package, machines, package):
     cluster = BusyCluster(machines, package)
     before = new_levels.NEW["weir.version"]
-    machines.weir("features", "upgrade", "--feature", f"weir.version={before}")
+    machines.weir("features", "upgrade", "--feature", f"weir.version={before}", "--yes")
     cluster.change_to(next_package)
     assert cluster.level() == before
     for command, level in ("upgrade", before + 1), ("downgrade", before):
-        machines.weir("features", command, "--feature", f"weir.version={level}")
+        machines.weir("features", command, "--feature", f"weir.version={level}", "--yes")
         until(f"the level is {level}", lambda: cluster.level() == level)
         cluster.wait_progress()
     cluster.change_to(package)

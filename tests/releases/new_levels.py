@@ -41,7 +41,7 @@ def raise_and_use(brokers):
     until("each node has registered with the present version",
           lambda: command(first, "features upgrade --release-version 4.4 --dry-run", code=None).returncode == 0)
     command(first, "features upgrade --release-version 4.4")
-    assert "never go back to Kafka" in command(first, "features upgrade --feature weir.version=1").stderr
+    assert "never go back to Kafka" in command(first, "features upgrade --feature weir.version=1 --yes").stderr
     until("each node has the new levels", lambda: all(levels(node) == NEW for node in nodes))
 
     command(first, ADD_RANGE)

@@ -98,7 +98,12 @@ def test_no_broker_is_replaced_by_a_user_who_cannot_see_all_topics(tmp_path):
 def test_back_refuses_under_the_controllers_of_weir_and_says_when_the_way_is_closed(node):
     assert node.json("migrate status")["phase"] == "weir"
     assert "the controllers run weir, and they go back first" in node.weir("migrate back --exec false", code=1).stderr
-    node.weir("features upgrade --feature weir.version=1")
+    node.weir("features upgrade --release-version 4.4")
+    assert "can be upgraded" in node.weir("features upgrade --feature weir.version=1 --dry-run").stdout
+    refusal = node.weir("features upgrade --feature weir.version=1", code=1).stderr
+    assert "never go back to Kafka" in refusal and "add --yes" in refusal
+    assert node.json("migrate status")["phase"] == "weir"
+    node.weir("features upgrade --feature weir.version=1 --yes")
     until("the move is final", lambda: node.json("migrate status")["phase"] == "final")
     assert "the way back is closed" in node.weir("migrate back --exec false", code=1).stderr
 

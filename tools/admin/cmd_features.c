@@ -2,6 +2,7 @@
  * does nothing else. */
 #include "metadata/features.h"
 #include "tools/cli/commands.h"
+#include "tools/cli/screen.h"
 #include "tools/client/view.h"
 #include "tools/node/storage.h"
 #include <stdlib.h>
@@ -19,6 +20,7 @@ const struct flag flags_features[] = {
     {"metadata", 0, FLAG_TEXT, "VERSION", NULL, NULL, "the older way to set the level of metadata.version"},
     {"unsafe", 0, FLAG_BOOL, NULL, NULL, NULL, "downgrade, disable: allow it even if metadata is lost"},
     FLAG_DRY_RUN,
+    FLAG_YES,
     FLAG_CONTROLLERS,
     FLAGS_CLIENT,
     {0},
@@ -230,13 +232,26 @@ static void results_print(struct tool *t, const struct updates *u, const struct 
             rows_printf(r, "%s %s %s%s. %s\n", dry ? "Can not" : "Could not", u->verb, u->v[i].name, to, why);
         else
             rows_printf(r, "%s %s %sd%s.\n", u->v[i].name, dry ? "can be" : "was", u->verb, to);
-        if (!code && u->type == UPGRADE && u->v[i].level > 0 && strcmp(u->v[i].name, FEATURE_WEIR) == 0)
-            tool_warn(t, "with " FEATURE_WEIR " above 0, this cluster can never go back to Kafka");
         row_end(r);
     }
     rows_end(r);
     if (failed)
         tool_fail(t, "%d out of %d operation(s) failed.", failed, u->n);
+}
+
+/* Returns false if the updates would close the way back to Kafka, and the user hasn't confirmed that. */
+static bool confirm_weir_version(struct tool *t, const struct updates *u)
+{
+    bool raises = false;
+
+    for (int i = 0; i < u->n; i++)
+        raises |= u->type == UPGRADE && u->v[i].level > 0 && strcmp(u->v[i].name, FEATURE_WEIR) == 0;
+    if (!raises)
+        return true;
+    tool_warn(t, "with " FEATURE_WEIR " above 0, this cluster can never go back to Kafka");
+    return flag_given(&t->flags, "dry-run") ||
+           screen_confirm(t, CONFIRM_REQUIRED,
+                          "This raises " FEATURE_WEIR ", which can't be set to 0 again.");
 }
 
 static void update_features(struct tool *t, const char *verb)
@@ -247,7 +262,7 @@ static void update_features(struct tool *t, const char *verb)
                                 : unsafe                     ? UNSAFE_DOWNGRADE
                                                              : SAFE_DOWNGRADE};
 
-    if (!updates_parse(t, &u) || !session_begin(t))
+    if (!updates_parse(t, &u) || !confirm_weir_version(t, &u) || !session_begin(t))
         return;
     qsort(u.v, (size_t)u.n, sizeof(*u.v), compare_update_names);
     struct UpdateFeaturesRequest *in = session_request(t, API_UpdateFeatures);

@@ -3,6 +3,7 @@
  * written, so no resource is refused halfway. */
 #include "base/check.h"
 #include "base/map.h"
+#include "base/text.h"
 #include "metadata/decide.h"
 #include "metadata/list_value.h"
 #include "metadata/mentions.h"
@@ -19,23 +20,9 @@ struct target {
     int n;
 };
 
-static bool parse_int32(struct slice s, int32_t *out)
-{
-    char text[16], *end;
-    long v;
-
-    if (s.len == 0 || s.len >= sizeof(text))
-        return false;
-    memcpy(text, s.p, s.len);
-    text[s.len] = 0;
-    v = strtol(text, &end, 10);
-    *out = (int32_t)v;
-    return *end == 0 && text[0] != ' ' && v >= INT32_MIN && v <= INT32_MAX;
-}
-
 static struct api_error check_resource_name(struct ctl_out *o, const struct target *t)
 {
-    int32_t id;
+    int64_t id;
 
     if (t->name.len > INT16_MAX) /* more than a record can hold */
         return api_error(o, E_INVALID_REQUEST, "A resource's name can't have %zu bytes.", t->name.len);
@@ -45,7 +32,7 @@ static struct api_error check_resource_name(struct ctl_out *o, const struct targ
             return api_error(o, E_INVALID_REQUEST, "Default topic resources are not allowed.");
         return check_topic_name(o, t->name);
     case CONFIG_BROKER:
-        if (t->name.len && !parse_int32(t->name, &id))
+        if (t->name.len && !slice_int(t->name, INT32_MIN, INT32_MAX, &id))
             return api_error(o, E_INVALID_REQUEST, "Unable to parse broker name as a base 10 number.");
         return API_OK;
     case CONFIG_CLIENT_METRICS:
@@ -61,13 +48,14 @@ static struct api_error check_resource_name(struct ctl_out *o, const struct targ
 
 static struct api_error check_exists(const struct image *tip, struct ctl_out *o, const struct target *t)
 {
-    int32_t id;
+    int64_t id;
 
     if (t->type == CONFIG_TOPIC && !image_topic_by_name(tip, t->name))
         return api_error(o, E_UNKNOWN_TOPIC_OR_PARTITION, "The topic '%.*s' does not exist.",
                          SLICE_ARG(t->name));
-    if (t->type == CONFIG_BROKER && parse_int32(t->name, &id) && !image_broker(tip, id))
-        return api_error(o, E_BROKER_ID_NOT_REGISTERED, "No node with id %d found.", id);
+    if (t->type == CONFIG_BROKER && slice_int(t->name, INT32_MIN, INT32_MAX, &id) &&
+        !image_broker(tip, (int32_t)id))
+        return api_error(o, E_BROKER_ID_NOT_REGISTERED, "No node with id %d found.", (int)id);
     return API_OK;
 }
 

@@ -70,7 +70,7 @@ static bool is_pair_of_numbers(struct slice s)
     struct slice rest = s, a, b;
     int64_t n;
 
-    return slice_cut(&rest, ':', &a) && slice_cut(&rest, ':', &b) && !rest.p &&
+    return slice_cut(&rest, ':', &a) && slice_cut(&rest, ':', &b) && !rest.p && !memchr(s.p, '+', s.len) &&
            slice_int(a, 0, INT_MAX, &n) && slice_int(b, 0, INT_MAX, &n);
 }
 
@@ -116,7 +116,7 @@ bool offset_reset_parse(struct slice text, struct offset_reset *out)
     if (out->to != RESET_BY_DURATION)
         return true;
     if (!slice_cut(&text, ':', &name) || !slice_is(name, "by_duration") || text.len == 0 ||
-        text.len >= sizeof(duration))
+        text.len >= sizeof(duration) || memchr(text.p, 0, text.len))
         return false;
     memcpy(duration, text.p, text.len);
     return duration_parse(duration, &out->ago_ms) && out->ago_ms >= 0;
@@ -252,6 +252,20 @@ static bool parse_list(const struct config_row *row, struct slice s, struct aren
     return true;
 }
 
+/* Accepts only what Java parses too, because Kafka can't open the logs of a topic that has another value. */
+static bool parse_double(struct slice s, struct arena *a, double *out)
+{
+    char *text = arena_str(a, s), *end;
+
+    *out = strtod(text, &end);
+    if (end == text || (strpbrk(text, "xX") && !strpbrk(text, "pP")))
+        return false;
+    if (strpbrk(text, "nN")) /* C has several names for infinity and NaN */
+        return slice_is(s, "Infinity");
+    end += *end && strchr("dDfF", *end); /* the suffix of a Java literal */
+    return end == text + s.len;
+}
+
 static bool parse_number(const struct config_row *row, struct slice s, struct arena *a,
                          struct config_value *out, char *why, size_t why_size)
 {
@@ -267,13 +281,11 @@ static bool parse_number(const struct config_row *row, struct slice s, struct ar
     double d;
 
     if (row->type == CONFIG_DOUBLE) {
-        char *text = arena_str(a, s), *end;
-        d = out->d = strtod(text, &end);
-        end += *end && strchr("dDfF", *end) ? 1 : 0; /* the suffix of a Java literal */
-        if (end == text || *end || isnan(d)) {
+        if (!parse_double(s, a, &out->d)) {
             snprintf(why, why_size, "it must be a number");
             return false;
         }
+        d = out->d;
     } else {
         if (!slice_int(s, kinds[row->type].min, kinds[row->type].max, &out->i)) {
             snprintf(why, why_size, "it must be %s", kinds[row->type].name);

@@ -2,7 +2,6 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "metadata/invariant.h"
-#include "proto/bigend.h"
 #include <stdio.h>
 
 /* ---- lists of brokers ---- */
@@ -171,16 +170,9 @@ static bool has_lost_records(const struct changer *c, int32_t id)
 /* ---- starting a change ---- */
 
 struct seen {
-    uint8_t key[20];
+    uint8_t key[PARTITION_KEY_BYTES];
     struct record_partition now;
 };
-
-static struct slice seen_key(uint8_t key[20], struct uuid topic, int32_t index)
-{
-    memcpy(key, topic.b, 16);
-    put_be32(key + 16, (uint32_t)index);
-    return slice_of(key, 20);
-}
 
 void changer_init(struct changer *c, const struct image *tip, struct ctl_out *o, bool remembers)
 {
@@ -201,17 +193,55 @@ void changer_end(struct changer *c)
         map_drop(&c->seen);
 }
 
+static void remember_state(struct changer *c, const struct record_partition *now)
+{
+    struct seen *s;
+
+    if (!c->remembers)
+        return;
+    s = arena_alloc(c->out->work, sizeof(*s));
+    s->now = *now;
+    (void)map_put(&c->seen, partition_key_write(s->key, now->topic, now->index), s);
+}
+
+/* The replicas that `list` names, each once. */
+static struct ids replicas_among(struct ctl_out *o, const struct record_partition *p, struct ids list)
+{
+    return ids_without(o, p->replicas, ids_without(o, p->replicas, list));
+}
+
+/* Kafka copies partitions from ZooKeeper unchecked, and may derive two records of one batch from the same state. This writes a record
+ * that makes the lists agree again. The leader joins the ISR, because it has every committed record. */
+static void repair_lists(struct changer *c, struct record_partition *p)
+{
+    struct record_partition_change r = partition_unchanged(p->topic, p->index);
+    struct ids followers = ids_without(c->out, p->replicas, (struct ids){&p->leader, 1});
+
+    r.isr = ids_without(c->out, p->replicas, ids_without(c->out, followers, p->isr));
+    r.adding = replicas_among(c->out, p, p->adding);
+    r.removing = replicas_among(c->out, p, p->removing);
+    if (p->elr.n > 0)
+        r.elr = ids_without(c->out, replicas_among(c->out, p, p->elr), r.isr);
+    if (r.isr.n > 1)
+        r.recovering = false;
+    partition_merge(p, &r);
+    ctl_emit(c->out, RECORD_PARTITION_CHANGE, false)->partition_change = r;
+    remember_state(c, p);
+}
+
 /* Initializes `ch` with the partition's state, including earlier changes of this decision. */
 static void change_begin(struct changer *c, const struct image_partition *p, struct change *ch)
 {
     struct meta_record r;
     const struct seen *seen = NULL;
-    uint8_t key[20];
+    uint8_t key[PARTITION_KEY_BYTES];
 
     partition_record(c->topic, p, &r);
     if (c->remembers)
-        seen = map_get(&c->seen, seen_key(key, c->topic->id, partition_index(p)));
+        seen = map_get(&c->seen, partition_key_write(key, c->topic->id, partition_index(p)));
     *ch = (struct change){.old = seen ? seen->now : r.partition, .dir_broker = NOBODY, .emptied = NOBODY};
+    if (partition_list_fault(&ch->old))
+        repair_lists(c, &ch->old);
     ch->election = c->unclean_allowed ? ELECT_UNCLEAN : ELECT_ONLINE;
     ch->replicas = ch->old.replicas;
     ch->isr = ch->old.isr;
@@ -253,7 +283,8 @@ static void complete_reassignment(struct changer *c, struct change *ch)
         return;
     isr = ids_without(c->out, ch->isr, ch->removing);
     replicas = ids_without(c->out, ch->replicas, ch->removing);
-    awaited = ch->adding.n < ch->removing.n ? replicas : ch->adding;
+    /* If Kafka has changed the target of a reassignment, a replica may be in both lists. */
+    awaited = ch->adding.n < ch->removing.n ? replicas : ids_without(c->out, ch->adding, ch->removing);
     if (!is_subset(awaited, isr) || !changer_may_remove(c, ch, ch->removing))
         return;
     ch->isr = isr;
@@ -508,9 +539,9 @@ static void put_replicas_and_dirs(struct changer *c, struct change *ch, struct r
         same = same && uuid_eq(dirs[i], ch->old.dirs.v[i]);
     }
     put_ids_if_changed(&r->replicas, ch->replicas, ch->old.replicas);
-    /* List the directories of new replicas, or Kafka treats them as unknown. */
     if (!same || r->replicas.n >= 0)
         r->dirs = (struct uuids){dirs, ch->replicas.n};
+    r->omits_dirs = r->replicas.n >= 0 && !directories_recorded(c->tip);
     put_ids_if_changed(&r->removing, ch->removing, ch->old.removing);
     put_ids_if_changed(&r->adding, ch->adding, ch->old.adding);
     if (ch->recovering != ch->old.recovering)
@@ -521,14 +552,6 @@ static bool changes_nothing(const struct record_partition_change *r)
 {
     return r->leader == LEADER_SAME && r->recovering < 0 && r->replicas.n < 0 && r->isr.n < 0 &&
            r->removing.n < 0 && r->adding.n < 0 && r->elr.n < 0 && r->last_elr.n < 0 && r->dirs.n < 0;
-}
-
-static void remember_new_state(struct changer *c, const struct change *ch)
-{
-    struct seen *s = arena_alloc(c->out->work, sizeof(*s));
-
-    s->now = ch->now;
-    (void)map_put(&c->seen, seen_key(s->key, ch->now.topic, ch->now.index), s);
 }
 
 /* Elects a leader and writes the change as a record. Returns false if nothing has changed. */
@@ -552,8 +575,7 @@ bool changer_emit_change(struct changer *c, struct change *ch)
     ASSERT(partition_is_valid(&ch->now));
     ctl_emit(c->out, RECORD_PARTITION_CHANGE, false)->partition_change = r;
     remove_finished_throttles(c, ch);
-    if (c->remembers)
-        remember_new_state(c, ch);
+    remember_state(c, &ch->now);
     return true;
 }
 

@@ -22,8 +22,7 @@ struct open_batch {
     struct bytes values;
     size_t ends[CTL_BATCH_MAX];
     int n;
-    bool
-        ends_with_abort; /* Kafka's brokers apply an aborted transaction if more records follow in the batch */
+    bool ends_with_abort; /* see can_use_transactions() */
 };
 
 struct controller {
@@ -379,9 +378,11 @@ static void add_record_to_batch(struct controller *c, const struct meta_record *
         f->draft = image_draft(c->tip, &c->free_list);
     f->draft->epoch = c->epoch;
     f->draft->append_ms = now_ms;
-    ASSERT(
-        !image_check_record(f->draft, r, &c->work)); /* such a record would stop every node at every start */
+    f->draft->offset = c->next_offset + f->n - 1;
+    /* Such a record would stop every node at every start. */
+    ASSERT(!image_check_record(f->draft, r, &c->work));
     image_replay(f->draft, &c->free_list, r);
+    ASSERT(f->draft->early_partitions.count == 0);
     record_encode(r, &f->values);
     f->ends[f->n] = f->values.len;
     f->ends_with_abort = r->type == RECORD_ABORT_TRANSACTION;
@@ -396,14 +397,12 @@ static bool is_batch_full(const struct controller *c)
            c->open_batch.ends_with_abort;
 }
 
-/* Puts up to n records into the batch until it is full, and returns how many. Glued records stay together. So do all
- * records of a decision that must apply as a whole and isn't a transaction. */
+/* Puts up to n records into the batch until it is full, and returns how many. Glued records stay together. */
 static int fill_batch(struct controller *c, int n, int64_t now_ms)
 {
-    bool whole = c->out.together && !c->begun;
     int i = 0;
 
-    while (i < n && (whole || !is_batch_full(c) || is_glued_to_previous(c, c->at + i)))
+    while (i < n && (!is_batch_full(c) || is_glued_to_previous(c, c->at + i)))
         add_record_to_batch(c, &c->out.records.v[c->at + i++].record, now_ms);
     c->at += i;
     c->written += i;
@@ -437,19 +436,34 @@ static bool exceeds_batch(struct controller *c)
     return over;
 }
 
-/* Before a decision's first record: begins a transaction if all its records must apply together and don't fit into
- * the batch. */
-static void begin_transaction_if_large(struct controller *c, int64_t now_ms)
+/* Kafka applies an aborted transaction if it reads the abort together with a later record. So there are no transactions while one of its
+ * brokers is registered. For the nodes of Kafka that come later, each abort is followed by a snapshot (image.abort_end). */
+static bool can_use_transactions(const struct image *i)
 {
-    struct meta_record r = {.type = RECORD_BEGIN_TRANSACTION};
+    struct image_brokers w = image_brokers_all(i);
+    const struct image_broker *b;
 
-    if (!c->out.together || c->begun || c->written || !c->out.records.n ||
-        (!c->out.more && !exceeds_batch(c)) ||
-        image_feature(newest_image(c), FEATURE_METADATA) < METADATA_VERSION_BEGIN_END)
-        return;
-    r.begin_transaction.name = SLICE(c->out.together);
-    add_record_to_batch(c, &r, now_ms);
-    c->begun = true;
+    while ((b = image_brokers_next(&w)))
+        if (!features_are_weirs(b->reg.features, b->reg.n_features))
+            return false;
+    return image_feature(i, FEATURE_METADATA) >= METADATA_VERSION_BEGIN_END;
+}
+
+/* Returns true before a decision's first record, if all its records must apply together and may not fit into the batch. */
+static bool needs_transaction(struct controller *c)
+{
+    return c->out.together && !c->begun && !c->written && c->out.records.n > 0 &&
+           (c->out.more || exceeds_batch(c));
+}
+
+static void begin_transaction_if_possible(struct controller *c, int64_t now_ms)
+{
+    struct meta_record r = {.type = RECORD_BEGIN_TRANSACTION,
+                            .begin_transaction.name = SLICE(c->out.together)};
+
+    c->begun = can_use_transactions(newest_image(c));
+    if (c->begun)
+        add_record_to_batch(c, &r, now_ms);
 }
 
 static void end_transaction_if_begun(struct controller *c, int64_t now_ms)
@@ -506,7 +520,11 @@ static bool decide_and_fill_batch(struct controller *c, int64_t now_ms)
         } else if (c->at == c->out.records.n && c->out.more) {
             continue_decision(c);
         }
-        begin_transaction_if_large(c, now_ms);
+        if (needs_transaction(c)) {
+            if (c->open_batch.n > 0) /* Kafka 3.9 may write a snapshot that ends where a transaction begins */
+                return true;
+            begin_transaction_if_possible(c, now_ms);
+        }
         n = records_that_fit(c, c->open_batch.n + CTL_STEP_MAX < CTL_BATCH_MAX
                                     ? CTL_STEP_MAX
                                     : CTL_BATCH_MAX - c->open_batch.n);

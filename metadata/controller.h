@@ -13,7 +13,7 @@
  *    within 2 ms.
  * 5. If the batches of a decision must apply together or not at all, they become a metadata transaction. `tip`
  *    shows them at once, `image` when the end of the transaction has committed. A new leader first aborts a
- *    transaction that it finds open.
+ *    transaction that it finds open. There are no transactions below metadata.version 3.6, or while a Kafka broker is registered.
  * 6. A request that a broker sends again is decided again, as in Kafka: a repeated CreateTopics gets
  *    E_TOPIC_ALREADY_EXISTS.
  * 7. When leadership is lost, the tip falls back to `image`, and all waiting requests end with E_NOT_CONTROLLER.

@@ -45,7 +45,8 @@ static struct api_error check_value(struct ctl_out *o, int key, struct slice nam
     return API_OK;
 }
 
-static struct api_error read_entity(struct ctl_out *o, const entry *e, struct quota_part of[QUOTA_ENTITIES])
+static struct api_error read_entity(const struct image *tip, struct ctl_out *o, const entry *e,
+                                    struct quota_part of[QUOTA_ENTITIES])
 {
     uint8_t ip[IP_BYTES];
 
@@ -71,6 +72,9 @@ static struct api_error read_entity(struct ctl_out *o, const entry *e, struct qu
         return api_error(o, E_INVALID_REQUEST,
                          "Invalid quota entity combination, IP entity should not be combined with User or "
                          "ClientId");
+    /* Kafka stores the text as it was typed, even a host name. Such a quota can be removed under that name. */
+    if (e->ops.n == 1 && e->ops.v[0].remove && image_quota(tip, of, e->ops.v[0].key))
+        return API_OK;
     if (of[QUOTA_IP].how == QUOTA_NAMED && !ip_parse(of[QUOTA_IP].name, ip))
         return api_error(o, E_INVALID_REQUEST, "%.*s is not a valid IP address.",
                          SLICE_ARG(of[QUOTA_IP].name));
@@ -83,9 +87,10 @@ static struct api_error read_entity(struct ctl_out *o, const entry *e, struct qu
     return API_OK;
 }
 
-static struct api_error check_entry(struct ctl_out *o, const entry *e, struct quota_part of[QUOTA_ENTITIES])
+static struct api_error check_entry(const struct image *tip, struct ctl_out *o, const entry *e,
+                                    struct quota_part of[QUOTA_ENTITIES])
 {
-    struct api_error err = read_entity(o, e, of);
+    struct api_error err = read_entity(tip, o, e, of);
     int seen = 0;
 
     for (int i = 0; i < e->ops.n && !err.err; i++) {
@@ -177,7 +182,7 @@ void decide_alter_client_quotas(const struct image *tip, const void *in, void *o
         const entry *e = &req->entries.v[s->at];
         struct AlterClientQuotasResponse_EntryData *r = &resp->entries.v[s->at];
         struct quota_part of[QUOTA_ENTITIES];
-        struct api_error err = check_entry(o, e, of);
+        struct api_error err = check_entry(tip, o, e, of);
 
         if (!err.err && is_repeated(s, o, of))
             err = api_error(o, E_INVALID_REQUEST, "Ignoring duplicate entity");

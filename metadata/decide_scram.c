@@ -54,7 +54,7 @@ static struct user_change *add_user_change(const struct image *tip, struct alter
         refuse_user(u, E_UNSUPPORTED_VERSION, "The current metadata.version does not support SCRAM");
     else if (name.len == 0)
         refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Username must not be empty");
-    else if (name.len > USER_MAX)
+    else if (name.len > USER_MAX && !image_scram(tip, name, mechanism)) /* Kafka has no limit */
         refuse_user(u, E_UNACCEPTABLE_CREDENTIAL, "Username is too long");
     else if (mechanism != SCRAM_SHA_256 && mechanism != SCRAM_SHA_512)
         refuse_user(u, E_UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism");

@@ -12,13 +12,15 @@
  *     log. A topic's configs are removed with it.
  *  2. The partitions of a topic are 0 .. n-1.
  *  3. A partition has at least one replica, and a directory for each. Their broker ids aren't negative.
- *  4. Neither the replicas nor the ISR name a broker twice. The ISR, and those being added or removed, are replicas.
- *  5. The leader is in the ISR, or -1. A partition that recovers has at most one replica in its ISR.
+ *  4. The replicas name no broker twice.
+ *  5. The leader is a replica, or -1. Any other leader in a record counts as -1.
  *  6. The epochs of a partition are between 0 and PARTITION_EPOCH_MAX. Ids of registered nodes aren't negative.
- *  7. An ACL has a known resource type, pattern type, operation and permission, and none that is for filters only.
+ *  7. An ACL has a known resource type, pattern type, operation and permission, and none that is for filters only. The
+ *     operation may also be 0.
  *  8. No text is longer than 32767 bytes.
  * A reader must handle everything else, much of which Kafka's controllers write too:
- *  - a topic without partitions; a replica or leader that isn't registered; an ELR that names any brokers
+ *  - a topic without partitions; a replica or leader that isn't registered
+ *  - any brokers in the ISR, in the ELR, and among those being added or removed; a leader outside the ISR
  *  - any name and value of a setting, quota, feature, credential or endpoint. Settings are parsed where they are used
  *  - any image after any other: under the same id a topic may have another name, fewer partitions or lower epochs. */
 #pragma once
@@ -54,6 +56,7 @@ struct image {
     int32_t epoch;
     int64_t append_ms;
     struct image *before; /* the state before the open transaction; NULL: none is open */
+    int64_t abort_end;    /* the offset after the last abort of a transaction; 0: none was replayed */
     int64_t next_producer_id;
     uint32_t n_partitions; /* of all topics */
     union {
@@ -172,6 +175,10 @@ const struct image_quota *image_quota(const struct image *i, const struct quota_
 /* Another topic whose name differs only in '.' and '_'; null: none. */
 struct slice image_name_collision(const struct image *i, struct slice name);
 
+/* Describes a partition that was replayed while a lower one is still missing, or returns NULL. Readers don't see such a partition. A gap
+ * must close within its batch, transaction or snapshot. */
+const char *image_find_partition_gap(const struct image *i, struct arena *a);
+
 size_t image_bytes(const struct image *i); /* the memory of the kinds that count theirs (pmap_kind.size) */
 
 /* Iterators, used as `for (it = …; (x = …_next(&it));)`. */
@@ -244,6 +251,8 @@ struct uuid partition_dir_of(const struct image_partition *p, int32_t broker); /
 bool directory_is_reserved(const struct uuid *u);
 /* The partition as a record; its lists are lent by the image. */
 void partition_record(const struct image_topic *t, const struct image_partition *p, struct meta_record *out);
+enum { PARTITION_KEY_BYTES = 20 };
+struct slice partition_key_write(uint8_t to[PARTITION_KEY_BYTES], struct uuid topic, int32_t index);
 bool ids_has(struct ids ids, int32_t id);
 /* A change record that changes nothing yet. */
 struct record_partition_change partition_unchanged(struct uuid topic, int32_t index);

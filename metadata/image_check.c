@@ -36,6 +36,15 @@ enum err image_replay_checked(struct image *draft, struct free_list *fl, const s
     return E_MALFORMED;
 }
 
+enum err image_check_complete(const struct image *i, struct arena *a, char why[REFUSAL_TEXT_MAX])
+{
+    const char *gap = image_find_partition_gap(i, a);
+
+    if (gap)
+        (void)snprintf(why, REFUSAL_TEXT_MAX, "%s", gap);
+    return gap ? E_MALFORMED : E_OK;
+}
+
 enum err image_replay_batch_with(struct image *draft, struct free_list *fl, struct slice batch,
                                  struct arena *a, image_topic_fn removing, void *arg,
                                  char why[REFUSAL_TEXT_MAX])
@@ -64,7 +73,7 @@ enum err image_replay_batch_with(struct image *draft, struct free_list *fl, stru
         draft->offset = offset;
     }
     draft->offset = c.last_offset;
-    return err;
+    return err ? err : image_check_complete(image_settled(draft), a, why);
 }
 
 enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
@@ -207,6 +216,8 @@ static void check_partition(struct faults *f, const struct image_partition *p)
     const struct record_partition *r = &all.partition;
 
     partition_record(f->topic, p, &all);
+    if (partition_list_fault(r))
+        FAULT(f, "it breaks rule %s", partition_list_fault(r));
     check_eligible(f, "the list of eligible leaders", r->elr, r->replicas);
     check_eligible(f, "the last known list of eligible leaders", r->last_elr, r->replicas);
     for (int n = 0; n < r->elr.n; n++)
@@ -259,8 +270,11 @@ void image_report_faults(const struct image *i, struct heap *h, image_fault_fn e
     struct image_topics topics = image_topics_from(i, SLICE_NULL);
     struct image_configs configs = image_configs_all(i);
     const struct image_config *c;
+    const char *gap;
 
     arena_init(&f.arena, h, SIZE_MAX);
+    if ((gap = image_find_partition_gap(i, &f.arena)))
+        each(arg, gap, false);
     while ((f.topic = image_topics_next(&topics)))
         check_topic(&f);
     for (; (c = image_configs_next(&configs)); arena_reset(&f.arena))

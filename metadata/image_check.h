@@ -11,6 +11,8 @@ const char *image_check_record(const struct image *i, const struct meta_record *
 /* Replays the record, or returns E_MALFORMED with a text that names it and its fault. */
 enum err image_replay_checked(struct image *draft, struct free_list *fl, const struct meta_record *r,
                               int64_t offset, struct arena *a, char why[REFUSAL_TEXT_MAX]);
+/* Returns E_MALFORMED if a topic has a gap between its partitions. */
+enum err image_check_complete(const struct image *i, struct arena *a, char why[REFUSAL_TEXT_MAX]);
 /* Applies a batch of the log to the draft, which takes over its offset, epoch and time. After an error the draft is useless. */
 enum err image_replay_batch(struct image *draft, struct free_list *fl, struct slice batch, struct arena *a,
                             char why[REFUSAL_TEXT_MAX]);
@@ -31,8 +33,9 @@ const char *image_check_regression(const struct image *i, const struct meta_reco
  *  3. the leader is registered; if it is fenced, no other broker of the ISR could lead
  *  4. if a partition has no leader, no broker of the ISR (or of the ELR, if the ISR is empty) could lead: registered,
  *     unfenced, not about to shut down, its directory online
- *  5. a topic has at least one partition
+ *  5. a topic has at least one partition, and no gap between them
  *  6. settings of topics belong to topics that exist
+ *  7. those that partition_list_fault() checks (invariant.h)
  * The controller fences, unfences and shuts down a broker in steps, and a log or checkpoint may end between two of
  * them. So two things are only notes, one for all partitions together: a single broker could lead a partition without a
  * leader, and the ISR names no other; a leader is about to shut down while another broker of the ISR could lead. */

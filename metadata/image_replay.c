@@ -68,6 +68,7 @@ void replay_abort_transaction(struct image *i, struct free_list *fl, const struc
 {
     ASSERT(i->before);
     image_roll_back(i, i->before, fl);
+    i->abort_end = i->offset + 2; /* i->offset is still that of the previous record */
 }
 
 void image_replay(struct image *draft, struct free_list *fl, const struct meta_record *r)

@@ -36,24 +36,36 @@ static bool are_disjoint(struct ids a, struct ids b)
     return true;
 }
 
-const char *partition_fault(const struct record_partition *p)
+const char *partition_basic_fault(const struct record_partition *p)
 {
     if (p->replicas.n == 0 || !none_negative(p->replicas) || !are_distinct(p->replicas) ||
         p->dirs.n != p->replicas.n)
         return "1: there are replicas, each on another broker and with a directory";
+    return p->leader_epoch < 0 || p->partition_epoch < 0 ? "7: epochs aren't negative" : NULL;
+}
+
+const char *partition_list_fault(const struct record_partition *p)
+{
     if (!is_subset(p->isr, p->replicas) || !are_distinct(p->isr))
         return "2: the ISR names only replicas, and none twice";
-    if (!is_subset(p->elr, p->replicas) || !are_distinct(p->elr) || !are_disjoint(p->elr, p->isr))
-        return "3: the ELR lies within the replicas and outside the ISR";
     if (p->leader != LEADER_NONE && !ids_has(p->isr, p->leader))
         return "4: the leader is in the ISR";
     if (!is_subset(p->adding, p->replicas) || !is_subset(p->removing, p->replicas))
         return "5: brokers that are being added or removed are replicas";
     if (p->recovering && p->isr.n > 1)
         return "6: the ISR has one replica at most while the leader recovers";
-    if (p->leader_epoch < 0 || p->partition_epoch < 0)
-        return "7: epochs aren't negative";
     return NULL;
+}
+
+static const char *partition_fault(const struct record_partition *p)
+{
+    const char *fault = partition_basic_fault(p);
+
+    if (fault)
+        return fault;
+    if (!is_subset(p->elr, p->replicas) || !are_distinct(p->elr) || !are_disjoint(p->elr, p->isr))
+        return "3: the ELR lies within the replicas and outside the ISR";
+    return partition_list_fault(p);
 }
 
 bool partition_is_valid(const struct record_partition *p)

@@ -29,6 +29,9 @@
 
 /* Returns the violated invariant, or NULL. `before` is only needed for invariant 15, and may be NULL. */
 const char *image_check_invariants(const struct image *before, const struct image *after, struct heap *h);
-/* Check invariants 1 to 7. partition_fault() returns the violated one, or NULL. */
+/* Checks invariants 1 to 7. */
 bool partition_is_valid(const struct record_partition *p);
-const char *partition_fault(const struct record_partition *p);
+/* Each returns the violated invariant, or NULL. The first checks 1 and 7, without which replay refuses a record. The second checks 2, 4,
+ * 5 and 6, which Kafka's controllers may break, and change.c restores. */
+const char *partition_basic_fault(const struct record_partition *p);
+const char *partition_list_fault(const struct record_partition *p);

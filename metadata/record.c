@@ -198,8 +198,7 @@ static bool read_partition(const struct PartitionRecord *m, struct record_partit
 static int16_t write_partition_change(const struct record_partition_change *r,
                                       struct PartitionChangeRecord *m, struct arena *a)
 {
-    bool dirs_implied = r->dirs.n < 0 || (r->dirs.n == r->replicas.n && !has_nonzero_dir(r->dirs));
-    int16_t version = r->elr.n >= 0 || r->last_elr.n >= 0 ? 2 : dirs_implied ? 0 : 1;
+    bool has_dirs = r->dirs.n >= 0 && !r->omits_dirs;
 
     m->topic_id = r->topic;
     m->partition_id = r->index;
@@ -211,9 +210,9 @@ static int16_t write_partition_change(const struct record_partition_change *r,
     LIST_WRITE(m->adding_replicas, r->adding);
     LIST_WRITE(m->eligible_leader_replicas, r->elr);
     LIST_WRITE(m->last_known_elr, r->last_elr);
-    if (version >= 1)
+    if (has_dirs)
         LIST_WRITE(m->directories, r->dirs);
-    return version;
+    return r->elr.n >= 0 || r->last_elr.n >= 0 ? 2 : has_dirs ? 1 : 0;
 }
 
 static bool read_partition_change(const struct PartitionChangeRecord *m, struct record_partition_change *r,
@@ -230,8 +229,8 @@ static bool read_partition_change(const struct PartitionChangeRecord *m, struct 
                                           .elr = IDS_MAYBE(m->eligible_leader_replicas),
                                           .last_elr = IDS_MAYBE(m->last_known_elr),
                                           .dirs = UUIDS_MAYBE(m->directories)};
-    return m->replicas.n < 0 || m->directories.n > 0 ||
-           read_dirs(UUIDS(m->directories), m->replicas.n, a, &r->dirs);
+    r->omits_dirs = m->replicas.n >= 0 && m->directories.n <= 0;
+    return !r->omits_dirs || read_dirs(UUIDS(m->directories), m->replicas.n, a, &r->dirs);
 }
 
 /* ---- quotas ---- */

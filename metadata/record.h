@@ -98,6 +98,9 @@ struct record_partition_change {
     int32_t index;
     int32_t leader;
     int8_t recovering; /* -1: unchanged */
+    /* The record has replicas but no directories, and `dirs` is all zeros. If the number of replicas stays, so do their directories.
+     * Otherwise Kafka can replay the record only if no directory was known before. */
+    bool omits_dirs;
     struct ids replicas;
     struct ids isr;
     struct ids removing;

@@ -162,7 +162,7 @@ static enum err read_control_batch(struct snapshot_reader *r, const struct batch
     if (c->n != 1)
         return E_MALFORMED;
     if (!r->header || c->control[0].type != CONTROL_SNAPSHOT_FOOTER ||
-        r->draft->before /* in a transaction */)
+        r->draft->before /* in a transaction */ || image_check_complete(r->draft, &r->arena, r->why))
         return E_MALFORMED;
     r->footer = true;
     return E_OK;

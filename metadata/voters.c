@@ -276,9 +276,11 @@ enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struc
         return E_NOENT;
     if (proto_decode(&VotersRecord_type, 0, c->control[at].value, a, &r) || r.voters.n < 1)
         return E_MALFORMED;
-    if (r.version != 0 || r.voters.n > VOTERS_MAX)
+    if (r.version != 0)
         return E_UNSUPPORTED_VERSION;
-    for (const struct VotersRecord_Voter *v = r.voters.v; v < r.voters.v + r.voters.n; v++) {
+    found.is_partial = r.voters.n > VOTERS_MAX;
+    for (const struct VotersRecord_Voter *v = r.voters.v; v < r.voters.v + r.voters.n && found.n < VOTERS_MAX;
+         v++) {
         struct KRaftVersionRecord_Server server = {.node_id = v->voter_id,
                                                    .server_id = voter_initial_server_id(v->voter_id),
                                                    .directory_id = v->voter_directory_id};

@@ -50,7 +50,9 @@ struct voter {
 struct voters {
     int n;
     int16_t kraft_version;
-    bool by_kafka;   /* Kafka's controllers have named them, so they are no configuration for our Raft */
+    bool by_kafka; /* Kafka's controllers have named them, so they are no configuration for our Raft */
+    bool
+        is_partial; /* Kafka has more than VOTERS_MAX. The first ones are enough for a broker to find the leader */
     bool from_kafka; /* this configuration or an earlier one ended a takeover */
     struct voter v[VOTERS_MAX];
     int32_t
@@ -87,7 +89,7 @@ enum err voters_read(const struct batch_content *c, struct arena *a, struct vote
 /* The same for an encoded batch. */
 enum err voters_parse_batch(struct slice batch, struct heap *h, struct voters *out);
 /* If Kafka has written this batch and it names voters, puts them into *out, each with its first endpoint, and returns E_OK. Otherwise *out
- * stays as it is. E_NOENT: the batch is weir's, or names no voters. E_UNSUPPORTED_VERSION: more than VOTERS_MAX. E_MALFORMED. */
+ * stays as it is. E_NOENT: the batch is weir's, or names no voters. E_UNSUPPORTED_VERSION. E_MALFORMED. */
 enum err voters_read_kafka(const struct batch_content *c, struct arena *a, struct voters *out);
 /* Returns true if the batch begins with a KRaftVersion or KRaftVoters record of Kafka's. */
 bool is_kafka_voters_batch(const struct batch_content *c, struct arena *a);

@@ -575,6 +575,11 @@ void quorum_snapshot(struct quorum *q)
         snapshots_take_if_due(&q->snapshots, true);
 }
 
+void quorum_require_snapshot(struct quorum *q, int64_t offset)
+{
+    q->snapshots.required_offset = offset;
+}
+
 static void on_snapshot_written(struct storage *s, bool good)
 {
     struct quorum *q = container_of(s, struct quorum, storage);

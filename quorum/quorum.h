@@ -192,6 +192,8 @@ struct quorum_read {
 void quorum_read(struct quorum *q, struct quorum_read *r);
 /* Writes a snapshot of the committed image now, unless one is being written. */
 void quorum_snapshot(struct quorum *q);
+/* Makes a snapshot due until there is one that covers everything before `offset`. */
+void quorum_require_snapshot(struct quorum *q, int64_t offset);
 
 /* Adds or removes a voter, one at a time; only the leader takes a change. `done` runs once, never inside quorum_change():
  *

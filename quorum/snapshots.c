@@ -56,6 +56,7 @@ void snapshots_take_if_due(struct snapshots *s, bool due_now)
     int64_t now = loop_now(s->env->control);
     bool log_is_long = (settings->snapshot_bytes > 0 && uncovered_bytes(s) >= settings->snapshot_bytes) ||
                        s->delivery->index + 1 - s->core->log.first > ENTRIES_MAX;
+    bool is_required = s->required_offset > s->storage->newest.id.offset;
 
     if (due_now)
         s->due_ns = now;
@@ -63,7 +64,7 @@ void snapshots_take_if_due(struct snapshots *s, bool due_now)
         return;
     if (s->due_ns == 0)
         s->due_ns = settings->snapshot_ms > 0 ? now + settings->snapshot_ms * NS_PER_MS : INT64_MAX;
-    if (now >= s->due_ns || (log_is_long && !s->postponed))
+    if (now >= s->due_ns || ((log_is_long || is_required) && !s->postponed))
         take_snapshot(s);
 }
 

@@ -14,6 +14,7 @@ struct snapshots {
     struct storage *storage;
     /* Called when a fetch has ended. Snapshot `id` should now replace the log. Offset 0: the fetch failed or is no longer needed. */
     void (*fetched)(struct snapshots *s, struct snapshot_id id);
+    int64_t required_offset; /* see quorum_require_snapshot() */
 
     /* ---- snapshots.c's own ---- */
     int64_t covered_bytes; /* the part of delivery->bytes that the newest snapshot covers */

@@ -26,7 +26,7 @@ static void set_voters(struct takeover_log *l, const struct voters *found)
     l->names_voters = found->kraft_version > 0 && found->n > 0;
     next = l->names_voters ? *found : configured_voters(s);
     l->was_voter = voters_index_by_directory(&l->voters, s->node_id, &s->directory_id) >= 0;
-    l->voters = (struct voters){.kraft_version = next.kraft_version};
+    l->voters = (struct voters){.kraft_version = next.kraft_version, .is_partial = next.is_partial};
     for (const struct voter *v = next.v; v < next.v + next.n; v++) {
         if (v->role != VOTER_VOTES)
             continue;
@@ -87,6 +87,9 @@ static enum err replay_entries(struct takeover_log *l, int from)
                                          why);
     }
     arena_drop(&a);
+    if (l->voters.is_partial)
+        return quorum_files_record_error(
+            d, E_INVALID_CONFIG, "the quorum has more than seven voters; start Kafka again and remove some");
     if (!d->err)
         choose_endpoints(l);
     return d->err;

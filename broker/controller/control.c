@@ -53,6 +53,8 @@ void control_on_image_changed(struct control *c)
     controller_tasks_set_image(c->tasks, ctl_image(c->ctl));
     if (image_feature(ctl_image(c->ctl), FEATURE_KRAFT) > 0)
         quorum_upgrade_kraft_version(c->quorum);
+    /* Kafka would apply an aborted transaction when it starts on this log. */
+    quorum_require_snapshot(c->quorum, ctl_image(c->ctl)->abort_end);
 }
 
 void control_publish_image(struct control *c)

@@ -584,7 +584,8 @@ static void add_if_lost(const struct search *s, const struct image_topic *t, con
 {
     const int32_t self = s->node->id, index = partition_index(p);
     struct store *st = store_for_partition(s, t->name, index);
-    bool may_lead = p->leader < 0 || ids_has(partition_isr(p), self) || ids_has(partition_elr(p), self);
+    bool may_lead = p->leader < 0 || p->leader == self || ids_has(partition_isr(p), self) ||
+                    ids_has(partition_elr(p), self);
     char name[PARTITION_NAME_SIZE];
     int64_t rows[ROWS_KINDS];
 

@@ -50,9 +50,10 @@ const char *refuse_acl(const struct image *i, const struct meta_record *r, struc
 
     if (image_acl(i, acl->id))
         return arena_printf(a, "ACL %s is created, but it exists", id_text(acl->id, a));
+    /* Kafka 3.9 writes an operation that it lacks as 0, UNKNOWN. Such an ACL matches no request. */
     if (!acl_resource_name(acl->resource_type) || acl->resource_type == RES_ANY ||
         (acl->pattern_type != ACL_LITERAL && acl->pattern_type != ACL_PREFIXED) ||
-        !acl_operation_name(acl->operation) || acl->operation == OP_ANY ||
+        (acl->operation != 0 && !acl_operation_name(acl->operation)) || acl->operation == OP_ANY ||
         (acl->permission_type != ACL_ALLOW && acl->permission_type != ACL_DENY))
         return arena_printf(a, "ACL %s has resource type %d, pattern type %d, operation %d and permission %d",
                             id_text(acl->id, a), acl->resource_type, acl->pattern_type, acl->operation,

@@ -2,16 +2,13 @@
 #include "base/check.h"
 #include "metadata/kinds/kinds.h"
 
-enum { SCRAM_KEY_MAX = 1024 };
-
 /* Builds a key from the user's name and the mechanism. */
-static struct slice scram_key_write(uint8_t to[SCRAM_KEY_MAX], struct slice user, int8_t mechanism)
+static struct slice pack_key(struct packer *p, struct slice user, int8_t mechanism)
 {
-    ASSERT(user.len < SCRAM_KEY_MAX);
-    if (user.len)
-        memcpy(to, user.p, user.len);
-    to[user.len] = (uint8_t)mechanism;
-    return slice_of(to, user.len + 1);
+    const void *key = pack(p, user.p, user.len, 1);
+
+    (void)pack(p, &mechanism, 1, 1);
+    return slice_of(key, user.len + 1);
 }
 
 static struct image_scram *scram_make(struct free_list *fl, const struct UserScramCredentialRecord *r)
@@ -19,10 +16,9 @@ static struct image_scram *scram_make(struct free_list *fl, const struct UserScr
     size_t len = r->name.len + 1 + r->salt.len + r->stored_key.len + r->server_key.len;
     struct image_scram *s = heap_alloc(fl->heap, sizeof(*s) + len);
     struct packer p = {.to = (uint8_t *)s, .len = sizeof(*s)};
-    uint8_t key[SCRAM_KEY_MAX];
 
     s->ref.refs = 1;
-    s->key = pack_slice(&p, scram_key_write(key, r->name, r->mechanism));
+    s->key = pack_key(&p, r->name, r->mechanism);
     s->scram = (struct UserScramCredentialRecord){.name = slice_of(s->key.p, r->name.len),
                                                   .mechanism = r->mechanism,
                                                   .iterations = r->iterations,
@@ -57,18 +53,26 @@ const struct image_kind scram_kind = {.map = {.key = scram_key, .size = scram_si
 
 const struct image_scram *image_scram(const struct image *i, struct slice user, int8_t mechanism)
 {
-    uint8_t key[SCRAM_KEY_MAX];
+    uint8_t key[1024];
+    struct image_scrams w;
+    const struct image_scram *s;
 
-    if (user.len >= sizeof(key))
-        return NULL;
-    return (const struct image_scram *)pmap_get(&i->scrams, scram_key_write(key, user, mechanism));
+    if (user.len < sizeof(key))
+        return (const struct image_scram *)pmap_get(&i->scrams,
+                                                    pack_key(&(struct packer){.to = key}, user, mechanism));
+    /* Only Kafka accepts such a long name. All keys that begin with it follow each other. */
+    w.it = pmap_from(&i->scrams, user);
+    while ((s = image_scrams_next(&w)) && s->key.len >= user.len && memcmp(s->key.p, user.p, user.len) == 0)
+        if (s->scram.name.len == user.len && s->scram.mechanism == mechanism)
+            return s;
+    return NULL;
 }
 
 /* ---- records ---- */
 
 const char *refuse_scram(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    return r->scram.name.len < SCRAM_KEY_MAX ? NULL : "a user's name is too long";
+    return NULL;
 }
 
 void replay_scram(struct image *i, struct free_list *fl, const struct meta_record *r)
@@ -78,12 +82,13 @@ void replay_scram(struct image *i, struct free_list *fl, const struct meta_recor
 
 const char *refuse_remove_scram(const struct image *i, const struct meta_record *r, struct arena *a)
 {
-    return r->remove_scram.name.len < SCRAM_KEY_MAX ? NULL : "a user's name is too long";
+    return NULL;
 }
 
 void replay_remove_scram(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
-    uint8_t key[SCRAM_KEY_MAX];
+    const struct image_scram *s = image_scram(i, r->remove_scram.name, r->remove_scram.mechanism);
 
-    (void)pmap_remove(&i->scrams, fl, scram_key_write(key, r->remove_scram.name, r->remove_scram.mechanism));
+    if (s)
+        ASSERT(pmap_remove(&i->scrams, fl, s->key));
 }

@@ -33,7 +33,7 @@ static struct image_partition *partition_make(struct free_list *fl, const struct
     p = heap_alloc(fl->heap, sizeof(*p) + n * sizeof(int32_t) + dirs);
     p->ref.refs = 1;
     put_be32(p->key, (uint32_t)r->index);
-    p->leader = r->leader;
+    p->leader = ids_has(r->replicas, r->leader) ? r->leader : LEADER_NONE;
     p->leader_epoch = r->leader_epoch;
     p->partition_epoch = r->partition_epoch;
     p->recovering = r->recovering;
@@ -48,6 +48,35 @@ static struct image_partition *partition_make(struct free_list *fl, const struct
         memcpy(at, r->dirs.v, dirs);
     return p;
 }
+
+/* Kafka lists partitions in the order of a hash map: when it copies them from ZooKeeper, and in a snapshot if a topic has more than
+ * 65,536. A partition that comes early is kept outside its topic until all lower ones have come. */
+struct early_partition {
+    struct pval ref;
+    uint8_t key[PARTITION_KEY_BYTES];
+    struct image_partition *partition;
+};
+
+struct slice partition_key_write(uint8_t to[PARTITION_KEY_BYTES], struct uuid topic, int32_t index)
+{
+    memcpy(to, topic.b, sizeof(topic.b));
+    put_be32(to + sizeof(topic.b), (uint32_t)index);
+    return slice_of(to, PARTITION_KEY_BYTES);
+}
+
+static struct slice early_partition_key(const struct pval *v)
+{
+    return slice_of(((const struct early_partition *)v)->key, PARTITION_KEY_BYTES);
+}
+
+static void early_partition_drop(struct free_list *fl, struct pval *v)
+{
+    pval_unref(&partition_values, fl, &((struct early_partition *)v)->partition->ref);
+    heap_free(fl->heap, v);
+}
+
+const struct image_kind early_partition_kind = {
+    .map = {.key = early_partition_key, .drop = early_partition_drop}};
 
 static struct image_topic *topic_make(struct free_list *fl, const struct TopicRecord *r)
 {
@@ -291,7 +320,7 @@ void partition_merge(struct record_partition *p, const struct record_partition_c
         p->last_elr = c->last_elr;
     if (c->replicas.n >= 0)
         p->replicas = c->replicas;
-    if (c->dirs.n >= 0)
+    if (c->dirs.n >= 0 && !(c->omits_dirs && c->dirs.n == p->dirs.n))
         p->dirs = c->dirs;
     p->partition_epoch += p->partition_epoch < PARTITION_EPOCH_MAX;
 }
@@ -392,8 +421,7 @@ static const char *partition_state_error(const struct image_topic *t, struct rec
     if (p.dirs.n != p.replicas.n)
         return arena_printf(a, "%.*s-%d has %d replicas and %d directories", TEXT(t->name), p.index,
                             p.replicas.n, p.dirs.n);
-    p.elr.n = 0; /* Kafka leaves former replicas there; our next change of the partition removes them */
-    rule = partition_fault(&p);
+    rule = partition_basic_fault(&p);
     return rule ? arena_printf(a, "%.*s-%d breaks rule %s", TEXT(t->name), p.index, rule) : NULL;
 }
 
@@ -401,11 +429,19 @@ static void put_partition(struct image *i, struct free_list *fl, const struct re
 {
     struct image_topic *t =
         (struct image_topic *)pmap_edit(&i->topics, fl, slice_of(r->topic.b, sizeof(r->topic.b)));
+    const struct early_partition *next;
+    uint8_t key[PARTITION_KEY_BYTES];
     uint32_t before;
 
     ASSERT(t && r->index >= 0 && (uint32_t)r->index <= t->partitions.count);
     before = t->partitions.count;
     pmap_put(&t->partitions, fl, &partition_make(fl, r)->ref);
+    while ((next = (const struct early_partition *)pmap_get(
+                &i->early_partitions, partition_key_write(key, t->id, (int32_t)t->partitions.count)))) {
+        next->partition->ref.refs++;
+        pmap_put(&t->partitions, fl, &next->partition->ref);
+        ASSERT(pmap_remove(&i->early_partitions, fl, slice_of(key, sizeof(key))));
+    }
     i->n_partitions += t->partitions.count - before;
 }
 
@@ -417,15 +453,41 @@ const char *refuse_partition(const struct image *i, const struct meta_record *r,
     if (!t)
         return arena_printf(a, "partition %d belongs to topic id %s, which doesn't exist", p->index,
                             id_text(p->topic, a));
-    if (p->index < 0 || (uint32_t)p->index > t->partitions.count)
-        return arena_printf(a, "partition %d of %.*s is out of order: expected partition %u", p->index,
-                            TEXT(t->name), t->partitions.count);
+    if (p->index < 0)
+        return arena_printf(a, "a partition of %.*s has the number %d", TEXT(t->name), p->index);
     return partition_state_error(t, *p, a);
 }
 
 void replay_partition(struct image *i, struct free_list *fl, const struct meta_record *r)
 {
-    put_partition(i, fl, &r->partition);
+    const struct record_partition *p = &r->partition;
+    struct early_partition *early;
+
+    if ((uint32_t)p->index <= image_topic_by_id(i, p->topic)->partitions.count) {
+        put_partition(i, fl, p);
+        return;
+    }
+    early = heap_alloc(fl->heap, sizeof(*early));
+    early->ref.refs = 1;
+    (void)partition_key_write(early->key, p->topic, p->index);
+    early->partition = partition_make(fl, p);
+    pmap_put(&i->early_partitions, fl, &early->ref);
+}
+
+const char *image_find_partition_gap(const struct image *i, struct arena *a)
+{
+    struct pmap_iter it = pmap_first(&i->early_partitions);
+    const struct early_partition *early = (const struct early_partition *)pmap_next(&it);
+    const struct image_topic *t;
+    struct uuid id;
+
+    if (!early)
+        return NULL;
+    memcpy(id.b, early->key, sizeof(id.b));
+    t = image_topic_by_id(i, id);
+    return t ? arena_printf(a, "topic %.*s has partition %d, but no partition %u", TEXT(t->name),
+                            partition_index(early->partition), t->partitions.count)
+             : "a topic that lacks a partition is removed";
 }
 
 const char *refuse_partition_change(const struct image *i, const struct meta_record *r, struct arena *a)
@@ -458,7 +520,6 @@ void replay_partition_change(struct image *i, struct free_list *fl, const struct
     put_partition(i, fl, &now.partition);
 }
 
-/* The topic needn't exist: Kafka accepts that too. */
 const char *refuse_clear_elr(const struct image *i, const struct meta_record *r, struct arena *a)
 {
     return NULL;

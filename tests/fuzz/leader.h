@@ -46,6 +46,10 @@ static struct record_partition make_partition(struct maker *m, const struct imag
         p.elr = make_brokers(m);
         p.last_elr = make_brokers(m);
     }
+    if (one_in(m, 8)) {
+        p.isr = make_brokers(m);
+        p.adding = make_brokers(m);
+    }
     for (int i = 0; i < p.replicas.n; i++) {
         const struct image_broker *b = image_broker(tip, p.replicas.v[i]);
 
@@ -112,6 +116,8 @@ static void make_any_record(struct maker *m, const struct image *tip, struct met
         r->broker_change.epoch = b->reg.epoch;
     } else if (r->type == RECORD_REGISTER_BROKER && one_in(m, 4)) {
         r->register_broker.id = 1;
+    } else if (r->type == RECORD_PARTITION) {
+        r->partition.index = 0; /* the controller asserts that it leaves no gap */
     }
 }
 

@@ -501,11 +501,11 @@ TEST(image, impossible_records_are_refused)
     CHECK(image_check_record(i, &r, &a)); /* the topic exists already */
     r = (struct meta_record){.type = RECORD_PARTITION,
                              .partition = {.topic = {{1}},
-                                           .index = 1,
+                                           .index = -1,
                                            .leader = LEADER_NONE,
                                            .replicas = {(const int32_t[]){1}, 1},
                                            .dirs = {(const struct uuid[]){{{1}}}, 1}}};
-    CHECK(image_check_record(i, &r, &a)); /* partition 0 is missing */
+    CHECK(image_check_record(i, &r, &a));
     r.partition.index = 0;
     r.partition.leader_epoch = INT32_MAX;
     CHECK(image_check_record(i, &r, &a)); /* the next epoch would overflow */

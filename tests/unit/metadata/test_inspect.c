@@ -211,8 +211,8 @@ TEST(image_check, contradicting_record_is_refused_with_a_reason)
     CHECK_STR(apply(&w, &r[1]), "topic id AQAAAAAAAAAAAAAAAAAAAA is given to a, but it is in use");
     r[1].topic.topic_id.b[0] = 2;
     CHECK_STR(apply(&w, &r[1]), "topic a is created, but it exists");
-    r[2].partition.index = 2;
-    CHECK_STR(apply(&w, &r[2]), "partition 2 of a is out of order: expected partition 1");
+    r[2].partition.index = -1;
+    CHECK_STR(apply(&w, &r[2]), "a partition of a has the number -1");
     r[2].partition.index = 1;
     r[2].partition.dirs.n = 1;
     CHECK_STR(apply(&w, &r[2]), "a-1 has 3 replicas and 1 directories");
@@ -235,27 +235,20 @@ TEST(image_check, contradicting_record_is_refused_with_a_reason)
 
 static const struct {
     int32_t leader;
-    struct ids replicas, isr, adding, removing, elr;
+    struct ids replicas, isr, elr;
     bool recovering;
     const char *rule; /* NULL: the partition is accepted */
 } PARTITIONS[] = {
     {-1, .rule = "a-0 breaks rule 1:"},
     {1, BROKER_LIST(1, 1), BROKER_LIST(1), .rule = "a-0 breaks rule 1:"},
     {-2, BROKER_LIST(-2), BROKER_LIST(-2), .rule = "a-0 breaks rule 1:"},
-    {2, BROKER_LIST(1), BROKER_LIST(2), .rule = "a-0 breaks rule 2:"},
-    {1, BROKER_LIST(1, 2), BROKER_LIST(1, 1), .rule = "a-0 breaks rule 2:"},
-    {2, BROKER_LIST(1, 2), BROKER_LIST(1), .rule = "a-0 breaks rule 4:"},
-    {-7, BROKER_LIST(1, 2), BROKER_LIST(1), .rule = "a-0 breaks rule 4:"},
-    {1, BROKER_LIST(1), BROKER_LIST(1), .adding = BROKER_LIST(2), .rule = "a-0 breaks rule 5:"},
-    {1, BROKER_LIST(1), BROKER_LIST(1), .removing = BROKER_LIST(2), .rule = "a-0 breaks rule 5:"},
-    {1, BROKER_LIST(1, 2), BROKER_LIST(1, 2), .recovering = true, .rule = "a-0 breaks rule 6:"},
     /* As Kafka writes them: a former replica in the ELR, an empty ISR, and an ISR without a leader. */
     {1, BROKER_LIST(1, 2), BROKER_LIST(1), .elr = BROKER_LIST(3)},
     {-1, BROKER_LIST(1, 2), .elr = BROKER_LIST(1)},
     {-1, BROKER_LIST(1, 2), BROKER_LIST(2), .recovering = true},
 };
 
-/* A metadata record that creates or changes a partition is refused if the partition's leader and replica lists would be inconsistent.
+/* A metadata record that creates or changes a partition is refused if its list of replicas would be invalid.
  * The error names the broken rule. */
 TEST_EACH(image_check, invalid_partition_is_refused, PARTITIONS)
 {
@@ -267,8 +260,6 @@ TEST_EACH(image_check, invalid_partition_is_refused, PARTITIONS)
                                              .recovering = row->recovering,
                                              .replicas = row->replicas,
                                              .isr = row->isr,
-                                             .adding = row->adding,
-                                             .removing = row->removing,
                                              .elr = row->elr,
                                              .dirs = {DIRS, row->replicas.n}}},
                               {.type = RECORD_PARTITION_CHANGE,
@@ -277,8 +268,6 @@ TEST_EACH(image_check, invalid_partition_is_refused, PARTITIONS)
                                                     .recovering = row->recovering,
                                                     .replicas = row->replicas,
                                                     .isr = row->isr,
-                                                    .adding = row->adding,
-                                                    .removing = row->removing,
                                                     .elr = row->elr,
                                                     .dirs = {DIRS, row->replicas.n}}}};
 

@@ -241,3 +241,31 @@ TEST(hostile_leader, maximum_epochs_dont_break_the_next_controller)
         2);
     three_nodes_crash_all(&w);
 }
+
+static bool has_snapshot(void *arg)
+{
+    return control_quorum_view(weir_node_control(arg)).snapshot > 0;
+}
+
+/* A node writes a snapshot after an aborted transaction, because Kafka would apply it when it starts on that log. */
+TEST(way_back, a_snapshot_hides_an_aborted_transaction)
+{
+    const struct meta_record v[] = {{.type = RECORD_BEGIN_TRANSACTION},
+                                    {.type = RECORD_TOPIC, .topic = {SLICE("aborted"), {{1}}}},
+                                    {.type = RECORD_ABORT_TRANSACTION}};
+    struct three_nodes w;
+    struct weir_node *follower;
+    int64_t offset;
+    int leader;
+
+    three_nodes_init(&w, 1);
+    (void)three_nodes_topic(&w, 1, 3, "retention.ms", "-1");
+    CHECK(sim_run(w.sim, three_nodes_all_equal, &w, 5000 * NS_PER_MS));
+    leader = three_nodes_leader(&w);
+    follower = w.v[(leader + 1) % N];
+    offset = three_nodes_offset(&w, leader) + 1;
+    forge(&w, leader, offset, v, 3);
+    CHECK(sim_run(w.sim, has_snapshot, follower, 5000 * NS_PER_MS));
+    CHECK_EQ(control_quorum_view(weir_node_control(follower)).snapshot, offset + 3);
+    three_nodes_crash_all(&w);
+}

@@ -430,6 +430,27 @@ TEST(image, invalid_snapshot_is_refused)
     history_end(&h);
 }
 
+/* A snapshot is refused if a topic has partition 1, but no partition 0. */
+TEST(image, snapshot_with_a_gap_between_partitions_is_refused)
+{
+    const struct meta_record second = {
+        .type = RECORD_PARTITION,
+        .partition = {.topic = {{1}}, .index = 1, .replicas = {(const int32_t[]){1}, 1}}};
+    char why[REFUSAL_TEXT_MAX];
+    struct history h;
+    struct bytes batches, next;
+
+    history_start(&h, 1);
+    batch_of(&h, (struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("t"), {{1}}}}, &batches);
+    batch_of(&h, second, &next);
+    bytes_add(&batches, next.p, next.len);
+    CHECK_EQ(read_with_batch(&h, bytes_slice(&batches), why), E_MALFORMED);
+    CHECK_STR(why, "topic t has partition 1, but no partition 0");
+    bytes_drop(&next);
+    bytes_drop(&batches);
+    history_end(&h);
+}
+
 /* A 2 MB batch that claims two million records is refused before memory is allocated for them, both in a snapshot and in the log. */
 TEST(image, a_batch_of_too_many_records_is_refused)
 {

@@ -118,6 +118,45 @@ static const struct {
 
 /* ---- `weir migrate take-over` ---- */
 
+/* Appends a segment of Kafka's to the log of node 1, with the voters 1 to n. */
+static void append_kafka_voters(struct vworld *w, int64_t offset, int n)
+{
+    struct VotersRecord_Voter voters[VOTERS_MAX + 1] = {{0}};
+    struct heap *heap = heap_new(false);
+    struct control_record record;
+    struct bytes log;
+    struct arena a;
+
+    arena_init(&a, heap, SIZE_MAX);
+    bytes_init(&log, heap);
+    for (int i = 0; i < n; i++)
+        voters[i].voter_id = i + 1;
+    record = control_record_of(CONTROL_KRAFT_VOTERS, &VotersRecord_type, 0,
+                               &(struct VotersRecord){.voters = {.v = voters, .n = n}}, &a);
+    batches_write_control(&(struct batch_place){.base_offset = offset, .epoch = 70}, &record, 1, &a, &log);
+    CHECK_OK(
+        sim_file_put(w->sim, 1, arena_printf(&a, LOG_DIR "/%020lld.log", (long long)offset), log.p, log.len));
+    bytes_drop(&log);
+    arena_drop(&a);
+    heap_drop(heap);
+}
+
+/* A quorum of eight voters is refused, until Kafka has removed one. */
+TEST(takeover, at_most_seven_voters_take_over)
+{
+    struct vworld w;
+    int64_t end;
+
+    start_three(&w, false);
+    end = quorum_view(w.nodes[1].quorum).end;
+    run_kafka(&w, 1, STATE_1);
+    append_kafka_voters(&w, end, VOTERS_MAX + 1);
+    CHECK_EQ(permit(&w, 1, 0), E_INVALID_CONFIG);
+    append_kafka_voters(&w, end + 1, VOTERS_MAX);
+    CHECK_OK(permit(&w, 1, 0));
+    vworld_drop(&w);
+}
+
 static const struct {
     const char *text;
     enum err err;

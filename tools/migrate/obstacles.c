@@ -13,7 +13,6 @@ enum {
     RECENT_MAX = 1024,       /* how far back obstacle_add() looks for a repetition */
     /* From docs/limits.md and compatibility.md. MANY is half of what fits into 8 GB. */
     REPLICAS_MAX = 64,
-    TOPIC_PARTITIONS_MAX = 65536,
     LARGE_BATCH_MIB = 32,
     MANY_PARTITIONS = 250000,
     MANY_GROUPS = 50000,
@@ -481,9 +480,6 @@ static void check_partition(struct obstacles *o, const struct view *v, const str
     if (view_count_in_sync(p) < p->n)
         obstacle_add(o, OBSTACLE_WARNING, topic, "Let them catch up first; `weir status` says more.",
                      "Some replicas aren't in sync");
-    if (p->id >= TOPIC_PARTITIONS_MAX)
-        obstacle_add(o, OBSTACLE_BLOCKER, topic, "Copy its records to smaller topics, and delete it.",
-                     "weir supports at most %d partitions in a topic", TOPIC_PARTITIONS_MAX);
     if (slice_is(p->topic, METADATA_TOPIC) || !is_assignment_valid(v, p))
         obstacle_add(o, OBSTACLE_BLOCKER, topic, "Copy its records to a new topic, and delete it.",
                      "A topic has a gap in its partition numbers, an invalid list of replicas, or the "

@@ -423,8 +423,7 @@ static void exceed_limits(int16_t key, void *response, struct arena *a)
 
 static const struct {
     const char *words;
-} LIMITS[] = {{"partitions in a topic"},
-              {"replicas of a partition"},
+} LIMITS[] = {{"replicas of a partition"},
               {"has 99 voters"},
               {"being reassigned"},
               {"a gap in its partition numbers"},

@@ -132,78 +132,80 @@ static int16_t check(const struct config *c, enum config_resource type, const ch
                                  why, sizeof(why)));
 }
 
+static const struct {
+    enum config_resource type;
+    const char *resource, *name, *value;
+    int16_t code;
+} alterations[] = {
+    {CONFIG_TOPIC, "t", "retention.ms", "-1", 0},
+    {CONFIG_TOPIC, "t", "retention.ms", " +5 ", 0},
+    {CONFIG_TOPIC, "t", "retention.ms", "-2", 40},
+    {CONFIG_TOPIC, "t", "retention.ms", "", 40},
+    {CONFIG_TOPIC, "t", "retention.ms", "9223372036854775808", 40},
+    {CONFIG_TOPIC, "t", "nope", "1", 40},
+    {CONFIG_TOPIC, "t", "segment.bytes", "1.5", 40},
+    {CONFIG_TOPIC, "t", "cleanup.policy", "", 0},
+    {CONFIG_TOPIC, "t", "cleanup.policy", "delete, compact", 0},
+    {CONFIG_TOPIC, "t", "cleanup.policy", "delete,", 40},
+    {CONFIG_TOPIC, "t", "cleanup.policy", "Delete", 40},
+    {CONFIG_TOPIC, "t", "preallocate", "TRUE", 0},
+    {CONFIG_TOPIC, "t", "preallocate", "yes", 40},
+    {CONFIG_TOPIC, "t", "compression.type", "GZIP", 40},
+    {CONFIG_TOPIC, "t", "min.cleanable.dirty.ratio", "0.5d", 0},
+    {CONFIG_TOPIC, "t", "min.cleanable.dirty.ratio", "NaN", 40},
+    {CONFIG_TOPIC, "t", "min.cleanable.dirty.ratio", "f", 40},
+    {CONFIG_TOPIC, "t", "min.cleanable.dirty.ratio", "0x1", 40},
+    {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "+1:2", 40},
+    {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "*", 0},
+    {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "1:2,3:4", 0},
+    {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "*,1:2", 40},
+    {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "1-2", 40},
+    {CONFIG_TOPIC, "t", "remote.storage.enable", "true", 40},
+    {CONFIG_TOPIC, "t", "log.durable", "true", 0},
+    {CONFIG_BROKER, "1", "num.io.threads", "10", 0},
+    {CONFIG_BROKER, "1", "num.io.threads", "17", 42},
+    {CONFIG_BROKER, "1", "num.io.threads", "3", 42},
+    {CONFIG_BROKER, "", "log.retention.ms", "5", 0},
+    {CONFIG_BROKER, "x", "log.retention.ms", "5", 42},
+    {CONFIG_BROKER, "", "log.retention.hours", "5", 42},
+    {CONFIG_BROKER, "", "principal.builder.class", "x", 42},
+    {CONFIG_BROKER, "1", "ssl.keystore.location", "x", 0},
+    {CONFIG_BROKER, "1", "ssl.engine.factory.class", "x", 42},
+    {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.keystore.location", "x", 0},
+    {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.nope", "x", 42},
+    {CONFIG_BROKER, "1", "nobody.knows.it", "x", 0},
+    {CONFIG_CLIENT_METRICS, "s", "interval.ms", "100", 0},
+    {CONFIG_CLIENT_METRICS, "s", "interval.ms", "99", 42},
+    {CONFIG_CLIENT_METRICS, "s", "nope", "1", 42},
+    {CONFIG_BROKER, "1", "listener.name.plaintext.max.connections", "5", 0},
+    {CONFIG_BROKER, "", "listener.name.plaintext.max.connection.creation.rate", "5", 0},
+    {CONFIG_BROKER, "1", "listener.name.plaintext.max.connections", "-1", 42},
+    {CONFIG_BROKER, "1", "listener.name.other.max.connections", "5", 42},
+    {CONFIG_BROKER, "1", "listener.name.plaintext.num.network.threads", "5", 0},
+    {CONFIG_BROKER, "", "leader.replication.throttled.rate", "5", 0},
+    {CONFIG_CLIENT_METRICS, "s", "match", "client_id=a.*,client_software_name=librdkafka", 0},
+    {CONFIG_CLIENT_METRICS, "s", "match", "client_id=(", 40},
+    {CONFIG_CLIENT_METRICS, "s", "match", "name=a", 40},
+    {CONFIG_CLIENT_METRICS, "", "interval.ms", "100", 42},
+    {CONFIG_GROUP, "g", "share.auto.offset.reset", "by_duration:P1DT2H3.5S", 0},
+    {CONFIG_GROUP, "g", "share.auto.offset.reset", "by_duration:1h", 40},
+    {CONFIG_GROUP, "g", "consumer.nope", "1", 40},
+    {CONFIG_GROUP, "", "consumer.session.timeout.ms", "45000", 42},
+    {CONFIG_BROKER_LOGGER, "1", "server", "INFO", 42},
+};
+
 /* Changes of settings are validated by Kafka's rules, and refused with Kafka's error codes. */
 TEST(config, alterations_are_checked_as_kafka_does)
 {
-    static const struct {
-        enum config_resource type;
-        const char *resource, *name, *value;
-        int16_t code;
-    } cases[] = {
-        {CONFIG_TOPIC, "t", "retention.ms", "-1", 0},
-        {CONFIG_TOPIC, "t", "retention.ms", " +5 ", 0},
-        {CONFIG_TOPIC, "t", "retention.ms", "-2", 40},
-        {CONFIG_TOPIC, "t", "retention.ms", "", 40},
-        {CONFIG_TOPIC, "t", "retention.ms", "9223372036854775808", 40},
-        {CONFIG_TOPIC, "t", "nope", "1", 40},
-        {CONFIG_TOPIC, "t", "segment.bytes", "1.5", 40},
-        {CONFIG_TOPIC, "t", "cleanup.policy", "", 0},
-        {CONFIG_TOPIC, "t", "cleanup.policy", "delete, compact", 0},
-        {CONFIG_TOPIC, "t", "cleanup.policy", "delete,", 40},
-        {CONFIG_TOPIC, "t", "cleanup.policy", "Delete", 40},
-        {CONFIG_TOPIC, "t", "preallocate", "TRUE", 0},
-        {CONFIG_TOPIC, "t", "preallocate", "yes", 40},
-        {CONFIG_TOPIC, "t", "compression.type", "GZIP", 40},
-        {CONFIG_TOPIC, "t", "min.cleanable.dirty.ratio", "0.5d", 0},
-        {CONFIG_TOPIC, "t", "min.cleanable.dirty.ratio", "NaN", 40},
-        {CONFIG_TOPIC, "t", "min.cleanable.dirty.ratio", "f", 40},
-        {CONFIG_TOPIC, "t", "min.cleanable.dirty.ratio", "0x1", 40},
-        {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "+1:2", 40},
-        {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "*", 0},
-        {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "1:2,3:4", 0},
-        {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "*,1:2", 40},
-        {CONFIG_TOPIC, "t", "leader.replication.throttled.replicas", "1-2", 40},
-        {CONFIG_TOPIC, "t", "remote.storage.enable", "true", 40},
-        {CONFIG_TOPIC, "t", "log.durable", "true", 0},
-        {CONFIG_BROKER, "1", "num.io.threads", "10", 0},
-        {CONFIG_BROKER, "1", "num.io.threads", "17", 42},
-        {CONFIG_BROKER, "1", "num.io.threads", "3", 42},
-        {CONFIG_BROKER, "", "log.retention.ms", "5", 0},
-        {CONFIG_BROKER, "x", "log.retention.ms", "5", 42},
-        {CONFIG_BROKER, "", "log.retention.hours", "5", 42},
-        {CONFIG_BROKER, "", "principal.builder.class", "x", 42},
-        {CONFIG_BROKER, "1", "ssl.keystore.location", "x", 0},
-        {CONFIG_BROKER, "1", "ssl.engine.factory.class", "x", 42},
-        {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.keystore.location", "x", 0},
-        {CONFIG_BROKER, "1", "listener.name.plaintext.ssl.nope", "x", 42},
-        {CONFIG_BROKER, "1", "nobody.knows.it", "x", 0},
-        {CONFIG_CLIENT_METRICS, "s", "interval.ms", "100", 0},
-        {CONFIG_CLIENT_METRICS, "s", "interval.ms", "99", 42},
-        {CONFIG_CLIENT_METRICS, "s", "nope", "1", 42},
-        {CONFIG_BROKER, "1", "listener.name.plaintext.max.connections", "5", 0},
-        {CONFIG_BROKER, "", "listener.name.plaintext.max.connection.creation.rate", "5", 0},
-        {CONFIG_BROKER, "1", "listener.name.plaintext.max.connections", "-1", 42},
-        {CONFIG_BROKER, "1", "listener.name.other.max.connections", "5", 42},
-        {CONFIG_BROKER, "1", "listener.name.plaintext.num.network.threads", "5", 0},
-        {CONFIG_BROKER, "", "leader.replication.throttled.rate", "5", 0},
-        {CONFIG_CLIENT_METRICS, "s", "match", "client_id=a.*,client_software_name=librdkafka", 0},
-        {CONFIG_CLIENT_METRICS, "s", "match", "client_id=(", 40},
-        {CONFIG_CLIENT_METRICS, "s", "match", "name=a", 40},
-        {CONFIG_CLIENT_METRICS, "", "interval.ms", "100", 42},
-        {CONFIG_GROUP, "g", "share.auto.offset.reset", "by_duration:P1DT2H3.5S", 0},
-        {CONFIG_GROUP, "g", "share.auto.offset.reset", "by_duration:1h", 40},
-        {CONFIG_GROUP, "g", "consumer.nope", "1", 40},
-        {CONFIG_GROUP, "", "consumer.session.timeout.ms", "45000", 42},
-        {CONFIG_BROKER_LOGGER, "1", "server", "INFO", 42},
-    };
     struct small_world w;
     struct config *c = small_config(&w, "");
 
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        int16_t got = check(c, cases[i].type, cases[i].resource, cases[i].name, cases[i].value);
-        if (got != cases[i].code)
-            test_fail(__FILE__, __LINE__, "%s=%s: %d, not %d", cases[i].name, cases[i].value, got,
-                      cases[i].code);
+    for (size_t i = 0; i < sizeof(alterations) / sizeof(alterations[0]); i++) {
+        int16_t got =
+            check(c, alterations[i].type, alterations[i].resource, alterations[i].name, alterations[i].value);
+        if (got != alterations[i].code)
+            test_fail(__FILE__, __LINE__, "%s=%s: %d, not %d", alterations[i].name, alterations[i].value, got,
+                      alterations[i].code);
     }
     heap_drop(w.heap);
 }

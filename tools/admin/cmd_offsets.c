@@ -1,4 +1,5 @@
 /* `weir get-offsets`: the offsets of partitions, one line topic:partition:offset each. */
+#include "metadata/topic_name.h"
 #include "tools/cli/commands.h"
 #include "tools/client/positions.h"
 #include <stdlib.h>
@@ -43,7 +44,7 @@ static struct positions partitions_choose(struct tool *t, const struct offsets *
     for (int i = 0; i < m->topics.n; i++) {
         const struct MetadataResponse_MetadataResponseTopic *topic = &m->topics.v[i];
 
-        if (flag_given(&t->flags, "exclude-internal-topics") && is_internal_topic(topic->name))
+        if (flag_given(&t->flags, "exclude-internal-topics") && topic_is_internal(topic->name))
             continue;
         for (int k = 0; k < topic->partitions.n; k++)
             if (is_partition_selected(s, topic->name, topic->partitions.v[k].partition_index))

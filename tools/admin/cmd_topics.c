@@ -1,4 +1,5 @@
 #include "tools/admin/cmd_topics.h"
+#include "metadata/topic_name.h"
 #include "tools/cli/commands.h"
 #include "tools/cli/screen.h"
 #include "tools/client/session.h"
@@ -88,7 +89,7 @@ bool topics_find(struct tool *t, struct topics *out)
             tool_fail(t, "topic \"%.*s\": %s", (int)topic.len, topic.p, err_text(err));
             return false;
         }
-        if (!(exclude_internal && is_internal_topic(topic)) && (!pattern || pattern_matches(pattern, topic)))
+        if (!(exclude_internal && topic_is_internal(topic)) && (!pattern || pattern_matches(pattern, topic)))
             out->names[out->n++] = topic;
     }
     qsort(out->names, (size_t)out->n, sizeof(*out->names), slice_order);

@@ -381,9 +381,3 @@ bool pattern_matches(const struct pattern *p, struct slice name)
     regex_matcher_drop(m);
     return matches;
 }
-
-bool is_internal_topic(struct slice name)
-{
-    return slice_eq(name, SLICE("__consumer_offsets")) || slice_eq(name, SLICE("__transaction_state")) ||
-           slice_eq(name, SLICE("__share_group_state"));
-}

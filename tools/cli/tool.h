@@ -135,5 +135,3 @@ void tool_exec(struct tool *t, const char *program, const char *command);
 struct pattern;
 struct pattern *pattern_new(struct tool *t, const char *text);
 bool pattern_matches(const struct pattern *p, struct slice name);
-
-bool is_internal_topic(struct slice name); /* such as __consumer_offsets */

@@ -51,8 +51,8 @@ struct voters {
     int n;
     int16_t kraft_version;
     bool by_kafka; /* Kafka's controllers have named them, so they are no configuration for our Raft */
-    bool
-        is_partial; /* Kafka has more than VOTERS_MAX. The first ones are enough for a broker to find the leader */
+    /* Kafka has more than VOTERS_MAX. The first ones are enough for a broker to find the leader. */
+    bool is_partial;
     bool from_kafka; /* this configuration or an earlier one ended a takeover */
     struct voter v[VOTERS_MAX];
     int32_t

@@ -136,8 +136,8 @@ void partition_truncate(struct partitions *ps, struct partition *p, int64_t offs
                         struct msg *call);
 
 /* follow_metadata.c */
-const struct image_partition *partition_in_image(const struct partitions *ps,
-                                                 const struct partition *p); /* or NULL */
+/* Returns NULL if the newest image no longer has the partition. */
+const struct image_partition *partition_in_image(const struct partitions *ps, const struct partition *p);
 /* Applies role, epochs and ISR from the newest image to a loaded partition, if the image still has it. */
 void partition_apply_metadata(struct partitions *ps, struct partition *p);
 

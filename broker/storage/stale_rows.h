@@ -14,7 +14,7 @@ struct stored_partition;
 struct stale_rows {
     struct checkpoint replaced_by; /* for each partition, the first checkpoint that replaces its rows */
     int64_t needed;                /* the highest of these */
-    int64_t begun, saved;          /* the last such checkpoints */
+    int64_t begun, saved;          /* the last checkpoint that has begun, and that was saved */
     VECTOR(struct msg *) calls;
     int n_served; /* calls that the running checkpoint returns */
 };

@@ -14,6 +14,7 @@ from harness.disks import Image
 from harness.load import PARTITIONS, Load, end_and_check
 from harness.network import Network
 from harness.node import weir_program
+from harness.process import run
 from harness.wait import until
 from migration.production import SEPARATE, Production, SecureCluster, say
 from real import faults
@@ -46,6 +47,8 @@ class World:
             faults.use_own_boot_id(node)
         stack.callback(self.cluster.kill)
         self.production = Production(self.cluster.configure(dynamic_voters=rng.random() < 0.5))
+        for disk in self.disks.values():  # Kafka doesn't sync bootstrap.checkpoint when it formats a directory
+            run("sync", "--file-system", disk.top.path)
         self.whole = {}
 
     def directory(self, node, partition):

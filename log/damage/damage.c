@@ -108,20 +108,39 @@ static bool is_offset_suspect(const struct segment_walk *w, const struct batch_v
                                                           : v->base_offset != damaged->last_offset + 1);
 }
 
-/* Clears *valid if the offset of `v`, at position `at`, is suspect and what follows doesn't confirm it. */
+/* True if the batch after `v`, which begins at offset `following`, puts `v` at another offset. Either they overlap, or the log isn't
+ * compacted and a single bit makes the gap between them. */
+static bool is_offset_contradicted(const struct segment_walk *w, const struct batch_view *v,
+                                   int64_t following)
+{
+    int64_t implied;
+
+    if (following <= w->next + v->last_offset_delta)
+        return false; /* it is unknown, or wrong itself */
+    implied = following - v->last_offset_delta - 1;
+    return implied < v->base_offset || (!w->s->log->config->cleanup_compact &&
+                                        __builtin_popcountll((uint64_t)(implied ^ v->base_offset)) == 1);
+}
+
+/* Clears *valid if the neighbours of `v`, which is at position `at`, leave its offset in doubt. */
 static enum err confirm_offset(const struct segment_walk *w, int64_t at, const struct batch_view *v,
                                bool *valid)
 {
-    struct batch_view other;
-    bool exists;
-    enum err err = peek_header(w, w->at, &other, &exists);
+    const int64_t end = at + (int64_t)v->len;
+    struct batch_view before, after;
+    bool has_before, has_after;
+    int64_t following;
+    enum err err = peek_header(w, w->at, &before, &has_before);
 
-    if (err || !is_offset_suspect(w, exists && w->at + (int64_t)other.len == at ? &other : NULL, v))
+    if (err || (err = peek_header(w, end, &after, &has_after)))
         return err;
-    err = peek_header(w, at + (int64_t)v->len, &other, &exists);
-    *valid =
-        (exists ? other.base_offset : w->next_base) == v->last_offset + 1 || (!exists && w->next_base < 0);
-    return err;
+    has_before = has_before && w->at + (int64_t)before.len == at;
+    following = has_after ? after.base_offset : w->next_base;
+    if (is_offset_suspect(w, has_before ? &before : NULL, v))
+        *valid = following == v->last_offset + 1 || (!has_after && w->next_base < 0);
+    else if (!has_before && (has_after || end == w->s->size))
+        *valid = !is_offset_contradicted(w, v, following);
+    return E_OK;
 }
 
 /* Searches for the first valid batch after w->at. If there is none, *at is the segment's size. */

@@ -299,6 +299,25 @@ TEST(damage, wrong_offset_after_a_damaged_batch_is_found)
     run_end(r);
 }
 
+static const uint8_t offset_bits[] = {1, 2, 4, 8};
+/* The same if the damaged batch has lost its header, so that only the following batch shows the right offset. */
+TEST_EACH(damage, wrong_offset_after_a_lost_header_is_found, offset_bits)
+{
+    enum { LAST_OFFSET_BYTE = 7 };
+
+    for (int bad = 1; bad <= 4; bad++) {
+        struct run *r = run_new(fill_and_stop);
+
+        flip(r, bad, BATCH_MAGIC_AT, 8);
+        flip(r, bad + 1, LAST_OFFSET_BYTE, *row);
+        r->bad = bad;
+        r->bad_n = 2;
+        r->must_detect = true;
+        run_step(r, start_and_read);
+        run_end(r);
+    }
+}
+
 /* A batch whose offset has risen is found even if the next header, which would contradict it, is damaged too. */
 TEST(damage, wrong_offset_before_a_damaged_batch_is_found)
 {

@@ -232,6 +232,7 @@ static void on_quorum_stopped(struct msg *msg)
     free_list_drain(ctl_free_list(c->ctl));
     ctl_drop(c->ctl);
     arena_drop(&c->bootstrap_arena);
+    c->node->control = NULL;
     heap_free(heap, c);
     loop_return(stopped);
 }

@@ -157,7 +157,6 @@ static void close_metadata_log(struct server *s, struct msg *call)
 /* The message of a signal that has already arrived runs before this call returns. */
 static void stop_handling_signals(struct server *s, struct msg *call)
 {
-    s->node.control = NULL; /* the stage before has freed it */
     io_on_stop(s->node.io, NULL, NULL, NULL);
     loop_return(call);
 }

@@ -39,6 +39,8 @@ KAFKA_COMPLAINTS = re.compile(r"Encountered .*fault|Failed to load metadata from
                               r"|Error loading (offsets|transactions)|Replaying record .* failed"
                               r"|CorruptRecordException|InvalidRequestException|as uncleanable|Stopping serving (logs|replicas)"
                               r"|likely deleted already and hence can be skipped")
+# Kafka logs this when it truncates the zeros with which a power cut has ended a segment.
+ZEROS_AT_END = re.compile(r"Found invalid messages in log segment .*\n?.*Found record size 0 .*")
 
 
 def jaas(user):
@@ -201,11 +203,13 @@ class Production:
                 for node in self.cluster.controllers]
         return all(a[offset] == b[offset] for a, b in itertools.combinations(logs, 2) for offset in a.keys() & b.keys())
 
-    def end_and_check(self):
+    def end_and_check(self, had_power_cuts=False):
         acknowledged = self.java.end_and_check() + self.librdkafka.end_and_check()
         self.wait_replicas_equal()
         until("the controllers have the same batches", self._check_metadata_logs_agree, ignore=NotWhole)
         self.cluster.kill()
         for node in self.cluster.nodes:
-            assert not [line for line in node.output(ever=True).splitlines() if KAFKA_COMPLAINTS.search(line)][:3], f"node {node.id}"
+            log = ZEROS_AT_END.sub("", node.output(ever=True)) if had_power_cuts else node.output(ever=True)
+            complaints = list(filter(KAFKA_COMPLAINTS.search, log.splitlines()))
+            assert not complaints, f"node {node.id}: {complaints[:3]}"
         say(f"{acknowledged} records were acknowledged, and each was read once")

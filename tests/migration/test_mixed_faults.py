@@ -134,4 +134,4 @@ def test_a_mixed_cluster_heals_after_random_faults(tmp_path, request, capsys):
             due.pop()()
             world.wait_healed()
             due = time.time() < end and (due or world.rng.sample(steps, len(steps)))
-        world.production.end_and_check()
+        world.production.end_and_check(had_power_cuts=True)

@@ -203,7 +203,8 @@ static bool is_next_roll_held_up(const struct log *log, const struct log_append 
             is_roll_due_by_time(log, s, a->now_ms, a->now_ms));
 }
 
-/* Kafka recovers a segment without an index before all others. It then ignores the leader epochs that it finds in earlier segments. */
+/* Kafka recovers a segment without an index before all others. It then ignores the leader epochs that it finds in earlier segments, and
+ * doesn't start if a power cut has torn one of them. */
 static void create_index(struct segment *s)
 {
     struct file *file;
@@ -253,7 +254,7 @@ enum err log_roll(struct log *log, int64_t base, int64_t now_ms)
         log->jitter_ms = (int32_t)(random % (uint64_t)log->config->segment_jitter_ms);
     }
     log->env->counters.rolls++;
-    if (old && (log->epochs_dirty || log->saving_epochs))
+    if (old && (log->shared_with_kafka || log->epochs_dirty || log->saving_epochs))
         create_index(fresh);
     if (old)
         TRACE(log->env->io, log_rolled, log->name, (long long)base);

@@ -195,6 +195,26 @@ TEST(kafka_files, a_segment_after_unsaved_epochs_has_an_index)
     on_disk_loop(roll_in_new_epoch);
 }
 
+static void roll_where_kafka_has_run(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    start_and_fill(r, 3);
+    CHECK_OK(world_stop(w));
+    CHECK_OK(sim_file_put(r->sim, 1, WORLD_DIR "/weir-from-kafka", "", 0));
+    CHECK_OK(world_start(w, r->io));
+    CHECK_OK(world_sync(w, LOG_SYNC_ALL));
+    CHECK_OK(log_roll(w->log, log_end(w->log), WORLD_T0));
+    CHECK_EQ(sim_file_size(r->sim, 1, path_of(r, log_end(w->log), ".index")), 0);
+    world_drop(w);
+}
+
+/* Where Kafka has run, every new segment has an index at once. Otherwise Kafka wouldn't start if a power cut tore the segment before it. */
+TEST(kafka_files, a_new_segment_has_an_index_where_kafka_has_run)
+{
+    on_disk_loop(roll_where_kafka_has_run);
+}
+
 static void flip_magic_bytes(struct run *r)
 {
     for (int i = 0; i < 200; i++) {

@@ -489,3 +489,36 @@ TEST_EACH(kafka_controller, a_leader_on_a_full_disk_resigns, full_disks)
     CHECK_STR(k.assignments + 1, row->assignments);
     finish(&k);
 }
+
+static void append_directory(struct kafka *k, struct uuid dir)
+{
+    struct record_partition_change change = partition_unchanged(PARTITION.topic_id, 0);
+    const struct uuid dirs[] = {dir, DIR_UNASSIGNED};
+
+    change.dirs = (struct uuids){dirs, 2};
+    append(k, &(struct meta_record){.type = RECORD_PARTITION_CHANGE, .partition_change = change});
+    k->high_watermark = k->end;
+}
+
+/* If a kill interrupts a resignation, the next start names the real directory. Otherwise the replica could never lead again. */
+TEST(kafka_controller, a_start_restores_a_directory_that_was_reported_lost)
+{
+    struct kafka k = {0};
+    struct uuid real;
+
+    memset(real.b, 0x11, sizeof(real.b)); /* as in weir_node_dir() */
+    real.b[0] += BROKER - 1;
+    start(&k);
+    append(&k, &(struct meta_record){.type = RECORD_TOPIC, .topic = {SLICE("t"), PARTITION.topic_id}});
+    append_partition(&k, 2, 0);
+    append_directory(&k, real);
+    net_world_run(k.net, 500);
+    weir_node_crash(k.broker, SIM_PROCESS);
+    CHECK_OK(sim_file_put(k.net->sim, BROKER, "/data/0/t-0/00000000000000000000.log", "", 0));
+    append_directory(&k, DIR_LOST);
+    memset(k.assignments, 0, sizeof(k.assignments));
+    start_broker(&k);
+    net_world_run(k.net, 500);
+    CHECK_STR(k.assignments, "d");
+    finish(&k);
+}

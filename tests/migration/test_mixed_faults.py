@@ -127,7 +127,8 @@ def test_a_mixed_cluster_heals_after_random_faults(tmp_path, request, capsys):
     end = (request.config.option.until or time.time() + 60 * float(os.environ.get("MINUTES", 10))) - FINAL_CHECK_SECONDS
     with capsys.disabled(), contextlib.ExitStack() as stack:
         world = World(tmp_path, stack, seeded_random())
-        steps = [world.replace_broker, world.replace_broker, world.recreate_topic_while_broker_is_replaced, world.replace_controllers,
+        # The controllers change twice in a round, so Kafka's lead most of the time, as in a real move.
+        steps = [*[world.replace_broker, world.replace_controllers] * 2, world.recreate_topic_while_broker_is_replaced,
                  world.move_to_other_directories, *(lambda name=name: world.inject(name) for name in FOR_ANY_NODE + FOR_WEIR)]
         due = [world.replace_broker]
         while due:

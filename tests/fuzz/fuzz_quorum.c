@@ -264,7 +264,7 @@ static void use(struct quorum_files *d, struct image **image)
 
     if (replay(d, image))
         return;
-    (void)(quorum_files_truncate(d, (from + log_end(d->log)) / 2) == E_OK);
+    (void)(quorum_files_truncate(d, from + (log_end(d->log) - from) / 2) == E_OK);
     for (int i = BATCHES; i < BATCHES + 2 && !d->err; i++)
         (void)(append(d, i) == E_OK);
     (void)(quorum_files_sync(d) == E_OK);

@@ -212,8 +212,6 @@ const struct config *control_config(const struct control *c)
 static void on_quorum_stopped(struct msg *msg)
 {
     struct control *c = container_of(msg, struct control, quorum_stopped);
-    struct msg *stopped = c->stopped;
-    struct heap *heap = c->node->heap;
 
     if (c->turn_posted) { /* the posted turn still needs c: run again after it */
         loop_post(c->loop, &c->quorum_stopped, on_quorum_stopped);
@@ -232,9 +230,7 @@ static void on_quorum_stopped(struct msg *msg)
     free_list_drain(ctl_free_list(c->ctl));
     ctl_drop(c->ctl);
     arena_drop(&c->bootstrap_arena);
-    c->node->control = NULL;
-    heap_free(heap, c);
-    loop_return(stopped);
+    loop_return(c->stopped);
 }
 
 enum { ELECTION_POLL_MS = 2, ELECTION_WAIT_MS = 1000 };

@@ -154,5 +154,6 @@ void control_finish_election(struct control *c, struct msg *call);
 /* 2. Closes the connections to the other voters; nothing commits from then on. No request from a voter may be in progress, and net[0]
  * must still run. */
 void control_disconnect(struct control *c, struct msg *call);
-/* 3. Closes the log and frees c. A single voter first commits what was submitted. Every loop with a slot must have stopped before. */
+/* 3. Closes the log. A single voter first commits what was submitted. Every loop with a slot must have stopped before. Afterwards,
+ * heap_free() frees c. */
 void control_stop(struct control *c, struct msg *call);

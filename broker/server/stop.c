@@ -157,6 +157,8 @@ static void close_metadata_log(struct server *s, struct msg *call)
 /* The message of a signal that has already arrived runs before this call returns. */
 static void stop_handling_signals(struct server *s, struct msg *call)
 {
+    heap_free(s->node.heap, s->node.control); /* the stage before has stopped it */
+    s->node.control = NULL;
     io_on_stop(s->node.io, NULL, NULL, NULL);
     loop_return(call);
 }

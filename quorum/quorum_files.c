@@ -132,6 +132,7 @@ static enum err read_more_entries(struct quorum_files *d, struct entries *out, s
 enum err quorum_files_read_entries(struct quorum_files *d, int32_t epoch, struct entries *out)
 {
     enum err err = E_OK;
+    char what[80];
     struct bytes buf;
 
     bytes_init(&buf, out->heap);
@@ -141,7 +142,8 @@ enum err quorum_files_read_entries(struct quorum_files *d, int32_t epoch, struct
             epoch = out->v[out->n - 1].epoch;
     }
     bytes_drop(&buf);
-    return quorum_files_record_error(d, err, "reading the metadata log");
+    (void)snprintf(what, sizeof(what), "reading the metadata log at offset %" PRId64, entries_end(out));
+    return quorum_files_record_error(d, err, what);
 }
 
 /* ---- errors, and what opening needs ---- */

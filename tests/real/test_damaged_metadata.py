@@ -1,13 +1,14 @@
 """A bit flips in a snapshot or in the metadata log while the node is down."""
-import re
-
 import pytest
 
 from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED, CONTROLLER
+from harness.replica_files import HEADER_BYTES, batches_in
 from harness.wait import until
 from real.controllers import (FREQUENT_SNAPSHOTS, create_topics, others, segments, snapshots, topic_names, wait_for_equal_logs,
                               wait_for_topics)
+
+EPOCH_AT = 12  # in a batch's header
 
 
 def flip_bit(path, position):
@@ -16,14 +17,21 @@ def flip_bit(path, position):
     path.write_bytes(data)
 
 
-def check_refuses_damage(node, segment, position):
-    """With a flipped bit in the segment, the node exits, logs the file and the batch, and truncates nothing."""
+def middle_batch(segment):
+    batches = list(batches_in(segment, segment.read_bytes()))
+    return batches[len(batches) // 2]
+
+
+def check_refuses_damage(node, segment):
+    """With a flipped bit in a record, the node exits, logs the file and the batch, and truncates nothing. Returns the bit's position."""
+    batch = middle_batch(segment)
+    position = batch.at + HEADER_BYTES
     flip_bit(segment, position)
     damaged = segment.read_bytes()
     assert node.start(wait=False).wait() > 0
-    message = re.search(re.escape(segment.name) + r": the batch at position (\d+), offset \d+, is damaged", node.output())
-    assert message and int(message[1]) <= position
+    assert f"{segment.name}: the batch at position {batch.at}, offset {batch.first}, is damaged" in node.output()
     assert segment.read_bytes() == damaged
+    return position
 
 
 @pytest.mark.parametrize("roles", [pytest.param([COMBINED] * 3, id="voter"),
@@ -60,8 +68,7 @@ def test_damaged_batch_stops_one_voter_of_three(cluster):
     victim = others(cluster.nodes, leader)[0]
     victim.stop()
     segment = max(segments(victim), key=lambda path: path.stat().st_size)
-    position = segment.stat().st_size // 2
-    check_refuses_damage(victim, segment, position)
+    position = check_refuses_damage(victim, segment)
     create_topics(leader, "meanwhile")
     flip_bit(segment, position)
     create_topics(victim.start(), "after")
@@ -76,4 +83,16 @@ def test_damaged_batch_stops_a_broker_and_the_only_controller(tmp_path):
     wait_for_equal_logs(cluster)
     cluster.stop()
     for node in (broker, controller):
-        check_refuses_damage(node, segments(node)[0], 700)
+        check_refuses_damage(node, segments(node)[0])
+
+
+def test_damaged_epoch_stops_a_voter(tmp_path):
+    """No checksum covers a batch's epoch. If it is higher than that of the next batch, the node exits and names the offset."""
+    node = Cluster(tmp_path, [COMBINED]).start().nodes[0]
+    create_topics(node, "first")
+    create_topics(node, "second")
+    node.stop()
+    batch = middle_batch(segments(node)[0])
+    flip_bit(batch.path, batch.at + EPOCH_AT)
+    assert node.start(wait=False).wait() > 0
+    assert f"reading the metadata log at offset {batch.end} " in node.output()

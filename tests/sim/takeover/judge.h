@@ -1,6 +1,7 @@
 /* Judges takeovers from the disks and from weir's log lines. log_tree.h has the rules for single batches and snapshots.
  *
- * Always: all metadata that a weir node has applied counts as committed; nodes at the same offset have the same metadata;
+ * Always: once a weir node has applied a batch, the judge treats it as committed;
+ *         nodes at the same offset have the same metadata;
  *         if Kafka started now, on any of the machines, it could elect no leader that lacks committed metadata, and none for an epoch
  *         that has had one;
  *         a takeover doesn't change who votes;

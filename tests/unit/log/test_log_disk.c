@@ -95,32 +95,29 @@ static void check_for_kafka(struct run *r)
     check_kafka_rules(r->io, true);
 }
 
-/* In a directory that Kafka has used, a power cut never leaves an incomplete partition.metadata. */
-TEST(log_disk, partition_metadata_is_whole_for_kafka)
+static void cut_power_between(void (*before)(struct run *r), void (*after)(struct run *r))
 {
     for (uint64_t seed = 1; seed <= 20; seed++) {
         struct run *r = run_new(seed);
 
-        run_step(r, append_where_kafka_has_run);
+        run_step(r, before);
         sim_crash(r->sim, 1, SIM_POWER);
         r->io = sim_node(r->sim, 1);
-        run_step(r, check_for_kafka);
+        run_step(r, after);
         run_end(r);
     }
+}
+
+/* In a directory that Kafka has used, a power cut never leaves an incomplete partition.metadata. */
+TEST(log_disk, partition_metadata_is_whole_for_kafka)
+{
+    cut_power_between(append_where_kafka_has_run, check_for_kafka);
 }
 
 /* The first append to a partition doesn't sync. The first sync also makes partition.metadata and the leader epochs survive a power cut. */
 TEST(log_disk, first_append_does_not_sync)
 {
-    for (uint64_t seed = 1; seed <= 20; seed++) {
-        struct run *r = run_new(seed);
-
-        run_step(r, first_append);
-        sim_crash(r->sim, 1, SIM_POWER);
-        r->io = sim_node(r->sim, 1);
-        run_step(r, check_id_and_epochs);
-        run_end(r);
-    }
+    cut_power_between(first_append, check_id_and_epochs);
 }
 
 static void many_epochs(struct run *r)

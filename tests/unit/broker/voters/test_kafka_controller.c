@@ -345,7 +345,7 @@ TEST(kafka_controller, heartbeats_follow_the_controllers_program)
     finish(&k);
 }
 
-/* A restarted broker tries to register until its old session has ended, and logs that once. */
+/* Kafka refuses a restarted broker until its old session has ended. The broker retries its registration, and logs the wait once. */
 TEST(kafka_controller, a_broker_waits_for_its_old_session_to_end)
 {
     struct kafka k = {.duplicates = 8};

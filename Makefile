@@ -13,7 +13,7 @@ BUILD = $(MAKE) --silent --no-print-directory -j$$(nproc)
 # The libraries, by their names in pkg-config. Kerberos isn't linked: it is loaded when a setting asks for it.
 PKG_CONFIG ?= pkg-config
 MODULES := libuv libzstd liblz4 snappy zlib libisal libxxhash jansson libprotobuf-c libpcre2-8 libssl libcrypto
-CONSOLE_MODULES := rdkafka libedit
+CONSOLE_MODULES := rdkafka libedit sqlite3
 ALL_MODULES := $(MODULES) $(CONSOLE_MODULES) krb5-gssapi
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
 include deploy/libraft.mk
@@ -22,7 +22,7 @@ REQUIRE = CC='$(CC)' AR='$(AR)' PKG_CONFIG='$(PKG_CONFIG)' deploy/requirements.s
 INSTALL := deploy/packages.sh
 DEBIAN_PACKAGES := gcc libc6-dev python3 pkg-config libuv1-dev libzstd-dev liblz4-dev libsnappy-dev \
 	zlib1g-dev libisal-dev libjansson-dev libprotobuf-c-dev protobuf-c-compiler libpcre2-dev libssl-dev \
-	librdkafka-dev libedit-dev libkrb5-dev libxxhash-dev
+	librdkafka-dev libedit-dev libsqlite3-dev libkrb5-dev libxxhash-dev
 # Empty if the system has everything, from whatever source.
 BUILD_PACKAGES = $(shell $(REQUIRE) 2>/dev/null || echo $(DEBIAN_PACKAGES))
 
@@ -50,6 +50,7 @@ ALL_CFLAGS := -std=gnu11 -D_GNU_SOURCE $(INCLUDES) $(WARN) $(WERROR) $(CODE_FLAG
 ALL_LDFLAGS := $(LDFLAGS.$(V)) -pthread -Wl,--gc-sections -Wl,-z,relro,-z,now -Wl,--exclude-libs,libweir.a $(CFLAGS) $(LDFLAGS)
 LIBS := $(RAFT_LIBS) $(call pkg_config,--libs $(MODULES)) -lm $(LDLIBS)
 CONSOLE_LIBS := $(call pkg_config,--libs $(CONSOLE_MODULES))
+SQL_LIBS := $(call pkg_config,--libs sqlite3)
 
 # Sources: what lies in a product folder is built; nothing else needs to know.
 LIB_SRC := $(sort $(shell find base proto log metadata quorum broker tools -name '*.c' \
@@ -105,6 +106,7 @@ $(B)/weir-console $(B)/relocatable/weir-console: $(call obj,$(CONSOLE_SRC) $(UV_
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(CONSOLE_LIBS) $(LIBS)
 $(B)/unit: $(call obj,$(UNIT_SRC) $(SIM_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
+$(B)/unit: LIBS += $(SQL_LIBS)
 $(B)/unit_uv: $(call obj,$(UNIT_UV_SRC) $(UV_SRC) tests/check.c) $(LIB)
 	@echo "  ld $@"; $(CC) $(ALL_LDFLAGS) $^ -o $@ $(LIBS)
 $(B)/sim: $(call obj,tests/sim/main.c $(SIM_SRC)) $(LIB)

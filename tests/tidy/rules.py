@@ -24,7 +24,7 @@ BROKER_PART_OF = {folder: part for part, folders in BROKER_PARTS.items() for fol
 # Folders in which a struct's fields may be marked as one file's own.
 OWNED = ("quorum", "broker/replica", "broker/storage")
 # The same inside tools/. The files directly in tools/ stand above all of them.
-TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata migrate lab console".split()
+TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata migrate lab sql ui console".split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
@@ -40,6 +40,7 @@ SEAMS = [(r"uv\.h|uv/.*", r"base/io_uv\w*\.[ch]"),
          (r"openssl/.*", r"broker/net/tls\w*\.[ch]|base/crypto\w*\.c|deploy/dist/relocate\.c"),
          (r"gssapi/.*|krb5.*", r"base/io_uv_kerberos\.c"),
          (r"librdkafka/.*|histedit\.h", r"tools/console/program/.*"),
+         (r"sqlite3\.h", r"tools/sql/.*"),
          (r"pthread\.h|threads\.h|sys/socket\.h|netinet/.*|fcntl\.h|sys/mman\.h|sys/stat\.h|sys/epoll\.h|dirent\.h",
           r"base/io_uv\w*\.[ch]|tools/.*|tests/.*")]
 

@@ -80,7 +80,7 @@ void sql_cluster_wait(struct sql_cluster *c, int wait_ms);
 /* ---- writing ---- */
 
 /* With a transactional id, the writer fences all earlier writers of that id, and writes in transactions. NULL: no transactions.
- * After an error it can only be closed. */
+ * After an error it can only be closed. Being fenced is a retriable error, because a transaction's timeout looks the same. */
 struct sql_writer;
 struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactional_id, struct sql_error *e);
 /* Copies the record. partition -1: by the key, as Java's producer chooses it. timestamp -1: now. */
@@ -88,4 +88,10 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
                      struct sql_error *e);
 /* Waits until all records are acknowledged, and commits their transaction. After an error, it may or may not have committed. */
 bool sql_writer_commit(struct sql_writer *w, struct sql_error *e);
+/* After a commit: where the record of the last sql_writer_send() is. */
+struct sql_written {
+    int32_t partition;
+    int64_t offset;
+};
+struct sql_written sql_writer_last_written(const struct sql_writer *w);
 void sql_writer_close(struct sql_writer *w); /* aborts an open transaction; NULL is fine */

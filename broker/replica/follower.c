@@ -16,6 +16,21 @@ int64_t follower_fetch_offset(const struct partition *p)
     return log_end(p->log) > p->follower.leader_start ? log_end(p->log) : p->follower.leader_start;
 }
 
+/* Returns the first offset of the damage at the log's end; INT64_MAX if there is none. */
+static int64_t start_of_damaged_end(const struct partition *p)
+{
+    return ranges_next(log_damage(p->log), log_end(p->log) - 1).first;
+}
+
+/* A log with a damaged end may not know its last epoch, and an older one would look like a divergence. Once the log agrees with the
+ * leader's, it can't diverge within this leader epoch. */
+int32_t follower_last_fetched_epoch(const struct partition *p)
+{
+    if (p->follower.agrees && start_of_damaged_end(p) < log_end(p->log))
+        return -1;
+    return epochs_latest(log_epochs(p->log));
+}
+
 bool follower_lags(const struct partition *p)
 {
     return p->follower.lags;
@@ -41,6 +56,33 @@ static struct follower_work plan_truncation(struct partitions *ps, struct partit
           p->rep.leader);
     p->follower.leader_hw = p->follower.leader_start = -1;
     return (struct follower_work){.kind = WORK_TRUNCATE, .offset = to};
+}
+
+static void note_agreement(struct partitions *ps, struct partition *p)
+{
+    if (p->follower.agrees)
+        return;
+    p->follower.agrees = true;
+    repair_retry(ps, p);
+}
+
+/* A member of the ISR or the ELR doesn't diverge below the high watermark. If it seems to do so within its damaged end, it has only lost
+ * the epochs that began there. These offsets must stay damaged: without them, the replica would count as whole and could be elected. */
+static struct follower_work plan_for_divergence(struct partitions *ps, struct partition *p,
+                                                const struct FetchResponse_PartitionData *in)
+{
+    const int32_t epoch = in->diverging_epoch.epoch;
+    const int64_t end = in->diverging_epoch.end_offset;
+    const bool has_lost_epochs = epoch == epochs_latest(log_epochs(p->log)) &&
+                                 start_of_damaged_end(p) <= end && end < in->high_watermark &&
+                                 replica_has_all_committed(ps, p, p->rep.self);
+
+    if (!has_lost_epochs)
+        return plan_truncation(ps, p, epoch, end);
+    if (in->high_watermark < log_end(p->log))
+        return plan_truncation(ps, p, epoch, in->high_watermark);
+    note_agreement(ps, p);
+    return (struct follower_work){.kind = WORK_NONE};
 }
 
 /* A damaged leader epoch may be above the current one. The leader refuses a fetch that names it, so that batch is fetched again. Damage
@@ -84,7 +126,7 @@ static enum err plan_restart(struct partitions *ps, struct partition *p, int64_t
 static struct follower_work plan_work_before_append(struct partitions *ps, const struct partition *p,
                                                     struct slice records)
 {
-    const int64_t end = log_end(p->log), damaged = ranges_next(log_damage(p->log), end - 1).first;
+    const int64_t end = log_end(p->log), damaged = start_of_damaged_end(p);
     struct batch_view first;
     int64_t base;
 
@@ -148,10 +190,8 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
 
     *work = (struct follower_work){.kind = WORK_NONE};
     p->follower.asked_start = -1;
-    if (!p->follower.agrees && in->diverging_epoch.epoch < 0 && (!err || err == E_CORRUPT_MESSAGE)) {
-        p->follower.agrees = true; /* the leader looks for a divergence before it reads */
-        repair_retry(ps, p);
-    }
+    if (in->diverging_epoch.epoch < 0 && (!err || err == E_CORRUPT_MESSAGE))
+        note_agreement(ps, p); /* the leader looks for a divergence before it reads */
     if (err == E_OFFSET_OUT_OF_RANGE && plan_truncation_of_future_epoch(ps, p, work))
         return E_OK;
     if (err == E_OFFSET_OUT_OF_RANGE)
@@ -159,7 +199,7 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
     if (err)
         return err;
     if (in->diverging_epoch.epoch >= 0) {
-        *work = plan_truncation(ps, p, in->diverging_epoch.epoch, in->diverging_epoch.end_offset);
+        *work = plan_for_divergence(ps, p, in);
         return E_OK;
     }
     p->follower.leader_hw = in->high_watermark;

@@ -95,8 +95,7 @@ static void note_interruption(struct repairer *rr)
     rr->has_failed = rr->was_interrupted = true;
 }
 
-/* True for members of the ISR and the ELR. Below the high watermark their logs equal the leader's. */
-static bool has_all_committed(const struct partitions *ps, const struct partition *p, int32_t broker)
+bool replica_has_all_committed(const struct partitions *ps, const struct partition *p, int32_t broker)
 {
     const struct image_partition *ip = partition_in_image(ps, p);
 
@@ -107,7 +106,7 @@ static bool has_all_committed(const struct partitions *ps, const struct partitio
 static bool may_copy_committed(const struct partitions *ps, const struct partition *p)
 {
     return partition_agrees_with_leader(p) ||
-           (p->rep.role == ROLE_FOLLOWER && has_all_committed(ps, p, p->rep.self));
+           (p->rep.role == ROLE_FOLLOWER && replica_has_all_committed(ps, p, p->rep.self));
 }
 
 bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
@@ -118,7 +117,8 @@ bool partition_may_have_lost_epoch(const struct partitions *ps, const struct par
     bool has_previous_log =
         last_epoch == p->rep.leader_epoch - 1 && p->rep.role == ROLE_LEADER && end <= p->rep.epoch_start_hw;
 
-    return damaged < end && damaged <= p->rep.hw && (has_previous_log || has_all_committed(ps, p, follower));
+    return damaged < end && damaged <= p->rep.hw &&
+           (has_previous_log || replica_has_all_committed(ps, p, follower));
 }
 
 /* ---- calls to a source ---- */
@@ -127,7 +127,8 @@ bool partition_may_have_lost_epoch(const struct partitions *ps, const struct par
  * records below the high watermark. Other sources get -1. */
 static int64_t high_watermark_for_source(const struct repairer *rr, const struct partition *p)
 {
-    return partition_agrees_with_leader(p) && has_all_committed(rr->ps, p, rr->source) ? p->rep.hw : -1;
+    return partition_agrees_with_leader(p) && replica_has_all_committed(rr->ps, p, rr->source) ? p->rep.hw
+                                                                                               : -1;
 }
 
 /* Kafka can't be asked to hold its compaction. But it keeps a tombstone for delete.retention.ms after it has removed the values, so pieces
@@ -152,7 +153,7 @@ static void fetch_if_source_is_kafka(struct node_call *call)
     const struct partition *p = round_partition(rr);
 
     if (call->err != E_UNSUPPORTED_VERSION || !p || !is_damaged(p) ||
-        !has_all_committed(rr->ps, p, rr->source)) {
+        !replica_has_all_committed(rr->ps, p, rr->source)) {
         rr->on_read(call);
         return;
     }

@@ -67,6 +67,8 @@ void partition_hold_compaction(struct partitions *ps, struct partition *p); /* f
 
 /* ---- for the other files of replica/ ---- */
 
+/* True for members of the ISR and the ELR. Below the high watermark their logs equal the leader's. */
+bool replica_has_all_committed(const struct partitions *ps, const struct partition *p, int32_t broker);
 struct repairer *repairer_new(struct partitions *ps);
 /* Call it when log_damage() has grown, or may have changed. */
 void repair_check(struct partitions *ps, struct partition *p, bool has_grown);

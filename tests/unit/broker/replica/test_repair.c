@@ -277,6 +277,33 @@ TEST(replica_repair, a_leader_without_epochs_is_repaired_from_the_previous_leade
     three_nodes_drop(&c.nodes);
 }
 
+static const struct {
+    const char *path;
+} lost_epochs[] = {{"/data/0/t-0/leader-epoch-checkpoint"}, {"/data/0/t-0"}};
+
+/* A follower has lost its committed batches and their epochs, and its leader can't supply those of the last epoch. The follower's log then
+ * seems to diverge. It must stay damaged: if it were truncated, it would count as whole, and be elected without these offsets. */
+TEST_EACH(replica_repair, a_follower_without_epochs_keeps_its_committed_offsets, lost_epochs)
+{
+    struct cluster c;
+
+    init_with_two_epochs(&c);
+    crash_all(&c);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 2, SEGMENT, (int64_t)c.len + BATCH_MAGIC_AT, 8));
+    CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES));
+    CHECK_OK(sim_file_remove(c.nodes.sim, 1, row->path));
+    weir_node_start(c.nodes.v[2]);
+    start_and_run(&c, 1);
+    start_and_run(&c, 0);
+    restart(&c, 0);
+    three_nodes_run(&c.nodes, 15000);
+    CHECK(three_nodes_log_count(&c.nodes, 0, TR_follower_truncates) == 0);
+    for (int node = 1; node <= 2; node++)
+        CHECK(sim_file_size(c.nodes.sim, node, "/data/0/t-0/weir-damage") > 0);
+    CHECK_EQ(three_nodes_replica_size(&c.nodes, 0, 0), (int64_t)c.len);
+    three_nodes_drop(&c.nodes);
+}
+
 /* Returns the error of a consumer's fetch from node 0. */
 static enum err fetch_error(struct cluster *c, int64_t offset)
 {

@@ -128,7 +128,7 @@ bool core_may_configure(const struct core *c); /* this leader may begin a new co
 uint64_t core_barrier(const struct core *c);
 uint64_t core_match(const struct core *c,
                     int32_t server); /* the last entry that the server has stored; 0: unknown */
-/* True if another server may store entries of this epoch because of this server's vote. */
+/* True if this server has voted for another one, or leads other voters. Other servers may then have entries of this epoch. */
 bool core_vote_affects_others(const struct core *c);
 /* True from this server's vote until it has an entry of that epoch; on the winner, until that entry has committed. */
 bool core_is_in_election(const struct core *c);

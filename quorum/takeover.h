@@ -73,7 +73,7 @@ struct takeover {
         int64_t size;
         int64_t expires_ms;
     } fetch;
-    int32_t failed_source; /* of the last fetch that has failed */
+    int32_t failed_source; /* the node whose snapshot most recently failed to install */
     int64_t retry_at_ms;
     struct timer ticker;
     int64_t explain_at_ms;

@@ -94,6 +94,8 @@ void stage_resume(struct server *s); /* returns s->waiting_stage, if there is on
 void server_stop(struct server *s, const char *why);
 /* Stops the node after an error. advice: what the operator can do; NULL: `what` says it. */
 void server_fail(struct server *s, enum err err, const char *what, const char *advice);
+/* The same, but the error's own text isn't added to the message. */
+void server_fail_with_message(struct server *s, enum err err, const char *message);
 void server_free(struct server *s); /* after the last stage of the stop */
 /* start.c */
 /* Resolves the listener's host to its first address, and reads the listener's certificates. It may block. */

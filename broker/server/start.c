@@ -239,7 +239,10 @@ static void on_metadata_dir_failed(void *arg, enum err err, const char *what)
 {
     bool disk = err == E_IO || err == E_ACCESS || err == E_READ_ONLY || err == E_KAFKA_STORAGE_ERROR;
 
-    server_fail(arg, err, what, disk ? "replace the disk, or set metadata.log.dir to another one" : NULL);
+    if (err == E_UNSUPPORTED_VERSION) /* this error's text is about requests, not files */
+        server_fail_with_message(arg, err, what);
+    else
+        server_fail(arg, err, what, disk ? "replace the disk, or set metadata.log.dir to another one" : NULL);
 }
 
 static void on_restart(void *arg, const char *why)

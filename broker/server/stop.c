@@ -207,20 +207,24 @@ void server_stop(struct server *s, const char *why)
         stages_run(s, STOP_STAGES);
 }
 
-/* Only the first reason is kept. It is logged at once, because a failed disk may delay the end. If `what` ends with a
- * full stop, it is the whole message. */
-void server_fail(struct server *s, enum err err, const char *what, const char *advice)
+/* Only the first reason is kept. It is logged at once, because a failed disk may delay the end. */
+void server_fail_with_message(struct server *s, enum err err, const char *message)
 {
     if (s->why == E_OK) {
         s->why = err;
-        if (*what && what[strlen(what) - 1] == '.' && !advice)
-            snprintf(s->why_text, sizeof(s->why_text), "%.600s", what);
-        else
-            snprintf(s->why_text, sizeof(s->why_text), "%.600s (%s)%s%s", what, err_text(err),
-                     advice ? ": " : "", advice ? advice : "");
+        snprintf(s->why_text, sizeof(s->why_text), "%s", message);
         TRACE(s->node.io, server_failed, s->why_text);
     }
     server_stop(s, "fatal error");
+}
+
+void server_fail(struct server *s, enum err err, const char *what, const char *advice)
+{
+    char message[sizeof(s->why_text)];
+
+    snprintf(message, sizeof(message), "%.600s (%s)%s%s", what, err_text(err), advice ? ": " : "",
+             advice ? advice : "");
+    server_fail_with_message(s, err, message);
 }
 
 void server_free(struct server *s)

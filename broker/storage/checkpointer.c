@@ -25,7 +25,7 @@ struct dir_checkpoint {
     struct pool_queue *queue;
     struct timer timer;
     bool running;
-    int64_t due;       /* of the next regular checkpoint; 0: not set */
+    int64_t due;       /* when the next regular checkpoint begins; 0: none is scheduled */
     bool is_started;   /* by checkpointer_start() */
     bool is_requested; /* by checkpointer_request() */
     atomic_bool is_request_posted;

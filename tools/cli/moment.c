@@ -27,7 +27,7 @@ static bool zone_parse(const char *text, int *minutes)
 
 bool date_parse(const char *text, int64_t *out)
 {
-    int year, month, day, hour = 0, minute = 0, second = 0, ms = 0, used = 0, more = 0, zone = 0;
+    int year, month, day, hour = 0, minute = 0, second = 0, ms = 0, used = 0, zone = 0;
     struct tm tm = {0};
 
     if (sscanf(text, "%4d-%2d-%2d%n", &year, &month, &day, &used) != 3)
@@ -37,14 +37,12 @@ bool date_parse(const char *text, int64_t *out)
         text += 1 + used;
     if (*text == ':' && sscanf(text + 1, "%2d%n", &second, &used) == 1)
         text += 1 + used;
-    if (*text == '.' && sscanf(text + 1, "%3d%n", &ms, &more) == 1) {
-        text += 1 + more;
-        for (; more < 3; more++)
-            ms *= 10;
-    }
+    if (*text == '.' && is_in_range(text[1], '0', '9'))
+        for (int weight = 100; is_in_range(*++text, '0', '9'); weight /= 10)
+            ms += (*text - '0') * weight;
     if (text[0] && !zone_parse(text, &zone))
         return false;
-    if (!is_in_range(year, 1970, 9999) || !is_in_range(month, 1, 12) || !is_in_range(day, 1, 31) ||
+    if (!is_in_range(year, 0, 9999) || !is_in_range(month, 1, 12) || !is_in_range(day, 1, 31) ||
         !is_in_range(hour, 0, 23) || !is_in_range(minute, 0, 59) || !is_in_range(second, 0, 60))
         return false;
     tm.tm_year = year - 1900;
@@ -52,9 +50,8 @@ bool date_parse(const char *text, int64_t *out)
     tm.tm_mday = day;
     tm.tm_hour = hour;
     tm.tm_min = minute;
-    tm.tm_sec = second;
-    *out = ((int64_t)timegm(&tm) - zone * 60) * 1000 + ms;
-    return true;
+    *out = ((int64_t)timegm(&tm) + second - zone * 60) * 1000 + ms;
+    return tm.tm_mday == day; /* timegm() turns February 30 into a day of March */
 }
 
 bool moment_parse(const char *text, int64_t now_ms, int64_t *ms)
@@ -78,5 +75,5 @@ bool moment_parse(const char *text, int64_t now_ms, int64_t *ms)
             *ms = now_ms - n * units[i].ms;
             return true;
         }
-    return date_parse(text, ms);
+    return date_parse(text, ms) && *ms >= 0;
 }

@@ -4,7 +4,6 @@
  *         their clause. An absent part is null.
  * Always: the text must come from sql_statement_parse(), which checks its tokens and limits its length and depth. */
 #pragma once
-#include "tools/sql/error.h"
 #include "tools/sql/token.h"
 
 /* An item of a FROM clause, or the table of `x IN table`. */
@@ -58,6 +57,12 @@ struct sql_select {
     struct slice order_by;
     struct slice limit; /* with its OFFSET */
 };
+
+bool sql_is_query(struct slice text); /* it begins with SELECT, WITH or VALUES */
+/* Takes the name of a topic, with or without quotes. `place` gets its text. */
+const char *sql_take_topic(struct arena *a, struct slice *rest, struct slice *place, struct sql_error *e);
+/* Takes an item up to its alias. */
+bool sql_take_table(struct arena *a, struct slice *rest, struct sql_from_item *item, struct sql_error *e);
 
 /* Success doesn't mean that SQLite accepts the query. */
 bool sql_select_parse(struct arena *a, struct slice query, struct sql_select *out, struct sql_error *e);

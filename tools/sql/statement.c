@@ -406,6 +406,17 @@ static bool take_insert(struct arena *a, struct slice *rest, struct sql_statemen
     return take_query(a, rest, s, e);
 }
 
+static bool take_set(struct slice *rest, struct sql_statement *s, struct sql_error *e)
+{
+    s->kind = SQL_SET;
+    if (!sql_accept(rest, "'auto.offset.reset' ="))
+        return sql_fail_at(e, sql_trim(*rest),
+                           "the only setting is 'auto.offset.reset' = 'earliest' or 'latest'");
+    s->from_end = sql_accept(rest, "'latest'");
+    return s->from_end || sql_accept(rest, "'earliest'") ||
+           sql_fail_expected(e, *rest, "'earliest' or 'latest'");
+}
+
 static bool take_statement(struct arena *a, struct slice *rest, struct sql_statement *s, struct sql_error *e)
 {
     if (sql_is_query(*rest))
@@ -422,13 +433,15 @@ static bool take_statement(struct arena *a, struct slice *rest, struct sql_state
         return take_describe(a, rest, s, e);
     if (sql_token_is(first, "INSERT"))
         return take_insert(a, rest, s, e);
+    if (sql_token_is(first, "SET"))
+        return take_set(rest, s, e);
     if (sql_token_is(first, "UPDATE DELETE"))
         return sql_fail_at(
             e, first.text,
             "records can't be changed; INSERT a new value for the key, or NULL to delete the key");
     return sql_fail_at(
         e, first.text,
-        "a statement must begin with SELECT, WITH, VALUES, CREATE, DROP, SHOW, DESCRIBE or INSERT");
+        "a statement must begin with SELECT, WITH, VALUES, CREATE, DROP, SHOW, DESCRIBE, INSERT or SET");
 }
 
 bool sql_statement_parse(struct arena *a, struct slice text, struct sql_statement *out, struct sql_error *e)

@@ -6,6 +6,7 @@
  *   SHOW TOPICS|STREAMS|TABLES
  *   DESCRIBE name|latest('topic')
  *   INSERT INTO name [(column, …)] query
+ *   SET 'auto.offset.reset' = 'earliest'|'latest'
  *
  * All else is refused, and so is the syntax of KSQL and Flink for features that weir sql lacks.
  * Memory: as in select.h. */
@@ -42,8 +43,10 @@ struct sql_statement {
         SQL_SHOW_TABLES,
         SQL_DESCRIBE,
         SQL_INSERT,
+        SQL_SET,
     } kind;
     struct slice text;
+    bool from_end; /* SET: continuous queries start at the end of their topic */
 
     /* CREATE, DROP, DESCRIBE and INSERT */
     const char *name;

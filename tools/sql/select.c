@@ -104,7 +104,11 @@ static bool take_join(struct slice *rest, struct sql_from_item *item, struct sql
     struct slice start = *rest;
     bool left = false, right = false;
 
-    if (!sql_token_is(sql_token_peek(*rest), ", JOIN " JOIN_KEYWORDS))
+    if (sql_token_is(sql_token_peek(*rest), ",")) {
+        item->join_text = sql_token_next(rest).text;
+        return true;
+    }
+    if (!sql_token_is(sql_token_peek(*rest), "JOIN " JOIN_KEYWORDS))
         return true;
     while (sql_token_is(sql_token_peek(*rest), JOIN_KEYWORDS)) {
         struct sql_token t = sql_token_next(rest);
@@ -113,7 +117,7 @@ static bool take_join(struct slice *rest, struct sql_from_item *item, struct sql
         left |= sql_token_is(t, "LEFT FULL");
         right |= sql_token_is(t, "RIGHT FULL");
     }
-    if (!sql_accept(rest, rest->p == start.p && sql_token_is(sql_token_peek(*rest), ",") ? "," : "JOIN"))
+    if (!sql_accept(rest, "JOIN"))
         return sql_fail_expected(e, *rest, "JOIN");
     item->join = left && right ? SQL_JOIN_FULL
                  : left        ? SQL_JOIN_LEFT

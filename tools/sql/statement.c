@@ -1,6 +1,7 @@
 #include "tools/sql/statement.h"
 #include "base/text.h"
 #include "tools/sql/functions.h"
+#include "tools/sql/time_check.h"
 
 /* They limit the memory and the recursion of all code that reads a statement. */
 enum { STATEMENT_MIB_MAX = 64, TOKENS_MAX = 250000, DEPTH_MAX = 64, COLUMNS_MAX = 1000 };
@@ -112,40 +113,11 @@ static bool check_foreign_syntax(struct slice rest, struct sql_error *e)
     return true;
 }
 
-/* The time functions can't tell a typing error from a bad record, and don't know their place. So their literals are checked here. */
-static bool check_time_literals(struct arena *a, struct slice rest, struct sql_error *e)
+static bool check_words(struct slice rest, struct sql_error *e)
 {
-    struct sql_token function = sql_token_next(&rest);
-
-    if (!sql_token_is(function, "ago millis iso tumble hop"))
-        return true;
-    struct sql_parts arguments = sql_split_list(a, sql_token_inside(sql_token_next_group(&rest)));
-    for (int i = 0; i < arguments.n; i++) {
-        struct sql_token t = sql_token_peek(arguments.v[i]);
-        bool is_time = i == 0 && !sql_token_is(function, "ago");
-        int64_t ms;
-
-        if (t.kind != SQL_TOKEN_STRING || t.text.len != arguments.v[i].len)
-            continue;
-        const char *text = sql_token_value(a, t);
-        if (is_time && !sql_date_parse(SLICE(text), &ms))
-            return sql_fail_at(e, t.text,
-                               "this must be a date such as '2026-12-28' or '2026-12-28T10:00:00+01:00'");
-        if (!is_time && !sql_interval_parse(SLICE(text), &ms))
-            return sql_fail_at(e, t.text, "this must be an interval " SQL_INTERVAL_ADVICE);
-    }
-    return true;
-}
-
-static bool check_words(struct arena *a, struct slice rest, struct sql_error *e)
-{
-    for (struct sql_token t; (t = sql_token_next(&rest)).kind != SQL_TOKEN_END;) {
-        struct slice from_word = sql_span(t.text, rest);
-
-        if (t.kind == SQL_TOKEN_WORD &&
-            (!check_foreign_syntax(from_word, e) || !check_time_literals(a, from_word, e)))
+    for (struct sql_token t; (t = sql_token_next(&rest)).kind != SQL_TOKEN_END;)
+        if (t.kind == SQL_TOKEN_WORD && !check_foreign_syntax(sql_span(t.text, rest), e))
             return false;
-    }
     return true;
 }
 
@@ -196,7 +168,7 @@ static bool take_query(struct arena *a, struct slice *rest, struct sql_statement
     struct slice start = *rest, emit_changes = sql_find(*rest, "EMIT CHANGES");
     bool is_continuous = emit_changes.p || s->kind == SQL_CREATE;
 
-    if (!check_words(a, *rest, e))
+    if (!check_words(*rest, e))
         return false;
     if (emit_changes.p && s->kind == SQL_INSERT)
         return sql_fail_unsupported(e, emit_changes,
@@ -216,7 +188,8 @@ static bool take_query(struct arena *a, struct slice *rest, struct sql_statement
         return sql_fail_at(e, emit_changes, "EMIT CHANGES belongs at the end of the statement");
     if (s->grace.p && !is_continuous)
         return sql_fail_at(e, s->grace, "only a continuous query has a grace period; add EMIT CHANGES");
-    return sql_select_parse(a, s->query, &s->select, e) && sql_find_tables(a, s->query, &s->tables, e);
+    return sql_select_parse(a, s->query, &s->select, e) && sql_find_tables(a, s->query, &s->tables, e) &&
+           sql_check_times(a, s->query, e);
 }
 
 /* ---- columns and properties ---- */

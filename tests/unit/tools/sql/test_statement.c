@@ -193,6 +193,12 @@ static const struct {
     {"SELECT * FROM latest('a' || b)", "latest('a' || b)", "one topic"},
     {"SELECT millis('2026-02-30')", "'2026-02-30'", "a date"},
     {"SELECT tumble(timestamp, '1 month')", "'1 month'", "an interval"},
+    {"SELECT 1 FROM a WHERE b OR NOT (a.\"timestamp\" > '2026-12-28')", "'2026-12-28'", "with text"},
+    {"SELECT 1 FROM a WHERE (timestamp) NOT BETWEEN 0 AND date('now')", "date('now')", "with text"},
+    {"SELECT CURRENT_DATE < max(timestamp) + 1 FROM a", "CURRENT_DATE", "with text"},
+    {"SELECT tumble(b, '1d') AS day FROM a WHERE day IN ('2026-12-28')", "('2026-12-28')", "with text"},
+    {"SELECT 1 FROM a, hop(b, '2d', '1d') WHERE window_end LIKE '2026%'", "'2026%'", "with text"},
+    {"SELECT strftime('%H', a.timestamp) FROM a", "a.timestamp", "iso()"},
     {"SELECT * FROM a JOIN b WITHIN 1 HOUR ON x", "WITHIN", "Flink"},
     {"SELECT 1 FROM a WINDOW SESSION (1 HOUR)", "WINDOW SESSION (", "session windows"},
     {"SELECT 1 FROM a GROUP BY session(timestamp, '1h')", "session", "session windows"},
@@ -217,6 +223,15 @@ TEST_EACH(sql_statement, refusals, refusals)
     CHECK(!sql_statement_parse(memory(), SLICE(row->text), &s, &e));
     CHECK_STR(text_of(e.place), row->place);
     CHECK(strstr(e.message, row->message));
+}
+
+/* Times and texts that aren't compared with each other are accepted. */
+TEST(sql_statement, valid_uses_of_times)
+{
+    parse("SELECT date(timestamp / 1000, 'unixepoch'), date(iso(timestamp)) = '2026-12-28' FROM a");
+    parse("SELECT 1 FROM a WHERE timestamp > value ->> 'due' AND 'x' = b AND now() > strftime('%s') * 1000");
+    parse("SELECT millis(paid) AS paid, CAST(timestamp AS text) FROM a WHERE paid > '2026' AND text = 'x'");
+    parse("SELECT 1 FROM a WHERE window_start = '2026-12-28' OR key = 'at ' || timestamp");
 }
 
 /* Deep nesting is refused before anything recurses. */

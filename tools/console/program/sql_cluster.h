@@ -1,0 +1,19 @@
+/* tools/sql/cluster.h on librdkafka. */
+#pragma once
+#include "tools/console/program/console.h"
+#include "tools/sql/cluster.h"
+
+/* Call it after console_conf_end(), in place of console_create_client(). It doesn't connect: the first call that needs a broker does,
+ * and fails with a retriable error if there is none. NULL after console_fail(). */
+struct sql_cluster *sql_cluster_open(struct console *console);
+void sql_cluster_close(struct sql_cluster *c); /* after its readers and writers; NULL is fine */
+
+/* ---- for readers and writers ---- */
+
+/* Its `rk` is a client for metadata and admin requests. */
+struct console *sql_cluster_console(struct sql_cluster *c);
+/* Returns a copy of the user's settings, for a client that prints nothing and creates no topic. */
+rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c);
+/* Fails with the text, a colon and what `err` means. The error is retriable if `err` says that the cluster is unavailable. */
+bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/list.h"
 #include "base/text.h"
-#include <strings.h>
 
 enum { CHUNK_HEAD = 10 /* eight digits and the end of the line */ };
 
@@ -146,7 +145,7 @@ static void on_piece_sent(struct out *out, enum err err)
         on_piece_sent(out, E_OK);
 }
 
-static const char *reason_phrase(int status)
+const char *http_reason_phrase(int status)
 {
     switch (status) {
     case 200:
@@ -159,6 +158,8 @@ static const char *reason_phrase(int status)
         return "Not Found";
     case 405:
         return "Method Not Allowed";
+    case 413:
+        return "Content Too Large";
     default:
         return "Service Unavailable";
     }
@@ -182,7 +183,7 @@ void http_respond(struct http_request *r, int status, const char *type, struct h
         "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nConnection: close\r\nCache-Control: no-store\r\n"
         "Content-Security-Policy: default-src 'self'; img-src 'self' data:; frame-ancestors 'none'\r\n"
         "X-Content-Type-Options: nosniff\r\n%s%s\r\n",
-        status, reason_phrase(status), type, status == 405 ? "Allow: GET\r\n" : "",
+        status, http_reason_phrase(status), type, status == 405 ? "Allow: GET\r\n" : "",
         c->chunked ? "Transfer-Encoding: chunked\r\n" : "");
     piece_add(c);
     piece_send(c);
@@ -210,32 +211,25 @@ void http_respond_static(struct http_request *r, int status, const char *type, s
 
 #define TEXT_PLAIN "text/plain; charset=utf-8"
 
-/* The value of a header line, without the blanks before it; null: there is none. name: "\r\nName:" */
-static struct slice header_find(const struct conn *c, const char *end, const char *name)
+struct slice http_header(const struct http_request *r, const char *name)
 {
-    const size_t len = strlen(name);
+    struct slice rest = r->headers, value, key;
 
-    for (const char *at = c->in; at + len <= end; at++) {
-        if (*at != '\r' || strncasecmp(at, name, len) != 0)
-            continue;
-        for (at += len; *at == ' ' || *at == '\t';)
-            at++;
-        return slice_of(at, (size_t)((const char *)memchr(at, '\r', (size_t)(end - at) + 1) - at));
-    }
+    while (slice_cut(&rest, '\n', &value))
+        if (slice_cut(&value, ':', &key) && value.p && slice_is_caseless(key, name))
+            return slice_trim(value);
     return SLICE_NULL;
 }
 
-/* end: where the empty line begins. */
-static void headers_read(struct conn *c, const char *end)
+static void headers_read(struct http_request *r)
 {
-    struct slice host = header_find(c, end, "\r\nHost:"), agent = header_find(c, end, "\r\nUser-Agent:");
+    struct slice host = http_header(r, "Host"), agent = http_header(r, "User-Agent");
     bool brackets = host.len > 0 && host.p[0] == '[';
     const uint8_t *stop = host.len ? memchr(host.p, brackets ? ']' : ':', host.len) : NULL;
 
-    c->request.host = stop ? slice_of(host.p + brackets, (size_t)(stop - host.p) - brackets) : host;
+    r->host = stop ? slice_of(host.p + brackets, (size_t)(stop - host.p) - brackets) : host;
     /* In some browsers a page may replace User-Agent, but it can't remove Accept-Language. */
-    c->request.from_browser = (agent.len >= 8 && memcmp(agent.p, "Mozilla/", 8) == 0) ||
-                              header_find(c, end, "\r\nAccept-Language:").p;
+    r->from_browser = slice_is(slice_head(agent, 8), "Mozilla/") || http_header(r, "Accept-Language").p;
 }
 
 static int hex_digit(uint8_t c)
@@ -273,37 +267,49 @@ struct slice http_parameter(const struct http_request *r, const char *name, stru
     return SLICE_NULL;
 }
 
-/* Reads "GET /path?query HTTP/1.1" and the header lines. */
+size_t http_head_length(struct slice received)
+{
+    const uint8_t *end = memmem(received.p, received.len, "\r\n\r\n", 4);
+
+    return end ? (size_t)(end - received.p) + 4 : 0;
+}
+
+bool http_request_parse(struct slice head, struct http_request *r)
+{
+    struct slice line, target;
+
+    *r = (struct http_request){0};
+    if (!slice_cut(&head, '\r', &line) || !slice_cut(&line, ' ', &r->method) ||
+        !slice_cut(&line, ' ', &target) || !line.p || !slice_is(slice_head(target, 1), "/"))
+        return false;
+    slice_cut(&target, '?', &r->path);
+    r->query = target;
+    r->version = line;
+    r->headers = head;
+    headers_read(r);
+    return true;
+}
+
 static void request_read(struct conn *c)
 {
-    char *end = memmem(c->in, c->len, "\r\n\r\n", 4), *line, *path, *version;
-    size_t n;
+    const size_t len = http_head_length(slice_of(c->in, c->len));
 
-    if (!end && c->len == sizeof(c->in))
+    if (!len && c->len == sizeof(c->in))
         conn_abort(c);
-    if (!end)
+    if (!len)
         return;
     c->state = HANDLING;
     timer_stop(&c->deadline);
-    line = memchr(c->in, '\r', c->len);
-    path = memchr(c->in, ' ', (size_t)(line - c->in));
-    version = path ? memchr(path + 1, ' ', (size_t)(line - path - 1)) : NULL;
-    if (!version || path[1] != '/') {
+    if (!http_request_parse(slice_of(c->in, len), &c->request)) {
         http_respond_static(&c->request, 400, TEXT_PLAIN, SLICE("This isn't an HTTP request.\n"));
         return;
     }
-    c->chunked = line - version == 9 && memcmp(version, " HTTP/1.1", 9) == 0;
-    if (path - c->in != 3 || memcmp(c->in, "GET", 3) != 0) {
+    c->chunked = slice_is(c->request.version, "HTTP/1.1");
+    if (!slice_is(c->request.method, "GET")) {
         http_respond_static(&c->request, 405, TEXT_PLAIN,
                             SLICE("Only GET is supported. Nothing can be changed here.\n"));
         return;
     }
-    for (n = 0; path + 1 + n < version && path[1 + n] != '?'; n++)
-        ;
-    c->request.path = slice_of(path + 1, n);
-    if (path + 1 + n < version)
-        c->request.query = slice_of(path + 2 + n, (size_t)(version - path) - 2 - n);
-    headers_read(c, end);
     c->http->handler(c->http->arg, &c->request);
 }
 

@@ -24,12 +24,19 @@ struct http_body {
 };
 
 struct http_request {
+    struct slice method, version, headers;
     struct slice path;  /* without what follows a '?' */
     struct slice query; /* what follows the '?' */
     struct slice host;  /* of the header Host, without the port and without brackets; null: there is none */
     bool from_browser;  /* it has a header that browsers send and monitoring programs don't */
 };
 
+/* These five functions are pure. `weir ui` uses them, too. */
+size_t http_head_length(struct slice received); /* including the empty line; 0: the head isn't complete */
+/* Reads "GET /path?query HTTP/1.1" and the header lines. `r` points into `head`. False: it is no request. */
+bool http_request_parse(struct slice head, struct http_request *r);
+struct slice http_header(const struct http_request *r, const char *name); /* null: there is none */
+const char *http_reason_phrase(int status);
 /* Returns the decoded value of a parameter in the query, allocated from `a`. Null: there is no such parameter. */
 struct slice http_parameter(const struct http_request *r, const char *name, struct arena *a);
 

@@ -93,6 +93,7 @@ $(B)/%.o: %.c $(GEN_STAMP)
 # The tools compute with numbers that come from brokers. An absurd number may give an absurd result, but no undefined behaviour.
 $(B)/tools/%.o: ALL_CFLAGS += -fwrapv
 $(B)/broker/monitor/page.o: $(wildcard broker/monitor/page.*)
+$(B)/tools/ui/files.o: $(wildcard tools/ui/page/*)
 $(B)/build/gen/%.o: $(GEN)/%.c $(GEN_STAMP)
 	@mkdir -p $(@D)
 	@echo "  cc $<"; $(CC) $(ALL_CFLAGS) -Wno-error -w -MD -MP -c $< -o $@

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -59,17 +60,37 @@ int process_start(char *const *argv, const char *output, pid_t *out)
     return err;
 }
 
-int process_run(char *const *argv, const char *output)
+/* posix_spawn() can't ask for a signal at the parent's death, so this function forks. */
+int process_start_self(char *const *argv, const int fds[3], pid_t *out)
+{
+    const pid_t parent = getpid();
+
+    *out = fork();
+    if (*out != 0)
+        return *out < 0 ? errno : 0;
+    bool is_ready = prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 && getppid() == parent;
+    for (int i = 0; i < 3; i++)
+        is_ready = is_ready && dup2(fds[i], i) == i;
+    if (is_ready)
+        execv("/proc/self/exe", argv);
+    _exit(PROCESS_NOT_RUN);
+}
+
+int process_wait(pid_t pid)
 {
     int status;
-    pid_t pid;
 
-    if (spawn(argv, output, &pid))
-        return PROCESS_NOT_RUN;
     while (waitpid(pid, &status, 0) < 0)
         if (errno != EINTR)
             return PROCESS_NOT_RUN;
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+int process_run(char *const *argv, const char *output)
+{
+    pid_t pid;
+
+    return spawn(argv, output, &pid) ? PROCESS_NOT_RUN : process_wait(pid);
 }
 
 int process_run_shell(const char *command)

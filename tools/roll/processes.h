@@ -1,4 +1,4 @@
-/* Starts and signals other processes, for `weir lab` and `weir roll`.
+/* Starts and signals other processes, for `weir lab`, `weir roll` and `weir ui`.
  * Loop: the main thread. */
 #pragma once
 #include <stdbool.h>
@@ -13,6 +13,10 @@ enum { PROCESS_NOT_RUN = 127 };
 int process_run(char *const *argv, const char *output);
 /* Runs the command in a shell on this terminal. */
 int process_run_shell(const char *command);
+/* Starts this program again, with `fds` as its stdin, stdout and stderr. The kernel kills the child when this process ends in any way.
+ * Returns 0 or an errno. */
+int process_start_self(char *const *argv, const int fds[3], pid_t *out);
+int process_wait(pid_t pid); /* returns a child's exit code, as process_run() does */
 
 enum process_state { PROCESS_GONE, PROCESS_PAUSED, PROCESS_RUNS };
 /* Returns the state of a process. The kernel may have reused the pid, so a process that doesn't have `word` among its arguments

@@ -1,7 +1,9 @@
 /* Gives the columns of a record. It parses a value once, and only if a field is asked for.
  *
- * A sampled field is what SQLite's `value ->> 'field'` gives. A declared field is converted to its type. As in SQL, the case of a name
- * doesn't matter; but if a value has a name several times, the first with the column's own spelling counts.
+ * A sampled field is what SQLite's `value ->> 'field'` gives. A declared field is converted to its type, and its name may have another
+ * case in the value. If a value has a name twice, the first counts.
+ * Delimited fields may be in double quotes, as in RFC 4180. An empty field without quotes is NULL.
+ * `headers` is a JSON object with all headers in their order, even if names repeat. A value is text, null or {"hex":"00ff"}.
  * Memory: the schema must outlive the decoder, unchanged. */
 #pragma once
 #include "tools/sql/cluster.h"

@@ -24,8 +24,10 @@ struct sql_column {
         SQL_TYPE_TIMESTAMP, /* milliseconds since 1970 */
         SQL_TYPE_JSON,      /* an object or an array */
     } type;
-    bool is_sampled; /* `type` only tells what the sample had: each value keeps its own type, and the column has no affinity */
-    bool is_key; /* declared with KEY: the record's key, and no field of its value */
+    bool
+        is_sampled; /* `type` only tells what the sample had: each value keeps its own type, and the column has no affinity */
+    bool is_key;         /* declared with KEY: the record's key, and no field of its value */
+    unsigned types_seen; /* only for sql_schema_sample(): a bit for each enum sql_type */
 };
 
 /* Plain data. Names differ in more than their case. */
@@ -40,6 +42,8 @@ void sql_schema_init(struct arena *a, struct sql_schema *out);
 /* Makes the schema that a CREATE statement declares. It copies the names. */
 bool sql_schema_declare(struct arena *a, const struct sql_statement *create, struct sql_schema *out,
                         struct sql_error *e);
-/* Adds the top-level fields of a JSON value. It leaves out a field if its name is taken or isn't printable, or if the schema is full. */
+/* Adds the top-level fields of a JSON value, until the schema is full. If a name is taken, as `key` is, the column is called
+ * "value.key". A field is left out if that is taken too, or if its name is empty, very long or not printable. */
 void sql_schema_sample(struct arena *a, struct sql_schema *schema, struct slice value);
 int sql_schema_find(const struct sql_schema *schema, struct slice name); /* in any case; -1: there is none */
+struct slice sql_column_field(const struct sql_column *column);          /* the name of its field in JSON */

@@ -21,7 +21,7 @@ MANUAL = documents.sections((ROOT / "docs/manual.md").read_text())
 ONE_MACHINE = ("On one machine", "Connect an application", "Kill a node of the lab", "Upgrade the lab")
 SINGLE_NODE = ("Run a single node", "Grow from one node to three")
 THREE_MACHINES = [heading for heading in MANUAL if heading == "Connect an application" or heading not in ONE_MACHINE + SINGLE_NODE]
-OTHER_PAGES = sorted(set((ROOT / "docs").glob("*.md")) - {ROOT / "docs/manual.md"})
+OTHER_PAGES = sorted(set((ROOT / "docs").glob("*.md")) - {ROOT / "docs/manual.md", ROOT / "docs/sql.md"})  # sql/test_guide.py runs sql.md
 # test_from_kafka.py runs the other sections of from-kafka.md.
 WITHOUT_KAFKA = ("Move the applications", "Use weir's tools with Kafka")
 ORDERS = ["first order", "second order"]

@@ -1,5 +1,6 @@
 """Reads the Markdown of this repository's documents."""
 import re
+import textwrap
 
 PROMPT = re.compile(r"(desk|[abc]\.example)\$ (.+)")
 
@@ -27,6 +28,11 @@ def sections(text):
     """Heading -> the lines of the code blocks between it and the next heading."""
     _, *parts = re.split(r"(?m)^#+ (.*)\n", text)
     return {heading: split(body)[1] for heading, body in zip(parts[::2], parts[1::2])}
+
+
+def files(text):
+    """Name -> content, for each code block that follows "`NAME`:"."""
+    return {name: textwrap.dedent(block) for name, block in re.findall(r"`(\S+)`:\n\n((?:    .*\n)+)", text)}
 
 
 def prompted(lines):

@@ -1,11 +1,12 @@
-"""Flink SQL counts the visits of each page in each second, from one topic into another: Visits.java."""
+"""Flink SQL counts the visits of each page in each second, from one topic into another (Visits.java), and runs the query of docs/sql.md."""
 import json
+import re
 from pathlib import Path
 
 import pytest
 
 from clients.workload import ROUNDS, TopicReader, kill_each_broker, wait_for_first_output
-from harness import clients, kafka
+from harness import ROOT, clients, documents, kafka
 from harness.process import Process
 from harness.wait import until
 
@@ -65,3 +66,18 @@ def test_each_window_is_written_once(cluster, tmp_path, rounds):
     start_job()
     kill_each_broker(cluster, write, check_rows, rounds)
     until("the job has died before a commit", kill_job_after_checkpoint, seconds=800)
+
+
+def test_the_query_of_the_sql_guide(node, tmp_path):
+    """The query at the end of docs/sql.md gives the sales that the page names."""
+    files = documents.files((ROOT / "docs/sql.md").read_text())
+    clients.create_topic(node, "orders")
+    node.weir("produce", "--topic", "orders", input="\n".join(re.findall(r'\{"id".*\}', files["shop.sql"])))
+    *statements, _ = files["flink.sql"].replace("localhost:9092", node.bootstrap).split(";")
+    job = Process(tmp_path / "job", [*kafka.java_program("flink-2.2.1", Path(__file__).with_name("Statements.java")), *statements]).start()
+
+    def rows():
+        return re.findall(r"\+I\[2026-12-01T(.*), (\d+)\]", job.output())
+
+    until("two windows have closed", lambda: len(rows()) >= 2 or not job.alive(), seconds=600)
+    assert rows() == [("09:00", "175"), ("10:00", "250")]

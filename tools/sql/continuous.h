@@ -4,9 +4,9 @@
  * State:  between two steps, the positions and the rows of the table `state` are all that a query needs to continue in a new process.
  * Memory: the statement must outlive the query. */
 #pragma once
-#include "tools/sql/cluster.h"
 #include "tools/sql/output.h"
 #include "tools/sql/statement.h"
+#include "tools/sql/tail.h"
 #include <sqlite3.h>
 
 struct sql_database;
@@ -37,17 +37,6 @@ struct sql_change {
     const struct sql_value *keys;    /* the values of GROUP BY; they never change for a group */
     int64_t timestamp;               /* of the record, or the highest of the group; -1: none */
 };
-
-/* How far a partition has been read. */
-struct sql_position {
-    int64_t next_offset;
-    int64_t last_offset; /* of the last record that was read; -1: none */
-    uint64_t last_hash;  /* sql_record_hash() of that record */
-};
-struct sql_positions {
-    VECTOR(struct sql_position); /* by partition */
-};
-uint64_t sql_record_hash(const struct sql_record *record);
 
 #define SQL_STATE_SCHEMA                                                                                     \
     "CREATE TABLE state(key BLOB PRIMARY KEY, closes_at INTEGER, value BLOB) WITHOUT ROWID;"                 \

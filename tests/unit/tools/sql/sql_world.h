@@ -1,0 +1,21 @@
+/* An engine on a cluster in memory, whose results are text. */
+#pragma once
+#include "tests/unit/tools/sql/memory_cluster.h"
+#include "tools/sql/engine.h"
+
+struct sql_world {
+    struct sql_output output;
+    struct sql_cluster *cluster;
+    struct sql_engine *engine;
+    /* These are about the last sql_world_run(). Each text ends in a NUL. */
+    struct bytes columns; /* "id|timestamp@": a time has an @ */
+    struct bytes rows, notices;
+    struct sql_error error;
+    int n_columns;
+};
+
+struct sql_world *sql_world_new(struct heap *heap, uint64_t seed);
+void sql_world_drop(struct sql_world *w);
+/* Returns the rows, as in "1|paid; 2|NULL", or "error: " and the message. An interruption is no error. A deleted row begins with
+ * "deleted ", and JSON with "json ". Before the run, it clears the cluster's `interrupted` and `records_read`. */
+const char *sql_world_run(struct sql_world *w, const char *sql);

@@ -1,5 +1,6 @@
-"""Writes records, and runs `weir sql`."""
+"""Writes records, and runs `weir sql` and `weir ui`."""
 import json
+import re
 from typing import NamedTuple
 
 from harness import clients
@@ -62,3 +63,13 @@ class RunningQuery(Process):
     def wait_for_rows(self, count):
         self.wait_until(f"it prints {count} rows", lambda: len(self.rows()) >= count)
         return self.rows()
+
+
+class Ui(Process):
+    """Starts `weir ui`, and waits for its address."""
+
+    def __init__(self, directory, brokers, *flags):
+        super().__init__(directory / "ui", [WEIR, "ui", "--bootstrap-server", brokers.bootstrap, *flags])
+        self.start()
+        found = self.wait_until("it prints its address", lambda: re.match(r"http://127.0.0.1:(\d+)/#secret=(\w{32})", self.output()))
+        self.url, self.address, self.secret = found[0], ("127.0.0.1", int(found[1])), found[2]

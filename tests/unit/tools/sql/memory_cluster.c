@@ -55,6 +55,8 @@ int64_t sql_cluster_monotonic_ms(struct sql_cluster *c)
 
 bool sql_cluster_is_interrupted(struct sql_cluster *c)
 {
+    if (c->checks_until_interrupt > 0 && --c->checks_until_interrupt == 0)
+        c->interrupted = true;
     return c->interrupted;
 }
 

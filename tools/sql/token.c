@@ -294,6 +294,17 @@ struct walk {
     int open_cases;
 };
 
+/* These two words are aliases unless parentheses or the name of a window follow. */
+static bool is_filter_or_over(struct sql_token t, struct slice after)
+{
+    struct sql_token next = sql_token_peek(after);
+
+    if (sql_token_is(next, "("))
+        return sql_token_is(t, "FILTER OVER");
+    return sql_token_is(t, "OVER") && sql_token_is_name(next) &&
+           !sql_token_is(next, "FROM " SQL_CLAUSE_KEYWORDS);
+}
+
 /* Takes the next token if it continues the expression. */
 static bool walk_next(struct walk *w)
 {
@@ -310,7 +321,7 @@ static bool walk_next(struct walk *w)
         w->open_cases--;
     } else if (t.kind == SQL_TOKEN_SYMBOL ||
                sql_token_is(t, "AND OR IS IN BETWEEN LIKE GLOB REGEXP MATCH ESCAPE COLLATE WHEN THEN ELSE") ||
-               (sql_token_is(t, "FILTER OVER") && w->token.kind == SQL_TOKEN_GROUP)) {
+               is_filter_or_over(t, after)) {
         w->after_operand = false;
     } else if (t.kind != SQL_TOKEN_GROUP && !sql_token_is(t, "NOT NULL ISNULL NOTNULL")) {
         return false;

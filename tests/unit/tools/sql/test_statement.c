@@ -106,7 +106,7 @@ static const struct example aliases[] = {
     {"SELECT a ISNULL, a NOT NULL n, a IS NOT b, a IS NOT DISTINCT FROM b, NOT a", "-|n|-|-|-"},
     {"SELECT CASE a WHEN 1 THEN end END, CASE WHEN a THEN 1 END end, like l, a NOT LIKE b ESCAPE c",
      "-|end|l|-"},
-    {"SELECT a COLLATE nocase, sum(a) OVER w, count(*) FILTER (WHERE a) OVER () n, a over, 1 window",
+    {"SELECT a COLLATE nocase, sum(a) OVER w, count(*) FILTER (WHERE a) OVER () n, f() over, 1 window",
      "-|-|n|over|window"},
 };
 

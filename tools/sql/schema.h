@@ -24,8 +24,7 @@ struct sql_column {
         SQL_TYPE_TIMESTAMP, /* milliseconds since 1970 */
         SQL_TYPE_JSON,      /* an object or an array */
     } type;
-    bool
-        is_sampled; /* `type` only tells what the sample had: each value keeps its own type, and the column has no affinity */
+    bool is_sampled;     /* `type` only tells what the sample had: each value keeps its own type */
     bool is_key;         /* declared with KEY: the record's key, and no field of its value */
     unsigned types_seen; /* only for sql_schema_sample(): a bit for each enum sql_type */
 };

@@ -1,4 +1,5 @@
 /* Translates Kafka's client settings into those of librdkafka. */
+#include "base/text.h"
 #include "broker/config/config.h"
 #include "tools/console/program/console.h"
 #include <stdlib.h>
@@ -43,6 +44,12 @@ bool console_conf_set(struct console *c, const char *name, const char *value)
         if (names[i].divide > 1)
             value = arena_printf(&c->arena, "%lld", atoll(value) / names[i].divide);
         break;
+    }
+    if (strcmp(name, "default.api.timeout.ms") == 0) {
+        if (slice_int(SLICE(value), 1, INT32_MAX, &c->api_timeout_ms))
+            return true;
+        console_usage(c, "%s=%s: it must be a number above 0", name, value);
+        return false;
     }
     if (console_security_save_setting(c, name, value))
         return true;

@@ -103,8 +103,7 @@ static bool has_faulty_scram(const struct console *c)
     return rd_kafka_version() < 0x02060100 && strstr(mechanism, "SCRAM");
 }
 
-/* Fails with the error that tells the most. */
-static void fail_to_connect(struct console *c)
+const char *console_connect_failure(struct console *c)
 {
     struct connect_error best = {.problem = CONNECT_TIMEOUT, .node = -1};
     size_t size = sizeof(best.address);
@@ -115,13 +114,21 @@ static void fail_to_connect(struct console *c)
         if (i == 0 || c->connect_errors.v[i].problem > best.problem)
             best = c->connect_errors.v[i];
     best.has_others = is_list && c->connect_errors.n > 0;
-    console_fail(c, "%s", connect_advice(&c->arena, &best, false));
-    if (best.problem == CONNECT_LOGIN_FAILED && has_faulty_scram(c))
-        console_warn("weir", arena_printf(&c->arena,
-                                          "if that server is Kafka 4, the password may be right: it refuses "
-                                          "all SCRAM logins of librdkafka before 2.6.1, and this command "
-                                          "uses %s. Use Kafka's own command, or another sasl.mechanism",
-                                          rd_kafka_version_str()));
+    const char *advice = connect_advice(&c->arena, &best, false);
+    if (best.problem != CONNECT_LOGIN_FAILED || !has_faulty_scram(c))
+        return advice;
+    return arena_printf(&c->arena,
+                        "%s\nweir: if that server is Kafka 4, the password may be right: it refuses all "
+                        "SCRAM logins of librdkafka before 2.6.1, and this command uses %s. Use Kafka's own "
+                        "command, or another sasl.mechanism",
+                        advice, rd_kafka_version_str());
+}
+
+bool console_cannot_connect(const struct console *c, int64_t deadline_us)
+{
+    const int64_t now = console_now_us();
+
+    return !c->connected && (now > deadline_us || (c->give_up_us && now >= c->give_up_us));
 }
 
 /* ---- the client ---- */
@@ -212,8 +219,8 @@ const struct rd_kafka_metadata *console_fetch_metadata(struct console *c, const 
         const int64_t now = console_now_us();
         if (c->failed)
             break;
-        if (!c->connected && (now > end || (c->give_up_us && now >= c->give_up_us)))
-            fail_to_connect(c);
+        if (console_cannot_connect(c, end))
+            console_fail(c, "%s", console_connect_failure(c));
         else if (now > end && name)
             console_fail(c, "%s: there is no such topic at %s, and it can't be created", name, at);
         else if (now > end)

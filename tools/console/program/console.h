@@ -29,6 +29,7 @@ struct console {
     bool idempotence;                 /* enable.idempotence was given */
     const char *group;                /* group.id; NULL: it wasn't given */
     bool transactional;               /* transactional.id was given */
+    int64_t api_timeout_ms;           /* default.api.timeout.ms; 0: it wasn't given */
     struct console_setting *security; /* settings of TLS and SASL with Kafka's names, the latest first */
     void *user;                       /* the command's state, for librdkafka's callbacks */
     bool topic_must_exist;            /* a missing topic isn't created, so nothing waits for it */
@@ -77,6 +78,9 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
 /* Turns on idempotence, as Java's producer does, unless a flag or setting excludes it. After console_conf_end(). */
 bool console_conf_prefer_idempotence(struct console *c);
 bool console_create_client(struct console *c, rd_kafka_type_t type);
+/* True if no broker has ever responded, and all have failed or the deadline has passed. Call rd_kafka_poll() first. */
+bool console_cannot_connect(const struct console *c, int64_t deadline_us);
+const char *console_connect_failure(struct console *c); /* says why, and what to do */
 /* Frees c->rk. If that takes long, the process ends with `exit_code` instead. */
 void console_destroy_client(struct console *c, int exit_code);
 /* Reads the properties that say how lines are read or written: from a file flag, then from two list flags. */

@@ -10,10 +10,20 @@ void sql_cluster_close(struct sql_cluster *c); /* after its readers and writers;
 
 /* ---- for readers and writers ---- */
 
+struct sql_cluster {
+    struct console *console;
+    rd_kafka_conf_t *conf;
+    int64_t timeout_us; /* how long a statement waits for an unavailable broker */
+    int arrivals;       /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
+};
+
 /* Its `rk` is a client for metadata and admin requests. */
 struct console *sql_cluster_console(struct sql_cluster *c);
 /* Returns a copy of the user's settings, for a client that prints nothing and creates no topic. */
 rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c);
+/* Sets one of librdkafka's own settings to a value that is known to be valid. */
+void sql_conf_set(rd_kafka_conf_t *conf, const char *name, const char *value);
 /* Fails with the text, a colon and what `err` means. The error is retriable if `err` says that the cluster is unavailable. */
 bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+bool sql_is_unknown_partition(rd_kafka_resp_err_t err); /* or an unknown topic */

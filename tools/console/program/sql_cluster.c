@@ -1,0 +1,293 @@
+/* The calls of tools/sql/cluster.h for topics and offsets. They use the console's client, which never fetches, so that no request waits
+ * behind a long poll. */
+#include "tools/console/program/sql_cluster.h"
+#include "base/check.h"
+#include "metadata/topic_name.h"
+#include <errno.h>
+#include <poll.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+enum { FIRST_ATTEMPT_MS = 400, BACK_OFF_MS = 50, TIMEOUT_MS = 30000 };
+
+/* ---- the client ---- */
+
+void sql_conf_set(rd_kafka_conf_t *conf, const char *name, const char *value)
+{
+    char why[256];
+
+    ASSERT(rd_kafka_conf_set(conf, name, value, why, sizeof(why)) == RD_KAFKA_CONF_OK);
+}
+
+struct sql_cluster *sql_cluster_open(struct console *console)
+{
+    struct sql_cluster *c = arena_alloc(&console->arena, sizeof(*c));
+
+    c->console = console;
+    c->timeout_us = (console->api_timeout_ms ? console->api_timeout_ms : TIMEOUT_MS) * 1000;
+    c->arrivals = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+    if (c->arrivals < 0) {
+        console_fail(console, "the client can't start: %s", strerror(errno));
+        return NULL;
+    }
+    /* The user's file may be that of an application, with its group and its transactional id. */
+    sql_conf_set(console->conf, "group.id", NULL);
+    sql_conf_set(console->conf, "transactional.id", NULL);
+    sql_conf_set(console->conf, "isolation.level", "read_committed"); /* also for ListOffsets */
+    sql_conf_set(console->conf, "allow.auto.create.topics", "false");
+    sql_conf_set(console->conf, "socket.nagle.disable", "true");
+    sql_conf_set(console->conf, "reconnect.backoff.ms", "20");
+    sql_conf_set(console->conf, "reconnect.backoff.max.ms", "1000");
+    c->conf = rd_kafka_conf_dup(console->conf);
+    rd_kafka_conf_set_log_cb(c->conf, NULL);
+    sql_conf_set(c->conf, "log_level", "0");
+    if (console_create_client(console, RD_KAFKA_CONSUMER))
+        return c;
+    sql_cluster_close(c);
+    return NULL;
+}
+
+void sql_cluster_close(struct sql_cluster *c)
+{
+    if (!c)
+        return;
+    rd_kafka_conf_destroy(c->conf);
+    close(c->arrivals);
+}
+
+struct console *sql_cluster_console(struct sql_cluster *c)
+{
+    return c->console;
+}
+
+rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c)
+{
+    return rd_kafka_conf_dup(c->conf);
+}
+
+int64_t sql_cluster_wall_ms(struct sql_cluster *c)
+{
+    return console_wall_ms();
+}
+
+int64_t sql_cluster_monotonic_ms(struct sql_cluster *c)
+{
+    return console_now_us() / 1000;
+}
+
+bool sql_cluster_is_interrupted(struct sql_cluster *c)
+{
+    return console_is_interrupted();
+}
+
+void sql_cluster_wait(struct sql_cluster *c, int wait_ms)
+{
+    struct pollfd arrivals = {.fd = c->arrivals, .events = POLLIN};
+    eventfd_t count;
+
+    rd_kafka_poll(c->console->rk, 0); /* warns of failed connections */
+    if (!console_is_interrupted() && poll(&arrivals, 1, wait_ms) == 1)
+        (void)eventfd_read(c->arrivals, &count);
+}
+
+/* ---- errors and retries ---- */
+
+static bool is_retriable(rd_kafka_resp_err_t err)
+{
+    switch (err) {
+    case RD_KAFKA_RESP_ERR__TRANSPORT:
+    case RD_KAFKA_RESP_ERR__RESOLVE:
+    case RD_KAFKA_RESP_ERR__ALL_BROKERS_DOWN:
+    case RD_KAFKA_RESP_ERR__TIMED_OUT:
+    case RD_KAFKA_RESP_ERR__TIMED_OUT_QUEUE:
+    case RD_KAFKA_RESP_ERR_REQUEST_TIMED_OUT:
+    case RD_KAFKA_RESP_ERR_BROKER_NOT_AVAILABLE:
+    case RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE:
+    case RD_KAFKA_RESP_ERR_REPLICA_NOT_AVAILABLE:
+    case RD_KAFKA_RESP_ERR_OFFSET_NOT_AVAILABLE:
+    case RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION:
+    case RD_KAFKA_RESP_ERR_FENCED_LEADER_EPOCH:
+    case RD_KAFKA_RESP_ERR_UNKNOWN_LEADER_EPOCH:
+    case RD_KAFKA_RESP_ERR_KAFKA_STORAGE_ERROR:
+        return true;
+    default:
+        return false;
+    }
+}
+
+bool sql_is_unknown_partition(rd_kafka_resp_err_t err)
+{
+    return err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || err == RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC ||
+           err == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION;
+}
+
+bool sql_fail_kafka(struct sql_error *e, rd_kafka_resp_err_t err, const char *fmt, ...)
+{
+    const char *advice = console_acl_advice(err);
+    char text[sizeof(e->message)];
+    va_list args;
+
+    va_start(args, fmt);
+    vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    sql_fail(e, "%s: %s%s", text, advice ? advice : rd_kafka_err2str(err),
+             is_retriable(err) ? "; `weir status` shows what is down" : "");
+    e->retriable = is_retriable(err);
+    return false;
+}
+
+/* Ctrl-C can't end a request of librdkafka, so attempts are short. They grow, so that a slow broker gets enough time. */
+static int attempt_ms(int64_t began_us)
+{
+    return FIRST_ATTEMPT_MS + (int)((console_now_us() - began_us) / 1000 / 8);
+}
+
+/* Call it after an attempt has failed with `e`. It backs off, and may replace the error. */
+static bool should_retry(struct sql_cluster *c, int64_t began_us, struct sql_error *e)
+{
+    rd_kafka_poll(c->console->rk, e->retriable ? BACK_OFF_MS : 0);
+    if (console_is_interrupted())
+        return sql_fail_interrupted(e);
+    if (console_cannot_connect(c->console, began_us + c->timeout_us)) {
+        sql_fail(e, "%s", console_connect_failure(c->console));
+        e->retriable = true;
+        return false;
+    }
+    return e->retriable && console_now_us() < began_us + c->timeout_us;
+}
+
+/* ---- topics ---- */
+
+/* name NULL: all topics. Else the result has one topic, without partitions if it doesn't exist. The caller destroys the result. */
+static const struct rd_kafka_metadata *fetch_metadata(struct sql_cluster *c, const char *name,
+                                                      int64_t began_us, struct sql_error *e)
+{
+    rd_kafka_topic_t *topic = name ? rd_kafka_topic_new(c->console->rk, name, NULL) : NULL;
+    const struct rd_kafka_metadata *m = NULL;
+
+    do {
+        rd_kafka_resp_err_t err = rd_kafka_metadata(c->console->rk, !name, topic, &m, attempt_ms(began_us));
+
+        if (!err) {
+            c->console->connected = true;
+            if (name)
+                err = m->topic_cnt == 1 ? m->topics[0].err : RD_KAFKA_RESP_ERR__BAD_MSG;
+            if (!err || err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART)
+                break;
+            rd_kafka_metadata_destroy(m);
+        }
+        m = NULL;
+        sql_fail_kafka(e, err, "%s can't be read", name ? name : "the list of topics");
+    } while (should_retry(c, began_us, e));
+    if (topic)
+        rd_kafka_topic_destroy(topic);
+    return m;
+}
+
+static int compare_topics(const void *a, const void *b)
+{
+    return strcmp(((const struct sql_topic *)a)->name, ((const struct sql_topic *)b)->name);
+}
+
+bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_topics *out,
+                             struct sql_error *e)
+{
+    struct sql_error failure;
+    const struct rd_kafka_metadata *m = fetch_metadata(c, NULL, console_now_us(), &failure);
+
+    *out = (struct sql_topics){0};
+    if (!m) {
+        *e = failure;
+        return false;
+    }
+    for (int i = 0; i < m->topic_cnt; i++) {
+        const struct rd_kafka_metadata_topic *t = &m->topics[i];
+
+        if (t->topic && topic_name_ok(SLICE(t->topic)) && t->partition_cnt > 0)
+            *vector_add(a, out) = (struct sql_topic){arena_str(a, SLICE(t->topic)), t->partition_cnt,
+                                                     t->partitions[0].replica_cnt};
+    }
+    rd_kafka_metadata_destroy(m);
+    if (out->n > 0)
+        qsort(out->v, (size_t)out->n, sizeof(*out->v), compare_topics);
+    return true;
+}
+
+bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
+                                  struct sql_error *e)
+{
+    struct sql_error failure;
+
+    *partitions = 0;
+    if (!topic_name_ok(SLICE(topic)))
+        return true;
+    const struct rd_kafka_metadata *m = fetch_metadata(c, topic, console_now_us(), &failure);
+    if (!m) {
+        *e = failure;
+        return false;
+    }
+    *partitions = m->topics[0].partition_cnt;
+    rd_kafka_metadata_destroy(m);
+    return true;
+}
+
+/* ---- offsets ---- */
+
+static rd_kafka_resp_err_t list_offsets(struct sql_cluster *c, const char *topic, int32_t partitions,
+                                        int64_t time_ms, int wait_ms, int64_t *offsets)
+{
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(partitions);
+
+    for (int32_t i = 0; i < partitions; i++)
+        rd_kafka_topic_partition_list_add(list, topic, i)->offset = time_ms;
+    rd_kafka_resp_err_t err = rd_kafka_offsets_for_times(c->console->rk, list, wait_ms);
+    for (int i = 0; i < partitions && !err; i++) {
+        const rd_kafka_topic_partition_t *p = &list->elems[i];
+
+        offsets[p->partition] = p->offset < 0 ? -1 : p->offset;
+        err = !p->err && p->offset < 0 && time_ms < 0 ? RD_KAFKA_RESP_ERR_OFFSET_NOT_AVAILABLE : p->err;
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+    return err;
+}
+
+/* Looks for the cause in fresh metadata, which also gives the next attempt the new leaders. */
+static void explain_missing_offsets(struct sql_cluster *c, const char *topic, rd_kafka_resp_err_t err,
+                                    int64_t began_us, struct sql_error *e)
+{
+    const struct rd_kafka_metadata *m = fetch_metadata(c, topic, began_us, e);
+
+    if (!m)
+        return;
+    const struct rd_kafka_metadata_topic *t = &m->topics[0];
+    sql_fail_kafka(e, err, "the offsets of %s can't be read", topic);
+    if (sql_is_unknown_partition(err)) /* a broker may not know a new topic yet */
+        e->retriable = true;
+    for (int i = t->partition_cnt - 1; i >= 0; i--)
+        if (t->partitions[i].leader < 0)
+            sql_fail_kafka(e, RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE, "%s-%d can't be read", topic,
+                           t->partitions[i].id);
+    rd_kafka_metadata_destroy(m);
+}
+
+bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t partitions, int64_t time_ms,
+                              int64_t *offsets, struct sql_error *e)
+{
+    const int64_t began_us = console_now_us();
+    struct sql_error failure;
+    rd_kafka_resp_err_t err;
+
+    while (partitions > 0 &&
+           (err = list_offsets(c, topic, partitions, time_ms, attempt_ms(began_us), offsets))) {
+        if (console_is_interrupted())
+            return sql_fail_interrupted(e);
+        explain_missing_offsets(c, topic, err, began_us, &failure);
+        if (!should_retry(c, began_us, &failure)) {
+            *e = failure;
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,108 @@
+// The requests to the server, as tools/ui/README.md describes them. Each failure becomes an Error with a sentence for the user.
+import {fromHex, toBytes} from './format.js';
+
+export const server = {}; // {cluster, readOnly}, after connect()
+let secret = localStorage.secret ?? '';
+
+const serverGone = () => new Error("`weir ui` doesn't answer. If it has ended, start it again, and open the address that it prints.");
+
+function rethrow(error) {
+  throw error.name === 'AbortError' ? error : serverGone();
+}
+
+async function post(name, parameters, signal, body) {
+  const headers = {Authorization: `Bearer ${encodeURIComponent(secret)}`};
+  const response = await fetch(`/api/${name}?${new URLSearchParams(parameters)}`, {method: 'POST', headers, body, signal}).catch(rethrow);
+  if (!response.ok) throw new Error((await response.text()).trim());
+  return response;
+}
+
+// Moves the secret from the address to localStorage, where a reload and other tabs find it. Unlike a cookie, that belongs to one port.
+export async function connect(signal) {
+  const parameters = new URLSearchParams(location.hash.slice(1));
+  if (parameters.has('secret')) {
+    secret = parameters.get('secret');
+    history.replaceState(null, '', '/');
+  }
+  Object.assign(server, await (await post('server', {}, signal)).json());
+  localStorage.secret = secret; // only now, so that a link with a wrong secret can't replace the right one
+}
+
+// Passes each line of the command's output to onLine(), parsed. Throws unless the command has succeeded.
+async function readOutput(response, onLine) {
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = '';
+  try {
+    for (;;) {
+      const {done, value} = await reader.read().catch(rethrow);
+      if (done) throw serverGone();
+      const lines = value.split('\n');
+      lines[0] = rest + lines[0];
+      rest = lines.pop();
+      for (const line of lines.filter(Boolean).map(text => JSON.parse(text))) {
+        if (line.exit === 0) return;
+        if (line.exit) throw new Error(line.stderr.replace(/^weir: /gm, '').trim() || `The command has ended with status ${line.exit}.`);
+        onLine(line);
+      }
+    }
+  } finally {
+    reader.cancel().catch(() => {}); // a broken stream has thrown its error above
+  }
+}
+
+// Returns the list that a command prints. If the command fails, the error's `partial` has what it could find out.
+export async function call(name, parameters, signal, body) {
+  let list = [];
+  try {
+    await readOutput(await post(name, parameters, signal, body), line => list = line);
+  } catch (error) {
+    throw Object.assign(error, {partial: list});
+  }
+  return list;
+}
+
+// Returns all topics, or the one with this name. A partition has the offsets `start` and `end`, unless its leader didn't tell them.
+export async function describeTopics(name, signal) {
+  const parameters = name === null ? {} : {topic: name};
+  async function offsets(time) {
+    const list = await call('offsets', {...parameters, time}, signal).catch(error => error.partial);
+    return new Map(list.map(({topic, partition, offset}) => [`${topic}:${partition}`, offset ?? NaN]));
+  }
+  const [topics, starts, ends] = await Promise.all([call('topics', parameters, signal), offsets('earliest'), offsets('latest')]);
+  return topics.map(({topic, configs, partitions}) => ({
+    name: topic,
+    configs,
+    partitions: partitions.map(p => ({...p, start: starts.get(`${topic}:${p.partition}`), end: ends.get(`${topic}:${p.partition}`)})),
+  }));
+}
+
+// ---- SQL ----
+
+function decodeValue(value) {
+  if (value === null || typeof value !== 'object') return value;
+  return 'integer' in value ? BigInt(value.integer) : fromHex(value.hex);
+}
+
+function sqlError(sql, {message, start, length}) {
+  const index = byteCount => new TextDecoder().decode(toBytes(sql).subarray(0, byteCount)).length;
+  return Object.assign(new Error(message), {place: Number.isInteger(start) && [index(start), index(start + length)]});
+}
+
+// `output` may have the functions begin(header), row(values, {group, isDeleted}), progress({records, total}) and notice(text).
+// A value is null, a boolean, a number, a BigInt, a string or a Uint8Array. An error may have a `place`: [start, end] in `sql`.
+export async function runSql(sql, output, signal) {
+  await readOutput(await post('sql', {}, signal, sql), event => {
+    signal?.throwIfAborted();
+    if (event.row) output.row?.(event.row.map(decodeValue), event);
+    else if (event.begin) output.begin?.(event.begin);
+    else if (event.progress) output.progress?.(event.progress);
+    else if (event.notice) output.notice?.(event.notice);
+    else if (event.error) throw sqlError(sql, event.error);
+  });
+}
+
+export async function queryRows(sql, signal) {
+  const rows = [];
+  await runSql(sql, {row: values => rows.push(values)}, signal);
+  return rows;
+}

@@ -1,0 +1,60 @@
+// One consumer group: its lag and its members, which are read again every few seconds.
+import {call, server} from './api.js';
+import {Table, button, div, failure, fill, heading, link, section, span, tiles, topicLink} from './dom.js';
+import {whole} from './format.js';
+import {groupStateTag, topicsOf, totalLag} from './groups.js';
+import {openResetDialog} from './reset.js';
+
+const REFRESH_MS = 3000;
+
+const recordsLink = ({topic, partition, currentOffset: offset}) => link({topic, from: 'offset', offset, partition}, whole(offset));
+const assignmentLines = member => [...Map.groupBy(member.assignment, p => p.topic)]
+  .map(([topic, partitions]) => div('', `${topic}: ${partitions.map(p => p.partition).join(', ')}`));
+
+const PARTITION_COLUMNS = [
+  ['Topic', '', p => topicLink(p.topic), p => p.topic],
+  ['Partition', '', p => p.partition],
+  ['Client', 'wide name', p => p.clientId ?? '–'],
+  ['Committed', '', p => p.currentOffset === null ? '–' : recordsLink(p)],
+  ['End offset', 'wide', p => whole(p.logEndOffset)],
+  ['Lag', '', p => whole(p.lag), p => p.lag],
+];
+const MEMBER_COLUMNS = [
+  ['Client', 'wraps', m => m.clientId],
+  ['Member', 'wide wraps left quiet', m => m.groupInstanceId ?? m.consumerId],
+  ['Host', '', m => m.host?.replace(/^\//, '')],
+  ['Partitions', 'wraps', assignmentLines],
+];
+
+export async function groupView(parameters, signal) {
+  const name = parameters.get('group'), describe = async () => (await call('consumer-groups', {group: name}, signal))[0];
+  const state = span(''), problem = div(''), figures = div('figures');
+  const partitions = new Table(PARTITION_COLUMNS), members = new Table(MEMBER_COLUMNS);
+  let group = null;
+
+  function show(described) {
+    fill(problem);
+    if (JSON.stringify(described) === JSON.stringify(group)) return;
+    group = described;
+    fill(state, groupStateTag(group.state));
+    fill(figures, tiles([['Lag', whole(totalLag(group.partitions))], ['Members', whole(group.members.length)],
+      ['Topics', whole(topicsOf(group).length)], ['Coordinator', `Broker ${group.coordinator}`]]));
+    partitions.show(group.partitions, 'The group has committed no offsets.');
+    members.show(group.members, 'The group has no members.');
+  }
+
+  const refresh = () => describe().then(show, error => fill(problem, failure(error)));
+
+  async function poll() {
+    if (!document.hidden) await refresh();
+    if (!signal.aborted) setTimeout(poll, REFRESH_MS);
+  }
+
+  show(await describe());
+  setTimeout(poll, REFRESH_MS);
+  return [
+    heading(link({groups: ''}, 'Groups'), name, state,
+      !server.readOnly && button('Reset offsets', () => openResetDialog(group, refresh), 'last')),
+    problem, figures, section('Members', '', members.element), section('Partitions', '', partitions.element),
+  ];
+}

@@ -1,0 +1,48 @@
+// The page of `weir ui`. The address chooses the view: #topics, #topic=NAME, #groups, #group=NAME or #sql.
+//
+// A view is a function from the parameters of the address and an AbortSignal to its elements. The signal ends the view's requests and
+// timers when the user leaves it. Anybody can write an address, so opening one never changes the cluster, and runs no SQL that it contains.
+import {connect, server} from './api.js';
+import {button, failure, fill, loading, tabLink, tag} from './dom.js';
+import {visible} from './format.js';
+import {groupView} from './group.js';
+import {groupsView} from './groups.js';
+import {sqlView} from './sql.js';
+import {topicView} from './topic.js';
+import {topicsView} from './topics.js';
+
+// Each row has the parameter that chooses the view, the view, and its tab.
+const VIEWS = [
+  ['topics', topicsView, 'Topics'],
+  ['topic', topicView, 'Topics'],
+  ['groups', groupsView, 'Groups'],
+  ['group', groupView, 'Groups'],
+  ['sql', sqlView, 'SQL'],
+];
+const TABS = ['Topics', 'Groups', 'SQL'];
+
+const main = document.querySelector('main');
+let current = new AbortController();
+
+async function showView() {
+  current.abort();
+  current = new AbortController();
+  const {signal} = current, parameters = new URLSearchParams(location.hash.slice(1));
+  const [, view, tab] = VIEWS.find(([key]) => parameters.has(key)) ?? VIEWS[0];
+
+  document.title = `${visible(parameters.get('topic') ?? parameters.get('group') ?? tab)} · weir`;
+  fill(document.getElementById('views'), TABS.map(title => tabLink({[title.toLowerCase()]: ''}, title, title === tab)));
+  fill(main, loading()).focus({preventScroll: true});
+  let content;
+  try {
+    await connect(signal);
+    fill(document.getElementById('cluster'), server.readOnly && tag('plain', 'read-only'), ' ', server.cluster);
+    content = await view(parameters, signal);
+  } catch (error) {
+    content = [failure(error), button('Try again', showView)];
+  }
+  if (!signal.aborted) fill(main, content);
+}
+
+addEventListener('hashchange', showView);
+showView();

@@ -1,0 +1,155 @@
+// The records of a topic. The address has the form's fields: `from`, `offset`, `time`, `partition` and `search`.
+import {server} from './api.js';
+import {
+  arrange, button, div, el, field, fill, form, integerInput, message, pending, pushAddress, select, span, submitButton, tag, timeInput,
+} from './dom.js';
+import {fromHex, many, size, time, toHex, toText} from './format.js';
+import {jsonTree, members} from './json.js';
+import {MATCHES_MAX, Pager, followRecords, readRecord, searchRecords} from './record_queries.js';
+import {Task} from './task.js';
+import {valueView} from './value.js';
+import {openWriteDialog} from './write.js';
+
+const LIVE_RECORDS_MAX = 100;
+const STARTS = [['newest', 'Newest'], ['oldest', 'Oldest'], ['offset', 'From an offset'], ['time', 'From a time'], ['live', 'Live']];
+
+// ---- one record ----
+
+function preview(hex, fullSize) {
+  const bytes = fromHex(hex), isCut = bytes.length < fullSize;
+  if (!fullSize) return span('soft', 'empty');
+  return [toText(bytes, isCut) ?? [tag('plain', 'hex'), ' ', toHex(bytes, ' ')], isCut && '…'];
+}
+
+async function recordDetails(topic, summary, signal) {
+  const {key, value, headers} = await readRecord(topic, summary, signal);
+  const part = (title, content) => div('value', el('h3', {}, title), content);
+  return div('details',
+    value ? valueView('Value', value) : part('Value', span('soft', 'The value is null. In a compacted topic, that deletes the key.')),
+    div('',
+      key ? valueView('Key', key) : part('Key', span('soft', 'The record has no key.')),
+      part('Headers', members(headers).length ? div('bytes', jsonTree(headers)) : span('soft', 'The record has no headers.'))));
+}
+
+function recordElement(topic, summary, signal) {
+  const {partition, offset, timestamp, key, keySize, value, valueSize} = summary;
+  const line = el('summary', {className: 'record'},
+    span('time', timestamp === null ? '–' : time(timestamp)), span('partition', partition), span('offset', offset),
+    span('key', keySize === null ? span('soft', 'null') : preview(key, keySize)),
+    span('preview', valueSize === null ? tag('warn', 'tombstone') : preview(value, valueSize)),
+    span('size wide', valueSize !== null && size(valueSize)));
+  const element = el('details', {ontoggle: () => {
+    arrange(element, element.open ? [line, pending(recordDetails(topic, summary, signal))] : [line]);
+  }}, line);
+  return element;
+}
+
+// ---- the three kinds of lists ----
+
+class RecordList {
+  #toElement;
+  body = div('');
+  footer = div('more');
+
+  constructor(topic, signal) {
+    const titles = ['Time (UTC)', 'Partition', 'Offset', 'Key', 'Value', 'Size'];
+    this.#toElement = summary => summary.element ??= recordElement(topic, summary, signal);
+    this.element = div('', div('card records', div('record head wide', titles.map(title => span('', title))), this.body), this.footer);
+  }
+
+  show(summaries, empty) {
+    arrange(this.body, summaries.length ? summaries.map(this.#toElement) : [div('none', empty)]);
+  }
+}
+
+function showPages(list, task, pager) {
+  const records = [];
+  async function loadPage() {
+    fill(list.footer);
+    const error = await task.run(pager.nextPage(task.signal).then(page => records.push(...page)), () => many(records.length, 'record'));
+    list.show(records, error ? 'No records were read.' : 'There are no records here.');
+    fill(list.footer, !error && pager.hasMore && button('Show more', loadPage));
+  }
+  list.show(records, 'Loading…');
+  loadPage();
+}
+
+async function showMatches(list, task, selection, backward) {
+  const matches = [], order = (a, b) => (backward ? -1 : 1) * (a.timestamp - b.timestamp || a.offset - b.offset);
+  const error = await task.run(searchRecords(selection, {...task.output, row: record => matches.push(record)}, task.signal), () => {
+    list.show(matches.sort(order), 'Searching…');
+    return many(matches.length, 'match', 'matches');
+  });
+  list.show(matches, error ? 'The search ended before it found a record.' : 'No record contains this text.');
+  if (matches.length === MATCHES_MAX)
+    task.output.notice(`The search ended at the first ${MATCHES_MAX} matches, so newer ones may be missing. Search from a later time.`);
+}
+
+// The query goes on during a pause, so the list is current again when the pause ends. Opening a record pauses the list.
+async function showLive(list, task, selection) {
+  let newest = [], count = 0, isPaused = false;
+  const pause = button('Pause', () => setPaused(!isPaused), 'small');
+  function setPaused(paused) {
+    isPaused = paused;
+    fill(pause, paused ? 'Resume' : 'Pause');
+  }
+  function row(record) {
+    count++;
+    if (newest.push(record) === 2 * LIVE_RECORDS_MAX) newest = newest.slice(LIVE_RECORDS_MAX);
+  }
+  list.body.onpointerdown = list.body.onclick = () => setPaused(isPaused || count > 0);
+  task.status.append(pause);
+  await task.run(followRecords(selection, {...task.output, row}, task.signal), () => {
+    if (!isPaused) list.show(newest.slice(-LIVE_RECORDS_MAX).reverse(), task.isRunning ? 'Waiting for new records…' : 'No records arrived.');
+    return [many(count, 'new record'), isPaused ? '; the list is paused' : count > LIVE_RECORDS_MAX && `; the last ${LIVE_RECORDS_MAX} are shown`];
+  });
+  pause.remove();
+}
+
+// ---- the form ----
+
+export async function recordsTab(topic, parameters, signal) {
+  const partitions = topic.partitions.map(p => p.partition), result = div('');
+  const from = select(STARTS, parameters.get('from'));
+  const partition = select([['', 'All'], ...partitions.map(p => [`${p}`, p])], parameters.get('partition'));
+  const offset = integerInput(parameters.get('offset')), moment = timeInput(parameters.get('time'));
+  const search = el('input', {type: 'search', value: parameters.get('search'), placeholder: 'Text in a key, value or header'});
+  const controls = form('toolbar', submit,
+    field('Show', from), field('Offset', offset), field('Time (UTC)', moment), field('Partition', partition), field('Search', search, 'grow'),
+    submitButton('Read'), !server.readOnly && button('Write a record', () => openWriteDialog(topic, afterWrite)));
+  let task = null;
+
+  function read() {
+    offset.disabled = from.value !== 'offset';
+    moment.disabled = from.value !== 'time';
+    task?.stop();
+    if (!controls.checkValidity()) return fill(result, message('Enter where the records begin.'));
+    const selection = {
+      topic: topic.name,
+      partition: partition.value ? Number(partition.value) : null,
+      offset: offset.disabled ? null : offset.valueAsNumber,
+      time: moment.disabled ? null : moment.valueAsNumber,
+      search: search.value,
+    };
+    const list = new RecordList(topic.name, signal), backward = from.value === 'newest';
+    task = new Task(signal);
+    fill(result, task.status, task.messages, list.element);
+    if (from.value === 'live') showLive(list, task, selection);
+    else if (selection.search) showMatches(list, task, selection, backward);
+    else showPages(list, task, new Pager(selection, partition.value ? [selection.partition] : partitions, backward));
+  }
+
+  function submit() {
+    read();
+    const used = Object.entries({from, offset, time: moment, partition, search}).filter(([, input]) => input.value && !input.disabled);
+    pushAddress([['topic', topic.name], ...used.map(([name, input]) => [name, input.value])]);
+  }
+
+  function afterWrite() {
+    if (from.value === 'newest' && !search.value) read();
+  }
+
+  from.onchange = partition.onchange = submit;
+  read();
+  return [controls, result];
+}

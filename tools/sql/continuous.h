@@ -1,15 +1,13 @@
 /* A continuous query: it reads one topic without end, and turns each new record into rows. plan.h says which queries can do that.
  *
- * Order:  open, start, any number of steps, close. After an error the query can only be closed. Several may be open together.
+ * Order:  open, start, any number of steps, close. After an error the query can only be closed. 
  * State:  between two steps, the positions and the rows of the table `state` are all that a query needs to continue in a new process.
- * Memory: the statement must outlive the query. */
+ * Memory: the statement and the database must outlive the query. A database serves one query. */
 #pragma once
 #include "tools/sql/output.h"
 #include "tools/sql/statement.h"
 #include "tools/sql/tail.h"
 #include <sqlite3.h>
-
-struct sql_database;
 
 /* Runs `SELECT … EMIT CHANGES` until it reaches its LIMIT, fails or is interrupted. Its state is in a temporary file. */
 bool sql_continuous_run(struct sql_database *d, const struct sql_statement *statement, bool from_end,
@@ -67,5 +65,5 @@ enum sql_step sql_continuous_step(struct sql_continuous *q, bool keep_windows_op
 
 const struct sql_positions *sql_continuous_positions(const struct sql_continuous *q);
 struct sql_progress sql_continuous_progress(const struct sql_continuous *q);
-/* Gives notice of late records and of values that aren't JSON, if there are new ones: at most once a minute, unless `is_last`. */
+/* Gives notice of late records and of values that aren't JSON, if there are new ones: at most every 10 s, unless `is_last`. */
 void sql_continuous_report(struct sql_continuous *q, struct sql_output *output, bool is_last);

@@ -1,5 +1,7 @@
 #include "tools/sql/plan.h"
 #include "tools/sql/functions.h"
+#include "tools/sql/result.h"
+#include "tools/sql/single_row.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -15,11 +17,12 @@ struct call {
 };
 
 struct planner {
-    sqlite3 *db;
+    struct sql_database *d;
     struct arena *arena;
     struct sql_rewrite *r;
     const struct sql_select *select;
     struct sql_plan *plan;
+    struct sql_result_column *result_columns;
     struct sql_error *e;
     VECTOR(struct sql_select_column) aliases; /* those that no column of FROM hides */
     VECTOR(struct key) keys;                  /* in the order of plan->grouping */
@@ -52,7 +55,7 @@ static bool check_from_item(const struct sql_from_item *item, bool is_first, str
            sql_fail_unsupported(e, item->text, "this function in the FROM clause of a continuous query");
 }
 
-bool sql_plan_check(const struct sql_statement *statement, struct sql_error *e)
+static bool check_clauses(const struct sql_statement *statement, struct sql_error *e)
 {
     const struct sql_select *s = &statement->select;
     const struct {
@@ -256,7 +259,7 @@ static bool is_aggregate(struct planner *p, struct slice function, int n_argumen
         sql_rewrite_add(p->r, i > 0 ? ", NULL" : "NULL");
     sql_rewrite_add(p->r, ") WHERE 0");
 
-    sqlite3_stmt *probe = sql_rewrite_prepare(p->r, p->db, &ignored);
+    sqlite3_stmt *probe = sql_rewrite_prepare(p->r, p->d->db, &ignored);
     bool has_row = probe && sqlite3_step(probe) == SQLITE_ROW;
     sqlite3_finalize(probe);
     return has_row;
@@ -310,7 +313,7 @@ static void find_aliases(struct planner *p)
         sql_rewrite_add(p->r, "SELECT %s FROM ", sql_quote_name(p->arena, column.alias));
         sql_rewrite_copy(p->r, p->select->from);
 
-        sqlite3_stmt *probe = sql_rewrite_prepare(p->r, p->db, &ignored);
+        sqlite3_stmt *probe = sql_rewrite_prepare(p->r, p->d->db, &ignored);
         if (!probe)
             *vector_add(p->arena, &p->aliases) = column;
         sqlite3_finalize(probe);
@@ -497,11 +500,11 @@ static bool prepare_input(struct planner *p)
         p->plan->has_window = add_window(p, p->keys.v[i].expression);
     add_between(p, " FROM ", p->select->from, "");
     add_between(p, " WHERE ", p->select->where, "");
-    p->plan->input = sql_rewrite_prepare(p->r, p->db, p->e);
+    p->plan->input = sql_rewrite_prepare(p->r, p->d->db, p->e);
     return p->plan->input != NULL;
 }
 
-static void add_group_table(struct planner *p, struct sql_row_source *group)
+static void add_group_table(struct planner *p)
 {
     const char *separator = "";
 
@@ -512,8 +515,7 @@ static void add_group_table(struct planner *p, struct sql_row_source *group)
     }
     for (int i = 0; i < p->calls.n; i++, separator = ", ")
         sql_rewrite_add(p->r, "%saggregate$%d", separator, i);
-    group->columns = sql_rewrite_finish(p->r);
-    sql_row_source_add(group, p->db);
+    p->plan->group = sql_single_row_add(p->d, "group$", sql_rewrite_finish(p->r), p->keys.n + p->calls.n);
 }
 
 static enum visit replace_with_group(struct planner *p, struct slice expression)
@@ -540,7 +542,7 @@ static enum visit replace_with_group(struct planner *p, struct slice expression)
                : VISIT_PARTS;
 }
 
-static bool prepare_output(struct planner *p, const struct sql_row_source *group)
+static bool prepare_output(struct planner *p)
 {
     const struct sql_select *s = p->select;
 
@@ -548,15 +550,14 @@ static bool prepare_output(struct planner *p, const struct sql_row_source *group
     if (!walk_columns(p, replace_with_group) || !walk(p, s->having, replace_with_group) ||
         !walk(p, s->having, expand_alias))
         return false;
-    p->plan->is_key = arena_alloc(p->arena, (size_t)s->columns.n * sizeof(bool));
     sql_rewrite_add(p->r, "SELECT ");
     for (int i = 0; i < s->columns.n; i++) {
         add_between(p, "", s->columns.v[i].expression, ", ");
-        p->plan->is_key[i] = find_key(p, without_collate(s->columns.v[i].expression)) != NULL;
+        p->result_columns[i].is_key = find_key(p, without_collate(s->columns.v[i].expression)) != NULL;
     }
     add_between(p, "(", s->having, ") AND ");
-    sql_rewrite_add(p->r, "1 FROM %s", group->name);
-    p->plan->output = sql_rewrite_prepare(p->r, p->db, p->e);
+    sql_rewrite_add(p->r, "1 FROM group$");
+    p->plan->output = sql_rewrite_prepare(p->r, p->d->db, p->e);
     if (!p->plan->output && strstr(p->e->message, "no such column"))
         return sql_fail_unsupported(
             p->e, p->e->place,
@@ -564,7 +565,7 @@ static bool prepare_output(struct planner *p, const struct sql_row_source *group
     return p->plan->output != NULL;
 }
 
-static bool plan_aggregation(struct planner *p, struct sql_row_source *group)
+static bool plan_aggregation(struct planner *p)
 {
     const struct sql_select *s = p->select;
 
@@ -580,8 +581,8 @@ static bool plan_aggregation(struct planner *p, struct sql_row_source *group)
     }
     if (!walk(p, s->where, expand_alias) || !walk(p, s->having, expand_alias) || !prepare_input(p))
         return false;
-    add_group_table(p, group);
-    return prepare_output(p, group);
+    add_group_table(p);
+    return prepare_output(p);
 }
 
 static bool plan_projection(struct planner *p, struct slice query)
@@ -589,7 +590,7 @@ static bool plan_projection(struct planner *p, struct slice query)
     /* An aggregate in a subquery can belong to the query around it, as in SELECT (SELECT sum(total)) FROM orders. */
     add_between(p, "", sql_span(query, p->select->from), " WHERE 0");
 
-    sqlite3_stmt *probe = sql_rewrite_prepare(p->r, p->db, p->e);
+    sqlite3_stmt *probe = sql_rewrite_prepare(p->r, p->d->db, p->e);
     if (!probe)
         return false;
     bool aggregates = sqlite3_step(probe) == SQLITE_ROW;
@@ -599,32 +600,127 @@ static bool plan_projection(struct planner *p, struct slice query)
         return sql_fail_unsupported(p->e, query,
                                     "a subquery that aggregates the stream of a continuous query");
     sql_rewrite_copy(p->r, query);
-    p->plan->input = sql_rewrite_prepare(p->r, p->db, p->e);
+    p->plan->input = sql_rewrite_prepare(p->r, p->d->db, p->e);
     return p->plan->input != NULL;
 }
 
-bool sql_plan_make(sqlite3 *db, struct sql_rewrite *r, const struct sql_statement *statement,
-                   struct sql_row_source *group, struct sql_plan *plan, struct sql_error *e)
+/* Lets SQLite check the query as it is written, and takes the columns of the result from it. */
+static bool describe_result(struct planner *p, struct slice query)
+{
+    sql_rewrite_copy(p->r, query);
+    sqlite3_stmt *written = sql_tables_prepare(p->d, p->r, p->e);
+
+    if (!written)
+        return false;
+    int n = sqlite3_column_count(written);
+    const struct sql_column *columns = sql_result_columns(p->d, written, p->select);
+
+    sqlite3_finalize(written);
+    p->result_columns = arena_alloc(p->arena, (size_t)n * sizeof(*p->result_columns));
+    for (int i = 0; i < n; i++)
+        p->result_columns[i] = (struct sql_result_column){.name = columns[i].name,
+                                                          .is_time = columns[i].type == SQL_TYPE_TIMESTAMP};
+    p->plan->columns = columns;
+    p->plan->result =
+        (struct sql_result){.columns = p->result_columns, .n_columns = n, .is_continuous = true};
+    return true;
+}
+
+/* ---- joins ---- */
+
+static bool check_tables(struct sql_database *d, const struct sql_from_items *items, struct sql_error *e)
+{
+    const struct sql_table *first = d->tables.v[0];
+
+    for (int i = 1; i < items->n; i++) {
+        if (!d->tables.v[i]->is_latest && first->is_latest)
+            return sql_fail_at(e, items->v[i].text,
+                               "a continuous query must name its stream first, and then join tables");
+        if (!d->tables.v[i]->is_latest)
+            return sql_fail_unsupported(e, items->v[i].text,
+                                        "a continuous join of two streams (join latest('topic') or a table)");
+    }
+    return !first->is_latest ||
+           sql_fail_unsupported(e, items->v[0].text,
+                                arena_printf(&d->arena,
+                                             "a continuous query of a table (its changes are a stream: "
+                                             "CREATE STREAM changes WITH (kafka_topic = '%s'))",
+                                             first->source->topic));
+}
+
+/* Checks a line of EXPLAIN QUERY PLAN, such as "SCAN c VIRTUAL TABLE INDEX 4:". Index 0 reads the whole table. */
+static bool is_cheap_loop(struct planner *p, const struct sql_from_item *item, const char *line)
+{
+    if (item == &p->select->from_items.v[0]) {
+        const char *scan = arena_printf(p->arena, "SCAN %s VIRTUAL", item->alias ? item->alias : item->name);
+
+        return strncmp(line, scan, strlen(scan)) == 0;
+    }
+    return item->kind == SQL_FROM_FUNCTION || !strstr(line, " INDEX 0:");
+}
+
+static bool check_joins(struct planner *p)
+{
+    const struct sql_from_item *item = p->select->from_items.v, *end = item + p->select->from_items.n;
+
+    sql_rewrite_add(p->r, "EXPLAIN QUERY PLAN %s", sqlite3_sql(p->plan->input));
+    sqlite3_stmt *explain = sql_rewrite_prepare(p->r, p->d->db, p->e);
+    bool ok = explain != NULL;
+
+    while (ok && item < end && sqlite3_step(explain) == SQLITE_ROW) {
+        const char *line = (const char *)sqlite3_column_text(explain, 3);
+        bool is_in_subquery = sqlite3_column_int(explain, 1) != 0;
+
+        if (is_in_subquery || !sql_token_is(sql_token_peek(SLICE(line)), "SCAN MULTI"))
+            continue;
+        ok = is_cheap_loop(p, item, line) ||
+             sql_fail_unsupported(
+                 p->e, item->text,
+                 "a continuous join without a condition such as table.column = stream.column");
+        item++;
+    }
+    sqlite3_finalize(explain);
+    return ok;
+}
+
+bool sql_plan_make(struct sql_plan *plan, struct sql_database *d, const struct sql_statement *statement,
+                   const struct sql_record *(*next)(void *arg), void *arg, struct sql_error *e)
 {
     const struct sql_select *s = &statement->select;
-    struct planner p = {.db = db, .arena = r->arena, .r = r, .select = s, .plan = plan, .e = e};
+    struct sql_rewrite r = {.arena = &d->arena};
+    struct planner p = {.d = d, .arena = &d->arena, .r = &r, .select = s, .plan = plan, .e = e};
 
-    /* SQLite never reorders a CROSS JOIN. */
+    *plan = (struct sql_plan){0};
+    if (!check_clauses(statement, e) || !sql_tables_add(d, statement, &r, e) ||
+        !check_tables(d, &statement->tables, e))
+        return false;
+    plan->stream = d->tables.v[0];
+    plan->stream->next = next;
+    plan->stream->arg = arg;
     for (int i = 1; i < s->from_items.n; i++) {
         const struct sql_from_item *item = &s->from_items.v[i];
 
-        if (item->join == SQL_JOIN_INNER)
-            sql_rewrite_replace(r, item->join_text, item->is_natural ? " NATURAL CROSS JOIN" : " CROSS JOIN");
+        if (item->join == SQL_JOIN_INNER) /* SQLite never reorders a CROSS JOIN */
+            sql_rewrite_replace(&r, item->join_text,
+                                item->is_natural ? " NATURAL CROSS JOIN" : " CROSS JOIN");
         p.has_using |= item->is_natural || item->using.p;
     }
-    if (!walk_columns(&p, find_aggregate) || !walk(&p, s->having, find_aggregate))
+    if (!describe_result(&p, statement->query) || !walk_columns(&p, find_aggregate) ||
+        !walk(&p, s->having, find_aggregate))
         return false;
-    if (!(p.calls.n > 0 || s->group_by.n > 0 ? plan_aggregation(&p, group)
-                                             : plan_projection(&p, statement->query)))
+    bool is_aggregation = p.calls.n > 0 || s->group_by.n > 0;
+
+    if (!(is_aggregation ? plan_aggregation(&p) : plan_projection(&p, statement->query)) || !check_joins(&p))
         return false;
     if (statement->grace.p && !plan->has_window)
         return sql_fail_at(
             e, statement->grace,
             "GRACE PERIOD needs a time window in GROUP BY, such as tumble(timestamp, '1 minute')");
     return true;
+}
+
+void sql_plan_drop(struct sql_plan *plan)
+{
+    sqlite3_finalize(plan->input);
+    sqlite3_finalize(plan->output);
 }

@@ -2,7 +2,7 @@
  *
  * Order:  set the first fields, and call sql_tail_refresh() to start. Call it again from time to time. */
 #pragma once
-#include "tools/sql/cluster.h"
+#include "tools/sql/scan.h"
 
 /* How far a partition has been read. */
 struct sql_position {
@@ -15,17 +15,10 @@ struct sql_positions {
 };
 uint64_t sql_record_hash(const struct sql_record *record);
 
-/* The records that a query needs. Others may be read too. */
-struct sql_tail_bounds {
-    int64_t first_partition, last_partition, min_offset, min_timestamp;
-};
-#define SQL_WHOLE_TOPIC ((struct sql_tail_bounds){.last_partition = INT32_MAX})
-
 struct sql_tail {
-    struct heap *heap;
-    struct sql_cluster *cluster;
+    struct sql_database *database;
     const char *topic;
-    struct sql_tail_bounds bounds;
+    struct sql_bounds bounds;       /* they choose the partitions, and where each begins */
     bool from_end;                  /* skip the records that the topic has at the start */
     struct sql_positions positions; /* in the heap; they may come from an earlier run */
 

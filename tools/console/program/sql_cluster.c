@@ -26,6 +26,7 @@ struct sql_cluster *sql_cluster_open(struct console *console)
     struct sql_cluster *c = arena_alloc(&console->arena, sizeof(*c));
 
     c->console = console;
+    bytes_init(&c->brokers, console->heap);
     c->timeout_us = (console->api_timeout_ms ? console->api_timeout_ms : TIMEOUT_MS) * 1000;
     c->arrivals = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (c->arrivals < 0) {
@@ -54,6 +55,7 @@ void sql_cluster_close(struct sql_cluster *c)
     if (!c)
         return;
     rd_kafka_conf_destroy(c->conf);
+    bytes_drop(&c->brokers);
     close(c->arrivals);
 }
 
@@ -160,6 +162,19 @@ static bool should_retry(struct sql_cluster *c, int64_t began_us, struct sql_err
 
 /* ---- topics ---- */
 
+static void note_brokers(struct sql_cluster *c, const struct rd_kafka_metadata *m)
+{
+    c->brokers.len = 0;
+    for (int i = 0; i < m->broker_cnt; i++) {
+        const struct rd_kafka_metadata_broker *b = &m->brokers[i];
+
+        if (b->host)
+            bytes_printf(&c->brokers, strchr(b->host, ':') ? "[%s]:%d," : "%s:%d,", b->host, b->port);
+    }
+    if (c->brokers.len > 0)
+        c->brokers.p[c->brokers.len - 1] = 0;
+}
+
 /* name NULL: all topics. Else the result has one topic, without partitions if it doesn't exist. The caller destroys the result. */
 static const struct rd_kafka_metadata *fetch_metadata(struct sql_cluster *c, const char *name,
                                                       int64_t began_us, struct sql_error *e)
@@ -172,6 +187,7 @@ static const struct rd_kafka_metadata *fetch_metadata(struct sql_cluster *c, con
 
         if (!err) {
             c->console->connected = true;
+            note_brokers(c, m);
             if (name)
                 err = m->topic_cnt == 1 ? m->topics[0].err : RD_KAFKA_RESP_ERR__BAD_MSG;
             if (!err || err == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART)

@@ -13,8 +13,9 @@ void sql_cluster_close(struct sql_cluster *c); /* after its readers and writers;
 struct sql_cluster {
     struct console *console;
     rd_kafka_conf_t *conf;
-    int64_t timeout_us; /* how long a statement waits for an unavailable broker */
-    int arrivals;       /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
+    struct bytes brokers; /* their addresses in the latest metadata, with commas and a NUL */
+    int64_t timeout_us;   /* how long a statement waits for an unavailable broker */
+    int arrivals;         /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
 };
 
 /* Its `rk` is a client for metadata and admin requests. */

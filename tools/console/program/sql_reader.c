@@ -61,6 +61,9 @@ static bool create_consumer(struct sql_reader *r, struct sql_error *e)
     const uint64_t one = 1;
     char why[512];
 
+    /* A dead bootstrap server shouldn't delay every scan. An endless reader keeps them, because it may outlive all present brokers. */
+    if (!r->is_endless && r->cluster->brokers.len > 0)
+        sql_conf_set(conf, "bootstrap.servers", (const char *)r->cluster->brokers.p);
     sql_conf_set(conf, "check.crcs", "true");
     sql_conf_set(conf, "auto.offset.reset", "error");
     sql_conf_set(conf, "enable.auto.offset.store", "false");

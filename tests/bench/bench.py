@@ -3,8 +3,8 @@
 
     bench.py [--scale S] [--only GROUP,…|all] [--system kafka,weir] [--out FILE]
 
-Groups: start produce tls codecs java requests latency burst partitions many wider members groups shares tools slow_disk, and of three nodes:
-three traffic wide three_java three_shares replicas failover faults takeover transactions. A scale of 1 produces 1 GB a row.
+Groups: start produce tls codecs java requests latency burst partitions many wider members groups shares sql tools slow_disk, and of three
+nodes: three traffic wide three_java three_shares replicas failover faults takeover transactions. A scale of 1 produces 1 GB a row.
 Without --only it runs the groups of publish.py. If it does so with both systems and a scale of at least 1, it writes their figures into
 README.md and docs/benchmarks.md."""
 import argparse
@@ -28,6 +28,7 @@ from harness.certificates import Authority
 from harness.ports import free_port
 from harness.process import Process
 from measure import Meter, Reserve, Span, kernel_seconds, kernel_threads, touch_memory
+from queries import Queries
 from rows import ROWS, table
 from shares import Shares
 from slow_disk import SlowDisk
@@ -41,7 +42,7 @@ RESERVE_MORE = 0.5 * GB # for the client's queue
 BURST = 2 * 1000 ** 3
 
 
-class Bench(ThreeNodes, Traffic, Shares, SlowDisk):
+class Bench(ThreeNodes, Traffic, Shares, Queries, SlowDisk):
     def __init__(self, system, scale, figures):
         self.system, self.scale, self.figures = system, scale, figures
         self.node = self.meter = None
@@ -388,8 +389,7 @@ class Bench(ThreeNodes, Traffic, Shares, SlowDisk):
 
 
 OURS = {"partitions", "records", "size", "rate", "transactions"}
-GROUPS = [n[len("group_"):] for n in (*Bench.__dict__, *ThreeNodes.__dict__, *Traffic.__dict__, *Shares.__dict__, *SlowDisk.__dict__)
-          if n.startswith("group_")]
+GROUPS = [n[len("group_"):] for base in Bench.__mro__ for n in base.__dict__ if n.startswith("group_")]
 
 
 def floor(mode, *args):

@@ -8,7 +8,8 @@ from harness import ROOT, kafka
 from rows import number
 
 # The groups of bench.py that measure the rows below.
-GROUPS = ["start", "produce", "tls", "codecs", "java", "three_java", "three", "traffic", "transactions", "shares", "three_shares", "tools"]
+GROUPS = ["start", "produce", "tls", "codecs", "java", "three_java", "three", "traffic", "transactions", "shares", "three_shares", "sql",
+          "tools"]
 
 Row = collections.namedtuple("Row", "figure unit what")
 # README.md always shows these rows.

@@ -1,0 +1,144 @@
+#include "tools/console/program/sql_events.h"
+#include "base/list.h"
+#include "tools/sql/value_text.h"
+#include <inttypes.h>
+
+#define SAFE_INTEGER_MAX ((INT64_C(1) << 53) - 1) /* JavaScript rounds larger numbers */
+enum { FLUSH_BYTES = 64 << 10 };
+
+struct events {
+    struct sql_output output;
+    struct console *console;
+    struct json line;
+    int n_columns;
+};
+
+static struct events *events_of(struct sql_output *o)
+{
+    return container_of(o, struct events, output);
+}
+
+static struct json *begin_line(struct sql_output *o)
+{
+    struct events *events = events_of(o);
+
+    events->line = (struct json){.out = &events->console->out};
+    json_open(&events->line, NULL, '{');
+    return &events->line;
+}
+
+static void end_line(struct json *j)
+{
+    json_close(j, '}');
+    bytes_printf(j->out, "\n");
+}
+
+static void send_line(struct sql_output *o)
+{
+    end_line(&events_of(o)->line);
+    console_flush(events_of(o)->console);
+}
+
+static void print_begin(struct sql_output *o, const struct sql_result *result)
+{
+    struct json *j = begin_line(o);
+
+    events_of(o)->n_columns = result->n_columns;
+    json_open(j, "begin", '{');
+    json_open(j, "columns", '[');
+    for (int i = 0; i < result->n_columns; i++) {
+        json_open(j, NULL, '{');
+        json_str(j, "name", result->columns[i].name);
+        json_bool(j, "isTime", result->columns[i].is_time);
+        json_bool(j, "isKey", result->columns[i].is_key);
+        json_close(j, '}');
+    }
+    json_close(j, ']');
+    json_bool(j, "isContinuous", result->is_continuous);
+    json_close(j, '}');
+    send_line(o);
+}
+
+/* Nested JSON becomes a string, so that its numbers stay exact and it can't be mistaken for {"hex":…} or {"integer":…}. */
+static void print_value(struct json *j, struct sql_value value)
+{
+    if (value.type == SQL_JSON)
+        value.type = SQL_TEXT;
+    if (value.type == SQL_INTEGER &&
+        (value.integer > SAFE_INTEGER_MAX || value.integer < -SAFE_INTEGER_MAX)) {
+        char digits[24];
+
+        snprintf(digits, sizeof(digits), "%" PRId64, value.integer);
+        json_open(j, NULL, '{');
+        json_str(j, "integer", digits);
+        json_close(j, '}');
+    } else {
+        sql_value_print_json(j, NULL, &value);
+    }
+}
+
+static void print_row(struct sql_output *o, const struct sql_row *row)
+{
+    struct json *j = begin_line(o);
+
+    json_open(j, "row", '[');
+    for (int i = 0; i < events_of(o)->n_columns; i++)
+        print_value(j, row->values[i]);
+    json_close(j, ']');
+    if (row->group.p) {
+        json_text(j, "group", row->group);
+        json_bool(j, "isDeleted", row->is_deleted);
+    }
+    end_line(j);
+    if (j->out->len >= FLUSH_BYTES)
+        console_flush(events_of(o)->console);
+}
+
+static void print_end(struct sql_output *o)
+{
+    json_bool(begin_line(o), "end", true);
+    send_line(o);
+}
+
+static void print_progress(struct sql_output *o, const struct sql_progress *progress)
+{
+    struct json *j = begin_line(o);
+
+    json_open(j, "progress", '{');
+    json_int(j, "records", progress->records);
+    json_int(j, "total", progress->total);
+    json_close(j, '}');
+    send_line(o);
+}
+
+static void print_notice(struct sql_output *o, const char *text)
+{
+    json_str(begin_line(o), "notice", text);
+    send_line(o);
+}
+
+static void print_error(struct sql_output *o, const struct sql_error *e, struct slice text)
+{
+    struct json *j = begin_line(o);
+
+    json_open(j, "error", '{');
+    json_str(j, "message", e->message);
+    if (e->place.p) {
+        json_int(j, "start", e->place.p - text.p);
+        json_int(j, "length", (int64_t)e->place.len);
+    }
+    json_close(j, '}');
+    send_line(o);
+}
+
+int sql_events_run(struct console *c, struct sql_engine *engine, struct slice text)
+{
+    struct events events = {.output = {print_begin, print_row, print_end, print_progress, print_notice},
+                            .console = c};
+    struct sql_error e;
+
+    if (sql_engine_run(engine, text, &events.output, &e))
+        return EXIT_OK;
+    print_error(&events.output, &e, text);
+    return EXIT_FAILED;
+}

@@ -129,6 +129,22 @@ def test_error_for_another_log_directory_says_how_to_allow_it(installed):
     wait_in_journal(installed, "/srv/weir.*systemctl edit weir.*ReadWritePaths=")
 
 
+def test_sql_service_runs_its_file_and_is_restarted_after_a_kill(machine):
+    def has_counted(n):
+        return machine.sh("""weir sql --csv "SELECT n FROM latest('counts')" 2>&1 || true""").split() == ["n", str(n)]
+
+    (machine.root / "etc/weir/shop.sql").write_text("CREATE TABLE counts AS SELECT count(*) AS n FROM hello;")
+    machine.sh("systemctl start weir-sql@shop && systemd-analyze security --no-pager --threshold=20 weir-sql@shop.service")
+    until("the query has counted the first record", lambda: has_counted(1))
+    machine.sh("systemctl kill --signal=KILL weir-sql@shop && echo 'a second record' | weir produce --topic hello")
+    until("the query has counted the second record", lambda: has_counted(2))
+    machine.sh("runuser -u weir-sql -- ls /var/lib/weir", code=2)
+
+    (machine.root / "etc/weir/shop.sql").write_text("CREATE TABLE counts AS SELECT;")
+    machine.sh("systemctl restart weir-sql@shop")
+    until("the wrong file has stopped the service", lambda: machine.sh("systemctl show -P ActiveState weir-sql@shop") == "failed")
+
+
 def test_records_survive_removing_the_package(machine):
     machine.sh("dpkg -r weir")
     machine.install(machine.package)

@@ -79,6 +79,11 @@ void sql_cluster_wait(struct sql_cluster *c, int wait_ms);
 
 /* ---- writing ---- */
 
+struct sql_offset {
+    int32_t partition;
+    int64_t offset;
+};
+
 /* With a transactional id, the writer fences all earlier writers of that id, and writes in transactions. NULL: no transactions.
  * After an error it can only be closed. Being fenced is a retriable error, because a transaction's timeout looks the same. */
 struct sql_writer;
@@ -86,12 +91,11 @@ struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactio
 /* Copies the record. partition -1: by the key, as Java's producer chooses it. timestamp -1: now. */
 bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_record *record,
                      struct sql_error *e);
+/* Commits these offsets for a consumer group without members, if the transaction commits. */
+bool sql_writer_send_offsets(struct sql_writer *w, const char *group, const char *topic,
+                             const struct sql_offset *offsets, int n_offsets, struct sql_error *e);
 /* Waits until all records are acknowledged, and commits their transaction. After an error, it may or may not have committed. */
 bool sql_writer_commit(struct sql_writer *w, struct sql_error *e);
 /* After a commit: where the record of the last sql_writer_send() is. */
-struct sql_written {
-    int32_t partition;
-    int64_t offset;
-};
-struct sql_written sql_writer_last_written(const struct sql_writer *w);
+struct sql_offset sql_writer_last_written(const struct sql_writer *w);
 void sql_writer_close(struct sql_writer *w); /* aborts an open transaction; NULL is fine */

@@ -365,6 +365,7 @@ struct sql_continuous *sql_continuous_open(struct sql_database *d, const struct 
     }
     q->info = (struct sql_continuous_info){.topic = plan->stream->source->topic,
                                            .result = plan->result,
+                                           .columns = plan->columns,
                                            .has_groups = plan->output != NULL,
                                            .n_keys = plan->grouping.keys.n};
     q->values = arena_alloc(&d->arena, (size_t)(sqlite3_column_count(plan->input) + plan->result.n_columns) *

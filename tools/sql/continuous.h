@@ -24,8 +24,9 @@ void sql_continuous_close(struct sql_continuous *q); /* NULL is fine */
 struct sql_continuous_info {
     const char *topic;
     struct sql_result result;
-    bool has_groups; /* each row replaces the last row of its group */
-    int n_keys;      /* the number of terms of GROUP BY */
+    const struct sql_column *columns; /* of the result, with their types (schema.h) */
+    bool has_groups;                  /* each row replaces the last row of its group */
+    int n_keys;                       /* the number of terms of GROUP BY */
 };
 const struct sql_continuous_info *sql_continuous_info(const struct sql_continuous *q);
 

@@ -29,6 +29,8 @@ static bool add_positions(struct sql_tail *t, struct arena *a, int32_t partition
 
         if (from_end || starts[i] < 0 || start > ends[i])
             start = ends[i];
+        if (!sql_bounds_have_partition(&t->bounds, i))
+            start = -1;
         *vector_add(t->database->heap, &t->positions) =
             (struct sql_position){.next_offset = start, .last_offset = -1};
     }

@@ -6,7 +6,7 @@
 
 /* How far a partition has been read. */
 struct sql_position {
-    int64_t next_offset;
+    int64_t next_offset; /* -1: the query doesn't read this partition */
     int64_t last_offset; /* of the last record that was read; -1: none */
     uint64_t last_hash;  /* sql_record_hash() of that record */
 };

@@ -23,7 +23,7 @@ struct sql_writer {
     struct sql_cluster *cluster;
     const char *transactional_id;
     struct memory_transaction *transaction;
-    struct sql_written last;
+    struct sql_offset last;
     bool is_fenced;
 };
 
@@ -450,8 +450,15 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
     struct memory_record *added = append(c, t, *record);
 
     added->transaction = w->transaction;
-    w->last = (struct sql_written){added->record.partition, added->record.offset};
+    w->last = (struct sql_offset){added->record.partition, added->record.offset};
     return true;
+}
+
+/* There are no consumer groups here, because no query reads their offsets. */
+bool sql_writer_send_offsets(struct sql_writer *w, const char *group, const char *topic,
+                             const struct sql_offset *offsets, int n_offsets, struct sql_error *e)
+{
+    return may_write(w, __func__, e);
 }
 
 bool sql_writer_commit(struct sql_writer *w, struct sql_error *e)
@@ -462,7 +469,7 @@ bool sql_writer_commit(struct sql_writer *w, struct sql_error *e)
     return call_succeeds(w->cluster, __func__, e);
 }
 
-struct sql_written sql_writer_last_written(const struct sql_writer *w)
+struct sql_offset sql_writer_last_written(const struct sql_writer *w)
 {
     return w->last;
 }

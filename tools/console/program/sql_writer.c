@@ -1,0 +1,312 @@
+/* The calls of tools/sql/cluster.h that change the cluster. Each writer has a producer of its own. */
+#include "tools/console/program/sql_cluster.h"
+
+enum { SLICE_MS = 500, ABORT_MS = 2000, OFFSETS_MS = 10000, TIMEOUT_MS = 30000 };
+
+struct sql_writer {
+    struct sql_cluster *cluster;
+    rd_kafka_t *producer;
+    const char *transactional_id; /* NULL: none */
+    bool in_transaction;
+    uintptr_t n_sent; /* each record carries its number */
+    struct sql_offset last_written;
+    bool has_failed;
+    struct sql_error failure; /* the first lasting error, or else the first error */
+};
+
+/* ---- errors ---- */
+
+/* Returns what to tell the user about an error that another attempt would get, too. NULL: any other error. */
+static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *text)
+{
+    switch (err) {
+    case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
+    case RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE:
+        return "a record is too large; raise the topic's max.message.bytes with `weir configs`";
+    case RD_KAFKA_RESP_ERR_INVALID_RECORD:
+        return "the broker refuses a record; a compacted topic needs a key in each record";
+    case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
+    case RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED:
+        return console_acl_advice(err);
+    case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
+        return "no ACL lets this user read as the group of that name";
+    case RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
+        return "no ACL lets this user write with the transactional id of that name";
+    case RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION:
+    case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
+    case RD_KAFKA_RESP_ERR_INVALID_PARTITIONS:
+    case RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR:
+    case RD_KAFKA_RESP_ERR_INVALID_CONFIG:
+    case RD_KAFKA_RESP_ERR_INVALID_TRANSACTION_TIMEOUT:
+    case RD_KAFKA_RESP_ERR_POLICY_VIOLATION:
+    case RD_KAFKA_RESP_ERR__UNSUPPORTED_FEATURE:
+        return text;
+    default:
+        return NULL;
+    }
+}
+
+static bool fail_request(struct sql_error *e, const char *action, const char *name, rd_kafka_resp_err_t err,
+                         const char *text)
+{
+    const char *lasting = describe_lasting_error(err, text);
+
+    if (console_is_interrupted())
+        return sql_fail_interrupted(e);
+    sql_fail(e, "can't %s %s: %s", action, name, lasting ? lasting : text);
+    e->retriable = !lasting;
+    return false;
+}
+
+static void record_failure(struct sql_writer *w, const char *action, const char *name,
+                           rd_kafka_resp_err_t err)
+{
+    const rd_kafka_resp_err_t fatal = rd_kafka_fatal_error(w->producer, NULL, 0);
+    struct sql_error e;
+
+    err = fatal ? fatal : err;
+    fail_request(&e, action, name, err, rd_kafka_err2str(err));
+    if (!w->has_failed || (w->failure.retriable && !e.retriable))
+        w->failure = e;
+    w->has_failed = true;
+}
+
+static bool check_writer(const struct sql_writer *w, struct sql_error *e)
+{
+    if (w->has_failed)
+        *e = w->failure;
+    return !w->has_failed;
+}
+
+/* ---- transactions ---- */
+
+/* Takes the result of one of librdkafka's calls for transactions. */
+static bool check_transaction(struct sql_writer *w, rd_kafka_error_t *error, struct sql_error *e)
+{
+    if (error) {
+        rd_kafka_poll(w->producer, 0); /* a record's error says more */
+        record_failure(w, "write a transaction as", w->transactional_id, rd_kafka_error_code(error));
+        rd_kafka_error_destroy(error);
+    }
+    return check_writer(w, e);
+}
+
+static bool should_wait(const struct sql_writer *w, int64_t began_us)
+{
+    return !w->has_failed && !console_is_interrupted() && console_now_us() - began_us < TIMEOUT_MS * 1000ll;
+}
+
+/* The call goes on in the background after its timeout, and the next one resumes it. */
+static bool finish_call(struct sql_writer *w, rd_kafka_error_t *(*call)(rd_kafka_t *, int),
+                        struct sql_error *e)
+{
+    const int64_t began_us = console_now_us();
+    rd_kafka_error_t *error;
+
+    while ((error = call(w->producer, SLICE_MS)) && rd_kafka_error_is_retriable(error) &&
+           should_wait(w, began_us))
+        rd_kafka_error_destroy(error);
+    return check_transaction(w, error, e);
+}
+
+static bool begin_transaction(struct sql_writer *w, struct sql_error *e)
+{
+    if (!w->transactional_id || w->in_transaction)
+        return true;
+    w->in_transaction = true;
+    return check_transaction(w, rd_kafka_begin_transaction(w->producer), e);
+}
+
+/* ---- the writer ---- */
+
+static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *m, void *opaque)
+{
+    struct sql_writer *w = opaque;
+
+    if (m->err)
+        record_failure(w, "write to the topic", rd_kafka_topic_name(m->rkt), m->err);
+    else if ((uintptr_t)m->_private == w->n_sent)
+        w->last_written = (struct sql_offset){m->partition, m->offset};
+}
+
+static bool create_producer(struct sql_writer *w, struct sql_error *e)
+{
+    rd_kafka_conf_t *conf = sql_cluster_copy_conf(w->cluster);
+    char why[512];
+
+    sql_conf_set(conf, "transactional.id", w->transactional_id);
+    sql_conf_set(conf, "enable.idempotence", "true");
+    sql_conf_set(conf, "acks", "all");
+    sql_conf_set(conf, "partitioner", "murmur2_random");
+    sql_conf_set(conf, "message.max.bytes", "33554432"); /* the topic's limit decides */
+    sql_conf_set(conf, "queue.buffering.max.kbytes", "32768");
+    rd_kafka_conf_set_opaque(conf, w);
+    rd_kafka_conf_set_dr_msg_cb(conf, on_delivery);
+    w->producer = rd_kafka_new(RD_KAFKA_PRODUCER, conf, why, sizeof(why));
+    if (w->producer)
+        return true;
+    rd_kafka_conf_destroy(conf);
+    return sql_fail(e, "%s", why);
+}
+
+struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactional_id, struct sql_error *e)
+{
+    struct sql_writer *w = heap_alloc(sql_cluster_console(c)->heap, sizeof(*w));
+
+    w->cluster = c;
+    w->transactional_id = transactional_id;
+    if (create_producer(w, e) && (!transactional_id || finish_call(w, rd_kafka_init_transactions, e)))
+        return w;
+    sql_writer_close(w);
+    return NULL;
+}
+
+static rd_kafka_resp_err_t produce(struct sql_writer *w, const char *topic, const struct sql_record *r)
+{
+    rd_kafka_headers_t *headers = r->n_headers > 0 ? rd_kafka_headers_new(r->n_headers) : NULL;
+
+    for (int i = 0; i < r->n_headers; i++) {
+        const struct sql_header *h = &r->headers[i];
+
+        rd_kafka_header_add(headers, (const char *)h->name.p, h->name.len, h->value.p, h->value.len);
+    }
+
+    /* To librdkafka, the timestamp 0 means now. */
+    const rd_kafka_resp_err_t err = rd_kafka_producev(
+        w->producer, RD_KAFKA_V_TOPIC(topic), RD_KAFKA_V_PARTITION(r->partition),
+        RD_KAFKA_V_TIMESTAMP((r->timestamp < 0 ? 0 : r->timestamp)), RD_KAFKA_V_KEY(r->key.p, r->key.len),
+        RD_KAFKA_V_VALUE(r->value.p, r->value.len), RD_KAFKA_V_HEADERS(headers),
+        RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY), RD_KAFKA_V_OPAQUE((void *)w->n_sent), RD_KAFKA_V_END);
+
+    if (err && headers)
+        rd_kafka_headers_destroy(headers);
+    return err;
+}
+
+bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_record *record,
+                     struct sql_error *e)
+{
+    const int64_t began_us = console_now_us();
+    rd_kafka_resp_err_t err;
+
+    if (!begin_transaction(w, e))
+        return false;
+    w->n_sent++;
+    while ((err = produce(w, topic, record)) == RD_KAFKA_RESP_ERR__QUEUE_FULL && should_wait(w, began_us))
+        rd_kafka_poll(w->producer, SLICE_MS);
+    if (err) {
+        rd_kafka_poll(w->producer, 0); /* an earlier record's error may be the cause */
+        record_failure(w, "write to the topic", topic, err);
+    }
+    return check_writer(w, e);
+}
+
+bool sql_writer_send_offsets(struct sql_writer *w, const char *group, const char *topic,
+                             const struct sql_offset *offsets, int n_offsets, struct sql_error *e)
+{
+    rd_kafka_consumer_group_metadata_t *metadata = rd_kafka_consumer_group_metadata_new(group);
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(n_offsets);
+
+    for (int i = 0; i < n_offsets; i++)
+        rd_kafka_topic_partition_list_add(list, topic, offsets[i].partition)->offset = offsets[i].offset;
+
+    const bool ok = begin_transaction(w, e) &&
+                    check_transaction(
+                        w, rd_kafka_send_offsets_to_transaction(w->producer, list, metadata, OFFSETS_MS), e);
+
+    rd_kafka_topic_partition_list_destroy(list);
+    rd_kafka_consumer_group_metadata_destroy(metadata);
+    return ok;
+}
+
+bool sql_writer_commit(struct sql_writer *w, struct sql_error *e)
+{
+    const int64_t began_us = console_now_us();
+
+    if (w->in_transaction) {
+        w->in_transaction = !finish_call(w, rd_kafka_commit_transaction, e);
+        return !w->in_transaction;
+    }
+    while (rd_kafka_flush(w->producer, SLICE_MS) && !w->has_failed)
+        if (!should_wait(w, began_us))
+            record_failure(w, "write to", "the cluster", RD_KAFKA_RESP_ERR__TIMED_OUT);
+    return check_writer(w, e);
+}
+
+struct sql_offset sql_writer_last_written(const struct sql_writer *w)
+{
+    return w->last_written;
+}
+
+void sql_writer_close(struct sql_writer *w)
+{
+    if (!w)
+        return;
+    if (w->in_transaction) /* if this fails, the next writer or the transaction's timeout aborts it */
+        rd_kafka_error_destroy(rd_kafka_abort_transaction(w->producer, ABORT_MS));
+    if (w->producer)
+        rd_kafka_destroy(w->producer);
+    heap_free(sql_cluster_console(w->cluster)->heap, w);
+}
+
+/* ---- topics ---- */
+
+static bool check_creation(rd_kafka_event_t *event, const char *topic, struct sql_error *e)
+{
+    rd_kafka_resp_err_t err = rd_kafka_event_error(event);
+    const char *text = NULL;
+    size_t n = 0;
+    const rd_kafka_topic_result_t **results =
+        err ? NULL : rd_kafka_CreateTopics_result_topics(rd_kafka_event_CreateTopics_result(event), &n);
+
+    if (n > 0) {
+        err = rd_kafka_topic_result_error(results[0]);
+        text = rd_kafka_topic_result_error_string(results[0]);
+    }
+    return !err || err == RD_KAFKA_RESP_ERR_TOPIC_ALREADY_EXISTS ||
+           fail_request(e, "create the topic", topic, err, text ? text : rd_kafka_err2str(err));
+}
+
+static bool request_topic(rd_kafka_t *client, const struct sql_topic *topic,
+                          const struct properties *settings, struct sql_error *e)
+{
+    char why[256];
+    rd_kafka_NewTopic_t *request =
+        rd_kafka_NewTopic_new(topic->name, topic->partitions, topic->replicas, why, sizeof(why));
+
+    if (!request)
+        return sql_fail(e, "can't create the topic %s: %s", topic->name, why);
+
+    rd_kafka_queue_t *queue = rd_kafka_queue_new(client);
+    rd_kafka_event_t *event = NULL;
+
+    for (int i = 0; i < settings->n; i++)
+        rd_kafka_NewTopic_set_config(request, settings->v[i].name, settings->v[i].value);
+    rd_kafka_CreateTopics(client, &request, 1, NULL, queue);
+    while (!event && !console_is_interrupted()) /* a timeout is an event, too */
+        event = rd_kafka_queue_poll(queue, SLICE_MS);
+
+    const bool ok = event ? check_creation(event, topic->name, e) : sql_fail_interrupted(e);
+
+    rd_kafka_event_destroy(event);
+    rd_kafka_queue_destroy(queue);
+    rd_kafka_NewTopic_destroy(request);
+    return ok;
+}
+
+/* It looks first, so that a user whose topics exist needs no right to create them. */
+bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
+                              const struct properties *settings, struct sql_error *e)
+{
+    int32_t partitions;
+
+    for (int attempt = 0; sql_cluster_count_partitions(c, topic->name, &partitions, e); attempt++) {
+        if (partitions > 0)
+            return true;
+        if (attempt > 0) /* the brokers learn of a new topic a little after the controller */
+            sql_cluster_wait(c, 50);
+        if (!request_topic(sql_cluster_console(c)->rk, topic, settings, e))
+            return false;
+    }
+    return false;
+}

@@ -1,7 +1,7 @@
 /* A step applies the new records of the joined tables, runs the plan's `input` on the new records of the stream, and emits each group
  * that has changed once. So a query works in large batches while it is behind, and answers at once when a single record arrives.
  *
- * 1. No record of the stream is read before the tables have reached the ends that they had at the start.
+ * 1. No record of the stream is read before the tables have reached the ends that refresh() found last.
  * 2. A window closes in two moves. refresh() sees that the stream's time has passed the window's end and grace period, and then finds
  *    the ends of all partitions. finish_groups() closes the window when those ends are reached. So a record can only be late if it was
  *    committed after the query had seen that time. The order in which partitions are read doesn't matter, and idle ones delay nothing.
@@ -56,6 +56,7 @@ struct sql_continuous {
     int64_t refresh_at_ms, report_at_ms;
 
     struct sql_groups *groups; /* NULL: the query is no aggregation */
+    bool has_temporary_state;  /* it needn't agree with the positions after each step */
     bool needs_first_row;      /* without GROUP BY, the result has a row even if there are no records */
     int64_t closing_until;     /* becomes `closed_until` when the stream has reached its ends */
     bool has_closed_groups;    /* the state may still have some */
@@ -247,6 +248,7 @@ static bool refresh(struct sql_continuous *q, bool keep_windows_open, struct sql
 {
     int64_t grace_ms = q->statement->grace_ms >= 0 ? q->statement->grace_ms : DEFAULT_GRACE_MS;
     int64_t highest = q->groups ? sql_groups_time(q->groups)->highest : INT64_MIN;
+    bool tables_are_current = lag_of_tables(q) == 0;
     bool closes_more =
         !keep_windows_open && sql_tail_lag(&q->stream) == 0 && highest > q->closing_until + grace_ms;
 
@@ -255,7 +257,9 @@ static bool refresh(struct sql_continuous *q, bool keep_windows_open, struct sql
     if (closes_more)
         q->closing_until = highest - grace_ms;
     for (int i = 0; i < q->tables.n; i++) {
-        if (!sql_tail_refresh(&q->tables.v[i].tail, false, e))
+        struct sql_tail *tail = &q->tables.v[i].tail;
+
+        if (!sql_tail_refresh(tail, tables_are_current, e))
             return false;
     }
     return true;
@@ -267,6 +271,8 @@ static bool finish_groups(struct sql_continuous *q, struct sql_error *e)
     struct sql_stream_time *time = sql_groups_time(q->groups);
     bool has_caught_up = sql_tail_lag(&q->stream) == 0;
 
+    if (q->has_temporary_state && !q->is_live && !has_caught_up)
+        return true; /* nobody wants to see the sums of half of the history */
     if (has_caught_up && q->needs_first_row) {
         q->needs_first_row = false;
         if (!sql_groups_get(q->groups, NULL, e))
@@ -392,7 +398,7 @@ bool sql_continuous_start(struct sql_continuous *q, const struct sql_continuous_
     if (q->info.has_groups && !(q->groups = sql_groups_open(q->heap, options->state, &q->plan.grouping, e)))
         return false;
     q->needs_first_row = q->info.has_groups && q->info.n_keys == 0;
-    q->has_closed_groups = q->plan.has_window;
+    q->has_closed_groups = q->groups && sql_groups_time(q->groups)->closed_until > INT64_MIN;
     q->closing_until = INT64_MIN;
     q->refresh_at_ms = sql_cluster_monotonic_ms(q->cluster) + REFRESH_MS;
     return refresh(q, true, e);
@@ -445,6 +451,7 @@ bool sql_continuous_run(struct sql_database *d, const struct sql_statement *stat
               sql_continuous_start(q, &options, e);
 
     if (ok) {
+        q->has_temporary_state = true;
         output->begin(output, &q->info.result);
         ok = run_steps(q, output, e);
         output->end(output);

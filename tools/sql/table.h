@@ -1,6 +1,6 @@
 /* Shows topics to SQLite as virtual tables. `SELECT *` has partition, offset, timestamp, key, and the fields, or `value` if there are none.
  *
- * Order:  add the tables, prepare all statements, and then run them. A one-time query calls sql_tables_begin() in between, and its
+ * Order:  add the tables, prepare all statements, and then run them. A one-time query takes a snapshot before it prepares, and its
  *         tables read for themselves. A continuous query gives them their records.
  * Memory: the tables end with the database. */
 #pragma once
@@ -27,8 +27,8 @@ bool sql_tables_add(struct sql_database *d, const struct sql_statement *statemen
                     struct sql_rewrite *rewrite, struct sql_error *e);
 /* The same as sql_rewrite_prepare(), with advice if a column is unknown. */
 sqlite3_stmt *sql_tables_prepare(struct sql_database *d, struct sql_rewrite *rewrite, struct sql_error *e);
-/* Fixes the offsets up to which `query` reads. */
-bool sql_tables_begin(struct sql_database *d, sqlite3_stmt *query, struct sql_error *e);
+/* Fixes the offsets up to which a one-time query reads. */
+bool sql_tables_take_snapshot(struct sql_database *d, struct sql_error *e);
 /* Gives notice of the values that couldn't be decoded since the last call. */
 void sql_tables_report(struct sql_database *d, struct sql_output *output);
 

@@ -120,6 +120,8 @@ static bool value_set(const struct flag *row, struct flag_value *v, const char *
 
 static bool is_flag(const char *word)
 {
+    if (strncmp(word, "-- ", 3) == 0) /* SQL that begins with a comment */
+        return false;
     return word[0] == '-' && word[1] && !(word[1] >= '0' && word[1] <= '9');
 }
 

@@ -1,4 +1,4 @@
-/* `weir produce`, `weir consume`, `weir perf produce` and `weir perf consume`. They need librdkafka, so each of
+/* `weir produce`, `weir consume`, `weir sql` and `weir perf`. They need librdkafka, so each of
  * them replaces this process by weir-console. */
 #include "tools/cli/commands.h"
 
@@ -10,6 +10,11 @@ void cmd_produce(struct tool *t)
 void cmd_consume(struct tool *t)
 {
     tool_exec(t, "weir-console", "consume");
+}
+
+void cmd_sql(struct tool *t)
+{
+    tool_exec(t, "weir-console", "sql");
 }
 
 void cmd_perf_produce(struct tool *t)

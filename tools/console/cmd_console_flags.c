@@ -61,6 +61,19 @@ const struct flag flags_consume[] = {
     {0},
 };
 
+const struct flag flags_sql[] = {
+    {"file", 'f', FLAG_TEXT, "FILE", NULL, NULL, "run the statements of this file, before those of the argument"},
+    {"interactive", 'i', FLAG_BOOL, NULL, NULL, NULL, "open the prompt after the file and the argument have run"},
+    {"csv", 0, FLAG_BOOL, NULL, NULL, NULL, "print comma-separated values"},
+    {"vertical", 0, FLAG_BOOL, NULL, NULL, NULL, "print each value whole, on a line of its own"},
+    {"events", 0, FLAG_BOOL, NULL, NULL, NULL, NULL}, /* for `weir ui` */
+    {"read-only", 0, FLAG_BOOL, NULL, NULL, NULL, "refuse statements that change the cluster"},
+    {"state-dir", 0, FLAG_TEXT, "DIR", NULL, NULL, "where persistent queries cache their state; by default ~/.local/state/weir/sql"},
+    {"command-property", 0, FLAG_LIST, "NAME=VALUE", NULL, NULL, "a setting of the client"},
+    FLAGS_CLIENT,
+    {0},
+};
+
 const struct flag flags_perf_produce[] = {
     {"topic", 0, FLAG_TEXT, "NAME", NULL, NULL, "the topic to write to"},
     {"bootstrap-server", 'b', FLAG_TEXT, "HOST:PORT,...", "localhost:9092", NULL, "the brokers to connect to first"},

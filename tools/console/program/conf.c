@@ -133,7 +133,7 @@ bool console_conf_end(struct console *c, const char *file_flag, const char *olde
                       const char *list_flag, const char *older_list_flag)
 {
     struct properties older = {0}, p;
-    const char *path = flag_text(&c->flags, older_file_flag);
+    const char *path = older_file_flag ? flag_text(&c->flags, older_file_flag) : NULL;
 
     if (path && !properties_read(c, path, &older))
         return false;

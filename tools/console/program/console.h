@@ -38,12 +38,14 @@ struct console {
     int exit;                         /* the exit code for that error */
 };
 
-extern const struct flag flags_produce[], flags_consume[], flags_perf_produce[], flags_perf_consume[];
+extern const struct flag flags_produce[], flags_consume[], flags_perf_produce[], flags_perf_consume[],
+    flags_sql[];
 
 int console_produce(struct console *c);
 int console_consume(struct console *c);
 int console_perf_produce(struct console *c);
 int console_perf_consume(struct console *c);
+int console_sql(struct console *c);
 
 void console_fail(struct console *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void console_usage(struct console *c, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -59,6 +61,9 @@ void console_check_reader(struct console *c); /* notices a closed pipe even if t
 bool console_is_interrupted(void);            /* true after Ctrl-C, SIGTERM or a closed pipe */
 int64_t console_now_us(void);                 /* monotonic */
 int64_t console_wall_ms(void);
+/* For a prompt: forgets an earlier Ctrl-C, which from now on never ends the process. false after SIGTERM or a closed pipe. */
+bool console_resume(void);
+int console_terminal_width(int fd); /* 0: it is no terminal */
 
 /* Stores a TLS or SASL setting that needs translation for librdkafka. Returns false for any other setting. */
 bool console_security_save_setting(struct console *c, const char *name, const char *value);

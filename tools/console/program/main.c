@@ -6,13 +6,16 @@
 #include "tools/console/program/console.h"
 #include "tools/console/program/shell.h"
 #include <errno.h>
+#include <locale.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdarg.h>
+#include <sys/ioctl.h>
 #include <time.h>
 #include <unistd.h>
 
-static volatile sig_atomic_t stopped;
+static volatile sig_atomic_t stopped;   /* the command shall end */
+static volatile sig_atomic_t cancelled; /* after console_resume(): only its current work shall end */
 
 static void on_signal(int number)
 {
@@ -23,7 +26,29 @@ static void on_signal(int number)
 
 bool console_is_interrupted(void)
 {
-    return stopped;
+    return stopped || cancelled;
+}
+
+static void on_cancel(int number)
+{
+    (void)number;
+    cancelled = 1;
+}
+
+bool console_resume(void)
+{
+    ASSERT(sigaction(SIGINT, &(struct sigaction){.sa_handler = on_cancel}, NULL) == 0);
+    cancelled = 0;
+    return !stopped;
+}
+
+int console_terminal_width(int fd)
+{
+    struct winsize size;
+
+    if (ioctl(fd, TIOCGWINSZ, &size) != 0)
+        return 0;
+    return size.ws_col > 0 ? size.ws_col : 80;
 }
 
 int64_t console_now_us(void)
@@ -120,11 +145,13 @@ static const struct {
     const char *name;
     const struct flag *flags;
     int (*run)(struct console *c);
+    int arguments_max;
 } commands[] = {
-    {"produce", flags_produce, console_produce},
-    {"consume", flags_consume, console_consume},
-    {"perf-produce", flags_perf_produce, console_perf_produce},
-    {"perf-consume", flags_perf_consume, console_perf_consume},
+    {"produce", flags_produce, console_produce, 0},
+    {"consume", flags_consume, console_consume, 0},
+    {"perf-produce", flags_perf_produce, console_perf_produce, 0},
+    {"perf-consume", flags_perf_consume, console_perf_consume, 0},
+    {"sql", flags_sql, console_sql, 1},
 };
 
 static int command_run(struct console *c, int argc, char **argv)
@@ -135,7 +162,8 @@ static int command_run(struct console *c, int argc, char **argv)
     for (size_t i = 0; argc > 1 && i < sizeof(commands) / sizeof(commands[0]); i++) {
         if (strcmp(commands[i].name, argv[1]) != 0)
             continue;
-        if (!flags_parse(&c->flags, commands[i].flags, argc - 2, argv + 2, 0, &c->arena, &why)) {
+        if (!flags_parse(&c->flags, commands[i].flags, argc - 2, argv + 2, commands[i].arguments_max,
+                         &c->arena, &why)) {
             console_usage(c, "%.*s", (int)why.len, (char *)why.p);
             bytes_drop(&why);
             return EXIT_USAGE;
@@ -145,12 +173,14 @@ static int command_run(struct console *c, int argc, char **argv)
         rows_drop(&c->rows);
         return code;
     }
-    console_usage(c, "weir-console is run by `weir produce`, `consume` and `perf`, not by itself");
+    console_usage(c, "weir-console is run by `weir produce`, `consume`, `sql` and `perf`, not by itself");
     return EXIT_USAGE;
 }
 
 int main(int argc, char **argv)
 {
+    /* libedit and wcwidth() need UTF-8. The user's own locale could change what tolower() does to keywords. */
+    (void)setlocale(LC_CTYPE, "C.UTF-8");
     if (argc > 1 && strcmp(argv[1], "metadata-shell") == 0)
         return console_metadata_shell(argc - 2, argv + 2);
 

@@ -2,16 +2,15 @@
  * (libedit). If the input isn't a terminal, plain lines are read. */
 #include "tools/console/program/shell.h"
 #include "base/io_uv.h"
+#include "tools/console/program/line_editor.h"
 #include "tools/metadata/shell_program.h"
-#include <histedit.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 struct session {
     struct tool tool;
     struct metadata_shell m;
-    EditLine *el;
-    History *history;
+    struct line_editor *editor;
 };
 
 static void terminal_write(void *arg, int fd, struct slice bytes)
@@ -37,93 +36,33 @@ static void run_line(struct session *s, const char *line)
     tool_flush(&s->tool);
 }
 
-/* ---- completion ---- */
-
-struct candidates {
-    struct bytes common; /* the longest common prefix */
-    struct bytes list;
-    int n;
-};
-
-static void add_completion_candidate(void *arg, const char *word)
+static void offer_word(void *editor, const char *word)
 {
-    struct candidates *c = arg;
-    size_t same = 0;
-
-    while (c->n > 0 && same < c->common.len && word[same] == (char)c->common.p[same])
-        same++;
-    if (c->n++ == 0)
-        bytes_add(&c->common, word, strlen(word));
-    else
-        c->common.len = same;
-    bytes_printf(&c->list, "%s\n", word);
+    line_editor_offer(editor, word);
 }
 
-static unsigned char on_tab_key(EditLine *el, int key)
+static size_t complete_line(void *arg, struct slice line, size_t cursor)
 {
-    struct candidates c = {0};
-    struct session *s;
-    unsigned char done = CC_ERROR;
-    const LineInfo *info = el_line(el);
-    size_t from, typed;
-    char *line;
+    struct session *s = arg;
+    char *typed = heap_str(s->tool.heap, slice_of(line.p, cursor));
+    size_t start;
 
-    (void)key;
-    el_get(el, EL_CLIENTDATA, &s);
-    bytes_init(&c.common, s->tool.heap);
-    bytes_init(&c.list, s->tool.heap);
-    line = heap_str(s->tool.heap, slice_of(info->buffer, (size_t)(info->cursor - info->buffer)));
-    meta_shell_complete(&s->m.shell, line, &from, add_completion_candidate, &c);
-    typed = strlen(line) - from;
-    if (c.n == 1 && c.common.len > 0 && c.common.p[c.common.len - 1] != '/')
-        bytes_add(&c.common, " ", 1);
-    bytes_add(&c.common, "", 1);
-    if (c.n > 0 && c.common.len - 1 > typed) {
-        done = el_insertstr(el, (char *)c.common.p + typed) ? CC_ERROR : CC_REFRESH;
-    } else if (c.n > 1) {
-        bytes_printf(&s->tool.out, "\n%.*s", (int)c.list.len, (char *)c.list.p);
-        tool_flush(&s->tool);
-        done = CC_REDISPLAY;
-    }
-    heap_free(s->tool.heap, line);
-    bytes_drop(&c.list);
-    bytes_drop(&c.common);
-    return done;
+    meta_shell_complete(&s->m.shell, typed, &start, offer_word, s->editor);
+    heap_free(s->tool.heap, typed);
+    return start;
 }
-
-static char *prompt_text(EditLine *el)
-{
-    static char text[] = "metadata> ";
-
-    (void)el;
-    return text;
-}
-
-/* ---- lines ---- */
 
 static void run_interactive_shell(struct session *s)
 {
-    HistEvent event;
     const char *line;
-    int len;
 
-    s->el = el_init("weir", stdin, stdout, stderr);
-    s->history = history_init();
-    history(s->history, &event, H_SETSIZE, 1000);
-    history(s->history, &event, H_SETUNIQUE, 1);
-    el_set(s->el, EL_CLIENTDATA, s);
-    el_set(s->el, EL_PROMPT, prompt_text);
-    el_set(s->el, EL_EDITOR, "emacs");
-    el_set(s->el, EL_HIST, history, s->history);
-    el_set(s->el, EL_ADDFN, "weir-complete", "complete a command or path", on_tab_key);
-    el_set(s->el, EL_BIND, "^I", "weir-complete", NULL);
-    while (!s->m.shell.ended && (line = el_gets(s->el, &len)) && len > 0) {
-        if (len > 1)
-            history(s->history, &event, H_ENTER, line);
+    s->editor =
+        line_editor_new(s->tool.heap, &(struct line_editor_options){.complete = complete_line, .arg = s});
+    while (!s->m.shell.ended && (line = line_editor_read(s->editor, "metadata> "))) {
+        line_editor_remember(s->editor, SLICE(line));
         run_line(s, line);
     }
-    history_end(s->history);
-    el_end(s->el);
+    line_editor_drop(s->editor);
 }
 
 static void run_lines_from_stdin(struct session *s)

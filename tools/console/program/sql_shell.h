@@ -1,0 +1,20 @@
+/* Runs statements for `weir sql`, and shows what they give: results on stdout; progress, notices and errors on stderr. */
+#pragma once
+#include "tools/console/program/console.h"
+#include "tools/console/sql_format.h"
+#include "tools/sql/engine.h"
+
+struct sql_shell {
+    struct console *console;
+    struct sql_engine *engine;
+    enum sql_format format;
+    bool at_prompt;
+};
+
+/* These return an exit code. An interruption is the normal end of continuous and persistent queries, and a failure of all others.
+ * For a file, the code is EXIT_AGAIN if a later try may succeed. */
+int sql_shell_run(struct sql_shell *shell, struct slice text);
+int sql_shell_run_file(struct sql_shell *shell, const char *path); /* NULL: stdin */
+
+/* Reads statements from the terminal until the user leaves. history_path NULL: the history isn't saved. */
+void sql_prompt_run(struct sql_shell *shell, const char *history_path);

@@ -1,0 +1,206 @@
+#include "tools/console/sql_format.h"
+#include "base/utf8.h"
+#include "tools/console/sql_table.h"
+#include "tools/sql/value_text.h"
+#include <sys/param.h>
+
+#define DELETED_COLUMN "_deleted"
+
+/* How many bytes of a long line an error shows, and how many of them may come before its place. */
+enum { EXCERPT_MAX = 74, EXCERPT_BEFORE = 54 };
+
+const char *const sql_format_names[] = {"table", "vertical", "json", "csv"};
+
+struct sql_formatter {
+    struct bytes *out;
+    struct sql_result result;
+    enum sql_format format;
+    bool is_for_screen, has_headings;
+    struct sql_table *table;
+    struct arena arena;
+    const char **json_names;
+    struct bytes line;
+};
+
+/* ---- results ---- */
+
+static bool is_name_taken(const struct sql_formatter *f, int column)
+{
+    for (int i = 0; i < column; i++)
+        if (strcmp(f->json_names[i], f->json_names[column]) == 0)
+            return true;
+    return f->result.is_continuous && strcmp(f->json_names[column], DELETED_COLUMN) == 0;
+}
+
+/* Most readers of JSON would silently drop one of two fields with the same name. */
+static void choose_json_names(struct sql_formatter *f)
+{
+    f->json_names = arena_alloc(&f->arena, (size_t)f->result.n_columns * sizeof(*f->json_names));
+    for (int i = 0; i < f->result.n_columns; i++) {
+        f->json_names[i] = f->result.columns[i].name;
+        while (is_name_taken(f, i))
+            f->json_names[i] = arena_printf(&f->arena, "%s:%d", f->json_names[i], i + 1);
+    }
+}
+
+struct sql_formatter *sql_formatter_new(struct bytes *out, const struct sql_result *result,
+                                        enum sql_format format, int screen_width)
+{
+    struct sql_formatter *f = heap_alloc(out->heap, sizeof(*f));
+
+    *f = (struct sql_formatter){
+        .out = out, .result = *result, .format = format, .is_for_screen = screen_width > 0};
+    arena_init(&f->arena, out->heap, SIZE_MAX);
+    bytes_init(&f->line, out->heap);
+    if (format == SQL_FORMAT_JSON)
+        choose_json_names(f);
+    else if (format != SQL_FORMAT_CSV)
+        f->table = sql_table_new(out, result, screen_width, format == SQL_FORMAT_VERTICAL);
+    return f;
+}
+
+static void end_line(struct sql_formatter *f)
+{
+    if (f->format == SQL_FORMAT_CSV && !f->is_for_screen)
+        bytes_add(f->out, f->line.p, f->line.len);
+    else
+        utf8_escape(f->out, bytes_slice(&f->line), "");
+    bytes_add(f->out, "\n", 1);
+    f->line.len = 0;
+}
+
+static void print_json_row(struct sql_formatter *f, const struct sql_row *row)
+{
+    struct json j = {.out = &f->line};
+
+    json_open(&j, NULL, '{');
+    for (int i = 0; i < f->result.n_columns; i++)
+        sql_value_print_json(&j, f->json_names[i], &row->values[i]);
+    if (row->is_deleted)
+        json_bool(&j, DELETED_COLUMN, true);
+    json_close(&j, '}');
+    end_line(f);
+}
+
+static void add_csv_field(struct sql_formatter *f, int column, struct sql_value value)
+{
+    if (column > 0)
+        bytes_add(&f->line, ",", 1);
+    sql_value_print_field(&f->line, &value, ',');
+}
+
+static void print_csv_headings(struct sql_formatter *f, bool has_groups)
+{
+    for (int i = 0; i < f->result.n_columns; i++)
+        add_csv_field(f, i, (struct sql_value){.type = SQL_TEXT, .bytes = SLICE(f->result.columns[i].name)});
+    if (has_groups)
+        bytes_printf(&f->line, "," DELETED_COLUMN);
+    end_line(f);
+    f->has_headings = true;
+}
+
+static void print_csv_row(struct sql_formatter *f, const struct sql_row *row)
+{
+    if (!f->has_headings)
+        print_csv_headings(f, row->group.p != NULL);
+    for (int i = 0; i < f->result.n_columns; i++)
+        add_csv_field(f, i, row->values[i]);
+    if (row->group.p)
+        bytes_printf(&f->line, ",%s", row->is_deleted ? "true" : "false");
+    end_line(f);
+}
+
+void sql_formatter_add(struct sql_formatter *f, const struct sql_row *row)
+{
+    if (f->table)
+        sql_table_add(f->table, row);
+    else if (f->format == SQL_FORMAT_JSON)
+        print_json_row(f, row);
+    else
+        print_csv_row(f, row);
+}
+
+void sql_formatter_flush(struct sql_formatter *f)
+{
+    if (f->table)
+        sql_table_flush(f->table);
+}
+
+bool sql_formatter_end(struct sql_formatter *f)
+{
+    bool has_shortened = f->table && sql_table_end(f->table);
+
+    if (f->format == SQL_FORMAT_CSV && !f->has_headings)
+        print_csv_headings(f, false);
+    arena_drop(&f->arena);
+    bytes_drop(&f->line);
+    heap_free(f->out->heap, f);
+    return has_shortened;
+}
+
+/* ---- errors ---- */
+
+static size_t character_start(struct slice text, size_t at)
+{
+    while (at < text.len && (text.p[at] & 0xc0) == 0x80)
+        at++;
+    return MIN(at, text.len);
+}
+
+/* Returns the width of what it has printed. */
+static int print_part(struct bytes *out, struct slice line, size_t from, size_t to)
+{
+    size_t start = out->len;
+
+    if (from < to)
+        utf8_escape(out, slice_of(line.p + from, to - from), "\t\r");
+    for (size_t i = start; i < out->len; i++)
+        if (out->p[i] < ' ')
+            out->p[i] = ' ';
+    return text_screen_width(slice_of(out->p + start, out->len - start));
+}
+
+static void print_excerpt(struct bytes *out, struct slice line, size_t at, size_t len)
+{
+    size_t first =
+        line.len > EXCERPT_MAX && at > EXCERPT_BEFORE ? character_start(line, at - EXCERPT_BEFORE) : 0;
+    size_t last = character_start(line, first + EXCERPT_MAX), end = MIN(at + len, last);
+
+    bytes_printf(out, " %s", first > 0 ? "…" : " ");
+    int indent = print_part(out, line, first, at);
+    int marks = print_part(out, line, at, end);
+    print_part(out, line, end, last);
+    bytes_printf(out, "%s\n  %*s^", last < line.len ? "…" : "", indent, "");
+    for (int i = 1; i < marks; i++)
+        bytes_add(out, "^", 1);
+    bytes_add(out, "\n", 1);
+}
+
+void sql_format_error(struct bytes *out, const struct sql_error *e, struct slice text, const char *path)
+{
+    size_t at = (uintptr_t)e->place.p - (uintptr_t)text.p, start = 0;
+    bool has_place = e->place.p && at <= text.len;
+    int line = 1;
+
+    /* If something is missing at the end, the last line of text says more than an empty one. */
+    while (has_place && e->place.len == 0 && at > 0 && text.p[at - 1] == '\n')
+        at--;
+    for (size_t i = 0; has_place && i < at; i++)
+        if (text.p[i] == '\n') {
+            line++;
+            start = i + 1;
+        }
+    if (has_place && path) {
+        utf8_escape(out, SLICE(path), "");
+        bytes_printf(out, ":%d: ", line);
+    } else if (line > 1) {
+        bytes_printf(out, "line %d: ", line);
+    }
+    utf8_escape(out, SLICE(e->message), "\n");
+    bytes_add(out, "\n", 1);
+    if (!has_place)
+        return;
+    const uint8_t *newline = memchr(text.p + at, '\n', text.len - at);
+    size_t end = newline ? (size_t)(newline - text.p) : text.len;
+    print_excerpt(out, slice_of(text.p + start, end - start), at - start, e->place.len);
+}

@@ -1,0 +1,23 @@
+/* The text of the results and errors of `weir sql`.
+ *
+ * JSON:   one object in a line for each row. A repeated name gets its column's number, as in "key:2". A deleted row has "_deleted":true.
+ * CSV:    RFC 4180 with headings, and LF between lines. A continuous aggregation has a last column _deleted.
+ * Always: control characters are escaped, except in CSV that goes to a file. */
+#pragma once
+#include "tools/sql/error.h"
+#include "tools/sql/output.h"
+
+enum sql_format { SQL_FORMAT_TABLE, SQL_FORMAT_VERTICAL, SQL_FORMAT_JSON, SQL_FORMAT_CSV, SQL_FORMAT_COUNT };
+extern const char *const sql_format_names[SQL_FORMAT_COUNT];
+
+/* Appends one result to `out`, and borrows its columns. screen_width 0: the text goes to a file or a program. */
+struct sql_formatter;
+struct sql_formatter *sql_formatter_new(struct bytes *out, const struct sql_result *result,
+                                        enum sql_format format, int screen_width);
+void sql_formatter_add(struct sql_formatter *f, const struct sql_row *row);
+void sql_formatter_flush(
+    struct sql_formatter *f); /* prints the rows that a table holds back to choose its widths */
+bool sql_formatter_end(struct sql_formatter *f); /* frees it; true if any text was shortened */
+
+/* Appends the message, and the line of `text` in which the error is, with marks below its place. path NULL: the text is from no file. */
+void sql_format_error(struct bytes *out, const struct sql_error *e, struct slice text, const char *path);

@@ -1,0 +1,19 @@
+/* What a prompt needs to know about unfinished SQL. It sends no requests, and accepts any bytes. */
+#pragma once
+#include "base/vector.h"
+
+struct sql_words {
+    VECTOR(const char *);
+};
+
+struct sql_completer {
+    struct arena *arena;
+    /* Returns the columns of a table, or all tables if `table` is NULL. */
+    struct sql_words (*list_names)(struct sql_completer *c, const char *table);
+};
+
+/* Returns the words that may replace the text between *start and the cursor, in quotes where they need them. A name with control
+ * characters is left out. */
+struct sql_words sql_complete(struct sql_completer *c, struct slice text, size_t cursor, size_t *start);
+/* True if a statement has begun, and its semicolon is still missing. */
+bool sql_is_unfinished(struct slice text);

@@ -382,7 +382,7 @@ static bool add_condition(struct table *t, struct plan *plan, sqlite3_index_info
 
     if (is_equality) {
         sqlite3_vtab_rhs_value(info, i, &literal);
-        /* `(a, b) IN (…)` looks like an equality, but starts a scan for each element. Fed records can't be scanned again. */
+        /* A cheaper plan would let SQLite split an OR into several scans, and fed records come only once. */
         if ((t->base.next && !literal) || sqlite3_stricmp(sqlite3_vtab_collation(info, i), "BINARY") != 0)
             return false;
         *vector_add(a, &plan->search.matches) =
@@ -599,11 +599,31 @@ static bool may_use_fields(const struct sql_statement *s)
     return false;
 }
 
+/* SQLite shows `(a, b) IN list` to a virtual table as equalities, scans once for each element, and then compares with the wrong
+ * affinity. `(a, b) IN list = 1` means the same, and stays a plain filter. */
+static void hide_row_value_lists(struct sql_rewrite *r, struct slice query)
+{
+    for (; query.len > 0; sql_token_next(&query)) {
+        struct slice rest = query;
+        struct sql_token row = sql_token_next_group(&rest);
+
+        if (row.kind != SQL_TOKEN_GROUP || !sql_accept(&rest, "IN") ||
+            sql_split_list(r->arena, sql_token_inside(row)).n < 2)
+            continue;
+        struct sql_token list = sql_token_next_group(&rest), next = sql_token_peek(rest);
+        struct slice last =
+            list.kind == SQL_TOKEN_GROUP ? slice_of(list.text.p + list.text.len - 1, 1) : list.text;
+        if (last.len > 0 && (next.kind != SQL_TOKEN_SYMBOL || sql_token_is(next, ") ,")))
+            sql_rewrite_replace(r, last, arena_printf(r->arena, "%.*s = 1", (int)last.len, last.p));
+    }
+}
+
 bool sql_tables_add(struct sql_database *d, const struct sql_statement *statement,
                     struct sql_rewrite *rewrite, struct sql_error *e)
 {
     bool needs_fields = statement->tables.n > 0 && may_use_fields(statement);
 
+    hide_row_value_lists(rewrite, statement->query);
     for (int i = 0; i < statement->tables.n; i++) {
         const struct sql_from_item *item = &statement->tables.v[i];
         struct sql_source *source = sql_source_find(d, item->name, item->text, e);
@@ -643,13 +663,13 @@ static void explain_unknown_column(struct sql_database *d, const char *name, str
                     e->message);
     else if (similar)
         sql_fail_at(e, e->place, "%s; did you mean %s?", e->message, similar);
-    else if (e->place.len > 0 && e->place.p[0] == '"')
-        sql_fail_at(e, e->place, "%s; text needs 'single quotes'", e->message);
     else if (has_sample)
         sql_fail_at(e, e->place,
                     "%s; no record of the sample has this field, so write value ->> '%s', or declare it with "
                     "CREATE STREAM",
                     e->message, name);
+    if (e->place.len > 0 && e->place.p[0] == '"')
+        sql_fail_at(e, e->place, "%s (text needs 'single quotes')", e->message);
 }
 
 sqlite3_stmt *sql_tables_prepare(struct sql_database *d, struct sql_rewrite *rewrite, struct sql_error *e)

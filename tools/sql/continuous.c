@@ -2,7 +2,7 @@
  * that has changed once. So a query works in large batches while it is behind, and answers at once when a single record arrives.
  *
  * 1. No record of the stream is read before the tables have reached the ends that refresh() found last.
- * 2. A window closes in two moves. refresh() sees that the stream's time has passed the window's end and grace period, and then finds
+ * 2. A window closes in two phases. refresh() sees that the stream's time has passed the window's end and grace period, and then finds
  *    the ends of all partitions. finish_groups() closes the window when those ends are reached. So a record can only be late if it was
  *    committed after the query had seen that time. The order in which partitions are read doesn't matter, and idle ones delay nothing.
  * 3. The stream's time never passes the clock, and ignores a record that is dated far in the future.
@@ -173,7 +173,7 @@ static bool aggregate_row(struct sql_continuous *q, struct sql_error *e)
     int n_keys = grouping->keys.n, window = n_keys + grouping->aggregates.n;
     int64_t closes_at = SQL_NEVER;
 
-    if (q->plan.has_window && sqlite3_column_type(input, window) == SQLITE_INTEGER) {
+    if (q->plan.has_window && sqlite3_column_type(input, q->plan.window_key) != SQLITE_NULL) {
         closes_at = sqlite3_column_int64(input, window);
         advance_time(q, sqlite3_column_int64(input, window + 1));
     }
@@ -272,7 +272,7 @@ static bool finish_groups(struct sql_continuous *q, struct sql_error *e)
     bool has_caught_up = sql_tail_lag(&q->stream) == 0;
 
     if (q->has_temporary_state && !q->is_live && !has_caught_up)
-        return true; /* nobody wants to see the sums of half of the history */
+        return true; /* the first row of a group shall have all of its history */
     if (has_caught_up && q->needs_first_row) {
         q->needs_first_row = false;
         if (!sql_groups_get(q->groups, NULL, e))
@@ -386,7 +386,6 @@ bool sql_continuous_start(struct sql_continuous *q, const struct sql_continuous_
                           struct sql_error *e)
 {
     /* A run without records evaluates the conditions that restrict what is read. */
-    q->plan.stream->bounds = SQL_NO_BOUNDS;
     sqlite3_step(q->plan.input);
     if (sqlite3_reset(q->plan.input) != SQLITE_OK)
         return sql_database_fail(q->database, e);

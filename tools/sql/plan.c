@@ -496,8 +496,10 @@ static bool prepare_input(struct planner *p)
         add_between(p, "", call.argument, "");
         sql_rewrite_add(p->r, "%s%s", call.argument.p ? "" : "1", call.filter.p ? " END" : "");
     }
-    for (int i = 0; i < p->keys.n && !p->plan->has_window; i++)
+    for (int i = 0; i < p->keys.n && !p->plan->has_window; i++) {
         p->plan->has_window = add_window(p, p->keys.v[i].expression);
+        p->plan->window_key = i;
+    }
     add_between(p, " FROM ", p->select->from, "");
     add_between(p, " WHERE ", p->select->where, "");
     p->plan->input = sql_rewrite_prepare(p->r, p->d->db, p->e);
@@ -593,7 +595,7 @@ static bool plan_projection(struct planner *p, struct slice query)
     sqlite3_stmt *probe = sql_rewrite_prepare(p->r, p->d->db, p->e);
     if (!probe)
         return false;
-    bool aggregates = sqlite3_step(probe) == SQLITE_ROW;
+    bool aggregates = sqlite3_step(probe) != SQLITE_DONE;
 
     sqlite3_finalize(probe);
     if (aggregates)

@@ -27,6 +27,7 @@ struct sql_plan {
     struct sql_grouping grouping;
     struct sql_value *group; /* what `output` reads: the keys, and then the aggregates */
     bool has_window;         /* a term of GROUP BY is a time window of fixed size, so groups can close */
+    int window_key;          /* the index of that term */
 };
 
 /* The stream takes its records from `next`, which must have none during this call. The plan is in d->arena. Drop it even if this fails. */

@@ -175,6 +175,8 @@ static bool finish_reading(const struct value_reader *r, struct sql_error *e)
 
 static bool fail_state(struct sql_groups *g, struct sql_error *e)
 {
+    if (sqlite3_errcode(g->state) == SQLITE_INTERRUPT)
+        return sql_fail_interrupted(e);
     return sql_fail(e, "can't use the file for the state of the query: %s", sqlite3_errmsg(g->state));
 }
 

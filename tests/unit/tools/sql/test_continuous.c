@@ -577,6 +577,27 @@ TEST(sql_continuous, fails_if_its_topic_is_deleted)
     fixture_drop(f);
 }
 
+/* Whichever call to the cluster fails, the query frees its memory, and gives an error or the right result. */
+TEST(sql_continuous, survives_a_failure_of_each_call)
+{
+    bool has_failed = true;
+
+    for (int call = 1; has_failed; call++) {
+        struct fixture *f = fixture_new(1);
+
+        add_customers(f);
+        add(f, 0, 0, "{\"c\":1}");
+        f->cluster->failing_call = call;
+        const char *result =
+            sql_world_run(f->world, "SELECT name, count(*) FROM t JOIN latest('customers') k ON k.key = c "
+                                    "GROUP BY name, tumble(t.timestamp, '1 hour') EMIT CHANGES");
+
+        CHECK_STR(result, strstr(result, "error") ? "error: the cluster is unavailable" : "Mill|1");
+        has_failed = f->cluster->calls >= call;
+        fixture_drop(f);
+    }
+}
+
 /* ---- state ---- */
 
 static int take_instruction_count(sqlite3 *db)

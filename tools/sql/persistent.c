@@ -6,7 +6,6 @@
 #include "tools/sql/scan.h"
 #include "tools/sql/sink.h"
 #include <stdio.h>
-#include <strings.h>
 
 #define STATE_PREFIX   "_weir-sql-"
 #define DEFINITION_KEY "#definition"
@@ -161,19 +160,20 @@ static struct sql_column describe_field(const struct persistent_query *q, int in
 {
     const struct sql_select *select = &q->statement.select;
     struct sql_column column = sql_continuous_info(q->continuous)->columns[index];
+    const char *table, *name = column.name;
 
     column.is_sampled = true;
     for (int i = 0; i < select->columns.n; i++)
-        if (select->columns.v[i].alias && strcasecmp(select->columns.v[i].alias, column.name) == 0)
+        if (select->columns.v[i].alias && strcmp(select->columns.v[i].alias, column.name) == 0 &&
+            !sql_parse_column(&q->database->arena, select->columns.v[i].expression, &table, &name))
             return column;
-    for (int i = 0; i < q->database->sources.n; i++) {
+    for (int i = 0; i < q->database->sources.n && column.type == SQL_TYPE_ANY; i++) {
         const struct sql_schema *schema = &q->database->sources.v[i]->schema;
-        const int found = sql_schema_find(schema, SLICE(column.name));
+        const int found = sql_schema_find(schema, SLICE(name));
 
         if (found >= 0) {
-            column = schema->v[found];
-            column.is_key = false;
-            break;
+            column.type = schema->v[found].type;
+            column.types_seen = schema->v[found].types_seen;
         }
     }
     return column;

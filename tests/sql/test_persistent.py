@@ -1,0 +1,162 @@
+"""Persistent queries and INSERT, as real processes. An ordinary consumer reads what they have written."""
+import json
+import random
+import shutil
+
+import pytest
+from confluent_kafka import OFFSET_BEGINNING, TopicPartition
+
+from harness import clients
+from harness.cluster import Cluster
+from harness.node import WEIR, Node
+from harness.process import Process
+from harness.wait import until
+
+PARTITIONS = 3
+FEW_PARTITIONS = ["offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"]
+QUERIES = """
+CREATE STREAM big AS SELECT * FROM orders WHERE total >= 50;
+CREATE TABLE totals AS SELECT customer, count(*) AS n, sum(total) AS sum FROM big GROUP BY customer;
+"""
+
+
+class Shop:
+    """Writes orders, and compares the results of QUERIES with them."""
+
+    def __init__(self, brokers, directory, replicas=1):
+        self.bootstrap, self.dir, self.random = brokers.bootstrap, directory, random.Random(1)
+        self.orders, self.big, self.totals, self.consumer = [], [], {}, None
+        clients.create_topic(brokers, "orders", PARTITIONS, replicas)
+        (directory / "shop.sql").write_text(QUERIES)
+        self.producer = clients.producer(brokers, {"enable.idempotence": True})
+        self.order(20)
+        self.producer.flush()
+
+    def start_queries(self, name):
+        process = Process(self.dir / name, [WEIR, "sql", "--bootstrap-server", self.bootstrap, "--file", self.dir / "shop.sql",
+                                            "--state-dir", self.dir / "state"]).start().wait_for_output("totals: running")
+        if not self.consumer:
+            self.consumer = clients.consumer(self, {"enable.partition.eof": False})
+            self.consumer.assign([TopicPartition(topic, i, OFFSET_BEGINNING) for topic in ("big", "totals") for i in range(PARTITIONS)])
+        return process
+
+    def order(self, count):
+        for _ in range(count):
+            self.orders.append({"id": len(self.orders), "customer": self.random.randrange(300), "total": self.random.randrange(100)})
+            self.producer.produce("orders", json.dumps(self.orders[-1]), partition=len(self.orders) % PARTITIONS)
+
+    def read_results(self):
+        for record in self.consumer.consume(10000, 0):
+            if not record.error() and record.topic() == "big":
+                self.big.append(json.loads(record.value()))
+            elif not record.error():
+                self.totals[int(record.key())] = json.loads(record.value())
+
+    def order_until_processed(self, process):
+        """Keeps orders flowing until one of the new ones is among the results."""
+        def has_new_result():
+            self.order(10)
+            self.read_results()
+            return any(order["id"] >= first for order in self.big[known:])
+        first, known = len(self.orders), len(self.big)
+        process.wait_until("it has written a new result", has_new_result)
+
+    def check_results(self, process):
+        def is_complete():
+            self.read_results()
+            return len(self.big) >= len(big) and sum(row["n"] for row in self.totals.values()) >= len(big)
+        self.order(20)
+        big, totals = [order for order in self.orders if order["total"] >= 50], {}
+        for order in big:
+            row = totals.setdefault(order["customer"], {"customer": order["customer"], "n": 0, "sum": 0})
+            row.update(n=row["n"] + 1, sum=row["sum"] + order["total"])
+        process.wait_until("it has processed all orders", is_complete)
+        assert sorted(self.big, key=lambda order: order["id"]) == big
+        assert self.totals == totals
+
+
+def test_results_are_exact_after_20_kills_with_killed_brokers_and_an_emptied_disk(tmp_path):
+    cluster = Cluster(tmp_path, settings=FEW_PARTITIONS).start()
+    shop = Shop(cluster, tmp_path, replicas=3)
+    process = shop.start_queries("queries")
+    for kill in range(20):
+        shop.order_until_processed(process)
+        if kill % 7 == 3:
+            cluster.nodes[kill // 7].kill()
+            shop.order_until_processed(process)
+            cluster.start()
+        shop.order(shop.random.randrange(500))
+        shop.producer.flush()
+        process.kill()
+        if kill == 12:
+            shutil.rmtree(tmp_path / "state")
+        process.start()
+    shop.check_results(process)
+    process.stop()
+    cluster.stop()
+
+
+@pytest.mark.asan
+def test_second_process_fences_the_first_and_shows_its_lag(node, tmp_path):
+    shop = Shop(node, tmp_path)
+    first = shop.start_queries("first")
+    shop.check_results(first)
+    second = shop.start_queries("second")
+    assert first.wait() == 1 and "fenced" in first.output()
+    shop.check_results(second)
+    group = clients.consumer(node, {"group.id": "_weir-sql-big"})
+    partitions = [TopicPartition("orders", i) for i in range(PARTITIONS)]
+    until("the group has no lag", lambda: sum(p.offset for p in group.committed(partitions)) == len(shop.orders))
+    second.stop()
+
+
+@pytest.mark.soak
+def test_queries_continue_after_a_long_outage(node, tmp_path):
+    shop = Shop(node, tmp_path)
+    process = shop.start_queries("queries")
+    shop.order_until_processed(process)
+    node.kill()
+    process.wait_for_output("trying again")
+    node.start()
+    shop.check_results(process)
+    process.stop()
+
+
+def test_documented_acls_are_enough(tmp_path):
+    node = Node(tmp_path / "node", FEW_PARTITIONS).start()
+    shop = Shop(node, tmp_path)
+    node.stop()
+    node.settings += ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"]
+    node.start()
+    for acl in ["--topic orders --operation Read --operation Write",
+                "--topic big --topic totals --operation Create --operation Write --operation Read",
+                "--resource-pattern-type prefixed --topic _weir-sql- --operation Create --operation Write --operation Read",
+                "--resource-pattern-type prefixed --transactional-id _weir-sql- --operation Write",
+                "--resource-pattern-type prefixed --group _weir-sql- --operation Read",
+                "--cluster --operation ClusterAction"]:  # for the node itself
+        node.weir("acls --add --allow-principal User:ANONYMOUS " + acl)
+    node.stop()
+    node.settings.pop()
+    node.start()
+    shop.check_results(shop.start_queries("queries"))
+    assert "ACL" in node.weir("sql", "CREATE STREAM other AS SELECT * FROM orders", code=1).stderr
+    node.stop()
+
+
+@pytest.mark.asan
+def test_insert_writes_each_part_of_a_record(node):
+    clients.create_topic(node, "t", 2)
+    node.weir("sql", """INSERT INTO t (partition, timestamp, key, value, headers)
+                        VALUES (1, 5, 'k', x'00ff', '{"a": "b", "c": null}'), (1, 6, '', NULL, NULL)""")
+    consumer = clients.consumer(node)
+    consumer.assign([TopicPartition("t", 1, 0)])
+    assert [(r.timestamp()[1], r.key(), r.value(), r.headers()) for r in consumer.consume(2, 120)] == [
+        (5, b"k", b"\0\xff", [("a", b"b"), ("c", None)]), (6, b"", None, None)]
+
+
+@pytest.mark.asan
+@pytest.mark.parametrize("statement", ["INSERT INTO t (value) VALUES (zeroblob(2000000))",
+                                       "CREATE STREAM wide AS SELECT zeroblob(2000000) AS value FROM t"], ids=["insert", "query"])
+def test_error_for_a_large_record_names_the_setting(node, tmp_path, statement):
+    node.weir("produce --topic t", input="{}\n")
+    assert "max.message.bytes" in node.weir("sql", "--state-dir", tmp_path, statement, code=1).stderr

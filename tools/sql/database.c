@@ -51,9 +51,10 @@ bool sql_connection_fail(sqlite3 *db, struct sql_error *e)
     case SQLITE_FULL:
     case SQLITE_IOERR:
     case SQLITE_CANTOPEN:
-        return sql_fail(
-            e, "the query can't use its file: %s; temporary files are in $TMPDIR, or else in /var/tmp",
-            sqlite3_errmsg(db));
+        sql_fail(e, "the query can't use its file: %s; temporary files are in $TMPDIR, or else in /var/tmp",
+                 sqlite3_errmsg(db));
+        e->retriable = true;
+        return false;
     default:
         return sql_fail(e, "%s", sqlite3_errmsg(db));
     }

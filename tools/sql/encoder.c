@@ -2,7 +2,7 @@
 #include "base/text.h"
 #include "tools/sql/functions.h"
 #include "tools/sql/json_fields.h"
-#include "tools/sql/schema.h"
+#include "tools/sql/result.h"
 #include "tools/sql/value_text.h"
 #include <ctype.h>
 #include <stdlib.h>
@@ -66,13 +66,12 @@ struct slice sql_encode_bytes(struct arena *a, const struct sql_value *value)
     return move_to_arena(a, &out);
 }
 
-static struct sql_value get_value(const struct sql_encoder_column *column, const struct sql_value *row)
+static struct sql_value get_value(struct heap *heap, const struct sql_encoder_column *column,
+                                  const struct sql_value *row)
 {
-    struct sql_value value = column->index < 0 ? (struct sql_value){.type = SQL_NULL} : row[column->index];
-
-    if (column->is_boolean && value.type == SQL_INTEGER)
-        value.type = SQL_BOOLEAN;
-    return value;
+    if (column->index < 0)
+        return (struct sql_value){.type = SQL_NULL};
+    return sql_result_value(heap, row[column->index], column->type);
 }
 
 static struct slice encode_fields(const struct sql_encoder *encoder, struct arena *a,
@@ -83,7 +82,7 @@ static struct slice encode_fields(const struct sql_encoder *encoder, struct aren
 
     for (int i = 0; i < encoder->columns.n; i++) {
         const struct sql_encoder_column *column = &encoder->columns.v[i];
-        const struct sql_value value = get_value(column, row);
+        const struct sql_value value = get_value(a->heap, column, row);
 
         if (column->role != SQL_ROLE_FIELD)
             continue;
@@ -180,7 +179,7 @@ bool sql_encode(const struct sql_encoder *encoder, struct arena *a, const struct
                 struct sql_record *record, struct sql_error *e)
 {
     for (int i = 0; i < encoder->columns.n; i++) {
-        const struct sql_value value = get_value(&encoder->columns.v[i], row);
+        const struct sql_value value = get_value(a->heap, &encoder->columns.v[i], row);
 
         if (!encode_part(a, encoder->columns.v[i].role, &value, record, e))
             return false;

@@ -3,6 +3,7 @@
 #pragma once
 #include "tools/sql/cluster.h"
 #include "tools/sql/output.h"
+#include "tools/sql/schema.h"
 
 enum sql_role {
     SQL_ROLE_PARTITION,
@@ -19,8 +20,8 @@ struct sql_encoder {
     VECTOR(struct sql_encoder_column {
         const char *name;
         enum sql_role role;
-        int index;       /* in the row; -1: always NULL */
-        bool is_boolean; /* an integer is written as true or false */
+        int index;                 /* in the row; -1: always NULL */
+        enum sql_column_type type; /* if it was declared */
     })
     columns;
     char delimiter; /* between the fields; 0: they form a JSON object */

@@ -29,9 +29,8 @@ static void add_declared_fields(struct insert *in, const int *indexes)
         const struct sql_column *column = &schema->v[i];
 
         if (indexes[i] >= 0 || (!column->is_key && !has_value))
-            *vector_add(&in->database->arena, &in->encoder.columns) =
-                (struct sql_encoder_column){column->name, column->is_key ? SQL_ROLE_KEY : SQL_ROLE_FIELD,
-                                            indexes[i], column->type == SQL_TYPE_BOOLEAN};
+            *vector_add(&in->database->arena, &in->encoder.columns) = (struct sql_encoder_column){
+                column->name, column->is_key ? SQL_ROLE_KEY : SQL_ROLE_FIELD, indexes[i], column->type};
     }
 }
 

@@ -18,6 +18,8 @@ static enum sql_column_type type_of_expression(struct arena *a, struct slice exp
     struct sql_token first = sql_token_next_group(&rest), second = sql_token_next_group(&rest);
     const char *table, *column;
 
+    if (sql_token_is(first, "true false") && second.kind == SQL_TOKEN_END)
+        return SQL_TYPE_BOOLEAN;
     if (sql_parse_column(a, expression, &table, &column))
         return sql_token_is((struct sql_token){SQL_TOKEN_WORD, SLICE(column)},
                             "timestamp window_start window_end")
@@ -49,6 +51,15 @@ static const struct sql_select_column *find_text(const struct sql_select *select
     return NULL;
 }
 
+/* The first row of VALUES gives the types. */
+static void set_types_of_values(struct arena *a, struct slice values, struct sql_column *columns, int n)
+{
+    const struct sql_parts row = sql_split_list(a, sql_token_inside(sql_token_next_group(&values)));
+
+    for (int i = 0; i < n && i < row.n; i++)
+        columns[i].type = type_of_expression(a, row.v[i]);
+}
+
 struct sql_column *sql_result_columns(struct sql_database *d, sqlite3_stmt *statement,
                                       const struct sql_select *select)
 {
@@ -70,6 +81,8 @@ struct sql_column *sql_result_columns(struct sql_database *d, sqlite3_stmt *stat
         if (columns[i].type == SQL_TYPE_ANY && text)
             columns[i].type = type_of_expression(&d->arena, text->expression);
     }
+    if (select->values.p && !select->compound.p)
+        set_types_of_values(&d->arena, select->values, columns, n);
     return columns;
 }
 

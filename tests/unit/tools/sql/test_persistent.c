@@ -20,7 +20,7 @@ struct world {
     void (*event)(
         struct world *w); /* happens once: at the call `event_call`, or else instead of the first stop */
     int64_t event_call;
-    };
+};
 
 static void raise_event(struct world *w)
 {
@@ -108,7 +108,8 @@ static const char *run(struct world *w, const char *text)
     return run_for(w, text, 5000);
 }
 
-#define CHECK_FAILS(w, text, part) CHECK_STR(strstr(run(w, text), part) ? part : (w)->sql->error.message, part)
+#define CHECK_FAILS(w, text, part)                                                                           \
+    CHECK_STR(strstr(run(w, text), part) ? part : (w)->sql->error.message, part)
 
 static void check_totals(struct world *w)
 {
@@ -579,7 +580,8 @@ TEST(sql_persistent, each_group_has_its_own_key)
         memory_append(w->cluster, "orders", 0, -1, NULL, arena_printf(&w->arena, "{\"id\":%s}", values[i]));
         CHECK_STR(run(w, "CREATE TABLE a AS SELECT count(*) AS n FROM orders GROUP BY id"), "");
     }
-    CHECK_STR(run(w, "SELECT key, n FROM latest('a') ORDER BY 1"), "1|2; [\"[1]\"]|1; [1]|2; [null]|1; null|1");
+    CHECK_STR(run(w, "SELECT key, n FROM latest('a') ORDER BY 1"),
+              "1|2; [\"[1]\"]|1; [1]|2; [null]|1; null|1");
     world_drop(w);
 }
 
@@ -606,7 +608,14 @@ TEST(sql_persistent, state_topic_has_the_format_of_version_1)
     CHECK_STR(run(w, TOTALS), "");
     CHECK_STR(run(w, "SELECT iif(substr(key, 1, 1) = '#', key || ' ' || value, hex(key) || ' ' || hex(value))"
                      " FROM latest('" STATE_TOPIC "') WHERE key != '#owner' ORDER BY 1"),
-              "GOLDEN");
+              "#checkpoint 1 31071da222247d56; "
+              "#definition :{\"version\":1,\"query\":\"SELECT shop, count(*) AS n, sum(total) AS sum "
+              "FROM orders GROUP BY shop\",\"grace\":-1,\"delimiter\":0,\"now\":1798452000100,"
+              "\"sources\":[{\"name\":\"orders\",\"topic\":\"orders\",\"table\":false,\"delimiter\":0,"
+              "\"fields\":[[\"id\",\"INTEGER\",true,false,2],[\"shop\",\"TEXT\",true,false,8],"
+              "[\"total\",\"INTEGER\",true,false,2]]}]}; "
+              "#key type :text; #position 0 :1 0 4b8e6d8dff509ef4; #position 1 :0 -1 0; "
+              "5B227330225D 3A020280D4BDC1D76874047330026E026900");
     world_drop(w);
 }
 
@@ -617,8 +626,8 @@ static const struct {
      "'{\"a\":\"b\",\"c\":null}')",
      "key, hex(value), partition, timestamp, headers", "k|00FF|1|5|json {\"a\":\"b\",\"c\":null}"},
     {"INSERT INTO orders (key, value) VALUES (7, NULL), (7, '')", "key, value", "7|NULL; 7|"},
-    {"INSERT INTO orders (id, items, timestamp) VALUES (1.5, json_array(1), '1970-01-02')",
-     "key, value, timestamp", "NULL|{\"id\":1.5,\"items\":[1]}|86400000"},
+    {"INSERT INTO orders (paid, items, timestamp) VALUES (true, json_array(1), '1970-01-02')",
+     "key, value, timestamp", "NULL|{\"paid\":true,\"items\":[1]}|86400000"},
     {"CREATE STREAM s (k TEXT KEY, a INT, paid BOOLEAN) WITH (kafka_topic = 'orders'); INSERT INTO s VALUES "
      "('k', 1, true)",
      "key, value", "k|{\"a\":1,\"paid\":true}"},

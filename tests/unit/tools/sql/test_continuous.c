@@ -378,6 +378,21 @@ TEST(sql_continuous, keeps_a_joined_table_current)
     fixture_drop(f);
 }
 
+/* The statement that the refusal of a table recommends shows its changes, also the deletions. */
+TEST(sql_continuous, reads_the_changes_of_a_table_as_a_stream)
+{
+    struct fixture *f = fixture_new(1);
+
+    add_customers(f);
+    CHECK_STR(
+        sql_world_run(
+            f->world,
+            "CREATE TABLE customers (name TEXT); CREATE STREAM changes WITH (kafka_topic = 'customers');"
+            "SELECT name FROM changes WHERE key = '3' EMIT CHANGES"),
+        "Dairy; NULL");
+    fixture_drop(f);
+}
+
 /* LIMIT ends the query, which then says how many values weren't JSON. */
 TEST(sql_continuous, ends_at_its_limit)
 {

@@ -495,6 +495,8 @@ bool sql_table_star_has(const struct sql_table *table, int column)
 /* The type gives a column its affinity. A field that has numbers needs a numeric one, or the key '42' wouldn't equal the number 42. */
 static const char *declared_type(const struct sql_column *column)
 {
+    if (column->type == SQL_TYPE_REAL && column->types_seen & 1 << SQL_INTEGER)
+        return "NUMERIC"; /* with REAL, a sort would round large integers */
     if (column->type == SQL_TYPE_ANY)
         return column->types_seen & (1 << SQL_INTEGER | 1 << SQL_REAL) ? "NUMERIC" : "BLOB";
     return column->type == SQL_TYPE_JSON ? "JSON TEXT" : sql_type_name(column->type);

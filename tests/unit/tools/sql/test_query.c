@@ -140,6 +140,17 @@ TEST(sql_query, joins_compare_as_sqlite_does)
     shop_drop(w);
 }
 
+/* A sampled field with integers and reals keeps both through a sort. */
+TEST(sql_query, sorting_rounds_no_integer)
+{
+    struct sql_world *w = shop_new(0);
+
+    append(w, NULL, "{\"n\":9007199254740993}");
+    append(w, NULL, "{\"n\":2.0}");
+    CHECK_ROWS(w, "SELECT n FROM t GROUP BY n", "2.0; 9007199254740993");
+    shop_drop(w);
+}
+
 /* Conditions and orders on time are exact if the timestamps aren't ordered. */
 TEST(sql_query, timestamps_may_be_in_any_order)
 {

@@ -1,6 +1,6 @@
 /* A continuous query: it reads one topic without end, and turns each new record into rows. plan.h says which queries can do that.
  *
- * Order:  open, start, any number of steps, close. After an error the query can only be closed. 
+ * Order:  open, start, any number of steps, close. After an error the query can only be closed.
  * State:  between two steps, the positions and the rows of the table `state` are all that a query needs to continue in a new process.
  * Memory: the statement and the database must outlive the query. A database serves one query. */
 #pragma once
@@ -44,9 +44,8 @@ struct sql_change {
 struct sql_continuous_options {
     /* A database with SQL_STATE_SCHEMA, in which the caller has begun a transaction before each step. No key begins with '#'. */
     sqlite3 *state;
-    struct sql_positions
-        positions; /* of an earlier run; copied. All other partitions are read from their start */
-    bool from_end; /* skip the records that the topic has now */
+    struct sql_positions positions; /* of an earlier run, or none; copied */
+    bool from_end;                  /* skip the records that the topic has now */
     /* The change is valid during the call. False fails the step. */
     bool (*emit)(void *arg, const struct sql_change *change, struct sql_error *e);
     void *arg;

@@ -486,7 +486,7 @@ bool sql_tables_take_snapshot(struct sql_database *d, struct sql_error *e)
 
 /* ---- the module ---- */
 
-bool sql_table_star_has(const struct sql_table *table, int column)
+static bool is_shown_by_star(const struct sql_table *table, int column)
 {
     return column == SQL_COLUMN_VALUE ? table->source->schema.n == SQL_BUILT_IN_COLUMNS
                                       : column != SQL_COLUMN_HEADERS;
@@ -513,7 +513,7 @@ static int connect_table(sqlite3 *db, void *table, int argc, const char *const *
     sql_rewrite_add(&r, "CREATE TABLE topic(");
     for (int i = 0; i < schema->n; i++)
         sql_rewrite_add(&r, "%s %s%s, ", sql_quote_name(r.arena, schema->v[i].name),
-                        declared_type(&schema->v[i]), sql_table_star_has(&t->base, i) ? "" : " HIDDEN");
+                        declared_type(&schema->v[i]), is_shown_by_star(&t->base, i) ? "" : " HIDDEN");
     sql_rewrite_add(&r, "PRIMARY KEY(partition, offset)) WITHOUT ROWID");
     vtab->table = t;
     *out = &vtab->base;

@@ -32,6 +32,5 @@ bool sql_tables_take_snapshot(struct sql_database *d, struct sql_error *e);
 /* Gives notice of the values that couldn't be decoded since the last call. */
 void sql_tables_report(struct sql_database *d, struct sql_output *output);
 
-bool sql_table_star_has(const struct sql_table *table, int column);
 /* Adds a record to a table that `is_latest`. The table makes the indexes that its joins need. */
 bool sql_table_apply(struct sql_table *table, const struct sql_record *record, struct sql_error *e);

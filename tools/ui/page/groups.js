@@ -1,6 +1,6 @@
-// The list of consumer groups.
+// The list of consumer groups, and below it the groups of other types.
 import {call} from './api.js';
-import {failure, filteredList, groupLink, tag} from './dom.js';
+import {failure, filteredList, groupLink, section, table, tag} from './dom.js';
 import {compare, sum, whole} from './format.js';
 
 export const topicsOf = group => [...new Set(group.partitions.map(p => p.topic))].sort(compare);
@@ -11,14 +11,14 @@ export function totalLag(partitions) {
   return lags.length ? sum(lags) : NaN;
 }
 
-export const groupStateTag = state =>
+export const groupStateTag = state => state &&
   tag(state === 'Stable' ? 'good' : state === 'Empty' ? 'plain' : 'warn', state.replace(/\B[A-Z]/g, ' $&').toLowerCase());
 
 // Returns what draw() makes of all groups. If only some of them can be described, the error stands above those.
 export const withGroups = (signal, draw) =>
   call('consumer-groups', {}, signal).then(draw, error => [failure(error), error.partial.length > 0 && draw(error.partial)]);
 
-export function groupsView(parameters, signal) {
+function consumerGroups(parameters, signal) {
   const toRow = group => ({...group, name: group.group, lag: totalLag(group.partitions)});
   return withGroups(signal, groups => filteredList('group', parameters.get('groups'), [
     ['Name', '', g => groupLink(g.name), g => g.name],
@@ -28,3 +28,15 @@ export function groupsView(parameters, signal) {
     ['State', '', g => groupStateTag(g.state), g => g.state],
   ], groups.map(toRow).sort((a, b) => compare(a.name, b.name))));
 }
+
+async function otherGroups(signal) {
+  const all = await call('groups', {}, signal).catch(error => error.partial); // consumerGroups() shows why groups can't be listed
+  const others = all.filter(group => group.protocol && group.protocol !== 'consumer');
+  return others.length > 0 && section('Other groups', '`weir share-groups` and `weir streams-groups` show more', table([
+    ['Name', '', g => g.group],
+    ['Protocol', '', g => g.protocol],
+    ['State', '', g => groupStateTag(g.state)],
+  ], others));
+}
+
+export const groupsView = (parameters, signal) => Promise.all([consumerGroups(parameters, signal), otherGroups(signal)]);

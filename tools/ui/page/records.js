@@ -100,8 +100,9 @@ async function showLive(list, task, selection) {
   list.body.onpointerdown = list.body.onclick = () => setPaused(isPaused || count > 0);
   task.status.append(pause);
   await task.run(followRecords(selection, {...task.output, row}, task.signal), () => {
-    if (!isPaused) list.show(newest.slice(-LIVE_RECORDS_MAX).reverse(), task.isRunning ? 'Waiting for new records…' : 'No records arrived.');
-    return [many(count, 'new record'), isPaused ? '; the list is paused' : count > LIVE_RECORDS_MAX && `; the last ${LIVE_RECORDS_MAX} are shown`];
+    if (isPaused) return `${many(count, 'new record')}; the list is paused`;
+    list.show(newest.slice(-LIVE_RECORDS_MAX).reverse(), task.isRunning ? 'Waiting for new records…' : 'No records arrived.');
+    return [many(count, 'new record'), count > LIVE_RECORDS_MAX && `; the last ${LIVE_RECORDS_MAX} are shown`];
   });
   pause.remove();
 }
@@ -115,8 +116,9 @@ export async function recordsTab(topic, parameters, signal) {
   const offset = integerInput(parameters.get('offset')), moment = timeInput(parameters.get('time'));
   const search = el('input', {type: 'search', value: parameters.get('search'), placeholder: 'Text in a key, value or header'});
   const controls = form('toolbar', submit,
-    field('Show', from), field('Offset', offset), field('Time (UTC)', moment), field('Partition', partition), field('Search', search, 'grow'),
-    submitButton('Read'), !server.readOnly && button('Write a record', () => openWriteDialog(topic, afterWrite)));
+    field('Show', from), field('Offset', offset), field('Time (UTC)', moment), field('Partition', partition),
+    field('Search', search, 'grow'), submitButton('Read'),
+    !server.readOnly && button('Write a record', () => openWriteDialog(topic, afterWrite)));
   let task = null;
 
   function read() {

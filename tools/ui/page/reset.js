@@ -1,13 +1,14 @@
-// The dialog that resets the offsets of a group. It commits the offsets that its preview shows, and a change of the form removes the preview.
+// The dialog that resets the offsets of a group. It commits the offsets that its preview shows. Changing the form removes the preview.
 import {call} from './api.js';
 import {
-  button, div, field, fill, form, integerInput, notice, openDialog, pending, select, submitButton, table, timeInput, warning,
+  button, div, el, field, fill, form, integerInput, notice, openDialog, pending, select, submitButton, table, timeInput, warning,
 } from './dom.js';
 import {many, whole} from './format.js';
 import {topicsOf} from './groups.js';
 
 const TARGETS = [
-  ['to-earliest', 'The beginning'], ['to-latest', 'The end'], ['to-datetime', 'A time'], ['to-offset', 'An offset'], ['shift-by', 'A shift'],
+  ['to-earliest', 'The beginning'], ['to-latest', 'The end'], ['to-datetime', 'A time'],
+  ['to-offset', 'An offset'], ['shift-by', 'A shift'],
 ];
 
 function changesTable(group, offsets) {
@@ -23,12 +24,14 @@ function changesTable(group, offsets) {
 }
 
 export function openResetDialog(group, onReset) {
-  const topic = select([['', 'All'], ...topicsOf(group).map(name => [name, name])]), target = select(TARGETS), outcome = div('');
+  const topic = select([['', 'All'], ...topicsOf(group).map(name => [name, name])]), partition = select([]);
+  const target = select(TARGETS), outcome = div('');
   const inputs = {'to-datetime': timeInput(), 'to-offset': integerInput(), 'shift-by': integerInput(-1, Number.MIN_SAFE_INTEGER)};
 
   async function preview() {
     const wanted = {group: group.group, ...topic.value && {topic: topic.value}, [target.value]: inputs[target.value]?.value ?? ''};
-    const [offsets, [before]] = await Promise.all([call('reset-preview', wanted), call('consumer-groups', {group: group.group})]);
+    const [all, [before]] = await Promise.all([call('reset-preview', wanted), call('consumer-groups', {group: group.group})]);
+    const offsets = all.filter(p => !partition.value || p.partition === Number(partition.value));
     const confirm = button(`Reset ${many(offsets.length, 'offset')}`, () => fill(outcome, pending(reset(before, offsets))), 'danger');
     return [changesTable(before, offsets), offsets.length > 0 && div('actions', 'Nothing has changed yet.', confirm)];
   }
@@ -44,10 +47,18 @@ export function openResetDialog(group, onReset) {
     fill(outcome, group.members.length > 0 && warning('The group has members. Stop its consumers before you reset its offsets.'));
   }
 
-  const controls = form('toolbar', () => fill(outcome, pending(preview())), field('Topic', topic, 'grow'), field('Reset to', target),
+  function listPartitions() {
+    const options = group.partitions.filter(p => p.topic === topic.value).map(p => el('option', {}, p.partition));
+    fill(partition, el('option', {value: ''}, 'All'), options).disabled = !topic.value;
+    clearPreview();
+  }
+
+  const controls = form('toolbar', () => fill(outcome, pending(preview())),
+    field('Topic', topic, 'grow'), field('Partition', partition), field('Reset to', target),
     field('Time (UTC)', inputs['to-datetime']), field('Offset', inputs['to-offset']), field('Shift by', inputs['shift-by']),
     submitButton('Preview'));
-  controls.oninput = topic.onchange = target.onchange = clearPreview;
-  clearPreview();
+  controls.oninput = partition.onchange = target.onchange = clearPreview;
+  topic.onchange = listPartitions;
+  listPartitions();
   openDialog(`Reset the offsets of ${group.group}`, controls, outcome);
 }

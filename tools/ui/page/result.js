@@ -149,7 +149,8 @@ export class Result {
     if (!points.length) return message(`A chart needs numbers, and the column ${this.#columns[y].name} has none.`);
     return [
       (isTime ? lineChart : barChart)(points, Math.max(280, this.element.clientWidth - 24), this.#columns[y].name),
-      points.length < rows.length && div('legend soft', `The chart leaves out ${many(rows.length - points.length, 'row')} without a number.`),
+      points.length < rows.length &&
+        div('legend soft', `The chart leaves out ${many(rows.length - points.length, 'row')} without a number.`),
     ];
   }
 }

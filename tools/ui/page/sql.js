@@ -84,7 +84,8 @@ export function sqlView(parameters, signal) {
     editor.replace(EXAMPLES.get(examples.value)(exampleTopic));
     examples.value = '';
   };
+  const actions = div('actions', button('Run', run, 'primary'), span('soft wide', 'Ctrl-Enter'), examples);
   return div('workbench',
-    div('', div('card query', editor.element, div('actions', button('Run', run, 'primary'), span('soft wide', 'Ctrl-Enter'), examples)), output),
+    div('', div('card query', editor.element, actions), output),
     el('aside', {className: 'card', ariaLabel: 'Topics and columns'}, pending(catalog(editor, topic => exampleTopic = topic, signal))));
 }

@@ -31,7 +31,7 @@ async function settingsTab(topic, parameters, signal) {
   const [{configs}] = await call('configs', {topic: topic.name}, signal);
   const isOwn = c => c.source === 'DYNAMIC_TOPIC_CONFIG';
   return table([
-    ['Setting', 'wraps', c => c.name],
+    ['Setting', 'wraps', c => c.name.split(/(?<=\.)/).map(word => [word, el('wbr')])],
     ['Value', 'wraps', c => c.sensitive ? '(secret)' : c.value],
     ['Source', 'quiet', c => isOwn(c) ? tag('', 'topic') : c.source === 'DEFAULT_CONFIG' ? 'default' : 'broker'],
   ], configs.sort((a, b) => isOwn(b) - isOwn(a) || compare(a.name, b.name)), 'The topic has no settings.');
@@ -46,7 +46,7 @@ export async function topicView(parameters, signal) {
   return [
     heading(link({topics: ''}, 'Topics'), topic.name, stateTag(topic.partitions),
       span('', `${many(topic.partitions.length, 'partition')} with ${many(replicaCount(topic), 'replica')}`),
-      span('last', link({sql: `SELECT * FROM ${typedName(topic.name)} LIMIT 100`}, 'Query with SQL'))),
+      span('last wide', link({sql: `SELECT * FROM ${typedName(topic.name)} LIMIT 100`}, 'Query with SQL'))),
     el('nav', {className: 'tabs', ariaLabel: 'Topic'}, [...TABS.keys()].map(tab => tabLink({topic: topic.name, tab}, tab, tab === chosen))),
     pending(TABS.get(chosen)(topic, parameters, signal)),
   ];

@@ -5,10 +5,10 @@ TEST_PACKAGES := python3-pytest python3-pytest-xdist python3-pytest-timeout pyth
 	kcat procps openssl
 unless_found = $(if $(shell command -v $(1)),,$(2))
 CI_PACKAGES = git clang clang-format iproute2 e2fsprogs mount krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit \
-	python3-venv $(DEB_PACKAGES) mmdebstrap systemd-container $(call unless_found,prometheus,prometheus) \
+	python3-venv $(DEB_PACKAGES) mmdebstrap systemd-container chromium chromium-driver $(call unless_found,prometheus,prometheus) \
 	$(call unless_found,javac,default-jdk-headless) $(call unless_found,mvn,maven) \
 	$(call unless_found,go,golang-go) $(call unless_found,node,nodejs) $(call unless_found,npm,npm)
-SOAK_PACKAGES = libclang-rt-dev chromium chromium-driver gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user \
+SOAK_PACKAGES = libclang-rt-dev gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user \
 	$(call unless_found,dockerd,docker.io)
 
 # $(call pytest,PROCESSES,MARKERS) PATHS. Of these tests, ONLY=word selects some by name, and EXCEPT=marker leaves some out.

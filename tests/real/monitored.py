@@ -1,11 +1,12 @@
 """Helpers for the tests of metrics, alerts and the status page: a cluster that serves metrics, clients that generate traffic, and a browser."""
+import base64
 import json
 import os
 import shutil
 import urllib.parse
 import urllib.request
 
-from harness import clients
+from harness import BUILD, clients
 from harness.cleanup import at_end
 from harness.cluster import Cluster
 from harness.load import Worker
@@ -117,6 +118,24 @@ class Browser(Process):
 
     def devtools(self, command, **parameters):
         return self.call("/goog/cdp/execute", {"cmd": command, "params": parameters})
+
+    def set_screen(self, width, scheme, height=900, scale=1):
+        self.devtools("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
+        self.devtools("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=scale, mobile=width < 600)
+        self.evaluate("new Promise(done => requestAnimationFrame(() => requestAnimationFrame(() => setTimeout(done))))")
+
+    def save_picture(self, name):
+        """The picture goes to build/results."""
+        (BUILD / "results").mkdir(exist_ok=True)
+        picture = self.devtools("Page.captureScreenshot", format="png", captureBeyondViewport=True)["data"]
+        (BUILD / "results" / f"{name}.png").write_bytes(base64.b64decode(picture))
+
+    def screens(self, name):
+        """Shows the page on a desktop and a phone, light and dark. Saves a picture of each screen, and yields its width."""
+        for width, scheme in ((375, "dark"), (375, "light"), (1200, "dark"), (1200, "light")):
+            self.set_screen(width, scheme)
+            self.save_picture(f"{name}-{width}-{scheme}")
+            yield width
 
     def wait_for_texts(self, *texts):
         def shown():

@@ -1,5 +1,4 @@
 """The status page of a node, as JSON and in a browser, its advice beside that of `weir status`, and readiness."""
-import base64
 import json
 import os
 import re
@@ -7,7 +6,7 @@ import urllib.error
 
 import pytest
 
-from harness import BUILD, clients
+from harness import clients
 from harness.cluster import Cluster
 from harness.node import BROKER, COMBINED, CONTROLLER, WEIR
 from harness.process import run
@@ -101,17 +100,10 @@ def test_a_node_without_a_quorum_is_not_ready(tmp_path):
 
 def check_screens(browser, name):
     """The page fits a desktop and a phone, and both show each row's state. The pictures go to build/results."""
-    pictures = BUILD / "results"
-    pictures.mkdir(exist_ok=True)
-    for width, scheme in ((1200, "light"), (1200, "dark"), (375, "light"), (375, "dark")):
-        browser.devtools("Emulation.setEmulatedMedia", features=[{"name": "prefers-color-scheme", "value": scheme}])
-        browser.devtools("Emulation.setDeviceMetricsOverride", width=width, height=900, deviceScaleFactor=1, mobile=width < 600)
+    for width in browser.screens(name):
         assert browser.evaluate("document.documentElement.scrollWidth") <= width
         edges = browser.evaluate("[...document.querySelectorAll('.tag')].map(tag => tag.getBoundingClientRect().right)")
         assert edges and all(0 < edge <= width for edge in edges)
-        picture = browser.devtools("Page.captureScreenshot", format="png", captureBeyondViewport=True)["data"]
-        (pictures / f"{name}-{width}-{scheme}.png").write_bytes(base64.b64decode(picture))
-    browser.devtools("Emulation.setDeviceMetricsOverride", width=1200, height=900, deviceScaleFactor=1, mobile=False)
 
 
 @pytest.mark.soak

@@ -1,0 +1,344 @@
+"""The page of `weir ui`, in headless Chromium. All tests share one broker, one server and one browser."""
+import json
+import math
+import random
+import time
+
+import pytest
+from confluent_kafka import TopicPartition
+
+from harness import clients
+from harness.wait import LIMIT
+from sql.page_driver import ENTER, Page
+from sql.support import Record, Ui, create_topic, produce
+
+pytestmark = [pytest.mark.needs("chromium", "chromedriver"), pytest.mark.xdist_group("page")]
+
+HOSTILE = "<img src=x onerror=alert(1)>'\"&topic=#%"
+MINUTE = 60_000
+KEEP = {"retention.ms": "-1"}  # for records with timestamps of 1970
+
+
+@pytest.fixture(scope="module")
+def ui(broker, tmp_path_factory):
+    return Ui(tmp_path_factory.mktemp("ui"), broker)
+
+
+@pytest.fixture(scope="module")
+def browser(tmp_path_factory):
+    browser = Page(tmp_path_factory.mktemp("browser"))
+    browser.set_screen(1200, "light")
+    return browser
+
+
+@pytest.fixture
+def page(browser, ui):
+    if not ui.url.startswith(browser.evaluate("location.origin") + "/"):
+        browser.visit(ui.url)
+    yield browser
+    assert browser.errors() == []
+
+
+def commit(broker, group, topic, offset):
+    broker.weir("consumer-groups", "--reset-offsets", f"--group={group}", "--topic", topic, "--to-offset", offset, "--execute")
+
+
+def committed(broker, group):
+    return [p["currentOffset"] for p in broker.json("consumer-groups", "--describe", f"--group={group}")[0]["partitions"]]
+
+
+# ---- records ----
+
+def test_a_hostile_record_is_shown_exactly_and_as_text(broker, page):
+    value = '{"__proto__": {"id": 9007199254740993}, "a": 1.10, "a": %s, "file": "\u202egpj.exe"}' % json.dumps(HOSTILE)
+    create_topic(broker, "hostile", [Record(value, HOSTILE, headers={HOSTILE: "javascript:alert(1)"})])
+    page.go(topics="")
+    page.click("hostile")
+    page.click("", "summary.record")
+    page.expect(".details > .value .leaf", ["id: 9007199254740993", "a: 1.10", f"a: {json.dumps(HOSTILE)}", 'file: "‹U+202E›gpj.exe"'])
+    page.wait_for_texts("__proto__", f'{HOSTILE}: "javascript:alert(1)"')
+    assert page.texts(".record .key") == [HOSTILE] and page.texts("img, .records a") == []
+
+
+def test_pages_merge_uneven_partitions_by_time_and_show_each_record_once(broker, page):
+    create_topic(broker, "paged", [Record(i, partition=int(i % 9 == 0), timestamp=i + 1) for i in range(80)], partitions=3, config=KEEP)
+    page.go(topic="paged")
+    page.expect(".preview", range(79, 29, -1))
+    page.click("Show more")
+    page.expect(".preview", range(79, -1, -1))
+    assert page.texts(".more button") == []
+
+
+def test_a_written_record_has_the_typed_bytes_and_appears_live(broker, page):
+    create_topic(broker, "written", ["old"], partitions=2)
+    page.go(topic="written", **{"from": "live"})
+    page.expect(".state", ["Live"])
+    page.click("Write a record")
+    page.type("Key", "'é")
+    page.type("Value", "00ff")
+    page.choose("Value format", "Hex")
+    page.type("Headers", "a='\na==")
+    page.choose("Partition", "1")
+    page.click("Write")
+    page.expect(".preview", ["hex 00 ff"])
+    consumer = clients.consumer(broker)
+    consumer.assign([TopicPartition("written", 1, int(page.texts(".offset")[0]))])
+    record = consumer.poll(LIMIT)
+    assert (record.key(), record.value(), record.headers()) == ("'é".encode(), b"\0\xff", [("a", b"'"), ("a", b"=")])
+
+
+@pytest.mark.soak
+def test_records_from_an_offset_or_a_time_survive_the_back_button_and_a_reload(broker, page):
+    create_topic(broker, "from.here", [Record(i, timestamp=1000 * (i + 1)) for i in range(60)], config=KEEP)
+    page.go(topic="from.here", time="1970-01-01T00:00:05", **{"from": "time"})
+    page.click("Show more")
+    page.expect(".preview", range(4, 60))
+    page.choose("Show", "From an offset")
+    page.type("Offset", "58" + ENTER)
+    page.expect(".preview", [58, 59])
+    page.call("/refresh", {})
+    page.expect(".preview", [58, 59])
+    page.evaluate("history.go(-2)")
+    page.expect(".preview", range(4, 54))
+
+
+@pytest.mark.soak
+def test_a_search_takes_its_text_literally_and_looks_into_keys_headers_and_binary_values(broker, page):
+    text = "a'%_"
+    create_topic(broker, "searched", ["a'xx", text.upper(), Record("", text), Record("", headers={"h": text}), b"\0\xff" + text.encode(),
+                                      *["no"] * 5000])
+    page.go(topic="searched")
+    page.type("Search", text + ENTER)
+    page.expect(".offset", [4, 3, 2, 1])
+    page.type("Search", "no" + ENTER)
+    page.wait_for_texts("The search ended at the first 500 matches")
+
+
+@pytest.mark.soak
+def test_huge_deep_binary_empty_and_null_values_open_with_few_elements(broker, page):
+    shown = {json.dumps([0] * 300_000): "300,000 items", "[" * 400_000 + "]" * 400_000: "1 item", b"\xff" * 900_000: "0003f0  ff ff",
+             "": "Value0 B", None: "The value is null"}
+    create_topic(broker, "odd", shown)
+    page.go(topic="odd")
+    for offset, text in enumerate(shown.values()):
+        page.click(str(offset), ".offset")
+        page.wait_for(text, lambda: text in "".join(page.texts(".details")))
+    assert page.evaluate("document.querySelectorAll('*').length") < 2000
+
+
+@pytest.mark.soak
+def test_the_live_list_keeps_only_the_last_records_and_stands_still_in_a_pause(broker, page):
+    create_topic(broker, "flood")
+    page.go(topic="flood", **{"from": "live"})
+    page.expect(".state", ["Live"])
+    produce(broker, "flood", range(300_000))
+    page.expect(".preview", range(299_999, 299_899, -1))
+    page.click("Pause")
+    produce(broker, "flood", [Record("with an old timestamp", timestamp=1)])
+    page.wait_for_texts("300,001 new records")
+    assert page.texts(".preview")[0] == "299999"
+    page.click("Resume")
+    page.wait_for_texts("with an old timestamp")
+
+
+@pytest.mark.soak
+def test_the_newest_records_are_found_in_1000_partitions(broker, page):
+    records = [Record(i, partition=i % 1000, timestamp=i + 1) for i in range(5000)]
+    create_topic(broker, "spread", records, partitions=1000, config=KEEP)
+    page.go(topic="spread")
+    page.expect(".preview", range(4999, 4949, -1))
+    page.click("Partitions")
+    page.wait_for_texts("100 of 1,000 are shown")
+
+
+# ---- groups ----
+
+def test_a_reset_changes_the_offsets_only_after_its_preview(broker, page):
+    create_topic(broker, "lagging", "abcde")
+    commit(broker, HOSTILE, "lagging", 3)
+    page.go(groups="")
+    page.click(HOSTILE)
+    page.click("Reset offsets")
+    page.click("Preview")
+    page.expect("dialog td", ["lagging", 0, 3, 0, -3])
+    assert committed(broker, HOSTILE) == [3]
+    page.click("Reset 1 offset")
+    page.expect(".tiles > :first-child strong", [5])
+    assert committed(broker, HOSTILE) == [0]
+
+
+@pytest.mark.soak
+def test_each_kind_of_reset_has_its_own_preview(broker, page):
+    create_topic(broker, "rewound", [Record("old", timestamp=1), *"bcde"])
+    commit(broker, "--execute", "rewound", 3)
+    page.go(group="--execute")
+    page.click("Reset offsets")
+    page.choose("Topic", "rewound")
+    for target, offset, *typed in (("The end", 5), ("A time", 1), ("An offset", 4, "Offset", "4"), ("A shift", 2, "Shift", "-1")):
+        page.choose("Reset to", target)
+        assert page.texts("dialog table") == []
+        if typed:
+            page.type(*typed)
+        page.click("Preview")
+        page.expect("dialog td:nth-child(4)", [offset])
+    assert committed(broker, "--execute") == [3]
+
+
+@pytest.mark.soak
+def test_a_reset_of_one_partition_leaves_the_others(broker, page):
+    create_topic(broker, "stuck", [Record("a", partition=0), Record("b", partition=1)], partitions=2)
+    commit(broker, "stuck", "stuck", 0)
+    page.go(group="stuck")
+    page.click("Reset offsets")
+    for label, option in (("Topic", "stuck"), ("Partition", "1"), ("Reset to", "The end")):
+        page.choose(label, option)
+    page.click("Preview")
+    page.click("Reset 1 offset")
+    page.wait_for_texts("The offsets were reset")
+    assert committed(broker, "stuck") == [0, 1]
+
+
+# ---- SQL ----
+
+def test_the_table_and_the_chart_move_with_a_continuous_query(broker, page):
+    create_topic(broker, "counted", [Record({}, key) for key in "aab"])
+    page.run_sql("SELECT key, count(*) AS n FROM counted GROUP BY key EMIT CHANGES")
+    page.expect(".result td", ["a", 2, "b", 1])
+    page.click("Chart")
+    produce(broker, "counted", [Record({}, "b")] * 2)
+    page.expect(".chart title", ["a: 2", "b: 3"])
+    page.click("Stop")
+    page.expect(".state", ["Stopped"])
+
+
+def test_a_link_only_fills_the_editor(page):
+    page.go(sql="SELECT 9007199254740993, x'00ff', NULL, 0.5")
+    page.find("aside input")
+    assert page.texts(".status") == []
+    page.click("Run")
+    page.expect(".result td", [9007199254740993, "x'00ff'", "NULL", 0.5])
+
+
+@pytest.mark.soak
+def test_an_error_is_marked_at_its_place(page):
+    page.run_sql("SELECT 'é😀',\n  nowhere, 1")
+    page.expect(".editor mark", ["nowhere"])
+    assert "nowhere" in page.texts("[role=alert]")[0]
+
+
+@pytest.mark.soak
+def test_an_endless_result_is_stopped_with_a_notice(page):
+    page.run_sql("WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n) SELECT i FROM n")
+    page.wait_for_texts("Stopped", "the first 10,000 rows", "more rows than the page can hold")
+
+
+@pytest.mark.soak
+def test_each_example_runs_on_the_opened_topic(broker, page):
+    create_topic(broker, "an-example", [Record({"order": 1}, "k")])
+    page.go(sql="")
+    page.click("an-example")
+    page.find("aside button", "order")
+    for example in page.texts(".query option")[1:]:
+        page.choose("", example, ".query select")
+        assert "an-example" in page.texts(".editor pre")[0]
+        page.click("Run")
+        page.expect(".state", ["Live" if "live" in example else "Done"])
+
+
+# ---- the server ----
+
+def test_the_secret_leaves_the_address_bar(ui, page):
+    page.visit(ui.url)
+    page.find("main table")
+    assert ui.secret not in page.evaluate("location.href")
+
+
+@pytest.mark.soak
+def test_a_read_only_page_has_no_controls_that_change_the_cluster(broker, page, tmp_path):
+    create_topic(broker, "guarded", ["kept"])
+    commit(broker, "guards", "guarded", 0)
+    page.visit(Ui(tmp_path, broker, "--read-only").url)
+    for view, text in (({"topic": "guarded"}, "kept"), ({"group": "guards"}, "Committed")):
+        page.go(**view)
+        page.wait_for_texts("read-only", text)
+        assert not {"Write a record", "Reset offsets"} & set(page.texts("button"))
+
+
+@pytest.mark.soak
+def test_the_page_explains_a_wrong_secret_a_missing_topic_and_a_lost_server(broker, page, tmp_path):
+    create_topic(broker, "watched")
+    ui = Ui(tmp_path, broker)
+    page.visit(ui.url.replace(ui.secret, ui.secret[::-1]))
+    page.wait_for_texts("Open the address that")
+    page.visit(ui.url)
+    page.find("main table")
+    page.go(topic="missing")
+    page.wait_for_texts("missing", "Try again")
+    page.go(topic="watched", **{"from": "live"})
+    page.expect(".state", ["Live"])
+    ui.stop()
+    page.wait_for_texts("Failed", "doesn't answer")
+
+
+# ---- pictures ----
+
+def shop_orders():
+    """The orders of the last 45 minutes."""
+    rng, start = random.Random(1), (int(time.time()) // 60 - 44) * MINUTE
+    for minute in range(45):
+        rates = {"paid": 60 + minute + 14 * math.sin(minute / 4), "shipped": 35 + minute / 2,
+                 "failed": 5 + 45 / (1 + (minute - 29) ** 2 / 3)}
+        for i, status in enumerate(status for status, rate in rates.items() for _ in range(int(rate))):
+            order = {"id": 1000 * minute + i, "customer": f"c{rng.randint(1, 9)}", "status": status, "total": rng.randint(900, 9000) / 100,
+                     "items": [{"product": rng.choice(["tea", "coffee", "cocoa"]), "quantity": rng.randint(1, 5)}]}
+            yield Record(order, str(order["id"]), timestamp=start + minute * MINUTE + i, headers={"source": "web"})
+
+
+@pytest.mark.soak
+def test_each_view_fits_a_desktop_and_a_phone(broker, page):
+    """The pictures go to build/results. To renew the README's, run this test alone, and copy sql.png from there to docs."""
+    def check(name, *texts):
+        page.wait_for_texts(*texts)
+        for width in page.screens(f"ui-{name}"):
+            assert page.evaluate("document.documentElement.scrollWidth") <= width
+        assert page.evaluate("[...document.querySelectorAll('input, select, textarea')].every(e => e.labels.length || e.ariaLabel)")
+
+    create_topic(broker, "orders", shop_orders(), partitions=3)
+    create_topic(broker, "customers", config={"cleanup.policy": "compact"})
+    for group in ("billing", "shipping"):
+        commit(broker, group, "orders", 1500)
+    consumer = clients.consumer(broker, {"group.id": "shipping"})
+    consumer.subscribe(["orders"])
+    assert consumer.poll(LIMIT)
+
+    page.evaluate("document.body.style.fontFamily = 'Inter, system-ui'")  # docs/status.png has the font of Debian's fonts-inter
+    for name, view, text in (("topics", {"topics": ""}, "orders"), ("partitions", {"topic": "orders", "tab": "Partitions"}, "End offset"),
+                             ("settings", {"topic": "orders", "tab": "Settings"}, "retention.ms"),
+                             ("readers", {"topic": "orders", "tab": "Groups"}, "billing"), ("groups", {"groups": ""}, "billing"),
+                             ("group", {"group": "shipping"}, "rdkafka")):
+        page.go(**view)
+        check(name, text)
+    page.go(group="billing")
+    page.click("Reset offsets")
+    page.click("Preview")
+    check("reset", "Reset 3 offsets")
+    page.go(topic="orders", search='"id": 4400')
+    page.expect(".state", ["Done"])
+    page.click("", "summary.record")
+    check("records", "source")
+    page.click("Write a record")
+    check("write")
+    page.run_sql("SELECT id, totl FROM orders")
+    check("error", "Failed")
+    page.run_sql("SELECT customer, count(*) AS orders, sum(total) AS revenue\nFROM orders GROUP BY customer ORDER BY revenue DESC")
+    check("table", "Done")
+    page.click("Chart")
+    check("bars")
+    page.run_sql("SELECT tumble(timestamp, '1 minute') AS minute, status, sum(total) AS revenue\nFROM orders\n"
+                 "GROUP BY minute, status\nEMIT CHANGES")
+    page.click("orders")
+    page.click("Chart")
+    check("lines", "Live", "135 rows", "items")
+    page.set_screen(1160, "light", height=680, scale=1.5)
+    page.save_picture("sql")
+    page.set_screen(1200, "light")

@@ -1,11 +1,13 @@
 """How `weir sql` reads from brokers: transactions, damage, failures, logins and ACLs."""
 import json
 import os
+import subprocess
 
 import pytest
 
 from harness import clients, kafka
-from harness.node import Node, weir
+from harness.cleanup import at_end
+from harness.node import WEIR, Node, weir
 from harness.replica_files import flip_bit
 from harness.wait import LIMIT, until
 from sql.support import Record, RunningQuery, create_topic, error_of, produce, query
@@ -121,6 +123,31 @@ def test_a_continuous_query_outlasts_a_restart_and_can_be_ended_while_its_broker
     node.pause()
     running.stop()
     node.resume()
+
+
+def stalled_scan(node, *flags):
+    """Returns a one-time query that waits for its pipe, with more records left than it can have fetched."""
+    create_topic(node, "t", ["x" * 50] * 50_000)
+    scan = subprocess.Popen([WEIR, "sql", "-b", node.bootstrap, "--json", *flags, "SELECT value FROM t"], text=True,
+                            stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    at_end(scan.kill)
+    assert scan.stdout.readline()
+    return scan
+
+
+def test_a_scan_fails_if_its_topic_is_created_again(node):
+    scan = stalled_scan(node)
+    node.weir("topics --delete --topic t")
+    create_topic(node, "t", ["new"])
+    assert "deleted" in scan.communicate(timeout=LIMIT)[1] and scan.returncode == 1
+
+
+@pytest.mark.soak
+def test_a_scan_fails_if_its_broker_stays_down(node, tmp_path):
+    scan = stalled_scan(node, *config(tmp_path, "default.api.timeout.ms=8000"))
+    node.kill()
+    assert "t-0 can't be read at offset" in scan.communicate(timeout=LIMIT)[1]
+    node.start()
 
 
 def test_a_bootstrap_server_whose_lookup_hangs_doesnt_hold_up_a_query(broker, topic, tmp_path):

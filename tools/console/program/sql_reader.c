@@ -214,10 +214,9 @@ static enum sql_read wait_or_time_out(struct sql_reader *r, struct sql_error *e)
 {
     int32_t partition = 0;
 
-    if (!r->waiting_since_us) {
+    resume_fetching(r); /* markers and records of stopped cursors leave the queue unseen */
+    if (!r->waiting_since_us)
         r->waiting_since_us = console_now_us();
-        resume_fetching(r);
-    }
     if (r->is_endless || console_now_us() - r->waiting_since_us < r->cluster->timeout_us)
         return SQL_READ_WAIT;
     while (!r->cursors.v[partition].is_started)

@@ -59,11 +59,6 @@ void sql_cluster_close(struct sql_cluster *c)
     close(c->arrivals);
 }
 
-struct console *sql_cluster_console(struct sql_cluster *c)
-{
-    return c->console;
-}
-
 rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c)
 {
     return rd_kafka_conf_dup(c->conf);

@@ -11,15 +11,13 @@ void sql_cluster_close(struct sql_cluster *c); /* after its readers and writers;
 /* ---- for readers and writers ---- */
 
 struct sql_cluster {
-    struct console *console;
+    struct console *console; /* its client sends metadata and admin requests */
     rd_kafka_conf_t *conf;
     struct bytes brokers; /* their addresses in the latest metadata, with commas and a NUL */
     int64_t timeout_us;   /* how long a statement waits for an unavailable broker */
     int arrivals;         /* an eventfd, which librdkafka writes when a reader's queue is no longer empty */
 };
 
-/* Its `rk` is a client for metadata and admin requests. */
-struct console *sql_cluster_console(struct sql_cluster *c);
 /* Returns a copy of the user's settings, for a client that prints nothing and creates no topic. */
 rd_kafka_conf_t *sql_cluster_copy_conf(struct sql_cluster *c);
 /* Sets one of librdkafka's own settings to a value that is known to be valid. */

@@ -151,7 +151,7 @@ static bool create_producer(struct sql_writer *w, struct sql_error *e)
 
 struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactional_id, struct sql_error *e)
 {
-    struct sql_writer *w = heap_alloc(sql_cluster_console(c)->heap, sizeof(*w));
+    struct sql_writer *w = heap_alloc(c->console->heap, sizeof(*w));
 
     w->cluster = c;
     w->transactional_id = transactional_id;
@@ -246,7 +246,7 @@ void sql_writer_close(struct sql_writer *w)
         rd_kafka_error_destroy(rd_kafka_abort_transaction(w->producer, ABORT_MS));
     if (w->producer)
         rd_kafka_destroy(w->producer);
-    heap_free(sql_cluster_console(w->cluster)->heap, w);
+    heap_free(w->cluster->console->heap, w);
 }
 
 /* ---- topics ---- */
@@ -305,7 +305,7 @@ bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *top
             return true;
         if (attempt > 0) /* the brokers learn of a new topic a little after the controller */
             sql_cluster_wait(c, 50);
-        if (!request_topic(sql_cluster_console(c)->rk, topic, settings, e))
+        if (!request_topic(c->console->rk, topic, settings, e))
             return false;
     }
     return false;

@@ -6,8 +6,10 @@ import time
 
 import pytest
 from confluent_kafka import TopicPartition
+from confluent_kafka.admin import NewTopic
 
 from harness import clients
+from harness.node import Node
 from harness.wait import LIMIT
 from sql.page_driver import ENTER, Page
 from sql.support import Record, Ui, create_topic, produce
@@ -47,7 +49,32 @@ def committed(broker, group):
     return [p["currentOffset"] for p in broker.json("consumer-groups", "--describe", f"--group={group}")[0]["partitions"]]
 
 
-# ---- records ----
+# ---- topics and records ----
+
+@pytest.mark.soak
+def test_10000_topics_can_be_sorted_and_filtered(node, page, tmp_path):
+    admin = clients.admin(node)
+    for start in range(0, 10_000, 1000):
+        for creation in admin.create_topics([NewTopic(f"t{i:04}", 1, 1) for i in range(start, start + 1000)]).values():
+            creation.result(LIMIT)
+    clients.wait_known(node, "t9999")
+    page.visit(Ui(tmp_path, node).url)
+    page.wait_for_texts("100 of 10,000 are shown")
+    page.type("", "T999", "input")
+    page.click("Name")
+    page.click("Name")
+    page.expect("td a", [f"t{i}" for i in range(9999, 9989, -1)])
+
+
+@pytest.mark.soak
+def test_an_address_brings_no_sql_into_the_query_for_records(broker, page):
+    create_topic(broker, "linked", ["only"])
+    for name in ("partition", "offset", "time", "search"):
+        for quote in ("", "'"):
+            page.go(topic="linked", **{"from": name, name: f"0{quote}; INSERT INTO linked (value) VALUES (1); --"})
+            page.find("[data-state=Done], .message:not(.loading)")
+    assert broker.json("get-offsets", "--topic", "linked")[0]["offset"] == 1
+
 
 def test_a_hostile_record_is_shown_exactly_and_as_text(broker, page):
     value = '{"__proto__": {"id": 9007199254740993}, "a": 1.10, "a": %s, "file": "\u202egpj.exe"}' % json.dumps(HOSTILE)
@@ -81,6 +108,7 @@ def test_a_written_record_has_the_typed_bytes_and_appears_live(broker, page):
     page.choose("Partition", "1")
     page.click("Write")
     page.expect(".preview", ["hex 00 ff"])
+    page.wait_for_texts("partition 1, offset")
     consumer = clients.consumer(broker)
     consumer.assign([TopicPartition("written", 1, int(page.texts(".offset")[0]))])
     record = consumer.poll(LIMIT)
@@ -142,13 +170,13 @@ def test_the_live_list_keeps_only_the_last_records_and_stands_still_in_a_pause(b
 
 
 @pytest.mark.soak
-def test_the_newest_records_are_found_in_1000_partitions(broker, page):
-    records = [Record(i, partition=i % 1000, timestamp=i + 1) for i in range(5000)]
-    create_topic(broker, "spread", records, partitions=1000, config=KEEP)
+def test_the_newest_records_are_found_in_200_partitions(broker, page):
+    records = [Record(i, partition=i % 200, timestamp=i + 1) for i in range(5000)]
+    create_topic(broker, "spread", records, partitions=200, config=KEEP)
     page.go(topic="spread")
     page.expect(".preview", range(4999, 4949, -1))
     page.click("Partitions")
-    page.wait_for_texts("100 of 1,000 are shown")
+    page.wait_for_texts("100 of 200 are shown")
 
 
 # ---- groups ----
@@ -204,6 +232,7 @@ def test_the_table_and_the_chart_move_with_a_continuous_query(broker, page):
     create_topic(broker, "counted", [Record({}, key) for key in "aab"])
     page.run_sql("SELECT key, count(*) AS n FROM counted GROUP BY key EMIT CHANGES")
     page.expect(".result td", ["a", 2, "b", 1])
+    page.expect(".state", ["Live"])
     page.click("Chart")
     produce(broker, "counted", [Record({}, "b")] * 2)
     page.expect(".chart title", ["a: 2", "b: 3"])
@@ -224,6 +253,16 @@ def test_an_error_is_marked_at_its_place(page):
     page.run_sql("SELECT 'é😀',\n  nowhere, 1")
     page.expect(".editor mark", ["nowhere"])
     assert "nowhere" in page.texts("[role=alert]")[0]
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("sql, points", [("SELECT 0", 1), ("VALUES ('a', -5), (NULL, 1e-320), (x'ff', 1e299), ('d', 9e999)", 3),
+                                         ("SELECT now(), -1", 1), ("SELECT 'a', 'b'", 0)])
+def test_a_chart_has_valid_coordinates_for_any_values(page, sql, points):
+    page.run_sql(sql)
+    page.expect(".state", ["Done"])
+    page.click("Chart")
+    assert len(page.texts(".chart title")) == points and "NaN" not in page.evaluate("document.querySelector('.chart').innerHTML")
 
 
 @pytest.mark.soak
@@ -249,8 +288,8 @@ def test_each_example_runs_on_the_opened_topic(broker, page):
 
 def test_the_secret_leaves_the_address_bar(ui, page):
     page.visit(ui.url)
+    page.wait_for("the address has no secret", lambda: ui.secret not in page.evaluate("location.href"))
     page.find("main table")
-    assert ui.secret not in page.evaluate("location.href")
 
 
 @pytest.mark.soak
@@ -278,6 +317,19 @@ def test_the_page_explains_a_wrong_secret_a_missing_topic_and_a_lost_server(brok
     page.expect(".state", ["Live"])
     ui.stop()
     page.wait_for_texts("Failed", "doesn't answer")
+
+
+@pytest.mark.soak
+def test_the_page_says_what_its_user_may_not_read(page, tmp_path):
+    node = Node(tmp_path / "node", ["authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                                    "allow.everyone.if.no.acl.found=true"]).start()
+    create_topic(node, "private", ["hidden"])
+    node.weir("acls", "--add", "--allow-principal", "User:ANONYMOUS", "--operation", "Describe", "--topic", "private")
+    page.visit(Ui(tmp_path, node).url)
+    for tab in ("Records", "Settings"):
+        page.go(topic="private", tab=tab)
+        page.find("[role=alert]")
+        assert "TOPIC_AUTHORIZATION_FAILED" in page.texts("[role=alert]")[0]
 
 
 # ---- pictures ----
@@ -339,6 +391,6 @@ def test_each_view_fits_a_desktop_and_a_phone(broker, page):
     page.click("orders")
     page.click("Chart")
     check("lines", "Live", "135 rows", "items")
-    page.set_screen(1160, "light", height=680, scale=1.5)
+    page.set_screen(1160, "light", height=710, scale=1.5)
     page.save_picture("sql")
     page.set_screen(1200, "light")

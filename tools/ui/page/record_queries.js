@@ -8,6 +8,7 @@ import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
 export const MATCHES_MAX = 500;
 const PAGE_SIZE = 50, SUMMARY_BYTES = 160;
 const READ_AHEAD = 2000; // records, shared by the partitions
+const PARTITIONS_PER_REQUEST = 16; // the browser runs several requests at once
 
 const summarize = column => `hex(substr(CAST(${column} AS BLOB), 1, ${SUMMARY_BYTES})), length(CAST(${column} AS BLOB))`;
 const toSummary = ([partition, offset, timestamp, key, keySize, value, valueSize]) =>
@@ -66,6 +67,10 @@ export class Pager {
     this.#cursors = new Map(partitions.map(partition => [partition, {partition, last: null, buffer: [], atEnd: false}]));
   }
 
+  get emptyCursors() {
+    return [...this.#cursors.values()].filter(cursor => !cursor.buffer.length && !cursor.atEnd);
+  }
+
   get hasMore() {
     return [...this.#cursors.values()].some(cursor => cursor.buffer.length || !cursor.atEnd);
   }
@@ -74,8 +79,7 @@ export class Pager {
   async nextPage(signal) {
     const page = [], cursors = [...this.#cursors.values()], sign = this.#backward ? -1 : 1;
     while (page.length < PAGE_SIZE) {
-      const empty = cursors.filter(cursor => !cursor.buffer.length && !cursor.atEnd);
-      if (empty.length) await this.#refill(empty, signal);
+      await this.#refill(this.emptyCursors, signal);
       const buffers = cursors.map(cursor => cursor.buffer).filter(buffer => buffer.length);
       if (!buffers.length) break;
       page.push(buffers.reduce((a, b) => sign * a[0].timestamp <= sign * b[0].timestamp ? a : b).shift());
@@ -84,7 +88,13 @@ export class Pager {
   }
 
   async #refill(cursors, signal) {
-    const limit = Math.min(PAGE_SIZE, Math.ceil(READ_AHEAD / cursors.length)) + 1;
+    const limit = Math.min(PAGE_SIZE, Math.ceil(READ_AHEAD / cursors.length)) + 1, requests = [];
+    for (let i = 0; i < cursors.length; i += PARTITIONS_PER_REQUEST)
+      requests.push(this.#read(cursors.slice(i, i + PARTITIONS_PER_REQUEST), limit, signal));
+    await Promise.all(requests);
+  }
+
+  async #read(cursors, limit, signal) {
     const [beyond, order] = this.#backward ? ['<', 'DESC'] : ['>', 'ASC'];
     const statements = cursors.map(({partition, last}) =>
       selectSummaries({...this.#selection, partition}, last !== null && `offset ${beyond} ${last}`) +

@@ -64,9 +64,10 @@ class RecordList {
 
 function showPages(list, task, pager) {
   const records = [];
+  const summary = () => task.isRunning ? `${many(pager.emptyCursors.length, 'partition')} left` : many(records.length, 'record');
   async function loadPage() {
     fill(list.footer);
-    const error = await task.run(pager.nextPage(task.signal).then(page => records.push(...page)), () => many(records.length, 'record'));
+    const error = await task.run(pager.nextPage(task.signal).then(page => records.push(...page)), summary);
     list.show(records, error ? 'No records were read.' : 'There are no records here.');
     fill(list.footer, !error && pager.hasMore && button('Show more', loadPage));
   }

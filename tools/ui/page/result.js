@@ -16,6 +16,7 @@ const rowLength = values => sum(values.map(value => value?.length ?? 8));
 
 function cellText(column, value) {
   if (value instanceof Uint8Array) return `x'${toHex(value.subarray(0, CELL_LENGTH))}'`;
+  if (typeof value === 'number' && !Number.isInteger(value)) return `${Number(value.toPrecision(15))}`; // as SQLite prints it
   return column.isTime && isNumber(value) ? time(value).replace(/\.000$/, '') : `${value ?? 'NULL'}`;
 }
 
@@ -36,19 +37,19 @@ export class Result {
   #characters = 0;
   #isIncomplete = false;
   #needsDrawing = true;
-  #view = 'Table';
   #table = null;
   #menus = null; // {x, y, series}: the columns of the chart
   #axes = div('axes');
   #tablePlace = div('');
   #chartPlace = div('chart');
 
-  constructor({columns, isContinuous}, task) {
+  constructor({columns, isContinuous}, task, view = 'Table') {
+    this.view = view;
     this.#columns = columns;
     this.#isContinuous = isContinuous;
     this.#task = task;
-    const views = toggle(['Table', 'Chart'], this.#view, view => {
-      this.#view = view;
+    const views = toggle(['Table', 'Chart'], view, chosen => {
+      this.view = chosen;
       this.#redraw();
     });
     const toolbar = div('toolbar', views, this.#axes);
@@ -105,11 +106,11 @@ export class Result {
   }
 
   #redraw() {
-    const rows = this.#orderedRows(), isChart = this.#view === 'Chart';
+    const rows = this.#orderedRows(), isChart = this.view === 'Chart';
     this.#needsDrawing = false;
     this.#tablePlace.hidden = isChart;
     this.#chartPlace.hidden = this.#axes.hidden = !isChart;
-    if (isChart) fill(this.#chartPlace, rows.length ? this.#chart(rows) : message('There are no rows.'));
+    if (isChart) fill(this.#chartPlace, rows.length ? this.#chart(rows) : message('No rows'));
     else this.#drawTable(rows);
   }
 
@@ -121,7 +122,7 @@ export class Result {
   #drawTable(rows) {
     const table = this.#table ??
       new Table(this.#columns.map((column, i) => [column.name, this.#isQuantity(rows, i) ? 'right' : 'left', row => cell(column, row[i])]));
-    table.show(rows, 'There are no rows.');
+    table.show(rows, 'No rows');
     if (!this.#table) fill(this.#tablePlace, table.element);
     if (rows.length) this.#table = table;
   }

@@ -8,6 +8,7 @@ import {Result} from './result.js';
 import {Task} from './task.js';
 
 const NAMES_AT_ONCE = 100, RESULTS_MAX = 10;
+const SAVED_LENGTH_MAX = 100000; // browsers limit the address and the storage
 const EXAMPLES = new Map([
   ['Some records', topic => `SELECT * FROM ${typedName(topic)} LIMIT 100`],
   ['The most frequent keys', topic =>
@@ -51,10 +52,10 @@ export function sqlView(parameters, signal) {
   const examples = select([['', 'Examples'], ...[...EXAMPLES.keys()].map(title => [title, title])]);
   const output = div('', message('Every topic is a table, and the fields of its JSON values are columns. A query that ends with ',
     el('code', {}, 'EMIT CHANGES'), ' goes on as records arrive.'));
-  let running = null, exampleTopic = 'orders';
+  let running = null, current = null, exampleTopic = 'orders';
 
   function saveDraft() {
-    Object.assign(sessionStorage, {draft: editor.text, draftAddress: location.hash});
+    if (editor.text.length <= SAVED_LENGTH_MAX) Object.assign(sessionStorage, {draft: editor.text, draftAddress: location.hash});
   }
 
   async function run() {
@@ -62,16 +63,17 @@ export function sqlView(parameters, signal) {
     if (!text.trim()) return;
     running?.stop();
     running = task;
-    pushAddress({sql: text});
+    if (text.length <= SAVED_LENGTH_MAX) pushAddress({sql: text});
     saveDraft();
     editor.clearMark();
     fill(output, task.status, task.messages, place);
     function begin(header) {
       if (results.length === RESULTS_MAX) throw new Error(`The page shows at most ${RESULTS_MAX} results. Run fewer statements at once.`);
-      results.push(new Result(header, task));
-      place.append(results.at(-1).element);
+      current = new Result(header, task, current?.view);
+      results.push(current);
+      place.append(current.element);
     }
-    const row = (values, change) => results.at(-1).add(values, change);
+    const row = (values, change) => current.add(values, change);
     const error = await task.run(runSql(text, {...task.output, begin, row}, task.signal), () => {
       for (const result of results) result.draw();
       return results.at(-1)?.summary;

@@ -41,7 +41,10 @@ export class Task {
     clearInterval(timer);
     this.isRunning = false;
     this.#drawStatus(draw(), error);
-    if (error) fill(this.messages, failure(error), [...this.messages.children]);
+    if (error) {
+      fill(this.messages, failure(error), [...this.messages.children]);
+      this.stop(); // `work` may have other requests
+    }
     return error;
   }
 

@@ -43,8 +43,8 @@ export function openWriteDialog(topic, onWritten) {
         headers: sqlText(encodeHeaders(headers.value)),
         ...partition.value && {partition: partition.value},
       };
-      await runSql(`INSERT INTO ${sqlName(topic.name)} (${Object.keys(columns)}) VALUES (${Object.values(columns)})`, {});
-      fill(outcome, notice('The record was written.'));
+      const sql = `INSERT INTO ${sqlName(topic.name)} (${Object.keys(columns)}) VALUES (${Object.values(columns)})`;
+      await runSql(sql, {notice: text => fill(outcome, notice(text))});
       onWritten();
     } catch (error) {
       fill(outcome, failure(error));

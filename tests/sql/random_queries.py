@@ -138,7 +138,7 @@ class Grammar(random.Random):
         return Query(f"{select(*self.columns('a'))} FROM {self.source()} a WHERE {condition}")
 
     def common_table(self):
-        rows = f"SELECT * FROM {self.source()} a{self.where('a')}" + self.pick("", " ORDER BY offset DESC, partition LIMIT 40")
+        rows = f"SELECT *, value, headers FROM {self.source()} a{self.where('a')}" + self.pick("", " ORDER BY offset DESC, partition LIMIT 40")
         use = self.pick(f"part b{self.where('b')}", f"part a JOIN part b ON {self.join_condition('a', 'b')}{self.where('a', 'b')}",
                         f"steps {self.pick('', 'LEFT', 'CROSS')} JOIN part b ON b.offset {self.pick('=', '>', '<')} n")
         return Query(f"WITH part AS {self.pick('', 'MATERIALIZED', 'NOT MATERIALIZED')} ({rows}), "

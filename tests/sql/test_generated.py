@@ -13,11 +13,12 @@ from sql.random_queries import SECONDS, START_MS, Grammar
 from sql.support import RunningQuery, parse_rows
 
 PARTITIONS = {"orders": 5, "payments": 3, "audit-log.v1": 1}
-FIELDS = ["id", "status", "total", "customer", "mixed"]
+FIELDS = {"id": "INTEGER", "status": "TEXT", "total": "NUMERIC", "customer": "TEXT", "mixed": "NUMERIC"}
 KEYS = [b"", b"7", b"07", b"12", b"K3", b"\xff\x00", "größe".encode(), *(b"k%d" % i for i in range(25))]
 NO_OBJECTS = [None, None, None, b"", b"plain text", b"\xfe\xff", b"[1]", b"7", b'{"id":1,"status":', b'{"id":1} and more']
 # No real number equals an integer, and their sums are exact. Otherwise results would depend on the order of the rows.
-MIXED_VALUES = [None, True, False, 7, -3, 2**40, 2.5, "7", "", "k3", 'a "b"\n\\ é😀', [1, "a"], {"id": 99}]
+# No text is a number, because a plain table would store it as one.
+MIXED_VALUES = [None, True, False, 7, -3, 2**40, 2.5, "7 kg", "", "k3", 'a "b"\n\\ é😀', [1, "a"], {"id": 99}]
 SOAK_SEEDS = [pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 30)]
 
 
@@ -48,7 +49,7 @@ class Topics:
         for topic, partitions in PARTITIONS.items():
             clients.create_topic(node, topic, partitions, config={"retention.ms": "-1"})
             self.db.execute(f'CREATE TABLE "{topic}" (partition INTEGER, offset INTEGER, timestamp INTEGER, key TEXT, value TEXT, '
-                            f'headers TEXT, {", ".join(FIELDS)})')
+                            f'headers TEXT, {", ".join(map(" ".join, FIELDS.items()))})')
         self.plain = clients.producer(node, {"enable.idempotence": True})
         self.transactional = clients.producer(node, {"transactional.id": "generated", "transaction.timeout.ms": 900_000})
         self.transactional.init_transactions(LIMIT)
@@ -131,7 +132,7 @@ def run_queries(node, queries):
     file = node.dir / "queries.sql"
     file.write_text("".join(f"SELECT 1 AS next_query;\n{query};\n" for query in queries))
     results = []
-    for row in parse_rows(node.weir("sql --json --file", file, timeout=10 * LIMIT).stdout):
+    for row in parse_rows(node.weir("sql --json", "--file", file, timeout=10 * LIMIT).stdout):
         if "next_query" in row:
             results.append([])
         else:

@@ -7,7 +7,7 @@ import random
 from dataclasses import dataclass
 
 START_MS, SECONDS = 1_700_000_000_000, 300  # the range of the timestamps
-STREAMS = ["orders", "orders", "orders", "payments", '"audit-log.v1"']
+STREAMS = ["orders", "orders", "orders", "payments", "declared", '"audit-log.v1"']
 TABLES = ["latest('orders')", "latest('payments')"]
 POSITION = ["partition", "offset", "timestamp"]
 COLUMNS = [*POSITION, "key", "value", "id", "status", "total", "customer", "mixed"]
@@ -63,6 +63,9 @@ class Grammar(random.Random):
                          f"{t}.{self.pick('key', 'mixed')} {self.pick('=', '<', '>=', 'IS NOT')} {self.choice(MIXED_LITERALS)}",
                          f"{t}.offset > {t}.id", f"{t}.offset > 20 = 0", f"{t}.headers ->> 'source' = 'web'",
                          f"({t}.partition, {t}.offset) {self.pick('<', '>', '>=')} (1, {self.bound('offset')})",
+                         f"({t}.partition, {t}.offset) IN (VALUES (0, 12), (1, {self.bound('offset')}), (0, 30))",
+                         f"({t}.key, {t}.status) IN (VALUES ('k1', 'new'), ('k2', 'paid'), ('k3', NULL))",
+                         f"({t}.offset = 11 OR {t}.offset = '12')", f"({t}.partition = 0 AND {t}.offset < 9 OR {t}.partition = 1)",
                          f"CASE WHEN {t}.id > 3 AND {t}.offset > 30 AND {t}.id < 9 THEN 0 ELSE 1 END")
 
     def condition(self, t, depth=2):
@@ -78,7 +81,8 @@ class Grammar(random.Random):
     def aggregates(self, t):
         return self.some(["count(*)", f"count({t}.mixed)", f"sum({t}.total)", f"sum({t}.id)", f"sum({t}.mixed)", f"avg({t}.total)",
                           f"min({t}.mixed)", f"max({t}.mixed)", f"max({t}.key)", f"min({t}.offset)", f"max({t}.offset)",
-                          f"max({t}.timestamp) - min({t}.timestamp)", f"count(*) FILTER (WHERE {t}.offset > 30)"])
+                          f"max({t}.timestamp) - min({t}.timestamp)", f"count(*) FILTER (WHERE {t}.offset > 30)",
+                          f"sum({t}.total / 2) / count(*)", f"max(sum({t}.id), 50)", f"lower(min({t}.status COLLATE NOCASE))"])
 
     def join_condition(self, a, b):
         equality = self.pick(f"{b}.key = {a}.customer", f"{b}.key = {a}.key", f"{a}.id = {b}.id", f"{b}.key = {a}.mixed",
@@ -93,10 +97,11 @@ class Grammar(random.Random):
         keys = self.sample([f"{t}.status", f"{t}.key", f"{t}.mixed", "a.partition", "a.id % 3"], self.randint(0, 2))
         keys += self.pick([], [], [f"tumble(a.timestamp, '{size} seconds')"], ["w.window_start"])
         if "w.window_start" in keys:
-            sources += f", hop(a.timestamp, '{size} seconds', '{size // self.randint(1, 3)} seconds') w"
+            sources += self.pick(",", " LEFT JOIN") + f" hop(a.timestamp, '{size} seconds', '{size // self.randint(1, 3)} seconds') w"
         text = f"{select(*keys, *self.aggregates(self.choice(tables)))} FROM {sources}{self.where(*tables)}"
         if keys:
-            text += f" GROUP BY {', '.join(keys)}" + self.pick("", "", " HAVING count(*) % 2 = 1", " HAVING sum(a.total) > 50")
+            text += " GROUP BY " + ", ".join(self.pick(key, key, f"c{i}", f"{i + 1}") if i else key for i, key in enumerate(keys))
+            text += self.pick("", "", " HAVING count(*) % 2 = 1", " HAVING sum(a.total) > 50", f" HAVING {keys[0]} > 1 OR count(*) > 9")
         return text, len(keys)
 
     # One-time queries
@@ -106,8 +111,9 @@ class Grammar(random.Random):
         return Query(f"{select(*self.columns('a'))} FROM {self.source()} a{self.where('a')}", limit=limit)
 
     def sorted_scan(self):
-        terms = self.pick(["a.offset"], ["a.offset"], ["a.timestamp"], ["a.partition", "a.offset"], ["a.offset", "a.partition"], self.columns("a"))
-        order = ", ".join(term + self.pick("", " DESC", " DESC") for term in terms)
+        terms = self.pick(["a.offset"], ["a.offset"], ["a.timestamp"], ["a.partition", "a.offset"], ["a.offset", "a.partition"],
+                          ["a.offset", *self.columns("a")], self.columns("a"))
+        order = ", ".join(term + self.pick("", " DESC", " DESC", " NULLS LAST") for term in terms)
         where = self.pick(self.where("a"), f" WHERE a.partition {self.pick('= 0', '= 1', 'IN (1, 0)')} AND {self.condition('a', 0)}")
         limit = self.pick("", " LIMIT 1", " LIMIT 10", " LIMIT 7 OFFSET 5", " LIMIT 30, 100", " LIMIT -1 OFFSET 4")
         return Query(f"{select(*terms)} FROM {self.source()} a{where} ORDER BY {order}{limit}", is_ordered=True)
@@ -126,6 +132,8 @@ class Grammar(random.Random):
             kind = self.pick("JOIN", "JOIN", "CROSS JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN")
             using = right == "b" and self.random() < 0.15
             sources += f" {kind} {self.source()} {right} " + ("USING (partition, offset)" if using else f"ON {self.join_condition(left, right)}")
+        if tables == "ab" and self.random() < 0.3:
+            return Query(self.grouped(sources, *tables)[0])
         columns = self.aggregates("a") + self.aggregates("c") if "c" in tables else self.columns("a") + self.columns("b")
         return Query(f"{select(*columns)} FROM {sources}{self.where(*tables)}")
 

@@ -13,13 +13,14 @@ from sql.random_queries import SECONDS, START_MS, Grammar
 from sql.support import RunningQuery, parse_rows
 
 PARTITIONS = {"orders": 5, "payments": 3, "audit-log.v1": 1}
-FIELDS = {"id": "INTEGER", "status": "TEXT", "total": "NUMERIC", "customer": "TEXT", "mixed": "NUMERIC"}
+FIELDS = {"id": "INTEGER", "status": "TEXT", "total": "BLOB", "customer": "TEXT", "mixed": "NUMERIC"}
 KEYS = [b"", b"7", b"07", b"12", b"K3", b"\xff\x00", "größe".encode(), *(b"k%d" % i for i in range(25))]
 NO_OBJECTS = [None, None, None, b"", b"plain text", b"\xfe\xff", b"[1]", b"7", b'{"id":1,"status":', b'{"id":1} and more']
 # No real number equals an integer, and their sums are exact. Otherwise results would depend on the order of the rows.
 # No text is a number, because a plain table would store it as one.
 MIXED_VALUES = [None, True, False, 7, -3, 2**40, 2.5, "7 kg", "", "k3", 'a "b"\n\\ é😀', [1, "a"], {"id": 99}]
-SOAK_SEEDS = [pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 30)]
+DECLARATION = "CREATE STREAM declared (id BIGINT, status TEXT, total DOUBLE, customer TEXT, mixed ANY) WITH (kafka_topic = 'payments');\n"
+SOAK_SEEDS =  [pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 30)]
 
 
 def compact_json(value, **options):
@@ -48,8 +49,7 @@ class Topics:
         self.db.create_function("hop", 3, lambda *arguments: json.dumps(window_starts(*arguments)))
         for topic, partitions in PARTITIONS.items():
             clients.create_topic(node, topic, partitions, config={"retention.ms": "-1"})
-            self.db.execute(f'CREATE TABLE "{topic}" (partition INTEGER, offset INTEGER, timestamp INTEGER, key TEXT, value TEXT, '
-                            f'headers TEXT, {", ".join(map(" ".join, FIELDS.items()))})')
+            self.create_table(topic, FIELDS)
         self.plain = clients.producer(node, {"enable.idempotence": True})
         self.transactional = clients.producer(node, {"transactional.id": "generated", "transaction.timeout.ms": 900_000})
         self.transactional.init_transactions(LIMIT)
@@ -57,6 +57,12 @@ class Topics:
             self.grow(topic)
         self.delete_records("orders", partition=1, before=self.random.randint(1, 9))
         self.open_transaction()
+        self.create_table("declared", {**FIELDS, "total": "REAL", "mixed": "BLOB"})
+        self.db.execute("INSERT INTO declared SELECT * FROM payments")
+
+    def create_table(self, name, fields):
+        self.db.execute(f'CREATE TABLE "{name}" (partition INTEGER, offset INTEGER, timestamp INTEGER, key TEXT, value TEXT, '
+                        f'headers TEXT, {", ".join(map(" ".join, fields.items()))})')
 
     def random_value(self):
         """Returns a value, and what the columns of its fields must contain."""
@@ -64,7 +70,7 @@ class Topics:
         if r.random() < 0.2:
             return r.choice(NO_OBJECTS), [None] * len(FIELDS)
         fields = {"id": r.randrange(40), "status": r.choice(["new", "paid", "PAID", "failed"]), "customer": f"k{r.randrange(30)}",
-                  "total": r.randint(-20, 100) + r.choice([0, 0.25, 0.5]), "mixed": r.choice(MIXED_VALUES)}
+                  "total": 3 * r.randint(-7, 33) + r.choice([0, 0.25, 1.0]), "mixed": r.choice(MIXED_VALUES)}
         fields = dict(r.sample(list(fields.items()), r.choice([3, 5, 5, 5])))
         columns = [compact_json(value) if isinstance(value, (list, dict)) else value for value in map(fields.get, FIELDS)]
         return compact_json(fields, ensure_ascii=r.random() < 0.5).encode(), columns
@@ -130,7 +136,7 @@ class Topics:
 def run_queries(node, queries):
     """Runs all queries in one process, and returns the rows of each."""
     file = node.dir / "queries.sql"
-    file.write_text("".join(f"SELECT 1 AS next_query;\n{query};\n" for query in queries))
+    file.write_text(DECLARATION + "".join(f"SELECT 1 AS next_query;\n{query};\n" for query in queries))
     results = []
     for row in parse_rows(node.weir("sql --json", "--file", file, timeout=10 * LIMIT).stdout):
         if "next_query" in row:
@@ -189,12 +195,13 @@ class ContinuousQuery(RunningQuery):
 def test_continuous_queries_end_with_the_one_time_result(node, tmp_path, seed):
     """Each of 24 continuous queries reaches SQLite's result, and again after more records. The one-time query has the same rows."""
     topics, grammar = Topics(node, seed), Grammar(seed)
-    queries = [ContinuousQuery(tmp_path / f"query-{i}", node, *grammar.continuous()).start() for i in range(24)]
+    with_rows = (query for query in iter(grammar.continuous, None) if topics.expected(query[0]))  # a row shows that the query has begun
+    queries = [ContinuousQuery(tmp_path / f"query-{i}", node, *next(with_rows)).start() for i in range(24)]
     for query in queries:
         query.wait_for_result(topics.expected(query.text))
     topics.commit_transaction()
     topics.grow("orders")
     for query, one_time_rows in zip(queries, run_queries(node, [query.text for query in queries])):
-        query.wait_for_result(topics.expected(query.text))
+        assert Counter(one_time_rows) == Counter(topics.expected(query.text)), query.text
+        query.wait_for_result(one_time_rows)
         query.stop()
-        assert Counter(query.rows()) == Counter(one_time_rows), query.text

@@ -492,11 +492,12 @@ static bool is_shown_by_star(const struct sql_table *table, int column)
                                       : column != SQL_COLUMN_HEADERS;
 }
 
-/* The type gives a column its affinity. A field that has numbers needs a numeric one, or the key '42' wouldn't equal the number 42. */
+/* The type gives a column its affinity. A field that has numbers needs a numeric one, or the key '42' wouldn't equal the number 42.
+ * But SQLite also converts the values that it sorts or stores. If 5 and 5.0 were converted, `total / 2` would depend on the plan. */
 static const char *declared_type(const struct sql_column *column)
 {
-    if (column->type == SQL_TYPE_REAL && column->types_seen & 1 << SQL_INTEGER)
-        return "NUMERIC"; /* with REAL, a sort would round large integers */
+    if (column->is_sampled && column->type == SQL_TYPE_REAL)
+        return "BLOB";
     if (column->type == SQL_TYPE_ANY)
         return column->types_seen & (1 << SQL_INTEGER | 1 << SQL_REAL) ? "NUMERIC" : "BLOB";
     return column->type == SQL_TYPE_JSON ? "JSON TEXT" : sql_type_name(column->type);

@@ -101,7 +101,7 @@ class Grammar(random.Random):
         text = f"{select(*keys, *self.aggregates(self.choice(tables)))} FROM {sources}{self.where(*tables)}"
         if keys:
             text += " GROUP BY " + ", ".join(self.pick(key, key, f"c{i}", f"{i + 1}") if i else key for i, key in enumerate(keys))
-            text += self.pick("", "", " HAVING count(*) % 2 = 1", " HAVING sum(a.total) > 50", f" HAVING {keys[0]} > 1 OR count(*) > 9")
+            text += self.pick("", "", " HAVING count(*) % 2 = 1", " HAVING sum(a.total) > 50", f" HAVING ({keys[0]}) > 1 OR count(*) > 9")
         return text, len(keys)
 
     # One-time queries

@@ -36,7 +36,7 @@ def text_or_blob(data):
 
 def window_starts(time, size, advance):
     size, advance = (1000 * int(interval.removesuffix(" seconds")) for interval in (size, advance))
-    return list(range(time // advance * advance, time - size, -advance))
+    return [] if time is None else list(range(time // advance * advance, time - size, -advance))
 
 
 class Topics:
@@ -45,7 +45,7 @@ class Topics:
     def __init__(self, node, seed):
         self.node, self.random = node, random.Random(seed)
         self.db = sqlite3.connect(":memory:")
-        self.db.create_function("tumble", 2, lambda time, size: window_starts(time, size, size)[0])
+        self.db.create_function("tumble", 2, lambda time, size: min(window_starts(time, size, size), default=None))
         self.db.create_function("hop", 3, lambda *arguments: json.dumps(window_starts(*arguments)))
         for topic, partitions in PARTITIONS.items():
             clients.create_topic(node, topic, partitions, config={"retention.ms": "-1"})

@@ -1,0 +1,163 @@
+"""The command `weir sql`: its arguments, exit codes and signals, and its prompt on a terminal."""
+import fcntl
+import os
+import pty
+import signal
+import struct
+import subprocess
+import termios
+from contextlib import suppress
+
+import pytest
+
+from harness.cleanup import at_end
+from harness.node import WEIR, weir
+from harness.process import run
+from harness.wait import LIMIT, until
+from sql.support import RunningQuery, create_topic, produce
+
+ENDLESS = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n) "
+CTRL_A, CTRL_C, CTRL_D, CTRL_F, UP = "\x01", "\x03", "\x04", "\x06", "\x1b[A"
+
+
+class Prompt:
+    """`weir sql` on a terminal of 60 columns, which turns Ctrl-C into a signal."""
+
+    def __init__(self, brokers, *flags):
+        self.fd, theirs = pty.openpty()
+        at_end(lambda: os.close(self.fd))
+        fcntl.ioctl(theirs, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 60, 0, 0))
+        self.process = subprocess.Popen(["setsid", "--ctty", WEIR, "sql", "-b", brokers.bootstrap, *flags],
+                                        stdin=theirs, stdout=theirs, stderr=theirs, env={**os.environ, "TERM": "xterm"})
+        at_end(self.process.kill)
+        os.close(theirs)
+        os.set_blocking(self.fd, False)
+        self.unread = b""
+        self.read_until("sql> ")
+
+    def read_until(self, text):
+        def has_appeared():
+            with suppress(BlockingIOError):
+                self.unread += os.read(self.fd, 65536)
+            return text.encode() in self.unread
+        until(f"the terminal shows {text!r}", has_appeared, state=lambda: self.unread)
+        shown, _, self.unread = self.unread.partition(text.encode())
+        return shown.decode().replace("\r\n", "\n")
+
+    def type(self, keys, wait_for="\x1b[?2004hsql> "):
+        """Returns what appears before the text. By default that is the next prompt, which turns on bracketed paste."""
+        os.write(self.fd, keys.encode())
+        return self.read_until(wait_for)
+
+    def leave(self, keys=CTRL_D):
+        os.write(self.fd, keys.encode())
+        assert self.process.wait(LIMIT) == 0
+
+
+@pytest.fixture(scope="module")
+def shop(broker):
+    create_topic(broker, "shop-orders", [{"id": 1, "status": "paid", "note": "x" * 200}, {"id": 20, "status": "\x1b[2J", "s\x1b[2J": 1}])
+    return broker
+
+
+def test_the_argument_sees_the_declarations_of_the_file(shop, tmp_path):
+    (tmp_path / "q.sql").write_text("CREATE STREAM o (id INTEGER) WITH (kafka_topic='shop-orders');")
+    assert shop.weir("sql", "--csv", "--file", tmp_path / "q.sql", "-- all\nSELECT id FROM o").stdout == "id\n1\n20\n"
+
+
+def test_a_pipe_gets_whole_values_and_no_summary(shop):
+    done = weir("sql", input="SELECT note FROM shop-orders", env={**os.environ, "WEIR_BOOTSTRAP_SERVERS": shop.bootstrap})
+    assert (done.stdout.splitlines()[2:], done.stderr) == (["x" * 200, "NULL"], "")
+
+
+def test_an_error_names_the_file_and_points_at_its_place(shop, tmp_path):
+    (tmp_path / "q.sql").write_text("SELECT id,\n  oops FROM shop-orders;\n")
+    message, *excerpt = shop.weir("sql", "--file", "q.sql", cwd=tmp_path, code=1).stderr.splitlines()
+    assert message.startswith("weir: q.sql:2: ") and excerpt == ["    oops FROM shop-orders;", "    ^^^^"]
+
+
+def test_wrong_arguments_are_reported(tmp_path):
+    assert "only one of --json and --csv" in weir("sql", "--csv", "--json", code=2).stderr
+    assert "Is a directory" in weir("sql", "--file", tmp_path, code=1).stderr
+
+
+def test_a_file_exits_with_75_if_no_broker_is_available(tmp_path):
+    (tmp_path / "q.sql").write_text("SHOW TOPICS")
+    weir("sql", "-b", "127.0.0.1:1", "--file", tmp_path / "q.sql", code=75)
+
+
+@pytest.mark.parametrize("sql", [ENDLESS + "SELECT i AS id FROM n", "SELECT id FROM shop-orders EMIT CHANGES"], ids=["busy", "idle"])
+def test_a_closed_pipe_ends_a_query_silently(shop, sql):
+    done = run("bash", "-o", "pipefail", "-c", '"$@" | head -1', "-", WEIR, "sql", "-b", shop.bootstrap, "--json", sql, code=141)
+    assert (done.stdout, done.stderr) == ('{"id":1}\n', "")
+
+
+@pytest.mark.parametrize("sql, code", [(ENDLESS + "SELECT i FROM n WHERE i = 1", 1), ("SELECT id FROM shop-orders EMIT CHANGES", 0)],
+                         ids=["one-time", "continuous"])
+def test_sigterm_is_a_failure_only_for_a_one_time_query(shop, tmp_path, sql, code):
+    running = RunningQuery(tmp_path, shop, sql).start()
+    running.wait_for_rows(1)
+    running.stop_code = code
+    running.stop()
+
+
+@pytest.mark.asan
+def test_tab_completes_keywords_topics_and_columns(shop):
+    prompt = Prompt(shop, "--json")
+    assert '{"status":"paid"}' in prompt.type("sel\to.sta fro\tshop-\to lim\t1;" + CTRL_A + CTRL_F * len("select o.sta") + "\t\n")
+    prompt.type("SELECT * FROM shop-orders\n", "...> ")
+    listed = prompt.type("WHERE \t", "value")
+    assert "status" in listed and "\x1b[2J" not in listed
+    prompt.type(CTRL_C)
+    prompt.leave()
+
+
+def test_a_table_fits_the_terminal_and_vertical_shows_whole_values(shop):
+    prompt = Prompt(shop)
+    shown = prompt.type("SELECT status, note FROM shop-orders;\n")
+    assert f"\npaid       {'x' * 48}…\n\\u001b[2J  NULL\n(2 rows in " in shown and ".mode vertical" in shown
+    prompt.type(".mode vertical\n")
+    assert "x" * 200 in prompt.type(UP + UP + "\n")
+    prompt.leave(".quit\n")
+
+
+def test_pasted_text_keeps_its_tabs_and_line_ends(shop):
+    prompt = Prompt(shop, "--json")
+    assert '{"v":"é\\t;\\n"}' in prompt.type("\x1b[200~SELECT\t'é\t;\r' AS v;\x1b[201~\n")
+    prompt.leave()
+
+
+@pytest.mark.asan
+def test_the_history_is_private_and_has_the_statements_of_all_prompts(shop, state_home):
+    first, second = Prompt(shop), Prompt(shop)
+    first.type("SELECT 6 -- times\n", "...> ")
+    first.type("* 7 AS é;\n")
+    second.type("SELECT 1;\n")
+    third = Prompt(shop, "--json")
+    assert '{"é":42}' in third.type(UP + UP + "\n")
+    assert (state_home / "weir/sql-history").stat().st_mode & 0o777 == 0o600
+    for prompt in first, second, third:
+        prompt.leave()
+
+
+def test_ctrl_c_ends_the_query_and_never_the_program(broker, topic):
+    create_topic(broker, topic, ["first"])
+    prompt = Prompt(broker, "--json")
+    prompt.type(f"SELECT value FROM {topic} EMIT CHANGES;\n", "waiting for more")
+    produce(broker, topic, ["second"])
+    prompt.read_until("second")
+    assert "(2 rows in " in prompt.type(CTRL_C)
+    prompt.type(ENDLESS + "SELECT count(*) FROM n;\n", "Ctrl-C ends the query")
+    assert "interrupted" in prompt.type(CTRL_C)
+    prompt.type("SELECT 'unfinished\n", "...> ")
+    for _ in range(3):
+        prompt.type(CTRL_C)
+    assert '{"n":1}' in prompt.type("SELECT 1 AS n;\n")
+    prompt.leave()
+
+
+def test_sigterm_ends_the_prompt_and_restores_the_terminal(broker):
+    prompt = Prompt(broker)
+    prompt.process.send_signal(signal.SIGTERM)
+    assert prompt.process.wait(LIMIT) == 0
+    assert termios.tcgetattr(prompt.fd)[3] & termios.ECHO

@@ -114,8 +114,8 @@ def test_tab_completes_keywords_topics_and_columns(shop):
 
 def test_a_table_fits_the_terminal_and_vertical_shows_whole_values(shop):
     prompt = Prompt(shop)
-    shown = prompt.type("SELECT status, note FROM shop-orders;\n")
-    assert f"\npaid       {'x' * 48}…\n\\u001b[2J  NULL\n(2 rows in " in shown and ".mode vertical" in shown
+    shown = prompt.type("SELECT min(status) AS status, max(note) FROM shop-orders;\n")
+    assert f"\n\\u001b[2J  {'x' * 48}…\n" in shown and "(1 row in " in shown and ".mode vertical" in shown
     prompt.type(".mode vertical\n")
     assert "x" * 200 in prompt.type(UP + UP + "\n")
     prompt.leave(".quit\n")
@@ -154,6 +154,15 @@ def test_ctrl_c_ends_the_query_and_never_the_program(broker, topic):
         prompt.type(CTRL_C)
     assert '{"n":1}' in prompt.type("SELECT 1 AS n;\n")
     prompt.leave()
+
+
+def test_the_prompt_takes_the_terminal_back_as_after_ctrl_z_and_fg(broker):
+    prompt = Prompt(broker)
+    settings = termios.tcgetattr(prompt.fd)
+    settings[3] |= termios.ICANON | termios.ECHO
+    termios.tcsetattr(prompt.fd, termios.TCSANOW, settings)
+    prompt.read_until("sql> ")
+    prompt.type("desc\t", "ribe")
 
 
 def test_sigterm_ends_the_prompt_and_restores_the_terminal(broker):

@@ -10,6 +10,7 @@
 #include <sys/file.h>
 #include <sys/param.h>
 #include <sys/stat.h>
+#include <termios.h>
 #include <unistd.h>
 
 enum { HISTORY_MAX = 1000, LISTED_MAX = 100, POLL_MS = 250 };
@@ -27,7 +28,8 @@ struct line_editor {
     EditLine *el;
     History *history;
     const char *prompt;
-    struct arena arena; /* for the words */
+    struct termios editing; /* the terminal's settings while a line is read */
+    struct arena arena;     /* for the words */
     VECTOR(const char *) words;
 };
 
@@ -41,14 +43,37 @@ static struct line_editor *editor_of(EditLine *el)
 
 /* ---- keys ---- */
 
+static void set_paste_mode(struct line_editor *e, const char *sequence)
+{
+    const char *terminal = getenv("TERM");
+
+    if (e->options.multiline && terminal && strcmp(terminal, "dumb") != 0)
+        fputs(sequence, e->screen);
+    fflush(e->screen);
+}
+
+/* After Ctrl-Z and `fg`, the terminal is as the shell has left it. */
+static void restore_terminal(struct line_editor *e)
+{
+    struct termios now;
+
+    if (tcgetattr(STDIN_FILENO, &now) != 0 || (now.c_lflag & ICANON) == (e->editing.c_lflag & ICANON))
+        return;
+    (void)tcsetattr(STDIN_FILENO, TCSANOW, &e->editing);
+    set_paste_mode(e, PASTE_MODE_ON);
+    el_set(e->el, EL_REFRESH);
+}
+
 /* libedit's own read() would miss a signal that comes just before it. */
-static bool read_byte(char *byte)
+static bool read_byte(struct line_editor *e, char *byte)
 {
     struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
 
-    while (!console_is_interrupted())
+    while (!console_is_interrupted()) {
         if (poll(&input, 1, POLL_MS) == 1 && !console_is_interrupted())
             return read(STDIN_FILENO, byte, 1) == 1;
+        restore_terminal(e);
+    }
     return false;
 }
 
@@ -56,8 +81,7 @@ static int read_character(EditLine *el, wchar_t *character)
 {
     mbstate_t state = {0};
 
-    (void)el;
-    for (char byte; read_byte(&byte);) {
+    for (char byte; read_byte(editor_of(el), &byte);) {
         size_t len = mbrtowc(character, &byte, 1, &state);
 
         if (len <= 1)
@@ -75,7 +99,7 @@ static unsigned char on_paste(EditLine *el, int key)
 
     (void)key;
     bytes_init(&text, editor_of(el)->heap);
-    for (char byte; read_byte(&byte);) {
+    for (char byte; read_byte(editor_of(el), &byte);) {
         bytes_add(&text, byte == '\r' ? "\n" : &byte, 1);
         if (text.len >= end_len && memcmp(text.p + text.len - end_len, PASTE_END, end_len) == 0) {
             text.p[text.len - end_len] = 0;
@@ -255,21 +279,13 @@ void line_editor_drop(struct line_editor *e)
     heap_free(e->heap, e);
 }
 
-static void set_paste_mode(struct line_editor *e, const char *sequence)
-{
-    const char *terminal = getenv("TERM");
-
-    if (e->options.multiline && terminal && strcmp(terminal, "dumb") != 0)
-        fputs(sequence, e->screen);
-    fflush(e->screen);
-}
-
 const char *line_editor_read(struct line_editor *e, const char *prompt)
 {
     int len;
 
     e->prompt = prompt;
     el_set(e->el, EL_PREP_TERM, 1); /* before the prompt appears, so that the terminal echoes no key itself */
+    (void)tcgetattr(STDIN_FILENO, &e->editing);
     set_paste_mode(e, PASTE_MODE_ON);
     const char *line = el_gets(e->el, &len);
     if (!line)

@@ -120,7 +120,8 @@ def test_read_only_changes_nothing(node):
     ui = Server(node, "--read-only")
     assert json.load(ui.request("/api/server")) == {"cluster": node.bootstrap, "readOnly": True}
     assert ui.request("/api/reset?group=g", "t,0,0").status == 403
-    for sql in ("SELECT 1; INSERT INTO t (value) VALUES ('x')", "CREATE STREAM copy AS SELECT value FROM t"):
+    for sql in ("SELECT 1; INSERT INTO t (value) VALUES ('x')", "CREATE STREAM copy AS SELECT value FROM t",
+                "CREATE STREAM fresh (id INTEGER) WITH (partitions=1)"):
         assert "read-only" in ui.error(sql)["message"]
     assert ui.rows("SELECT count(*) FROM t") == [[0]] and list(clients.topics(node)) == ["t"]
 

@@ -24,6 +24,13 @@ static void add_piece(struct sql_rewrite *r, struct slice text, struct slice pla
         *vector_add(r->arena, &r->pieces) = (struct sql_piece){text, place};
 }
 
+/* In FROM"a"b, the replacement of "a" must not become one token with its neighbours. */
+static void separate_from(struct sql_rewrite *r, uint8_t neighbour)
+{
+    if (!strchr(" \n,.()", neighbour))
+        add_piece(r, SLICE(" "), SLICE_NULL);
+}
+
 void sql_rewrite_copy(struct sql_rewrite *r, struct slice text)
 {
     for (int i = 0; i < r->replacements.n && text.len > 0; i++) {
@@ -33,11 +40,12 @@ void sql_rewrite_copy(struct sql_rewrite *r, struct slice text)
             continue;
         struct slice before = slice_of(text.p, (size_t)(place.p - text.p));
         add_piece(r, before, before);
+        if (before.len > 0)
+            separate_from(r, before.p[before.len - 1]);
         add_piece(r, r->replacements.v[i].text, place);
         text = slice_of(place.p + place.len, text.len - before.len - place.len);
-        /* In latest('a')"b", the replacement and the alias would otherwise become one token. */
-        if (text.len > 0 && !strchr(" \n,.()", text.p[0]))
-            add_piece(r, SLICE(" "), SLICE_NULL);
+        if (text.len > 0)
+            separate_from(r, text.p[0]);
     }
     add_piece(r, text, text);
 }

@@ -14,7 +14,8 @@ bool sql_is_query(struct slice text)
 static bool take_expression(struct slice *rest, struct slice *out, struct sql_error *e)
 {
     *out = sql_take_expression(rest);
-    return out->p || sql_fail_expected(e, *rest, "an expression");
+    return out->p ||
+           sql_fail_expected(e, *rest, "an expression; a name that is a keyword needs double quotes");
 }
 
 /* Takes all tokens before the first of these keywords that is outside parentheses. */

@@ -81,6 +81,7 @@ static const struct foreign_syntax {
     {"TUMBLE ( TABLE", SQL_TOKEN_END, USE_TUMBLE},
     {"WINDOW HOPPING (", SQL_TOKEN_END, USE_HOP},
     {"TABLE ( HOP", SQL_TOKEN_END, USE_HOP},
+    {"BY HOP (", SQL_TOKEN_END, USE_HOP},
     {"HOP ( TABLE", SQL_TOKEN_END, USE_HOP},
     {"TABLE ( CUMULATE", SQL_TOKEN_END, "cumulating windows"},
     {"EMIT FINAL", SQL_TOKEN_END,

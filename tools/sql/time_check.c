@@ -45,7 +45,8 @@ static bool check_literals(struct check *c, struct sql_token function, struct sl
         bool is_time = i == 0 && !sql_token_is(function, "ago");
         int64_t ms;
 
-        if (t.kind != SQL_TOKEN_STRING || t.text.len != arguments.v[i].len)
+        bool is_checked = t.kind == SQL_TOKEN_STRING || (t.kind == SQL_TOKEN_NUMBER && !is_time);
+        if (!is_checked || t.text.len != arguments.v[i].len)
             continue;
         const char *text = sql_token_value(c->arena, t);
         if (is_time && !sql_date_parse(SLICE(text), &ms))
@@ -106,6 +107,7 @@ static bool take_operand(struct check *c, struct slice *rest, struct operand *op
 {
     struct slice start = *rest;
     struct operand term;
+    int64_t ms;
 
     if (!take_term(c, rest, operand))
         return false;
@@ -114,12 +116,18 @@ static bool take_operand(struct check *c, struct slice *rest, struct operand *op
 
         if (!take_term(c, rest, &term))
             return false;
+        if (sql_token_is(symbol, "+ -") && operand->type == OPERAND_TIME && term.type == OPERAND_TEXT)
+            return sql_fail_at(c->error, sql_taken(start, *rest),
+                               "text can't be added to a time or subtracted from it; write ago('1 hour'), or "
+                               "a number of milliseconds");
         if (sql_token_is(symbol, "||"))
             operand->type = OPERAND_TEXT;
         else if (!sql_token_is(symbol, "+ -") || operand->type != OPERAND_TIME)
             operand->type = OPERAND_UNKNOWN;
     }
     operand->text = sql_taken(start, *rest);
+    if (sql_date_parse(operand->text, &ms)) /* without quotes, SQLite would subtract the month and the day */
+        operand->type = OPERAND_TEXT;
     return true;
 }
 

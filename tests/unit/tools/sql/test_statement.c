@@ -199,6 +199,9 @@ static const struct {
     {"SELECT tumble(b, '1d') AS day FROM a WHERE day IN ('2026-12-28')", "('2026-12-28')", "with text"},
     {"SELECT 1 FROM a, hop(b, '2d', '1d') WHERE window_end LIKE '2026%'", "'2026%'", "with text"},
     {"SELECT strftime('%H', a.timestamp) FROM a", "a.timestamp", "iso()"},
+    {"SELECT now() - '1 hour'", "now() - '1 hour'", "ago("},
+    {"SELECT 1 FROM a WHERE timestamp > 2026-12-28", "2026-12-28", "millis("},
+    {"SELECT ago(60)", "60", "an interval"},
     {"SELECT * FROM a JOIN b WITHIN 1 HOUR ON x", "WITHIN", "Flink"},
     {"SELECT 1 FROM a WINDOW SESSION (1 HOUR)", "WINDOW SESSION (", "session windows"},
     {"SELECT 1 FROM a GROUP BY session(timestamp, '1h')", "session", "session windows"},
@@ -247,10 +250,10 @@ TEST(sql_statement, deep_nesting)
     CHECK(!sql_statement_parse(memory(), SLICE(text), &s, &e) && strstr(e.message, "parentheses"));
 }
 
-/* Of nested replacements the outer one counts, and a replacement never merges with the token after it. */
+/* Of nested replacements the outer one counts, and a replacement never merges with a token beside it. */
 TEST(sql_rewrite, replacements)
 {
-    struct slice text = SLICE("f(x)\"y\", z");
+    struct slice text = SLICE("f(x)\"y\"z");
     struct sql_rewrite r = {.arena = memory()};
 
     sql_rewrite_replace(&r, sql_find(text, "z"), "old");
@@ -258,7 +261,7 @@ TEST(sql_rewrite, replacements)
     sql_rewrite_replace(&r, sql_find(text, "f ( x )"), sql_quote_name(memory(), "\"\""));
     sql_rewrite_replace(&r, sql_find(text, "f"), "g");
     sql_rewrite_copy(&r, text);
-    CHECK_STR(sql_rewrite_finish(&r), "\"\"\"\"\"\" \"y\", new");
+    CHECK_STR(sql_rewrite_finish(&r), "\"\"\"\"\"\" \"y\" new");
     sql_rewrite_copy(&r, sql_find(text, "f ( x"));
     CHECK_STR(sql_rewrite_finish(&r), "g(x");
 }

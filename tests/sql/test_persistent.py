@@ -10,10 +10,9 @@ from harness import clients
 from harness.cluster import Cluster
 from harness.node import WEIR, Node
 from harness.process import Process
-from harness.wait import until
 
 PARTITIONS = 3
-FEW_PARTITIONS = ["offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3"]
+FEW_PARTITIONS = ["transaction.state.log.num.partitions=3"]
 QUERIES = """
 CREATE STREAM big AS SELECT * FROM orders WHERE total >= 50;
 CREATE TABLE totals AS SELECT customer, count(*) AS n, sum(total) AS sum FROM big GROUP BY customer;
@@ -97,16 +96,13 @@ def test_results_are_exact_after_20_kills_with_killed_brokers_and_an_emptied_dis
 
 
 @pytest.mark.asan
-def test_second_process_fences_the_first_and_shows_its_lag(node, tmp_path):
+def test_second_process_fences_the_first(node, tmp_path):
     shop = Shop(node, tmp_path)
     first = shop.start_queries("first")
     shop.check_results(first)
     second = shop.start_queries("second")
     assert first.wait() == 1 and "fenced" in first.output()
     shop.check_results(second)
-    group = clients.consumer(node, {"group.id": "_weir-sql-big"})
-    partitions = [TopicPartition("orders", i) for i in range(PARTITIONS)]
-    until("the group has no lag", lambda: sum(p.offset for p in group.committed(partitions)) == len(shop.orders))
     second.stop()
 
 
@@ -132,7 +128,6 @@ def test_documented_acls_are_enough(tmp_path):
                 "--topic big --topic totals --operation Create --operation Write --operation Read",
                 "--resource-pattern-type prefixed --topic _weir-sql- --operation Create --operation Write --operation Read",
                 "--resource-pattern-type prefixed --transactional-id _weir-sql- --operation Write",
-                "--resource-pattern-type prefixed --group _weir-sql- --operation Read",
                 "--cluster --operation ClusterAction"]:  # for the node itself
         node.weir("acls --add --allow-principal User:ANONYMOUS " + acl)
     node.stop()

@@ -91,9 +91,6 @@ struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactio
 /* Copies the record. partition -1: by the key, as Java's producer chooses it. timestamp -1: now. */
 bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_record *record,
                      struct sql_error *e);
-/* Commits these offsets for a consumer group without members, if the transaction commits. */
-bool sql_writer_send_offsets(struct sql_writer *w, const char *group, const char *topic,
-                             const struct sql_offset *offsets, int n_offsets, struct sql_error *e);
 /* Waits until all records are acknowledged, and commits their transaction. After an error, it may or may not have committed. */
 bool sql_writer_commit(struct sql_writer *w, struct sql_error *e);
 /* After a commit: where the record of the last sql_writer_send() is. */

@@ -13,6 +13,7 @@
 enum {
     COMMIT_INTERVAL_MS = 100,
     OWNER_INTERVAL_MS = 1000,
+    REPORTED_LAG_MIN = 10000,
     RETRY_MIN_MS = 1000,
     RETRY_MAX_MS = 16000,
     NAME_LENGTH_MAX = 230
@@ -348,8 +349,8 @@ static bool is_input_behind(const struct sql_persistent_queries *all, const stru
 /* Every result has moved a position or changed a group. So a store without changes has no results to commit either. */
 static bool commit_query(struct persistent_query *q, struct sql_error *e)
 {
-    if (!sql_positions_save(&q->store, &q->database->arena, q->stream_topic,
-                            sql_continuous_positions(q->continuous), &q->saved, e))
+    if (!sql_positions_save(&q->store, &q->database->arena, sql_continuous_positions(q->continuous),
+                            &q->saved, e))
         return false;
     if (sql_store_has_changes(&q->store)) {
         if (!sql_store_commit(&q->store, e))
@@ -364,6 +365,23 @@ static bool commit_query(struct persistent_query *q, struct sql_error *e)
     return true;
 }
 
+/* Gives notice if the query is behind. That is only information, so an error is ignored. */
+static void report_lag(struct persistent_query *q, struct sql_output *output)
+{
+    int64_t *ends = arena_alloc(&q->scratch, q->saved.n * sizeof(*ends));
+    struct sql_error ignored;
+    long long lag = 0;
+
+    if (sql_cluster_find_offsets(q->store.cluster, q->stream_topic, q->saved.n, SQL_LAST_STABLE, ends,
+                                 &ignored))
+        for (int i = 0; i < q->saved.n; i++)
+            lag += q->saved.v[i].next_offset < 0 ? 0 : ends[i] - q->saved.v[i].next_offset;
+    if (lag >= REPORTED_LAG_MIN)
+        output->notice(output, arena_printf(&q->scratch, "%s: about %lld records of %s are still to be read",
+                                            q->statement.name, lag, q->stream_topic));
+    q->lag_due_ms = sql_cluster_monotonic_ms(q->store.cluster) + LAG_INTERVAL_MS;
+}
+
 static enum sql_step step_query(struct sql_persistent_queries *all, struct persistent_query *q,
                                 struct sql_error *e)
 {
@@ -376,6 +394,8 @@ static enum sql_step step_query(struct sql_persistent_queries *all, struct persi
         return SQL_STEP_FAILED;
     q->has_caught_up = !is_behind && sql_continuous_progress(q->continuous).total < 0;
     sql_continuous_report(q->continuous, all->output, false);
+    if (sql_cluster_monotonic_ms(q->store.cluster) >= q->lag_due_ms)
+        report_lag(q, all->output);
     return step;
 }
 

@@ -80,10 +80,9 @@ bool sql_positions_load(struct sql_store *s, struct arena *a, const char *topic,
     return false;
 }
 
-bool sql_positions_save(struct sql_store *s, struct arena *a, const char *topic,
-                        const struct sql_positions *current, struct sql_positions *saved, struct sql_error *e)
+bool sql_positions_save(struct sql_store *s, struct arena *a, const struct sql_positions *current,
+                        struct sql_positions *saved, struct sql_error *e)
 {
-    VECTOR(struct sql_offset) moved = {0};
     bool ok = true;
 
     for (int i = 0; ok && i < current->n; i++) {
@@ -95,15 +94,10 @@ bool sql_positions_save(struct sql_store *s, struct arena *a, const char *topic,
         else if (saved->v[i].next_offset == p->next_offset)
             continue;
         saved->v[i] = *p;
-        if (p->next_offset >= 0)
-            *vector_add(s->heap, &moved) = (struct sql_offset){i, p->next_offset};
         snprintf(key, sizeof(key), POSITION_KEY, i);
         snprintf(value, sizeof(value), "%" PRId64 " %" PRId64 " %" PRIx64, p->next_offset, p->last_offset,
                  p->last_hash);
         ok = sql_store_put(s, key, value, e);
     }
-    if (ok && moved.n > 0)
-        ok = sql_writer_send_offsets(s->writer, s->topic, topic, moved.v, moved.n, e);
-    vector_drop(s->heap, &moved);
     return ok;
 }

@@ -1,4 +1,6 @@
-/* Keeps in a store how far a persistent query has read its topic. */
+/* Keeps in a store how far a persistent query has read its topic.
+ *
+ * No consumer group gets these offsets: rd_kafka_send_offsets_to_transaction() ignores its timeout while a coordinator is down. */
 #pragma once
 #include "tools/sql/continuous.h"
 #include "tools/sql/store.h"
@@ -6,8 +8,6 @@
 /* Fails if the query can't continue there: unread records were deleted, or the topic was deleted and created again. */
 bool sql_positions_load(struct sql_store *s, struct arena *a, const char *topic, struct sql_positions *saved,
                         struct sql_error *e);
-/* Adds the positions that differ from `saved` to the store's transaction, and updates `saved`. They also become the offsets of a consumer
- * group with the name of the store's topic. No query reads those offsets: they show its lag to operators. */
-bool sql_positions_save(struct sql_store *s, struct arena *a, const char *topic,
-                        const struct sql_positions *current, struct sql_positions *saved,
-                        struct sql_error *e);
+/* Adds the positions that differ from `saved` to the store's transaction, and updates `saved`. */
+bool sql_positions_save(struct sql_store *s, struct arena *a, const struct sql_positions *current,
+                        struct sql_positions *saved, struct sql_error *e);

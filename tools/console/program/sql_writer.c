@@ -1,12 +1,13 @@
 /* The calls of tools/sql/cluster.h that change the cluster. Each writer has a producer of its own. */
 #include "tools/console/program/sql_cluster.h"
 
-enum { SLICE_MS = 500, ABORT_MS = 2000, OFFSETS_MS = 10000, TIMEOUT_MS = 30000 };
+enum { SLICE_MS = 500, ABORT_MS = 2000, TIMEOUT_MS = 30000 };
 
 struct sql_writer {
-    struct sql_cluster *cluster;
+    struct heap *heap;
     rd_kafka_t *producer;
     const char *transactional_id; /* NULL: none */
+    VECTOR(rd_kafka_topic_t *) topics;
     bool in_transaction;
     uintptr_t n_sent; /* each record carries its number */
     struct sql_offset last_written;
@@ -28,8 +29,6 @@ static const char *describe_lasting_error(rd_kafka_resp_err_t err, const char *t
     case RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED:
     case RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED:
         return console_acl_advice(err);
-    case RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED:
-        return "no ACL lets this user read as the group of that name";
     case RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED:
         return "no ACL lets this user write with the transactional id of that name";
     case RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION:
@@ -129,9 +128,9 @@ static void on_delivery(rd_kafka_t *producer, const rd_kafka_message_t *m, void 
         w->last_written = (struct sql_offset){m->partition, m->offset};
 }
 
-static bool create_producer(struct sql_writer *w, struct sql_error *e)
+static bool create_producer(struct sql_writer *w, struct sql_cluster *c, struct sql_error *e)
 {
-    rd_kafka_conf_t *conf = sql_cluster_copy_conf(w->cluster);
+    rd_kafka_conf_t *conf = sql_cluster_copy_conf(c);
     char why[512];
 
     sql_conf_set(conf, "transactional.id", w->transactional_id);
@@ -153,12 +152,30 @@ struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactio
 {
     struct sql_writer *w = heap_alloc(c->console->heap, sizeof(*w));
 
-    w->cluster = c;
+    w->heap = c->console->heap;
     w->transactional_id = transactional_id;
-    if (create_producer(w, e) && (!transactional_id || finish_call(w, rd_kafka_init_transactions, e)))
+    if (create_producer(w, c, e) && (!transactional_id || finish_call(w, rd_kafka_init_transactions, e)))
         return w;
     sql_writer_close(w);
     return NULL;
+}
+
+/* By itself, librdkafka would ask for the leaders of a topic up to a second after its first record. */
+static void look_up_topic(struct sql_writer *w, const char *name)
+{
+    const struct rd_kafka_metadata *metadata;
+
+    for (int i = 0; i < w->topics.n; i++)
+        if (strcmp(rd_kafka_topic_name(w->topics.v[i]), name) == 0)
+            return;
+
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(w->producer, name, NULL);
+
+    if (!topic)
+        return;
+    *vector_add(w->heap, &w->topics) = topic;
+    if (!rd_kafka_metadata(w->producer, false, topic, &metadata, SLICE_MS))
+        rd_kafka_metadata_destroy(metadata);
 }
 
 static rd_kafka_resp_err_t produce(struct sql_writer *w, const char *topic, const struct sql_record *r)
@@ -191,6 +208,7 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
 
     if (!begin_transaction(w, e))
         return false;
+    look_up_topic(w, topic);
     w->n_sent++;
     while ((err = produce(w, topic, record)) == RD_KAFKA_RESP_ERR__QUEUE_FULL && should_wait(w, began_us))
         rd_kafka_poll(w->producer, SLICE_MS);
@@ -199,24 +217,6 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
         record_failure(w, "write to the topic", topic, err);
     }
     return check_writer(w, e);
-}
-
-bool sql_writer_send_offsets(struct sql_writer *w, const char *group, const char *topic,
-                             const struct sql_offset *offsets, int n_offsets, struct sql_error *e)
-{
-    rd_kafka_consumer_group_metadata_t *metadata = rd_kafka_consumer_group_metadata_new(group);
-    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(n_offsets);
-
-    for (int i = 0; i < n_offsets; i++)
-        rd_kafka_topic_partition_list_add(list, topic, offsets[i].partition)->offset = offsets[i].offset;
-
-    const bool ok = begin_transaction(w, e) &&
-                    check_transaction(
-                        w, rd_kafka_send_offsets_to_transaction(w->producer, list, metadata, OFFSETS_MS), e);
-
-    rd_kafka_topic_partition_list_destroy(list);
-    rd_kafka_consumer_group_metadata_destroy(metadata);
-    return ok;
 }
 
 bool sql_writer_commit(struct sql_writer *w, struct sql_error *e)
@@ -244,9 +244,12 @@ void sql_writer_close(struct sql_writer *w)
         return;
     if (w->in_transaction) /* if this fails, the next writer or the transaction's timeout aborts it */
         rd_kafka_error_destroy(rd_kafka_abort_transaction(w->producer, ABORT_MS));
+    for (int i = 0; i < w->topics.n; i++)
+        rd_kafka_topic_destroy(w->topics.v[i]);
+    vector_drop(w->heap, &w->topics);
     if (w->producer)
         rd_kafka_destroy(w->producer);
-    heap_free(w->cluster->console->heap, w);
+    heap_free(w->heap, w);
 }
 
 /* ---- topics ---- */

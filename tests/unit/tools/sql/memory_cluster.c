@@ -454,13 +454,6 @@ bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_r
     return true;
 }
 
-/* There are no consumer groups here, because no query reads their offsets. */
-bool sql_writer_send_offsets(struct sql_writer *w, const char *group, const char *topic,
-                             const struct sql_offset *offsets, int n_offsets, struct sql_error *e)
-{
-    return may_write(w, __func__, e);
-}
-
 bool sql_writer_commit(struct sql_writer *w, struct sql_error *e)
 {
     if (!may_write(w, __func__, e))

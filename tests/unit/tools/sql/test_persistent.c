@@ -229,6 +229,16 @@ TEST(sql_persistent, second_process_fences_an_idle_one)
     world_drop(w);
 }
 
+/* A query that is far behind says so. */
+TEST(sql_persistent, lag_is_reported)
+{
+    struct world *w = world_new(1, 11000);
+
+    CHECK_STR(run_for(w, "CREATE STREAM a AS SELECT value FROM orders WHERE key = 'k'", 0), "");
+    CHECK(strstr((const char *)w->sql->notices.p, "records of orders are still to be read"));
+    world_drop(w);
+}
+
 /* ---- the file is a cache ---- */
 
 /* A restart with the file of the last run reads neither the state nor the input again. */

@@ -3,7 +3,6 @@
 #include "metadata/topic_name.h"
 #include "tools/sql/definition.h"
 #include "tools/sql/positions.h"
-#include "tools/sql/scan.h"
 #include "tools/sql/sink.h"
 #include <stdio.h>
 
@@ -14,6 +13,8 @@ enum {
     COMMIT_INTERVAL_MS = 100,
     OWNER_INTERVAL_MS = 1000,
     REPORTED_LAG_MIN = 10000,
+    PAUSE_MS = 3000,
+    LAG_INTERVAL_MS = 60000,
     RETRY_MIN_MS = 1000,
     RETRY_MAX_MS = 16000,
     NAME_LENGTH_MAX = 230
@@ -34,7 +35,8 @@ struct persistent_query {
     struct sql_database *database;
     struct sql_continuous *continuous;
     struct sql_positions saved;
-    int64_t commit_due_ms, owner_due_ms;
+    int64_t commit_due_ms, owner_due_ms, lag_due_ms;
+    int64_t watched_ms; /* when check_input_after_pause() last ran */
     bool has_caught_up; /* with its committed results */
 };
 
@@ -117,27 +119,6 @@ static bool adopt_definition(struct persistent_query *q, const char *stored, str
     return true;
 }
 
-/* The topic of the results must belong to the state: without a state it has no records, and with one it exists. */
-static bool check_results_topic(struct persistent_query *q, bool has_state, struct sql_error *e)
-{
-    struct sql_ranges ranges = {0};
-    int32_t partitions;
-
-    if (!sql_cluster_count_partitions(q->store.cluster, q->sink.topic, &partitions, e))
-        return false;
-    if (has_state)
-        return partitions > 0 ||
-               sql_store_fail_for_good(&q->store, e, "the topic of the results was deleted");
-    if (partitions > 0 && !sql_ranges_find(q->database, q->sink.topic, &ranges, e))
-        return false;
-    return sql_ranges_size(&ranges) == 0 ||
-           sql_fail(
-               e,
-               "the topic %s has records already, and %s has no state that belongs to them. Write to another "
-               "topic, or delete both to start over",
-               q->sink.topic, q->store.topic);
-}
-
 /* A query may read only the results of queries before it, so no record can go round in a circle. */
 static bool check_inputs(const struct sql_persistent_queries *all, const struct persistent_query *q,
                          struct sql_error *e)
@@ -213,7 +194,8 @@ static bool check_query(struct sql_persistent_queries *all, struct persistent_qu
     q->stream_topic = arena_str(&q->arena, SLICE(sql_continuous_info(q->continuous)->topic));
     for (int i = 0; i < q->database->sources.n; i++)
         *vector_add(&q->arena, &q->inputs) = arena_str(&q->arena, SLICE(q->database->sources.v[i]->topic));
-    return check_inputs(all, q, e) && check_results_topic(q, stored != NULL, e) && declare_results(q, e);
+    return check_inputs(all, q, e) && sql_sink_check_topic(&q->sink, q->database, !stored, e) &&
+           declare_results(q, e);
 }
 
 bool sql_persistent_add(struct sql_persistent_queries *all, struct slice text, struct sql_error *e)
@@ -302,7 +284,7 @@ static bool settle_definition(struct persistent_query *q, struct sql_error *e)
     const char *stored;
 
     if (!sql_store_get(&q->store, &q->database->arena, DEFINITION_KEY, &stored, e) ||
-        !check_results_topic(q, stored != NULL, e))
+        !sql_sink_check_topic(&q->sink, q->database, !stored, e))
         return false;
     if (!stored)
         return sql_store_put(&q->store, DEFINITION_KEY, q->definition, e) && sql_store_commit(&q->store, e);
@@ -322,6 +304,7 @@ static bool start_query(struct sql_persistent_queries *all, struct persistent_qu
         return false;
     if (partitions == 0 || input_partitions == 0)
         return fail_missing(partitions == 0 ? q->sink.topic : q->stream_topic, e);
+    q->watched_ms = sql_cluster_monotonic_ms(cluster);
     q->sink.same_partitions = partitions == input_partitions ? partitions : 0;
 
     const struct sql_continuous_options options = {
@@ -344,6 +327,17 @@ static bool is_input_behind(const struct sql_persistent_queries *all, const stru
         if (strcmp(all->v[i]->sink.topic, q->stream_topic) == 0)
             return !all->v[i]->has_caught_up;
     return false;
+}
+
+/* A reader notices that its topic is deleted, unless the topic is created and filled again while the process is paused or cut off. */
+static bool check_input_after_pause(struct persistent_query *q, struct sql_error *e)
+{
+    const bool ok = sql_cluster_monotonic_ms(q->store.cluster) - q->watched_ms < PAUSE_MS ||
+                    sql_positions_check(&q->store, &q->scratch, q->stream_topic, &q->saved, e);
+
+    arena_reset(&q->scratch);
+    q->watched_ms = sql_cluster_monotonic_ms(q->store.cluster);
+    return ok;
 }
 
 /* Every result has moved a position or changed a group. So a store without changes has no results to commit either. */
@@ -390,7 +384,7 @@ static enum sql_step step_query(struct sql_persistent_queries *all, struct persi
 
     if (step == SQL_STEP_FAILED || sql_cluster_monotonic_ms(q->store.cluster) < q->commit_due_ms)
         return step;
-    if (!commit_query(q, e))
+    if (!check_input_after_pause(q, e) || !commit_query(q, e))
         return SQL_STEP_FAILED;
     q->has_caught_up = !is_behind && sql_continuous_progress(q->continuous).total < 0;
     sql_continuous_report(q->continuous, all->output, false);

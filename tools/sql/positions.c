@@ -29,14 +29,16 @@ static bool check_last_records(struct sql_store *s, const char *topic, const str
     return read == SQL_READ_RECORD ? fail_replaced(s, topic, e) : read == SQL_READ_END;
 }
 
-static bool check_positions(struct sql_store *s, struct arena *a, const char *topic,
-                            const struct sql_positions *positions, struct sql_error *e)
+bool sql_positions_check(struct sql_store *s, struct arena *a, const char *topic,
+                         const struct sql_positions *positions, struct sql_error *e)
 {
     const int n = positions->n;
     int64_t *starts = arena_alloc(a, n * sizeof(*starts)), *ends = arena_alloc(a, n * sizeof(*ends));
     struct sql_range *last_records = arena_alloc(a, n * sizeof(*last_records));
     int32_t partitions;
 
+    if (n == 0)
+        return true;
     if (!sql_cluster_count_partitions(s->cluster, topic, &partitions, e))
         return false;
     if (partitions < n)
@@ -69,7 +71,7 @@ bool sql_positions_load(struct sql_store *s, struct arena *a, const char *topic,
     *saved = (struct sql_positions){0};
     while (sql_store_get(s, a, arena_printf(a, POSITION_KEY, saved->n), &text, e)) {
         if (!text)
-            return saved->n == 0 || check_positions(s, a, topic, saved, e);
+            return sql_positions_check(s, a, topic, saved, e);
 
         struct sql_position *p = vector_add(a, saved);
 

@@ -6,6 +6,9 @@
 #include "tools/sql/store.h"
 
 /* Fails if the query can't continue there: unread records were deleted, or the topic was deleted and created again. */
+bool sql_positions_check(struct sql_store *s, struct arena *a, const char *topic,
+                         const struct sql_positions *positions, struct sql_error *e);
+/* Reads and checks them. */
 bool sql_positions_load(struct sql_store *s, struct arena *a, const char *topic, struct sql_positions *saved,
                         struct sql_error *e);
 /* Adds the positions that differ from `saved` to the store's transaction, and updates `saved`. */

@@ -1,5 +1,8 @@
 #include "tools/sql/sink.h"
+#include "tools/sql/scan.h"
 #include "tools/sql/value_text.h"
+
+#define HAS_RESULTS "#has results" /* an empty row of the store */
 
 /* Sets the range of the result's columns that come from `*`. It may be empty. */
 static bool find_stars(const struct sql_select *select, int n_columns, int *start, int *end,
@@ -37,6 +40,7 @@ bool sql_sink_init(struct sql_sink *sink, struct arena *a, const struct sql_stat
     sink->copies_value = copies_value;
     sink->n_keys = info->n_keys;
     sink->key_type = NULL;
+    sink->has_written = false;
     for (int i = 0; i < info->result.n_columns && !copies_value; i++) {
         const struct sql_result_column *column = &info->result.columns[i];
         const enum sql_role role = sql_role_of(column->name);
@@ -53,6 +57,31 @@ bool sql_sink_init(struct sql_sink *sink, struct arena *a, const struct sql_stat
             (struct sql_encoder_column){.name = column->name, .role = role, .index = i};
     }
     return sql_encoder_check(&sink->encoder, place, e);
+}
+
+bool sql_sink_check_topic(struct sql_sink *sink, struct sql_database *d, bool is_new_query,
+                          struct sql_error *e)
+{
+    struct sql_ranges ranges = {0};
+    const char *has_results = NULL;
+    bool was_written = false;
+    int32_t partitions;
+
+    if (!sql_cluster_count_partitions(d->cluster, sink->topic, &partitions, e) ||
+        (partitions > 0 && !sql_ranges_find(d, sink->topic, &ranges, e)) ||
+        (sink->store->db && !sql_store_get(sink->store, &d->arena, HAS_RESULTS, &has_results, e)))
+        return false;
+    for (int i = 0; i < ranges.n; i++)
+        was_written |= ranges.v[i].end > 0;
+    if (is_new_query && sql_ranges_size(&ranges) > 0)
+        return sql_fail(
+            e,
+            "the topic %s has records already, and %s has no state that belongs to them. Write to another "
+            "topic, or delete both to start over",
+            sink->topic, sink->store->topic);
+    if (!is_new_query && (partitions == 0 || (has_results && !was_written)))
+        return sql_store_fail_for_good(sink->store, e, "the topic of the results was deleted");
+    return true;
 }
 
 /* ---- the keys of a table ----
@@ -106,6 +135,9 @@ bool sql_sink_write(void *arg, const struct sql_change *change, struct sql_error
     const struct sql_record *input = change->record;
     struct sql_record record = {.partition = -1, .timestamp = change->timestamp};
 
+    if (!sink->has_written && !sql_store_put(sink->store, HAS_RESULTS, "", e))
+        return false;
+    sink->has_written = true;
     arena_reset(sink->scratch);
     if (input) {
         record = *input;

@@ -16,6 +16,7 @@ struct sql_sink {
 
     struct sql_encoder encoder;
     bool copies_value;
+    bool has_written; /* since sql_sink_init() */
     int n_keys;
     const char *key_type; /* NULL: the store hasn't been asked yet */
 };
@@ -23,4 +24,8 @@ struct sql_sink {
 /* Fails if the query's result can't be written. With `copies_value`, each record keeps the bytes of its input record's value. */
 bool sql_sink_init(struct sql_sink *sink, struct arena *a, const struct sql_statement *statement,
                    const struct sql_continuous_info *info, bool copies_value, struct sql_error *e);
+/* Fails unless the topic belongs to the state: a new query needs a topic without records, and any other query the one that it has
+ * written to. The store may be closed, but the check is complete only if it is open. */
+bool sql_sink_check_topic(struct sql_sink *sink, struct sql_database *d, bool is_new_query,
+                          struct sql_error *e);
 bool sql_sink_write(void *sink, const struct sql_change *change, struct sql_error *e);

@@ -108,6 +108,11 @@ static bool send_record(struct sql_store *s, struct slice key, struct slice valu
     return sql_writer_send(s->writer, s->topic, &record, e);
 }
 
+static bool fail_deleted(const struct sql_store *s, struct sql_error *e)
+{
+    return sql_store_fail_for_good(s, e, "the topic of the state was deleted");
+}
+
 /* Ends the Kafka transaction with this record, and sets *offset to its offset. */
 static bool commit_with_record(struct sql_store *s, const char *key, const char *value, int64_t *offset,
                                struct sql_error *e)
@@ -115,6 +120,8 @@ static bool commit_with_record(struct sql_store *s, const char *key, const char 
     if (!send_record(s, SLICE(key), SLICE(value), e) || !sql_writer_commit(s->writer, e))
         return false;
     *offset = sql_writer_last_written(s->writer).offset;
+    if (*offset < s->unseen_offset)
+        return fail_deleted(s, e);
     s->unseen_offset = *offset + 2; /* the commit marker follows the record */
     return true;
 }
@@ -346,8 +353,16 @@ bool sql_store_check_owner(struct sql_store *s, struct sql_error *e)
 
 static bool become_owner(struct sql_store *s, int64_t *offset, struct sql_error *e)
 {
-    if (s->was_owner && !sql_store_check_owner(s, e))
-        return false;
+    int32_t partitions;
+
+    if (s->was_owner) {
+        if (!sql_cluster_count_partitions(s->cluster, s->topic, &partitions, e))
+            return false;
+        if (partitions == 0)
+            return fail_deleted(s, e);
+        if (!sql_store_check_owner(s, e))
+            return false;
+    }
     s->writer = sql_writer_open(s->cluster, s->topic, e);
     if (!s->writer || !commit_with_record(s, OWNER_KEY, s->owner.text, offset, e))
         return false;

@@ -3,6 +3,7 @@
 #include "base/map.h"
 
 struct memory_transaction {
+    const char *transactional_id;
     bool is_committed;
     int64_t markers_ms; /* when readers learn its outcome */
 };
@@ -393,6 +394,13 @@ static void end_transaction(struct sql_writer *w, bool commit)
 
     if (!w->transaction)
         return;
+    for (int i = 0; i < c->ended.n; i++) /* a transaction can't end before the last one of its id has */
+        if (strcmp(c->ended.v[i]->transactional_id, w->transactional_id) == 0) {
+            c->ended.v[i]->markers_ms = 0;
+            vector_remove(&c->ended, i, 1);
+        }
+    *vector_add(&c->arena, &c->ended) = w->transaction;
+    w->transaction->transactional_id = w->transactional_id;
     w->transaction->is_committed = commit;
     w->transaction->markers_ms = c->now_ms + 10 * (int)test_random_below(&c->random, 2);
     for (int i = 0; i < c->topics.n; i++) {

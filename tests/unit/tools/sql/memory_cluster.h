@@ -46,6 +46,7 @@ struct sql_cluster {
     struct test_random random;
     VECTOR(struct memory_topic *) topics;
     VECTOR(struct sql_writer *) writers;
+    VECTOR(struct memory_transaction *) ended; /* the last one of each id */
     bool reader_was_delayed;
     int idle_waits;
 };

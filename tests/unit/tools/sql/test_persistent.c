@@ -398,6 +398,12 @@ static void delete_results(struct world *w)
     topic(w, "totals")->is_deleted = true;
 }
 
+static void empty_results(struct world *w)
+{
+    delete_results(w);
+    memory_create_topic(w->cluster, "totals", 2);
+}
+
 static const struct {
     void (*change)(struct world *w);
     const char *error;
@@ -410,6 +416,7 @@ static const struct {
     {delete_position, "damaged"},
     {write_newer_checkpoint, "newer version"},
     {delete_results, "was deleted"},
+    {empty_results, "was deleted"},
 };
 
 /* A query whose results would be wrong says why, and can start over once its two topics are deleted. */
@@ -429,6 +436,25 @@ TEST_EACH(sql_persistent, query_refuses_to_continue_after_a_loss, losses)
     add_orders(w, 3);
     CHECK_STR(run(w, TOTALS), "");
     check_totals(w);
+    world_drop(w);
+}
+
+static void replace_input_during_pause(struct world *w)
+{
+    for (int i = 0; i < 2; i++)
+        topic(w, "orders")->partitions.v[i] = (struct memory_partition){0};
+    add_orders(w, 30);
+    w->cluster->now_ms += 60000;
+}
+
+/* Nothing is committed from a topic that was replaced while the process was paused, though its reader hasn't noticed that. */
+TEST(sql_persistent, input_is_checked_after_a_pause)
+{
+    struct world *w = world_new(1, 10);
+
+    w->event = replace_input_during_pause;
+    CHECK_FAILS(w, TOTALS, "created again");
+    CHECK_STR(run(w, "SELECT sum(n) FROM latest('totals')"), "10");
     world_drop(w);
 }
 
@@ -618,13 +644,13 @@ TEST(sql_persistent, state_topic_has_the_format_of_version_1)
     CHECK_STR(run(w, TOTALS), "");
     CHECK_STR(run(w, "SELECT iif(substr(key, 1, 1) = '#', key || ' ' || value, hex(key) || ' ' || hex(value))"
                      " FROM latest('" STATE_TOPIC "') WHERE key != '#owner' ORDER BY 1"),
-              "#checkpoint 1 31071da222247d56; "
+              "#checkpoint 1 1ae6981adb2d610f; "
               "#definition :{\"version\":1,\"query\":\"SELECT shop, count(*) AS n, sum(total) AS sum "
               "FROM orders GROUP BY shop\",\"grace\":-1,\"delimiter\":0,\"now\":1798452000100,"
               "\"sources\":[{\"name\":\"orders\",\"topic\":\"orders\",\"table\":false,\"delimiter\":0,"
               "\"fields\":[[\"id\",\"INTEGER\",true,false,2],[\"shop\",\"TEXT\",true,false,8],"
               "[\"total\",\"INTEGER\",true,false,2]]}]}; "
-              "#key type :text; #position 0 :1 0 4b8e6d8dff509ef4; #position 1 :0 -1 0; "
+              "#has results :; #key type :text; #position 0 :1 0 4b8e6d8dff509ef4; #position 1 :0 -1 0; "
               "5B227330225D 3A020280D4BDC1D76874047330026E026900");
     world_drop(w);
 }

@@ -120,6 +120,11 @@ static bool commit_with_record(struct sql_store *s, const char *key, const char 
     if (!send_record(s, SLICE(key), SLICE(value), e) || !sql_writer_commit(s->writer, e))
         return false;
     *offset = sql_writer_last_written(s->writer).offset;
+    if (*offset < 0) { /* a broker may answer a repeated request without the offset */
+        sql_fail(e, "the broker hasn't reported the offset of a record of %s", s->topic);
+        e->retriable = true;
+        return false;
+    }
     if (*offset < s->unseen_offset)
         return fail_deleted(s, e);
     s->unseen_offset = *offset + 2; /* the commit marker follows the record */

@@ -234,7 +234,7 @@ TEST(sql_persistent, lag_is_reported)
 {
     struct world *w = world_new(1, 11000);
 
-    CHECK_STR(run_for(w, "CREATE STREAM a AS SELECT value FROM orders WHERE key = 'k'", 0), "");
+    CHECK_STR(run(w, "CREATE STREAM a AS SELECT value FROM orders WHERE key = 'k'"), "");
     CHECK(strstr((const char *)w->sql->notices.p, "records of orders are still to be read"));
     world_drop(w);
 }

@@ -13,14 +13,14 @@
  *  2. The partitions of a topic are 0 .. n-1.
  *  3. A partition has at least one replica, and a directory for each. Their broker ids aren't negative.
  *  4. The replicas name no broker twice.
- *  5. The leader is a replica, or -1. Any other leader in a record counts as -1.
+ *  5. The leader is a replica, or -1. If a record names a leader that is no replica, the image has -1.
  *  6. The epochs of a partition are between 0 and PARTITION_EPOCH_MAX. Ids of registered nodes aren't negative.
  *  7. An ACL has a known resource type, pattern type, operation and permission, and none that is for filters only. The
  *     operation may also be 0.
  *  8. No text is longer than 32767 bytes.
  * A reader must handle everything else, much of which Kafka's controllers write too:
  *  - a topic without partitions; a replica or leader that isn't registered
- *  - any brokers in the ISR, in the ELR, and among those being added or removed; a leader outside the ISR
+ *  - an ISR, an ELR or a reassignment that names brokers that are no replicas, or names one twice; a leader outside the ISR
  *  - any name and value of a setting, quota, feature, credential or endpoint. Settings are parsed where they are used
  *  - any image after any other: under the same id a topic may have another name, fewer partitions or lower epochs. */
 #pragma once

@@ -15,8 +15,8 @@ void screen_print_table(struct tool *t, const struct table *table);
 void screen_print_wrapped(struct tool *t, const char *text); /* wraps the text on a narrow terminal */
 /* Prints the label, and the text beside it. Names in the text may have line ends, which must not look like further findings. */
 void screen_print_labeled(struct tool *t, const char *label, int width, const char *text);
-void screen_print_item(struct tool *t, int indent, const char *mark,
-                       const char *text); /* the same, with a mark such as "-" */
+/* Prints an item of a list: an indented mark such as "-", and the text beside it. */
+void screen_print_item(struct tool *t, int indent, const char *mark, const char *text);
 
 /* What happens to an action that needs confirmation if the output is plain. */
 enum confirm {

@@ -13,8 +13,8 @@ struct roll_options {
     enum node_program program; /* what the nodes must run afterwards; unknown: any */
     int64_t timeout_ms;        /* for each step */
     const char *again;         /* the command line that resumes the roll, without --nodes */
-    const char
-        *exec; /* the shell command that restarts a node, with {host} and {id}; NULL: `restart` does it */
+    /* The shell command that restarts a node, with {host} and {id}. NULL: `restart` does it. */
+    const char *exec;
     /* Restarts a node and waits until that is done. Returns NULL, or why it failed. */
     const char *(*restart)(void *arg, int32_t id);
     void *arg;

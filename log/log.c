@@ -169,6 +169,7 @@ enum err log_create_dir(struct log *log)
 {
     char *path = log_path(log);
     enum err err = dir_make(log->env->io, path);
+    const bool is_new = !err;
 
     ASSERT(log->loaded || log->opening);
     if (err == E_EXISTS)
@@ -177,6 +178,9 @@ enum err log_create_dir(struct log *log)
         log->names_dirty = log->parent_dirty = true;
     if (!err && !uuid_is_zero(log->topic_id))
         err = write_partition_metadata(log, path);
+    /* An incomplete directory would stay behind when the log is deleted or moved. */
+    if (err && is_new && !path_remove(log->env->io, path))
+        log->names_dirty = log->parent_dirty = log->id_dirty = false;
     heap_free(log->env->heap, path);
     log->dir_exists = !err;
     return err;

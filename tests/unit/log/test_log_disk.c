@@ -656,3 +656,31 @@ TEST(log_disk, retention_on_a_full_disk_leaves_no_gap)
         run_end(r);
     }
 }
+
+/* Appends the first batch while the file call number `more` fails, and deletes the log. */
+static void create_on_full_disk(struct run *r)
+{
+    struct log_world *w = &r->w;
+
+    CHECK_OK(world_start(w, r->io));
+    sim_fail_at(r->sim, 1, r->more, SIM_FULL);
+    CHECK(world_append(w) != E_OK);
+    CHECK_OK(log_sync(&w->log, 1, LOG_SYNC_ALL));
+    CHECK_OK(log_delete(w->log, io_wall_ms(r->io)));
+    w->log = NULL;
+    CHECK_OK(dir_make(r->io, WORLD_DIR "/" WORLD_LOG));
+    world_drop(w);
+}
+
+/* A directory that a full disk has left incomplete doesn't outlive its log. Otherwise the partition could come back to another log
+ * directory, and then be in two of them. */
+TEST(log_disk, a_deleted_log_leaves_no_incomplete_directory)
+{
+    for (int nth = 1; nth <= 3; nth++) {
+        struct run *r = run_new(31);
+
+        r->more = nth;
+        run_step(r, create_on_full_disk);
+        run_end(r);
+    }
+}

@@ -9,7 +9,7 @@
 /* SQLite has no NaN: it gives NULL instead. */
 static void print_real(struct bytes *out, double real)
 {
-    char text[32];
+    char text[64];
 
     if (isinf(real)) {
         bytes_printf(out, "%s9e999", real < 0 ? "-" : "");

@@ -36,8 +36,9 @@ struct persistent_query {
     struct sql_continuous *continuous;
     struct sql_positions saved;
     int64_t commit_due_ms, owner_due_ms, lag_due_ms;
-    int64_t watched_ms; /* when check_input_after_pause() last ran */
-    bool has_caught_up; /* with its committed results */
+    int64_t watched_ms;        /* when check_input_after_pause() last ran */
+    struct sql_ranges history; /* its input, when the query that writes it had caught up; empty until then */
+    bool has_caught_up;        /* readers can see all results of that history */
 };
 
 /* Says in the error which query has failed. */
@@ -57,6 +58,7 @@ static void close_query(struct persistent_query *q)
     sql_store_close(&q->store);
     q->continuous = NULL;
     q->database = NULL;
+    q->history = (struct sql_ranges){0};
     q->has_caught_up = false;
 }
 
@@ -329,6 +331,30 @@ static bool is_input_behind(const struct sql_persistent_queries *all, const stru
     return false;
 }
 
+static bool feeds_another_query(const struct sql_persistent_queries *all, const struct persistent_query *q)
+{
+    for (int i = 0; i < all->n; i++)
+        if (strcmp(all->v[i]->stream_topic, q->sink.topic) == 0)
+            return true;
+    return false;
+}
+
+/* Sets `has_caught_up` if the last commit has completed the history. Brokers may confirm a commit before readers can see its records,
+ * but they accept the next transaction only afterwards. That is why this function commits once more. */
+static bool update_caught_up(struct persistent_query *q, struct sql_error *e)
+{
+    if (q->history.n == 0 && !sql_ranges_find(q->database, q->stream_topic, &q->history, e))
+        return false;
+    for (int i = 0; i < q->history.n; i++) {
+        const int64_t next_offset = i < q->saved.n ? q->saved.v[i].next_offset : 0;
+
+        if (next_offset >= 0 && next_offset < q->history.v[i].end)
+            return true;
+    }
+    q->has_caught_up = true;
+    return sql_store_commit(&q->store, e);
+}
+
 /* A reader notices that its topic is deleted, unless the topic is created and filled again while the process is paused or cut off. */
 static bool check_input_after_pause(struct persistent_query *q, struct sql_error *e)
 {
@@ -386,7 +412,8 @@ static enum sql_step step_query(struct sql_persistent_queries *all, struct persi
         return step;
     if (!check_input_after_pause(q, e) || !commit_query(q, e))
         return SQL_STEP_FAILED;
-    q->has_caught_up = !is_behind && sql_continuous_progress(q->continuous).total < 0;
+    if (!is_behind && !q->has_caught_up && feeds_another_query(all, q) && !update_caught_up(q, e))
+        return SQL_STEP_FAILED;
     sql_continuous_report(q->continuous, all->output, false);
     if (sql_cluster_monotonic_ms(q->store.cluster) >= q->lag_due_ms)
         report_lag(q, all->output);

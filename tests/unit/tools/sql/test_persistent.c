@@ -580,6 +580,35 @@ TEST(sql_persistent, queries_can_be_chained)
     world_drop(w);
 }
 
+static bool commit_slowly(struct sql_cluster *c, const char *function)
+{
+    c->now_ms += strcmp(function, "sql_writer_commit") == 0 ? 500 : 0;
+    return true;
+}
+
+static const char *const chains[] = {
+    "CREATE STREAM b AS SELECT * FROM orders;",
+    "CREATE STREAM a AS SELECT * FROM orders; CREATE STREAM b AS SELECT * FROM a;",
+};
+
+/* No window closes while old records are still on their way through the queries before it. */
+TEST_EACH(sql_persistent, history_is_never_late_in_a_chain, chains)
+{
+    const char *count = "CREATE TABLE c AS SELECT count(*) AS n FROM b GROUP BY tumble(timestamp, '1 day')";
+
+    for (int seed = 0; seed < 12; seed++) {
+        struct world *w = world_new(seed, 2);
+
+        for (int i = 0; i < 60; i++)
+            memory_append(w->cluster, "orders", i % 2, 1, NULL, "{}");
+        w->cluster->on_call = commit_slowly;
+        CHECK_STR(run_for(w, arena_printf(&w->arena, "%s%s", *row, count), 90000), "");
+        CHECK_STR(run(w, "SELECT sum(n) FROM latest('c')"), "62");
+        CHECK_STR(run(w, "SELECT count(*) FROM \"_weir-sql-c\" WHERE value IS NULL"), "1"); /* it closed */
+        world_drop(w);
+    }
+}
+
 #define ORDER "{\"id\": 7, \"paid\": true, \"items\": [{\"n\":1}], \"note\": \"a,\\\"b\"}"
 
 static const struct {

@@ -71,8 +71,8 @@ static struct sql_value normalize(struct arena *a, struct sql_value v, enum sql_
         const uint8_t *text = v.bytes.p;
 
         v.bytes.p = arena_alloc(a, v.bytes.len + 1);
-        for (size_t i = 0; i < v.bytes.len && text[i];
-             i++) /* after a NUL, NOCASE compares only the lengths */
+        /* After a NUL, NOCASE compares only the lengths. */
+        for (size_t i = 0; i < v.bytes.len && text[i]; i++)
             v.bytes.p[i] = text[i] >= 'A' && text[i] <= 'Z' ? text[i] + ('a' - 'A') : text[i];
     }
     return v;
@@ -175,9 +175,13 @@ static bool finish_reading(const struct value_reader *r, struct sql_error *e)
 
 static bool fail_state(struct sql_groups *g, struct sql_error *e)
 {
-    if (sqlite3_errcode(g->state) == SQLITE_INTERRUPT)
+    int code = sqlite3_errcode(g->state);
+
+    if (code == SQLITE_INTERRUPT)
         return sql_fail_interrupted(e);
-    return sql_fail(e, "can't use the file for the state of the query: %s", sqlite3_errmsg(g->state));
+    sql_fail(e, "can't use the file for the state of the query: %s", sqlite3_errmsg(g->state));
+    e->retriable = code == SQLITE_FULL || code == SQLITE_IOERR || code == SQLITE_CANTOPEN;
+    return false;
 }
 
 /* Starts to read a row's value, after its version. r->p is NULL if there is no such row. */

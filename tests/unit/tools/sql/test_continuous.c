@@ -684,7 +684,7 @@ TEST_EACH(sql_continuous, refuses_damaged_state, damaged_values)
     fixture_drop(f);
 }
 
-/* If the state's disk is full, the query fails and says so. */
+/* If the state's disk is full, the query fails with an error after which a persistent query tries again. */
 TEST(sql_continuous, fails_on_a_full_disk)
 {
     struct fixture *f = fixture_new(1);
@@ -693,6 +693,6 @@ TEST(sql_continuous, fails_on_a_full_disk)
         add(f, 0, 0, "");
     ask_state(f, "PRAGMA max_page_count = 3");
     start(f, "SELECT count(*) FROM t GROUP BY offset EMIT CHANGES");
-    CHECK(strstr(settle(f), "disk is full"));
+    CHECK(strstr(settle(f), "disk is full") && f->error.retriable);
     fixture_drop(f);
 }

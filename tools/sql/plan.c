@@ -340,8 +340,8 @@ static enum visit expand_alias(struct planner *p, struct slice expression)
 
     if (!meaning.p)
         return VISIT_PARTS;
-    if (sql_find(meaning, "COLLATE")
-            .p) /* SQLite doesn't pass the collation of an alias on to the expression around it */
+    /* SQLite doesn't pass the collation of an alias on to the expression around it. */
+    if (sql_find(meaning, "COLLATE").p)
         return refuse(p, expression, "the alias of a column with COLLATE here in a continuous aggregation");
     add_between(p, "(", meaning, ")");
     sql_rewrite_replace(p->r, expression, sql_rewrite_finish(p->r));
@@ -544,6 +544,25 @@ static enum visit replace_with_group(struct planner *p, struct slice expression)
                : VISIT_PARTS;
 }
 
+/* walk() doesn't find the term `a + b` in `a + b > 1`, so the user may have to add parentheses. */
+static bool fail_ungrouped_column(struct planner *p)
+{
+    struct slice column = p->e->place;
+
+    for (int i = 0; column.p && i < p->keys.n; i++) {
+        struct slice term = p->keys.v[i].expression, rest = term;
+
+        if (take_operand(&rest).len < term.len && sql_find(term, arena_str(p->arena, column)).p)
+            return sql_fail_at(p->e, column,
+                               "a continuous query needs parentheses around a term of GROUP BY in a longer "
+                               "expression: write (%s). If you mean this column alone, add it to GROUP BY",
+                               arena_str(p->arena, term));
+    }
+    return sql_fail_unsupported(
+        p->e, column,
+        "a column outside GROUP BY and the aggregates in a continuous query (add it to GROUP BY)");
+}
+
 static bool prepare_output(struct planner *p)
 {
     const struct sql_select *s = p->select;
@@ -561,9 +580,7 @@ static bool prepare_output(struct planner *p)
     sql_rewrite_add(p->r, "1 FROM group$");
     p->plan->output = sql_rewrite_prepare(p->r, p->d->db, p->e);
     if (!p->plan->output && strstr(p->e->message, "no such column"))
-        return sql_fail_unsupported(
-            p->e, p->e->place,
-            "a column outside GROUP BY and the aggregates in a continuous query (add it to GROUP BY)");
+        return fail_ungrouped_column(p);
     return p->plan->output != NULL;
 }
 

@@ -82,8 +82,8 @@ bool sql_tail_refresh(struct sql_tail *t, bool find_ends, struct sql_error *e)
         return false;
     if (partitions == 0)
         return sql_fail(e, "the topic %s %s", t->topic, t->reader ? "has been deleted" : "doesn't exist");
-    if (partitions <
-        t->positions.n) /* this broker's metadata is behind; the reader notices a partition that is gone */
+    /* This broker's metadata may be behind. If a partition is really gone, the reader notices it. */
+    if (partitions < t->positions.n)
         partitions = t->positions.n;
     if (partitions == t->partitions && !find_ends)
         return true;

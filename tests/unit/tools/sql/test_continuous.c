@@ -262,6 +262,7 @@ static const char *const queries[] = {
     "SELECT key, ok, count(*), sum(ok) FROM t GROUP BY key, ok",
     "SELECT count(*) FROM t GROUP BY one",
     "SELECT s FROM t GROUP BY s",
+    "SELECT count(*) FROM t GROUP BY n % 3 HAVING (n % 3) > 1",
     "SELECT count(*) FROM t GROUP BY 'all'",
     "SELECT upper(s) || '!', round(1.0 * sum(n * 2) / count(*), 2), max(min(n), 3) FROM t GROUP BY "
     "UPPER(t.s)",
@@ -336,6 +337,8 @@ static const struct {
     {"SELECT \"s\", max(n) FROM t", "\"s\"", "add it to GROUP BY"},
     {"SELECT n + c * 2 FROM t GROUP BY n + c", "n", "add it to GROUP BY"},
     {"SELECT count(*) AS n FROM t GROUP BY c HAVING n > 1", "n", "add it to GROUP BY"},
+    {"SELECT count(*) FROM t GROUP BY n % 3 HAVING n % 3 > 1", "n", "write (n % 3)"},
+    {"SELECT count(*) FROM t GROUP BY t.n % 3 HAVING t.n % 3 > 1", "t.n", "write (t.n % 3)"},
     {"SELECT * FROM t GROUP BY n", "*", "name the columns"},
     {"SELECT n FROM t GROUP BY 0x1", "0x1", "a number"},
     {"SELECT 1", "SELECT 1", "FROM"},

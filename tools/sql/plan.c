@@ -237,6 +237,21 @@ static const char *with_collation(struct planner *p, const char *value, struct s
     return arena_printf(p->arena, "(%s)", value);
 }
 
+/* True if SQLite marks each value of the expression as JSON, which json_object() then takes without quotes. The state doesn't keep
+ * that mark, so `output` restores it with json(). */
+static bool is_always_json(struct slice expression)
+{
+    struct slice rest = without_parentheses(expression), first = take_operand(&rest);
+    bool is_json =
+        sql_token_is(sql_token_next(&first), "json json_array json_object") && sql_accept(&first, "(");
+
+    while (sql_token_is(sql_token_peek(rest), "-> ->>")) {
+        is_json = sql_token_is(sql_token_next(&rest), "->");
+        take_operand(&rest);
+    }
+    return is_json && rest.len == 0;
+}
+
 /* Appends the text, unless it is absent. */
 static void add_between(struct planner *p, const char *before, struct slice text, const char *after)
 {
@@ -381,7 +396,7 @@ static const char *key_with_affinity(struct planner *p, int i, struct slice expr
     if (sql_parse_column(p->arena, expression, &table, &column))
         return arena_printf(p->arena, "key$%d", i);
     if (!sql_parse_call(p->arena, expression, "CAST", &cast))
-        return arena_printf(p->arena, "+key$%d", i);
+        return arena_printf(p->arena, is_always_json(expression) ? "json(key$%d)" : "+key$%d", i);
     sql_take_expression(&cast.v[0]);
     return arena_printf(p->arena, "CAST(key$%d %s)", i, arena_str(p->arena, cast.v[0]));
 }
@@ -533,7 +548,9 @@ static enum visit replace_with_group(struct planner *p, struct slice expression)
 
         if (aggregate->place.p != expression.p || aggregate->place.len != expression.len)
             continue;
-        const char *column = arena_printf(p->arena, "+aggregate$%d", i);
+        bool is_json = (aggregate->function == SQL_MIN || aggregate->function == SQL_MAX) &&
+                       is_always_json(p->calls.v[i].argument);
+        const char *column = arena_printf(p->arena, is_json ? "json(aggregate$%d)" : "+aggregate$%d", i);
 
         sql_rewrite_replace(p->r, expression,
                             with_collation(p, column, p->calls.v[i].argument, aggregate->collation));
@@ -548,11 +565,13 @@ static enum visit replace_with_group(struct planner *p, struct slice expression)
 static bool fail_ungrouped_column(struct planner *p)
 {
     struct slice column = p->e->place;
+    const char *table, *name = NULL;
+    bool has_name = column.p && sql_parse_column(p->arena, column, &table, &name);
 
-    for (int i = 0; column.p && i < p->keys.n; i++) {
+    for (int i = 0; has_name && i < p->keys.n; i++) {
         struct slice term = p->keys.v[i].expression, rest = term;
 
-        if (take_operand(&rest).len < term.len && sql_find(term, arena_str(p->arena, column)).p)
+        if (take_operand(&rest).len < term.len && sql_find(term, name).p)
             return sql_fail_at(p->e, column,
                                "a continuous query needs parentheses around a term of GROUP BY in a longer "
                                "expression: write (%s). If you mean this column alone, add it to GROUP BY",

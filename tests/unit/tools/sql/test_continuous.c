@@ -262,6 +262,9 @@ static const char *const queries[] = {
     "SELECT key, ok, count(*), sum(ok) FROM t GROUP BY key, ok",
     "SELECT count(*) FROM t GROUP BY one",
     "SELECT s FROM t GROUP BY s",
+    "SELECT json_array(tags -> 0), count(*) FROM t GROUP BY tags -> 0",
+    "SELECT json_array(json(tags)), count(*) FROM t GROUP BY json(tags)",
+    "SELECT json_array(max(tags -> 0)) FROM t",
     "SELECT count(*) FROM t GROUP BY n % 3 HAVING (n % 3) > 1",
     "SELECT count(*) FROM t GROUP BY 'all'",
     "SELECT upper(s) || '!', round(1.0 * sum(n * 2) / count(*), 2), max(min(n), 3) FROM t GROUP BY "

@@ -51,13 +51,23 @@ static const struct sql_select_column *find_text(const struct sql_select *select
     return NULL;
 }
 
-/* The first row of VALUES gives the types. */
+/* In VALUES, the first value of a column that isn't NULL gives its type. */
 static void set_types_of_values(struct arena *a, struct slice values, struct sql_column *columns, int n)
 {
-    const struct sql_parts row = sql_split_list(a, sql_token_inside(sql_token_next_group(&values)));
+    bool *has_type = arena_alloc(a, (size_t)n * sizeof(*has_type));
 
-    for (int i = 0; i < n && i < row.n; i++)
-        columns[i].type = type_of_expression(a, row.v[i]);
+    do {
+        struct slice row = sql_token_inside(sql_token_next_group(&values));
+
+        for (int i = 0; i < n; i++, sql_accept(&row, ",")) {
+            struct slice value = sql_take_expression(&row);
+
+            if (has_type[i] || !value.p || sql_same_tokens(value, SLICE("NULL")))
+                continue;
+            columns[i].type = type_of_expression(a, value);
+            has_type[i] = true;
+        }
+    } while (sql_accept(&values, ","));
 }
 
 struct sql_column *sql_result_columns(struct sql_database *d, sqlite3_stmt *statement,

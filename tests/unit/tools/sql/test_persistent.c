@@ -691,6 +691,8 @@ static const struct {
      "'{\"a\":\"b\",\"c\":null}')",
      "key, hex(value), partition, timestamp, headers", "k|00FF|1|5|json {\"a\":\"b\",\"c\":null}"},
     {"INSERT INTO orders (key, value) VALUES (7, NULL), (7, '')", "key, value", "7|NULL; 7|"},
+    {"INSERT INTO orders (key, a, b) VALUES (1, NULL, NULL), (1, true, json_array())", "value",
+     "{\"a\":null,\"b\":null}; {\"a\":true,\"b\":[]}"},
     {"INSERT INTO orders (paid, items, timestamp) VALUES (true, json_array(1), '1970-01-02')",
      "key, value, timestamp", "NULL|{\"paid\":true,\"items\":[1]}|86400000"},
     {"CREATE STREAM s (k TEXT KEY, a INT, paid BOOLEAN) WITH (kafka_topic = 'orders'); INSERT INTO s VALUES "

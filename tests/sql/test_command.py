@@ -17,6 +17,7 @@ from harness.wait import LIMIT, until
 from sql.support import RunningQuery, create_topic, produce
 
 ENDLESS = "WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n) "
+CONTINUOUS = "SELECT id FROM shop-orders EMIT CHANGES"
 CTRL_A, CTRL_C, CTRL_D, CTRL_F, UP = "\x01", "\x03", "\x04", "\x06", "\x1b[A"
 
 
@@ -86,15 +87,18 @@ def test_a_file_exits_with_75_if_no_broker_is_available(tmp_path):
     weir("sql", "-b", "127.0.0.1:1", "--file", tmp_path / "q.sql", code=75)
 
 
-@pytest.mark.parametrize("sql", [ENDLESS + "SELECT i AS id FROM n", "SELECT id FROM shop-orders EMIT CHANGES"], ids=["busy", "idle"])
+@pytest.mark.parametrize("sql", [ENDLESS + "SELECT i AS id FROM n", CONTINUOUS], ids=["busy", "idle"])
 def test_a_closed_pipe_ends_a_query_silently(shop, sql):
     done = run("bash", "-o", "pipefail", "-c", '"$@" | head -1', "-", WEIR, "sql", "-b", shop.bootstrap, "--json", sql, code=141)
     assert (done.stdout, done.stderr) == ('{"id":1}\n', "")
 
 
-@pytest.mark.parametrize("sql, code", [(ENDLESS + "SELECT i FROM n WHERE i = 1", 1), ("SELECT id FROM shop-orders EMIT CHANGES", 0)],
-                         ids=["one-time", "continuous"])
-def test_sigterm_is_a_failure_only_for_a_one_time_query(shop, tmp_path, sql, code):
+@pytest.mark.parametrize("sql, code", [
+    pytest.param(ENDLESS + "SELECT i FROM n WHERE i = 1", 1, id="one-time"),
+    pytest.param("SELECT id FROM shop-orders WHERE id < 0; " + CONTINUOUS, 0, id="continuous"),
+    pytest.param(f"SELECT 1; INSERT INTO shop-orders (value) VALUES (({ENDLESS} SELECT max(i) FROM n)); {CONTINUOUS}", 1, id="insert"),
+    pytest.param(CONTINUOUS + "; SELECT 1", 1, id="not-begun")])
+def test_sigterm_is_a_failure_only_if_it_leaves_work_undone(shop, tmp_path, sql, code):
     running = RunningQuery(tmp_path, shop, sql).start()
     running.wait_for_rows(1)
     running.stop_code = code
@@ -119,6 +123,25 @@ def test_a_table_fits_the_terminal_and_vertical_shows_whole_values(shop):
     prompt.type(".mode vertical\n")
     assert "x" * 200 in prompt.type(UP + UP + "\n")
     prompt.leave(".quit\n")
+
+
+def test_the_prompt_keeps_the_declarations_of_a_file_and_reads_another(shop, tmp_path):
+    (tmp_path / "first.sql").write_text("CREATE STREAM o (id INTEGER) WITH (kafka_topic='shop-orders')")
+    (tmp_path / "second.sql").write_text("SELECT sum(id) AS n FROM o")
+    prompt = Prompt(shop, "--json", "-i", "--file", tmp_path / "first.sql")
+    assert "can't be read" in prompt.type(".read missing.sql\n")
+    assert '{"n":21}' in prompt.type(f".read {tmp_path}/second.sql\n")
+    prompt.leave()
+
+
+@pytest.mark.soak
+def test_the_state_goes_to_the_given_directory(shop, tmp_path, state_home):
+    directory = tmp_path / "new" / "state"
+    running = RunningQuery(tmp_path, shop, "--state-dir", directory,
+                           "CREATE TABLE counts AS SELECT id, count(*) AS n FROM shop-orders GROUP BY id").start()
+    running.wait_until("it has a file", lambda: any(path.is_file() for path in directory.rglob("*")))
+    running.stop()
+    assert not state_home.exists()
 
 
 def test_pasted_text_keeps_its_tabs_and_line_ends(shop):

@@ -11,6 +11,7 @@ struct sql_engine {
     struct sql_catalog catalog;
     struct sql_persistent_queries persistent; /* of the text that is running */
     bool from_end;                            /* of the last SET */
+    bool stopped_normally;
 };
 
 struct sql_engine *sql_engine_new(struct heap *heap, struct sql_cluster *cluster,
@@ -204,9 +205,37 @@ static bool run_statement(struct sql_engine *engine, struct sql_database *d, con
     return true;
 }
 
+/* `unfinished` has the interrupted statement and those after it. */
+static bool is_normal_stop(const struct sql_engine *engine, struct slice unfinished)
+{
+    bool has_endless_query = engine->persistent.n > 0, is_normal = true;
+    struct arena arena;
+
+    arena_init(&arena, engine->session.heap, SIZE_MAX);
+    for (struct slice next; is_normal && sql_statement_next(&unfinished, &next); arena_reset(&arena)) {
+        struct sql_statement s;
+        struct sql_error ignored;
+
+        if (!sql_statement_parse(&arena, next, &s, &ignored))
+            is_normal = false;
+        else if ((s.kind == SQL_SELECT && s.emit_changes.p) || (s.kind == SQL_CREATE && s.query.p))
+            has_endless_query = true;
+        else
+            is_normal = s.kind == SQL_CREATE || s.kind == SQL_DROP || s.kind == SQL_SET;
+    }
+    arena_drop(&arena);
+    return is_normal && has_endless_query;
+}
+
+bool sql_engine_stopped_normally(const struct sql_engine *engine)
+{
+    return engine->stopped_normally;
+}
+
 bool sql_engine_run(struct sql_engine *engine, struct slice text, struct sql_output *output,
                     struct sql_error *e)
 {
+    struct slice unfinished = text;
     bool ok = true;
 
     engine->persistent = (struct sql_persistent_queries){
@@ -218,8 +247,11 @@ bool sql_engine_run(struct sql_engine *engine, struct slice text, struct sql_out
         ok = d && sql_statement_parse(&d->arena, next, &statement, e) &&
              run_statement(engine, d, &statement, output, e);
         sql_database_close(d);
+        if (ok)
+            unfinished = text;
     }
     ok = ok && sql_persistent_run(&engine->persistent, e);
+    engine->stopped_normally = !ok && e->interrupted && is_normal_stop(engine, unfinished);
     sql_persistent_clear(&engine->persistent);
     return ok;
 }

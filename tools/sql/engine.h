@@ -20,3 +20,5 @@ void sql_engine_drop(struct sql_engine *engine);
  * interrupted or one fails. e->place points into `text`. The engine stays usable after any error. */
 bool sql_engine_run(struct sql_engine *engine, struct slice text, struct sql_output *output,
                     struct sql_error *e);
+/* True if the last run was interrupted while it had a continuous or persistent query, and no INSERT or one-time result was left undone. */
+bool sql_engine_stopped_normally(const struct sql_engine *engine);

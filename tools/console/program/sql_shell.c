@@ -1,7 +1,6 @@
 #include "tools/console/program/sql_shell.h"
 #include "base/list.h"
 #include "tools/console/program/sql_events.h"
-#include "tools/sql/token.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/param.h>
@@ -24,8 +23,7 @@ struct printer {
     int progress_len; /* of the line that is on the screen */
     int64_t began_us, drawn_us, rows;
     bool is_continuous, has_shortened;
-    bool has_result;    /* a result has ended, and its summary isn't printed yet */
-    bool is_incomplete; /* a one-time query was interrupted */
+    bool has_result; /* a result has ended, and its summary isn't printed yet */
     int64_t took_us;
 };
 
@@ -116,7 +114,6 @@ static void on_end(struct sql_output *o)
     p->has_shortened = sql_formatter_end(p->formatter);
     p->formatter = NULL;
     p->has_result = true;
-    p->is_incomplete = !p->is_continuous && console_is_interrupted();
     p->took_us = console_now_us() - p->began_us;
     p->began_us += p->took_us;
     if (p->screen_width > 0 && console_is_interrupted())
@@ -154,11 +151,6 @@ static void on_notice(struct sql_output *o, const char *text)
 
 /* ---- statements ---- */
 
-static bool runs_until_interrupted(struct slice text)
-{
-    return sql_find(text, "EMIT CHANGES").p || sql_find(text, "AS SELECT").p;
-}
-
 static void print_error(struct heap *heap, const struct sql_error *e, struct slice text, const char *path)
 {
     struct bytes message;
@@ -187,7 +179,7 @@ static int run_text(struct sql_shell *shell, struct slice text, const char *path
     bool ok = sql_engine_run(shell->engine, text, &p.output, &e);
     bytes_drop(&p.notices);
     erase_progress(&p);
-    if (ok || (e.interrupted && !p.is_incomplete && runs_until_interrupted(text))) {
+    if (ok || sql_engine_stopped_normally(shell->engine)) {
         print_summary(&p);
         return EXIT_OK;
     }

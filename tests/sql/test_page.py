@@ -170,13 +170,40 @@ def test_the_live_list_keeps_only_the_last_records_and_stands_still_in_a_pause(b
 
 
 @pytest.mark.soak
-def test_the_newest_records_are_found_in_200_partitions(broker, page):
-    records = [Record(i, partition=i % 200, timestamp=i + 1) for i in range(5000)]
-    create_topic(broker, "spread", records, partitions=200, config=KEEP)
+def test_the_form_writes_valid_json_and_tombstones(broker, page):
+    create_topic(broker, "formats")
+    page.go(topic="formats")
+    page.click("Write a record")
+    page.choose("Value format", "JSON")
+    page.click("Write")
+    page.wait_for_texts("The value isn't valid JSON")
+    page.type("Value", '{"a": 1.10}')
+    page.click("Write")
+    page.expect(".preview", ['{"a": 1.10}'])
+    page.choose("Value format", "Tombstone")
+    page.click("Write")
+    page.expect(".preview", ["tombstone", '{"a": 1.10}'])
+
+
+@pytest.mark.soak
+def test_partitions_that_share_a_statement_show_each_record_once(broker, page):
+    records = [Record(i, partition=0 if i % 3 else i % 7, timestamp=i + 1) for i in range(140)]
+    create_topic(broker, "uneven", records, partitions=100, config=KEEP)
+    page.go(topic="uneven")
+    for end in (89, 39):
+        page.expect(".preview", range(139, end, -1))
+        page.click("Show more")
+    page.expect(".preview", range(139, -1, -1))
+
+
+@pytest.mark.soak
+def test_the_newest_records_are_found_in_1000_partitions(broker, page):
+    records = [Record(i, partition=i % 1000, timestamp=i + 1) for i in range(5000)]
+    create_topic(broker, "spread", records, partitions=1000, config=KEEP)
     page.go(topic="spread")
     page.expect(".preview", range(4999, 4949, -1))
     page.click("Partitions")
-    page.wait_for_texts("100 of 200 are shown")
+    page.wait_for_texts("100 of 1,000 are shown")
 
 
 # ---- groups ----
@@ -263,6 +290,24 @@ def test_a_chart_has_valid_coordinates_for_any_values(page, sql, points):
     page.expect(".state", ["Done"])
     page.click("Chart")
     assert len(page.texts(".chart title")) == points and "NaN" not in page.evaluate("document.querySelector('.chart').innerHTML")
+
+
+@pytest.mark.soak
+def test_a_chart_says_what_it_leaves_out(page):
+    for columns, count, words in (("'bar ' || i, i", 40, "40 largest of 50 rows"), ("now(), 's' || i, i", 8, "first 8 of 50 series")):
+        page.run_sql(f"WITH RECURSIVE n(i) AS (VALUES (1) UNION ALL SELECT i + 1 FROM n LIMIT 50) SELECT {columns} FROM n")
+        page.expect(".state", ["Done"])
+        page.click("Chart")
+        page.wait_for_texts(words)
+        assert len(page.texts(".chart title")) == count
+
+
+@pytest.mark.soak
+def test_a_long_cell_opens_in_a_dialog(page):
+    page.run_sql("SELECT '<b>' || hex(zeroblob(100))")
+    page.expect(".state", ["Done"])
+    page.click("<b>")
+    page.expect("dialog .bytes", ["<b>" + "00" * 100])
 
 
 @pytest.mark.soak

@@ -28,6 +28,14 @@ export async function connect(signal) {
   localStorage.secret = secret; // only now, so that a link with a wrong secret can't replace the right one
 }
 
+function parseLine(text) {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new Error('The command has ended in the middle of its output.');
+  }
+}
+
 // Passes each line of the command's output to onLine(), parsed. Throws unless the command has succeeded.
 async function readOutput(response, onLine) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
@@ -39,7 +47,8 @@ async function readOutput(response, onLine) {
       const lines = value.split('\n');
       lines[0] = rest + lines[0];
       rest = lines.pop();
-      for (const line of lines.filter(Boolean).map(text => JSON.parse(text))) {
+      for (const text of lines.filter(Boolean)) {
+        const line = parseLine(text);
         if (line.exit === 0) return;
         if (line.exit) throw new Error(line.stderr.replace(/^weir: /gm, '').trim() || `The command has ended with status ${line.exit}.`);
         onLine(line);

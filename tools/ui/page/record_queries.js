@@ -2,13 +2,16 @@
 //
 // A selection is {topic, partition, offset, time, search}. Its numbers are integers or null; its texts enter SQL only in quotes.
 // A summary is {partition, offset, timestamp, key, keySize, value, valueSize}, with the bytes in hex; the size of NULL is null.
-import {queryRows, runSql} from './api.js';
+import {describeTopics, queryRows, runSql} from './api.js';
 import {fromHex, sqlBytes, sqlName, sqlText, toBytes} from './format.js';
 
 export const MATCHES_MAX = 500;
 const PAGE_SIZE = 50, SUMMARY_BYTES = 160;
 const READ_AHEAD = 2000; // records, shared by the partitions
-const PARTITIONS_PER_REQUEST = 16; // the browser runs several requests at once
+const STATEMENTS_PER_REQUEST = 16; // the browser runs several requests at once
+const SIMILAR_OFFSETS = 32; // a statement for several partitions reads at most this many needless records of each
+
+const recordsPerPartition = partitionCount => Math.min(PAGE_SIZE, Math.ceil(READ_AHEAD / partitionCount)) + 1;
 
 const summarize = column => `hex(substr(CAST(${column} AS BLOB), 1, ${SUMMARY_BYTES})), length(CAST(${column} AS BLOB))`;
 const toSummary = ([partition, offset, timestamp, key, keySize, value, valueSize]) =>
@@ -59,6 +62,7 @@ export async function readRecord(topic, {partition, offset, keySize, valueSize},
 export class Pager {
   #selection;
   #backward;
+  #isFirstPage = true;
   #cursors; // partition -> {partition, last: the last offset that was read, buffer, atEnd}
 
   constructor(selection, partitions, backward) {
@@ -78,6 +82,8 @@ export class Pager {
   // After an error, the pager can't be used again.
   async nextPage(signal) {
     const page = [], cursors = [...this.#cursors.values()], sign = this.#backward ? -1 : 1;
+    if (this.#backward && cursors.length > STATEMENTS_PER_REQUEST && this.#isFirstPage) await this.#readEnds(signal);
+    this.#isFirstPage = false;
     while (page.length < PAGE_SIZE) {
       await this.#refill(this.emptyCursors, signal);
       const buffers = cursors.map(cursor => cursor.buffer).filter(buffer => buffer.length);
@@ -87,22 +93,40 @@ export class Pager {
     return page;
   }
 
-  async #refill(cursors, signal) {
-    const limit = Math.min(PAGE_SIZE, Math.ceil(READ_AHEAD / cursors.length)) + 1, requests = [];
-    for (let i = 0; i < cursors.length; i += PARTITIONS_PER_REQUEST)
-      requests.push(this.#read(cursors.slice(i, i + PARTITIONS_PER_REQUEST), limit, signal));
-    await Promise.all(requests);
+  // A statement for each of many partitions is slow, so partitions with similar end offsets share one. A partition whose last offsets
+  // have no records is left to #refill().
+  async #readEnds(signal) {
+    const [{partitions}] = await describeTopics(this.#selection.topic, signal), limit = recordsPerPartition(this.#cursors.size);
+    const known = partitions.filter(p => p.end >= 0 && this.#cursors.has(p.partition));
+    const firstOffset = p => p.end - p.end % SIMILAR_OFFSETS - limit;
+    await this.#read([...Map.groupBy(known, firstOffset)].map(([offset, group]) => {
+      const records = selectSummaries({...this.#selection, offset}, `partition IN (${group.map(p => p.partition)})`);
+      const numbered = `SELECT *, row_number() OVER (PARTITION BY partition ORDER BY offset DESC) AS n FROM (${records})`;
+      return `SELECT * FROM (${numbered}) WHERE n <= ${limit} ORDER BY n`;
+    }), signal);
+    for (const p of known) {
+      const cursor = this.#cursors.get(p.partition);
+      cursor.atEnd = cursor.buffer.length < limit && firstOffset(p) <= p.start;
+    }
   }
 
-  async #read(cursors, limit, signal) {
-    const [beyond, order] = this.#backward ? ['<', 'DESC'] : ['>', 'ASC'];
-    const statements = cursors.map(({partition, last}) =>
+  async #refill(cursors, signal) {
+    const limit = recordsPerPartition(cursors.length), [beyond, order] = this.#backward ? ['<', 'DESC'] : ['>', 'ASC'];
+    await this.#read(cursors.map(({partition, last}) =>
       selectSummaries({...this.#selection, partition}, last !== null && `offset ${beyond} ${last}`) +
-      ` ORDER BY offset ${order} LIMIT ${limit}`);
-    await runForSummaries(statements.join(';\n'), {row: record => this.#cursors.get(record.partition).buffer.push(record)}, signal);
-    for (const cursor of cursors) {
-      cursor.atEnd = cursor.buffer.length < limit;
-      cursor.last = cursor.buffer.at(-1)?.offset;
-    }
+      ` ORDER BY offset ${order} LIMIT ${limit}`), signal);
+    for (const cursor of cursors) cursor.atEnd = cursor.buffer.length < limit;
+  }
+
+  // Adds the records of the statements to the buffers.
+  async #read(statements, signal) {
+    const requests = [], row = record => {
+      const cursor = this.#cursors.get(record.partition);
+      cursor.buffer.push(record);
+      cursor.last = record.offset;
+    };
+    for (let i = 0; i < statements.length; i += STATEMENTS_PER_REQUEST)
+      requests.push(runForSummaries(statements.slice(i, i + STATEMENTS_PER_REQUEST).join(';\n'), {row}, signal));
+    await Promise.all(requests);
   }
 }

@@ -145,7 +145,7 @@ struct ui_response ui_route(const struct ui_options *options, struct slice head,
     if (!http_request_parse(head, &r))
         return ui_refusal(400, "This isn't an HTTP request.");
     if (!is_local_host(r.host))
-        return ui_refusal(403, "Use the host name 127.0.0.1 or localhost.");
+        return ui_refusal(403, "Use the address 127.0.0.1.");
     if (!is_same_origin(&r, a))
         return ui_refusal(403, "Other web sites can't use this page.");
     if (slice_is(r.method, "GET")) {

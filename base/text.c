@@ -29,7 +29,7 @@ struct slice slice_head(struct slice s, size_t max)
 
 bool slice_is(struct slice s, const char *text)
 {
-    return s.len == strlen(text) && memcmp(s.p, text, s.len) == 0;
+    return slice_eq(s, SLICE(text));
 }
 
 bool slice_is_shell_word(struct slice s)

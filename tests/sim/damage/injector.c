@@ -571,9 +571,10 @@ static bool is_whole(struct injector *j, struct target *t, bool last_chance)
     return whole;
 }
 
-void injector_await_repair(struct injector *j, void (*start_nodes)(void *arg), void *arg)
+void injector_await_repair(struct injector *j, int64_t throttled_ns, void (*start_nodes)(void *arg),
+                           void *arg)
 {
-    int64_t deadline = sim_now(j->s) + REPAIR_S * NS_PER_S;
+    int64_t deadline = sim_now(j->s) + REPAIR_S * NS_PER_S + throttled_ns;
 
     for (struct target *t = j->targets.v; t < j->targets.v + j->targets.n; t++) {
         while (!is_whole(j, t, sim_now(j->s) > deadline)) {

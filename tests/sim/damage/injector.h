@@ -44,8 +44,10 @@ void injector_check_no_spread(struct injector *j, int node, const char *text);
  * starts those that are down. Whole means:
  *   - every byte of every segment belongs to a valid batch, no offset is missing, and weir-damage lists none
  *   - the indexes and leader-epoch-checkpoint match the batches
- *   - the replicas agree on the offsets and the leader epoch of each committed batch, and on its bytes unless they are compacted */
-void injector_await_repair(struct injector *j, void (*start_nodes)(void *arg), void *arg);
+ *   - the replicas agree on the offsets and the leader epoch of each committed batch, and on its bytes unless they are compacted
+ * It waits `throttled_ns` longer, for reassignments that a throttle slows down. */
+void injector_await_repair(struct injector *j, int64_t throttled_ns, void (*start_nodes)(void *arg),
+                           void *arg);
 const struct injector_tally *injector_tally(const struct injector *j);
 
 /* ---- for clients; `j` may be NULL ---- */

@@ -201,7 +201,7 @@ void scenario_groups(struct sim *s)
             sim_calm(s);
         settle(&w);
     }
-    injector_await_repair(w.injector, start_nodes, &w);
+    injector_await_repair(w.injector, 0, start_nodes, &w);
     kill_coordinator(&w, (int)sim_below(s, 2));
     t = members_tally(w.members);
     tally_add(TALLY_groups_commits, t->commits);

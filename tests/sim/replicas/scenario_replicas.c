@@ -350,11 +350,16 @@ static bool reached(void *arg)
 }
 
 /* A replica may lack all that was ever produced, and a throttle limits how fast it gets that. */
-static void await_recovery(struct world *w)
+static int64_t longest_throttled_copy_ns(const struct world *w)
 {
     enum { PRODUCED_BYTES_PER_S = 35000 };
-    int64_t began = sim_now(w->s),
-            throttled_ns = w->moves ? began / w->lowest_throttle * PRODUCED_BYTES_PER_S : 0;
+
+    return w->moves ? sim_now(w->s) / w->lowest_throttle * PRODUCED_BYTES_PER_S : 0;
+}
+
+static void await_recovery(struct world *w)
+{
+    const int64_t began = sim_now(w->s), throttled_ns = longest_throttled_copy_ns(w);
 
     heal(w);
     clients_goal(w->clients, GOAL);
@@ -511,7 +516,7 @@ void scenario_replicas(struct sim *s)
         if (act < ACTS)
             clients_clear_goal(w.clients);
     }
-    injector_await_repair(w.injector, start_nodes, &w);
+    injector_await_repair(w.injector, longest_throttled_copy_ns(&w), start_nodes, &w);
     await_equal_copies(&w);
     if (!w.moves)
         all_lose_power(&w);

@@ -120,7 +120,7 @@ void scenario_shares(struct sim *s)
     drain(&all, &nodes);
     /* The injector can't judge a pruned log, so its work ends here. Its settings close segments, which pruning can delete. */
     if (damages)
-        injector_await_repair(injector, start_nodes, &nodes);
+        injector_await_repair(injector, 0, start_nodes, &nodes);
     if (damages && sim_below(s, 4) == 0)
         tally_add(TALLY_shares_state_logs_pruned, await_pruning(s));
     all.draining = false;

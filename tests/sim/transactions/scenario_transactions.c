@@ -76,7 +76,7 @@ void scenario_transactions(struct sim *s)
         txn_clients_set_idle(w.clients, true);
         reach(&w, txn_clients_settled, SETTLED_S, "transactions don't end");
     }
-    injector_await_repair(w.injector, start_nodes, &w.nodes);
+    injector_await_repair(w.injector, 0, start_nodes, &w.nodes);
     txn_clients_check(w.clients);
     reach(&w, txn_clients_checked, CHECKED_S, "topics can't be read to their end");
     report_tallies(&w);

@@ -13,12 +13,11 @@ from sql.random_queries import SECONDS, START_MS, Grammar
 from sql.support import RunningQuery, parse_rows
 
 PARTITIONS = {"orders": 5, "payments": 3, "audit-log.v1": 1}
-FIELDS = {"id": "INTEGER", "status": "TEXT", "total": "BLOB", "customer": "TEXT", "mixed": "NUMERIC"}
+FIELDS = {"id": "INTEGER", "status": "TEXT", "total": "BLOB", "customer": "TEXT", "mixed": "BLOB"}
 KEYS = [b"", b"7", b"07", b"12", b"K3", b"\xff\x00", "größe".encode(), *(b"k%d" % i for i in range(25))]
 NO_OBJECTS = [None, None, None, b"", b"plain text", b"\xfe\xff", b"[1]", b"7", b'{"id":1,"status":', b'{"id":1} and more']
 # No real number equals an integer, and their sums are exact. Otherwise results would depend on the order of the rows.
-# No text is a number, because a plain table would store it as one.
-MIXED_VALUES = [None, True, False, 7, -3, 2**40, 2.5, "7 kg", "", "k3", 'a "b"\n\\ é😀', [1, "a"], {"id": 99}]
+MIXED_VALUES = [None, True, False, 7, -3, 2**40, 2.5, "7 kg", "07", "", "k3", 'a "b"\n\\ é😀', [1, "a"], {"id": 99}]
 DECLARATION = "CREATE STREAM declared (id BIGINT, status TEXT, total DOUBLE, customer TEXT, mixed ANY) WITH (kafka_topic = 'payments');\n"
 SOAK_SEEDS =  [pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 30)]
 

@@ -18,8 +18,8 @@
 
 enum {
     CONDITIONS_MAX = 32, /* sqlite3_vtab_in() knows no more */
-    PARTIAL_LOADS_MAX =
-        4, /* if the bounds change more often, they come from a join, and the whole topic is copied */
+    /* If the bounds change more often, they come from a join, and the whole topic is copied. */
+    PARTIAL_LOADS_MAX = 4,
     FIRST_SLICE_RECORDS = 128,
     SLICE_GROWTH = 8,
     GROWING_SLICE_BYTES_MAX = 2 << 20,
@@ -492,14 +492,12 @@ static bool is_shown_by_star(const struct sql_table *table, int column)
                                       : column != SQL_COLUMN_HEADERS;
 }
 
-/* The type gives a column its affinity. A field that has numbers needs a numeric one, or the key '42' wouldn't equal the number 42.
- * But SQLite also converts the values that it sorts or stores. If 5 and 5.0 were converted, `total / 2` would depend on the plan. */
+/* The type gives a column its affinity, by which the key '42' equals the integer 42. But SQLite also converts the values that it sorts
+ * or stores, such as '007' to 7 and 5 to 5.0. So a field that may have several types is a BLOB, which converts nothing. */
 static const char *declared_type(const struct sql_column *column)
 {
-    if (column->is_sampled && column->type == SQL_TYPE_REAL)
+    if (column->type == SQL_TYPE_ANY || (column->is_sampled && column->type == SQL_TYPE_REAL))
         return "BLOB";
-    if (column->type == SQL_TYPE_ANY)
-        return column->types_seen & (1 << SQL_INTEGER | 1 << SQL_REAL) ? "NUMERIC" : "BLOB";
     return column->type == SQL_TYPE_JSON ? "JSON TEXT" : sql_type_name(column->type);
 }
 

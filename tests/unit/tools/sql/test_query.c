@@ -124,13 +124,13 @@ TEST(sql_query, joins_compare_as_sqlite_does)
     struct sql_world *w = shop_new(0);
 
     append(w, "007", "{\"n\":7,\"s\":\"7\"}");
-    append(w, "7", "{\"n\":\"none\",\"s\":\"A\"}");
+    append(w, "7", "{\"s\":\"A\"}");
     append(w, "a", "{}");
-    append(w, "0.3", "{\"n\":0.1}");
+    append(w, "0.3", "{\"r\":0.1}");
     CHECK_ROWS(w, "SELECT b.key FROM t a CROSS JOIN t b ON b.key = a.n ORDER BY 1", "007; 7");
     CHECK_ROWS(w, "SELECT b.key FROM t a CROSS JOIN t b ON b.key = a.s", "7");
     CHECK_ROWS(w, "SELECT b.key FROM t a CROSS JOIN t b ON b.key = a.s COLLATE NOCASE", "7; a");
-    CHECK_ROWS(w, "SELECT b.key FROM t a CROSS JOIN t b ON b.key = a.n + 0.2", "0.3");
+    CHECK_ROWS(w, "SELECT b.key FROM t a CROSS JOIN t b ON b.key = a.r + 0.2", "0.3");
     CHECK_ROWS(w, "SELECT count(*) FROM t a CROSS JOIN t b ON b.s IS a.s", "6");
     CHECK_ROWS(
         w, "SELECT key FROM t WHERE (key, partition) IN (VALUES ('007', 0), ('a', 0), ('7', 1)) ORDER BY 1",
@@ -148,6 +148,31 @@ TEST(sql_query, sorting_rounds_no_integer)
     append(w, NULL, "{\"n\":9007199254740993}");
     append(w, NULL, "{\"n\":2.0}");
     CHECK_ROWS(w, "SELECT n FROM t GROUP BY n", "2.0; 9007199254740993");
+    shop_drop(w);
+}
+
+/* A sampled field with numbers and text keeps both in a subquery that SQLite stores. */
+TEST(sql_query, subqueries_keep_the_types_of_a_mixed_field)
+{
+    struct sql_world *w = shop_new(0);
+
+    append(w, NULL, "{\"n\":\"007\"}");
+    append(w, NULL, "{\"n\":2.0}");
+    CHECK_ROWS(w, "WITH s AS MATERIALIZED (SELECT n FROM t) SELECT n FROM s", "007; 2.0");
+    shop_drop(w);
+}
+
+/* Numbers and text are compared as docs/sql.md says. */
+TEST(sql_query, the_type_of_a_field_decides_whether_text_is_a_number)
+{
+    struct sql_world *w = shop_new(0);
+
+    append(w, "42", "{\"id\":42,\"total\":42,\"mixed\":42}");
+    append(w, "042", "{\"id\":42,\"total\":9.5,\"mixed\":\"none\"}");
+    CHECK_ROWS(w, "SELECT key = id, key = total, key = mixed FROM t", "1|0|0; 1|0|0");
+    CHECK_ROWS(w, "SELECT key = 42, key = value ->> 'id', key = CAST(mixed AS TEXT) FROM t", "1|1|1; 0|0|0");
+    CHECK_ROWS(w, "SELECT id > '5', total > '5' FROM t", "1|0; 1|0");
+    CHECK_ROWS(w, "CREATE STREAM t (total REAL); SELECT key = total, total > '5' FROM t", "1|1; 0|1");
     shop_drop(w);
 }
 
@@ -358,6 +383,10 @@ static const struct {
     {"CREATE STREAM t WITH (value_format = 'DELIMITED')", "t", "list the columns"},
     {"CREATE STREAM t; DROP TABLE t", "t", "use DROP STREAM"},
     {"DROP TABLE orders", "orders", "isn't declared"},
+    {"CREATE STREAM t; CREATE STREAM s AS SELECT key FROM t; DROP STREAM t", "t", "DROP must come before"},
+    {"CREATE STREAM s AS SELECT key FROM t; SELECT key FROM t EMIT CHANGES", "EMIT CHANGES",
+     "in another process"},
+    {"SET 'auto.offset.reset' = 'latest'; CREATE STREAM s AS SELECT key FROM t", "s", "timestamp >= now()"},
 };
 
 /* An error has a place, and says what to do. */

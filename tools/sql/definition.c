@@ -1,7 +1,7 @@
 /* Version 1:
  *
  *   {"version":1, "query":TEXT, "grace":MS, "delimiter":BYTE, "now":MS, "sources":[SOURCE, …]}
- *   SOURCE: {"name":TEXT, "topic":TEXT, "table":BOOLEAN, "delimiter":BYTE, "fields":[[name, type, is_sampled, is_key, types_seen], …]} */
+ *   SOURCE: {"name":TEXT, "topic":TEXT, "table":BOOLEAN, "delimiter":BYTE, "fields":[[name, type, is_sampled, is_key], …]} */
 #include "tools/sql/definition.h"
 #include "base/json.h"
 #include <jansson.h>
@@ -38,7 +38,6 @@ static void format_source(struct json *j, const struct sql_source *source, bool 
         json_str(j, NULL, sql_type_name(column->type));
         json_bool(j, NULL, column->is_sampled);
         json_bool(j, NULL, column->is_key);
-        json_int(j, NULL, column->types_seen);
         json_close(j, ']');
     }
     json_close(j, ']');
@@ -71,14 +70,12 @@ const char *sql_definition_format(struct sql_database *d, const struct sql_state
 static bool parse_column(struct arena *a, json_t *json, struct sql_column *column)
 {
     const char *name, *type;
-    int is_sampled, is_key, types_seen;
+    int is_sampled, is_key;
 
-    if (json_unpack(json, "[ssbbi]", &name, &type, &is_sampled, &is_key, &types_seen) != 0)
+    if (json_unpack(json, "[ssbb]", &name, &type, &is_sampled, &is_key) != 0)
         return false;
-    *column = (struct sql_column){.name = arena_str(a, SLICE(name)),
-                                  .is_sampled = is_sampled,
-                                  .is_key = is_key,
-                                  .types_seen = types_seen};
+    *column =
+        (struct sql_column){.name = arena_str(a, SLICE(name)), .is_sampled = is_sampled, .is_key = is_key};
     for (column->type = 0; column->type <= SQL_TYPE_JSON; column->type++)
         if (strcmp(sql_type_name(column->type), type) == 0)
             return true;

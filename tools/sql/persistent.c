@@ -155,10 +155,8 @@ static struct sql_column describe_field(const struct persistent_query *q, int in
         const struct sql_schema *schema = &q->database->sources.v[i]->schema;
         const int found = sql_schema_find(schema, SLICE(name));
 
-        if (found >= 0) {
+        if (found >= 0)
             column.type = schema->v[found].type;
-            column.types_seen = schema->v[found].types_seen;
-        }
     }
     return column;
 }

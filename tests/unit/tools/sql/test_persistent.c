@@ -673,12 +673,12 @@ TEST(sql_persistent, state_topic_has_the_format_of_version_1)
     CHECK_STR(run(w, TOTALS), "");
     CHECK_STR(run(w, "SELECT iif(substr(key, 1, 1) = '#', key || ' ' || value, hex(key) || ' ' || hex(value))"
                      " FROM latest('" STATE_TOPIC "') WHERE key != '#owner' ORDER BY 1"),
-              "#checkpoint 1 1ae6981adb2d610f; "
+              "#checkpoint 1 e5f104c3cc85eab8; "
               "#definition :{\"version\":1,\"query\":\"SELECT shop, count(*) AS n, sum(total) AS sum "
               "FROM orders GROUP BY shop\",\"grace\":-1,\"delimiter\":0,\"now\":1798452000100,"
               "\"sources\":[{\"name\":\"orders\",\"topic\":\"orders\",\"table\":false,\"delimiter\":0,"
-              "\"fields\":[[\"id\",\"INTEGER\",true,false,2],[\"shop\",\"TEXT\",true,false,8],"
-              "[\"total\",\"INTEGER\",true,false,2]]}]}; "
+              "\"fields\":[[\"id\",\"INTEGER\",true,false],[\"shop\",\"TEXT\",true,false],"
+              "[\"total\",\"INTEGER\",true,false]]}]}; "
               "#has results :; #key type :text; #position 0 :1 0 4b8e6d8dff509ef4; #position 1 :0 -1 0; "
               "5B227330225D 3A020280D4BDC1D76874047330026E026900");
     world_drop(w);

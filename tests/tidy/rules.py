@@ -25,6 +25,7 @@ BROKER_PART_OF = {folder: part for part, folders in BROKER_PARTS.items() for fol
 OWNED = ("quorum", "broker/replica", "broker/storage")
 # The same inside tools/. The files directly in tools/ stand above all of them.
 TOOLS_ORDER = "cli client node admin groups reassign health roll dump metadata migrate lab sql ui console".split()
+SQL_ORDER = "common syntax tables continuous writing engine".split()
 PURE = ("base", "proto", "log", "metadata", "quorum", "broker")
 GENERATED = {"proto_gen.h": "proto", "quorum.pb-c.h": "proto", "otlp.pb-c.h": "proto"}
 
@@ -135,6 +136,10 @@ def check_tools_order(root, files):
             to = name.split("/")[1] if name.startswith("tools/") else None
             if to in TOOLS_ORDER and TOOLS_ORDER.index(to) > TOOLS_ORDER.index(folder):
                 yield f"{p} includes {name}: tools/{folder} stands below tools/{to}"
+            elif folder == to == "sql":
+                own, other = (os.path.splitext(path.split("/")[2])[0] for path in (p, name))
+                if SQL_ORDER.index(other) > SQL_ORDER.index(own):
+                    yield f"{p} includes {name}: tools/sql/{own} stands below tools/sql/{other}"
 
 
 # Commands build rows and don't ask whether they become JSON or text (tools/cli/rows.h). These files do: why.

@@ -1,7 +1,7 @@
 #include "tools/console/sql_format.h"
 #include "base/utf8.h"
 #include "tools/console/sql_table.h"
-#include "tools/sql/value_text.h"
+#include "tools/sql/common/value_text.h"
 #include <sys/param.h>
 
 #define DELETED_COLUMN "_deleted"

@@ -2,7 +2,7 @@
 #include "base/utf8.h"
 #include "base/vector.h"
 #include "tools/metadata/point.h"
-#include "tools/sql/value_text.h"
+#include "tools/sql/common/value_text.h"
 #include <limits.h>
 #include <sys/param.h>
 #include <wchar.h>

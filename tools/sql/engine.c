@@ -1,9 +1,9 @@
 #include "tools/sql/engine.h"
-#include "tools/sql/catalog.h"
-#include "tools/sql/continuous.h"
-#include "tools/sql/insert.h"
-#include "tools/sql/persistent.h"
-#include "tools/sql/query.h"
+#include "tools/sql/continuous/continuous.h"
+#include "tools/sql/tables/catalog.h"
+#include "tools/sql/tables/query.h"
+#include "tools/sql/writing/insert.h"
+#include "tools/sql/writing/persistent.h"
 
 struct sql_engine {
     struct sql_session session;

@@ -3,8 +3,8 @@
  * Loop:   one thread, which blocks.
  * Always: no statement can name a file or load an extension. */
 #pragma once
-#include "tools/sql/cluster.h"
-#include "tools/sql/output.h"
+#include "tools/sql/common/cluster.h"
+#include "tools/sql/common/output.h"
 
 struct sql_options {
     bool read_only;        /* refuse statements that change the cluster */

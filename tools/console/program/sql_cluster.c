@@ -1,4 +1,4 @@
-/* The calls of tools/sql/cluster.h for topics and offsets. They use the console's client, which never fetches, so that no request waits
+/* The calls of tools/sql/common/cluster.h for topics and offsets. They use the console's client, which never fetches, so that no request waits
  * behind a long poll. */
 #include "tools/console/program/sql_cluster.h"
 #include "base/check.h"

@@ -1,6 +1,6 @@
 #include "tools/console/program/sql_events.h"
 #include "base/list.h"
-#include "tools/sql/value_text.h"
+#include "tools/sql/common/value_text.h"
 #include <inttypes.h>
 
 #define SAFE_INTEGER_MAX ((INT64_C(1) << 53) - 1) /* JavaScript rounds larger numbers */

@@ -3,9 +3,9 @@
 #include "base/text.h"
 #include "tools/console/program/line_editor.h"
 #include "tools/console/program/sql_shell.h"
-#include "tools/sql/complete.h"
-#include "tools/sql/rewrite.h"
-#include "tools/sql/token.h"
+#include "tools/sql/syntax/complete.h"
+#include "tools/sql/syntax/rewrite.h"
+#include "tools/sql/syntax/token.h"
 
 static const char help[] = "Every topic is a table. Its columns are partition, offset, timestamp, key,\n"
                            "value, headers, and the fields of its JSON values. The SQL is SQLite's.\n"

@@ -1,4 +1,4 @@
-/* The calls of tools/sql/cluster.h that change the cluster. Each writer has a producer of its own. */
+/* The calls of tools/sql/common/cluster.h that change the cluster. Each writer has a producer of its own. */
 #include "tools/console/program/sql_cluster.h"
 
 enum { SLICE_MS = 500, ABORT_MS = 2000, TIMEOUT_MS = 30000 };

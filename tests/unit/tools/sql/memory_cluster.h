@@ -1,10 +1,10 @@
-/* tools/sql/cluster.h in memory, for the unit tests and the fuzzer.
+/* tools/sql/common/cluster.h in memory, for the unit tests and the fuzzer.
  *
  * The seed decides how readers interleave partitions, when they have to wait, and how late commit markers arrive. Time passes only in
  * sql_cluster_wait(), and by 1 ms for each hundred records read. Tests may read and set the fields of the struct. */
 #pragma once
 #include "tests/check.h"
-#include "tools/sql/cluster.h"
+#include "tools/sql/common/cluster.h"
 
 #define MEMORY_START_MS 1798452000000 /* 2026-12-28T10:00Z */
 

@@ -1,5 +1,5 @@
 #include "tests/unit/tools/sql/sql_world.h"
-#include "tools/sql/value_text.h"
+#include "tools/sql/common/value_text.h"
 
 static void on_begin(struct sql_output *o, const struct sql_result *result)
 {

@@ -1,6 +1,6 @@
-/* Tests completion, and the end of a statement at the prompt (tools/sql/complete.h). */
+/* Tests completion, and the end of a statement at the prompt (tools/sql/syntax/complete.h). */
 #include "tests/check.h"
-#include "tools/sql/complete.h"
+#include "tools/sql/syntax/complete.h"
 
 static struct sql_words list_names(struct sql_completer *c, const char *table)
 {

@@ -1,7 +1,7 @@
 #include "tests/unit/tools/sql/sql_world.h"
-#include "tools/sql/catalog.h"
-#include "tools/sql/continuous.h"
-#include "tools/sql/value_text.h"
+#include "tools/sql/common/value_text.h"
+#include "tools/sql/continuous/continuous.h"
+#include "tools/sql/tables/catalog.h"
 #include <stdlib.h>
 
 #define MINUTE 60000

@@ -1,7 +1,7 @@
 #include "base/utf8.h"
 #include "tests/check.h"
-#include "tools/sql/decoder.h"
-#include "tools/sql/json_fields.h"
+#include "tools/sql/tables/decoder.h"
+#include "tools/sql/tables/json_fields.h"
 #include <sqlite3.h>
 
 struct fixture {

@@ -1,4 +1,4 @@
-/* Tests the text of results and errors (tools/console/sql_format.h, sql_table.h, and tools/sql/value_text.h). */
+/* Tests the text of results and errors (tools/console/sql_format.h, sql_table.h, and tools/sql/common/value_text.h). */
 #include "base/text.h"
 #include "base/utf8.h"
 #include "tests/check.h"

@@ -1,5 +1,5 @@
 #include "tests/check.h"
-#include "tools/sql/functions.h"
+#include "tools/sql/syntax/functions.h"
 
 #define WINDOWS "group_concat(window_start || '..' || window_end) FROM "
 

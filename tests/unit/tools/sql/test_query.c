@@ -1,7 +1,7 @@
 /* One-time queries and declarations, through the engine. */
 #include "base/text.h"
 #include "tests/unit/tools/sql/sql_world.h"
-#include "tools/sql/database.h"
+#include "tools/sql/tables/database.h"
 
 enum { ORDERS = 6000, CUSTOMERS = 50, SAMPLE = 1000 };
 

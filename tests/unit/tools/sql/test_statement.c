@@ -1,7 +1,7 @@
 #include "base/text.h"
 #include "tests/check.h"
-#include "tools/sql/rewrite.h"
-#include "tools/sql/statement.h"
+#include "tools/sql/syntax/rewrite.h"
+#include "tools/sql/syntax/statement.h"
 
 static struct arena arena; /* each test runs in a process of its own */
 

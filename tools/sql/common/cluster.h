@@ -1,0 +1,98 @@
+/* All that SQL needs from a Kafka cluster, and the clock. Like base/io.h, it exists twice: on librdkafka in weir-console, and in memory
+ * in the unit tests.
+ *
+ * Loop:   one thread. A call with a `struct sql_error` may block, but fails soon after the user interrupts it.
+ * Always: readers see committed records only. No call creates a topic, except sql_cluster_create_topic(). */
+#pragma once
+#include "base/properties.h"
+#include "base/vector.h"
+#include "tools/sql/common/error.h"
+
+struct sql_cluster;
+
+int64_t sql_cluster_wall_ms(struct sql_cluster *c);
+int64_t sql_cluster_monotonic_ms(struct sql_cluster *c);
+bool sql_cluster_is_interrupted(struct sql_cluster *c); /* true after Ctrl-C; cheap */
+
+/* ---- topics ---- */
+
+struct sql_topic {
+    const char *name;
+    int32_t partitions, replicas;
+};
+struct sql_topics {
+    VECTOR(struct sql_topic);
+};
+/* Lists the topics that the user may see, sorted by name. */
+bool sql_cluster_list_topics(struct sql_cluster *c, struct arena *a, struct sql_topics *out,
+                             struct sql_error *e);
+/* Sets *partitions to 0 if there is no such topic. */
+bool sql_cluster_count_partitions(struct sql_cluster *c, const char *topic, int32_t *partitions,
+                                  struct sql_error *e);
+/* Succeeds if the topic exists already. replicas -1: the cluster's default. */
+bool sql_cluster_create_topic(struct sql_cluster *c, const struct sql_topic *topic,
+                              const struct properties *settings, struct sql_error *e);
+
+enum { SQL_LAST_STABLE = -1, SQL_LOG_START = -2 };
+/* Finds one of these two offsets, or the first with a timestamp of `time_ms` or later (-1: there is none), in each partition. */
+bool sql_cluster_find_offsets(struct sql_cluster *c, const char *topic, int32_t partitions, int64_t time_ms,
+                              int64_t *offsets, struct sql_error *e);
+
+/* ---- reading ---- */
+
+struct sql_header {
+    struct slice name, value;
+};
+struct sql_record {
+    int32_t partition;
+    int64_t offset, timestamp;
+    struct slice key, value;
+    const struct sql_header *headers;
+    int n_headers;
+};
+
+#define SQL_NO_END INT64_MAX
+/* The offsets of a partition from `start` to before `end`. It may be empty. */
+struct sql_range {
+    int32_t partition;
+    int64_t start, end;
+};
+
+enum sql_read {
+    SQL_READ_RECORD,
+    SQL_READ_CAUGHT_UP, /* a range without an end has no more records now; only `partition` and the next `offset` are set */
+    SQL_READ_WAIT,   /* nothing has arrived yet: call sql_cluster_wait() */
+    SQL_READ_END,    /* all ranges have been read */
+    SQL_READ_FAILED, /* also if records of a range were deleted before they were read */
+};
+
+/* Reads ranges of different partitions of one topic: each in order, but interleaved in any way. Several readers may read the same
+ * partition. If the ranges have no end, the reader waits for unavailable brokers for ever. */
+struct sql_reader;
+struct sql_reader *sql_reader_open(struct sql_cluster *c, const char *topic, const struct sql_range *ranges,
+                                   int n_ranges, struct sql_error *e);
+/* Never waits. The record's bytes are valid until the next call. */
+enum sql_read sql_reader_next(struct sql_reader *r, struct sql_record *out, struct sql_error *e);
+void sql_reader_close(struct sql_reader *r); /* NULL is fine */
+/* Waits until something may have arrived for a reader that has returned SQL_READ_WAIT, or for at most `wait_ms`. */
+void sql_cluster_wait(struct sql_cluster *c, int wait_ms);
+
+/* ---- writing ---- */
+
+struct sql_offset {
+    int32_t partition;
+    int64_t offset;
+};
+
+/* With a transactional id, the writer fences all earlier writers of that id, and writes in transactions. NULL: no transactions.
+ * After an error it can only be closed. Being fenced is a retriable error, because a transaction's timeout looks the same. */
+struct sql_writer;
+struct sql_writer *sql_writer_open(struct sql_cluster *c, const char *transactional_id, struct sql_error *e);
+/* Copies the record. partition -1: by the key, as Java's producer chooses it. timestamp -1: now. */
+bool sql_writer_send(struct sql_writer *w, const char *topic, const struct sql_record *record,
+                     struct sql_error *e);
+/* Waits until all records are acknowledged, and commits their transaction. After an error, it may or may not have committed. */
+bool sql_writer_commit(struct sql_writer *w, struct sql_error *e);
+/* After a commit: where the record of the last sql_writer_send() is. */
+struct sql_offset sql_writer_last_written(const struct sql_writer *w);
+void sql_writer_close(struct sql_writer *w); /* aborts an open transaction; NULL is fine */

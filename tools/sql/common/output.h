@@ -35,8 +35,8 @@ struct sql_result {
 
 struct sql_row {
     const struct sql_value *values; /* one for each column */
-    struct slice
-        group; /* in a continuous aggregation, text that names the group: the row replaces that group's last row. Else null */
+    /* In a continuous aggregation, text that names the group: the row replaces that group's last row. Else null. */
+    struct slice group;
     bool is_deleted; /* the group no longer satisfies HAVING */
 };
 

@@ -59,7 +59,7 @@ struct sql_continuous {
     bool has_temporary_state;  /* it needn't agree with the positions after each step */
     bool needs_first_row;      /* without GROUP BY, the result has a row even if there are no records */
     int64_t closing_until;     /* becomes `closed_until` when the stream has reached its ends */
-    bool has_closed_groups;    /* the state may still have some */
+    bool has_closed_groups;    /* the state may still have closed windows */
     bool record_is_late;       /* it has been counted; it may be late for several windows of hop() */
     int64_t late_records;      /* since the last report */
 };

@@ -24,10 +24,10 @@ struct planner {
     struct sql_plan *plan;
     struct sql_result_column *result_columns;
     struct sql_error *e;
-    VECTOR(struct sql_select_column) aliases; /* those that no column of FROM hides */
+    VECTOR(struct sql_select_column) aliases; /* the aliases that no column of FROM hides */
     VECTOR(struct key) keys;                  /* in the order of plan->grouping */
-    VECTOR(struct call) calls;                /* the same */
-    bool has_using;                           /* or NATURAL: `x` and `t.x` may then be different columns */
+    VECTOR(struct call) calls;                /* also in that order */
+    bool has_using; /* with USING or NATURAL, `x` and `t.x` may be different columns */
 };
 
 static const char *const aggregate_names[] = {

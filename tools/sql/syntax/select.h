@@ -52,8 +52,8 @@ struct sql_select {
     struct slice where;
     struct sql_parts group_by;
     struct slice having, window;
-    struct slice
-        compound; /* the first UNION, INTERSECT or EXCEPT. The fields above describe the SELECT before it */
+    /* The first UNION, INTERSECT or EXCEPT. The fields above describe the SELECT before it. */
+    struct slice compound;
     struct slice order_by;
     struct slice limit; /* with its OFFSET */
 };

@@ -13,8 +13,8 @@ struct operand {
 
 struct check {
     struct arena *arena;
-    struct slice
-        time_names[TIME_NAMES_MAX]; /* the columns that hold times, and the aliases of times so far */
+    /* The columns that hold times, and the aliases of times so far. */
+    struct slice time_names[TIME_NAMES_MAX];
     int n_time_names;
     struct sql_error *error;
 };

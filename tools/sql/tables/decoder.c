@@ -10,7 +10,7 @@
 struct sql_decoder {
     const struct sql_schema *schema;
     struct sql_bad_values *bad, uncounted;
-    int n_fields; /* that a delimited value must have */
+    int n_fields; /* how many fields a delimited value must have */
 
     struct sql_record record;
     int64_t loads;

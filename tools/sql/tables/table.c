@@ -17,7 +17,7 @@
 #include <sys/param.h>
 
 enum {
-    CONDITIONS_MAX = 32, /* sqlite3_vtab_in() knows no more */
+    CONDITIONS_MAX = 32, /* the limit of sqlite3_vtab_in() */
     /* If the bounds change more often, they come from a join, and the whole topic is copied. */
     PARTIAL_LOADS_MAX = 4,
     FIRST_SLICE_RECORDS = 128,
@@ -28,7 +28,7 @@ enum {
 
 struct condition {
     int column, op;
-    bool is_list;  /* IN */
+    bool is_list;  /* the operator is IN */
     int parameter; /* of the search; 0: none */
 };
 
@@ -419,7 +419,7 @@ static int make_plan(sqlite3_vtab *vtab, sqlite3_index_info *info)
     info->estimatedRows = joins > 0 || t->base.next ? 1 : 1000000;
     info->estimatedCost = joins > 0 ? 100 * copy_cost / joins : 1000000;
     info->idxStr = arena_printf(a, "%s %d", t->base.name, t->plans.n);
-    info->idxNum = plan->search.matches.n; /* a continuous query refuses a join with 0 */
+    info->idxNum = plan->search.matches.n; /* 0 tells plan.c that a join would scan the whole table */
     *vector_add(a, &t->plans) = plan;
     t->used_columns |= info->colUsed;
     return SQLITE_OK;

@@ -31,14 +31,15 @@ struct persistent_query {
     struct sql_store store;
     struct sql_sink sink;
 
-    /* While it is open. */
+    /* These fields are set while the query is open. */
     struct sql_database *database;
     struct sql_continuous *continuous;
     struct sql_positions saved;
     int64_t commit_due_ms, owner_due_ms, lag_due_ms;
-    int64_t watched_ms;        /* when check_input_after_pause() last ran */
-    struct sql_ranges history; /* its input, when the query that writes it had caught up; empty until then */
-    bool has_caught_up;        /* readers can see all results of that history */
+    int64_t watched_ms; /* when check_input_after_pause() last ran */
+    /* The offsets of its input when the query that writes it had caught up; empty before. */
+    struct sql_ranges history;
+    bool has_caught_up; /* readers can see all results of that history */
 };
 
 /* Says in the error which query has failed. */

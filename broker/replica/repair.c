@@ -102,7 +102,7 @@ bool replica_has_all_committed(const struct partitions *ps, const struct partiti
     return ip && (ids_has(partition_isr(ip), broker) || ids_has(partition_elr(ip), broker));
 }
 
-/* A member of the ELR can't compare its log with a leader that yields to it. But it must be whole before it is elected. */
+/* A member of the ELR can't compare its log with a leader that yields to it. But it should be whole before it is elected. */
 static bool may_copy_committed(const struct partitions *ps, const struct partition *p)
 {
     return partition_agrees_with_leader(p) ||
@@ -548,6 +548,19 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
     return d;
 }
 
+/* A leader that yields to the ELR agrees with no follower, so none can be the source of a repair. The controller elects no member of the
+ * ELR that reports damage, and all would wait for ever. So after a failed round, such a member withdraws its report if its end is
+ * intact. It reports the damage again when it leads, or agrees with a leader. */
+static bool must_lead_before_repair(const struct damaged_replica *d)
+{
+    const struct partition *p = d->partition;
+    const struct image_partition *ip = partition_in_image(d->repairer->ps, p);
+
+    return d->state == REPAIR_WAITING && p->rep.role == ROLE_FOLLOWER && !follower_agrees_with_leader(p) &&
+           ip && ids_has(partition_elr(ip), p->rep.self) &&
+           !ranges_contain(log_damage(p->log), log_end(p->log) - 1);
+}
+
 static void report(struct damaged_replica *d, enum replica_damage damage)
 {
     if (d->reported != damage && !d->repairer->stopped)
@@ -578,8 +591,11 @@ static void update_replica(struct damaged_replica *d)
 {
     if (!has_damage_in(d->partition, d->skip)) /* the permission doesn't hold for later damage */
         d->skip = (struct offset_range){0};
-    if (is_damaged(d->partition))
+    if (is_damaged(d->partition)) {
+        if (must_lead_before_repair(d))
+            report(d, REPLICA_WHOLE);
         return;
+    }
     report(d, REPLICA_WHOLE);
     d->state = REPAIR_NONE;
     if (d->repairer->replica != d && !d->alerts_leader)
@@ -593,6 +609,8 @@ void repair_retry(struct partitions *ps, struct partition *p)
     if (!d)
         return;
     if (d->reported == REPLICA_BLOCKS_FOLLOWER && p->rep.role != ROLE_LEADER)
+        report(d, REPLICA_DAMAGED);
+    if (d->reported == REPLICA_WHOLE && is_damaged(p) && !must_lead_before_repair(d))
         report(d, REPLICA_DAMAGED);
     backoff_reset(&d->backoff);
     schedule_round(d);

@@ -176,6 +176,25 @@ TEST_EACH(replica_repair, a_leader_with_a_damaged_end_yields_to_an_eligible_foll
     three_nodes_drop(&c.nodes);
 }
 
+/* The other member of the ELR lacks a batch that only the third replica has, and that replica waits for a leader with an intact end. So
+ * the member is elected first, and repaired afterwards. */
+TEST(replica_repair, an_eligible_follower_without_a_source_is_elected_before_its_repair)
+{
+    struct cluster c;
+
+    cluster_init(&c, 1, 3);
+    (void)produce_after_checkpoint(&c, true);
+    crash_all(&c);
+    CHECK_OK(sim_file_flip(c.nodes.sim, 2, SEGMENT, (int64_t)c.len / BATCHES * 2 + BATCH_MAGIC_AT, 8));
+    CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES));
+    weir_node_start(c.nodes.v[2]);
+    start_and_run(&c, 0);
+    start_and_run(&c, 1);
+    CHECK(three_nodes_log_count(&c.nodes, 1, TR_damage_repaired) > 0);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 0);
+    three_nodes_drop(&c.nodes);
+}
+
 /* The error of a write with acks=all to node i. */
 static enum err write_error(struct cluster *c, int i)
 {

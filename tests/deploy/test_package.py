@@ -131,6 +131,7 @@ def test_error_for_another_log_directory_says_how_to_allow_it(installed):
 
 def test_sql_service_runs_its_file_and_is_restarted_after_a_kill(machine):
     def has_counted(n):
+        """The query fails until the service has created its topic. That counts as False, and the caller asks again."""
         return machine.sh("""weir sql --csv "SELECT n FROM latest('counts')" 2>&1 || true""").split() == ["n", str(n)]
 
     (machine.root / "etc/weir/shop.sql").write_text("CREATE TABLE counts AS SELECT count(*) AS n FROM hello;")

@@ -1,4 +1,4 @@
-/* An engine on a cluster in memory, whose results are text. */
+/* Test fixture: runs SQL on a cluster in memory, and returns the results as text. */
 #pragma once
 #include "tests/unit/tools/sql/memory_cluster.h"
 #include "tools/sql/engine.h"

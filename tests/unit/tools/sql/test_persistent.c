@@ -591,7 +591,7 @@ static const char *const chains[] = {
     "CREATE STREAM a AS SELECT * FROM orders; CREATE STREAM b AS SELECT * FROM a;",
 };
 
-/* No window closes while old records are still on their way through the queries before it. */
+/* In a chain of queries, a query closes no window until the earlier queries have passed on all old records. */
 TEST_EACH(sql_persistent, history_is_never_late_in_a_chain, chains)
 {
     const char *count = "CREATE TABLE c AS SELECT count(*) AS n FROM b GROUP BY tumble(timestamp, '1 day')";

@@ -391,6 +391,20 @@ static int64_t log_start_in_other_dirs(const struct search *s, struct slice topi
     return start;
 }
 
+/* True if Kafka may have written the partition last. After a crash, a missing row of its topic doesn't prove that: the crash may have
+ * interrupted the first checkpoint of a new replica. */
+static bool is_foreign(const struct search *s, int dir, const int64_t rows[ROWS_KINDS])
+{
+    const struct log_dir_last_run *past = &s->log_dirs->dirs[dir].past;
+    const struct checkpoint *topics = &s->rows[dir * ROWS_KINDS + ROWS_TOPICS];
+    const bool has_foreign = checkpoint_get(topics, CHECKPOINT_FOREIGN, 0) >= 0 ||
+                             (past->kafka_has_ever_run && topics->rows.count == 0);
+
+    if (past->kafka_has_run)
+        return true;
+    return rows[ROWS_TOPICS] < 0 && (past->clean || (has_foreign && rows[ROWS_RECOVERY] >= 0));
+}
+
 /* Gets a partition's rows in the checkpoint files of a directory; -1: none. */
 static void get_rows(const struct search *s, int dir, const struct image_topic *t, int32_t index,
                      int64_t rows[ROWS_KINDS])
@@ -405,8 +419,8 @@ static void get_rows(const struct search *s, int dir, const struct image_topic *
             rows[i] = -1; /* the row belongs to a deleted topic */
     if (rows[ROWS_START] < 0 && s->log_dirs->n > 1)
         rows[ROWS_START] = log_start_in_other_dirs(s, t->name, index, checkpoint_topic(&t->id));
-    if (past->kafka_has_run)
-        rows[ROWS_TOPICS] = -1;
+    if (is_foreign(s, dir, rows))
+        rows[ROWS_TOPICS] = ROW_FOREIGN;
 }
 
 static void on_copy_found(void *arg, const char *name, enum log_dir_kind kind, struct slice topic,

@@ -178,8 +178,7 @@ bool store_add_found(struct store *st, int dir, const char *name, const int64_t 
         return false;
     s = stored_add(st, dir, SLICE(name), topic.len, index);
     s->recovery_point = rows[ROWS_RECOVERY] < 0 ? 0 : rows[ROWS_RECOVERY];
-    s->foreign = rows[ROWS_TOPICS] < 0 &&
-                 (st->dirs[dir].past.clean || st->dirs[dir].past.kafka_has_run || rows[ROWS_RECOVERY] >= 0);
+    s->foreign = rows[ROWS_TOPICS] == ROW_FOREIGN;
     s->start = rows[ROWS_START];
     s->hw = rows[ROWS_HW] < 0 ? 0 : rows[ROWS_HW];
     if (rows[ROWS_CLEANED] >= 0)
@@ -355,12 +354,14 @@ bool store_begin_checkpoint(struct store *st, int dir)
     return changed;
 }
 
-/* If the partition isn't open, the image has its topic's id. Without a row, the next start knows that it is still foreign. */
+/* If the partition isn't open, the image has its topic's id. */
 static void topic_row_add(const struct store *st, const struct stored_partition *s, struct checkpoint *topics)
 {
     const struct image_topic *t = s->open ? NULL : image_topic_by_name(st->owner->image, s->topic);
 
-    if (s->open || (t && !s->foreign))
+    if (s->foreign)
+        checkpoint_set(topics, CHECKPOINT_FOREIGN, 0, 0);
+    else if (s->open || t)
         checkpoint_set(topics, s->topic, s->index, checkpoint_topic(s->open ? &s->open->topic_id : &t->id));
 }
 

@@ -131,6 +131,7 @@ bool store_dir_is_clean(const struct store *st, int dir);
 
 /* ---- partitions ---- */
 
+enum { ROW_FOREIGN = -2 }; /* in rows[ROWS_TOPICS]: Kafka may have written the partition last */
 /* Adds a partition that the start has found. rows: from the checkpoint files; -1: none. Returns false if it is known already. */
 bool store_add_found(struct store *st, int dir, const char *name, const int64_t rows[ROWS_KINDS]);
 struct stored_partition *store_find(const struct store *st, struct slice topic, int32_t index); /* or NULL */

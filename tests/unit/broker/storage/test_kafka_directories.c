@@ -46,6 +46,34 @@ TEST(kafka_directories, a_stale_topic_checkpoint_does_not_count)
     node_world_drop(w);
 }
 
+static const struct {
+    const char *topic_checkpoint;
+    bool has_kafka_ever_run;
+    int64_t end;
+} unlisted[] = {
+    {"", false, 10}, {"0\n1\nu 0 5\n", true, 10}, {"", true, 20}, {"0\n1\n#foreign 0 0\n", true, 20}};
+
+/* After a power cut, a compacted log has a gap beyond its recovery point, and no row in weir-topic-checkpoint. The log ends at the gap,
+ * unless the directory still has partitions that Kafka has written last. */
+TEST_EACH(kafka_directories, an_interrupted_checkpoint_is_no_sign_of_kafka, unlisted)
+{
+    struct node_world *w = node_world_new(1, 1, NULL, 0);
+
+    CHECK_EQ(node_topic(w, "t", 1, &(struct node_setting){"cleanup.policy", "compact"}, 1), 0);
+    CHECK_EQ(
+        node_produce(w, "t", 0, &(struct node_batch){.producer_id = -1, .n = 10, .key = "k"})->error_code, 0);
+    node_world_stop(w);
+    node_world_start(w);
+    node_world_crash(w, SIM_POWER);
+    put_text(w, "/data/0/t-0/00000000000000000020.log", "");
+    put_text(w, "/data/0/" CHECKPOINT_TOPICS, row->topic_checkpoint);
+    if (row->has_kafka_ever_run)
+        put_text(w, "/data/0/weir-from-kafka", "");
+    node_world_start(w);
+    CHECK_EQ(node_offset(w, "t", 0, LATEST), row->end);
+    node_world_drop(w);
+}
+
 static void delete_topic(struct node_world *w)
 {
     struct DeleteTopicsRequest *in = node_in(w, 0, API_DeleteTopics);

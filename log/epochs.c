@@ -124,8 +124,14 @@ struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t lo
     return (struct epoch_end){.epoch = n ? e->v[n - 1].epoch : epoch, .end = e->v[n].start};
 }
 
-/* No wrong digit in the file makes such a difference, and hardly ever do exactly so many elections lie between two batches. */
-static bool differs_in_one_high_bit(int32_t a, int32_t b)
+bool epochs_contain(const struct epochs *e, int32_t epoch)
+{
+    int n = count_up_to(e, epoch, true);
+
+    return n > 0 && e->v[n - 1].epoch == epoch;
+}
+
+bool epochs_differ_in_one_high_bit(int32_t a, int32_t b)
 {
     enum { HIGH_BIT_MIN = 65536 };
     uint32_t bits = (uint32_t)(a ^ b);
@@ -135,22 +141,15 @@ static bool differs_in_one_high_bit(int32_t a, int32_t b)
 
 bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch_context *c)
 {
-    int32_t likely = c->expected >= 0 ? c->expected : c->before;
-    int n = count_up_to(e, epoch, true);
-
     if (epoch == -1 || epoch == c->expected || epoch == c->before || epoch == c->after[0])
         return false;
-    if (c->is_checked && c->expected >= 0)
+    if (c->expected >= 0)
         return true;
-    if (epoch == c->after[1] && c->after[0] != c->expected) /* the next batch is the damaged one */
+    if (epoch == c->after[1]) /* the next batch is the damaged one */
         return false;
     if (epoch < c->before || (c->after[0] >= 0 && c->after[0] >= c->before && epoch > c->after[0]))
         return true;
-    if (n > 0 && e->v[n - 1].epoch == epoch) /* the start offset in its row may be wrong */
-        return false;
-    if (likely >= 0 && differs_in_one_high_bit(epoch, likely))
-        return true;
-    return c->expected >= 0 && (c->before == c->expected || c->after[0] == c->expected);
+    return !epochs_contain(e, epoch) && epochs_differ_in_one_high_bit(epoch, c->before);
 }
 
 /* Reads a decimal number and the byte after it. */
@@ -181,7 +180,7 @@ static bool parse_epochs_file(struct epochs *e, struct slice s)
     for (int64_t i = 0; i < n; i++) {
         if (!take_number(&s, ' ', INT32_MAX, &epoch) || !take_number(&s, '\n', INT64_MAX, &start))
             return false;
-        if (e->n > 0 && (epoch <= epochs_latest(e) || start < e->v[e->n - 1].start))
+        if (e->n > 0 && (epoch <= epochs_latest(e) || start <= e->v[e->n - 1].start))
             return false;
         (void)epochs_assign(e, (int32_t)epoch, start);
     }

@@ -29,6 +29,13 @@ struct epochs {
     VECTOR(struct epoch_row);
 };
 
+/* How far opening a log has come with its epochs. That decides what the epoch of a batch is compared with. */
+enum epochs_state {
+    EPOCHS_UNCHECKED, /* below the recovery point with nothing, and from there on with its neighbours */
+    EPOCHS_LOST,      /* with its neighbours */
+    EPOCHS_KNOWN      /* with the rows */
+};
+
 /* Both fields are -1 if the epoch is unknown. */
 struct epoch_end {
     int32_t epoch;
@@ -54,12 +61,15 @@ int32_t epochs_at(const struct epochs *e, int64_t offset); /* of the batch at th
  * older than all known ones is returned as it is, with the start of the first known one. A newer epoch is unknown. */
 struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t log_end);
 
+bool epochs_contain(const struct epochs *e, int32_t epoch);
+/* No wrong digit in the file makes such a difference, and hardly ever do exactly so many elections lie between two batches. */
+bool epochs_differ_in_one_high_bit(int32_t a, int32_t b);
+
 /* The leader epochs around a batch; -1: not known. */
 struct epoch_context {
     int32_t before;
     int32_t after[2];
     int32_t expected; /* by the rows */
-    bool is_checked;  /* the rows have been compared with the batches */
 };
 /* True if a batch's leader epoch, which no CRC covers, must be damaged: nothing around it agrees with it, and it can't be a new epoch. */
 bool epochs_is_outlier(const struct epochs *e, int32_t epoch, const struct epoch_context *c);

@@ -108,6 +108,7 @@ struct log_start {
     /* The directory may be a deleted topic's, so its records count only if partition.metadata names this topic. */
     bool needs_id;
     bool foreign; /* Kafka may have written the files last, so gaps between segments prove no loss */
+    enum epochs_state epochs; /* the recovery's own; leave it zero */
     struct log_dir_last_run past;
 };
 /* Opens the log at dir->path/name. If it has never existed, it is empty, and its first append creates the directory.

@@ -128,8 +128,7 @@ struct segment_walk {
     int64_t end;  /* all offsets are below it */
     int64_t
         next_base; /* offset at which its batches should end; -1: not known, because the log is being opened */
-    int64_t epochs_end; /* the log's leader epochs are complete below this offset */
-    int32_t epoch;      /* of the last batch; -1: none */
+    int32_t epoch; /* of the last batch; -1: none */
     int64_t buf_at;
     size_t buf_len;
     size_t ahead; /* how much is read at once */

@@ -26,7 +26,6 @@ enum err segment_walk_open(struct segment_walk *w, struct segment *s, size_t ahe
     w->next = s->base;
     w->end = end < max_end ? end : max_end;
     w->next_base = end < INT64_MAX ? log_batches_end(log, i) : -1;
-    w->epochs_end = log->opening ? 0 : INT64_MAX;
     w->epoch = -1;
     ahead = (int64_t)ahead < s->size ? ahead : (size_t)s->size;
     w->ahead = ahead > FIND_AHEAD ? ahead : FIND_AHEAD;
@@ -86,17 +85,20 @@ static enum err read_header_at(struct segment_walk *w, int64_t at, struct batch_
 static enum err check_leader_epoch(struct segment_walk *w, const struct batch_view *v)
 {
     const struct log *log = w->s->log;
-    struct epoch_context c = {
-        .before = w->epoch, .after = {-1, -1}, .expected = -1, .is_checked = !log->opening};
+    const bool has_rows = !log->opening || log->opening->epochs == EPOCHS_KNOWN;
+    struct epoch_context c = {.before = w->epoch, .after = {-1, -1}, .expected = -1};
     struct batch_view after = *v;
     int64_t at = w->at;
     enum err err = E_OK;
 
     if (v->leader_epoch == w->epoch || log->promised)
         return E_OK;
-    if (v->last_offset >= w->epochs_end && c.before < 0)
+    if (!has_rows && log->opening->epochs == EPOCHS_UNCHECKED &&
+        v->last_offset < log->opening->recovery_point)
+        return E_OK;
+    if (!has_rows && c.before < 0)
         c.before = epochs_at(&log->epochs, v->base_offset - 1);
-    if (v->last_offset < w->epochs_end && !ranges_contain(log_damage(log), v->last_offset))
+    if (has_rows && !ranges_contain(log_damage(log), v->last_offset))
         c.expected = epochs_at(&log->epochs, v->last_offset);
     for (int i = 0; i < 2 && v->leader_epoch != c.expected && !err; i++) {
         at += (int64_t)after.len;
@@ -106,7 +108,7 @@ static enum err check_leader_epoch(struct segment_walk *w, const struct batch_vi
     if (err && err != E_EOF && err != E_CORRUPT_MESSAGE)
         return err;
     /* If the log's first batch has too high an epoch, the rebuilt epochs begin after it. Compare it with their first row. */
-    if (c.after[0] < 0 && c.is_checked && log->epochs.n > 0 && v->last_offset < log->epochs.v[0].start)
+    if (c.after[0] < 0 && has_rows && log->epochs.n > 0 && v->last_offset < log->epochs.v[0].start)
         c.after[0] = log->epochs.v[0].epoch;
     return epochs_is_outlier(&log->epochs, v->leader_epoch, &c) ? E_CORRUPT_MESSAGE : E_OK;
 }

@@ -1,50 +1,103 @@
 /* Recovers the leader epochs of a log that is being opened. leader-epoch-checkpoint has no checksum, and no CRC covers the epoch in a
- * batch. So the file is compared with the batches on both sides of each row. A batch that differs from its neighbours is damaged
- * (epochs_is_outlier()). Any other difference shows that the file is wrong, and then the epochs are read from all batches. */
+ * batch. So the file is compared with the batches on both sides of each row, and only then is either of them blamed. If a single batch
+ * differs, and no wrong digit in the file explains that, the batch is damaged. After any other difference the epochs are read from all
+ * batches. */
 #include "log/log_internal.h"
 
 enum { CHECK_AHEAD = 4096 };
 
+/* The batches that have been compared with the file, in the order of their offsets. */
+struct comparison {
+    int64_t next;            /* the offset after the last one */
+    int32_t last_epoch;      /* of the last one */
+    bool is_out_of_order;    /* one has a lower epoch than the one before it */
+    struct epochs confirmed; /* the epochs of those that match the file */
+    int n_different;
+    struct batch_view different; /* the last of those that don't match */
+};
+
 /* The first row may begin within a batch, at the log's start. */
-static bool contradicts_epochs(const struct log *log, const struct batch_view *v)
+static void compare_batch(const struct log *log, struct comparison *c, const struct batch_view *v)
 {
     int64_t first = v->base_offset > log->start ? v->base_offset : log->start;
 
-    if (v->leader_epoch < 0 || v->last_offset < log->start || ranges_contain(log_damage(log), v->last_offset))
-        return false;
-    return epochs_at(&log->epochs, first) != v->leader_epoch ||
-           epochs_at(&log->epochs, v->last_offset) != v->leader_epoch;
+    if (v->leader_epoch == -1 || v->last_offset < c->next || v->last_offset >= log->recovered ||
+        ranges_contain(log_damage(log), v->last_offset))
+        return;
+    c->is_out_of_order |= v->leader_epoch < c->last_epoch;
+    c->last_epoch = v->leader_epoch;
+    c->next = v->last_offset + 1;
+    if (epochs_at(&log->epochs, first) == v->leader_epoch &&
+        epochs_at(&log->epochs, v->last_offset) == v->leader_epoch) {
+        (void)epochs_assign(&c->confirmed, v->leader_epoch, first);
+    } else {
+        c->n_different++;
+        c->different = *v;
+    }
 }
 
-/* E_MALFORMED: log->epochs is wrong for the batch at `offset`, or for one just before it. */
-static enum err check_epoch_at(struct log *log, int64_t offset, int64_t saved_end)
+/* Compares the batch at `offset`, and a few before it. */
+static enum err compare_at(struct log *log, struct comparison *c, int64_t offset)
 {
     struct segment_walk w;
     struct batch_view v;
     enum err err;
 
-    if (offset < log->start || offset >= saved_end)
+    if (offset < c->next || offset >= log->recovered)
         return E_OK;
     if ((err = segment_walk_to(&w, log_segment_at(log, offset), offset - 1, CHECK_AHEAD)))
         return err;
-    w.epochs_end = saved_end;
-    while (!err && w.next <= offset && !(err = segment_walk_head(&w, &v)))
-        if (v.last_offset < saved_end && contradicts_epochs(log, &v))
-            err = E_MALFORMED;
+    while (w.next <= offset && !(err = segment_walk_head(&w, &v)))
+        compare_batch(log, c, &v);
     segment_walk_close(&w);
     return err == E_EOF ? E_OK : err;
 }
 
-static enum err check_saved_epochs(struct log *log, int64_t saved_end)
+/* A wrong digit either moves the start of an epoch, or changes the epoch of all batches of a row. */
+static bool is_file_wrong(const struct log *log, const struct comparison *c)
 {
-    enum err err = check_epoch_at(log, saved_end - 1, saved_end);
+    const int32_t epoch = c->different.leader_epoch;
+    const int32_t saved = epochs_at(&log->epochs, c->different.last_offset);
 
+    if (c->n_different != 1)
+        return c->n_different > 1;
+    if (c->is_out_of_order)
+        return false;
+    if (epochs_contain(&log->epochs, epoch))
+        return true;
+    return !epochs_contain(&c->confirmed, saved) && !epochs_differ_in_one_high_bit(epoch, saved);
+}
+
+/* E_MALFORMED: log->epochs is wrong. Otherwise, if a batch is wrong, it sets *damaged to that batch's last offset. */
+static enum err check_saved_epochs(struct log *log, int64_t *damaged)
+{
+    struct comparison c = {.next = log->start};
+    enum err err = E_OK;
+
+    epochs_init(&c.confirmed, log->env->heap);
     for (int i = 0; i < log->epochs.n && !err; i++) {
-        err = check_epoch_at(log, log->epochs.v[i].start - 1, saved_end);
+        err = compare_at(log, &c, log->epochs.v[i].start - 1);
         if (!err)
-            err = check_epoch_at(log, log->epochs.v[i].start, saved_end);
+            err = compare_at(log, &c, log->epochs.v[i].start);
     }
+    if (!err)
+        err = compare_at(log, &c, log->recovered - 1);
+    if (!err && is_file_wrong(log, &c))
+        err = E_MALFORMED;
+    if (!err && c.n_different > 0)
+        *damaged = c.different.last_offset;
+    epochs_drop(&c.confirmed);
     return err;
+}
+
+/* Once the epochs are known, reading the batch's header notes its damage. */
+static enum err note_damaged_batch(struct log *log, int64_t offset)
+{
+    struct batch_view head;
+    int64_t at;
+    enum err err = segment_find(log_segment_at(log, offset), offset, &at, &head);
+
+    return err_damaged(err) ? E_OK : err;
 }
 
 /* The CRC doesn't cover the field, and very old batches have no epoch. */
@@ -62,6 +115,7 @@ static void merge_scanned_epochs(struct log *log, struct epochs *scanned)
     for (int i = log->epochs.n; i-- > 0 && log->epochs.v[i].start >= log->recovered;)
         if (!ranges_contain(log_damage(log), log->epochs.v[i].start))
             vector_remove(&log->epochs, i, 1);
+    (void)epochs_truncate_start(scanned, log->recovered);
     for (int i = scanned->n; i-- > 0;)
         if (ranges_contain(log_damage(log), scanned->v[i].start))
             vector_remove(scanned, i, 1);
@@ -71,6 +125,7 @@ static void merge_scanned_epochs(struct log *log, struct epochs *scanned)
 enum err log_recover_epochs(struct log *log, const char *path)
 {
     struct epochs scanned = log->epochs, saved;
+    int64_t damaged = -1;
     enum err err;
 
     epochs_init(&log->epochs, log->env->heap);
@@ -78,11 +133,12 @@ enum err log_recover_epochs(struct log *log, const char *path)
     err = epochs_load(&saved, log->env->io, path);
     epochs_merge(&log->epochs, &saved);
     if (!err)
-        err = check_saved_epochs(log, log->recovered);
+        err = check_saved_epochs(log, &damaged);
     if (err == E_MALFORMED)
         TRACE(log->env->io, log_epochs_rebuilt, log->name);
     if (err == E_NOENT || err == E_MALFORMED) {
         log->epochs.n = 0;
+        log->opening->epochs = EPOCHS_LOST;
         err = log_visit_headers(log, 0, NULL, log_record_epoch, NULL);
     } else {
         merge_scanned_epochs(log, &scanned);
@@ -91,7 +147,8 @@ enum err log_recover_epochs(struct log *log, const char *path)
     (void)epochs_truncate_start(&log->epochs, log->start);
     (void)epochs_truncate_end(&log->epochs, log->end);
     log->epochs_dirty = !epochs_are_equal(&log->epochs, &saved);
+    log->opening->epochs = EPOCHS_KNOWN;
     epochs_drop(&scanned);
     epochs_drop(&saved);
-    return err;
+    return damaged >= 0 ? note_damaged_batch(log, damaged) : err;
 }

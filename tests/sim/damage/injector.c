@@ -7,8 +7,8 @@
  *    So there only the records are damaged, unless the node is down and has to catch up before it can lead.
  * 4. A batch's leader epoch can only be checked against leader-epoch-checkpoint, which can only be rebuilt from the batches, and a
  *    follower copies a plausible epoch unchecked. So either is falsified only while all replicas are whole, and nothing else is damaged
- *    until that is repaired. If partitions get new replicas, the wrong epoch is an impossible one. It is never that of the next or
- *    the previous batch: a wrong start offset in the file looks the same.
+ *    until that is repaired. If partitions get new replicas, the wrong epoch is an impossible one. It never looks like a wrong digit
+ *    in the file: it isn't that of the next or the previous batch, and the only batch of an epoch gets one that is out of order.
  * 5. In a compacted log no damage leaves valid batches in rising order: compaction could have left the same. */
 #include "injector.h"
 #include "base/codec.h"
@@ -108,12 +108,14 @@ static bool may_falsify_epoch(const struct attempt *a, struct offset_range r)
     return count_damaged(a) == 0 && count_keepers(a, r) == REPLICAS - 1 && r.end <= a->victim->recovery_point;
 }
 
-static bool has_neighbour_with_epoch(const struct attempt *a, int32_t epoch)
+static bool looks_like_wrong_digit(const struct attempt *a, int32_t epoch)
 {
     const struct stored_batch *b = a->batch, *first = a->victim->batches.v;
+    const int32_t before = b > first ? b[-1].view.leader_epoch : -1;
+    const int32_t after = b + 1 < first + a->victim->batches.n ? b[1].view.leader_epoch : UINT16_MAX;
+    const bool is_alone = before != b->view.leader_epoch && after != b->view.leader_epoch;
 
-    return (b > first && b[-1].view.leader_epoch == epoch) ||
-           (b + 1 < first + a->victim->batches.n && b[1].view.leader_epoch == epoch);
+    return epoch == before || epoch == after || (is_alone && before < epoch && epoch < after);
 }
 
 static bool has_false_epoch(const struct attempt *a)
@@ -254,7 +256,7 @@ static bool damage_epoch_bit(const struct attempt *a)
     int bit = a->j->moves || random_below(a, 2) ? 16 + (int)random_below(a, 16) : (int)random_below(a, 6);
 
     f.header.leader_epoch = (int32_t)((uint32_t)f.header.leader_epoch ^ UINT32_C(1) << bit);
-    return !has_neighbour_with_epoch(a, f.header.leader_epoch) && may_falsify_epoch(a, offsets_of_batch(a)) &&
+    return !looks_like_wrong_digit(a, f.header.leader_epoch) && may_falsify_epoch(a, offsets_of_batch(a)) &&
            flip_unchecked_field(a, BATCH_MAGIC_AT, bit, f);
 }
 

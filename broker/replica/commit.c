@@ -8,9 +8,14 @@
 
 /* ---- the append ---- */
 
-/* A log that was loaded with damage doesn't know its producers' batches there, and would miss a duplicate or a gap. So a producer that
- * continues a sequence waits for the repair, or for a better leader, unless it has a batch after the damage. */
-static bool may_lack_sequence(const struct partition *p, const struct log_append *a)
+/* How long producers retry a batch by default: librdkafka's delivery.timeout.ms. Java's is shorter. */
+enum { PRODUCER_RETRY_MS = 300000 };
+
+/* A log that was loaded with damage doesn't know its producers' batches there, and would miss a duplicate or a gap. So a producer waits
+ * for the repair, or for a better leader, unless it has a batch after the damage. A repair may take days if a broker is down. So a
+ * producer's first batch waits only as long as it may be a retry. */
+static bool may_lack_sequence(const struct partitions *ps, const struct partition *p,
+                              const struct log_append *a)
 {
     const struct ranges *damage = log_damage(p->log);
     const struct producer *known;
@@ -18,7 +23,9 @@ static bool may_lack_sequence(const struct partition *p, const struct log_append
 
     if (damage->n == 0 || !log_producers_incomplete(p->log) ||
         partition_repair_state(p) == REPAIR_IMPOSSIBLE || batch_head(a->bytes, &v) || v.producer_id < 0 ||
-        v.base_sequence <= 0)
+        v.base_sequence < 0)
+        return false;
+    if (v.base_sequence == 0 && partition_damage_age_ms(ps, p) >= PRODUCER_RETRY_MS)
         return false;
     known = producers_get(log_producers(p->log), v.producer_id);
     return !known || producer_last_offset(known) < damage->v[damage->n - 1].first;
@@ -28,7 +35,7 @@ enum err partition_append(struct partitions *ps, struct partition *p, struct log
 {
     enum err err = partition_check_prepared(ps, p);
 
-    if (!err && may_lack_sequence(p, a))
+    if (!err && may_lack_sequence(ps, p, a))
         err = E_KAFKA_STORAGE_ERROR;
     a->leader_epoch = p->rep.leader_epoch;
     if (!err)

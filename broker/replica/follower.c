@@ -16,17 +16,11 @@ int64_t follower_fetch_offset(const struct partition *p)
     return log_end(p->log) > p->follower.leader_start ? log_end(p->log) : p->follower.leader_start;
 }
 
-/* Returns the first offset of the damage at the log's end; INT64_MAX if there is none. */
-static int64_t start_of_damaged_end(const struct partition *p)
-{
-    return ranges_next(log_damage(p->log), log_end(p->log) - 1).first;
-}
-
 /* A log with a damaged end may not know its last epoch, and an older one would look like a divergence. Once the log agrees with the
  * leader's, it can't diverge within this leader epoch. */
 int32_t follower_last_fetched_epoch(const struct partition *p)
 {
-    if (p->follower.agrees && start_of_damaged_end(p) < log_end(p->log))
+    if (p->follower.agrees && partition_has_damaged_end(p))
         return -1;
     return epochs_latest(log_epochs(p->log));
 }
@@ -43,19 +37,21 @@ bool follower_agrees_with_leader(const struct partition *p)
 
 /* ---- responses ---- */
 
-/* The log is truncated at the offset where it diverges from the leader's. */
-static struct follower_work plan_truncation(struct partitions *ps, struct partition *p, int32_t epoch,
-                                            int64_t end)
+static bool is_empty(const struct log *log)
 {
-    struct epoch_end own = log_epoch_end(p->log, epoch);
-    int64_t to = own.end < end ? own.end : end;
+    return log_start(log) == log_end(log);
+}
 
-    if (to < log_start(p->log))
-        to = log_start(p->log);
+/* After an unclean election, the logs may diverge before our start. The log then restarts there. So does an empty log, because only that
+ * makes it forget its last epoch. */
+static struct follower_work plan_truncation(struct partitions *ps, struct partition *p, int64_t to)
+{
+    const bool restarts = to < log_start(p->log) || is_empty(p->log);
+
     TRACE(ps->io, follower_truncates, log_name(p->log), (long long)to, (long long)log_end(p->log),
           p->rep.leader);
     p->follower.leader_hw = p->follower.leader_start = -1;
-    return (struct follower_work){.kind = WORK_TRUNCATE, .offset = to};
+    return (struct follower_work){.kind = restarts ? WORK_RESTART : WORK_TRUNCATE, .offset = to};
 }
 
 static void note_agreement(struct partitions *ps, struct partition *p)
@@ -66,23 +62,41 @@ static void note_agreement(struct partitions *ps, struct partition *p)
     repair_retry(ps, p);
 }
 
-/* A member of the ISR or the ELR doesn't diverge below the high watermark. If it seems to do so within its damaged end, it has only lost
- * the epochs that began there. These offsets must stay damaged: without them, the replica would count as whole and could be elected. */
-static struct follower_work plan_for_divergence(struct partitions *ps, struct partition *p,
-                                                const struct FetchResponse_PartitionData *in)
+/* Returns the offset up to which this log stays. Usually that is where the diverging epoch ends in either log. But a damaged log may have
+ * lost the epochs that began within its damage, and then the logs only seem to diverge there:
+ *
+ * - Within our damaged end. A member of the ISR or the ELR doesn't diverge below the leader's high watermark. These offsets must stay
+ *   damaged: without them, the replica would count as whole and could be elected.
+ * - Within the leader's damage. Our batches below our own high watermark are committed, and may be the last copy. */
+static int64_t find_common_end(const struct partitions *ps, const struct partition *p,
+                               const struct FetchResponse_PartitionData *in)
 {
-    const int32_t epoch = in->diverging_epoch.epoch;
-    const int64_t end = in->diverging_epoch.end_offset;
-    const bool has_lost_epochs = epoch == epochs_latest(log_epochs(p->log)) &&
-                                 start_of_damaged_end(p) <= end && end < in->high_watermark &&
-                                 replica_has_all_committed(ps, p, p->rep.self);
+    const struct FetchResponse_EpochEndOffset *leader = &in->diverging_epoch;
+    const int64_t damaged_from = partition_damaged_from(p, log_end(p->log));
+    int64_t own_end = log_epoch_end(p->log, leader->epoch).end;
 
-    if (!has_lost_epochs)
-        return plan_truncation(ps, p, epoch, end);
-    if (in->high_watermark < log_end(p->log))
-        return plan_truncation(ps, p, epoch, in->high_watermark);
+    if (damaged_from >= 0 && damaged_from <= leader->end_offset && leader->end_offset < in->high_watermark &&
+        leader->epoch == epochs_latest(log_epochs(p->log)) && replica_has_all_committed(ps, p, p->rep.self))
+        return in->high_watermark;
+    if (leader->damaged_from >= 0 && leader->damaged_from <= own_end && own_end < p->rep.hw)
+        own_end = p->rep.hw;
+    return own_end < leader->end_offset ? own_end : leader->end_offset;
+}
+
+/* If the whole log stays, it may be the source or the target of a repair. It is fetched again after a back-off. */
+static enum err plan_for_divergence(struct partitions *ps, struct partition *p,
+                                    const struct FetchResponse_PartitionData *in, struct follower_work *work)
+{
+    const int64_t end = find_common_end(ps, p, in);
+
+    if (end < 0) /* the leader names a later epoch than our fetch did */
+        return E_UNKNOWN_LEADER_EPOCH;
+    if (end < log_end(p->log) || is_empty(p->log)) {
+        *work = plan_truncation(ps, p, end);
+        return E_OK;
+    }
     note_agreement(ps, p);
-    return (struct follower_work){.kind = WORK_NONE};
+    return E_REPLICA_NOT_AVAILABLE;
 }
 
 /* A damaged leader epoch may be above the current one. The leader refuses a fetch that names it, so that batch is fetched again. Damage
@@ -101,7 +115,7 @@ static bool plan_truncation_of_future_epoch(struct partitions *ps, struct partit
     log_range_drop(&range);
     if (!is_last_batch)
         return false;
-    *work = plan_truncation(ps, p, p->rep.leader_epoch, log_end(p->log));
+    *work = plan_truncation(ps, p, first);
     return true;
 }
 
@@ -126,7 +140,7 @@ static enum err plan_restart(struct partitions *ps, struct partition *p, int64_t
 static struct follower_work plan_work_before_append(struct partitions *ps, const struct partition *p,
                                                     struct slice records)
 {
-    const int64_t end = log_end(p->log), damaged = start_of_damaged_end(p);
+    const int64_t end = log_end(p->log), damaged = partition_damaged_from(p, end);
     struct batch_view first;
     int64_t base;
 
@@ -136,7 +150,7 @@ static struct follower_work plan_work_before_append(struct partitions *ps, const
         return (struct follower_work){.kind = WORK_RESTART, .offset = base, .precedes_append = true};
     /* Our last batch is damaged, so its end was a guess, and the leader's batch overlaps it. That batch isn't checked yet and may begin
      * before our log's start, so only damaged offsets are truncated. */
-    if (damaged < end && !batch_head(records, &first) && first.base_offset < end)
+    if (damaged >= 0 && !batch_head(records, &first) && first.base_offset < end)
         return (struct follower_work){.kind = WORK_TRUNCATE,
                                       .offset = first.base_offset > damaged ? first.base_offset : damaged};
     return (struct follower_work){.kind = WORK_NONE};
@@ -198,10 +212,8 @@ enum err follower_apply(struct partitions *ps, struct partition *p,
         return plan_restart(ps, p, start, work);
     if (err)
         return err;
-    if (in->diverging_epoch.epoch >= 0) {
-        *work = plan_for_divergence(ps, p, in);
-        return E_OK;
-    }
+    if (in->diverging_epoch.epoch >= 0)
+        return plan_for_divergence(ps, p, in, work);
     p->follower.leader_hw = in->high_watermark;
     p->follower.leader_start = in->log_start_offset < offset ? in->log_start_offset : offset;
     if (is_old_format(in->records))

@@ -25,6 +25,7 @@ struct damaged_replica {
     struct partition *partition;
     struct list due; /* in repairer.due, unless it waits for `backoff` */
     struct backoff backoff;
+    int64_t found_ms;
     enum repair_state state;
     enum replica_damage reported;
     enum repair_obstacle logged;
@@ -80,6 +81,18 @@ static bool is_damaged(const struct partition *p)
     return log_damage(p->log)->n > 0;
 }
 
+int64_t partition_damaged_from(const struct partition *p, int64_t end)
+{
+    int64_t first = ranges_next(log_damage(p->log), end - 1).first;
+
+    return first < end ? first : -1;
+}
+
+bool partition_has_damaged_end(const struct partition *p)
+{
+    return partition_damaged_from(p, log_end(p->log)) >= 0;
+}
+
 static bool has_damage_in(const struct partition *p, struct offset_range range)
 {
     return range.first < range.end && ranges_next(log_damage(p->log), range.first).first < range.end;
@@ -112,12 +125,12 @@ static bool may_copy_committed(const struct partitions *ps, const struct partiti
 bool partition_may_have_lost_epoch(const struct partitions *ps, const struct partition *p, int32_t follower,
                                    int32_t last_epoch, int64_t end)
 {
-    int64_t damaged = ranges_next(log_damage(p->log), end - 1).first;
+    int64_t damaged = partition_damaged_from(p, end);
     /* The previous leader had everything that was committed before this epoch. A log that ends in its epoch is a part of its log. */
     bool has_previous_log =
         last_epoch == p->rep.leader_epoch - 1 && p->rep.role == ROLE_LEADER && end <= p->rep.epoch_start_hw;
 
-    return damaged < end && damaged <= p->rep.hw &&
+    return damaged >= 0 && damaged <= p->rep.hw &&
            (has_previous_log || replica_has_all_committed(ps, p, follower));
 }
 
@@ -541,24 +554,28 @@ static struct damaged_replica *find_or_add_replica(struct partitions *ps, struct
     if (d)
         return d;
     d = p->damaged = heap_alloc(ps->heap, sizeof(*d));
-    *d = (struct damaged_replica){.repairer = ps->repairer, .partition = p};
+    *d =
+        (struct damaged_replica){.repairer = ps->repairer, .partition = p, .found_ms = partitions_now_ms(ps)};
     list_init(&d->due);
     backoff_init(&d->backoff, on_backoff_ended);
     d->backoff.first_ms = RETRY_FIRST_MS;
     return d;
 }
 
-/* A leader that yields to the ELR agrees with no follower, so none can be the source of a repair. The controller elects no member of the
- * ELR that reports damage, and all would wait for ever. So after a failed round, such a member withdraws its report if its end is
- * intact. It reports the damage again when it leads, or agrees with a leader. */
+/* True if this member of the ELR has to withdraw its report of damage, to end a deadlock:
+ *
+ *     the leader has lost its end, and refuses all fetches until a member of the ELR is elected (partition_yields_to_follower())
+ *     so no follower has compared its log with the leader's, and none may be the source of our repair
+ *     and the controller doesn't elect us while we report damage
+ *
+ * Electing us loses nothing if our end is intact. We report the damage again as soon as we lead, or agree with a leader. */
 static bool must_lead_before_repair(const struct damaged_replica *d)
 {
     const struct partition *p = d->partition;
     const struct image_partition *ip = partition_in_image(d->repairer->ps, p);
 
     return d->state == REPAIR_WAITING && p->rep.role == ROLE_FOLLOWER && !follower_agrees_with_leader(p) &&
-           ip && ids_has(partition_elr(ip), p->rep.self) &&
-           !ranges_contain(log_damage(p->log), log_end(p->log) - 1);
+           ip && ids_has(partition_elr(ip), p->rep.self) && !partition_has_damaged_end(p);
 }
 
 static void report(struct damaged_replica *d, enum replica_damage damage)
@@ -656,7 +673,7 @@ bool partition_yields_to_follower(struct partitions *ps, struct partition *p, in
     const struct replica *f;
     const struct image_partition *ip;
 
-    if (!ranges_contain(log_damage(p->log), end - 1) || (!diverges && end != p->rep.epoch_start))
+    if (partition_damaged_from(p, end) < 0 || (!diverges && end != p->rep.epoch_start))
         return false;
     f = replication_follower(&p->rep, follower);
     ip = partition_in_image(ps, p);
@@ -674,6 +691,11 @@ enum repair_state partition_repair_state(const struct partition *p)
     if (p->rep.n == 0 && p->rep.role == ROLE_LEADER)
         return REPAIR_IMPOSSIBLE;
     return p->damaged && p->damaged->state != REPAIR_NONE ? p->damaged->state : REPAIR_RUNNING;
+}
+
+int64_t partition_damage_age_ms(const struct partitions *ps, const struct partition *p)
+{
+    return p->damaged ? partitions_now_ms(ps) - p->damaged->found_ms : 0;
 }
 
 uint64_t partitions_damage_found(const struct partitions *ps)

@@ -1,5 +1,6 @@
 /* Repairs the damaged replicas of one serving loop from the other replicas, one at a time. log/damage/repair.h works on the log, and
- * api/records/read_replica.c is the other side. The controller is told while a replica is damaged, and prefers other leaders.
+ * api/records/read_replica.c is the other side. Damage is reported to the controller, which then prefers other leaders.
+ * The one exception is a replica that can't be repaired until it leads.
  *
  * A round asks each other replica in turn, and ends early when the log is whole:
  *
@@ -28,6 +29,8 @@ enum repair_state {
     REPAIR_IMPOSSIBLE, /* every other replica has answered that it lacks these offsets too */
 };
 
+/* If the offset before `end` is damaged, returns the first offset of that damage. Otherwise returns -1. */
+int64_t partition_damaged_from(const struct partition *p, int64_t end);
 /* log_damage() has the offsets. */
 enum repair_state partition_repair_state(const struct partition *p);
 /* Turns the error of a read into the one for a consumer. Clients retry after E_KAFKA_STORAGE_ERROR, and find the next leader.
@@ -67,6 +70,9 @@ void partition_hold_compaction(struct partitions *ps, struct partition *p); /* f
 
 /* ---- for the other files of replica/ ---- */
 
+bool partition_has_damaged_end(const struct partition *p);
+int64_t partition_damage_age_ms(const struct partitions *ps,
+                                const struct partition *p); /* since it was found */
 /* True for members of the ISR and the ELR. Below the high watermark their logs equal the leader's. */
 bool replica_has_all_committed(const struct partitions *ps, const struct partition *p, int32_t broker);
 struct repairer *repairer_new(struct partitions *ps);

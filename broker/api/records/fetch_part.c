@@ -106,6 +106,7 @@ static enum err find_divergence(const struct fetch_read *read)
     if (read->reader->is_broker && partition_yields_to_follower(read->owner->partitions, read->partition,
                                                                 read->reader->replica, end.end, diverges))
         return E_REPLICA_NOT_AVAILABLE;
+    part->damaged_from = read->reader->is_broker ? partition_damaged_from(p, end.end) : -1;
     if (diverges)
         part->diverging = end;
     return E_OK;

@@ -253,14 +253,13 @@ static void init_with_two_epochs(struct cluster *c)
     three_nodes_run(&c->nodes, 130000);
 }
 
-/* Node 0 loses its leader epochs and all batches but the first. It starts before node 1, so it leads. */
+/* Node 0 loses its leader epochs and all batches but the first. It starts while node 1 is down, so it leads. */
 static void start_without_last_epoch(struct cluster *c)
 {
     CHECK_OK(sim_file_cut(c->nodes.sim, 1, SEGMENT, (int64_t)c->len / BATCHES));
     CHECK_OK(sim_file_remove(c->nodes.sim, 1, "/data/0/t-0/leader-epoch-checkpoint"));
     weir_node_start(c->nodes.v[2]);
     start_and_run(c, 0);
-    start_and_run(c, 1);
 }
 
 /* A leader has lost its last batches and leader-epoch-checkpoint, so it doesn't know the follower's last epoch. That isn't taken for a
@@ -273,6 +272,7 @@ TEST(replica_repair, a_leader_without_epochs_is_repaired_from_its_follower)
     crash_all(&c);
     flip_batch(&c, 1, BATCHES - 1);
     start_without_last_epoch(&c);
+    start_and_run(&c, 1);
     CHECK(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired) > 0);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 0);
     three_nodes_drop(&c.nodes);
@@ -290,9 +290,65 @@ TEST(replica_repair, a_leader_without_epochs_is_repaired_from_the_previous_leade
     weir_node_crash(c.nodes.v[1], SIM_POWER);
     crash_all(&c);
     start_without_last_epoch(&c);
+    start_and_run(&c, 1);
     CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 0);
     CHECK_EQ(three_nodes_replica_size(&c.nodes, 1, 0), size);
     CHECK(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired) > 0);
+    three_nodes_drop(&c.nodes);
+}
+
+static const struct {
+    int uncommitted_batches;
+} last_copies[] = {{0}, {1}};
+
+/* The last copy of a committed batch is on a replica that has missed several elections, and the leader has lost the batch's epoch. The
+ * replica keeps everything below its own high watermark, and supplies it. */
+TEST_EACH(replica_repair, a_follower_keeps_committed_batches_that_its_leader_has_lost, last_copies)
+{
+    struct cluster c;
+    int64_t size;
+
+    init_with_two_epochs(&c);
+    size = three_nodes_replica_size(&c.nodes, 1, 0);
+    weir_node_crash(c.nodes.v[0], SIM_PROCESS);
+    for (int i = 0; i < row->uncommitted_batches; i++)
+        three_nodes_produce(&c.nodes, 1, c.topic, 0, 1);
+    three_nodes_run(&c.nodes, 130000);
+    weir_node_crash(c.nodes.v[1], SIM_POWER);
+    crash_all(&c);
+    start_without_last_epoch(&c);
+    restart(&c, 0);
+    start_and_run(&c, 1);
+    for (int i = 0; i < 2; i++)
+        CHECK_EQ(three_nodes_replica_size(&c.nodes, i, 0), size);
+    CHECK(sim_file_size(c.nodes.sim, 1, "/data/0/t-0/weir-damage") < 0);
+    three_nodes_drop(&c.nodes);
+}
+
+/* After an unclean election, a follower has committed other batches than the leader has. It truncates them even though the leader's end
+ * is damaged, because the logs differ before that damage. */
+TEST(replica_repair, damage_does_not_hide_an_earlier_divergence)
+{
+    struct cluster c;
+
+    cluster_init(&c, 1, 2);
+    three_nodes_set(&c.nodes, "unclean.leader.election.enable", "true");
+    three_nodes_set(&c.nodes, "retention.ms", "-1");
+    weir_node_crash(c.nodes.v[1], SIM_PROCESS);
+    for (int leader = 0; leader < 2; leader++) {
+        CHECK(sim_call(c.nodes.sim, c.nodes.client, LOOP_NET, three_nodes_client_dial, &c.nodes));
+        three_nodes_run(&c.nodes, 1000);
+        for (int i = 0; i < 2; i++)
+            three_nodes_produce(&c.nodes, leader, c.topic, 0, 1);
+        three_nodes_run(&c.nodes, 130000);
+        weir_node_crash(c.nodes.v[leader], SIM_PROCESS);
+        if (leader == 0)
+            CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES * (BATCHES + 1)));
+        start_and_run(&c, 1 - leader);
+    }
+    start_and_run(&c, 1);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 1, TR_follower_truncates), 1);
+    CHECK_EQ(three_nodes_log_count(&c.nodes, 0, TR_damage_repaired), 0);
     three_nodes_drop(&c.nodes);
 }
 
@@ -378,18 +434,22 @@ static enum err produce_error(struct cluster *c, int32_t sequence)
     return err_of_wire(out->responses.v[0].partition_responses.v[0].error_code);
 }
 
-/* Damage may hide a producer's last batch. Until it is repaired, a leader takes only the sequences that it can check. */
+/* Damage may hide a producer's last batch. Until it is repaired, a leader takes only the sequences that it can check. It takes a
+ * producer's first batch once that is too late to be a retry. */
 TEST(replica_repair, an_unknown_sequence_waits_for_the_repair)
 {
     struct cluster c;
 
     cluster_init(&c, 3, 2);
+    three_nodes_set(&c.nodes, "retention.ms", "-1");
     flip_batch(&c, 0, 2);
     weir_node_crash(c.nodes.v[1], SIM_PROCESS);
     three_nodes_run(&c.nodes, 2000);
     restart(&c, 0);
     three_nodes_run(&c.nodes, 5000);
     CHECK(fetch_error(&c, 2) == E_KAFKA_STORAGE_ERROR);
+    CHECK(produce_error(&c, 0) == E_KAFKA_STORAGE_ERROR);
+    three_nodes_run(&c.nodes, 300000);
     CHECK(produce_error(&c, 5) == E_KAFKA_STORAGE_ERROR);
     CHECK_OK(produce_error(&c, 0));
     CHECK_OK(produce_error(&c, 1));

@@ -406,3 +406,28 @@ TEST(replica_log, records_after_a_truncation_are_compacted_again)
     CHECK(checkpoint_of(&w, "/data/0/cleaner-offset-checkpoint") <= 1);
     three_nodes_drop(&w);
 }
+
+/* Retention has emptied a replica, and an unclean election then chooses one that ends earlier. The empty one follows the new leader. */
+TEST(replica_log, an_empty_replica_follows_a_shorter_log)
+{
+    static const char *const retaining[] = {"log.retention.check.interval.ms=1000"};
+    struct uuid topic;
+    struct three_nodes w;
+
+    three_nodes_init_with(&w, 2, retaining, 1);
+    topic = three_nodes_topic(&w, 1, 2, "unclean.leader.election.enable", "true");
+    weir_node_crash(w.v[1], SIM_PROCESS);
+    three_nodes_produce(&w, 0, topic, 0, 9);
+    three_nodes_run(&w, 70000);
+    CHECK_EQ(three_nodes_replica_size(&w, 0, 0), -1);
+    three_nodes_set(&w, "retention.ms", "-1");
+    sim_pause(w.sim, 1, true);
+    weir_node_start(w.v[1]);
+    three_nodes_run(&w, 40000);
+    CHECK(sim_call(w.sim, w.client, LOOP_NET, three_nodes_client_dial, &w));
+    three_nodes_run(&w, 1000);
+    three_nodes_produce(&w, 1, topic, 0, 1);
+    sim_pause(w.sim, 1, false);
+    CHECK(sim_run(w.sim, are_replicas_of_one_size, &w, 20 * NS_PER_S));
+    three_nodes_drop(&w);
+}

@@ -9,7 +9,8 @@
  *    follower copies a plausible epoch unchecked. So either is falsified only while all replicas are whole, and nothing else is damaged
  *    until that is repaired. If partitions get new replicas, the wrong epoch is an impossible one. It never looks like a wrong digit
  *    in the file: it isn't that of the next or the previous batch, and the only batch of an epoch gets one that is out of order.
- * 5. In a compacted log no damage leaves valid batches in rising order: compaction could have left the same. */
+ * 5. In a compacted log no damage leaves valid batches in rising order: compaction could have left the same. So a replica with a
+ *    flipped offset gets no further damage, which could remove the only batch that contradicts that offset. */
 #include "injector.h"
 #include "base/codec.h"
 #include "log/damage/ranges.h"
@@ -398,6 +399,8 @@ static bool damage_replica(struct attempt *a, const struct replica_files *victim
 {
     a->victim = victim;
     if (victim->batches.n == 0 || victim->swapping || has_false_epoch(a))
+        return false;
+    if (a->target->name.compacted && victim->has_flipped_offset) /* rule 5 */
         return false;
     for (int i = 0; i < TRIES; i++) {
         bool rare_chance = i == 0 && victim->stopped_cleanly && random_below(a, 4) == 0;

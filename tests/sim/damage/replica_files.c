@@ -80,6 +80,7 @@ static void read_batches(struct replica_files *r, int segment)
 
             NOTE_FLAW(r, "%s has no valid batch at position %zu", s->path, at);
             r->has_flipped_epoch |= flipped && flipped->in_epoch;
+            r->has_flipped_offset |= flipped && !flipped->in_epoch;
             if (parsed)
                 *vector_add(r->arena, &r->invalid) = v;
             at++;

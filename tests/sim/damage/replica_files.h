@@ -45,6 +45,7 @@ struct replica_files {
     bool stopped_cleanly;
     bool swapping;          /* a segment is being replaced */
     bool has_flipped_epoch; /* in one of its batches */
+    bool has_flipped_offset;
     /* The first reason why its records aren't whole; NULL: every byte belongs to a valid batch, and no offset is missing. */
     const char *flaw;
 };

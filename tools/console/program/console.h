@@ -85,7 +85,8 @@ bool console_conf_prefer_idempotence(struct console *c);
 bool console_create_client(struct console *c, rd_kafka_type_t type);
 /* True if no broker has ever responded, and all have failed or the deadline has passed. Call rd_kafka_poll() first. */
 bool console_cannot_connect(const struct console *c, int64_t deadline_us);
-const char *console_connect_failure(struct console *c); /* says why, and what to do */
+/* Returns a message for the user: why no broker could be reached, and what to do about it. */
+const char *console_connect_failure(struct console *c);
 /* Frees c->rk. If that takes long, the process ends with `exit_code` instead. */
 void console_destroy_client(struct console *c, int exit_code);
 /* Reads the properties that say how lines are read or written: from a file flag, then from two list flags. */

@@ -9,7 +9,7 @@ struct sql_writer {
     const char *transactional_id; /* NULL: none */
     VECTOR(rd_kafka_topic_t *) topics;
     bool in_transaction;
-    uintptr_t n_sent; /* each record carries its number */
+    uintptr_t n_sent; /* numbers the records, so that the delivery report of the last one is recognized */
     struct sql_offset last_written;
     bool has_failed;
     struct sql_error failure; /* the first lasting error, or else the first error */
@@ -286,7 +286,8 @@ static bool request_topic(rd_kafka_t *client, const struct sql_topic *topic,
     for (int i = 0; i < settings->n; i++)
         rd_kafka_NewTopic_set_config(request, settings->v[i].name, settings->v[i].value);
     rd_kafka_CreateTopics(client, &request, 1, NULL, queue);
-    while (!event && !console_is_interrupted()) /* a timeout is an event, too */
+    /* This needs no deadline: librdkafka also sends an event if the request times out. */
+    while (!event && !console_is_interrupted())
         event = rd_kafka_queue_poll(queue, SLICE_MS);
 
     const bool ok = event ? check_creation(event, topic->name, e) : sql_fail_interrupted(e);

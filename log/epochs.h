@@ -29,11 +29,11 @@ struct epochs {
     VECTOR(struct epoch_row);
 };
 
-/* How far opening a log has come with its epochs. That decides what the epoch of a batch is compared with. */
+/* How far opening a log has come with its epochs. */
 enum epochs_state {
-    EPOCHS_UNCHECKED, /* below the recovery point with nothing, and from there on with its neighbours */
-    EPOCHS_LOST,      /* with its neighbours */
-    EPOCHS_KNOWN      /* with the rows */
+    EPOCHS_UNCHECKED, /* the file isn't checked yet, so only batches after the recovery point are judged */
+    EPOCHS_LOST,      /* the file is missing or wrong, so a batch's epoch is compared with its neighbours */
+    EPOCHS_KNOWN      /* a batch's epoch is compared with the rows */
 };
 
 /* Both fields are -1 if the epoch is unknown. */
@@ -62,7 +62,7 @@ int32_t epochs_at(const struct epochs *e, int64_t offset); /* of the batch at th
 struct epoch_end epochs_end_of(const struct epochs *e, int32_t epoch, int64_t log_end);
 
 bool epochs_contain(const struct epochs *e, int32_t epoch);
-/* No wrong digit in the file makes such a difference, and hardly ever do exactly so many elections lie between two batches. */
+/* True if exactly one bit differs, bit 16 or higher. That suggests a flipped bit, and neither elections nor a wrong digit in the file. */
 bool epochs_differ_in_one_high_bit(int32_t a, int32_t b);
 
 /* The leader epochs around a batch; -1: not known. */

@@ -108,7 +108,7 @@ struct log_start {
     /* The directory may be a deleted topic's, so its records count only if partition.metadata names this topic. */
     bool needs_id;
     bool foreign; /* Kafka may have written the files last, so gaps between segments prove no loss */
-    enum epochs_state epochs; /* the recovery's own; leave it zero */
+    enum epochs_state epochs; /* set during recovery; callers leave it zero */
     struct log_dir_last_run past;
 };
 /* Opens the log at dir->path/name. If it has never existed, it is empty, and its first append creates the directory.
@@ -199,6 +199,8 @@ struct epoch_end log_epoch_end(const struct log *log, int32_t epoch);
 /* ---- damage ---- */
 /* The offsets whose batches are known to be damaged or missing. Reading one returns E_CORRUPT_MESSAGE until repair.h has replaced it. */
 const struct ranges *log_damage(const struct log *log);
+/* True if leader epochs that began within the damage may be unknown, because leader-epoch-checkpoint was lost or didn't have them yet. */
+bool log_may_lack_epochs(const struct log *log);
 /* Adds to them, as far as the log reaches. It is for whoever reads a batch and finds its CRC wrong. A lent log ignores it. */
 void log_note_damage(struct log *log, struct offset_range r);
 

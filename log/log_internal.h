@@ -67,6 +67,7 @@ struct log_damage {
     /* A repair has put batches back from these offsets on; INT64_MAX: it hasn't. */
     int64_t reindex_from; /* producers and .txnindex don't have them yet */
     int64_t compact_from; /* compaction hasn't seen them yet */
+    bool hides_epochs;    /* log_may_lack_epochs() */
     bool unsaved;
     struct ranges gaps; /* between segments, where nothing was lost. They have files of their own (gaps.c) */
 };

@@ -42,8 +42,8 @@ static bool is_empty(const struct log *log)
     return log_start(log) == log_end(log);
 }
 
-/* After an unclean election, the logs may diverge before our start. The log then restarts there. So does an empty log, because only that
- * makes it forget its last epoch. */
+/* After an unclean election, the logs may diverge before our start. The log then restarts there. An empty log also restarts, because
+ * a truncation would keep its last epoch. */
 static struct follower_work plan_truncation(struct partitions *ps, struct partition *p, int64_t to)
 {
     const bool restarts = to < log_start(p->log) || is_empty(p->log);
@@ -83,7 +83,7 @@ static int64_t find_common_end(const struct partitions *ps, const struct partiti
     return own_end < leader->end_offset ? own_end : leader->end_offset;
 }
 
-/* If the whole log stays, it may be the source or the target of a repair. It is fetched again after a back-off. */
+/* If nothing has to be truncated, the log counts as agreeing, so that repairs can run. The error makes it fetch again after a back-off. */
 static enum err plan_for_divergence(struct partitions *ps, struct partition *p,
                                     const struct FetchResponse_PartitionData *in, struct follower_work *work)
 {

@@ -1,6 +1,6 @@
 /* Repairs the damaged replicas of one serving loop from the other replicas, one at a time. log/damage/repair.h works on the log, and
  * api/records/read_replica.c is the other side. Damage is reported to the controller, which then prefers other leaders.
- * The one exception is a replica that can't be repaired until it leads.
+ * A replica withdraws its report if it must lead before it can be repaired.
  *
  * A round asks each other replica in turn, and ends early when the log is whole:
  *

@@ -391,8 +391,8 @@ static int64_t log_start_in_other_dirs(const struct search *s, struct slice topi
     return start;
 }
 
-/* True if Kafka may have written the partition last. After a crash, a missing row of its topic doesn't prove that: the crash may have
- * interrupted the first checkpoint of a new replica. */
+/* True if Kafka may have written the partition last. A missing row in weir-topic-checkpoint suggests that. But a crash during a new
+ * replica's first checkpoint also leaves none. */
 static bool is_foreign(const struct search *s, int dir, const int64_t rows[ROWS_KINDS])
 {
     const struct log_dir_last_run *past = &s->log_dirs->dirs[dir].past;

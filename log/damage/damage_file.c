@@ -3,7 +3,8 @@
  *
  *     0                   version
  *     1470 1470           reindex_from and compact_from of struct log_damage
- *     1470 1500           a line for each range: its first offset, and the offset after its last */
+ *     1470 1500           a line for each range: its first offset, and the offset after its last
+ *     0 0                 only if log_may_lack_epochs(). Version 0.1.0 ignores this empty range */
 #include "base/text.h"
 #include "log/log_internal.h"
 #include "log/whole_file.h"
@@ -21,6 +22,11 @@ const struct log_damage *log_damage_state(const struct log *log)
 const struct ranges *log_damage(const struct log *log)
 {
     return &log_damage_state(log)->ranges;
+}
+
+bool log_may_lack_epochs(const struct log *log)
+{
+    return log_damage_state(log)->hides_epochs;
 }
 
 struct log_damage *log_damage_edit(struct log *log)
@@ -105,6 +111,7 @@ static bool parse_damage(struct log *log, struct slice text)
         if (!take_pair(&text, &r.first, &r.end))
             return false;
         ranges_add(&d->ranges, log->env->heap, r);
+        d->hides_epochs |= r.end == 0;
     }
     d->unsaved = false;
     return true;
@@ -137,6 +144,8 @@ static enum err write_damage_file(struct log *log, const char *dir)
     bytes_printf(&text, "0\n%lld %lld\n", (long long)d->reindex_from, (long long)d->compact_from);
     for (int i = 0; i < d->ranges.n; i++)
         bytes_printf(&text, "%lld %lld\n", (long long)d->ranges.v[i].first, (long long)d->ranges.v[i].end);
+    if (d->hides_epochs)
+        bytes_printf(&text, "0 0\n");
     err = whole_file_replace(log->env->io, dir, DAMAGE_FILE, bytes_slice(&text));
     bytes_drop(&text);
     return err;
@@ -159,6 +168,7 @@ enum err log_damage_save(struct log *log)
 
     if (!d || !d->unsaved || !log->dir_exists)
         return E_OK;
+    d->hides_epochs &= d->ranges.n > 0;
     dir = log_path(log);
     err = d->ranges.n > 0 || d->reindex_from < INT64_MAX || d->compact_from < INT64_MAX
               ? write_damage_file(log, dir)

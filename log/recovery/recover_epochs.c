@@ -69,8 +69,9 @@ static bool is_file_wrong(const struct log *log, const struct comparison *c)
 }
 
 /* E_MALFORMED: log->epochs is wrong. Otherwise, if a batch is wrong, it sets *damaged to that batch's last offset. */
-static enum err check_saved_epochs(struct log *log, int64_t *damaged)
+static enum err check_saved_epochs(struct log *log, const struct epochs *scanned, int64_t *damaged)
 {
+    const int32_t next_epoch = epochs_at(scanned, log->recovered); /* -1: there was no scan */
     struct comparison c = {.next = log->start};
     enum err err = E_OK;
 
@@ -82,6 +83,7 @@ static enum err check_saved_epochs(struct log *log, int64_t *damaged)
     }
     if (!err)
         err = compare_at(log, &c, log->recovered - 1);
+    c.is_out_of_order |= next_epoch >= 0 && next_epoch < c.last_epoch;
     if (!err && is_file_wrong(log, &c))
         err = E_MALFORMED;
     if (!err && c.n_different > 0)
@@ -122,6 +124,16 @@ static void merge_scanned_epochs(struct log *log, struct epochs *scanned)
     epochs_merge(&log->epochs, scanned);
 }
 
+/* True if the log is damaged where only its batches would have shown the epochs. */
+static bool does_damage_hide_epochs(const struct log *log)
+{
+    const struct log_start *from = log->opening;
+
+    if (from->epochs == EPOCHS_LOST)
+        return log_damage(log)->n > 0;
+    return !from->past.clean && ranges_next(log_damage(log), from->recovery_point).first < INT64_MAX;
+}
+
 enum err log_recover_epochs(struct log *log, const char *path)
 {
     struct epochs scanned = log->epochs, saved;
@@ -133,7 +145,7 @@ enum err log_recover_epochs(struct log *log, const char *path)
     err = epochs_load(&saved, log->env->io, path);
     epochs_merge(&log->epochs, &saved);
     if (!err)
-        err = check_saved_epochs(log, &damaged);
+        err = check_saved_epochs(log, &scanned, &damaged);
     if (err == E_MALFORMED)
         TRACE(log->env->io, log_epochs_rebuilt, log->name);
     if (err == E_NOENT || err == E_MALFORMED) {
@@ -147,6 +159,8 @@ enum err log_recover_epochs(struct log *log, const char *path)
     (void)epochs_truncate_start(&log->epochs, log->start);
     (void)epochs_truncate_end(&log->epochs, log->end);
     log->epochs_dirty = !epochs_are_equal(&log->epochs, &saved);
+    if (does_damage_hide_epochs(log))
+        log_damage_edit(log)->hides_epochs = true;
     log->opening->epochs = EPOCHS_KNOWN;
     epochs_drop(&scanned);
     epochs_drop(&saved);

@@ -46,7 +46,7 @@ response
             DivergingEpoch        EpochEndOffset            12+   tag=0
                 Epoch             int32                     12+   default=-1
                 EndOffset         int64                     12+   default=-1
-                # weir's own. The leader's log is damaged from here up to EndOffset, so it may not know an epoch that began there.
+                # weir's own. The leader's log is damaged from here up to EndOffset, and it may have lost the epochs that began there.
                 DamagedFrom       int64                     12+   tag=0x7000 default=-1
             CurrentLeader         LeaderIdAndEpoch          12+   tag=1
                 LeaderId          int32                     12+   default=-1 entity=brokerId

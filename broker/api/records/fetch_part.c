@@ -106,7 +106,9 @@ static enum err find_divergence(const struct fetch_read *read)
     if (read->reader->is_broker && partition_yields_to_follower(read->owner->partitions, read->partition,
                                                                 read->reader->replica, end.end, diverges))
         return E_REPLICA_NOT_AVAILABLE;
-    part->damaged_from = read->reader->is_broker ? partition_damaged_from(p, end.end) : -1;
+    part->damaged_from = -1;
+    if (read->reader->is_broker && log_may_lack_epochs(partition_log(p)))
+        part->damaged_from = partition_damaged_from(p, end.end);
     if (diverges)
         part->diverging = end;
     return E_OK;

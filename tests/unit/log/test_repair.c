@@ -124,7 +124,7 @@ TEST(repair, finds_a_wrong_epoch_in_the_first_batch)
 
 static void load_golden_file(struct repair_world *w)
 {
-    static const char golden[] = "0\n9223372036854775807 7\n3 5\n9 10\n";
+    static const char golden[] = "0\n9223372036854775807 7\n3 5\n9 10\n0 0\n";
     char text[sizeof(golden)] = "";
     size_t got;
 

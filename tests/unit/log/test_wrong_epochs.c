@@ -12,6 +12,7 @@ struct run {
     int roll_at; /* the first batch of the second segment; BATCHES: there is none */
     int batch;   /* to be damaged */
     uint8_t mask;
+    int recovery_point; /* at a crash; 0: the stop is clean */
 };
 
 /* Each bit of `history` says whether an election lies between two batches. */
@@ -38,9 +39,13 @@ static int64_t write_replicas(struct run *r)
     return size;
 }
 
-static void open_and_read(struct repair_world *w)
+static void open_and_read(struct run *r)
 {
-    CHECK_OK(repair_world_open(w, w->io, true));
+    struct repair_world *w = &r->w;
+
+    if (r->recovery_point > 0)
+        w->recovery_point[0] = r->recovery_point;
+    CHECK_OK(repair_world_open(w, w->io, r->recovery_point == 0));
     for (int64_t offset = 0; offset < BATCHES; offset++) {
         struct log_range range;
 
@@ -69,7 +74,7 @@ static void flip_batch_and_repair(struct loop *loop, void *arg)
 
     (void)snprintf(path, sizeof(path), "data/events-0/%020d.log", base);
     CHECK_OK(sim_file_flip(r->w.sim, 1, path, at + BATCH_MAGIC_AT - 1, r->mask));
-    open_and_read(&r->w);
+    open_and_read(r);
     damage = log_damage(r->w.logs[0]);
     CHECK(damage->n == 1 && damage->v[0].first == r->batch && damage->v[0].end == r->batch + 1);
     CHECK_OK(repair_world_repair(&r->w, 0));
@@ -85,15 +90,18 @@ static bool breaks_order(const struct run *r)
     return (i > 0 && epoch < r->epochs[i - 1]) || (i + 1 < BATCHES && epoch > r->epochs[i + 1]);
 }
 
-/* If a batch's epoch is out of order, exactly that batch counts as damaged, and it is repaired. */
-TEST(wrong_epochs, a_batch_out_of_order_is_repaired)
+static const int recovery_points[] = {0, 3, 4, BATCHES};
+
+/* If a synced batch's epoch is out of order, exactly that batch counts as damaged, and it is repaired. That also holds after a crash. */
+TEST_EACH(wrong_epochs, a_batch_out_of_order_is_repaired, recovery_points)
 {
-    struct run r = {0};
+    const int synced = *row > 0 ? *row : BATCHES;
+    struct run r = {.recovery_point = *row};
 
     for (int history = 0; history < HISTORIES; history++) {
         set_history(&r, history);
         for (r.roll_at = 1; r.roll_at <= BATCHES; r.roll_at++) {
-            for (int flip = 0; flip < BATCHES * BITS; flip++) {
+            for (int flip = 0; flip < synced * BITS; flip++) {
                 r.batch = flip / BITS;
                 r.mask = (uint8_t)(1 << flip % BITS);
                 if (breaks_order(&r))
@@ -115,7 +123,7 @@ static void flip_each_digit(struct loop *loop, void *arg)
     for (int flip = 0; flip < (int)len / 2 * BITS; flip++) { /* every other byte is a digit */
         CHECK_OK(sim_file_put(r->w.sim, 1, path, text, len));
         CHECK_OK(sim_file_flip(r->w.sim, 1, path, flip / BITS * 2, (uint8_t)(1 << flip % BITS)));
-        open_and_read(&r->w);
+        open_and_read(r);
         CHECK_EQ(log_damage(r->w.logs[0])->n, 0);
         repair_world_check_equal(&r->w);
         repair_world_close(&r->w);

@@ -242,6 +242,24 @@ TEST_EACH(replica_repair, unregistering_a_dead_eligible_replica_ends_the_wait_fo
     three_nodes_drop(&c.nodes);
 }
 
+/* Returns the error of a consumer's fetch from node 0. */
+static enum err fetch_error(struct cluster *c, int64_t offset)
+{
+    struct FetchRequest *in = wire_in(&c->nodes.requests[0], API_Fetch);
+    struct arena *a = &c->nodes.requests[0].arena;
+    const struct FetchResponse *out;
+
+    CHECK(sim_call(c->nodes.sim, c->nodes.client, LOOP_NET, three_nodes_client_dial, &c->nodes));
+    three_nodes_run(&c->nodes, 1000);
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
+    in->topics.v[0].topic_id = c->topic;
+    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
+    in->topics.v[0].partitions.v[0].fetch_offset = offset;
+    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
+    out = three_nodes_request(&c->nodes, 0, in);
+    return err_of_wire(out->responses.v[0].partitions.v[0].error_code);
+}
+
 static void init_with_two_epochs(struct cluster *c)
 {
     cluster_init(c, 1, 2);
@@ -317,6 +335,8 @@ TEST_EACH(replica_repair, a_follower_keeps_committed_batches_that_its_leader_has
     weir_node_crash(c.nodes.v[1], SIM_POWER);
     crash_all(&c);
     start_without_last_epoch(&c);
+    CHECK(fetch_error(&c, 1) == E_KAFKA_STORAGE_ERROR);
+    three_nodes_run(&c.nodes, 130000); /* it saves the epochs that are left */
     restart(&c, 0);
     start_and_run(&c, 1);
     for (int i = 0; i < 2; i++)
@@ -325,9 +345,14 @@ TEST_EACH(replica_repair, a_follower_keeps_committed_batches_that_its_leader_has
     three_nodes_drop(&c.nodes);
 }
 
-/* After an unclean election, a follower has committed other batches than the leader has. It truncates them even though the leader's end
- * is damaged, because the logs differ before that damage. */
-TEST(replica_repair, damage_does_not_hide_an_earlier_divergence)
+static const struct {
+    int intact_batches;
+    bool has_lost_epochs;
+} divergences[] = {{BATCHES + 1, true}, {BATCHES, false}};
+
+/* After an unclean election, a follower has committed other batches than its leader, whose end is damaged. The follower truncates them if
+ * the logs differ before that damage, or if the leader still has its epochs. */
+TEST_EACH(replica_repair, damage_does_not_hide_a_real_divergence, divergences)
 {
     struct cluster c;
 
@@ -343,7 +368,9 @@ TEST(replica_repair, damage_does_not_hide_an_earlier_divergence)
         three_nodes_run(&c.nodes, 130000);
         weir_node_crash(c.nodes.v[leader], SIM_PROCESS);
         if (leader == 0)
-            CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES * (BATCHES + 1)));
+            CHECK_OK(sim_file_cut(c.nodes.sim, 1, SEGMENT, (int64_t)c.len / BATCHES * row->intact_batches));
+        if (leader == 0 && row->has_lost_epochs)
+            CHECK_OK(sim_file_remove(c.nodes.sim, 1, "/data/0/t-0/leader-epoch-checkpoint"));
         start_and_run(&c, 1 - leader);
     }
     start_and_run(&c, 1);
@@ -377,24 +404,6 @@ TEST_EACH(replica_repair, a_follower_without_epochs_keeps_its_committed_offsets,
         CHECK(sim_file_size(c.nodes.sim, node, "/data/0/t-0/weir-damage") > 0);
     CHECK_EQ(three_nodes_replica_size(&c.nodes, 0, 0), (int64_t)c.len);
     three_nodes_drop(&c.nodes);
-}
-
-/* Returns the error of a consumer's fetch from node 0. */
-static enum err fetch_error(struct cluster *c, int64_t offset)
-{
-    struct FetchRequest *in = wire_in(&c->nodes.requests[0], API_Fetch);
-    struct arena *a = &c->nodes.requests[0].arena;
-    const struct FetchResponse *out;
-
-    CHECK(sim_call(c->nodes.sim, c->nodes.client, LOOP_NET, three_nodes_client_dial, &c->nodes));
-    three_nodes_run(&c->nodes, 1000);
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchTopic, in->topics, 1);
-    in->topics.v[0].topic_id = c->topic;
-    PROTO_ARRAY_NEW(a, FetchRequest_FetchPartition, in->topics.v[0].partitions, 1);
-    in->topics.v[0].partitions.v[0].fetch_offset = offset;
-    in->topics.v[0].partitions.v[0].partition_max_bytes = 1 << 20;
-    out = three_nodes_request(&c->nodes, 0, in);
-    return err_of_wire(out->responses.v[0].partitions.v[0].error_code);
 }
 
 /* While a replica that may have the batch is down, a consumer gets an error that it retries. Once all have answered that they lack it, it
@@ -434,8 +443,8 @@ static enum err produce_error(struct cluster *c, int32_t sequence)
     return err_of_wire(out->responses.v[0].partition_responses.v[0].error_code);
 }
 
-/* Damage may hide a producer's last batch. Until it is repaired, a leader takes only the sequences that it can check. It takes a
- * producer's first batch once that is too late to be a retry. */
+/* Damage may hide a producer's last batch. Until it is repaired, a leader takes only the sequences that it can check. It accepts
+ * sequence 0 after five minutes, when producers have stopped retrying. */
 TEST(replica_repair, an_unknown_sequence_waits_for_the_repair)
 {
     struct cluster c;

@@ -8,6 +8,16 @@ static int64_t higher(int64_t a, int64_t b)
 
 /* ---- the end of the log ---- */
 
+/* An index has no checksum, and a wrong row could make up a billion lost offsets. Between two rows lie at most the index interval and one
+ * batch, and a record seldom takes less than a byte. */
+static bool may_follow(const struct segment *s, struct index_row before, struct index_row row)
+{
+    const int64_t step_max = segment_sparse_bytes(s) + s->log->config->max_message_bytes;
+
+    return row.offset > before.offset && row.offset - before.offset <= step_max && row.at > before.at &&
+           row.at - before.at <= step_max;
+}
+
 /* Sets *row to the last row of the offset index, or to {base - 1, 0} if there is none that follows the one before it. */
 static enum err get_last_row(struct segment *s, struct index_row *row)
 {
@@ -20,7 +30,7 @@ static enum err get_last_row(struct segment *s, struct index_row *row)
         err = index_get(s, s->index_n - 2, &before);
     if (!err && s->index_n > 0)
         err = index_get(s, s->index_n - 1, row);
-    if (row->offset <= before.offset || row->at <= before.at || row->offset - s->base > INT32_MAX ||
+    if (!may_follow(s, before, *row) || row->offset - s->base > INT32_MAX ||
         row->at > s->log->config->segment_bytes)
         *row = none;
     return err;

@@ -229,21 +229,26 @@ TEST(missing, index_shows_the_end_of_a_cut_segment)
     check_and_end(r);
 }
 
-/* After kill -9 a wrong position in the last index row isn't taken for a cut file. */
-TEST(missing, wrong_last_index_row_is_no_loss)
+/* The bits that flip in an index row: four bytes of offset, and four of position. */
+static const struct {
+    uint8_t masks[8];
+} wrong_rows[] = {{{[5] = 1}}, {{[0] = 4, [5] = 1}}, {{[2] = 1, [4] = 1}}};
+
+/* After kill -9 a wrong last index row isn't taken for a cut file, if the log has its offset or if no append could have written it. */
+TEST_EACH(missing, wrong_last_index_row_is_no_loss, wrong_rows)
 {
-    enum { THIRD_LAST = 3 };
     struct run *r = run_new(KILL);
     const char *index;
 
     r->skips_checkpoint = true;
-    r->w.config.segment_bytes = 1 << 20;
+    r->w.config.segment_bytes = 1 << 30;
     r->w.config.index_interval_bytes = 1;
     step(r, fill);
     step(r, end_process);
     reboot(r);
     index = path_of(r, BATCHES - 1, ".index");
-    CHECK_OK(sim_file_flip(r->sim, 1, index, sim_file_size(r->sim, 1, index) - THIRD_LAST, 1));
+    for (int i = 0; i < 8; i++)
+        CHECK_OK(sim_file_flip(r->sim, 1, index, sim_file_size(r->sim, 1, index) - 8 + i, row->masks[i]));
     check_and_end(r);
 }
 

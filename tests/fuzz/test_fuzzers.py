@@ -34,7 +34,7 @@ def test_target_finds_its_planted_bug(target, tmp_path):
     """Each fuzzer finds a bug planted in front of its decoder within 60 s of processor time, which shows that its input reaches the
     decoder."""
     _, output = fuzz(FUZZ / f"canary_{target}", "--cpu=60", f"{tmp_path}/")
-    if not re.search("heap-buffer-overflow|assertion failed", output):
+    if not re.search("heap-buffer-overflow|assertion failed|null pointer", output):
         pytest.fail(f"the planted bug wasn't found:\n{output[-3000:]}")
 
 

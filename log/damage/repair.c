@@ -270,11 +270,6 @@ static void note_new_batch(struct repair *r, const struct batch_view *v)
     r->needs_reindex |= r->compacted || v->attributes & BATCH_TRANSACTIONAL || has_live_producer;
 }
 
-static void note_restored(struct repair *r, int64_t end)
-{
-    ranges_add(&r->restored, r->heap, (struct offset_range){r->offset, end});
-}
-
 /* Writes an empty batch, which consumers and followers pass over. It ends at *end, unless it has to lower that. */
 static enum err write_filler(struct repair *r, int64_t first, int64_t *end, int32_t min_epoch)
 {
@@ -337,7 +332,7 @@ static enum err restore(struct repair *r, const struct source_part *part, int64_
         trust_batch(r, &r->in_source, v, r->piece.compacted_below);
     }
     r->fresh_differs = true;
-    note_restored(r, *end);
+    ranges_add(&r->restored, r->heap, (struct offset_range){r->offset, *end});
     return err;
 }
 
@@ -452,7 +447,7 @@ static enum err keep_own_batch(struct repair *r, const struct batch_view *own)
     if (err)
         return err;
     if (confirmed) {
-        note_restored(r, own->last_offset + 1);
+        ranges_add(&r->restored, r->heap, (struct offset_range){r->offset, own->last_offset + 1});
         note_new_batch(r, own);
     }
     r->offset = own->last_offset + 1;
@@ -468,6 +463,12 @@ static enum err cross_gaps_until(struct repair *r, int64_t offset)
     while (!err && r->offset < offset)
         err = cross_gap(r, offset);
     return err;
+}
+
+/* True for the filler of complete_segment(). It counts as a gap, because a batch of a less compacted source may overlap it. */
+static bool only_ends_segment(const struct repair *r, const struct batch_view *own)
+{
+    return r->compacted && is_filler(own) && own->base_offset == r->old_end - 1;
 }
 
 /* E_EOF: the old segment has no more. */
@@ -486,7 +487,7 @@ static enum err copy_own_batches(struct repair *r)
         err = w.at < r->old->size ? segment_walk_batch(&w, &own) : E_EOF;
         if (err == E_CORRUPT_MESSAGE)
             err = segment_walk_skip_damage(&w);
-        else if (!err && !(err = cross_gaps_until(r, own.base_offset)))
+        else if (!err && !only_ends_segment(r, &own) && !(err = cross_gaps_until(r, own.base_offset)))
             err = keep_own_batch(r, &own);
         if (!err) {
             r->at = w.at;
@@ -760,14 +761,6 @@ enum err repair_prepare(struct log *log)
     return err;
 }
 
-static void add_epochs(struct log *log, const struct epochs *restored)
-{
-    epochs_merge(&log->epochs, restored);
-    (void)epochs_truncate_end(&log->epochs, log->end);
-    (void)epochs_truncate_start(&log->epochs, log->start);
-    log->epochs_dirty = true;
-}
-
 enum err repair_finish(const struct repair *r, struct log *log)
 {
     struct log_damage *state;
@@ -777,7 +770,10 @@ enum err repair_finish(const struct repair *r, struct log *log)
         return E_KAFKA_STORAGE_ERROR;
     if (r->result.n == 0 || log->truncations != r->task.truncations)
         return E_OK;
-    add_epochs(log, &r->epochs);
+    epochs_merge(&log->epochs, &r->epochs);
+    (void)epochs_truncate_end(&log->epochs, log->end);
+    (void)epochs_truncate_start(&log->epochs, log->start);
+    log->epochs_dirty = true;
     state = log_damage_edit(log);
     if (r->needs_reindex) {
         state->reindex_from = lower(state->reindex_from, r->compacted ? log->start : r->result.v[0].first);

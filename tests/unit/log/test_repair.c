@@ -594,6 +594,38 @@ TEST(repair, an_empty_batch_that_the_source_lacks_is_no_obstacle)
     run(repair_after_a_filler, 20, true);
 }
 
+static void pretend_compaction(struct repair_piece *piece)
+{
+    struct slice rest = piece->batches;
+    struct batch_view v;
+
+    for (piece->batches.len = 0; !batch_next(&rest, &v) && v.base_offset != 1;)
+        piece->batches.len += v.len;
+}
+
+static void repair_from_two_sources(struct repair_world *w)
+{
+    repair_world_put(w, (int[]){1}, 1);
+    for (int i = 0; i < 2; i++) {
+        repair_world_put(w, (int[]){2, 3}, 2);
+        repair_world_roll(w);
+    }
+    for (int offset = 1; offset >= 0; offset--) {
+        w->tamper = offset == 1 ? pretend_compaction : NULL;
+        (void)repair_world_damage(w, 0, offset);
+        CHECK_OK(repair_world_repair(w, 0));
+    }
+    restart(w);
+    repair_world_check(w, 0);
+}
+
+/* A repair from a compacted source ends a segment with an empty batch. That doesn't prevent a repair from a source that still has a larger
+ * batch there. */
+TEST(repair, the_empty_end_of_a_segment_is_no_obstacle)
+{
+    run(repair_from_two_sources, 20, true);
+}
+
 static void come_across_a_lost_tombstone(struct repair_world *w)
 {
     repair_world_put(w, (int[]){1}, 1);

@@ -100,12 +100,13 @@ static bool may_be_torn(const struct segment_walk *w)
 static enum err check_torn(const struct segment_walk *w, bool *torn)
 {
     const struct log *log = w->s->log;
+    const bool was_synced = w->next < min_end_offset(log);
     const struct tail tail = {.file = w->file,
                               .at = w->at,
                               .size = w->s->size,
                               .next = w->next,
-                              .may_have_holes =
-                                  !log->opening->past.same_boot || log->config->preallocate || log->promised};
+                              .may_have_holes = !was_synced && (!log->opening->past.same_boot ||
+                                                                log->config->preallocate || log->promised)};
 
     return tail_check_torn(log->env->heap, &tail, torn);
 }

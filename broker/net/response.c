@@ -287,6 +287,7 @@ void request_respond(struct request *r)
     struct net_request *q = container_of(r, struct net_request, r);
 
     ASSERT(!r->ended && r->out);
+    r->on_close = r->on_shutdown = NULL; /* the handler is done, but a long response ends the request later */
     if (q->outer_request)
         request_respond_embedded(q);
     else if (q->local)

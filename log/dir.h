@@ -7,6 +7,7 @@
  *                             ignores incarnationId, and leaves it out
  *       weir-reserve          space for metadata on a full disk (reserve.h)
  *       weir-boot-id          the kernel's boot id when the last process started
+ *       weir-set-aside.*      records that a replica has truncated (set_aside.h)
  *       weir-topic-checkpoint which topics the rows of Kafka's checkpoints belong to (checkpoint.h)
  *       weir-from-kafka       empty: Kafka has used the directory at some time. So indexes may be coarse (segment.h), and
  *                             partition.metadata is synced at once (log.c)

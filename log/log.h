@@ -40,6 +40,8 @@ struct log_env_config {
     void (*failed)(void *arg, struct log_dir *dir);
     /* A write to that log directory has found no space. May be NULL. For a log that is lent, it runs on the borrower's thread. */
     void (*no_space)(void *arg, const char *dir);
+    /* That log directory has a new file of set_aside.h. May be NULL. It runs on the same thread as `no_space`. */
+    void (*set_aside)(void *arg, const char *dir);
     /* With `never_wait`: a read of this log returns E_BUSY until log_reindex() has run. Returns false if it won't run. */
     bool (*needs_reindex)(void *arg, struct log *log);
     /* log_damage() of a loaded log has grown. May be NULL. It runs inside calls such as log_read(), and not while the log is lent. */

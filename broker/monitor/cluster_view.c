@@ -117,6 +117,7 @@ void view_add_status(struct arena *a, struct view *v, struct view_broker *b,
     b->late_threads = (struct view_names){status->late_threads.v, status->late_threads.n};
     b->unreachable_leaders = (struct ids){status->unreachable_leaders.v, status->unreachable_leaders.n};
     b->metadata_damaged = status->metadata_damaged;
+    b->committed_set_aside = status->committed_set_aside;
     b->replicas_in_repair = status->replicas_in_repair;
     if (status->dirs.n > 0) {
         b->n_dirs = status->dirs.n;

@@ -482,6 +482,8 @@ static void merge_shares(struct collection *c)
         errors += s->back ? s->counts.errors.n : 0;
         partitions += s->back ? s->partitions.n : 0;
     }
+    n->set_aside_bytes = c->of->node->set_aside_bytes;
+    n->set_aside_committed_bytes = c->of->node->set_aside_committed_bytes;
     n->apis = arena_alloc(&c->arena, (size_t)apis * sizeof(*n->apis));
     n->errors = arena_alloc(&c->arena, (size_t)errors * sizeof(*n->errors));
     list_each (it, &c->shares) {

@@ -153,6 +153,7 @@ struct numbers {
     int64_t scrub_completed_ms; /* of the loop whose last pass is oldest; 0: one has completed none */
     int led, under_replicated, under_min_isr, at_min_isr;
     struct damage_numbers damage;
+    int64_t set_aside_bytes, set_aside_committed_bytes;
     struct ailment_summary ailments;
 
     struct group_numbers *groups;

@@ -186,4 +186,5 @@ struct node {
     struct throttles *throttles; /* replication throttles, shared by the serving loops: storage/throttle.h */
     struct monitor *monitor;     /* monitor/monitor.h; NULL: metrics.listener isn't set */
     struct telemetry *telemetry; /* the clients that push metrics: telemetry/telemetry.h */
+    _Atomic int64_t set_aside_bytes, set_aside_committed_bytes; /* storage/set_aside_files.h */
 };

@@ -7,6 +7,7 @@ struct log_storage {
     struct pool_queue *queues; /* DIR_WORK_KINDS for each directory */
     struct checkpointer *checkpointer;
     struct dir_watch *watch;
+    struct set_aside_files *set_aside;
     int64_t previous_epoch;
     bool registered;
     /* Recovery after a power cut. */
@@ -46,6 +47,7 @@ enum err log_storage_new(struct node *node, struct loop *control, struct log_dir
     s->dirs = dirs;
     s->queues = queues_new(node, dirs->n);
     s->watch = dir_watch_new(node, control, dirs, s->queues);
+    s->set_aside = set_aside_files_new(node, dirs, s->queues);
     s->previous_epoch = log_dirs_kept_epoch(dirs, image_broker(image, node->id));
     s->awaited = 1;
     *out = s;
@@ -56,6 +58,7 @@ void log_storage_add_loop(struct log_storage *s, struct serving_loop *owner)
 {
     owner->store = store_new(s, owner, s->dirs, s->queues);
     owner->store->watch = s->watch;
+    owner->store->set_aside = s->set_aside;
     s->awaited++;
 }
 
@@ -147,6 +150,8 @@ void log_storage_start_on_loop(struct serving_loop *owner)
     scrubber_start(st->scrubber);
     retention_files_renamed(st->retention);
     found_copies_resume(st->found_copies);
+    if (owner->index == 0)
+        set_aside_files_start(s->set_aside);
     if (log_dirs_must_recover(s->dirs))
         scan_partitions(st);
     else if (owner->index == 0)
@@ -168,8 +173,10 @@ void log_storage_stop(struct serving_loop *owner, struct msg *call)
     store_stop_loading(st);
     for (int i = 0; i < st->n_dirs; i++)
         stale_rows_stop(&st->dirs[i].stale_rows);
-    if (owner->index == 0)
+    if (owner->index == 0) {
         checkpointer_stop(st->storage->checkpointer, call_group_add(g, NULL));
+        set_aside_files_stop(st->set_aside, call_group_add(g, NULL));
+    }
     flusher_stop(st->flusher, call_group_add(g, NULL));
     maintenance_stop(st->maintenance, call_group_add(g, NULL));
     cleaner_stop(st->cleaner, call_group_add(g, NULL));
@@ -212,6 +219,7 @@ void log_storage_drop(struct log_storage *s)
         store_drop(s->node->serving->v[i]->store);
     checkpointer_drop(s->checkpointer);
     dir_watch_drop(s->watch);
+    set_aside_files_drop(s->set_aside);
     heap_free(s->node->heap, s->queues);
     heap_free(s->node->heap, s);
 }

@@ -55,6 +55,21 @@ static void on_no_space(void *arg, const char *dir)
     dir_watch_note_full(st->watch, dir);
 }
 
+static void on_set_aside(void *arg, const char *dir)
+{
+    const struct store *st = arg;
+
+    set_aside_files_note_added(st->set_aside, dir);
+}
+
+int64_t store_set_aside_room(const struct store *st, const struct open_log *o)
+{
+    const int64_t room = config_int(st->owner->config, C_log_set_aside_max_bytes) -
+                         set_aside_files_committed_bytes(st->set_aside, o->stored->dir);
+
+    return room > 0 ? room : 0;
+}
+
 void store_mark_dir_unlisted(struct store *st, int dir)
 {
     st->dirs[dir].log_dir->offline = true;
@@ -485,6 +500,7 @@ static struct log_env *env_new(struct store *st)
                                  .keep_free = LOG_KEEP_FREE_BYTES,
                                  .failed = on_dir_failed,
                                  .no_space = on_no_space,
+                                 .set_aside = on_set_aside,
                                  .needs_reindex = store_reindex,
                                  .damaged = on_log_damaged,
                                  .arg = st});

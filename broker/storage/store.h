@@ -65,6 +65,7 @@ void store_appended(struct store *st, struct open_log *o);
 void store_flush(struct store *st, struct open_log *o, struct msg *call);
 /* Returns `call` when the checkpoint files have no offset beyond what is left of the log (stale_rows.h). */
 void store_truncated(struct store *st, struct open_log *o, struct msg *call);
+int64_t store_set_aside_room(const struct store *st, const struct open_log *o); /* for log_set_aside() */
 void store_offsets_changed(
     struct store *st); /* a high watermark has changed, so the next checkpoint must be written */
 /* Moves the log's start up to `offset`, and has the segments before it deleted soon. */

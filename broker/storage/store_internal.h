@@ -12,6 +12,7 @@
 #include "broker/storage/move_requests.h"
 #include "broker/storage/retention.h"
 #include "broker/storage/scrubber.h"
+#include "broker/storage/set_aside_files.h"
 #include "broker/storage/stale_rows.h"
 #include "broker/storage/store.h"
 #include "broker/storage/tasks.h"
@@ -85,6 +86,7 @@ struct store {
     struct log_storage *storage;
     struct dir_watch *watch;           /* of the node; log_storage.c sets it */
     struct checkpointer *checkpointer; /* the same */
+    struct set_aside_files *set_aside; /* the same */
     struct serving_loop *owner;
     struct io *io;
     struct heap *heap;

@@ -307,6 +307,8 @@ static void remove_partition(struct store *st, const struct image_topic *topic, 
 void store_delete(struct store *st, const struct image_topic *topic, int32_t index)
 {
     remove_partition(st, topic, index, DELETE);
+    if (!st->stopping && index == 0 && !image_topic_by_id(st->owner->image, topic->id))
+        set_aside_files_note_deleted_topic(st->set_aside);
 }
 
 void store_set_aside(struct store *st, const struct image_topic *topic, int32_t index)

@@ -56,6 +56,7 @@ ALERTS = [
      {"names": NODE + " from broker {{ $labels.broker }}"}),
     ("WeirThreadStuck", "THREAD_STUCK", "weir_loop_late == 1", "LIMITm", {"names": NODE, "detail": "{{ $labels.loop }}"}),
     ("WeirRecordsLost", "RECORDS_LOST", "weir_lost_offsets > 0", "1m", LOST),
+    ("WeirRecordsSetAside", "RECORDS_SET_ASIDE", "weir_set_aside_committed_bytes > 0", None, {"names": NODE}),
     ("WeirRepairWaits", "REPLICAS_IN_REPAIR", "weir_replicas_in_repair > 0", "10m", {"n": VALUE, "names": f"on {NODE}"}),
     ("WeirDamageFound", "DISK_DAMAGES_DATA", "increase(weir_damage_found_total[LIMITm]) > 0", None, {"names": NODE}),
     ("WeirMetadataDamaged", "METADATA_DAMAGED", 'weir_events_total{event="metadata_log_damaged"} > 0', None, {"names": NODE}),

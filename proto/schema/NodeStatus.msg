@@ -4,6 +4,7 @@
 # LimitsReached has the bits of enum node_limit. The directories are given by their paths.
 # A group may have several entries in ShareGroups, which add up. Lag is -1 in those that count deliveries.
 # FollowsKafka is true if the last active controller that the node knew is Apache Kafka.
+# CommittedSetAside is true while a log directory has committed records that a replica has truncated (log/set_aside.h).
 api NodeStatus key=28674 versions=0 flexible=0+ listeners=broker,controller
 
 request
@@ -48,3 +49,4 @@ response
         StuckRecords    int64           0+
         StuckReason     string          0+
     FollowsKafka        bool            0+  tag=13
+    CommittedSetAside   bool            0+  tag=14

@@ -1,5 +1,6 @@
 /* Prints the batches and records of segments (.log) and of metadata snapshots (.checkpoint). */
 #include "log/producers.h"
+#include "log/set_aside.h"
 #include "tools/dump/dump.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -169,6 +170,7 @@ static void check_and_print_batch(struct walk *w, const struct batch_view *v)
 /* Prints the start offset, which is taken from the file's name. */
 static void start_offset_print(struct dump *d, const char *path)
 {
+    struct set_aside_file aside;
     const char *slash = strrchr(path, '/'), *name = slash ? slash + 1 : path, *dash = strchr(name, '-');
 
     if (strcmp(name, "bootstrap.checkpoint") == 0 || strcmp(name, "weir-bootstrap.checkpoint") == 0)
@@ -177,7 +179,8 @@ static void start_offset_print(struct dump *d, const char *path)
         rows_printf(&d->t->rows, "Snapshot end offset: %lld, epoch: %d\n", atoll(name),
                     dash ? atoi(dash + 1) : 0);
     else
-        rows_printf(&d->t->rows, "Log starting offset: %lld\n", atoll(name));
+        rows_printf(&d->t->rows, "Log starting offset: %lld\n",
+                    set_aside_parse(name, &aside) ? (long long)aside.first_offset : atoll(name));
 }
 
 void dump_log(struct dump *d, const char *path)

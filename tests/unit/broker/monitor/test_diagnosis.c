@@ -125,6 +125,11 @@ static void records_lost(struct world *w)
 {
     *vector_add(&w->arena, &w->view.lost) = (struct view_loss){w->partition.topic, 0, 1470, 1499};
 }
+static void records_set_aside(struct world *w)
+{
+    w->brokers[1].committed_set_aside = true;
+}
+
 static void metadata_damaged(struct world *w)
 {
     w->brokers[1].metadata_damaged = true;
@@ -199,6 +204,9 @@ static const struct {
     {records_lost, VERDICT_CRITICAL, "offsets 1470-1499 of t-0",
      "`weir scrub --topic t --partition 0 --skip 1470-1499 -b h:1`"},
     {metadata_damaged, VERDICT_CRITICAL, "broker 2 found damage in its metadata log", "metadata.log.dir"},
+    {records_set_aside, VERDICT_CRITICAL,
+     "broker 2 has set aside committed records that their partitions no longer have",
+     "weir-set-aside.committed.*"},
     {group_lags, VERDICT_WARNING, "consumer group billing falls further behind",
      "`weir consumer-groups --describe --group billing -b h:1`"},
     {share_group_rejects, VERDICT_OK, NULL, NULL},

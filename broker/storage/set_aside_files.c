@@ -1,0 +1,252 @@
+/* A check of one directory:  list_files() in the pool ─► choose_files() on the loop ─► remove_files() in the pool */
+#include "broker/storage/store_internal.h"
+#include "log/set_aside.h"
+#include <stdlib.h>
+
+enum { CHECK_MS = 300000, ALARM_CHECK_MS = 5000 /* while there are committed records */, GATHER_MS = 200 };
+
+struct found_file {
+    struct set_aside_file name;
+    const char *path;
+    int64_t bytes;
+    bool is_due;
+};
+
+struct checked_dir {
+    struct set_aside_files *all;
+    const struct locked_dir *dir;
+    struct pool_queue *queue;
+    _Atomic int64_t bytes, committed_bytes;
+    atomic_bool request_posted;
+    struct msg request;
+    struct timer timer;
+    bool is_requested, is_checking;
+    /* The rest is the pool's during a job. */
+    struct pool_job job;
+    struct arena arena;
+    VECTOR(struct found_file) files;
+    enum err err;
+};
+
+struct set_aside_files {
+    struct node *node;
+    struct msg *stopped;
+    int n_checking;
+    int n;
+    struct checked_dir dirs[]; /* as log.dirs */
+};
+
+static const struct serving_loop *owner_of(const struct checked_dir *d)
+{
+    return d->all->node->serving->v[0];
+}
+
+/* ---- in the pool ---- */
+
+static void add_if_set_aside(void *arg, const char *name, bool is_dir)
+{
+    struct checked_dir *d = arg;
+    struct found_file found = {0};
+
+    if (is_dir || !set_aside_parse(name, &found.name))
+        return;
+    found.path = arena_printf(&d->arena, "%s/%s", d->dir->path, name);
+    *vector_add(&d->arena, &d->files) = found;
+}
+
+static int compare_ages(const void *a, const void *b)
+{
+    const struct found_file *x = a, *y = b;
+
+    if (x->name.time_ms != y->name.time_ms)
+        return x->name.time_ms < y->name.time_ms ? -1 : 1;
+    return strcmp(x->path, y->path);
+}
+
+static void list_files(struct pool_job *job)
+{
+    struct checked_dir *d = container_of(job, struct checked_dir, job);
+    struct io *io = d->all->node->io;
+
+    d->err = dir_list(io, d->dir->path, add_if_set_aside, d);
+    for (int i = 0; i < d->files.n && !d->err; i++) {
+        struct file *file;
+
+        d->err = file_open(io, d->files.v[i].path, 0, &file);
+        if (d->err)
+            break;
+        d->err = file_size(file, &d->files.v[i].bytes);
+        file_unref(file);
+    }
+    if (d->files.n > 1)
+        qsort(d->files.v, (size_t)d->files.n, sizeof(*d->files.v), compare_ages);
+}
+
+static void remove_files(struct pool_job *job)
+{
+    struct checked_dir *d = container_of(job, struct checked_dir, job);
+    struct io *io = d->all->node->io;
+
+    for (int i = 0; i < d->files.n && !d->err; i++)
+        if (d->files.v[i].is_due && !(d->err = path_remove(io, d->files.v[i].path)))
+            TRACE(io, log_set_aside_deleted, d->files.v[i].path);
+}
+
+/* ---- on the loop ---- */
+
+static void schedule_check(struct checked_dir *d, int64_t ms)
+{
+    struct loop *loop = owner_of(d)->loop;
+
+    if (!d->all->stopped && !d->is_checking && !d->dir->offline)
+        timer_set(loop, &d->timer, loop_now(loop) + ms * NS_PER_MS);
+}
+
+static void end_check(struct msg *call)
+{
+    struct checked_dir *d = container_of(call, struct checked_dir, job.call);
+
+    d->is_checking = false;
+    if (d->is_requested)
+        schedule_check(d, GATHER_MS);
+    else if (d->err || d->files.n > 0)
+        schedule_check(d, d->err || d->committed_bytes > 0 ? ALARM_CHECK_MS : CHECK_MS);
+    arena_drop(&d->arena);
+    memset(&d->files, 0, sizeof(d->files));
+    if (--d->all->n_checking == 0 && d->all->stopped)
+        loop_return(d->all->stopped);
+}
+
+/* A partial file may still be written to, so only its age removes it: no copy takes a day. */
+static bool has_expired(const struct serving_loop *owner, const struct set_aside_file *f)
+{
+    enum { PARTIAL_MS = 24 * 3600 * 1000 };
+    const int64_t age_ms = io_wall_ms(owner->node->io) - f->time_ms;
+
+    if (f->state == SET_ASIDE_PARTIAL)
+        return age_ms > PARTIAL_MS;
+    return age_ms > config_int(owner->config, C_log_set_aside_retention_ms) ||
+           !image_topic_by_id(owner->image, f->topic_id);
+}
+
+/* Sets is_due, and counts the files that stay. */
+static void choose_files(struct checked_dir *d)
+{
+    const struct serving_loop *owner = owner_of(d);
+    int64_t bytes = 0, committed = 0;
+
+    for (int i = 0; i < d->files.n; i++) {
+        struct found_file *f = &d->files.v[i];
+
+        f->is_due = has_expired(owner, &f->name);
+        bytes += f->is_due || f->name.state == SET_ASIDE_PARTIAL ? 0 : f->bytes;
+        committed += f->is_due || f->name.state != SET_ASIDE_COMMITTED ? 0 : f->bytes;
+    }
+    for (int i = 0; i < d->files.n && bytes > config_int(owner->config, C_log_set_aside_max_bytes); i++) {
+        struct found_file *f = &d->files.v[i];
+
+        if (!f->is_due && f->name.state == SET_ASIDE_UNCONFIRMED) {
+            f->is_due = true;
+            bytes -= f->bytes;
+        }
+    }
+    owner->node->set_aside_bytes += bytes - atomic_exchange(&d->bytes, bytes);
+    owner->node->set_aside_committed_bytes += committed - atomic_exchange(&d->committed_bytes, committed);
+}
+
+static void on_files_listed(struct msg *call)
+{
+    struct checked_dir *d = container_of(call, struct checked_dir, job.call);
+
+    if (!d->err)
+        choose_files(d);
+    pool_call(owner_of(d)->loop, d->queue, &d->job, remove_files, end_check);
+}
+
+static void begin_check(struct timer *t)
+{
+    struct checked_dir *d = container_of(t, struct checked_dir, timer);
+
+    d->is_requested = false;
+    d->is_checking = true;
+    d->all->n_checking++;
+    arena_init(&d->arena, d->all->node->heap, SIZE_MAX);
+    pool_call(owner_of(d)->loop, d->queue, &d->job, list_files, on_files_listed);
+}
+
+/* Thousands of partitions may truncate at once. They share a check. */
+static void on_check_requested(struct msg *msg)
+{
+    struct checked_dir *d = container_of(msg, struct checked_dir, request);
+
+    atomic_store(&d->request_posted, false);
+    if (!d->is_requested)
+        schedule_check(d, GATHER_MS);
+    d->is_requested = true;
+}
+
+/* ---- on any thread ---- */
+
+static void request_check(struct checked_dir *d)
+{
+    if (!atomic_exchange(&d->request_posted, true))
+        loop_post(owner_of(d)->loop, &d->request, on_check_requested);
+}
+
+void set_aside_files_note_added(struct set_aside_files *all, const char *dir)
+{
+    for (int i = 0; i < all->n; i++)
+        if (strcmp(all->dirs[i].dir->path, dir) == 0)
+            request_check(&all->dirs[i]);
+}
+
+void set_aside_files_note_deleted_topic(struct set_aside_files *all)
+{
+    for (int i = 0; i < all->n; i++)
+        if (all->dirs[i].bytes > 0)
+            request_check(&all->dirs[i]);
+}
+
+int64_t set_aside_files_committed_bytes(const struct set_aside_files *all, int dir)
+{
+    return all->dirs[dir].committed_bytes;
+}
+
+/* ---- start and stop ---- */
+
+struct set_aside_files *set_aside_files_new(struct node *node, const struct log_dirs *dirs,
+                                            struct pool_queue *queues)
+{
+    struct set_aside_files *all = heap_alloc(node->heap, sizeof(*all) + (size_t)dirs->n * sizeof(*all->dirs));
+
+    all->node = node;
+    all->n = dirs->n;
+    for (int i = 0; i < all->n; i++) {
+        all->dirs[i] = (struct checked_dir){.all = all,
+                                            .dir = &dirs->dirs[i],
+                                            .queue = &queues[i * DIR_WORK_KINDS + DIR_BACKGROUND],
+                                            .timer.fire = begin_check};
+        list_init(&all->dirs[i].timer.link);
+    }
+    return all;
+}
+
+void set_aside_files_start(struct set_aside_files *all)
+{
+    for (int i = 0; i < all->n; i++)
+        schedule_check(&all->dirs[i], 0);
+}
+
+void set_aside_files_stop(struct set_aside_files *all, struct msg *call)
+{
+    all->stopped = call;
+    for (int i = 0; i < all->n; i++)
+        timer_stop(&all->dirs[i].timer);
+    if (all->n_checking == 0)
+        loop_return(call);
+}
+
+void set_aside_files_drop(struct set_aside_files *all)
+{
+    heap_free(all->node->heap, all);
+}

@@ -1,0 +1,168 @@
+#include "log/set_aside.h"
+#include "base/cover.h"
+#include "base/text.h"
+#include "log/log_internal.h"
+#include "log/whole_file.h"
+#include <stdlib.h>
+
+#define PREFIX "weir-set-aside"
+enum { COPY_BYTES = 256 << 10, LOG_NAME_MAX = 150 /* a file name has at most 255 bytes */ };
+
+static const char *const STATE_NAMES[SET_ASIDE_STATES] = {"partial", "unconfirmed", "committed"};
+
+/* ---- names ---- */
+
+bool set_aside_parse(const char *name, struct set_aside_file *out)
+{
+    struct slice rest = SLICE(name), prefix, state, time, id;
+
+    if (!slice_cut(&rest, '.', &prefix) || !slice_is(prefix, PREFIX) || !slice_cut(&rest, '.', &state) ||
+        !slice_cut(&rest, '.', &time) || !slice_cut(&rest, '.', &id))
+        return false;
+    if (rest.len < BASE_DIGITS + strlen(".log"))
+        return false;
+    out->first_offset = strtoll(name + strlen(name) - strlen(".log") - BASE_DIGITS, NULL, 10);
+    out->state = 0;
+    while (out->state < SET_ASIDE_STATES && !slice_is(state, STATE_NAMES[out->state]))
+        out->state++;
+    return out->state < SET_ASIDE_STATES && slice_int(time, 0, INT64_MAX, &out->time_ms) &&
+           uuid_parse(id, &out->topic_id);
+}
+
+/* The caller frees the result. */
+static char *make_path(const struct log *log, enum set_aside_state state, int64_t first_offset)
+{
+    const size_t len = strlen(log->name);
+    char id[UUID_TEXT_LEN + 1];
+    struct bytes path;
+
+    uuid_text(log->topic_id, id);
+    bytes_init(&path, log->env->heap);
+    bytes_printf(&path, "%s/" PREFIX ".%s.%" PRId64 ".%s.%s.%0*" PRId64 ".log", log->dir->path,
+                 STATE_NAMES[state], io_wall_ms(log->env->io), id,
+                 log->name + (len > LOG_NAME_MAX ? len - LOG_NAME_MAX : 0), BASE_DIGITS, first_offset);
+    return (char *)path.p;
+}
+
+/* ---- copying ---- */
+
+static enum err write_copy(struct io *io, const struct log_range *from, const char *path)
+{
+    struct file *to;
+    uint8_t *buffer;
+    size_t got = 1;
+    enum err err = file_open(io, path, FILE_WRITE | FILE_CREATE, &to);
+
+    if (err)
+        return err;
+    buffer = heap_resize(io_heap(io), NULL, COPY_BYTES);
+    for (size_t done = 0; done < from->len && got > 0 && !err; done += got) {
+        const size_t left = from->len - done;
+
+        err = file_read(from->file, from->at + (int64_t)done, buffer, left < COPY_BYTES ? left : COPY_BYTES,
+                        &got);
+        if (!err)
+            err = file_write(to, (int64_t)done, &(struct slice){buffer, got}, 1);
+    }
+    if (!err)
+        err = file_sync(&to, 1);
+    heap_free(io_heap(io), buffer);
+    file_unref(to);
+    return err;
+}
+
+static enum err set_range_aside(struct log *log, const struct log_range *range, bool is_committed)
+{
+    struct log_env *env = log->env;
+    char *partial = make_path(log, SET_ASIDE_PARTIAL, range->base_offset);
+    char *path =
+        make_path(log, is_committed ? SET_ASIDE_COMMITTED : SET_ASIDE_UNCONFIRMED, range->base_offset);
+    enum err err = write_copy(env->io, range, partial);
+
+    if (!err)
+        err = path_move(env->io, partial, path);
+    if (!err)
+        err = dir_sync(env->io, log->dir->path);
+    if (err) {
+        (void)!path_remove(env->io, partial);
+    } else if (is_committed) {
+        COVER(committed_records_are_set_aside);
+        TRACE(env->io, log_set_aside_committed, log->name, (long long)range->base_offset, path);
+    } else {
+        TRACE(env->io, log_set_aside, log->name, (long long)range->base_offset, path);
+    }
+    if (env->config.set_aside)
+        env->config.set_aside(env->config.arg, log->dir->path);
+    heap_free(env->heap, partial);
+    heap_free(env->heap, path);
+    return err;
+}
+
+/* A damaged segment's file may be missing, or too short. */
+enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, bool is_committed)
+{
+    struct log_range range = {.at = at, .base_offset = first_offset};
+    char *path = segment_path(s, SEGMENT_LOG, s->suffix);
+    int64_t size;
+    enum err err = file_open(s->log->env->io, path, 0, &range.file);
+
+    heap_free(s->log->env->heap, path);
+    if (err)
+        return err == E_NOENT ? E_OK : err;
+    err = file_size(range.file, &size);
+    if (s->preallocated && size > s->size)
+        size = s->size;
+    if (!err && at < size) {
+        range.len = (size_t)(size - at);
+        err = set_range_aside(s->log, &range, is_committed);
+    }
+    log_range_drop(&range);
+    return err;
+}
+
+/* If damage hides the position of `offset`, the whole segment is kept. */
+static enum err find_position(struct segment *s, int64_t offset, int64_t *at)
+{
+    struct batch_view head;
+    enum err err = segment_find(s, offset, at, &head);
+
+    if (err != E_EOF && !err_damaged(err))
+        return err;
+    *at = err == E_EOF ? s->size : 0;
+    return E_OK;
+}
+
+/* A copy that filled the disk would stop the appends of all other partitions. */
+static bool has_room(const struct log *log, int64_t bytes)
+{
+    int64_t bytes_free, all;
+
+    return bytes == 0 || path_space(log->env->io, log->dir->path, &bytes_free, &all) ||
+           bytes <= (bytes_free - log->env->config.keep_free) / 2;
+}
+
+enum err log_set_aside(struct log *log, int64_t from, int64_t committed_end, int64_t max_bytes)
+{
+    int64_t at = 0, bytes = 0;
+    uint32_t first;
+    enum err err;
+
+    if (log->dir->offline)
+        return E_KAFKA_STORAGE_ERROR;
+    from = from > log->start ? from : log->start;
+    if (from >= log->end)
+        return E_OK;
+    first = log_segment_number(log, log_segment_at(log, from));
+    err = find_position(log->segments[first], from, &at);
+    for (uint32_t i = first; i < log->segments_n; i++)
+        bytes += log->segments[i]->size - (i == first ? at : 0);
+    if (!err && (bytes > max_bytes || !has_room(log, bytes))) {
+        TRACE(log->env->io, log_set_aside_waits, log->name, (long long)bytes, log->dir->path);
+        return E_FULL;
+    }
+    for (uint32_t i = first; i < log->segments_n && !err; i++) {
+        err = segment_set_aside(log->segments[i], i == first ? at : 0, from, from < committed_end);
+        from = log_segment_end(log, i);
+    }
+    return err ? log_handle_error(log, err, "setting records aside") : E_OK;
+}

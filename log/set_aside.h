@@ -1,0 +1,36 @@
+/* Keeps a copy of records that are about to leave a log, although they may have been acknowledged. Each segment's part goes into one file
+ * at the top of the log directory:
+ *
+ *     weir-set-aside.<state>.<wall clock in ms>.<topic id>.<topic>-<partition>.<first offset in 20 digits>.log
+ *
+ * The file has the segment's bytes unchanged, so `weir dump` reads it. A long topic name loses its beginning. Another format would get
+ * another prefix. Kafka and weir 0.1.0 ignore these files, and they stay when the replica moves. broker/storage/set_aside_files.h deletes them.
+ *
+ * Loop:   any that may wait for the disk.
+ * Always: 1. A copy is durable when the call returns. Until it is complete, its state is SET_ASIDE_PARTIAL.
+ *         2. The log's records aren't changed. */
+#pragma once
+#include "log/log.h"
+
+struct segment;
+
+enum set_aside_state {
+    SET_ASIDE_PARTIAL,
+    SET_ASIDE_UNCONFIRMED, /* this replica hasn't learned that any of the records was committed */
+    SET_ASIDE_COMMITTED,
+    SET_ASIDE_STATES
+};
+
+struct set_aside_file {
+    enum set_aside_state state;
+    int64_t time_ms;
+    struct uuid topic_id;
+    int64_t first_offset;
+};
+bool set_aside_parse(const char *name, struct set_aside_file *out); /* false: it is another file's name */
+
+/* Copies the batches from offset `from` on. Those before `committed_end` are known to be committed.
+ * E_FULL: they need more than `max_bytes`, or than the disk has free. The caller must then leave them in the log. */
+enum err log_set_aside(struct log *log, int64_t from, int64_t committed_end, int64_t max_bytes);
+/* Copies a .log file from position `at` to its end, whatever it has there. An error is for log_handle_error(). */
+enum err segment_set_aside(struct segment *s, int64_t at, int64_t first_offset, bool is_committed);
